@@ -243,3 +243,12 @@ func untilVisible(caps cloud.Capabilities, check condition) condition {
 		return false, "not visible yet", nil
 	}
 }
+
+// calledBefore returns the latest time at which an earlier attempt may have sent a call that a node has not
+// acted on yet. It is zero in the first attempt.
+func calledBefore(ctx context.Context) time.Time {
+	if activity.GetInfo(ctx).Attempt > 1 {
+		return time.Now()
+	}
+	return time.Time{}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -28,8 +29,9 @@ type GetNodeTemplateInput struct {
 }
 
 // GetNodeTemplate returns the resources, labels and taints that the next node of a group
-// will have for the scheduler: the flavor's resources less those reserved by the kernel,
-// Talos and the kubelet. It reads only. Errors: Invalid when the account has no such flavor.
+// will have for the scheduler: the flavor's resources less those reserved by the hypervisor,
+// the kernel, Talos and the kubelet. It reads only. Errors: Invalid when the account has no
+// such flavor.
 func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (cluster.NodeTemplate, error) {
 	defer heartbeat(ctx, "computing the node template")()
 	var out cluster.NodeTemplate
@@ -60,7 +62,8 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 			return out, err
 		}
 	}
-	guest := plan.MachineSize{VCPUs: f.VCPUs, MemoryMiB: f.MemoryMiB, DiskGiB: in.DiskGiB, GPUs: f.GPUs, GPUResource: gpuResource(f)}
+	known, _ := catalog.Named(in.Cloud.Provider)
+	guest := plan.MachineSize{VCPUs: f.VCPUs, MemoryMiB: known.GuestMemoryMiB(f.MemoryMiB), DiskGiB: in.DiskGiB, GPUs: f.GPUs, GPUResource: gpuResource(f)}
 	out.Capacity, out.Allocatable = plan.EstimateNodeResources(guest, settings.Kubelet)
 	out.Labels = templateLabels(p, in, f, settings.Labels)
 	out.Taints = slices.Clone(settings.Taints)

@@ -132,3 +132,26 @@ func TestUnknownFlavorsOfAlternatives(t *testing.T) {
 		t.Errorf("problems (-want +got):\n%s", diff)
 	}
 }
+
+// The hypervisor of EC2 keeps a part of a flavor's memory. The figures are those of the types that
+// lose most for their size in the table memoryOverheadBytes of Karpenter's provider for AWS.
+func TestMemoryOnAWSErrsLow(t *testing.T) {
+	for name, tc := range map[string]struct{ flavor, reported int }{ // MiB
+		"a1.medium":   {2048, 1807},
+		"c5.large":    {4096, 3663},
+		"c5n.large":   {5376, 4919},
+		"m5.large":    {8192, 7633},
+		"a1.2xlarge":  {16384, 15430},
+		"a1.4xlarge":  {32768, 30998},
+		"c5.9xlarge":  {73728, 70207},
+		"c5.18xlarge": {147456, 140728},
+		"r6a.metal":   {1572864, 1537773},
+	} {
+		s := &groupFixture{flavors: []cloud.Flavor{{Name: name, MemoryMiB: tc.flavor}}}
+		got, err := act(t, s.cloud().GetNodeTemplate, GetNodeTemplateInput{Cloud: cluster.Cloud{Provider: "aws"}, Flavor: name, Standalone: true})
+		wantType(t, err, "")
+		if promised := int(got.Capacity.MemoryBytes >> 20); promised >= tc.reported || promised < tc.reported*9/10 {
+			t.Errorf("%s: %d MiB are promised, and it has %d", name, promised, tc.reported)
+		}
+	}
+}

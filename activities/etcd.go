@@ -76,6 +76,7 @@ func readEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []Upg
 				v.silent[t.Node.Name] += ", and Talos has given up starting it; see its console, and reboot it"
 			}
 		default:
+			nameMembers(healths[i].Members, nodes)
 			v.seen[t.Node.Name] = healths[i]
 		}
 	}
@@ -336,6 +337,10 @@ func (e *Etcd) peersReady(ctx context.Context, bundle secrets.Value, in EtcdGate
 			out[i] = t.Node.Name + ": its machine API does not answer"
 		case f.Stage != "running" || !f.Ready:
 			out[i] = fmt.Sprintf("%s: stage %s, not ready: %s", t.Node.Name, f.Stage, listed(f.Unmet))
+		case in.ForGood: // it may be new
+			if out[i], err = e.Kube.serving(ctx, in.Ref, t, nil); out[i] != "" {
+				out[i] = t.Node.Name + ": " + out[i]
+			}
 		}
 		return err
 	})

@@ -3,6 +3,7 @@ package activities
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -31,6 +32,7 @@ func (e *Etcd) BootstrapEtcd(ctx context.Context, in BootstrapEtcdInput) error {
 	if rec.BootstrapMachine != in.Node.MachineID {
 		return fault.New(fault.Unsafe, op, "machine %s is not the recorded bootstrap machine %q", in.Node.MachineID, rec.BootstrapMachine)
 	}
+	asked := calledBefore(ctx)
 	return poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		runs, err := e.runs(ctx, bundle, in.Node)
 		if err != nil {
@@ -38,6 +40,10 @@ func (e *Etcd) BootstrapEtcd(ctx context.Context, in BootstrapEtcdInput) error {
 		}
 		if runs {
 			return true, "etcd runs", nil
+		}
+		// Each call stops the service, and Talos does not start it again if etcd has just written its first file.
+		if time.Since(asked) < e.Timing.settle() {
+			return false, "watching whether an earlier call starts etcd", nil
 		}
 		if len(in.Peers) > 0 {
 			proofs, err := e.noEtcd(ctx, bundle, in)
@@ -49,6 +55,9 @@ func (e *Etcd) BootstrapEtcd(ctx context.Context, in BootstrapEtcdInput) error {
 			}
 		}
 		err = e.Machines.Bootstrap(ctx, bundle, in.Node.Address)
+		if fault.Is(err, fault.Unavailable) { // the answer may be lost
+			asked = time.Now()
+		}
 		return err == nil, "bootstrap requested on " + in.Node.Name, err
 	})
 }

@@ -53,3 +53,29 @@ func TestOneOfTwoMembersLeaves(t *testing.T) {
 		t.Errorf("the only healthy member left: %v, %v", err, s.calls)
 	}
 }
+
+// A control plane was added to etcd and failed before its member started, which therefore has no name.
+func TestRemoveMemberThatNeverStarted(t *testing.T) {
+	for name, tc := range map[string]struct {
+		address, shared string
+		want            fault.Kind
+		left            int
+	}{
+		"with the node's address":   {address: "10.0.0.4", left: 3},
+		"with another address":      {address: "10.0.0.5", want: fault.Unsafe, left: 4},
+		"with that of a second one": {address: "10.0.0.4", shared: "10.0.0.4", want: fault.Unsafe, left: 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, nodes := newFixture(), append(slices.Clone(planes), plane(4))
+			nodes[3].Node.Private, nodes[0].Node.Private = "10.0.0.4", tc.shared
+			for _, p := range planes {
+				n := s.nodes[p.Node.Address]
+				n.etcd.Members = append(slices.Clone(n.etcd.Members), cluster.EtcdMember{ID: 44, Address: tc.address, Learner: true})
+			}
+			wantType(t, do(t, s.upgrades().RemoveEtcdMember, RemoveEtcdMemberInput{Ref: testRef, Nodes: nodes, Name: "demo-cp-4"}), tc.want)
+			if got := s.nodes[planes[0].Node.Address].etcd.Members; len(got) != tc.left {
+				t.Errorf("the members are %v", got)
+			}
+		})
+	}
+}

@@ -180,6 +180,20 @@ func (v etcdView) peer(name string) (peer string, id uint64, found bool) {
 	return peer, id, found
 }
 
+// nameMembers gives members that have never started the name of the one node with their address. Talos adds
+// a member before it starts etcd, and one that is left keeps all other nodes from joining.
+func nameMembers(members []cluster.EtcdMember, nodes []UpgradeTarget) {
+	for i, m := range members {
+		if m.Name != "" || m.Address == "" {
+			continue
+		}
+		owners := slices.DeleteFunc(slices.Clone(nodes), func(t UpgradeTarget) bool { return t.Node.Private != m.Address && t.Node.Address != m.Address })
+		if len(owners) == 1 {
+			members[i].Name = owners[0].Node.Name
+		}
+	}
+}
+
 func address(nodes []UpgradeTarget, name string) string {
 	for _, t := range nodes {
 		if t.Node.Name == name {
@@ -251,9 +265,15 @@ type restore struct {
 	accepted bool
 }
 
+// reading is the longest time that a node needs to check and unpack the snapshot. At the default
+// timing it is a minute, and a second for every 10 MiB.
+func (r *restore) reading() time.Duration {
+	return time.Duration(3+r.in.Snapshot.Bytes/(200<<20)) * r.etcd.Timing.settle()
+}
+
 // check sends the snapshot unless the node has it. A node confirms a snapshot before it reads it,
-// and sending it again would overwrite the file. So it is sent again only when etcd has failed,
-// or when for a while there has been no sign that an earlier attempt sent it.
+// and sending it again would empty the file that it reads. So it is sent again only when etcd has
+// failed, or when for a while there has been no sign that an earlier attempt sent it.
 func (r *restore) check(ctx context.Context) (bool, string, error) {
 	const op = "restore etcd"
 	e, node := r.etcd, r.in.Target.Node
@@ -265,7 +285,7 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 		return true, "etcd runs", nil
 	case r.accepted && own.Service != etcdFailed:
 		return false, "the node has the snapshot; its etcd is " + own.Service, nil
-	case !r.sent.IsZero() && own.Service != etcdFailed && time.Since(r.sent) < 3*e.Timing.settle():
+	case !r.sent.IsZero() && own.Service != etcdFailed && time.Since(r.sent) < r.reading():
 		return false, "watching whether the node has the snapshot already", nil
 	}
 	planes, err := e.etcdPlanes(ctx, r.rec, r.bundle, r.in.Peers)

@@ -84,6 +84,10 @@ func TestRestoreEtcd(t *testing.T) {
 			s.rec.BootstrapMachine = "n1"
 			s.slowly("192.0.2.50", 40, true)
 		}},
+		{name: "a large one was sent long before", set: func(s *clusterFixture, in *RestoreEtcdInput) {
+			s.rec.BootstrapMachine, in.Snapshot.Bytes = "n1", 2<<30
+			s.slowly("192.0.2.50", 40, true)
+		}},
 		{name: "a worker was lost before it sent it", sent: 1, set: func(s *clusterFixture, _ *RestoreEtcdInput) { s.rec.BootstrapMachine = "n1" }},
 		{name: "the node has given up half-way", sent: 1, set: func(s *clusterFixture, _ *RestoreEtcdInput) {
 			s.nodes["192.0.2.50"].etcd.Service = etcdFailed

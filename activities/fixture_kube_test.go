@@ -107,6 +107,12 @@ func (k fixtureKube) StaticPod(_ context.Context, node, component string) (clust
 	return cluster.StaticPod{}, fault.New(fault.NotFound, "read pod", "none")
 }
 
+func (k fixtureKube) SystemPods(_ context.Context, node string) ([]cluster.SystemPod, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.system[node], k.kubeErr
+}
+
 func (k fixtureKube) Gate(_ context.Context, g plan.Gate) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()

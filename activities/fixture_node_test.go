@@ -47,6 +47,18 @@ func (s *clusterFixture) Facts(_ context.Context, bundle secrets.Value, address 
 	}
 	err = s.node("facts", address, func(n *fakeNode) error {
 		out = n.facts
+		out.NextConfigSHA256 = n.staged
+		return nil
+	})
+	return out, err
+}
+
+// bootedAt is when all nodes have booted.
+var bootedAt = time.Date(2026, 11, 1, 11, 0, 0, 0, time.UTC)
+
+func (s *clusterFixture) Boot(_ context.Context, _ secrets.Value, address string) (out cluster.NodeBoot, err error) {
+	err = s.node("facts", address, func(n *fakeNode) error {
+		out = cluster.NodeBoot{ID: n.facts.BootID, Since: bootedAt, StaticPods: n.components}
 		return nil
 	})
 	return out, err
@@ -67,8 +79,8 @@ func (s *clusterFixture) Pull(_ context.Context, _ secrets.Value, address, image
 	})
 }
 
-func (s *clusterFixture) Install(_ context.Context, _ secrets.Value, address, image string, progress func(string)) error {
-	return s.node("install "+image, address, func(*fakeNode) error {
+func (s *clusterFixture) Install(_ context.Context, _ secrets.Value, address, image, _ string, progress func(string)) (cluster.Installation, error) {
+	return cluster.Installation{}, s.node("install "+image, address, func(*fakeNode) error {
 		progress("writing")
 		return nil
 	})
@@ -119,7 +131,7 @@ func (s *clusterFixture) Apply(_ context.Context, _ secrets.Value, address strin
 		case n.needsReboot:
 			return &fault.Error{Kind: fault.Invalid, Op: "apply", Code: NeedsReboot, Message: "must be staged"}
 		default:
-			n.facts.ConfigSHA256 = sum
+			n.facts.ConfigSHA256, n.staged = sum, ""
 		}
 		return nil
 	})

@@ -60,7 +60,8 @@ type clusterFixture struct {
 	rounds    [][]cluster.RemainingPod
 	drainErr  error
 	options   []cluster.DrainOptions
-	pods      map[string]cluster.StaticPod // by node and component
+	pods      map[string]cluster.StaticPod   // by node and component
+	system    map[string][]cluster.SystemPod // by node
 	gates     map[string]error
 	applied   []string
 	values    map[secrets.Ref]string // what references name
@@ -86,6 +87,7 @@ type fakeNode struct {
 	facts         cluster.NodeFacts
 	err           error // of every call
 	etcd          cluster.EtcdHealth
+	components    map[string]map[string]string
 	staged        string
 	needsReboot   bool
 	boots         int
@@ -156,7 +158,7 @@ func newFixture() *clusterFixture {
 		s.nodes[t.Node.Address] = n
 		s.machines = append(s.machines,
 			cloud.Machine{Ref: cloud.MachineRef{ID: t.Node.MachineID}, Name: t.Node.Name, State: cloud.MachineRunning, Public: t.Node.Address})
-		s.objectsOf[t.Node.Name] = &cluster.KubeNode{Name: t.Node.Name, Ready: true, Version: "v1.35.1"}
+		s.objectsOf[t.Node.Name] = &cluster.KubeNode{Name: t.Node.Name, Ready: true, Version: "v1.35.1", BootID: "boot-0"}
 	}
 	return s
 }

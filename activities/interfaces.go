@@ -130,15 +130,18 @@ type Machines interface {
 	Bootstrap(ctx context.Context, bundle secrets.Value, address string) error
 	// Facts reads the versions and the state of a node. Errors as of Probe.
 	Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error)
+	// Boot reads what is needed to tell the pods of a node's current boot and config from older ones. Errors as of
+	// Probe; NotYet early in a boot.
+	Boot(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeBoot, error)
 	// Pull makes a node pull an image into a namespace of its container runtime. If it has the
 	// image, that is success. progress receives lines for the operator. Errors: Invalid when
 	// there is no such image.
 	Pull(ctx context.Context, bundle secrets.Value, address, image string, space cluster.ImageSpace, progress func(string)) error
-	// Install installs the system of a pulled installer image in the slot that is not booted (Talos
-	// 1.13 and later). It does not change the running system, so it is safe to repeat. Errors by
-	// the installer's exit code: Invalid (input, unsupported), Unsafe (environment, for example the
-	// version path), Unavailable (IO, dependency), Internal; Conflict while another install runs.
-	Install(ctx context.Context, bundle secrets.Value, address, image string, progress func(string)) error
+	// Install makes the system of a pulled installer image the one that boots next (Talos 1.13 and
+	// later), at most once in a boot, and only in the boot bootID unless that is empty. Errors: Conflict
+	// while an installer runs; NotFound without the image; Invalid and Unsafe when the installer fails;
+	// Ambiguous when the call ended without the installer's exit code.
+	Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (cluster.Installation, error)
 	// UpgradeWhole is the upgrade of Talos before 1.13: the node drains, installs and reboots by
 	// itself. Errors: Ambiguous when the answer was lost.
 	UpgradeWhole(ctx context.Context, bundle secrets.Value, address, image string) error
@@ -233,6 +236,8 @@ type KubeAPI interface {
 	// StaticPod returns the version and readiness of a component's mirror pod on a node. Errors:
 	// NotFound.
 	StaticPod(ctx context.Context, node, component string) (cluster.StaticPod, error)
+	// SystemPods returns the static pods of a node, and its pods of DaemonSets that belong to the system.
+	SystemPods(ctx context.Context, node string) ([]cluster.SystemPod, error)
 	// Gate evaluates a health gate of the operator, and returns nil when it holds. Errors: NotYet
 	// with the reason when it does not, Invalid when it cannot be evaluated.
 	Gate(ctx context.Context, g plan.Gate) error
@@ -246,6 +251,8 @@ type KubeAPI interface {
 	// RolledOut returns nil when all pods of a workload have its latest version and are
 	// available, or when there is no such workload. Errors: NotYet with what is missing.
 	RolledOut(ctx context.Context, w cluster.WorkloadRef) error
+	// TouchAPIEndpoints makes each kube-proxy write the rules of the Service kubernetes again.
+	TouchAPIEndpoints(ctx context.Context) error
 	// SetTaints removes taints from a node and adds others. Errors: NotFound.
 	SetTaints(ctx context.Context, node string, off, on []cluster.Taint) error
 	// SetLabels sets labels of a node. Errors: NotFound.

@@ -154,6 +154,7 @@ func rendered(ctx context.Context, m Machines, bundle secrets.Value, t UpgradeTa
 // except pods of DaemonSets on nodes that are not Ready. Workloads that do not exist are ignored.
 // Errors: NotYet, naming each workload and what it lacks, when the time is over.
 func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
+	late := 0
 	return poll(ctx, "wait for the rollout of bootstrap manifests", k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		api, _, err := k.api(ctx, in.Ref)
 		if err != nil {
@@ -169,8 +170,30 @@ func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
 				return false, apiSilent, err
 			}
 		}
+		if slices.Contains(in.Workloads, kubeProxy) {
+			switch err := touchAPIEndpoints(ctx, api); {
+			case len(lacking) == 0 && (err == nil || fault.Is(err, fault.Unavailable, fault.RateLimited, fault.Ambiguous)):
+				late++
+				return late > lateTouches, "kube-proxy writes its rules", nil
+			case err != nil && len(lacking) > 0 && !fault.Is(err, fault.NotFound): // most clusters do without, so it is only shown
+				lacking = slices.Insert(lacking, 0, err.Error())
+			}
+		}
 		return len(lacking) == 0, strings.Join(firstOf(lacking, mostNames), "; "), nil
 	})
+}
+
+var kubeProxy = cluster.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}
+
+// lateTouches follow the rollout of kube-proxy, whose pods are available before they have written their rules.
+const lateTouches = 10
+
+// touchAPIEndpoints helps a kube-proxy whose predecessor saw the endpoint of an API server go, and not return. In nftables mode
+// that has emptied the endpoint's chain, and Kubernetes 1.33 and 1.34 leave it empty until the endpoints change after the start.
+func touchAPIEndpoints(ctx context.Context, api KubeAPI) error {
+	ctx, cancel := within(ctx, nodeTimeout)
+	defer cancel()
+	return api.TouchAPIEndpoints(ctx)
 }
 
 func rolledOut(ctx context.Context, api KubeAPI, w cluster.WorkloadRef) error {

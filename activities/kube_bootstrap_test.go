@@ -34,12 +34,16 @@ func (k fixtureKube) Bootstrap(context.Context, []byte, cluster.BootstrapOptions
 
 func (k fixtureKube) RolledOut(context.Context, cluster.WorkloadRef) error { return nil }
 
+func (k fixtureKube) TouchAPIEndpoints(context.Context) error { return nil }
+
 // bootFixture is a fixture whose control planes render manifests.
 type bootFixture struct {
 	*clusterFixture
 	rendered string
 	boot     func(manifest string, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error)
 	rollouts map[cluster.WorkloadRef][]error // what looks at a rollout see; the last one stays
+	touches  int
+	touchErr error
 }
 
 func newBootFixture() *bootFixture {
@@ -90,6 +94,13 @@ func (k bootKube) RolledOut(_ context.Context, w cluster.WorkloadRef) error {
 		k.boot.rollouts[w] = checks[1:]
 	}
 	return checks[0]
+}
+
+func (k bootKube) TouchAPIEndpoints(context.Context) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.boot.touches++
+	return k.boot.touchErr
 }
 
 // reach gives the control planes the config of the record.
@@ -253,6 +264,39 @@ func TestWaitRollout(t *testing.T) {
 			wantType(t, err, tc.want, tc.words...)
 		})
 	}
+}
+
+// The endpoints of the API must change after the last new kube-proxy has written its rules.
+func TestWaitRolloutTouchesTheEndpointsOfTheAPI(t *testing.T) {
+	short, denied := fault.New(fault.NotYet, "wait for it", "1 of 3 pods are available"), fault.New(fault.Invalid, "annotate", "a webhook denies it")
+	for name, tc := range map[string]struct {
+		workload cluster.WorkloadRef
+		checks   []error
+		answer   error
+		touches  int
+	}{
+		"during and after the rollout": {proxy, []error{short, short, nil}, nil, 3 + lateTouches},
+		"not for other workloads":      {coreDNS, []error{short, nil}, nil, 0},
+		"a refusal is no failure":      {proxy, []error{short, nil}, denied, 2},
+		"no answer is no refusal":      {proxy, nil, fault.New(fault.Unavailable, "annotate", "no answer"), 1 + lateTouches},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newBootFixture()
+			s.rollouts, s.touchErr = map[cluster.WorkloadRef][]error{tc.workload: tc.checks}, tc.answer
+			wantType(t, do(t, s.upgrades().WaitRollout, WaitRolloutInput{Ref: testRef, Workloads: []cluster.WorkloadRef{tc.workload}}), "")
+			if s.touches != tc.touches {
+				t.Errorf("%d changes, want %d", s.touches, tc.touches)
+			}
+		})
+	}
+	t.Run("a refusal is named", func(t *testing.T) {
+		t.Parallel()
+		s := newBootFixture()
+		s.rollouts, s.touchErr = map[cluster.WorkloadRef][]error{proxy: {short}}, denied
+		err := do(t, s.upgrades().WaitRollout, WaitRolloutInput{Ref: testRef, Workloads: []cluster.WorkloadRef{proxy}})
+		wantType(t, err, fault.NotYet, "a webhook denies it")
+	})
 }
 
 // stage is the fixture's cluster after an upgrade.

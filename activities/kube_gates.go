@@ -77,9 +77,13 @@ type GatesInput struct {
 	Stable time.Duration `json:"stable"`
 	// Node, if set, must be Ready as well.
 	Node string `json:"node,omitempty"`
+	// Target, if set, is that node. Then its components of the control plane and its pods of the DaemonSets in Working
+	// must have started in its current boot, and be ready.
+	Target  UpgradeTarget `json:"target,omitzero"`
+	Working []string      `json:"working,omitempty"`
 }
 
-// WaitGates returns when all gates have held, and the node was Ready, for the time in.Stable. Errors:
+// WaitGates returns when all gates have held, and the node has worked, for the time in.Stable. Errors:
 // NotYet, naming the gate, when the time is over; Invalid, at once, when one cannot be evaluated.
 func (k *Kube) WaitGates(ctx context.Context, in GatesInput) error {
 	hold := stable{need: in.Stable}
@@ -95,7 +99,12 @@ func (k *Kube) WaitGates(ctx context.Context, in GatesInput) error {
 }
 
 func (k *Kube) gatesHold(ctx context.Context, in GatesInput) (missing string, err error) {
-	if in.Node != "" {
+	if in.Target.Node.Address != "" {
+		missing, err := k.serving(ctx, in.Ref, in.Target, in.Working)
+		if err != nil || missing != "" {
+			return in.Node + ": " + missing, err
+		}
+	} else if in.Node != "" {
 		work := NodeWorkInput{Ref: in.Ref, Target: UpgradeTarget{Node: cluster.NodeAddress{Name: in.Node}}}
 		if _, missing, err := k.nodeReady(ctx, work); err != nil || missing != "" {
 			return in.Node + ": " + missing, err

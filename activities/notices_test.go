@@ -290,8 +290,8 @@ func TestKeptAlertOutlastsErrors(t *testing.T) {
 				},
 			}
 			var s testsuite.WorkflowTestSuite
-			env := s.NewTestWorkflowEnvironment()
-			env.SetWorkerOptions(worker.Options{Interceptors: []interceptor.WorkerInterceptor{&Boundary{}}})
+			env := s.NewTestWorkflowEnvironment().SetTestTimeout(time.Minute)
+			env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&Boundary{}}})
 			env.RegisterActivity(n.SendNotice)
 			env.ExecuteWorkflow(func(ctx workflow.Context) error {
 				return workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{

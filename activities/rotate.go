@@ -41,9 +41,6 @@ type RotatingSecrets interface {
 	// KubernetesCA returns the certificate of a bundle's authority, as PEM, and TokenKey the id of its service account key.
 	KubernetesCA(bundle secrets.Value) ([]byte, error)
 	TokenKey(bundle secrets.Value) (string, error)
-	// StaticPods returns the version of the secrets with which a control plane runs its static pods. Errors as of Machines.Probe;
-	// NotYet while it has none.
-	StaticPods(ctx context.Context, bundle secrets.Value, address string) (string, error)
 	// KubeletSigned reports whether a node's kubelet has a certificate of the bundle's authority. Errors as of Machines.Probe.
 	KubeletSigned(ctx context.Context, bundle secrets.Value, address string) (bool, error)
 }

@@ -72,7 +72,7 @@ func (p proof) check(ctx context.Context) (string, error) {
 	if t.Role != cluster.RoleControlPlane {
 		return "", nil
 	}
-	if missing, err := p.staticPods(ctx); err != nil || missing != "" {
+	if missing, err := p.Kube.serving(ctx, p.in.Ref, t, nil); err != nil || missing != "" {
 		return missing, err
 	}
 	switch p.Secret {
@@ -127,39 +127,6 @@ func (p proof) kubelet(ctx context.Context) (string, error) {
 		return "its kubelet has a certificate of the old authority", nil
 	}
 	return "", err
-}
-
-// staticPods checks that the control plane's components run with the secrets that the node has now.
-func (p proof) staticPods(ctx context.Context) (string, error) {
-	t := p.in.Target
-	reading, cancel := within(ctx, factsTimeout)
-	defer cancel()
-	want, err := p.Secrets.StaticPods(reading, p.bundle, t.Node.Address)
-	if err != nil {
-		return "its machine API does not tell the version of its secrets", err
-	}
-	api, _, err := p.Kube.api(ctx, p.in.Ref)
-	if err != nil {
-		return "", err
-	}
-	for _, component := range []string{plan.ComponentAPIServer, plan.ComponentControllerManager, plan.ComponentScheduler} {
-		asking, cancel := within(ctx, nodeTimeout)
-		pod, err := api.StaticPod(asking, t.Node.Name, component)
-		cancel()
-		switch {
-		case fault.Is(err, fault.NotFound) && component != plan.ComponentAPIServer:
-			continue // a machine config can switch these off
-		case fault.Is(err, fault.NotFound):
-			return "its " + component + " has no pod", nil
-		case err != nil:
-			return apiSilent, err
-		case pod.SecretsVersion != want:
-			return fmt.Sprintf("its %s runs with version %s of its secrets, the node has %s", component, pod.SecretsVersion, want), nil
-		case !pod.Ready:
-			return "its " + component + " is not ready", nil
-		}
-	}
-	return "", nil
 }
 
 // tokenKeys checks which keys the node's API server accepts, and with which it signs.

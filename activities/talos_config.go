@@ -29,13 +29,13 @@ type ApplyConfigResult struct {
 	BootID string `json:"bootID,omitempty"`
 }
 
-// ApplyMachineConfig renders the config of a node and applies it unless the node has it: at once if
-// the node accepts it without a reboot, else staged for the next boot. It updates the taints of the
-// Node object, too. Unless the config is staged, it returns when the node reports it. While the
-// access of administrators is being removed, the node first tries the config, and keeps it only if
-// this worker can still connect. Safe to repeat. Errors: Invalid, naming the field, when the config
-// cannot be rendered or the node refuses it; Unsafe when the worker could not connect and the node
-// restored its previous config.
+// ApplyMachineConfig renders the config of a node and applies it unless the node runs it and has
+// no other one staged: at once if the node accepts it without a reboot, else staged for the next
+// boot. It updates the taints of the Node object, too. Unless the config is staged, it returns when
+// the node reports it. While the access of administrators is being removed, the node first tries a
+// config that needs no reboot, and keeps it only if this worker can still connect. Safe to repeat.
+// Errors: Invalid, naming the field, when the config cannot be rendered or the node refuses it;
+// Unsafe when the worker could not connect and the node restored its previous config.
 func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (ApplyConfigResult, error) {
 	var out ApplyConfigResult
 	r, bundle, err := openRenderer(ctx, a.Store, a.Configs, in.Ref, in.Stage)
@@ -79,8 +79,8 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		call, cancel := within(ctx, factsTimeout)
 		defer cancel()
 		if f.ConfigSHA256 == out.SHA256 {
-			out.Changed = sent
-			return true, "has it", apply.keep(call)
+			out.Changed = sent || f.NextConfigSHA256 != ""
+			return true, "has it", apply.keep(call, f)
 		}
 		out.BootID = f.BootID
 		staged, err := apply.send(call)
@@ -150,10 +150,11 @@ func (g *configChange) send(ctx context.Context) (staged bool, err error) {
 	return false, err
 }
 
-// keep confirms a config on trial. Each call has a new connection, so its success proves that the
-// worker has access.
-func (g *configChange) keep(ctx context.Context) error {
-	if !g.tries {
+// keep makes the running config that of the next boot, too: it confirms a trial, and replaces what a
+// cancelled change has staged. Each call has a new connection, so its success proves that the worker
+// has access.
+func (g *configChange) keep(ctx context.Context, f cluster.NodeFacts) error {
+	if !g.tries && f.NextConfigSHA256 == "" {
 		return nil
 	}
 	return g.control.Apply(ctx, g.bundle, g.node.Address, g.config, false)

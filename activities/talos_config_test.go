@@ -43,6 +43,33 @@ func TestApplyMachineConfig(t *testing.T) {
 	}
 }
 
+// A change was staged, cancelled before the reboot, and taken back. The node differs until the staged config is gone.
+func TestStagedConfigIsTakenBack(t *testing.T) {
+	s := newFixture()
+	u := s.upgrades()
+	n := s.nodes[workers[0].Node.Address]
+	in := ApplyConfigInput{NodeWorkInput: workOn(workers[0])}
+	differs := func() bool {
+		seen, err := act(t, u.ObserveNodes, ObserveNodesInput{Ref: testRef, Nodes: workers[:1]})
+		wantType(t, err, "")
+		return seen.Nodes[0].ConfigSHA256 != seen.Nodes[0].WantSHA256
+	}
+	wanted, err := act(t, u.ApplyMachineConfig, in)
+	wantType(t, err, "")
+	n.staged = digestOf("cancelled")
+	if !differs() {
+		t.Error("the staged config is not noticed")
+	}
+	out, err := act(t, u.ApplyMachineConfig, in)
+	wantType(t, err, "")
+	if !out.Changed || out.Staged || differs() {
+		t.Errorf("%+v after %v", out, s.calls)
+	}
+	if n.boot(); n.facts.ConfigSHA256 != wanted.SHA256 {
+		t.Error("the node has booted with the cancelled config")
+	}
+}
+
 // A rotation of secrets leaves a node the versions that it has, as an upgrade that is not finished may have changed some.
 func TestApplyMachineConfigKeepsVersions(t *testing.T) {
 	s := newFixture()

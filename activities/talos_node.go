@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -88,60 +89,85 @@ func (a *Talos) PullComponentImages(ctx context.Context, in PullComponentsInput)
 	return nil
 }
 
-// InstallInput names an installer image.
+// InstallInput names an installer image and the boot in which to install it.
 type InstallInput struct {
 	NodeWorkInput
 	Image string `json:"image"`
+	// BootID is empty in the runs of an older Ichor, which do not read the result.
+	BootID string `json:"bootID,omitempty"`
 }
 
-// InstallTalos installs a system in the slot of a node that is not booted. The running system does
-// not change, so it is safe to repeat. It waits while an earlier attempt still installs, and pulls
-// the image again if the node has deleted it. Errors: Invalid and Unsafe when the installer
-// refuses, Unavailable when a later attempt may succeed.
-func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) error {
+// installCalls is how many calls may end without an installation and without an exit code. Talos has no code that
+// tells a broken connection from an installer that it cannot start.
+const installCalls = 3
+
+// InstallTalos makes a system the one that a node boots next. It installs at most once in a boot, since a second
+// installation would replace the system to roll back to; the result says if there is an earlier one. It waits while
+// an installer runs, and pulls the image again if the node has deleted it. Errors: Invalid and Unsafe when the
+// installer fails or does not start.
+func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.Installation, err error) {
 	_, bundle, err := open(ctx, a.Store, in.Ref)
 	if err != nil {
-		return err
+		return out, err
 	}
+	op := "install " + in.Image + " on " + in.Target.Node.Name
 	report, stop := progress(ctx, "installing "+in.Image)
 	defer stop()
-	var failed error
-	pulled := false
-	err = poll(ctx, "install "+in.Image+" on "+in.Target.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		failed = a.Machines.Install(ctx, bundle, in.Target.Node.Address, in.Image, report)
+	pulled, calls := false, 0
+	err = poll(ctx, op, a.Timing.Poll, func(ctx context.Context) (_ bool, _ string, err error) {
+		out, err = a.Machines.Install(ctx, bundle, in.Target.Node.Address, in.Image, in.BootID, report)
 		switch {
-		case fault.Is(failed, fault.Conflict):
-			return false, "another installation runs there", failed
-		case fault.Is(failed, fault.NotFound) && !pulled:
-			pulled = true
-			failed = a.Machines.Pull(ctx, bundle, in.Target.Node.Address, in.Image, cluster.SystemImage, report)
-			return failed != nil, "pulled the image again", nil
+		case fault.Is(err, fault.Conflict):
+			return false, "an installer runs there", err
+		case fault.Is(err, fault.NotFound) && !pulled:
+			err = a.Machines.Pull(ctx, bundle, in.Target.Node.Address, in.Image, cluster.SystemImage, report)
+			pulled = err == nil
+			return false, "pulling the image again", err
+		case fault.Is(err, fault.Ambiguous):
+			if calls++; calls < installCalls {
+				return false, "the installer's result is not known: " + reasonOf(err), nil
+			}
+			return false, "", fault.New(fault.Unsafe, op, "%d calls have failed: %s; check the node's free space and the connection to it, or replace the node",
+				calls, reasonOf(err))
+		case err == nil && in.BootID == "" && out.Version != "" && out.Version != tagOf(in.Image):
+			return false, "", fault.New(fault.Unsafe, op, "it has installed %s and not booted it; resume the upgrade, which takes that back", out.Version)
 		}
-		return true, "", nil // the workflow repeats a failed installation after a pause
+		return err == nil, "", err
 	})
-	if err != nil {
-		return err
-	}
-	return failed
+	return out, err
 }
 
-// restart ends the boot with the given id, once, by the call do. It repeats the call until it is
-// accepted, and returns when the node has another boot id. After a lost answer it observes the node
-// for a while before it calls again.
-//
-// Talos confirms a reboot before it knows whether another operation locks the node, so an accepted
-// call may have no effect. With again, the node is observed after an accepted call, too.
-func (a *Talos) restart(ctx context.Context, in NodeWorkInput, op, bootID string, again bool, do func(context.Context, secrets.Value) error) error {
+// restartCall is a call that ends a boot.
+type restartCall struct {
+	op string
+	do func(context.Context, secrets.Value) error
+	// watch is how long a node is observed after a call that it may have got, before it is called again.
+	watch time.Duration
+	// again means that the node is observed after an accepted call, too: Talos confirms a reboot
+	// before it knows whether another operation locks the node.
+	again bool
+}
+
+// staleAfter is how long the state of a node is a reason for a call. Talos' calls name no boot, so a
+// worker that was suspended in between would end the next one.
+const staleAfter = 2 * factsTimeout
+
+// restart ends the boot with the given id, once. It repeats the call until it is accepted, and
+// returns when the node has another boot id. After a lost answer, and in a later attempt, it
+// observes the node before it calls.
+func (a *Talos) restart(ctx context.Context, in NodeWorkInput, bootID string, c restartCall) error {
 	if bootID == "" {
-		return fault.New(fault.Internal, op, "the id of the current boot is not known")
+		return fault.New(fault.Internal, c.op, "the id of the current boot is not known")
 	}
 	_, bundle, err := open(ctx, a.Store, in.Ref)
 	if err != nil {
 		return err
 	}
-	var asked time.Time // when the last call was sent
+	asked := calledBefore(ctx) // when the last call was sent
 	accepted := false
-	return poll(ctx, op+" "+in.Target.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	return poll(ctx, c.op+" "+in.Target.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		ctx, cancel := context.WithTimeout(ctx, staleAfter)
+		defer cancel()
 		f, err := facts(ctx, a.Machines, bundle, in.Target)
 		switch {
 		case fault.Is(err, fault.Unavailable) && accepted:
@@ -154,12 +180,12 @@ func (a *Talos) restart(ctx context.Context, in NodeWorkInput, op, bootID string
 			return true, "has rebooted", nil
 		case slices.Contains(goingDown, f.Stage):
 			return true, "is " + f.Stage, nil
-		case !asked.IsZero() && time.Since(asked) < a.Timing.settle():
+		case time.Since(asked) < c.watch:
 			return false, "watching whether it goes down", nil
 		}
-		err = do(ctx, bundle)
+		err = c.do(ctx, bundle)
 		switch {
-		case err == nil && !again:
+		case err == nil && !c.again:
 			return true, "accepted", nil
 		case err == nil:
 			asked, accepted = time.Now(), true
@@ -173,7 +199,7 @@ func (a *Talos) restart(ctx context.Context, in NodeWorkInput, op, bootID string
 }
 
 // goingDown are the stages, as Talos names them, of a node that is about to restart.
-var goingDown = []string{"rebooting", "shutting down", "upgrading"}
+var goingDown = []string{"rebooting", shuttingDown, "upgrading"}
 
 // RebootInput names a node and the id of the boot to end.
 type RebootInput struct {
@@ -185,21 +211,21 @@ type RebootInput struct {
 // RebootNode reboots a node once: if it has another boot id than the given one, it has rebooted
 // already. It returns when the reboot has begun; WaitBooted waits for its end.
 func (a *Talos) RebootNode(ctx context.Context, in RebootInput) error {
-	return a.restart(ctx, in.NodeWorkInput, "reboot", in.BootID, true, func(ctx context.Context, bundle secrets.Value) error {
-		mode := in.Mode
-		if mode == "" {
-			mode = cluster.RebootDefault
-		}
-		return a.Machines.Reboot(ctx, bundle, in.Target.Node.Address, mode)
-	})
+	reboot := func(ctx context.Context, bundle secrets.Value) error {
+		return a.Machines.Reboot(ctx, bundle, in.Target.Node.Address, cmp.Or(in.Mode, cluster.RebootDefault))
+	}
+	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "reboot", do: reboot, watch: a.Timing.settle(), again: true})
 }
 
-// RollbackNode makes a node boot its other slot, once, as RebootNode. Errors: Unsafe when that slot
-// is empty.
+// RollbackNode makes a node boot its other slot, once, as RebootNode. A second call would switch
+// back, and the first shows no effect for up to a minute while Talos ends another sequence. So the
+// node is observed for longer than that and staleAfter together. Errors: Unsafe when that slot is
+// empty.
 func (a *Talos) RollbackNode(ctx context.Context, in RebootInput) error {
-	return a.restart(ctx, in.NodeWorkInput, "roll back", in.BootID, false, func(ctx context.Context, bundle secrets.Value) error {
+	rollback := func(ctx context.Context, bundle secrets.Value) error {
 		return a.Machines.Rollback(ctx, bundle, in.Target.Node.Address)
-	})
+	}
+	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "roll back", do: rollback, watch: 5 * a.Timing.settle()})
 }
 
 // WholeUpgradeInput names a node, the installer image and the id of the boot to end.
@@ -212,9 +238,11 @@ type WholeUpgradeInput struct {
 // UpgradeTalosWhole makes a node with Talos before 1.13 drain, install and reboot by itself, once,
 // as RebootNode.
 func (a *Talos) UpgradeTalosWhole(ctx context.Context, in WholeUpgradeInput) error {
-	return a.restart(ctx, in.NodeWorkInput, "upgrade", in.BootID, false, func(ctx context.Context, bundle secrets.Value) error {
+	// The node pulls the image before it answers, which may take longer than staleAfter.
+	upgrade := func(_ context.Context, bundle secrets.Value) error {
 		return a.Machines.UpgradeWhole(ctx, bundle, in.Target.Node.Address, in.Image)
-	})
+	}
+	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "upgrade", do: upgrade, watch: a.Timing.settle()})
 }
 
 // WaitBootedInput names a node and the versions that it must run.

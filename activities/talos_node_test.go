@@ -13,6 +13,7 @@ import (
 )
 
 func TestInstallTalos(t *testing.T) {
+	lost := fault.New(fault.Ambiguous, "install", "the stream broke")
 	for _, tc := range []struct {
 		name  string
 		errs  []error
@@ -29,7 +30,9 @@ func TestInstallTalos(t *testing.T) {
 			fault.New(fault.NotFound, "install", "pull it first"),
 			fault.New(fault.Invalid, "pull", "there is no image"),
 		}, want: fault.Invalid, calls: 1},
-		{name: "leaves pauses to the workflow", errs: []error{fault.New(fault.Unavailable, "install", "IO error")}, want: fault.Unavailable, calls: 1},
+		{name: "no answer at first", errs: []error{fault.New(fault.Unavailable, "dial", "refused")}, calls: 2},
+		{name: "asks again after a lost answer", errs: []error{lost, lost}, calls: 3},
+		{name: "never an exit code", errs: []error{lost, lost, lost}, want: fault.Unsafe, calls: 3},
 		{name: "refused for its version", errs: []error{fault.New(fault.Unsafe, "install", "exit code 4")}, want: fault.Unsafe, calls: 1},
 		{name: "no such image", errs: []error{fault.New(fault.Invalid, "install", "exit code 2")}, want: fault.Invalid, calls: 1},
 	} {
@@ -44,7 +47,7 @@ func TestInstallTalos(t *testing.T) {
 				tc.errs = tc.errs[1:]
 				return err
 			}
-			err := do(t, s.upgrades().InstallTalos, InstallInput{NodeWorkInput: workOn(workers[0]), Image: "img"})
+			_, err := act(t, s.upgrades().InstallTalos, InstallInput{NodeWorkInput: workOn(workers[0]), Image: "img"})
 			wantType(t, err, tc.want)
 			if got := s.count("install img"); got != tc.calls {
 				t.Errorf("%d calls, want %d", got, tc.calls)
@@ -54,8 +57,8 @@ func TestInstallTalos(t *testing.T) {
 	t.Run("busy for ever", func(t *testing.T) {
 		s := newFixture()
 		s.hook = func(string, string, bool) error { return fault.New(fault.Conflict, "install", "busy") }
-		err := do(t, s.upgrades().InstallTalos, InstallInput{NodeWorkInput: workOn(workers[0]), Image: "img"})
-		wantType(t, err, fault.NotYet, "another installation runs there")
+		_, err := act(t, s.upgrades().InstallTalos, InstallInput{NodeWorkInput: workOn(workers[0]), Image: "img"})
+		wantType(t, err, fault.NotYet, "an installer runs there")
 	})
 }
 

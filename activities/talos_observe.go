@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// factsTimeout limits reading the state of a node: five small reads over one connection. It is
+// factsTimeout limits reading the state of a node: a few small reads over one connection. It is
 // shorter than any sensible heartbeat timeout.
 const factsTimeout = 15 * time.Second
 
@@ -28,6 +28,8 @@ type ObserveNodesInput struct {
 	Nodes  []UpgradeTarget    `json:"nodes"`
 	Stage  *PinnedStage       `json:"leg,omitempty"`
 	Wanted cluster.Components `json:"wanted,omitzero"`
+	// Pods asks for the DaemonSets that work on each node.
+	Pods bool `json:"pods,omitempty"`
 }
 
 // ObserveNodesResult is the state of nodes, in the order of the input.
@@ -58,7 +60,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 	}
 	out.Nodes = make([]plan.UpgradeNode, len(in.Nodes))
 	err = each(in.Nodes, func(i int, t UpgradeTarget) error {
-		n, taints := a.observe(ctx, bundle, t)
+		n, f := a.observe(ctx, bundle, t)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -67,10 +69,16 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		case t.Role == cluster.RoleControlPlane:
 			n.Leader, n.LeftEtcd = a.etcdRole(ctx, bundle, t)
 		default:
-			n.EvictFor = evicting(without(taintsOf(r.rec.Spec, t.Group), taints))
+			n.EvictFor = evicting(without(taintsOf(r.rec.Spec, t.Group), f.Taints))
 		}
 		if o, ok := objects[t.Node.Name]; ok {
 			n.Cordoned, n.NodeReady = o.Cordoned, o.Ready
+			if in.Pods {
+				var err error
+				if n.Working, err = a.Kube.workingDaemonSets(ctx, in.Ref, t.Node.Name); err != nil {
+					return err
+				}
+			}
 		}
 		config, _, err := r.config(ctx, t.Role, t.Group, t.Node.Name, in.Wanted)
 		if err != nil {
@@ -78,6 +86,9 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		}
 		if n.WantSHA256, err = a.Configs.Digest(config); err != nil {
 			return err
+		}
+		if n.ConfigSHA256 == n.WantSHA256 { // a node that has another one staged would lose it at its next boot
+			n.ConfigSHA256 = cmp.Or(f.NextConfigSHA256, n.ConfigSHA256)
 		}
 		// A node is up to date with its group's own image, or with one that is equivalent in this
 		// cloud.
@@ -94,8 +105,8 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 	return out, nil
 }
 
-// observe reads the state of one node, and the taints in its config. An error becomes its Problem.
-func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t UpgradeTarget) (plan.UpgradeNode, []cluster.Taint) {
+// observe reads the state of one node. An error becomes its Problem.
+func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t UpgradeTarget) (plan.UpgradeNode, cluster.NodeFacts) {
 	f, err := facts(ctx, a.Machines, bundle, t)
 	n := nodeOf(t, f)
 	switch {
@@ -107,7 +118,7 @@ func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t UpgradeTarg
 	case f.Version == "":
 		n.Problem = "does not say which version it runs"
 	}
-	return n, f.Taints
+	return n, f
 }
 
 // facts reads the state of one node.

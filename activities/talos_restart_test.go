@@ -129,12 +129,22 @@ func TestRebootTwiceAtOnce(t *testing.T) {
 	s := newFixture()
 	u := s.upgrades()
 	n := s.nodes[workers[0].Node.Address]
-	// Talos refuses a second call while a sequence runs.
+	// The other calls find the node down.
+	var calling sync.Mutex // held from the check until the node has rebooted
 	s.hook = func(method, _ string, after bool) error {
+		switch {
+		case method != "reboot powercycle":
+			return nil
+		case after:
+			calling.Unlock()
+			return nil
+		}
+		calling.Lock()
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if method == "reboot powercycle" && !after && n.boots > 0 {
-			return fault.New(fault.Conflict, "reboot", "a sequence runs")
+		if n.boots > 0 {
+			calling.Unlock()
+			return fault.New(fault.Unavailable, "dial", "refused")
 		}
 		return nil
 	}

@@ -69,7 +69,7 @@ func (a *Talos) stop(ctx context.Context, bundle secrets.Value, have accountView
 		return "", nil // off; other errors are answers
 	case err != nil:
 		return "", err
-	case slices.Contains(goingDown, f.Stage):
+	case f.Stage == shuttingDown: // a node that reboots would come back; a shutdown takes the place of any other sequence
 		return t.Node.Name, nil
 	}
 	err = a.Machines.Shutdown(ctx, bundle, t.Node.Address)
@@ -78,3 +78,6 @@ func (a *Talos) stop(ctx context.Context, bundle secrets.Value, have accountView
 	}
 	return t.Node.Name, err
 }
+
+// shuttingDown is the stage, as Talos names it, of a node that turns itself off.
+const shuttingDown = "shutting down"

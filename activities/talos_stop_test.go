@@ -31,6 +31,19 @@ func TestStopControlPlanesAtEveryMoment(t *testing.T) {
 	})
 }
 
+// A node that reboots is silent for a while, and then runs etcd again. So it gets the call, too.
+func TestStopControlPlanesThatGoDown(t *testing.T) {
+	for stage, calls := range map[string]int{"rebooting": 1, "upgrading": 1, shuttingDown: 0} {
+		s := newFixture()
+		s.nodes[planes[0].Node.Address].facts.Stage = stage
+		s.tick = func(n *fakeNode) { n.err = fault.New(fault.Unavailable, "dial", "it is down") }
+		wantType(t, do(t, s.upgrades().StopControlPlanes, StopControlPlanesInput{Ref: testRef, Nodes: planes[:1]}), "")
+		if got := s.count("shutdown"); got != calls {
+			t.Errorf("%s: %d calls, want %d", stage, got, calls)
+		}
+	}
+}
+
 // The machine of an old control plane is gone, or has another address, and a new one has
 // its address: only the old one is turned off.
 func TestStopControlPlanesSparesWhoHasTheirAddress(t *testing.T) {

@@ -33,10 +33,7 @@ func (s *server) answers(t *testing.T, location string, found func() (api.CheckA
 		}
 		return found()
 	}, workflow.RegisterOptions{Name: api.TypeCheckAccount})
-	if err := w.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(w.Stop)
+	s.runWorker(t, w)
 }
 
 func TestDoctorAndPlanAskTheAccount(t *testing.T) {

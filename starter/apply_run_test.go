@@ -72,7 +72,7 @@ func runFakeApply(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 // newWorker runs fakes of all workflows that ichor apply and plans start.
 func (s *server) newWorker(t *testing.T) {
 	t.Helper()
-	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second})
+	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(runFakeApply, workflow.RegisterOptions{Name: api.TypeApplyCluster})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.UpgradeInput) (api.UpgradeResult, error) {
 		in.PlanOnly = true
@@ -80,10 +80,7 @@ func (s *server) newWorker(t *testing.T) {
 	}, workflow.RegisterOptions{Name: api.TypePlanCluster})
 	w.RegisterWorkflowWithOptions(fakeDrift, workflow.RegisterOptions{Name: api.TypeCheckDrift})
 	w.RegisterWorkflowWithOptions(fakeAccount(api.LaterTypes...), workflow.RegisterOptions{Name: api.TypeCheckAccount})
-	if err := w.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(w.Stop)
+	s.runWorker(t, w)
 }
 
 // applied returns the input of the running ApplyCluster.
@@ -230,12 +227,20 @@ func TestInterruptedPlansEnd(t *testing.T) {
 	s := startServer(t)
 	s.searchAttributes(t)
 	recorded(t, specNamed(t, "demo"))
-	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second})
+	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(fakeAccount(api.LaterTypes...), workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	began, ended := make(chan string, 1), make(chan struct{}, 1)
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, _ api.UpgradeInput) (api.UpgradeResult, error) {
-		if !workflow.IsReplaying(ctx) {
-			began <- workflow.GetInfo(ctx).WorkflowExecution.ID
+		// The run may begin before the command hears of it. It has when it asks for the progress.
+		id := workflow.GetInfo(ctx).WorkflowExecution.ID
+		if err := workflow.SetQueryHandler(ctx, api.QueryProgress, func() (api.Progress, error) {
+			select {
+			case began <- id:
+			default:
+			}
+			return api.Progress{}, nil
+		}); err != nil {
+			return api.UpgradeResult{}, err
 		}
 		ctx.Done().Receive(ctx, nil)
 		select { // the code may run again for a query
@@ -244,10 +249,7 @@ func TestInterruptedPlansEnd(t *testing.T) {
 		}
 		return api.UpgradeResult{}, ctx.Err()
 	}, workflow.RegisterOptions{Name: api.TypePlanCluster})
-	if err := w.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(w.Stop)
+	s.runWorker(t, w)
 	c := s.ichor(t, "upgrade", "demo", "--plan")
 	select {
 	case id := <-began:

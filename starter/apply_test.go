@@ -20,17 +20,14 @@ import (
 // applyWorker runs fakes of the workflows that ichor apply starts with workers of an earlier release. Its ProvisionCluster waits for the signal resume.
 func (s *server) applyWorker(t *testing.T) {
 	t.Helper()
-	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second})
+	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(runFakeUpgrade, workflow.RegisterOptions{Name: api.TypeRollingUpgrade})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.ProvisionInput) (api.ProvisionResult, error) {
 		workflow.GetSignalChannel(ctx, api.SignalResume).Receive(ctx, nil)
 		return api.ProvisionResult{Message: "made " + in.Metadata.Name}, nil
 	}, workflow.RegisterOptions{Name: api.TypeProvisionCluster})
 	w.RegisterWorkflowWithOptions(fakeAccount(), workflow.RegisterOptions{Name: api.TypeCheckAccount})
-	if err := w.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(w.Stop)
+	s.runWorker(t, w)
 }
 
 // upgradeInput is the input of the running upgrade of demo.

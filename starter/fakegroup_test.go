@@ -3,6 +3,7 @@ package starter
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -136,16 +137,23 @@ func fakeProvision(ctx workflow.Context, image string) error {
 }
 
 // groupWorker runs the fake workflows until it is stopped.
-func (s *server) groupWorker(t *testing.T) worker.Worker {
+func (s *server) groupWorker(t *testing.T) (stop func()) {
 	t.Helper()
-	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
+	// The SDK leaves polls of a stopped worker open and works on what they bring, unless its connection is closed.
+	c, err := client.NewLazyClient(client.Options{HostPort: s.addr, Logger: quiet})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := worker.New(c, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(runFakeGroup, workflow.RegisterOptions{Name: api.TypeScaleNodeGroup})
 	w.RegisterWorkflowWithOptions(fakeImage, workflow.RegisterOptions{Name: api.TypeHoldImage})
 	w.RegisterWorkflowWithOptions(fakeProvision, workflow.RegisterOptions{Name: api.TypeProvisionCluster})
 	if err := w.Start(); err != nil {
 		t.Fatal(err)
 	}
-	return w
+	stop = sync.OnceFunc(func() { w.Stop(); c.Close() })
+	t.Cleanup(stop)
+	return stop
 }
 
 // member is one machine of a fake group.
@@ -193,6 +201,10 @@ func (s *server) becomes(t *testing.T, group string, status api.GroupStatus) {
 		t.Fatal(err)
 	}
 	if err := s.client.SignalWorkflow(t.Context(), g.workflowID(), "", "become", status); err != nil {
+		t.Fatal(err)
+	}
+	// A query is answered after earlier signals. An update would overtake one that is in the same workflow task.
+	if _, err := s.client.QueryWorkflow(t.Context(), g.workflowID(), "", api.QueryGroup); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -187,10 +187,7 @@ func (s *server) upgradeWorker(t *testing.T) {
 	w.RegisterWorkflowWithOptions(runFakeUpgrade, workflow.RegisterOptions{Name: api.TypeRollingUpgrade})
 	w.RegisterWorkflowWithOptions(fakeImage, workflow.RegisterOptions{Name: api.TypeProvisionCluster})
 	w.RegisterWorkflowWithOptions(fakeAccount(), workflow.RegisterOptions{Name: api.TypeCheckAccount})
-	if err := w.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(w.Stop)
+	s.runWorker(t, w)
 }
 
 // rolls sets the nodes of a fake upgrade.

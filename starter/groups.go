@@ -93,9 +93,9 @@ func newGroup(a *app) *cobra.Command {
 	}
 }
 
-// runningGroups lists the groups that run, of one cluster or of all, by name.
+// runningGroups lists the groups that run or have just ended, of one cluster or of all, by name.
 func runningGroups(ctx context.Context, t client.Client, only string) ([]groupName, error) {
-	query := "IchorKind = 'group' AND " + api.RunningGroups
+	query := "IchorKind = 'group' AND " + api.ListedGroups(time.Now())
 	if only != "" {
 		query += " AND IchorCluster = '" + only + "'"
 	}

@@ -3,12 +3,16 @@ package starter
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	commonpb "go.temporal.io/api/common/v1"
 	enumspb "go.temporal.io/api/enums/v1"
 	querypb "go.temporal.io/api/query/v1"
 	"go.temporal.io/api/serviceerror"
+	workflowpb "go.temporal.io/api/workflow/v1"
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/workflows/api"
@@ -47,5 +51,24 @@ func TestMemosAreCounted(t *testing.T) {
 	}
 	if diff := cmp.Diff(counts{Ready: 3, Creating: 5, Failed: 1, Deleting: 1}, countMemo(m)); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// betweenRuns has indexed the ends of two runs of a group, and not yet the start of the third.
+type betweenRuns struct{ client.Client }
+
+func (betweenRuns) ListWorkflow(_ context.Context, r *workflowservice.ListWorkflowExecutionsRequest) (*workflowservice.ListWorkflowExecutionsResponse, error) {
+	var out workflowservice.ListWorkflowExecutionsResponse
+	if strings.Contains(r.GetQuery(), "OR ExecutionStatus = 'ContinuedAsNew'") {
+		run := &workflowpb.WorkflowExecutionInfo{Execution: &commonpb.WorkflowExecution{WorkflowId: "cluster/demo/group/worker"}}
+		out.Executions = append(out.Executions, run, run)
+	}
+	return &out, nil
+}
+
+func TestAGroupBetweenRunsIsListedOnce(t *testing.T) {
+	names, err := runningGroups(t.Context(), betweenRuns{}, "demo")
+	if err != nil || len(names) != 1 || names[0].String() != "demo/worker" {
+		t.Errorf("groups %v, error %v", names, err)
 	}
 }

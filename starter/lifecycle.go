@@ -32,6 +32,8 @@ type lifecycle struct {
 	Origin *api.SpecOrigin `json:"origin,omitempty"`
 	// phase is the cluster's, as the run has it in its search attributes; empty if that is not known.
 	phase cluster.Phase
+	// children are the workflows that it has started and that still run.
+	children []*workflowpb.PendingChildExecutionInfo
 }
 
 // runsAs is the workflow type whose steps, queries and requests the run has.
@@ -65,6 +67,7 @@ func describe(ctx context.Context, c client.Client, name string) (*lifecycle, er
 		return nil, temporalFault("look for runs of cluster "+name, err)
 	}
 	l := lifecycleOf(d.GetWorkflowExecutionInfo())
+	l.children = d.GetPendingChildren()
 	return &l, nil
 }
 
@@ -176,5 +179,5 @@ func progressOf(ctx context.Context, c client.Client, name, runID string) (api.P
 	return p, v.Get(&p)
 }
 
-// queryTimeout is longer than a busy worker takes to answer.
-const queryTimeout = 5 * time.Second
+// queryTimeout is twice the time that a busy worker has to answer: the SDK gives a call half of what its context has left.
+const queryTimeout = 10 * time.Second

@@ -50,7 +50,7 @@ func TestPlanDuringAnOperation(t *testing.T) {
 		rec.GroupWorkflows = append(rec.GroupWorkflows, cluster.GroupID("demo", "general"))
 	})
 	s.searchAttributes(t)
-	w := s.groupWorker(t)
+	stopWorker := s.groupWorker(t)
 	for group, size := range map[string]int{cluster.ControlPlaneGroup: 3, "general": 2} {
 		status := workerGroup("demo", group, size)
 		if group == "general" {
@@ -70,7 +70,7 @@ func TestPlanDuringAnOperation(t *testing.T) {
 		api.TypeRollingUpgrade); err != nil {
 		t.Fatal(err)
 	}
-	w.Stop()
+	stopWorker()
 
 	edit(t, file, "version: v1.13.5", "version: v1.14.1", "max: 6", "max: 1")
 	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "drains and reboots 5 nodes", "drains and deletes 1 machine: the group has 2; ichor upgrade keeps them",

@@ -24,16 +24,14 @@ func TestScaling(t *testing.T) {
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
 	s.ichor(t, "groups").wants(t, exitUnavailable, "has no search attributes of Ichor; start ichor-worker")
 	s.searchAttributes(t)
-	w := s.groupWorker(t)
-	running := true
-	t.Cleanup(func() {
-		if running {
-			w.Stop()
-		}
-	})
+	stopWorker := s.groupWorker(t)
 	s.group(t, workerGroup("demo", "worker", 2))
 	s.group(t, workerGroup("demo", "other", 1))
 	s.group(t, workerGroup("prod", "worker", 1))
+	until(t, "all groups are listed", func() bool {
+		r, err := s.client.ListWorkflow(t.Context(), &workflowservice.ListWorkflowExecutionsRequest{})
+		return err == nil && len(r.GetExecutions()) == 3
+	})
 
 	t.Run("asked, answered", func(t *testing.T) {
 		c := s.ichor(t, "scale", "demo/worker", "--to", "4", "--reason", "more load")
@@ -51,9 +49,12 @@ func TestScaling(t *testing.T) {
 		for range 2 {
 			s.ichor(t, "scale", "demo/other", "--by", "1", "--request-id", "r-1").wants(t, exitOK, "the target is 2 (request r-1)")
 		}
-		if err := s.client.SignalWorkflow(t.Context(), cluster.GroupID("demo", "other"), "", "forget", nil); err != nil {
+		id := cluster.GroupID("demo", "other")
+		run := s.client.GetWorkflow(t.Context(), id, "").GetRunID()
+		if err := s.client.SignalWorkflow(t.Context(), id, "", "forget", nil); err != nil {
 			t.Fatal(err)
 		}
+		until(t, "another run begins", func() bool { return s.client.GetWorkflow(t.Context(), id, "").GetRunID() != run })
 		s.ichor(t, "scale", "demo/other", "--by", "1", "--request-id", "r-1").wants(t, exitOK, "the target is 2 (request r-1)")
 	})
 
@@ -84,8 +85,7 @@ func TestScaling(t *testing.T) {
 	t.Run("no worker answers", func(t *testing.T) {
 		s.become(t, "prod/worker", 2)
 		s.ichor(t, "scale", "prod/worker", "--to", "1").wants(t, exitOK)
-		w.Stop()
-		running = false
+		stopWorker()
 		s.ichor(t, "scale", "prod/worker", "--by", "2", "--request-id", "late", "--timeout", "1s").wants(t, exitUnanswered,
 			"prod/worker: no answer within 1s", "request late may still be applied", "--request-id late")
 		s.ichor(t, "scale", "prod/worker", "--by", "2", "--request-id", "late", "--timeout", "1s", "-o", "json").wants(t, exitUnanswered,
@@ -94,8 +94,7 @@ func TestScaling(t *testing.T) {
 			"0 of 1 ready, 2 creating, 1 failed")
 		s.ichor(t, "groups", "prod").wants(t, exitOK, "✘ the group does not answer: ", "not current")
 
-		w = s.groupWorker(t)
-		running = true
+		s.groupWorker(t)
 		s.ichor(t, "scale", "prod/worker", "--by", "2", "--request-id", "late").wants(t, exitOK, "the target is 3 (request late)")
 		s.ichor(t, "groups", "prod", "-o", "json").wants(t, exitOK, `"target": 3`)
 	})
@@ -202,8 +201,9 @@ func (s *server) waitsUntilDone(t *testing.T) {
 		t.Errorf("what was ready before is told as news:\n%s", c.out.String())
 	}
 
-	c = s.ichor(t, "scale", "demo/worker", "--to", "1", "--wait", "-o", "json")
+	// Before the command, which would end at once if it saw only ready members.
 	s.become(t, "demo/worker", 1, member("demo-worker-aaaa1", api.MemberReady, nil), member("demo-worker-bbbbb", api.MemberDraining, nil))
+	c = s.ichor(t, "scale", "demo/worker", "--to", "1", "--wait", "-o", "json")
 	c.says(t, `"state":"draining"`)
 	s.become(t, "demo/worker", 1, member("demo-worker-aaaa1", api.MemberReady, nil))
 	c.wants(t, exitOK, `"name":"demo-worker-bbbbb","state":"gone"`)

@@ -111,15 +111,12 @@ func TestSourceCommands(t *testing.T) {
 	}
 	s.requests()
 
-	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second})
+	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(fakeAccount(api.LaterTypes...), workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	w.RegisterWorkflowWithOptions(func(workflow.Context, api.FollowSourceInput) (api.FollowSourceResult, error) {
 		return api.FollowSourceResult{}, nil
 	}, workflow.RegisterOptions{Name: api.TypeFollowSource})
-	if err := w.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(w.Stop)
+	s.runWorker(t, w)
 	if out := s.run(exitOK, nil, "source", "add", "fleet", "--adopt", "demo"); strings.Contains(out, "No worker") {
 		t.Errorf("a worker is not seen: %s", out)
 	}

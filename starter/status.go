@@ -37,6 +37,8 @@ type state struct {
 	Failure    string        `json:"failure,omitempty"`
 	Lifecycle  *lifecycle    `json:"lifecycle,omitempty"`
 	Progress   *api.Progress `json:"progress,omitempty"`
+	// Doing is what the running operation and the node groups do now.
+	Doing []work `json:"doing,omitempty"`
 	// Upgrade is the status of a running upgrade, LastUpgrade the report of the last one.
 	Upgrade     *api.UpgradeStatus `json:"upgrade,omitempty"`
 	LastUpgrade string             `json:"lastUpgrade,omitempty"`
@@ -61,8 +63,9 @@ func newStatus(a *app) *cobra.Command {
 		Use:   "status NAME",
 		Short: "Show a cluster, its problems, its running operation and its nodes",
 		Long: `status reads the cluster's record from the store and asks Temporal for its running
-operation. Without Temporal it shows the record and lists what is unknown. During an
-upgrade it shows the plan, the nodes, and the questions that wait for you.
+operation: what it does, on which node, since when, and what it waits for. Without Temporal
+it shows the record and lists what is unknown. During an upgrade it shows the plan, the
+nodes, and the questions that wait for you.
 
 --drift compares the cluster with its record: machines and network in the cloud, versions and
 configs of the nodes, labels, taints, manifests and Secrets. It changes nothing, and also
@@ -122,6 +125,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 		entities = nil // they have ended
 	}
 	s.query(ctx, a, t, entities)
+	s.queryWork(ctx, t, a.payloads)
 	s.queryBackups(ctx, t)
 	s.Problems = s.problems(time.Now())
 	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) {
@@ -249,6 +253,7 @@ func (s state) print(out io.Writer, now time.Time) error {
 	if err := s.printRecord(out); err != nil {
 		return err
 	}
+	printWork(out, s.Doing, now)
 	for _, g := range s.Groups {
 		text := fmt.Sprintf("Group %s: %s", g.Group, countMembers(g).describe(g.Target))
 		if g.Max > 0 {

@@ -80,6 +80,16 @@ func (s *server) searchAttributes(t *testing.T) {
 	}
 }
 
+// runWorker runs a worker for the time of the test. Commands ask Temporal for workers, so it returns when Temporal shows one.
+func (s *server) runWorker(t *testing.T, w worker.Worker) {
+	t.Helper()
+	if err := w.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(w.Stop)
+	until(t, "Temporal shows the worker", func() bool { return noWorkers(t.Context(), s.client, api.TaskQueue) == "" })
+}
+
 // work runs a worker. Its ProvisionCluster waits for the signal go, which has the outcome: "" for success, "cancel"
 // for a run that ends only when it is cancelled, else the kind of a failure.
 func (s *server) work(t *testing.T) {
@@ -117,10 +127,7 @@ func (s *server) work(t *testing.T) {
 		}
 		return api.DeleteResult{Machines: 8, Resources: 1, Message: "cluster \"" + in.Name + "\" is deleted"}, nil
 	}, workflow.RegisterOptions{Name: api.TypeDeleteCluster})
-	if err := w.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(w.Stop)
+	s.runWorker(t, w)
 }
 
 // buffer can be read while a command writes.

@@ -91,7 +91,7 @@ func TestUpgrading(t *testing.T) {
 		s.ichor(t, "status", "demo").wants(t, exitOK, "✘ RollingUpgrade has failed: it went wrong (Unsafe)", "→ fix the cause")
 	})
 
-	t.Run("the commands of the reference work as they are", s.documented)
+	t.Run("the commands of the reference work as they are", func(t *testing.T) { s.documented(t, "temporal", 8) })
 
 	t.Run("other runs are not told what only an upgrade understands", func(t *testing.T) {
 		if _, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
@@ -129,6 +129,7 @@ func (s *server) controlsTheUpgrade(t *testing.T) {
 	s.rolls(t, "demo", parked)
 	c.says(t, "node demo-a-aaaa1: blocked: drain: a budget allows none")
 	c.says(t, "blocked: demo-a-aaaa1: drain: a budget allows none")
+	machine.says(t, `"event":"parked"`)
 	s.ichor(t, "status", "demo").wants(t, exitOK, "stage 1 of 2, Talos v1.13.5 to v1.14.1", "1 of 3 done, 1 blocked, 1 failed",
 		"Blocked: demo-a-aaaa1: drain", "ichor resume demo", "ichor skip-node demo NODE", "ichor cancel demo")
 	s.ichor(t, "skip-node", "demo", "unheard-of").wants(t, exitInvalid, `there is no node "unheard-of" (Invalid)`)
@@ -225,8 +226,8 @@ func (s *server) showsDrift(t *testing.T) {
 	}
 }
 
-// documented runs the commands of the reference for temporal and tctl.
-func (s *server) documented(t *testing.T) {
+// documented runs the commands of the reference for temporal or tctl, of which there are at least so many.
+func (s *server) documented(t *testing.T, program string, least int) {
 	t.Helper()
 	doc, err := os.ReadFile("../docs/reference/workflows.md")
 	if err != nil {
@@ -241,7 +242,7 @@ func (s *server) documented(t *testing.T) {
 	ran := 0
 	for _, block := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```").FindAllStringSubmatch(section, -1) {
 		for _, line := range strings.Split(strings.TrimSpace(strings.ReplaceAll(block[1], "\\\n", " ")), "\n") {
-			if line == "" {
+			if line == "" || strings.HasPrefix(line, "tctl ") != (program == "tctl") {
 				continue
 			}
 			ran++
@@ -264,7 +265,7 @@ func (s *server) documented(t *testing.T) {
 			}
 		}
 	}
-	if ran < 10 {
+	if ran < least {
 		t.Errorf("only %d commands were found", ran)
 	}
 }

@@ -87,6 +87,8 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
+	// Histories name the version then. Otherwise the SDK reads the whole program at each start to name its MD5 sum.
+	worker.SetBinaryChecksum(build.Version())
 	w := worker.New(temporal, c.TaskQueue, worker.Options{
 		MaxConcurrentActivityExecutionSize: c.Activities,
 		WorkerStopTimeout:                  10 * time.Second,

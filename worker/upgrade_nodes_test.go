@@ -256,7 +256,13 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 	ok(t, none(f.talos.PullComponentImages), activities.PullComponentsInput{NodeWorkInput: f.work(0), Stage: *stage})
 	install := func() {
 		t.Helper()
-		ok(t, none(f.talos.InstallTalos), activities.InstallInput{NodeWorkInput: f.work(0), Image: stage.Pinned.InstallerImage})
+		f.nodes[0].Inject(talosnode.Faults{BreakInstallStream: true})
+		for range 2 {
+			ok(t, f.talos.InstallTalos, activities.InstallInput{NodeWorkInput: f.work(0), Image: stage.Pinned.InstallerImage})
+		}
+		if next, other := f.nodes[0].Systems(); next != "v1.14.1" || other != "v1.13.5" {
+			t.Errorf("the disk has %s and %s", next, other)
+		}
 	}
 	reboot := func(bootID string) {
 		t.Helper()
@@ -264,7 +270,18 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 			ok(t, none(f.talos.RebootNode), activities.RebootInput{NodeWorkInput: f.work(0), BootID: bootID})
 		}
 	}
+	refused := func(image, words string) {
+		t.Helper()
+		_, err := act(t, f.talos.InstallTalos, activities.InstallInput{NodeWorkInput: f.work(0), Image: image})
+		if !fault.Is(err, fault.Unsafe) || !strings.Contains(err.Error(), words) {
+			t.Errorf("got %v, want Unsafe with %q", err, words)
+		}
+	}
+	f.nodes[0].Inject(talosnode.Faults{DiskFull: true})
+	refused(stage.Pinned.InstallerImage, "no space left on device; check the node's free space")
 	install()
+	// A run of an older Ichor would boot what it finds.
+	refused("factory.talos.dev/openstack-installer/x:v1.14.0", "it has installed v1.14.1 and not booted it")
 	f.nodes[0].Inject(talosnode.Faults{BootOldSlot: true})
 	reboot(seen.BootID)
 	_, err := act(t, f.talos.WaitBooted, activities.WaitBootedInput{NodeWorkInput: f.work(0), BootID: seen.BootID, Want: to})

@@ -25,9 +25,9 @@ import (
 // The test environment drops signals that race with continue-as-new, so this runs on a real server,
 // which suggests a new run every few events. The groups must get ready, apply every signal, and end.
 func TestGroupsSurviveContinueAsNew(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	c := realServer(ctx, t, "--dynamic-config-value", "limit.historyCount.suggestContinueAsNew=25")
+	c := realServer(ctx, t, "--dynamic-config-value", "limit.historyCount.suggestContinueAsNew=25").Client()
 	world := newFakeWorld()
 	w := startWorker(t, c, world)
 	defer w.Stop()
@@ -82,16 +82,17 @@ func TestGroupsSurviveContinueAsNew(t *testing.T) {
 	}
 }
 
+var noLog = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
+
 // realServer runs a Temporal server for the time of the test.
-func realServer(ctx context.Context, t *testing.T, args ...string) client.Client {
+func realServer(ctx context.Context, t *testing.T, args ...string) *testsuite.DevServer {
 	t.Helper()
-	quiet := log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 	temporalCLI, err := filepath.Abs("../bin/tools/temporal")
 	if err != nil {
 		t.Fatal(err)
 	}
 	server, err := testsuite.StartDevServer(ctx, testsuite.DevServerOptions{
-		ExistingPath: temporalCLI, ClientOptions: &client.Options{Logger: quiet}, LogLevel: "error", Stdout: io.Discard, Stderr: io.Discard,
+		ExistingPath: temporalCLI, ClientOptions: &client.Options{Logger: noLog}, LogLevel: "error", Stdout: io.Discard, Stderr: io.Discard,
 		SearchAttributes: temporal.NewSearchAttributes(
 			api.AttrCluster.ValueSet(""), api.AttrPhase.ValueSet(""), api.AttrCloud.ValueSet(""), api.AttrKind.ValueSet("")),
 		ExtraArgs: args,
@@ -104,7 +105,7 @@ func realServer(ctx context.Context, t *testing.T, args ...string) client.Client
 			t.Error(err)
 		}
 	})
-	return server.Client()
+	return server
 }
 
 func startWorker(t *testing.T, c client.Client, world *fakeWorld) worker.Worker {

@@ -131,7 +131,7 @@ func (f *fakeFleet) register(env *testsuite.TestWorkflowEnvironment) {
 		"RebootNode": f.RebootNode, "WaitBooted": f.WaitBooted, "HoldNode": f.HoldNode, "ReleaseNode": f.ReleaseNode, "DrainForWork": f.DrainForWork,
 		"WaitEtcdGate": f.WaitEtcdGate, "ForfeitLeadership": f.ForfeitLeadership, "ApplyMachineConfig": f.ApplyMachineConfig,
 		"WaitComponent": f.WaitComponent, "WaitGates": f.WaitGates, "LeaseMember": f.LeaseMember, "ApplyUpgradeManifests": f.ApplyUpgradeManifests,
-		"SetKubeSecrets": f.SetKubeSecrets, "PruneManifests": f.PruneManifests,
+		"RollbackNode": f.RollbackNode, "SetKubeSecrets": f.SetKubeSecrets, "PruneManifests": f.PruneManifests,
 		"InstallAddons": f.InstallAddons, "WaitAddons": f.WaitAddons, "PruneAddons": f.PruneAddons,
 		"DiffUpgradeManifests": f.DiffUpgradeManifests, "SyncBootstrapManifests": f.SyncBootstrapManifests, "WaitRollout": f.WaitRollout,
 	} {

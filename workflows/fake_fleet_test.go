@@ -63,9 +63,12 @@ type fakeFleet struct {
 
 type fakeNode struct {
 	plan.UpgradeNode
-	installed plan.Versions
-	held      bool
-	leased    string
+	installed  plan.Versions
+	unsure     bool     // in this boot it cannot tell what it has installed
+	awaited    []string // the DaemonSets of its last health gates
+	held       bool
+	leased     string
+	returnedBy string // the run that has returned its lease
 	// made are the settings of which its machine was made, empty if they are the first of its group. zone is empty in
 	// clusters of one zone.
 	made, zone string
@@ -266,14 +269,30 @@ func (f *fakeFleet) PullComponentImages(_ context.Context, in activities.PullCom
 	return f.act("pull", in.Target, nil)
 }
 
-func (f *fakeFleet) InstallTalos(_ context.Context, in activities.InstallInput) error {
-	return f.act("install", in.Target, func(n *fakeNode) {
-		n.installed = plan.Versions{Talos: strings.TrimPrefix(in.Image, "installer:"), Schematic: f.to.Schematic}
+func (f *fakeFleet) InstallTalos(_ context.Context, in activities.InstallInput) (out cluster.Installation, err error) {
+	err = f.act("install", in.Target, func(n *fakeNode) {
+		out.Earlier = n.installed.Talos != "" || n.unsure || in.BootID != "" && in.BootID != n.BootID
+		if !n.unsure {
+			out.Version = n.installed.Talos
+		}
+		if !out.Earlier {
+			f.counts["installer "+n.Name]++
+			n.installed = plan.Versions{Talos: strings.TrimPrefix(in.Image, "installer:"), Schematic: f.to.Schematic}
+		}
 	})
+	return out, err
+}
+
+// RollbackNode takes back an installation that was not booted.
+func (f *fakeFleet) RollbackNode(ctx context.Context, in activities.RebootInput) error {
+	if err := f.act("roll back", in.Target, func(n *fakeNode) { n.installed = plan.Versions{} }); err != nil {
+		return err
+	}
+	return f.RebootNode(ctx, in)
 }
 
 func (f *fakeFleet) UpgradeTalosWhole(ctx context.Context, in activities.WholeUpgradeInput) error {
-	if err := f.InstallTalos(ctx, activities.InstallInput{NodeWorkInput: in.NodeWorkInput, Image: in.Image}); err != nil {
+	if _, err := f.InstallTalos(ctx, activities.InstallInput{NodeWorkInput: in.NodeWorkInput, Image: in.Image}); err != nil {
 		return err
 	}
 	return f.RebootNode(ctx, activities.RebootInput{NodeWorkInput: in.NodeWorkInput, BootID: in.BootID})
@@ -306,10 +325,10 @@ func (f *fakeFleet) WaitBooted(_ context.Context, in activities.WaitBootedInput)
 		if n.installed.Talos != "" {
 			n.Talos, n.Schematic, n.installed = n.installed.Talos, n.installed.Schematic, plan.Versions{}
 		}
-		f.out[n.Name] = false
+		f.out[n.Name], n.unsure = false, false
 		out = n.UpgradeNode
 	})
-	if err == nil && out.Talos != in.Want.Talos {
+	if err == nil && in.Want.Talos != "" && out.Talos != in.Want.Talos {
 		return out, fault.New(fault.Unsafe, "wait for the node", "booted the old slot: runs %s, wanted %s", out.Talos, in.Want.Talos)
 	}
 	return out, err
@@ -366,7 +385,14 @@ func (f *fakeFleet) WaitComponent(_ context.Context, in activities.WaitComponent
 	return f.act("wait "+in.Component, in.Target, nil)
 }
 
-func (f *fakeFleet) WaitGates(context.Context, activities.GatesInput) error { return nil }
+func (f *fakeFleet) WaitGates(_ context.Context, in activities.GatesInput) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n := f.node(in.Target); n != nil {
+		n.awaited = in.Working
+	}
+	return nil
+}
 
 func (f *fakeFleet) ApplyUpgradeManifests(_ context.Context, in activities.ApplyUpgradeManifestsInput) (activities.ApplyUpgradeManifestsResult, error) {
 	f.mu.Lock()
@@ -451,9 +477,14 @@ func (f *fakeFleet) LeaseMember(_ context.Context, in activities.LeaseInput) (ac
 	if n == nil {
 		return activities.LeaseResult{}, fault.New(fault.NotFound, "lease", "no member %s", in.Machine)
 	}
-	n.leased = in.Holder
-	if in.Release {
-		n.leased = ""
+	run := in.RequestID[:strings.LastIndex(in.RequestID, "-")+1]
+	switch {
+	case in.Release:
+		n.leased, n.returnedBy = "", run
+	case in.Reason == "upgrade: blocked" && run == n.returnedBy:
+		// A cancelled renewal may arrive after the return. A real group ends that lease when it finds its holder ended.
+	default:
+		n.leased, n.returnedBy = in.Holder, ""
 	}
 	return activities.LeaseResult{Held: !in.Release}, nil
 }

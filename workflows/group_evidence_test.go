@@ -25,7 +25,7 @@ func began(env *testsuite.TestWorkflowEnvironment, v workflow.Version) {
 var bothSides = map[string]workflow.Version{"a run from before": workflow.DefaultVersion, "a run of today": 1}
 
 // lostCreate delays the answer to the first create by an hour, as if no worker had run. The
-// machine exists all that time.
+// machine exists all that time. The odd seconds keep the answer from racing with a periodic inspection.
 func lostCreate(w *fakeWorld, env *testsuite.TestWorkflowEnvironment) {
 	ensure := func(ctx context.Context, in activities.EnsureMachineInput) (activities.EnsureMachineResult, error) {
 		var out activities.EnsureMachineResult
@@ -33,7 +33,7 @@ func lostCreate(w *fakeWorld, env *testsuite.TestWorkflowEnvironment) {
 		out.MachineResult, err = fakeProvider{w}.EnsureMachine(ctx, cloud.EnsureMachineRequest{Spec: in.Machine, Create: in.Create})
 		return out, activities.ApplicationError(err)
 	}
-	env.OnActivity("EnsureMachine", mock.Anything, mock.Anything).Once().After(time.Hour).Return(
+	env.OnActivity("EnsureMachine", mock.Anything, mock.Anything).Once().After(time.Hour + 7*time.Second).Return(
 		func(ctx context.Context, in activities.EnsureMachineInput) (activities.EnsureMachineResult, error) {
 			if _, err := ensure(ctx, in); err != nil {
 				return activities.EnsureMachineResult{}, err

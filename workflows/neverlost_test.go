@@ -60,7 +60,7 @@ func TestGroupNeverLosesARequest(t *testing.T) {
 			continue
 		}
 		s.asking.Lock()
-		s.rest()
+		s.disconnect()
 		id := fmt.Sprintf("night-%d", stops)
 		for _, m := range []told{
 			{op: api.SignalIncreaseSize, req: api.ScaleRequest{RequestID: id, Delta: 3}},

@@ -42,6 +42,9 @@ type soak struct {
 	c     client.Client
 	id    string
 	world *fakeWorld
+	// line is the connection of the workers to the server at address.
+	line    client.Client
+	address string
 
 	// asking is held for reading while a request is being sent.
 	asking sync.RWMutex
@@ -58,8 +61,9 @@ type soak struct {
 
 func newSoak(ctx context.Context, t *testing.T) *soak {
 	t.Helper()
+	server := realServer(ctx, t, quick...)
 	s := &soak{
-		t: t, c: realServer(ctx, t, quick...), id: cluster.GroupID("demo", "worker"), world: newFakeWorld(),
+		t: t, c: server.Client(), address: server.FrontendHostPort(), id: cluster.GroupID("demo", "worker"), world: newFakeWorld(),
 		instances: map[string]bool{}, dead: map[string]bool{}, results: map[string]api.ScaleResult{},
 	}
 	s.world.rev, s.world.record = 1, recordWith(groupInput(0))
@@ -78,14 +82,20 @@ func newSoak(ctx context.Context, t *testing.T) *soak {
 		t.Fatal(err)
 	}
 	s.work()
-	t.Cleanup(s.rest)
+	t.Cleanup(s.disconnect)
 	s.settled(ctx, 0)
 	return s
 }
 
 // work starts a worker, rest stops it.
 func (s *soak) work() {
-	w := startWorker(s.t, s.c, s.world)
+	if s.line == nil {
+		var err error
+		if s.line, err = client.NewLazyClient(client.Options{HostPort: s.address, Logger: noLog}); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	w := startWorker(s.t, s.line, s.world)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stop = w.Stop
@@ -98,6 +108,16 @@ func (s *soak) rest() {
 	s.mu.Unlock()
 	if stop != nil {
 		stop()
+	}
+}
+
+// disconnect stops the worker and closes its connection. The SDK leaves polls of a stopped worker open, and works on
+// what they bring.
+func (s *soak) disconnect() {
+	s.rest()
+	if s.line != nil {
+		s.line.Close()
+		s.line = nil
 	}
 }
 

@@ -116,7 +116,7 @@ var phaseRows = []phaseRow{
 		answers: five{isPaused, isNeither, isNothing, atWork0},
 		ends: five{
 			doneAll, doneAll, doneAll, doneAll,
-			"canceled: 1 node was upgraded; not done: demo-worker-00 (installed; it takes effect with its next reboot), demo-worker-01" + bothLeft,
+			"canceled: 1 node was upgraded; not done: demo-worker-00 (nothing was changed), demo-worker-01" + bothLeft,
 		},
 	},
 	{
@@ -124,7 +124,7 @@ var phaseRows = []phaseRow{
 		answers: five{isPaused, isNeither, isNothing, leaves0},
 		ends: five{
 			doneAll, doneAll, doneAll, doneLess0,
-			"canceled: 2 nodes were upgraded; not done: demo-worker-01 (installed; it takes effect with its next reboot)" + bothLeft,
+			"canceled: 2 nodes were upgraded; not done: demo-worker-01 (nothing was changed)" + bothLeft,
 		},
 	},
 	{
@@ -133,8 +133,13 @@ var phaseRows = []phaseRow{
 		when:    func(s api.UpgradeStatus) bool { return strings.HasPrefix(s.Blocked, "demo-worker-00: drain: ") },
 		answers: five{isPaused, "resumed", isNothing, leaves0},
 		ends: five{doneAll, doneAll, doneAll, doneBut0, "canceled: 1 node was upgraded; " +
-			"not done: demo-worker-00 (installed; it takes effect with its next reboot; drain: drain: pdb web allows no disruption), demo-worker-01" +
+			"not done: demo-worker-00 (nothing was changed; drain: drain: pdb web allows no disruption), demo-worker-01" +
 			bothLeft},
+	},
+	{
+		name: "installing", at: "InstallTalos demo-worker-00", skips: "demo-worker-00",
+		answers: five{isPaused, isNeither, isNothing, atWork0},
+		ends:    five{doneAll, doneAll, doneAll, doneAll, "canceled: 2 nodes were upgraded; not done: demo-worker-01" + bothLeft},
 	},
 	{
 		name: "reboot under way", at: "WaitBooted demo-worker-00", skips: "demo-worker-00",
@@ -189,11 +194,11 @@ var phaseRows = []phaseRow{
 		ends:    five{doneAll, doneAll, doneAll, doneLess1, "canceled: 3 nodes were upgraded" + lastLeft},
 	},
 	{
-		name: "blocked by a failure", fails: "InstallTalos demo-worker-00", with: fault.New(fault.Internal, "install", "exit code 7"), skips: "demo-worker-00",
+		name: "blocked by a failure", fails: "InstallTalos demo-worker-00", with: fault.New(fault.Unsafe, "install", "exit code 7"), skips: "demo-worker-00",
 		when:    func(s api.UpgradeStatus) bool { return strings.Contains(s.Blocked, "exit code 7") },
 		answers: five{isPaused, "resumed", isNothing, leaves0},
 		ends: five{doneAll, doneAll, doneAll, doneBut0, "canceled: 1 node was upgraded; " +
-			"failed: demo-worker-00: install v1.14.1: install: exit code 7 (Internal); not done: demo-worker-01" + bothLeft},
+			"failed: demo-worker-00: install v1.14.1: install: exit code 7 (Unsafe); not done: demo-worker-01" + bothLeft},
 	},
 	{
 		name: "API server under way", at: "WaitComponent kube-apiserver demo-cp-00", skips: "demo-cp-00",
@@ -259,6 +264,11 @@ func TestUpgradeAtEveryPhase(t *testing.T) {
 					t.Errorf("end %q\nwant %q", end, row.ends[i])
 				}
 				p.wantTruth(end)
+				for _, n := range p.f.nodes {
+					if n.installed.Talos != "" || p.f.counts["installer "+n.Name] > 1 {
+						t.Errorf("%s ran %d installers, and boots %q next", n.Name, p.f.counts["installer "+n.Name], n.installed.Talos)
+					}
+				}
 			})
 		}
 	}

@@ -242,7 +242,14 @@ func sendRequests(t *testing.T, src *snapshot.Source, side int) (instances []str
 			continue
 		}
 		victim := dice.IntN(len(instances))
-		if src.DeleteNodes(ctx, group, []provider.NodeRef{{ProviderID: instances[victim]}}) != nil {
+		nodes := []provider.NodeRef{{ProviderID: instances[victim]}}
+		err := src.DeleteNodes(ctx, group, nodes)
+		// A deletion without an answer may have been stored, and is not undone. It is repeated until it is accepted.
+		for try, unknown := 0, fault.Is(err, fault.Ambiguous); unknown && err != nil && try < 1000; try++ {
+			time.Sleep(100 * time.Millisecond)
+			err = src.DeleteNodes(provider.WithRequestID(t.Context(), fmt.Sprintf("%s-%d", id, try)), group, nodes)
+		}
+		if err != nil {
 			continue
 		}
 		accepted++

@@ -80,13 +80,8 @@ func readFault(what string, err error) error {
 	return fault.New(fault.Unavailable, op, "%s: %v", what, err)
 }
 
-// indexed is how long the server may take to index a run, hundreds of times the usual time. Until then
-// a run that has continued as new is listed instead of the next one.
-const indexed = 2 * time.Minute
-
 func (t *temporal) groups(ctx context.Context, cluster string) ([]string, error) {
-	all := fmt.Sprintf("WorkflowType = '%s' AND (%s OR ExecutionStatus = 'ContinuedAsNew' AND CloseTime > '%s')",
-		api.TypeScaleNodeGroup, api.StillRuns, time.Now().Add(-indexed).UTC().Format(time.RFC3339))
+	all := api.ListedGroups(time.Now())
 	query := fmt.Sprintf("%s = 'group' AND %s", api.AttrKind.GetName(), all)
 	if cluster != "" {
 		query += fmt.Sprintf(" AND %s = '%s'", api.AttrCluster.GetName(), strings.ReplaceAll(cluster, "'", "''"))

@@ -37,6 +37,9 @@ type Cloud struct {
 	UserDataMax int
 	// UserDataGzip says that machine configs are compressed before they count for UserDataMax.
 	UserDataGzip bool
+	// HypervisorMiB and HypervisorPercent of a flavor's memory are, together, the most that a machine
+	// does not get of it.
+	HypervisorMiB, HypervisorPercent int
 	// MinDiskGiB is the size of the smallest root volume.
 	MinDiskGiB int
 	// SpreadLimit is the number of machines in a placement group; 0 when the cloud has no
@@ -107,6 +110,11 @@ func (k Cloud) RefuseZone(zone string) string {
 		return fmt.Sprintf("%q is not a zone of %s, which are named like %s", zone, k.Name, k.Zone)
 	}
 	return ""
+}
+
+// GuestMemoryMiB returns the least memory that the kernel of a machine finds, of that of its flavor.
+func (k Cloud) GuestMemoryMiB(flavor int) int {
+	return max(flavor-k.HypervisorMiB-flavor*k.HypervisorPercent/100, 0)
 }
 
 // Boots reports whether Talos boots on a flavor.

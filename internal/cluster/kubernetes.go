@@ -17,7 +17,8 @@ type KubeNode struct {
 	// Capacity and Allocatable are zero until the kubelet has reported them.
 	Capacity    NodeResources `json:"capacity,omitzero"`
 	Allocatable NodeResources `json:"allocatable,omitzero"`
-	// Labels and Taints are those of the Node object. They stay out of histories.
+	// BootID is that of the boot in which the kubelet has last reported. It, Labels and Taints stay out of histories.
+	BootID string            `json:"-"`
 	Labels map[string]string `json:"-"`
 	Taints []Taint           `json:"-"`
 }
@@ -58,9 +59,7 @@ type StaticPod struct {
 	Image         string `json:"image"`
 	Version       string `json:"version"`       // the image's tag
 	ConfigVersion string `json:"configVersion"` // empty when the pod does not say
-	// SecretsVersion is that of the certificates and keys with which it was started; empty as above.
-	SecretsVersion string `json:"secretsVersion,omitempty"`
-	Ready          bool   `json:"ready"`
+	Ready         bool   `json:"ready"`
 }
 
 // WorkloadRef names a Deployment or a DaemonSet.

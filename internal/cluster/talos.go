@@ -66,11 +66,22 @@ type NodeFacts struct {
 	Scheduler         string `json:"scheduler,omitempty"`
 	// ConfigSHA256 is the digest of the running machine config, as talos.Digest computes it.
 	ConfigSHA256 string `json:"configSHA256,omitempty"`
+	// NextConfigSHA256 is that of the config for the next boot, if the node reports another one than it runs.
+	NextConfigSHA256 string `json:"nextConfigSHA256,omitempty"`
 	// Taints are those with which the kubelet registers the node, by the running machine config.
 	Taints []Taint `json:"taints,omitempty"`
 	// FreeBytes is the free space of the file system that holds container images, -1
 	// when unknown.
 	FreeBytes int64 `json:"freeBytes"`
+}
+
+// Installation is the result of a request to install a system. The zero value says that it was installed.
+type Installation struct {
+	// Earlier says that nothing was installed, because the node has or may have an installation that it has not
+	// booted, or has rebooted since the request was made. Its next boot shows what it has.
+	Earlier bool `json:"earlier,omitempty"`
+	// Version is that of the earlier installation, if it is known and is not the running one.
+	Version string `json:"version,omitempty"`
 }
 
 // EtcdHealth is the state of etcd as the member on one node reports it.
@@ -102,7 +113,9 @@ type EtcdProblem struct {
 // EtcdMember is a member of etcd.
 type EtcdMember struct {
 	ID   uint64 `json:"id"`
-	Name string `json:"name"` // of its host
+	Name string `json:"name"` // of its host; empty until the member has started once
+	// Address is the IP address at which its peers reach it.
+	Address string `json:"address,omitempty"`
 	// Learner is true until the member has caught up and votes.
 	Learner bool `json:"learner,omitempty"`
 }

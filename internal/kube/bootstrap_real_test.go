@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -131,20 +131,15 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 		t.Fatal(err)
 	}
 
-	// People and tools at work meanwhile.
-	dns, err := clientset.AppsV1().Deployments("kube-system").Get(ctx, "boot-dns", metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	five := int32(5)
-	dns.Spec.Replicas = &five
-	dns.Spec.Template.Spec.Containers[0].Resources.Requests[corev1.ResourceCPU] = resource.MustParse("300m")
-	if dns, err = clientset.AppsV1().Deployments("kube-system").Update(ctx, dns, metav1.UpdateOptions{FieldManager: "kubectl-edit"}); err != nil {
-		t.Fatal(err)
-	}
-	dns.Spec.Template.Spec.Containers[0].Image = "registry:5000/dns:v1-by-talosctl"
-	if _, err = clientset.AppsV1().Deployments("kube-system").Update(ctx, dns, metav1.UpdateOptions{FieldManager: "talosctl"}); err != nil {
-		t.Fatal(err)
+	// People and tools at work meanwhile. They patch, since the controller manager writes the status.
+	for _, edit := range []struct{ manager, patch string }{
+		{"kubectl-edit", `{"spec":{"replicas":5,"template":{"spec":{"containers":[{"name":"dns","resources":{"requests":{"cpu":"300m"}}}]}}}}`},
+		{"talosctl", `{"spec":{"template":{"spec":{"containers":[{"name":"dns","image":"registry:5000/dns:v1-by-talosctl"}]}}}}`},
+	} {
+		if _, err := clientset.AppsV1().Deployments("kube-system").Patch(ctx, "boot-dns", types.StrategicMergePatchType, []byte(edit.patch),
+			metav1.PatchOptions{FieldManager: edit.manager}); err != nil {
+			t.Fatal(err)
+		}
 	}
 	// The spec's own manifest says something else about an object of Talos.
 	if err := c.Apply(ctx, "mine",
@@ -179,7 +174,7 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 	want[4] = "Deployment kube-system/boot-dns unchanged" + kept
 	check("the next version again", boot(render("v2", "old"), cluster.BootstrapOptions{}), want...)
 
-	dns, err = clientset.AppsV1().Deployments("kube-system").Get(ctx, "boot-dns", metav1.GetOptions{})
+	dns, err := clientset.AppsV1().Deployments("kube-system").Get(ctx, "boot-dns", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,9 +16,6 @@ import (
 // machine's config resource that the pod was made from.
 const annotationConfigVersion = "talos.dev/config-version"
 
-// annotationSecretsVersion is the same for the machine's certificates and keys.
-const annotationSecretsVersion = "talos.dev/secrets-version" //nolint:gosec // a name
-
 // StaticPod looks at the mirror pod of a control plane's component, for example
 // "kube-apiserver". A pod that ends is not ready. Error: NotFound when the node has
 // none.
@@ -40,7 +37,7 @@ func (c *Client) StaticPod(ctx context.Context, node, component string) (cluster
 	})
 	return cluster.StaticPod{
 		Image: image, Version: cluster.ImageTag(image), Ready: ready,
-		ConfigVersion: p.Annotations[annotationConfigVersion], SecretsVersion: p.Annotations[annotationSecretsVersion],
+		ConfigVersion: p.Annotations[annotationConfigVersion],
 	}, nil
 }
 

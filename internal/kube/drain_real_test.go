@@ -48,14 +48,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 			}
 			return err
 		}, fault.NotYet)
-		made, err := clientset.CoreV1().Pods("default").Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		made.Status = corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}
-		if _, err := clientset.CoreV1().Pods("default").UpdateStatus(ctx, made, metav1.UpdateOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		report(t, clientset, "default", name, corev1.ConditionTrue)
 	}
 	one := intstr.FromInt32(1)
 	_, err = clientset.PolicyV1().PodDisruptionBudgets("default").Create(ctx, &policyv1.PodDisruptionBudget{
@@ -66,10 +59,8 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Fatal(err)
 	}
 
-	for range 2 {
-		if _, err := c.CordonNode(ctx, cluster.NodeID{Name: node}); err != nil {
-			t.Fatal(err)
-		}
+	for range 2 { // controllers change a new node meanwhile
+		eventually(t, "cordon", func() error { _, err := c.CordonNode(ctx, cluster.NodeID{Name: node}); return err }, fault.Conflict)
 	}
 	n, err := clientset.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
 	if err != nil {

@@ -44,7 +44,7 @@ func (c *Client) GetNode(ctx context.Context, name string) (cluster.KubeNode, er
 func nodeOf(n *corev1.Node) cluster.KubeNode {
 	out := cluster.KubeNode{
 		Name: n.Name, ProviderID: n.Spec.ProviderID, Version: n.Status.NodeInfo.KubeletVersion,
-		Cordoned: n.Spec.Unschedulable,
+		Cordoned: n.Spec.Unschedulable, BootID: n.Status.NodeInfo.BootID,
 		Reason:   "the kubelet has reported nothing yet",
 		Capacity: resourcesOf(n.Status.Capacity), Allocatable: resourcesOf(n.Status.Allocatable), Labels: n.Labels,
 	}

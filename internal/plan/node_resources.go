@@ -34,13 +34,36 @@ func (t Threshold) bytesOf(capacity int64) int64 {
 	return int64(float64(capacity)*min(t.Fraction, 1)) + 1
 }
 
-// Kubelet are the settings of a kubelet that decide what pods may use.
+// VolumeLimit is the largest size of a volume, as in Talos' VolumeConfig. The zero value is no limit.
+type VolumeLimit struct {
+	Bytes   int64
+	Percent int64 // of the free space of the disk; used instead of Bytes unless it is 0
+	// Spare means that the amount is what the volume leaves free.
+	Spare bool
+}
+
+func (l VolumeLimit) bytesOf(free int64) int64 {
+	amount := l.Bytes
+	if l.Percent > 0 {
+		amount = free * l.Percent / 100
+	}
+	if l.Spare || amount == 0 {
+		return subtract(free, amount)
+	}
+	return min(free, amount)
+}
+
+// Kubelet are the settings of a node that decide what its kubelet offers to pods.
 type Kubelet struct {
 	MaxPods         int64
 	SystemReserved  ReservedResources
 	KubeReserved    ReservedResources
 	EvictionMemory  Threshold
 	EvictionStorage Threshold
+	// HugePagesBytes is memory that counts for the capacity, and is not allocatable.
+	HugePagesBytes int64
+	// Ephemeral limits the volume EPHEMERAL.
+	Ephemeral VolumeLimit
 }
 
 // DefaultKubelet returns the defaults: the reservations of Talos (constants KubeletSystemReserved…), and
@@ -59,7 +82,7 @@ func DefaultKubelet(role cluster.Role) Kubelet {
 	return k
 }
 
-// MachineSize has the resources of a machine as the cloud describes them.
+// MachineSize has the resources of a machine as its guest gets them.
 type MachineSize struct {
 	VCPUs     int
 	MemoryMiB int
@@ -75,7 +98,7 @@ type MachineSize struct {
 func EstimateNodeResources(g MachineSize, k Kubelet) (capacity, allocatable cluster.NodeResources) {
 	capacity = cluster.NodeResources{
 		MilliCPU: 1000 * int64(g.VCPUs), MemoryBytes: visibleMemory(int64(g.MemoryMiB) * mib),
-		StorageBytes: ephemeralStorage(int64(g.DiskGiB) * gib), Pods: max(k.MaxPods, 0), GPUs: int64(g.GPUs),
+		StorageBytes: ephemeralStorage(g, k.Ephemeral), Pods: max(k.MaxPods, 0), GPUs: int64(g.GPUs),
 	}
 	if g.GPUs > 0 {
 		capacity.GPUResource = g.GPUResource
@@ -83,7 +106,7 @@ func EstimateNodeResources(g MachineSize, k Kubelet) (capacity, allocatable clus
 	allocatable = capacity
 	allocatable.MilliCPU = subtract(capacity.MilliCPU, k.SystemReserved.MilliCPU, k.KubeReserved.MilliCPU)
 	allocatable.MemoryBytes = subtract(capacity.MemoryBytes, k.SystemReserved.MemoryBytes, k.KubeReserved.MemoryBytes,
-		k.EvictionMemory.bytesOf(capacity.MemoryBytes))
+		k.EvictionMemory.bytesOf(capacity.MemoryBytes), k.HugePagesBytes)
 	allocatable.StorageBytes = subtract(capacity.StorageBytes, k.SystemReserved.StorageBytes, k.KubeReserved.StorageBytes,
 		k.EvictionStorage.bytesOf(capacity.StorageBytes))
 	return capacity, allocatable
@@ -97,30 +120,22 @@ func subtract(amount int64, less ...int64) int64 {
 	return max(amount, 0)
 }
 
-// visibleMemory returns the memory that the kernel of a virtual machine reports: without its own tables
-// (a 64th and 16 MiB), the bounce buffers of machines above 3 GiB (64 MiB) and the crash area of those
-// up to 8 GiB (8 MiB). This is the Cluster Autoscaler's model for GCE, which measurements on KVM confirm.
-// Half a percent less is a margin for other hypervisors.
-func visibleMemory(nominal int64) int64 {
-	hidden := nominal/64 + 16*mib
-	if nominal > 3*gib {
-		hidden += 64 * mib
-	}
-	if nominal <= 8*gib {
-		hidden += 8 * mib
-	}
-	visible := max(nominal-hidden, 0)
-	return visible - visible/200
-}
+// visibleMemory returns at most the memory that the kernel of a virtual machine reports. The kernel keeps a
+// 64th for its table of pages, 64 MiB of bounce buffers, and amounts for its code and the firmware that
+// differ between builds. The constants leave a margin above the measurements in TestMemoryErrsLow.
+func visibleMemory(guest int64) int64 { return subtract(guest, guest/48, 160*mib) }
 
-// talosPartitions is the size of Talos' partitions on the root volume beside EPHEMERAL: EFI 100, BIOS 1,
-// BOOT 2000, META 1 and STATE 100 MiB (Talos 1.11 and later).
-const talosPartitions = 2202 * mib
+// talosPartitions is the part of the root volume beside EPHEMERAL. Images for amd64 have two boot loaders:
+// EFI 2101, BIOS 1, BOOT 2000, META 1, STATE 100 and the partition tables 2 MiB (Talos 1.12 to 1.14,
+// bootloader/dual and imager/quirks). Others have no BIOS and BOOT, and so 2 GiB more than is promised.
+const talosPartitions = 4205 * mib
 
-// ephemeralStorage returns the size of the file system below /var, of which XFS needs about a hundredth
-// for itself.
-func ephemeralStorage(root int64) int64 {
-	return max(root-talosPartitions, 0) / 100 * 99
+// ephemeralStorage returns at most the size of the file system below /var: its volume without the log of XFS.
+// mkfs.xfs gives the log 64 MiB, a 2048th of the volume or about 3 MiB for each CPU, whichever is most
+// (xfstests, xfs/614). Their sum, with 8 MiB for a CPU, leaves a margin.
+func ephemeralStorage(g MachineSize, limit VolumeLimit) int64 {
+	volume := limit.bytesOf(subtract(int64(g.DiskGiB)*gib, talosPartitions))
+	return subtract(volume, 64*mib, volume/2048, int64(g.VCPUs)*8*mib)
 }
 
 // NodeSettings are the properties of a Node object that follow from its machine config.

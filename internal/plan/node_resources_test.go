@@ -9,38 +9,51 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// TestResources has the figures of the model, and what Talos and the kubelet
-// keep, for usual sizes: memory before the safety margin of half a percent.
-func TestResources(t *testing.T) {
-	for _, tc := range []struct {
-		name    string
-		size    MachineSize
-		role    cluster.Role
-		visible int64 // MiB, before the margin
-		kept    int64 // MiB of memory between capacity and allocatable
-	}{
-		{name: "4 GiB", size: MachineSize{VCPUs: 2, MemoryMiB: 4096, DiskGiB: 50}, role: cluster.RoleWorker, visible: 3944, kept: 484},
-		{name: "8 GiB", size: MachineSize{VCPUs: 4, MemoryMiB: 8192, DiskGiB: 50}, role: cluster.RoleWorker, visible: 7976, kept: 484},
-		{name: "16 GiB", size: MachineSize{VCPUs: 8, MemoryMiB: 16384, DiskGiB: 50}, role: cluster.RoleWorker, visible: 16048, kept: 484},
-		{name: "2 GiB", size: MachineSize{VCPUs: 1, MemoryMiB: 2048, DiskGiB: 10}, role: cluster.RoleWorker, visible: 1992, kept: 484},
-		{name: "control plane", size: MachineSize{VCPUs: 4, MemoryMiB: 8192, DiskGiB: 50}, role: cluster.RoleControlPlane, visible: 7976, kept: 612},
+// TestMemoryErrsLow compares the estimate with what kernels have reported. Sources: Talos 1.13.5 with Debian's
+// kernel in QEMU; a guest of KVM; and instances of EC2 on Xen, which keeps none of their memory, from the table
+// memoryOverheadBytes of Karpenter's provider for AWS.
+func TestMemoryErrsLow(t *testing.T) {
+	for name, tc := range map[string]struct{ guest, reported int }{ // MiB
+		"Talos in QEMU": {4096, 3917},
+		"KVM":           {24576, 24102},
+		"t2.small":      {2048, 1952},
+		"t2.medium":     {4096, 3900},
+		"m4.large":      {8192, 7926},
+		"i3.large":      {15616, 15222},
+		"m4.4xlarge":    {65536, 64264},
+		"m4.16xlarge":   {262144, 257896},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			capacity, allocatable := EstimateNodeResources(tc.size, DefaultKubelet(tc.role))
-			visible := tc.visible * mib
-			visible -= visible / 200
-			storage := (int64(tc.size.DiskGiB)*1024 - 2202) * mib / 100 * 99
-			want := cluster.NodeResources{MilliCPU: int64(tc.size.VCPUs) * 1000, MemoryBytes: visible, StorageBytes: storage, Pods: 110}
-			if diff := cmp.Diff(want, capacity); diff != "" {
-				t.Errorf("capacity (-want +got):\n%s", diff)
-			}
-			want.MilliCPU -= 50
-			want.MemoryBytes -= tc.kept * mib
-			want.StorageBytes -= storage/10 + 1 + 256*mib
-			if diff := cmp.Diff(want, allocatable); diff != "" {
-				t.Errorf("allocatable (-want +got):\n%s", diff)
-			}
-		})
+		capacity, _ := EstimateNodeResources(MachineSize{MemoryMiB: tc.guest}, Kubelet{})
+		if got := int(capacity.MemoryBytes / mib); got >= tc.reported || got < tc.reported-tc.guest/100-128 {
+			t.Errorf("%s: %d MiB are promised, and it has %d", name, got, tc.reported)
+		}
+	}
+}
+
+func TestResources(t *testing.T) {
+	worker := func(change func(*Kubelet)) Kubelet {
+		k := DefaultKubelet(cluster.RoleWorker)
+		change(&k)
+		return k
+	}
+	limited := func(l VolumeLimit) Kubelet { return worker(func(k *Kubelet) { k.Ephemeral = l }) }
+	for name, tc := range map[string]struct {
+		k    Kubelet
+		want [4]int64 // MiB: capacity and allocatable of memory, then of storage
+	}{
+		"worker":             {DefaultKubelet(cluster.RoleWorker), [4]int64{3850, 3366, 46892, 41946}},
+		"control plane":      {DefaultKubelet(cluster.RoleControlPlane), [4]int64{3850, 3238, 46892, 41946}},
+		"huge pages":         {worker(func(k *Kubelet) { k.HugePagesBytes = 2 * gib }), [4]int64{3850, 1318, 46892, 41946}},
+		"a volume of 20 GiB": {limited(VolumeLimit{Bytes: 20 * gib}), [4]int64{3850, 3366, 20390, 18094}},
+		"more than the disk": {limited(VolumeLimit{Bytes: 90 * gib}), [4]int64{3850, 3366, 46892, 41946}},
+		"half of the disk":   {limited(VolumeLimit{Percent: 50}), [4]int64{3850, 3366, 23406, 20809}},
+		"all but 20 GiB":     {limited(VolumeLimit{Bytes: 20 * gib, Spare: true}), [4]int64{3850, 3366, 26422, 23523}},
+	} {
+		c, a := EstimateNodeResources(MachineSize{VCPUs: 2, MemoryMiB: 4096, DiskGiB: 50}, tc.k)
+		got := [4]int64{c.MemoryBytes / mib, a.MemoryBytes / mib, c.StorageBytes / mib, a.StorageBytes / mib}
+		if got != tc.want || c.MilliCPU != 2000 || a.MilliCPU != 1950 || a.Pods != 110 {
+			t.Errorf("%s: %v, want %v; capacity %+v, allocatable %+v", name, got, tc.want, c, a)
+		}
 	}
 }
 

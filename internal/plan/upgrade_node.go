@@ -37,13 +37,15 @@ type UpgradeNode struct {
 	APIServer         string `json:"apiServer,omitempty"`
 	ControllerManager string `json:"controllerManager,omitempty"`
 	Scheduler         string `json:"scheduler,omitempty"`
-	// ConfigSHA256 is the digest of the running machine config, WantSHA256 that of the config which the
-	// record gives for this node.
+	// ConfigSHA256 is the digest of the running machine config, or of a staged one if the running one is
+	// right. WantSHA256 is that of the config which the record gives for this node.
 	ConfigSHA256 string `json:"configSHA256,omitempty"`
 	WantSHA256   string `json:"wantSHA256,omitempty"`
 	// Cordoned and NodeReady are read from the Node object.
 	Cordoned  bool `json:"cordoned,omitempty"`
 	NodeReady bool `json:"nodeReady,omitempty"`
+	// Working are the DaemonSets of the system that were seen to work on it, if they were asked for.
+	Working []string `json:"working,omitempty"`
 	// EvictFor are taints that the node will get and that end pods which do not tolerate them (NoExecute).
 	EvictFor []cluster.Taint `json:"evictFor,omitempty"`
 	// Former says that the machine was made of other settings than its group has, or will have.

@@ -3,6 +3,7 @@ package talos
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -27,7 +28,8 @@ const (
 // Bootstrap starts a new etcd cluster on this node. The node judges by its own
 // data directory only: calling it for two nodes makes two clusters, so the
 // caller must have written down which node it is before the first call. For the
-// same node it is safe to repeat, therefore a lost answer is Unavailable.
+// same node a repetition makes no second cluster, therefore a lost answer is
+// Unavailable; but it restarts an etcd that has no data yet, so it should wait.
 // Errors: NotYet until the node's time is in sync and its config applied,
 // Invalid when it is not a control plane.
 func (n *etcd) Bootstrap(ctx context.Context) (BootstrapOutcome, error) {
@@ -62,11 +64,21 @@ func (n *etcd) etcdMembers(ctx context.Context, local bool) ([]cluster.EtcdMembe
 	var out []cluster.EtcdMember
 	for _, m := range resp.GetMessages() {
 		for _, e := range m.GetMembers() {
-			out = append(out, cluster.EtcdMember{ID: e.GetId(), Name: e.GetHostname(), Learner: e.GetIsLearner()})
+			out = append(out, cluster.EtcdMember{ID: e.GetId(), Name: e.GetHostname(), Address: peerAddress(e), Learner: e.GetIsLearner()})
 		}
 	}
 	slices.SortFunc(out, func(a, b cluster.EtcdMember) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
+}
+
+// peerAddress returns the host in the first peer URL of a member, if it has one.
+func peerAddress(m *machine.EtcdMember) string {
+	for _, peer := range m.GetPeerUrls() {
+		if u, err := url.Parse(peer); err == nil {
+			return u.Hostname()
+		}
+	}
+	return ""
 }
 
 // readEtcdStatus reads the state of this node's own member.

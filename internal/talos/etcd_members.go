@@ -69,7 +69,8 @@ func (n *etcd) EtcdForfeit(ctx context.Context) error {
 }
 
 // EtcdLeave makes this node leave the etcd cluster and empties its data directory.
-// A node that is no member any more has nothing to do, so it is safe to repeat.
+// A node that is no member any more is not called, so it is safe to repeat; it keeps
+// its data if the first call was broken off after the removal.
 // Quorum is the caller's to check. Errors: Unsafe when etcd refuses because the
 // rest would be no healthy cluster, Invalid on a worker, Unavailable when etcd
 // does not answer, Ambiguous when the outcome is unknown; then ask a peer for the

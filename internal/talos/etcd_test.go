@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 )
 
@@ -59,6 +60,25 @@ func TestMembership(t *testing.T) {
 		return !h.Running, "", err
 	})
 	m.refused(healthy, "forfeit by the only one", fault.Unsafe, "only one member", forfeit)
+}
+
+// A member that never started is known by its address only, and no other joins until it is removed.
+func TestMemberThatNeverStarted(t *testing.T) {
+	m := newMachines(t, "v1.13.5", 1, func(o *talosnode.Options) {
+		o.Defects = func(s guest.Server) talosnode.Faults {
+			return talosnode.Faults{LearnerNeverStarts: s.Name == "demo-cp-2"}
+		}
+	})
+	m.boot("v1.13.5")
+	await(t, "a second member", func(context.Context) (bool, string, error) { return len(m.health(0).Members) == 2, "", nil })
+	m.nodes[1].PowerOff()
+	got := m.health(0).Members[0]
+	if got.Name != "" || !got.Learner || got.Address != m.servers[1].Private[0].String() {
+		t.Fatalf("the member is %+v", got)
+	}
+	m.boot("v1.13.5")
+	m.must(0, "remove", func(n *talos.Node) error { return n.EtcdRemove(t.Context(), got.ID) })
+	m.awaitVoters(0, 2)
 }
 
 // TestRecover takes a snapshot, loses every control plane and begins anew from it.

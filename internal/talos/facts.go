@@ -44,7 +44,7 @@ func (n *system) Facts(ctx context.Context) (cluster.NodeFacts, error) {
 		return out, err
 	}
 	for _, read := range []func(context.Context, *cluster.NodeFacts) error{
-		n.readStatus, n.readSecurity, n.readBootID, n.readExtensions, n.readConfig, n.readSpace,
+		n.readStatus, n.readSecurity, n.readBootID, n.readExtensions, n.readConfig, n.readNextConfig, n.readSpace,
 	} {
 		if err := read(ctx, &out); err != nil && !fault.Is(err, fault.NotYet, fault.NotFound) {
 			return out, err
@@ -119,6 +119,22 @@ func (n *system) readConfig(ctx context.Context, f *cluster.NodeFacts) error {
 		f.Taints = registeredTaints(k.ExtraConfig())
 	}
 	f.ConfigSHA256, err = digestOf(cfg)
+	return err
+}
+
+// readNextConfig reads the config that the node has saved in this boot, if any. It differs from the running
+// one when it was staged, and while another one is tried.
+func (n *system) readNextConfig(ctx context.Context, f *cluster.NodeFacts) error {
+	res, err := call(ctx, n, "read saved machine config", repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
+		return getResource[*config.MachineConfig](ctx, n, config.PersistentID)
+	})
+	if err != nil || res == nil {
+		return err
+	}
+	next, err := digestOf(res.Provider())
+	if next != f.ConfigSHA256 {
+		f.NextConfigSHA256 = next
+	}
 	return err
 }
 

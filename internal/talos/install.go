@@ -1,7 +1,9 @@
 package talos
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -10,7 +12,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -18,19 +22,46 @@ import (
 // pulls and inspects the installer before it answers.
 const wholeTimeout = 10 * time.Minute
 
-// Install writes a pulled installer image into the slot that does not run, on
-// Talos 1.13 and later. The running slot is untouched, so it is safe to repeat.
+// Install makes the system of a pulled installer image the one that boots next, on Talos 1.13 and later.
 // Progress, which may be nil, gets the installer's own lines.
 //
-// Errors by the installer's exit code: Invalid (input, unsupported), Unsafe
-// (environment: for example, the new version does not take over from this one),
-// Unavailable (dependency, IO), Internal (anything else). Conflict while another
-// installation runs, NotFound when the image has not been pulled, Unavailable
-// when the answer was lost, Invalid before Talos 1.13.
-func (n *system) Install(ctx context.Context, image string, progress func(string)) error {
-	const op = "install"
-	last, code := "", int32(-1)
-	err := receive(ctx, n, op, repeatable, stallTimeout,
+// Talos' installer keeps the boot loader's default and replaces the other system, so a second one in the same
+// boot would replace the running system, to which a rollback returns. Install therefore starts it only after the
+// node has shown that it is in the boot bootID (any, if empty), runs no installer, and has installed nothing in
+// this boot. Otherwise the result says Earlier. That makes Install safe to repeat.
+//
+// Errors: Conflict while an installer runs, NotFound when the image has not been pulled, Invalid before
+// Talos 1.13, those of exitError, and Ambiguous when the call ended without an exit code. The installer
+// continues when its client goes away.
+func (n *system) Install(ctx context.Context, image, bootID string, progress func(string)) (cluster.Installation, error) {
+	// The checks share one deadline, so that a worker that was suspended among them does not act on old answers.
+	checks, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	// Talos checks its lock before it refuses a request without an image.
+	_, _, err := n.runInstaller(checks, "", repeatable, readTimeout, nil)
+	if f, ok := errors.AsType[*fault.Error](err); !ok || f.Code != codes.InvalidArgument.String() {
+		return cluster.Installation{}, cmp.Or[error](installError(image, err),
+			fault.New(fault.Internal, "install", "%s accepts a request without an image", n.address))
+	}
+	found, err := n.installation(checks)
+	if err != nil || found.Earlier {
+		return found, err
+	}
+	var now cluster.NodeFacts
+	if err := n.readBootID(checks, &now); err != nil || bootID != "" && now.BootID != bootID {
+		return cluster.Installation{Earlier: true}, err
+	}
+	code, last, err := n.runInstaller(ctx, image, once, stallTimeout, progress)
+	if err != nil {
+		return found, installError(image, err)
+	}
+	return found, exitError("install of "+n.address, code, last)
+}
+
+// runInstaller returns the exit code of an installer, -1 for none, and its last line.
+func (n *system) runInstaller(ctx context.Context, image string, e effect, stall time.Duration, progress func(string)) (code int32, last string, err error) {
+	code = -1
+	err = receive(ctx, n, "install", e, stall,
 		func(ctx context.Context) (grpc.ServerStreamingClient[machine.LifecycleServiceUpgradeResponse], error) {
 			return n.api.LifecycleClient.Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{
 				Containerd: containerd(common.ContainerdNamespace_NS_SYSTEM),
@@ -40,21 +71,21 @@ func (n *system) Install(ctx context.Context, image string, progress func(string
 		func(m *machine.LifecycleServiceUpgradeResponse) error {
 			switch r := m.GetProgress().GetResponse().(type) {
 			case *machine.LifecycleServiceInstallProgress_Message:
-				if line := strings.TrimSpace(r.Message); line != "" {
-					last = line
-					if progress != nil {
-						progress(line)
+				// Talos 1.13 sends pieces of the output, with any number of lines.
+				for line := range strings.Lines(r.Message) {
+					if line = strings.TrimSpace(line); line != "" {
+						last = line
 					}
+				}
+				if progress != nil && last != "" {
+					progress(last)
 				}
 			case *machine.LifecycleServiceInstallProgress_ExitCode:
 				code = r.ExitCode
 			}
 			return nil
 		})
-	if err != nil {
-		return installError(image, err)
-	}
-	return exitError(op+" of "+n.address, code, last)
+	return code, last, err
 }
 
 // installError sharpens errors of the call itself; the installer's own come as
@@ -73,39 +104,35 @@ func installError(image string, err error) error {
 	})
 }
 
-// exits says what the exit codes of the installer mean.
+// exits says what the exit codes mean that installers have since Talos 1.14. Older ones end with 1 on every error.
 //
-// Source: Exit* in machinery's constants.
-var exits = map[int32]struct {
-	name string
-	kind fault.Kind
-}{
-	constants.ExitUnknownError: {"unknown", fault.Internal},
-	constants.ExitInvalidInput: {"invalid input", fault.Invalid},
-	constants.ExitUnsupported:  {"unsupported", fault.Invalid},
-	constants.ExitEnvironment:  {"environment", fault.Unsafe},
-	constants.ExitDependency:   {"dependency", fault.Unavailable},
-	constants.ExitIO:           {"IO", fault.Unavailable},
-	constants.ExitInstall:      {"installation", fault.Internal},
+// Source: pkg/installer/exitcode of Talos.
+var exits = map[int32]string{
+	constants.ExitInvalidInput: " (invalid input)",
+	constants.ExitUnsupported:  " (unsupported)",
+	constants.ExitEnvironment:  " (environment)",
+	constants.ExitDependency:   " (dependency)",
+	constants.ExitIO:           " (IO)",
+	constants.ExitInstall:      " (installation)",
 }
 
-// exitError maps the end of an installer; code -1 stands for none.
+// exitError maps the end of an installer; code -1 stands for none, which is Ambiguous. The installer refuses the
+// machine config or the image with Invalid. Anything else is Unsafe: the cause is on the node, and a person has to remove it.
 func exitError(op string, code int32, last string) error {
+	kind, advice := fault.Unsafe, "remove the cause on the node, such as a full or failing disk, or replace the node; talosctl logs machined has all output"
 	switch code {
 	case constants.ExitSuccess:
 		return nil
 	case -1:
-		return fault.New(fault.Unavailable, op, "the installer's stream ended without an exit code")
+		return fault.New(fault.Ambiguous, op, "the installer's stream ended without an exit code")
+	case constants.ExitInvalidInput, constants.ExitUnsupported:
+		kind, advice = fault.Invalid, "correct the machine config, or choose another version"
 	}
-	exit, known := exits[code]
-	if !known {
-		exit.name, exit.kind = "unknown", fault.Internal
-	}
-	message := fmt.Sprintf("the installer ended with exit code %d (%s)", code, exit.name)
+	message := fmt.Sprintf("the installer ended with exit code %d%s", code, exits[code])
 	if last != "" {
 		message += ": " + clip(explainText(last))
 	}
-	return &fault.Error{Kind: exit.kind, Op: op, Message: message, Code: fmt.Sprintf("exit %d", code)}
+	return &fault.Error{Kind: kind, Op: op, Message: message + "; " + advice, Code: fmt.Sprintf("exit %d", code)}
 }
 
 // UpgradeWhole is the upgrade of Talos before 1.13: the node checks etcd, drains

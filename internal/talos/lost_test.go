@@ -1,7 +1,6 @@
 package talos_test
 
 import (
-	"context"
 	"io"
 	"net"
 	"sync"
@@ -110,13 +109,8 @@ func (m *machines) lose(i int, what string, kind fault.Kind, work func(*talos.No
 func TestLostAnswers(t *testing.T) {
 	m := newMachines(t, "v1.13.5", 1)
 	image := installer(newSchematic, "v1.13.9") // of the same etcd, which reads the data after the rollback
-	install := func(n *talos.Node) error { return n.Install(t.Context(), image, nil) }
 	m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) })
-	m.lose(0, "install", fault.Unavailable, install)
-	await(t, "install again", func(context.Context) (bool, string, error) {
-		err := m.on(0, install) // Conflict while the first one goes on
-		return err == nil, "", err
-	})
+	m.installs(image, "", cluster.Installation{})
 
 	before := m.facts(0)
 	m.lose(0, "reboot", fault.Ambiguous, func(n *talos.Node) error { return n.Reboot(t.Context(), cluster.RebootDefault) })

@@ -39,9 +39,9 @@ type machines struct {
 }
 
 // newMachines boots control planes of a version and waits until all vote.
-func newMachines(t *testing.T, version string, count int) *machines {
+func newMachines(t *testing.T, version string, count int, options ...nodetest.Option) *machines {
 	t.Helper()
-	m := &machines{t: t, lab: nodetest.New(t), rendered: version}
+	m := &machines{t: t, lab: nodetest.New(t, options...), rendered: version}
 	if strings.HasPrefix(version, "v1.12.") {
 		m.rendered = "v1.13.5" // the oldest contract that is rendered; 1.12 knows all of it
 	}

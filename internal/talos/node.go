@@ -102,7 +102,8 @@ func (n *system) Services(ctx context.Context) ([]Service, error) {
 const NeedsReboot = "NeedsReboot"
 
 // Apply gives a running node a new config, plain or compressed: at once and
-// without a reboot, or staged for the next boot. The same config twice changes
+// without a reboot, or staged for the next boot. Either replaces what was staged
+// before, and ends a trial, even if it is refused. The same config twice changes
 // nothing. Errors: Invalid when the node refuses it, with code NeedsReboot when it
 // takes it only staged (Talos before 1.14; later ones take everything at once);
 // Conflict while another one is applied; Unavailable when the answer was lost.

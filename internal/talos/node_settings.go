@@ -13,6 +13,7 @@ import (
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -41,6 +42,7 @@ func ReadNode(userData secrets.Value) (plan.NodeSettings, error) {
 		role = cluster.RoleControlPlane
 	}
 	out.Kubelet = plan.DefaultKubelet(role)
+	out.hardware(cfg)
 	labels := map[string]string{}
 	if n := cfg.K8sNodeConfig(); n != nil {
 		maps.Copy(labels, n.Labels())
@@ -63,6 +65,21 @@ func ReadNode(userData secrets.Value) (plan.NodeSettings, error) {
 
 // settings are those of a node while its config is read.
 type settings struct{ plan.NodeSettings }
+
+// hugePage is the default size of a huge page in Talos' kernels, in bytes.
+const hugePage = 2 << 20
+
+// hardware reads what the config takes away of memory and disk.
+func (n *settings) hardware(cfg coreconfig.Provider) {
+	if pages, err := strconv.ParseInt(cfg.SysctlConfig()["vm.nr_hugepages"], 10, 32); err == nil {
+		n.Kubelet.HugePagesBytes = pages * hugePage
+	}
+	volume, _ := cfg.Volumes().ByName(constants.EphemeralPartitionLabel)
+	p := volume.Provisioning()
+	n.Kubelet.Ephemeral = plan.VolumeLimit{
+		Bytes: int64(min(p.MaxSize().ValueOrZero(), 1<<62)), Percent: int64(min(p.RelativeMaxSize().ValueOrZero(), 100)), Spare: p.MaxSizeNegative(),
+	}
+}
 
 func plainConfig(data []byte) ([]byte, error) {
 	if !bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {

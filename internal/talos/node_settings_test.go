@@ -29,6 +29,10 @@ func TestReadNode(t *testing.T) {
 	flag := func(args string) patches {
 		return patches{"machine: {kubelet: {extraArgs: {" + args + "}}}", "apiVersion: v1alpha1\nkind: KubeletConfig\nextraArgs: {" + args + "}"}
 	}
+	ephemeral := func(size string) patches {
+		body := "apiVersion: v1alpha1\nkind: VolumeConfig\nname: EPHEMERAL\nprovisioning: {maxSize: " + size + "}"
+		return patches{body, body}
+	}
 	worker := plan.DefaultKubelet(cluster.RoleWorker)
 	for _, tc := range []struct {
 		name   string
@@ -60,6 +64,14 @@ func TestReadNode(t *testing.T) {
 				n.Kubelet.SystemReserved = plan.ReservedResources{MemoryBytes: 600 * settingsMiB}
 			},
 		},
+		{name: "huge pages", patch: patches{
+			`machine: {sysctls: {vm.nr_hugepages: "1024"}}`,
+			"apiVersion: v1alpha1\nkind: SysctlConfig\nparams: {vm.nr_hugepages: \"1024\"}",
+		}, change: func(n *plan.NodeSettings) { n.Kubelet.HugePagesBytes = 2048 * settingsMiB }},
+		{name: "a smaller volume", patch: ephemeral("20GiB"), change: func(n *plan.NodeSettings) { n.Kubelet.Ephemeral.Bytes = 20 << 30 }},
+		{name: "a volume that leaves room", patch: ephemeral("-25%"), change: func(n *plan.NodeSettings) {
+			n.Kubelet.Ephemeral = plan.VolumeLimit{Percent: 25, Spare: true}
+		}},
 		{name: "label by patch", patch: patches{
 			"machine: {nodeLabels: {example.com/zone: x}}",
 			"apiVersion: v1alpha1\nkind: KubeNodeConfig\nlabels: {example.com/zone: x}",

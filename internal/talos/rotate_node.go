@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
-
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -45,22 +43,6 @@ func TokenKey(bundle secrets.Value) (string, error) {
 	}
 	sum := sha256.Sum256(block.Bytes)
 	return base64.RawURLEncoding.EncodeToString(sum[:]), nil
-}
-
-// StaticPodSecrets returns the version of the certificates and keys that a control plane has given its static pods. Talos restarts the pods when
-// it changes, and writes it on them. Error: NotYet while there are none.
-func (n *system) StaticPodSecrets(ctx context.Context) (string, error) {
-	const op = "read the version of secrets"
-	res, err := call(ctx, n, op, repeatable, readTimeout, func(ctx context.Context) (*k8s.SecretsStatus, error) {
-		return getResource[*k8s.SecretsStatus](ctx, n, k8s.StaticPodSecretsStaticPodID)
-	})
-	if err != nil {
-		return "", err
-	}
-	if res == nil || !res.TypedSpec().Ready {
-		return "", fault.New(fault.NotYet, op, "%s has rendered none yet", n.address)
-	}
-	return res.TypedSpec().Version, nil
 }
 
 // KubeletSigned reports whether the authority of a bundle has signed the certificate that the kubelet shows the Kubernetes API. Error: NotYet while

@@ -92,7 +92,8 @@ func (n *etcd) EtcdSnapshot(ctx context.Context, to io.Writer) error {
 
 // EtcdRecover uploads a snapshot and bootstraps a new etcd cluster of this one
 // node from it. The caller must have written down which node it is before, as for
-// Bootstrap; the others join empty. Errors: Unsafe when the node has etcd data
+// Bootstrap; the others join empty. The node answers before it reads the snapshot, and
+// every upload empties the same file, so a repetition must wait. Errors: Unsafe when the node has etcd data
 // already, because an earlier attempt has recovered it or because nothing was
 // lost: look at EtcdHealth; Invalid when the snapshot does not match its checksum,
 // or the node is a worker; NotYet until the node is ready for it; Unavailable when

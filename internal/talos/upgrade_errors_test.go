@@ -14,14 +14,14 @@ import (
 // An installer's exit codes are those of machinery's constants.
 func TestExitCodes(t *testing.T) {
 	for code, want := range map[int32]fault.Kind{
-		0: "", 1: fault.Internal, 2: fault.Invalid, 3: fault.Invalid, 4: fault.Unsafe, 5: fault.Unavailable,
-		6: fault.Unavailable, 7: fault.Internal, 137: fault.Internal, -1: fault.Unavailable,
+		0: "", 1: fault.Unsafe, 2: fault.Invalid, 3: fault.Invalid, 4: fault.Unsafe, 5: fault.Unsafe,
+		6: fault.Unsafe, 7: fault.Unsafe, 137: fault.Unsafe, -1: fault.Ambiguous,
 	} {
 		err := exitError("install", code, `host version "1.9.0" is too old`)
 		if got := fault.KindOf(err); got != want {
 			t.Errorf("exit code %d: got %q, want %q", code, got, want)
 		}
-		if code > 0 && !strings.HasSuffix(strings.SplitN(err.Error(), " (exit", 2)[0], "host version … is too old") {
+		if code > 0 && !strings.Contains(err.Error(), "host version … is too old; ") {
 			t.Errorf("exit code %d: the installer's reason is lost: %v", code, err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestSharpenedErrors(t *testing.T) {
 		"install: not installed":  {install, repeatable, status.Error(codes.FailedPrecondition, "machine is not installed"), fault.Invalid},
 		"install: container":      {install, repeatable, status.Error(codes.FailedPrecondition, "upgrade is not supported in container mode"), fault.Invalid},
 		"install: before 1.13":    {install, repeatable, status.Error(codes.Unimplemented, "unknown service machine.LifecycleService"), fault.Invalid},
-		"install: stream broken":  {install, repeatable, status.Error(codes.Unavailable, "error reading from server: EOF"), fault.Unavailable},
+		"install: stream broken":  {install, once, status.Error(codes.Unavailable, "error reading from server: EOF"), fault.Ambiguous},
 		"whole: two members":      {whole, once, status.Error(codes.Unknown, `error validating etcd for upgrade: etcd cluster has 2 members`), fault.Unsafe},
 		"whole: two, with code":   {whole, once, status.Error(codes.FailedPrecondition, `error validating etcd for upgrade: x`), fault.Unsafe},
 		"whole: another upgrades": {whole, once, status.Error(codes.Unknown, "failed to acquire upgrade mutex: context deadline exceeded"), fault.Conflict},

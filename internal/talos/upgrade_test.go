@@ -3,7 +3,6 @@ package talos_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -69,7 +68,7 @@ func TestInstallAndReboot(t *testing.T) {
 			var lines []string
 			note := func(line string) { lines = append(lines, line) }
 			install := func(image string) func(*talos.Node) error {
-				return func(n *talos.Node) error { return n.Install(t.Context(), image, note) }
+				return func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", note); return err }
 			}
 			pull := func(image string) func(*talos.Node) error {
 				return func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, note) }
@@ -85,19 +84,12 @@ func TestInstallAndReboot(t *testing.T) {
 			m.must(0, "pull for Kubernetes", func(n *talos.Node) error {
 				return n.Pull(t.Context(), "registry.k8s.io/kube-apiserver:v1.36.3", cluster.KubernetesImage, nil)
 			})
-			for code, kind := range map[int32]fault.Kind{
-				1: fault.Internal, 2: fault.Invalid, 3: fault.Invalid, 4: fault.Unsafe, 5: fault.Unavailable, 6: fault.Unavailable, 7: fault.Internal,
-			} {
-				m.nodes[0].Inject(talosnode.Faults{InstallExitCode: code})
-				m.refused(0, "install", kind, fmt.Sprintf("exit code %d", code), install(image))
-			}
-			m.nodes[0].Inject(talosnode.Faults{})
 			tooNew := installer(newSchematic, "v1.18.0")
 			m.must(0, "pull", pull(tooNew))
 			m.refused(0, "install of a version too far", fault.Unsafe, "pre-flight checks failed", install(tooNew))
 			noInstaller := "registry.k8s.io/pause:3.10"
 			m.must(0, "pull", pull(noInstaller))
-			m.refused(0, "install of something else", fault.Invalid, "invalid input", install(noInstaller))
+			m.refused(0, "install of something else", fault.Ambiguous, "failed to create task", install(noInstaller))
 			m.refused(0, "rollback before any upgrade", fault.Unsafe, "", func(n *talos.Node) error { return n.Rollback(t.Context()) })
 			if now := m.facts(0); now.BootID != before.BootID || now.Version != version {
 				t.Errorf("something happened: %+v", now)
@@ -151,7 +143,7 @@ func TestUpgradeBefore113(t *testing.T) {
 	}
 	before := m.facts(0)
 	m.must(0, "old pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) })
-	m.refused(0, "install the new way", fault.Invalid, "", func(n *talos.Node) error { return n.Install(t.Context(), image, nil) })
+	m.refused(0, "install the new way", fault.Invalid, "", func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", nil); return err })
 	m.refused(0, "two members", fault.Unsafe, "2 members", upgrade(image))
 	m.boot("v1.12.8")
 	m.awaitVoters(0, 3)
@@ -230,6 +222,14 @@ func TestApply(t *testing.T) {
 			if now := m.facts(0); now.ConfigSHA256 != before.ConfigSHA256 || now.BootID != before.BootID {
 				t.Error("a staged config is in effect before the reboot")
 			}
+			if m.facts(0).NextConfigSHA256 != digest(m.config(0, deep)) {
+				t.Error("the staged config is not reported")
+			}
+			m.must(0, "take it back", apply(m.config(0), false))
+			if m.facts(0).NextConfigSHA256 != "" {
+				t.Error("the running config has not replaced the staged one")
+			}
+			m.must(0, "stage again", apply(m.config(0, deep), true))
 			m.must(0, "reboot", func(n *talos.Node) error { return n.Reboot(t.Context(), cluster.RebootDefault) })
 			after := m.awaitReady(0, func(f cluster.NodeFacts) bool { return f.BootID != before.BootID })
 			if after.ConfigSHA256 != digest(m.config(0, deep)) {

@@ -67,6 +67,9 @@ func talosVersionOf(minor, patch int) (*compatibility.TalosVersion, error) {
 // that ends with the patches of a minor ends before the next minor.
 func bounds(holds func(minor, patch int) bool) (from, below string) {
 	for minor := range mostMinors {
+		if !holds(minor, 0) && !holds(minor, mostPatch-1) {
+			continue // every range spans several minors
+		}
 		for patch := range mostPatch {
 			if !holds(minor, patch) {
 				continue

@@ -30,6 +30,7 @@ func (d *Devcloud) control(mux *http.ServeMux) {
 		d.aws.Reset()
 		rw.WriteHeader(http.StatusNoContent)
 	})
+	mux.HandleFunc("POST /_devcloud/save", d.serverAction(func(string) error { return d.save() }))
 	mux.HandleFunc("GET /_devcloud/timeline", func(rw http.ResponseWriter, _ *http.Request) {
 		d.reply(rw, http.StatusOK, d.timeline())
 	})

@@ -36,6 +36,11 @@ type Options struct {
 	// LoopbackPrefix is the first two octets of the pool of public addresses;
 	// empty means "127.77". Devclouds that run at once need different ones.
 	LoopbackPrefix string
+	// Wired replaces LoopbackPrefix for guests with network cards of their own; see project.Options.
+	Wired netip.Prefix
+	// Saved is the file into which POST /_devcloud/save writes the project at cloudscale.ch. If it exists,
+	// devcloud begins with that project.
+	Saved string
 	// Latencies replaces project.DefaultLatencies.
 	Latencies *project.Latencies
 	Limits    project.Limits
@@ -81,7 +86,9 @@ type Guests struct {
 	Booter guest.Booter
 	// Handler, if any, serves /_devcloud/guests/…
 	Handler http.Handler
-	Close   func() error
+	// Save, if any, stops all guests so that the Booter of a later devcloud continues them.
+	Save  func() error
+	Close func() error
 }
 
 // Devcloud is a running cloud.
@@ -96,6 +103,7 @@ type Devcloud struct {
 	url        string
 	images     *factory.Factory
 	factory    string
+	saved      string
 	log        *slog.Logger
 }
 
@@ -105,7 +113,7 @@ func Start(ctx context.Context, o Options) (*Devcloud, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	d := &Devcloud{log: o.Log}
+	d := &Devcloud{log: o.Log, saved: o.Saved}
 	api, err := listen(ctx, o.Listen)
 	if err != nil {
 		return nil, err
@@ -144,7 +152,7 @@ func (d *Devcloud) assemble(o Options) error {
 	}
 	d.images = images
 	w, err := project.New(project.Options{
-		Speed: o.Speed, Latencies: o.Latencies, Limits: o.Limits, LoopbackPrefix: o.LoopbackPrefix, Log: o.Log,
+		Speed: o.Speed, Latencies: o.Latencies, Limits: o.Limits, LoopbackPrefix: o.LoopbackPrefix, Wired: o.Wired, Log: o.Log,
 		Describe: images.Describe, Slow: images.Unbuilt, ImageURL: func(u string) (string, error) { return imageURL(o.ImageHosts, u) },
 	})
 	if err != nil {
@@ -177,7 +185,7 @@ func (d *Devcloud) assemble(o Options) error {
 		w.SetBooter(d.guests.Booter)
 		d.AWS().SetBooter(d.guests.Booter)
 	}
-	return nil
+	return d.load()
 }
 
 // imageURL returns the address from which an image is fetched: devcloud sends no request to

@@ -11,6 +11,7 @@
 //	               capacity, and leases of several members
 //	upgrading      upgrades; those that begin with phase- end with the request in their
 //	               name, in that phase
+//	installing     the runs of two nodes from upgrade, since they install after the drain
 //	applying       clusters created, changed and revived by ApplyCluster, and plans
 //	drifting       a cluster compared with its record, and put right by ApplyCluster
 //	snapshots      snapshots of etcd, by the schedules and commands of older releases

@@ -54,6 +54,15 @@ func (Machines) Facts(ctx context.Context, bundle secrets.Value, address string)
 	return talos.ProbeFacts(ctx, talos.DialOptions{Bundle: bundle, Address: address})
 }
 
+// Boot implements activities.Machines.
+func (Machines) Boot(ctx context.Context, bundle secrets.Value, address string) (out cluster.NodeBoot, err error) {
+	err = onNode(ctx, bundle, address, func(n *talos.Node) error {
+		out, err = n.Boot(ctx)
+		return err
+	})
+	return out, err
+}
+
 // Pull implements activities.Machines.
 func (Machines) Pull(ctx context.Context, bundle secrets.Value, address, image string, space cluster.ImageSpace, progress func(string)) error {
 	return onNode(ctx, bundle, address, func(n *talos.Node) error {
@@ -62,8 +71,12 @@ func (Machines) Pull(ctx context.Context, bundle secrets.Value, address, image s
 }
 
 // Install implements activities.Machines.
-func (Machines) Install(ctx context.Context, bundle secrets.Value, address, image string, progress func(string)) error {
-	return onNode(ctx, bundle, address, func(n *talos.Node) error { return n.Install(ctx, image, progress) })
+func (Machines) Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (out cluster.Installation, err error) {
+	err = onNode(ctx, bundle, address, func(n *talos.Node) error {
+		out, err = n.Install(ctx, image, bootID, progress)
+		return err
+	})
+	return out, err
 }
 
 // UpgradeWhole implements activities.Machines.

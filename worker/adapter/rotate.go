@@ -49,15 +49,6 @@ func (Rotating) KubernetesCA(bundle secrets.Value) ([]byte, error) {
 // TokenKey implements activities.RotatingSecrets.
 func (Rotating) TokenKey(bundle secrets.Value) (string, error) { return talos.TokenKey(bundle) }
 
-// StaticPods implements activities.RotatingSecrets.
-func (Rotating) StaticPods(ctx context.Context, bundle secrets.Value, address string) (version string, err error) {
-	err = onNode(ctx, bundle, address, func(n *talos.Node) error {
-		version, err = n.StaticPodSecrets(ctx)
-		return err
-	})
-	return version, err
-}
-
 // KubeletSigned implements activities.RotatingSecrets.
 func (Rotating) KubeletSigned(ctx context.Context, bundle secrets.Value, address string) (signed bool, err error) {
 	err = onNode(ctx, bundle, address, func(n *talos.Node) error {

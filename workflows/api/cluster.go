@@ -226,6 +226,9 @@ const (
 	StepPaused  StepState = "paused" // an operator paused it, and no part of it is running
 )
 
+// Observation is the detail of the heartbeats of activities.
+type Observation = activities.Observation
+
 // StepStatus is one step of a runbook.
 type StepStatus struct {
 	Name    string    `json:"name"`

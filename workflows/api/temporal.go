@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"strings"
+	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
@@ -21,6 +22,16 @@ const StillRuns = "ExecutionStatus NOT IN ('Completed', 'Failed', 'Canceled', 'T
 
 // RunningGroups selects the node groups that run.
 const RunningGroups = "WorkflowType = '" + TypeScaleNodeGroup + "' AND " + StillRuns
+
+// indexed is how long the server may take to index a run, hundreds of times the usual time.
+const indexed = 2 * time.Minute
+
+// ListedGroups selects what RunningGroups does, and runs that have just continued as new: they stand for the next run
+// until that is indexed. A group may thus be listed twice, or after its end.
+func ListedGroups(now time.Time) string {
+	return "WorkflowType = '" + TypeScaleNodeGroup + "' AND (" + StillRuns +
+		" OR ExecutionStatus = 'ContinuedAsNew' AND CloseTime > '" + now.Add(-indexed).UTC().Format(time.RFC3339) + "')"
+}
 
 // PauseText says that a schedule is paused, and why; empty if it is not.
 func PauseText(s *client.ScheduleState) string {

@@ -224,6 +224,8 @@ type NodeUpgradeResult struct {
 	By      string   `json:"by,omitempty"`
 	Failure *Failure `json:"failure,omitempty"`
 	Note    string   `json:"note,omitempty"`
+	// Working are the DaemonSets that worked on the node before the work failed. The next attempt waits for them.
+	Working []string `json:"working,omitempty"`
 }
 
 // Lease keeps a group from deleting or replacing a member while a workflow works on its node.

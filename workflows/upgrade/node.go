@@ -17,8 +17,8 @@ import (
 
 // UpgradeNode does one kind of work on one node. It holds a lease, so that the node's group neither
 // deletes, replaces nor drains the node. It ends with a report, and leaves no node cordoned or
-// leased. A cancellation before the reboot leaves the node unchanged; after the reboot the node is
-// finished first.
+// leased. A cancellation before the installation or the reboot leaves the node unchanged; after that
+// the node is finished first.
 func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgradeResult, error) {
 	if err := runbook.CheckID(ctx, cluster.NodeWorkID(in.Ref.Name, in.Target.Node.Name), api.TypeUpgradeNode); err != nil {
 		return api.NodeUpgradeResult{}, err
@@ -57,44 +57,6 @@ func (n *nodeUpgrade) runbook(ctx workflow.Context) error {
 		return n.rollback(ctx)
 	}
 	return runbook.Fail(fault.Internal, "work of kind %s is not known", n.in.Work)
-}
-
-// talos installs another version or schematic. It skips steps that an earlier attempt has done.
-func (n *nodeUpgrade) talos(ctx workflow.Context) error {
-	pinned := n.in.Stage.Pinned.ForGroup(n.in.Target.Group)
-	want := activities.VersionsOf(pinned)
-	booted := n.in.Seen.Talos == want.Talos && runsSchematic(n.in.Seen) == want.Schematic
-	if !booted {
-		if err := n.steps(ctx, []nodeStep{
-			{"etcd has quorum without it", n.waitQuorumWithout},
-			{"pull the installer", func(ctx workflow.Context) error { return n.pull(ctx, pinned.InstallerImage) }},
-			{"install " + want.Talos, func(ctx workflow.Context) error { return n.install(ctx, pinned.InstallerImage) }},
-			{"drain", n.drain},
-			// A drain may take hours, so etcd is checked again.
-			{"move etcd leadership", n.moveLeadership},
-			{"etcd still has quorum without it", n.waitQuorumWithout},
-		}); err != nil {
-			return err
-		}
-	}
-	// From here on a cancellation does not stop the work on the node.
-	detached, cancel := workflow.NewDisconnectedContext(ctx)
-	defer cancel()
-	if !booted {
-		n.note = "the reboot was sent"
-		send := n.reboot
-		if n.installsAtReboot() {
-			send = func(ctx workflow.Context) error { return n.upgradeAndReboot(ctx, pinned.InstallerImage) }
-		}
-		if err := n.step(detached, "reboot", send); err != nil {
-			return err
-		}
-	}
-	return n.steps(detached, []nodeStep{
-		{"wait for " + want.Talos, func(ctx workflow.Context) error { return n.waitBooted(ctx, booted, want) }},
-		{"all etcd members are healthy again", n.waitEtcdHealthy},
-		{"health gates", n.healthGates},
-	})
 }
 
 // component changes the version of one Kubernetes component through the machine config.
@@ -260,7 +222,7 @@ func (n *nodeUpgrade) result(err error) (api.NodeUpgradeResult, error) {
 	case temporal.IsCanceledError(err):
 		return api.NodeUpgradeResult{Cancelled: true, Note: n.note}, nil
 	}
-	return api.NodeUpgradeResult{Failure: runbook.FailureOf(err), Note: n.note}, nil
+	return api.NodeUpgradeResult{Failure: runbook.FailureOf(err), Note: n.note, Working: n.in.Seen.Working}, nil
 }
 
 // page shows the steps on the page of the run.
@@ -278,13 +240,6 @@ func (n *leasedNode) page(ctx workflow.Context) {
 	workflow.SetCurrentDetails(ctx, b.String())
 }
 
-// installsAtReboot reports whether the node runs a Talos before 1.13, whose upgrade call pulls the image,
-// installs it and reboots the node.
-func (n *leasedNode) installsAtReboot() bool {
-	v, ok := cluster.ParseVersion(n.in.Seen.Talos)
-	return ok && (v.Major < 1 || v.Major == 1 && v.Minor < 13)
-}
-
 // rollback boots the node's other slot. The boot id identifies the boot, so that a repetition does
 // not boot the first slot again.
 func (n *nodeUpgrade) rollback(ctx workflow.Context) error {
@@ -299,11 +254,7 @@ func (n *nodeUpgrade) rollback(ctx workflow.Context) error {
 	// From here on a cancellation does not stop the work on the node.
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
-	err := n.step(detached, "boot the other slot", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &n.Caller, n.Waiting("roll back "+n.name(), n.Timing().Joined), runbook.ATalos.RollbackNode,
-			activities.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID})
-	})
-	if err != nil {
+	if err := n.step(detached, "boot the other slot", n.bootOtherSlot); err != nil {
 		if runbook.KindOf(err) != fault.Unsafe { // refused before the reboot
 			n.note = "the boot of the other slot has an unknown outcome"
 		}
@@ -321,10 +272,10 @@ func (n *nodeUpgrade) rollback(ctx workflow.Context) error {
 // it continues to run.
 func (n *nodeUpgrade) waitRolledBack(ctx workflow.Context) error {
 	before := n.in.Seen
-	runs, err := runbook.Call(ctx, &n.Caller, n.Waiting("wait for "+n.name(), n.Timing().Joined), runbook.ATalos.WaitBooted,
-		activities.WaitBootedInput{NodeWorkInput: n.work(), BootID: before.BootID})
-	if err == nil && runs.Talos == before.Talos && runsSchematic(runs) == runsSchematic(before) {
-		return runbook.Fail(fault.Unsafe, "%s rebooted and still runs %s: its other slot has the same system, or did not start", n.name(), SystemOf(runs))
+	err := n.waitBooted(ctx, false, plan.Versions{})
+	if runs := n.booted; err == nil && runs.Talos == before.Talos && runsSchematic(runs) == runsSchematic(before) {
+		return runbook.Fail(fault.Unsafe, "%s rebooted and still runs %s: its other slot has the same system or did not start, "+
+			"or the rollback has taken back an installation that was never booted", n.name(), SystemOf(runs))
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -18,6 +19,8 @@ import (
 type nodeSteps struct {
 	leasedNode
 	cordoned bool
+	// booted is the node as waitBooted has last seen it.
+	booted plan.UpgradeNode
 }
 
 // observe reads what the node runs now, since it may have changed after the plan was made. The
@@ -28,14 +31,17 @@ func (n *nodeSteps) observe(ctx workflow.Context) error {
 	defer func() { n.returnsLease = false }()
 	return n.withRetries(ctx, "machine API", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("read the versions of "+n.name(), n.Timing().Joined), runbook.ATalos.ObserveNodes,
-			activities.ObserveNodesInput{Ref: n.in.Ref, Nodes: []activities.UpgradeTarget{n.in.Target}, Stage: &n.in.Stage})
+			activities.ObserveNodesInput{Ref: n.in.Ref, Nodes: []activities.UpgradeTarget{n.in.Target}, Stage: &n.in.Stage, Pods: true})
 		if err != nil {
 			return err
 		}
 		if len(out.Nodes) != 1 || out.Nodes[0].Problem != "" {
 			return runbook.Fail(fault.NotYet, "%s does not answer: %s", n.name(), ProblemOf(out.Nodes))
 		}
+		// What worked before an earlier attempt has to work again, too.
+		working := slices.Compact(slices.Sorted(slices.Values(slices.Concat(n.in.Seen.Working, out.Nodes[0].Working))))
 		n.in.Seen = out.Nodes[0]
+		n.in.Seen.Working = working
 		return nil
 	})
 }
@@ -78,29 +84,6 @@ func (n *nodeSteps) stableTime() time.Duration {
 // DefaultStable is how long a node must be healthy before the next one is changed: long enough to
 // notice a kubelet or an etcd member that crashes after its start.
 const DefaultStable = 10 * time.Second
-
-func (n *nodeSteps) pull(ctx workflow.Context, image string) error {
-	if n.installsAtReboot() {
-		return nil
-	}
-	return runbook.Do(ctx, &n.Caller, n.Waiting("pull "+image, n.Timing().Image), runbook.ATalos.PullImage,
-		activities.PullImageInput{NodeWorkInput: n.work(), Image: image, Space: cluster.SystemImage})
-}
-
-func (n *nodeSteps) install(ctx workflow.Context, image string) error {
-	if n.installsAtReboot() {
-		return nil
-	}
-	opts := n.Waiting("install "+image, n.Timing().Image)
-	// A failed installer fails again, so an operator has to fix the cause.
-	opts.RetryPolicy.NonRetryableErrorTypes = []string{string(fault.Internal)}
-	err := runbook.Do(ctx, &n.Caller, opts, runbook.ATalos.InstallTalos,
-		activities.InstallInput{NodeWorkInput: n.work(), Image: image})
-	if err == nil {
-		n.note = "installed; it takes effect with its next reboot"
-	}
-	return err
-}
 
 func (n *nodeSteps) moveLeadership(ctx workflow.Context) error {
 	if !n.controlPlane() || len(n.in.ControlPlanes) < 2 {
@@ -168,19 +151,19 @@ func (n *nodeSteps) reboot(ctx workflow.Context) error {
 		activities.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Mode: cluster.RebootDefault})
 }
 
-func (n *nodeSteps) upgradeAndReboot(ctx workflow.Context, image string) error {
-	return runbook.Do(ctx, &n.Caller, n.Waiting("upgrade "+n.name(), n.Timing().Joined), runbook.ATalos.UpgradeTalosWhole,
-		activities.WholeUpgradeInput{NodeWorkInput: n.work(), Image: image, BootID: n.in.Seen.BootID})
+func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {
+	return runbook.Do(ctx, &n.Caller, n.Waiting("roll back "+n.name(), n.Timing().Joined), runbook.ATalos.RollbackNode,
+		activities.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID})
 }
 
 // waitBooted waits until the node has rebooted and runs the wanted versions. The health gates check
 // that it continues to run.
-func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Versions) error {
+func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Versions) (err error) {
 	in := activities.WaitBootedInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Want: want}
 	if already {
 		in.BootID = ""
 	}
-	_, err := runbook.Call(ctx, &n.Caller, n.Waiting("wait for "+n.name(), n.Timing().Joined), runbook.ATalos.WaitBooted, in)
+	n.booted, err = runbook.Call(ctx, &n.Caller, n.Waiting("wait for "+n.name(), n.Timing().Joined), runbook.ATalos.WaitBooted, in)
 	return err
 }
 
@@ -189,11 +172,12 @@ func (n *nodeSteps) apply(ctx workflow.Context) (activities.ApplyConfigResult, e
 		activities.ApplyConfigInput{NodeWorkInput: n.work(), Stage: &n.in.Stage, Components: n.in.Components})
 }
 
-// healthGates waits for the gates of the strategy and the readiness of the node, unless it was replaced.
+// healthGates waits for the gates of the strategy and, unless the node was replaced, until all that it has
+// served before works again.
 func (n *nodeSteps) healthGates(ctx workflow.Context) error {
-	in := activities.GatesInput{Ref: n.in.Ref, Gates: n.in.Strategy.Gates, Stable: n.stableTime(), Node: n.name()}
-	if n.in.Work == api.WorkReplace {
-		in.Node = ""
+	in := activities.GatesInput{Ref: n.in.Ref, Gates: n.in.Strategy.Gates, Stable: n.stableTime()}
+	if n.in.Work != api.WorkReplace {
+		in.Node, in.Target, in.Working = n.name(), n.in.Target, n.in.Seen.Working
 	}
 	return n.withRetries(ctx, "health gates", func(ctx workflow.Context) error {
 		return runbook.Do(ctx, &n.Caller, n.Waiting("health gates", n.Timing().Joined), runbook.AKube.WaitGates, in)

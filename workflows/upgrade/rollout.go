@@ -214,6 +214,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 			n.State, n.Note = plan.RolloutSkipped, out.Note
 		case out.Failure != nil:
 			n.State, n.Note = plan.RolloutFailed, fmt.Sprintf("%s (%s)", out.Failure.Message, out.Failure.Kind)
+			n.observed.Working = out.Working
 		default:
 			n.State, n.Note = plan.RolloutDone, out.Note
 			r.upgraded(n, out.By)

@@ -42,6 +42,9 @@ func TestChangedRequestAfterALostAnswer(t *testing.T) {
 				t.Fatalf("a mismatch before the instance is visible: %+v, %v of kind %q", result, err, fault.KindOf(err))
 			}
 			c.Heal()
+			eventually(t, "lists show the instance", func() (bool, error) {
+				return len(c.account.View("DescribeInstances").Instances()) > 0, nil
+			})
 			eventually(t, "the machine of the first request", func() (bool, error) {
 				if result, err = p.EnsureMachine(t.Context(), req); fault.Is(err, fault.Ambiguous) {
 					err = nil // as before

@@ -101,6 +101,42 @@ func TestTwoMakeTheSame(t *testing.T) {
 	})
 }
 
+// A gateway cannot be attached while the VPC has its duplicate, which lists may show later.
+func TestGatewayBesideAnUnlistedDuplicate(t *testing.T) {
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	owner := cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "gateways"}}
+	c := startCloud(t)
+	p := c.open(t)
+	steps, err := p.PlanInfrastructure(c.Infrastructure(owner))
+	check(err)
+	vpc := c.ensure(t, cloud.EnsureResourceRequest{Owner: owner, Step: steps[0]})
+	req := cloud.EnsureResourceRequest{Owner: owner, Step: steps[1], Have: []cloud.Resource{vpc}}
+	listed := c.ensure(t, req)
+	v := c.account.Consistent()
+	check(v.DetachInternetGateway(listed.ID, vpc.ID))
+	duplicate := v.CreateInternetGateway(nil) // lists select by tags
+	check(v.AttachInternetGateway(duplicate.ID, vpc.ID))
+
+	eventually(t, "a refusal that is retried", func() (bool, error) {
+		_, err := p.EnsureResource(t.Context(), req)
+		if fault.Is(err, fault.Conflict) {
+			return true, nil
+		}
+		return false, err
+	})
+	check(v.CreateTags([]string{duplicate.ID}, c.account.Tags(listed.ID)))
+	kept := c.ensure(t, req)
+	if all := v.InternetGateways(); len(all) != 1 || all[0].ID != kept.ID || all[0].VPC != vpc.ID {
+		t.Errorf("gateways %+v, want %s alone, attached to %s", all, kept.ID, vpc.ID)
+	}
+}
+
 // A spread placement group has at most seven machines in a zone. A larger node group has several,
 // and a launch into a full one fails for lack of capacity.
 func TestSpreadOverShards(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -219,7 +220,9 @@ func TestDownload(t *testing.T) {
 	}
 }
 
-func TestUploads(t *testing.T) {
+func TestUploads(t *testing.T) { synctest.Test(t, testUploads) }
+
+func testUploads(t *testing.T) {
 	u := newUploads(time.Hour)
 	begun, end := make(chan struct{}, 10), make(chan error)
 	f := func(ctx context.Context) error {

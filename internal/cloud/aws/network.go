@@ -106,6 +106,10 @@ func (n *network) gateways() kind {
 		err = change(ctx, n.calls, "attach internet-gateway", n.ec2.AttachInternetGateway, &ec2.AttachInternetGatewayInput{
 			InternetGatewayId: sdk.String(i.ID), VpcId: sdk.String(vpc),
 		})
+		if codeOf(err) == "InvalidParameterValue" {
+			// The VPC has a gateway. A duplicate that is not visible yet is deleted by a later call.
+			return fault.New(fault.Conflict, "", "%v; if the other gateway is not Ichor's, detach it and attach %s", err, i.ID)
+		}
 		if err == nil {
 			i.Parent, i.Ready, i.State = vpc, true, string(types.AttachmentStatusAttached)
 		}

@@ -3,10 +3,10 @@ package httpcall
 import (
 	"context"
 	"errors"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,7 +16,9 @@ import (
 
 type testMachine struct{ id string }
 
-func TestBatcher(t *testing.T) {
+func TestBatcher(t *testing.T) { synctest.Test(t, testBatcher) }
+
+func testBatcher(t *testing.T) {
 	var mu sync.Mutex
 	var calls [][]string
 	fail := false
@@ -85,10 +87,13 @@ func TestBatcher(t *testing.T) {
 	if _, err := c.Get(gone, "read", "a"); !fault.Is(err, fault.Unavailable) || !errors.Is(err, context.Canceled) {
 		t.Errorf("a cancelled read gets %v", err)
 	}
+	time.Sleep(2 * c.Window) // its call goes on
 }
 
 // Reads that start while a call runs share the next call.
-func TestBatchWaitsForThePreviousCall(t *testing.T) {
+func TestBatchWaitsForThePreviousCall(t *testing.T) { synctest.Test(t, testBatchWaits) }
+
+func testBatchWaits(t *testing.T) {
 	calls, release := make(chan []string), make(chan struct{})
 	c := &Batcher[testMachine]{
 		previousWait: time.Hour, limit: 10, keyOf: func(i *testMachine) string { return i.id },
@@ -100,23 +105,12 @@ func TestBatchWaitsForThePreviousCall(t *testing.T) {
 	}
 	var wg sync.WaitGroup
 	ask := func(key string) {
-		c.mu.Lock()
-		had := 0
-		if c.open != nil {
-			had = len(c.open.keys)
-		}
-		c.mu.Unlock()
 		wg.Go(func() {
 			if _, err := c.Get(t.Context(), "read", key); err != nil {
 				t.Error(err)
 			}
 		})
-		for joined := false; !joined; {
-			c.mu.Lock()
-			joined = c.previous == nil || c.open != nil && len(c.open.keys) > had
-			c.mu.Unlock()
-			runtime.Gosched()
-		}
+		synctest.Wait()
 	}
 	ask("first")
 	if got := <-calls; !slices.Equal(got, []string{"first"}) {

@@ -73,6 +73,12 @@ var sections = []section{{"In the spec", []row{
 		return fmt.Sprintf("%d, one for each zone; machines cannot get %d addresses of each", 1<<c.limits.ZoneBits, c.limits.ZoneTaken)
 	}},
 	{"MinDiskGiB", "`diskGiB`, at least", "", func(_ *testing.T, c column) string { return gib(c.limits.MinDiskGiB) }},
+	{"HypervisorMiB HypervisorPercent", "Memory that the hypervisor keeps, at most", "not promised to the autoscaler", func(_ *testing.T, c column) string {
+		if c.limits.HypervisorMiB == 0 && c.limits.HypervisorPercent == 0 {
+			return "none"
+		}
+		return fmt.Sprintf("%d MiB and %d%% of the flavor's", c.limits.HypervisorMiB, c.limits.HypervisorPercent)
+	}},
 	{"Unbootable", "Refused flavors", "Talos does not boot on flavors with this prefix", func(_ *testing.T, c column) string {
 		return words(c.limits.Unbootable)
 	}},

@@ -61,7 +61,8 @@ func TestInstanceLives(t *testing.T) {
 	spec, _ := c.fakeBooter.spec(id)
 	if spec.Name != *i.PrivateDnsName || spec.Label != "demo-1" || string(spec.UserData) != "machine: {}" || !spec.Public || spec.DiskGiB != 20 ||
 		spec.Loopback.String() != *i.PublicIpAddress || spec.Private[0].String() != *i.PrivateIpAddress || spec.Platform != "aws" ||
-		spec.ProviderID != "aws:///eu-central-1a/"+id || spec.Image.TalosVersion != "v1.13.5" || spec.Image.Arch != "amd64" || spec.MemoryMiB != 4096 {
+		spec.ProviderID != "aws:///eu-central-1a/"+id || spec.Image.TalosVersion != "v1.13.5" || spec.Image.Arch != "amd64" ||
+		spec.MemoryMiB != 4028 { // the hypervisor keeps the rest of 4096
 		t.Errorf("the guest was told %+v", spec)
 	}
 

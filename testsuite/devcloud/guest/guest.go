@@ -6,6 +6,7 @@ package guest
 import (
 	"context"
 	"net/netip"
+	"time"
 )
 
 // Server is what a guest knows of its machine: only what real firmware and a real metadata
@@ -19,7 +20,7 @@ type Server struct {
 	Zone   string
 	Flavor string
 	VCPUs  int
-	// MemoryMiB and DiskGiB are what the flavor and the request said.
+	// MemoryMiB is what the hypervisor leaves of the flavor's, DiskGiB what the request said.
 	MemoryMiB int
 	DiskGiB   int
 	// GPUs is how many there are, and GPU what they are called: "NVIDIA T4".
@@ -205,6 +206,10 @@ type Kubelet struct {
 	Source netip.Addr
 	// BootID is the kernel's, new with each boot.
 	BootID string
+	// Booted is when the machine started. No container is older.
+	Booted time.Time
+	// PodsHang, if set, says that the kubelet neither starts nor reports pods for now.
+	PodsHang func() bool
 	// StaticPods are the pods that the node runs by itself, as they are now; nil
 	// on workers.
 	StaticPods func() []StaticPod

@@ -111,7 +111,7 @@ func registered(t *testing.T, api *client.Client) {
 		worker.Status.NodeInfo.OSImage != "Talos (v1.13.5)" || worker.Status.NodeInfo.KubeletVersion != "v1.36.3" {
 		t.Errorf("node %+v", worker)
 	}
-	if got, want := worker.Status.Allocatable.Memory().Value()>>20, int64(7492); got != want {
+	if got, want := worker.Status.Allocatable.Memory().Value()>>20, int64(7465); got != want {
 		t.Errorf("allocatable memory %d MiB, want %d", got, want)
 	}
 	for key, want := range map[string]corev1.TaintEffect{

@@ -3,6 +3,8 @@ package kube_test
 import (
 	"context"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -30,34 +32,41 @@ func serves(ctx context.Context, api *client.Client, want string) error {
 // One control plane after the other goes from one minor version to the next, as
 // in an upgrade, with the API servers of their own and with shared ones.
 func TestRollingMinorUpgrade(t *testing.T) {
+	// The programs serve their own version and older ones.
+	out, err := exec.CommandContext(t.Context(), filepath.Join(toolsDir(t), "kube-apiserver"), "--version").Output()
+	var minor int
+	if _, scanErr := fmt.Sscanf(string(out), "Kubernetes v1.%d.", &minor); err != nil || scanErr != nil {
+		t.Fatalf("kube-apiserver --version: %q, %v", out, err)
+	}
+	older, newer := fmt.Sprint("1.", minor-1), fmt.Sprint("1.", minor)
 	for name, exclusive := range map[string]bool{"own API servers": true, "shared API servers": false} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, "")
 			at := func(version string) func(*guest.ControlPlane) {
 				return func(spec *guest.ControlPlane) { spec.KubernetesVersion, spec.Exclusive = version, exclusive }
 			}
-			first, second := w.startPlane("cp-1", at("v1.35.4")), w.startPlane("cp-2", at("v1.35.4"))
+			first, second := w.startPlane("cp-1", at("v"+older+".4")), w.startPlane("cp-2", at("v"+older+".4"))
 			eventually(t, "both ready", isTrue("ready", func() bool { return first.Ready() && second.Ready() }))
 			api, backend := w.admin(), first.Backend()
 			remember(t, api, "one")
-			eventually(t, "old version", func(ctx context.Context) error { return serves(ctx, api, "1.35") })
+			eventually(t, "old version", func(ctx context.Context) error { return serves(ctx, api, older) })
 			controllersWork(t, api, "before")
 
 			w.balance(second)
-			if err := first.Restart(w.planeSpec("cp-1", at("v1.36.3"))); err != nil {
+			if err := first.Restart(w.planeSpec("cp-1", at("v"+newer+".3"))); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, "first ready again", isTrue("ready", first.Ready))
 			if first.Backend() != backend {
 				t.Errorf("moved from %s to %s", backend, first.Backend())
 			}
-			if err := serves(t.Context(), api, "1.35"); err != nil {
+			if err := serves(t.Context(), api, older); err != nil {
 				t.Error("the other one:", err)
 			}
 			w.balance(first)
 			w.endpoint.Cut()
-			eventually(t, "new version", func(ctx context.Context) error { return serves(ctx, api, "1.36") })
-			if err := second.Restart(w.planeSpec("cp-2", at("v1.36.3"))); err != nil {
+			eventually(t, "new version", func(ctx context.Context) error { return serves(ctx, api, newer) })
+			if err := second.Restart(w.planeSpec("cp-2", at("v"+newer+".3"))); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, "second ready again", isTrue("ready", second.Ready))

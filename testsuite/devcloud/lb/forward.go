@@ -153,7 +153,10 @@ func connect(ctx context.Context, from netip.Addr, to netip.AddrPort, timeout ti
 	if timeout <= 0 {
 		timeout = defaultConnect
 	}
-	d := net.Dialer{Timeout: timeout, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
+	d := net.Dialer{Timeout: timeout}
+	if from.IsValid() {
+		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
+	}
 	return d.DialContext(ctx, "tcp", to.String())
 }
 

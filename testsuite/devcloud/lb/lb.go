@@ -17,7 +17,7 @@ import (
 // Options connect a balancer with the simulated cloud. Its functions are called without any
 // lock of the balancer held.
 type Options struct {
-	// Source is the local address of outgoing connections.
+	// Source is the local address of outgoing connections; without one the kernel chooses.
 	Source netip.Addr
 	// Reach returns where a member's address really is, or why packets to the
 	// port would not arrive.

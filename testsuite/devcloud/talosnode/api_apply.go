@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config/configdiff"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/role"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/apid"
@@ -162,6 +163,11 @@ func (c *configChanges) chooseMode(in *machine.ApplyConfigurationRequest, live b
 }
 
 func (c *configChanges) applyRunning(ctx context.Context, in *machine.ApplyConfigurationRequest, current *nodeConfig) (*machine.ApplyConfiguration, error) {
+	// Talos does this first, so a config that it refuses or only checks ends a trial, too.
+	if in.GetMode() != machine.ApplyConfigurationRequest_TRY {
+		c.endTrial()
+	}
+
 	next, err := parseConfig(ctx, in.GetData(), c.s.version, c.s.cosi)
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
@@ -199,6 +205,10 @@ func (c *configChanges) applyRunning(ctx context.Context, in *machine.ApplyConfi
 
 func (c *configChanges) apply(in *machine.ApplyConfigurationRequest, mode machine.ApplyConfigurationRequest_Mode, current, next *nodeConfig) error {
 	c.endTrial()
+
+	if mode != machine.ApplyConfigurationRequest_TRY {
+		c.s.resources.replaceConfig(configres.PersistentID, next)
+	}
 
 	switch mode {
 	case machine.ApplyConfigurationRequest_STAGED:

@@ -32,10 +32,13 @@ func (a *machineAPI) Read(in *machine.ReadRequest, out grpc.ServerStreamingServe
 		"/proc/sys/kernel/random/boot_id": s.bootID + "\n",
 		"/proc/version":                   "Linux version 6.18 (devcloud)\n",
 		"/proc/uptime":                    fmt.Sprintf("%.2f 0.00\n", time.Since(s.booted).Seconds()),
+		"/proc/stat":                      fmt.Sprintf("ctxt 1\nbtime %d\nprocesses 1\n", s.booted.Unix()),
 		"/proc/cmdline":                   "talos.platform=openstack\n",
 		"/etc/os-release":                 "NAME=\"Talos\"\nID=talos\nVERSION_ID=" + s.slot.version + "\n",
 		"/etc/hostname":                   s.hostname() + "\n",
 	}
+
+	s.addBootFiles(files)
 
 	if in.GetPath() == kubeletPair {
 		pair, err := s.kube.kubeletPKI()

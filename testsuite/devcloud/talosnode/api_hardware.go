@@ -6,15 +6,15 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
-)
 
-func (s *session) memoryKiB() uint64 { return uint64(max(s.node.server.MemoryMiB, 0)) << 10 }
+	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+)
 
 func (s *session) diskBytes() uint64 { return uint64(max(s.node.server.DiskGiB, 0)) << 30 }
 
 // Memory implements the machine service.
 func (a *machineAPI) Memory(context.Context, *emptypb.Empty) (*machine.MemoryResponse, error) {
-	total := a.s.memoryKiB()
+	total := uint64(guest.MemoryBytes(a.s.node.server.MemoryMiB)) >> 10
 
 	return &machine.MemoryResponse{Messages: []*machine.Memory{{Meminfo: &machine.MemInfo{
 		Memtotal: total, Memfree: total / 2, Memavailable: total / 4 * 3, Cached: total / 8,
@@ -23,7 +23,7 @@ func (a *machineAPI) Memory(context.Context, *emptypb.Empty) (*machine.MemoryRes
 
 // Mounts implements the machine service.
 func (a *machineAPI) Mounts(context.Context, *emptypb.Empty) (*machine.MountsResponse, error) {
-	size := a.s.diskBytes()
+	size := uint64(guest.EphemeralBytes(a.s.node.server.DiskGiB))
 	free := size / 4 * 3
 
 	if a.s.node.Faults().DiskFull {

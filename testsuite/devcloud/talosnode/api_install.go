@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,16 +18,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
-)
-
-// Exit codes of the installer.
-//
-// Source: api/machine/lifecycle.proto and the installer of Talos 1.13.
-const (
-	exitOK          = 0
-	exitInput       = 2
-	exitEnvironment = 4
-	exitIO          = 6
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
 
 // imageAPI serves machine.ImageService.
@@ -39,6 +32,10 @@ type imageAPI struct {
 type imageStore struct {
 	s        *session
 	fetching map[string]bool // images that the node itself pulls; guarded by the session's mu
+	// installing is the lock of the lifecycle service. It keeps no sequence from running.
+	installing sync.Mutex
+	// writes counts the installers that have written to the disk in this boot.
+	writes atomic.Int64
 }
 
 // Pull implements the image service.
@@ -198,8 +195,8 @@ func (a *lifecycleAPI) Install(*machine.LifecycleServiceInstallRequest, grpc.Ser
 	return status.Error(codes.AlreadyExists, "machine is already installed")
 }
 
-// Upgrade implements the lifecycle service: it writes the other slot while the
-// node runs and ends well whatever the installer says; that is in the stream.
+// Upgrade implements the lifecycle service: it installs while the node runs, also when the
+// client goes away, and ends well whatever the installer says; that is in the stream.
 func (a *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, out grpc.ServerStreamingServer[machine.LifecycleServiceUpgradeResponse]) error {
 	s := a.s
 
@@ -207,19 +204,24 @@ func (a *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, out g
 		return err
 	}
 
-	image := in.GetSource().GetImageName()
-	if image == "" {
-		return status.Error(codes.InvalidArgument, "installer image name is required")
-	}
-
-	if !slices.Contains(s.node.read().images, image) {
-		return status.Errorf(codes.Internal, "upgrade failed: image %q: not found", image)
-	}
-
-	if !s.sequencer.setBusy("upgrade") {
+	if !s.images.installing.TryLock() {
 		return status.Error(codes.FailedPrecondition, "another installation/upgrade is already in progress")
 	}
-	defer s.sequencer.setBusy("")
+	defer s.images.installing.Unlock()
+
+	image := in.GetSource().GetImageName()
+	next, _, err := installer(image)
+
+	switch {
+	case image == "":
+		return status.Error(codes.InvalidArgument, "installer image name is required")
+	case !s.images.pulled(image):
+		return status.Errorf(codes.Internal, "upgrade failed: installer image %q not found in containerd store", image)
+	case s.node.Faults().DiskFull:
+		return status.Error(codes.Internal, "upgrade failed: failed to create container: mkdir /var/lib/containerd: no space left on device")
+	case err != nil:
+		return status.Error(codes.Internal, "upgrade failed: failed to create task: stat /bin/installer: no such file or directory")
+	}
 
 	var sendErr error
 
@@ -231,14 +233,7 @@ func (a *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, out g
 		}
 	}
 
-	code := int32(exitInput)
-
-	next, _, err := installer(image)
-	if err != nil {
-		say(err.Error())
-	} else {
-		code = s.images.install(next, say)
-	}
+	code := s.images.install(next, say)
 
 	if s.node.takeFault(func(f *Faults) *bool { return &f.BreakInstallStream }) {
 		return s.changes.breakConnections()
@@ -253,15 +248,24 @@ func (a *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, out g
 	}})
 }
 
-// install writes the slot that does not run and returns the installer's exit
-// code.
+// install runs an installer and returns its exit code.
+//
+// Source: cmd/installer of Talos, which ends with 1 on each error, and pkg/installer/exitcode since 1.14.
 func (i *imageStore) install(next slot, say func(string)) int32 {
+	failed := func(code int32, why string) int32 {
+		say(why)
+
+		if v, err := parseVersion(next.version); err != nil || !v.atLeast(14) {
+			return constants.ExitUnknownError
+		}
+
+		return code
+	}
+
 	say(fmt.Sprintf("running Talos installer %s", next.version))
 
 	if err := upgradeable(i.s.slot.version, next.version); err != nil {
-		say("pre-flight checks failed: " + err.Error())
-
-		return exitEnvironment
+		return failed(constants.ExitEnvironment, "pre-flight checks failed: "+err.Error())
 	}
 
 	if !i.s.sleep(installDelay) {
@@ -274,26 +278,24 @@ func (i *imageStore) install(next slot, say func(string)) int32 {
 		}
 	}
 
-	if i.s.node.Faults().DiskFull {
-		say("write /dev/vda: no space left on device")
-
-		return exitIO
-	}
-
 	if code := i.s.node.Faults().InstallExitCode; code != 0 {
 		say("installation failed")
 
 		return code
 	}
 
-	i.s.node.write(func(d *disk) {
-		d.active = 1 - i.s.entry
-		d.slots[d.active] = next
-	})
+	fits := !i.s.node.Faults().BootPartitionFull
+	i.writes.Add(1)
+	i.s.node.write(func(d *disk) { d.install(next, fits) })
+
+	if !fits {
+		return failed(constants.ExitInstall, "failed to install bootloader: write /boot: no space left on device")
+	}
+
 	say("installation of " + next.version + " complete")
 	i.s.logf("[talos] installed %s (schematic %s) for the next boot", next.version, next.schematic)
 
-	return exitOK
+	return constants.ExitSuccess
 }
 
 // upgradeable is the installer's preflight.

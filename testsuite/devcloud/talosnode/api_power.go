@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
@@ -53,23 +50,21 @@ func (s *session) loseResponse() error {
 func (a *machineAPI) Shutdown(_ context.Context, in *machine.ShutdownRequest) (*machine.ShutdownResponse, error) {
 	actor := newBootID()
 
-	a.s.sequencer.request(sequence{end: endOff, name: "shutdown", stage: machine.MachineStatusEvent_SHUTTING_DOWN, actor: actor, drain: !in.GetForce()})
+	a.s.sequencer.takeOver(sequence{end: endOff, name: "shutdown", stage: machine.MachineStatusEvent_SHUTTING_DOWN, actor: actor, drain: !in.GetForce()})
 
 	return &machine.ShutdownResponse{Messages: []*machine.Shutdown{{ActorId: actor}}}, nil
 }
 
 // Rollback implements the machine service: the other slot boots next.
 func (a *machineAPI) Rollback(context.Context, *machine.RollbackRequest) (*machine.RollbackResponse, error) {
-	d := a.s.node.read()
-
-	other := 1 - d.active
-	if d.slots[other].empty() {
-		return nil, status.Errorf(codes.FailedPrecondition, "cannot rollback, no previous installation")
-	}
+	var err error
 
 	// The boot loader is changed first, whatever becomes of the reboot.
-	a.s.node.write(func(d *disk) { d.active = other })
-	a.s.sequencer.request(sequence{end: endReboot, name: "reboot", stage: machine.MachineStatusEvent_REBOOTING})
+	if a.s.node.write(func(d *disk) { err = d.revert() }); err != nil {
+		return nil, err
+	}
+
+	a.s.sequencer.takeOver(sequence{end: endReboot, name: "reboot", stage: machine.MachineStatusEvent_REBOOTING})
 
 	if err := a.s.loseResponse(); err != nil {
 		return nil, err

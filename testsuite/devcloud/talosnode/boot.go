@@ -98,12 +98,11 @@ func (b *bootProcess) chooseSlot() bool {
 	old := b.s.node.takeFault(func(f *Faults) *bool { return &f.BootOldSlot })
 
 	b.s.node.write(func(d *disk) {
-		if other := 1 - d.active; old && !d.slots[other].empty() {
-			d.active = other
+		if old && d.revert() == nil {
 			b.s.logf("[boot] entry failed, falling back to the previous one")
 		}
 
-		b.s.entry, b.s.slot = d.active, d.slots[d.active]
+		b.s.slot = d.slots[d.active]
 	})
 
 	version, err := parseVersion(b.s.slot.version)

@@ -258,6 +258,10 @@ func (svc *kubernetesService) publishStaticPods(c *nodeConfig) {
 			r.TypedSpec().Pod = manifestOf(pod)
 		})
 
+		if svc.s.node.Faults().PodsHang {
+			continue
+		}
+
 		status := "False"
 		if pod.Ready {
 			status = "True"

@@ -182,6 +182,9 @@ func (e *etcdService) join(config *nodeConfig) {
 			reason = fmt.Sprintf("%s: x509: certificate signed by unknown authority (etcd CA differs)", p.hostname)
 		case !e.s.discovery.reaches(p, PortEtcdClient) || !e.s.discovery.reaches(p, PortEtcdPeer) || !e.s.discovery.reachedBy(p, config, PortEtcdPeer):
 			reason = fmt.Sprintf("%s: etcd ports %d-%d are not reachable in both directions", p.hostname, PortEtcdClient, PortEtcdPeer)
+		case e.s.node.Faults().LearnerNeverStarts:
+			_, err := p.etcd.cluster.AddLearner("", e.peerURL())
+			reason = fmt.Sprintf("its member does not start (adding it: %v)", err)
 		default:
 			id, err := p.etcd.cluster.AddLearner(e.s.hostname(), e.peerURL())
 			if err == nil {

@@ -14,6 +14,8 @@ type Faults struct {
 	NTPNeverSyncs bool `json:"ntpNeverSyncs,omitempty"`
 	// NeverJoins keeps the kubelet from starting.
 	NeverJoins bool `json:"neverJoins,omitempty"`
+	// LearnerNeverStarts adds this node's etcd member and does not start it, so it gets no name.
+	LearnerNeverStarts bool `json:"learnerNeverStarts,omitempty"`
 	// LearnerNeverPromotes leaves this node's etcd member a learner.
 	LearnerNeverPromotes bool `json:"learnerNeverPromotes,omitempty"`
 	// HangAfterReboot makes the machine hang in its next reboot: open connections stay open
@@ -25,6 +27,9 @@ type Faults struct {
 	// KubeletHangs keeps the kubelet from reporting, until the machine restarts or the
 	// fault is cleared.
 	KubeletHangs bool `json:"kubeletHangs,omitempty"`
+	// PodsHang keeps the kubelet from starting and reporting pods, until the fault is cleared. Their
+	// statuses stay as they are, also from before a reboot, and the node is ready.
+	PodsHang bool `json:"podsHang,omitempty"`
 	// Isolated cuts the kubelet off from the Kubernetes API. The machine API answers, and
 	// a reboot changes nothing.
 	Isolated bool `json:"isolated,omitempty"`
@@ -53,6 +58,8 @@ type Faults struct {
 	// DiskFull leaves no room on /var: Mounts says so, pulls and installations
 	// fail.
 	DiskFull bool `json:"diskFull,omitempty"`
+	// BootPartitionFull makes installers fail while they write the new system.
+	BootPartitionFull bool `json:"bootPartitionFull,omitempty"`
 	// EtcdAlarm raises an alarm of this node's etcd member, "NOSPACE" for one;
 	// EtcdAlarmDisarm ends it. Once; writes are not refused because of it.
 	EtcdAlarm string `json:"etcdAlarm,omitempty"`

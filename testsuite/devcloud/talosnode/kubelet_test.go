@@ -71,8 +71,9 @@ cluster:
 				},
 				ExternalCloudProvider: true, ProviderID: "cloudscale://x", InternalIP: w.Loopback,
 				VCPUs: w.VCPUs, MemoryMiB: w.MemoryMiB, DiskGiB: w.DiskGiB, Source: w.Loopback, ServerUUID: w.UUID,
-				BootID: got.BootID, Arch: w.Image.Arch,
+				BootID: got.BootID, Booted: got.Booted, Arch: w.Image.Arch,
 			}
+			got.PodsHang = nil // functions cannot be compared
 
 			if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 				t.Error(diff)

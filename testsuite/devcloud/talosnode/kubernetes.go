@@ -186,6 +186,8 @@ func (svc *kubernetesService) kubeletSpec(config *nodeConfig) (guest.Kubelet, bo
 		Source:                svc.s.node.server.Loopback,
 		ServerUUID:            svc.s.node.server.UUID,
 		BootID:                svc.s.bootID,
+		Booted:                svc.s.booted,
+		PodsHang:              func() bool { return svc.s.node.Faults().PodsHang },
 	}
 
 	if svc.s.node.server.Public && ip != svc.s.node.server.Loopback {

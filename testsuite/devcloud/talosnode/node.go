@@ -37,14 +37,6 @@ var (
 	_ guest.Firewalled = (*Node)(nil)
 )
 
-// slot is one of the two installed systems.
-type slot struct {
-	version   string // "v1.14.1"
-	schematic string
-}
-
-func (s slot) empty() bool { return s.version == "" }
-
 // disk is what survives a reboot.
 type disk struct {
 	// config is the STATE partition.
@@ -53,10 +45,9 @@ type disk struct {
 	staged []byte
 	// nodeID is the discovery identity, kept in STATE.
 	nodeID string
-	// slots are the two boot entries; active is the one that boots next.
-	slots  [2]slot
-	active int
-	etcd   etcdData
+	bootLoader
+
+	etcd etcdData
 	// recovery is a snapshot uploaded for the next bootstrap.
 	recovery []byte
 	// images are the pulled image references.

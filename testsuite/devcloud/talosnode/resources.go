@@ -52,7 +52,7 @@ var types = []meta.ResourceWithRD{
 	&k8s.BootstrapManifestsConfig{}, &k8s.AdmissionControlConfig{}, &k8s.ConfigStatus{},
 	&network.AddressStatus{}, &network.HostnameStatus{}, &network.NodeAddress{}, &network.Status{},
 	&runtime.BootID{}, &runtime.Diagnostic{}, &runtime.ExtensionStatus{}, &runtime.MachineStatus{}, &runtime.PlatformMetadata{},
-	&runtime.SecurityState{}, &runtime.Version{}, &runtime.MountStatus{},
+	&runtime.BootedEntry{}, &runtime.SecurityState{}, &runtime.Version{}, &runtime.MountStatus{},
 	&timeres.Status{}, &v1alpha1.Service{},
 }
 
@@ -175,6 +175,7 @@ func (p *resourcePublisher) publishBoot() {
 	})
 
 	p.publishVolumes()
+	p.publishBootLoader()
 	publish(p.s, network.NewNodeAddress(network.NamespaceName, network.NodeAddressDefaultID), p.setAddresses)
 	publish(p.s, network.NewNodeAddress(network.NamespaceName, network.NodeAddressCurrentID), p.setAddresses)
 	publish(p.s, network.NewNodeAddress(network.NamespaceName, network.NodeAddressRoutedID), p.setAddresses)
@@ -231,17 +232,22 @@ func (p *resourcePublisher) publishHostname() {
 	})
 }
 
+// replaceConfig publishes the running config, or the one that was saved for the next boot.
+func (p *resourcePublisher) replaceConfig(id string, c *nodeConfig) {
+	r := config.NewMachineConfigWithID(c.provider, id)
+
+	if err := p.s.cosi.Destroy(p.s.ctx, r.Metadata()); err != nil && !state.IsNotFoundError(err) && p.s.ctx.Err() == nil {
+		p.s.node.console.onChange("resources", "%v", err)
+	}
+
+	if err := p.s.cosi.Create(p.s.ctx, r); err != nil && p.s.ctx.Err() == nil {
+		p.s.node.console.onChange("resources", "%v", err)
+	}
+}
+
 // publishConfig publishes what follows from the machine config.
 func (p *resourcePublisher) publishConfig(c *nodeConfig) {
-	err := p.s.cosi.Destroy(p.s.ctx, config.NewMachineConfig(c.provider).Metadata())
-	if err != nil && !state.IsNotFoundError(err) && p.s.ctx.Err() == nil {
-		p.s.node.console.onChange("resources", "%v", err)
-	}
-
-	if err := p.s.cosi.Create(p.s.ctx, config.NewMachineConfig(c.provider)); err != nil && p.s.ctx.Err() == nil {
-		p.s.node.console.onChange("resources", "%v", err)
-	}
-
+	p.replaceConfig(config.ActiveID, c)
 	publish(p.s, config.NewMachineType(), func(r *config.MachineType) { r.SetMachineType(c.machineType) })
 	publish(p.s, k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID), func(r *k8s.Nodename) { r.TypedSpec().Nodename = p.s.nodename(c) })
 	publish(p.s, cluster.NewInfo(), func(r *cluster.Info) {

@@ -32,19 +32,54 @@ type sequence struct {
 type sequencer struct {
 	s     *session
 	queue chan sequence
-	busy  string // the sequence or install that runs; guarded by the session's mu
+	busy  string    // the sequence that runs; guarded by the session's mu
+	next  *sequence // takes its place; guarded likewise
 }
 
-// run ends the session in an orderly way. It returns false when the
-// sequence failed and the node stays.
-func (q *sequencer) run(d sequence) bool {
+// takeOver starts a sequence in place of any that runs, which ends after its current phase.
+func (q *sequencer) takeOver(d sequence) {
+	q.s.mu.Lock()
+	defer q.s.mu.Unlock()
+
+	if q.busy != "" {
+		q.next = &d
+
+		return
+	}
+
+	q.busy = d.name
+	q.queue <- d
+}
+
+// yields replaces a sequence by one that has taken over, if any.
+func (q *sequencer) yields(d *sequence) bool {
+	q.s.mu.Lock()
+	defer q.s.mu.Unlock()
+
+	if q.next == nil {
+		return false
+	}
+
+	*d, q.next = *q.next, nil
+
+	return true
+}
+
+// run ends the session in an orderly way, by d or by the sequence that replaces it. It returns
+// false when the sequence failed and the node stays.
+func (q *sequencer) run(d *sequence) bool {
 	q.s.logf("%s sequence: start", d.name)
 	q.emit(d.name, machine.SequenceEvent_START, d.actor, nil)
 	q.s.status.setStage(d.stage)
 
 	if d.drain {
-		if err := q.drain(); err != nil {
-			return q.fail(d, err)
+		err := q.drain()
+		if q.yields(d) {
+			return q.run(d)
+		}
+
+		if err != nil {
+			return q.fail(*d, err)
 		}
 	}
 
@@ -54,9 +89,13 @@ func (q *sequencer) run(d sequence) bool {
 
 	time.Sleep(replyTime)
 
+	if q.yields(d) {
+		return q.run(d)
+	}
+
 	if stopped && d.before != nil {
 		if err := d.before(q.s.ctx); err != nil {
-			return q.fail(d, err)
+			return q.fail(*d, err)
 		}
 	}
 

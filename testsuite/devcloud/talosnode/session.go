@@ -31,7 +31,6 @@ type session struct {
 
 	bootID  string
 	slot    slot
-	entry   int // which of the disk's slots that is
 	version talosVersion
 	booted  time.Time
 
@@ -130,7 +129,7 @@ func (s *session) run() sequenceEnd {
 		case <-s.ctx.Done():
 			return endOff
 		case d := <-s.sequencer.queue:
-			if s.sequencer.run(d) {
+			if s.sequencer.run(&d) {
 				return d.end
 			}
 		case <-s.wake:

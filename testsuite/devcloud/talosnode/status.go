@@ -62,7 +62,8 @@ func (m *machineStatus) unmet() []runtime.UnmetCondition {
 		return out
 	}
 
-	if config.controlPlane {
+	// Talos does not miss a static pod that has no status (staticPodsCheck). Without the fault they have one from the start.
+	if config.controlPlane && !m.s.node.Faults().PodsHang {
 		if reason := m.staticPodsUnmet(config, kube); reason != "" {
 			add("staticPods", reason)
 		}

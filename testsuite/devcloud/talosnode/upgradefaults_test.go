@@ -72,7 +72,7 @@ func TestDiskFull(t *testing.T) {
 		t.Errorf("pull: %v", err)
 	}
 
-	if code, err := upgrade(t, c, newInstaller); code != 6 || err != nil {
+	if code, err := upgrade(t, c, newInstaller); status.Code(err) != codes.Internal || !strings.Contains(err.Error(), "no space left") {
 		t.Errorf("installer: %d, %v", code, err)
 	}
 

@@ -239,7 +239,8 @@ func (is *Instances) guestSpec(i *Instance) guest.Server {
 	shown := is.shown(i)
 	s := guest.Server{
 		UUID: i.ID, Name: PrivateName(shown.Private), Label: is.a.tags[i.ID]["Name"], Zone: i.Zone, Flavor: i.Type.Name,
-		VCPUs: i.Type.VCPUs, MemoryMiB: i.Type.MemoryMiB, Image: i.boots, Platform: "aws", ProviderID: "aws:///" + i.Zone + "/" + i.ID,
+		VCPUs: i.Type.VCPUs, MemoryMiB: i.Type.MemoryMiB - i.Type.MemoryMiB/60, // as the hypervisor of an m6i leaves it
+		Image: i.boots, Platform: "aws", ProviderID: "aws:///" + i.Zone + "/" + i.ID,
 	}
 	if g := i.Type.GPU; g != nil {
 		s.GPUs, s.GPU = g.Count, g.Manufacturer+" "+g.Name

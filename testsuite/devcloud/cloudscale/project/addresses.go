@@ -29,6 +29,17 @@ func newAddressPool(prefix string) (*addressPool, error) {
 	return &addressPool{prefix: p, used: map[netip.Addr]bool{}}, nil
 }
 
+// publicAddresses returns the pool that options ask for.
+func publicAddresses(o Options) (*addressPool, error) {
+	if !o.Wired.IsValid() {
+		return newAddressPool(o.LoopbackPrefix)
+	}
+	if !o.Wired.Addr().Is4() || o.Wired.Bits() != 16 {
+		return nil, fmt.Errorf("wired network %s: want an IPv4 range of 16 bits", o.Wired)
+	}
+	return &addressPool{prefix: o.Wired, used: map[netip.Addr]bool{}}, nil
+}
+
 func (p *addressPool) take() (netip.Addr, error) {
 	for range poolSize {
 		n := p.next

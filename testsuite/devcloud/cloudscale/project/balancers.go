@@ -65,13 +65,7 @@ func (bs *Balancers) Create(name, zone, flavor string, vips []VIPSpec, tags map[
 		bs.giveVIPs(b)
 		return LoadBalancer{}, err
 	}
-	source := b.source()
-	b.forward = lb.New(lb.Options{
-		Source: source, Identities: bs.pr.Identities, Report: bs.reportMember, Log: bs.pr.log,
-		Reach: func(subnet string, to netip.AddrPort) (netip.Addr, error) {
-			return bs.pr.Subnets.reach(source, subnet, to)
-		},
-	})
+	bs.prepare(b)
 	bs.add(b)
 	bs.pr.record("load_balancer_create", b.Meta)
 	bs.pr.background(func(ctx context.Context) {
@@ -87,6 +81,20 @@ func (bs *Balancers) Create(name, zone, flavor string, vips []VIPSpec, tags map[
 		}
 	})
 	return *b, nil
+}
+
+// prepare gives a balancer its forwarder, which does nothing until reconfigure.
+func (bs *Balancers) prepare(b *LoadBalancer) {
+	source := b.source()
+	if bs.pr.wired {
+		source = netip.Addr{} // the address of this host in the private network
+	}
+	b.forward = lb.New(lb.Options{
+		Source: source, Identities: bs.pr.Identities, Report: bs.reportMember, Log: bs.pr.log,
+		Reach: func(subnet string, to netip.AddrPort) (netip.Addr, error) {
+			return bs.pr.Subnets.reach(source, subnet, to)
+		},
+	})
 }
 
 func (bs *Balancers) addVIPs(b *LoadBalancer, specs []VIPSpec) error {

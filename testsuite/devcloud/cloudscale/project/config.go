@@ -3,6 +3,7 @@ package project
 import (
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
@@ -75,6 +76,9 @@ type Options struct {
 	// LoopbackPrefix is the first two octets of the pool of public addresses,
 	// for example "127.77".
 	LoopbackPrefix string
+	// Wired replaces LoopbackPrefix if guests have network cards with the addresses of the cloud: it is the range
+	// of public addresses. Load balancers then connect to the private addresses of their members.
+	Wired netip.Prefix
 	// Booter starts what runs on servers with a custom image. Nil means that
 	// nothing runs there.
 	Booter guest.Booter

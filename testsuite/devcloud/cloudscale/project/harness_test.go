@@ -54,10 +54,10 @@ func (p *fakeBooter) spec(name string) guest.Server {
 }
 
 func (p *fakeBooter) Boot(s guest.Server) guest.Guest {
-	p.note(s.Name, "boot")
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.specs[s.Name] = s
+	p.mu.Unlock()
+	p.note(s.Name, "boot")
 	return fakeGuest{p, s.Name}
 }
 

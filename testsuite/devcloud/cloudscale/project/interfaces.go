@@ -197,6 +197,9 @@ func (ss *Subnets) reach(source netip.Addr, subnet string, to netip.AddrPort) (n
 	if s == nil {
 		return netip.Addr{}, fmt.Errorf("no server has address %s", to.Addr())
 	}
+	if ss.pr.wired {
+		return to.Addr(), nil
+	}
 	g, _ := s.machine.Current()
 	if f, ok := g.(guest.Firewalled); ok && to.Port() != 0 && !f.Admits(source, to.Port()) {
 		return netip.Addr{}, fmt.Errorf("%s drops packets from the load balancer", to)

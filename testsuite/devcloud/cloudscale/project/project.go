@@ -20,6 +20,7 @@ import (
 type Project struct {
 	clock    guest.Clock
 	lat      Latencies
+	wired    bool
 	booter   guest.Booter
 	client   *http.Client
 	imageURL func(string) (string, error)
@@ -67,12 +68,12 @@ type Action struct {
 
 // New returns an empty project. Close stops all that it runs.
 func New(o Options) (*Project, error) {
-	p, err := newAddressPool(o.LoopbackPrefix)
+	p, err := publicAddresses(o)
 	if err != nil {
 		return nil, err
 	}
 	pr := &Project{
-		clock: guest.NewClock(o.Speed), lat: DefaultLatencies(), limits: o.Limits, addresses: p,
+		clock: guest.NewClock(o.Speed), lat: DefaultLatencies(), limits: o.Limits, addresses: p, wired: o.Wired.IsValid(),
 		booter: o.Booter, client: o.ImageClient, imageURL: o.ImageURL, describe: o.Describe, slow: o.Slow, log: o.Log,
 	}
 	if o.Latencies != nil {

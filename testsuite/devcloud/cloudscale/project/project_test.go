@@ -45,7 +45,10 @@ func TestConcurrentUse(t *testing.T) {
 func TestResetForgetsEverything(t *testing.T) {
 	pr, p, image := newProject(t, nil)
 	s := mustServer(t, pr, ServerSpec{Name: "a", Image: image})
-	eventually(t, "running", func() bool { return p.log("a") == "boot" })
+	eventually(t, "a console", func() bool {
+		lines, err := pr.Servers.Console(s.UUID)
+		return err == nil && len(lines) > 0
+	})
 	if lines, err := pr.Servers.Console(s.UUID); err != nil || !slices.Equal(lines, []string{"a booted"}) {
 		t.Errorf("console %q, %v", lines, err)
 	}

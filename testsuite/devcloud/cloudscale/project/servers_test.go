@@ -20,6 +20,7 @@ func TestServerLife(t *testing.T) {
 	if s.Status != Changing {
 		t.Errorf("created in status %s", s.Status)
 	}
+	eventually(t, "boot", func() bool { return p.log("a") == "boot" }) // the status changes before
 	steps := []struct {
 		name string
 		do   func(string) error

@@ -13,12 +13,14 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/machines"
+	"github.com/ichor-project/ichor/testsuite/devcloud/vm"
 )
 
 func main() {
@@ -35,6 +37,7 @@ func main() {
 type settings struct {
 	options   devcloud.Options
 	machines  machines.Options
+	talos     string
 	chaos     bool
 	chaosSeed uint64
 	verbose   bool
@@ -45,6 +48,8 @@ func parse(args []string, stderr io.Writer) (settings, error) {
 	fs := flag.NewFlagSet("devcloud", flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.StringVar(&s.machines.ToolsDir, "tools", "", "folder of kine and the Kubernetes programs; without it nothing runs on servers")
+	fs.StringVar(&s.talos, "talos", "",
+		"folder that testsuite/realcluster/assemble made: servers run a real Talos in qemu. Needs --data and a new network namespace")
 	fs.StringVar(&s.machines.DataDir, "data", "", "folder for the state of clusters; empty means a temporary one, removed at the end")
 	fs.BoolVar(&s.machines.SharedAPIServers, "shared-apiservers", false, "one kube-apiserver per cluster instead of one per control plane node")
 	fs.StringVar(&s.options.Listen, "listen", "127.0.0.1:8899", "address of the cloud's API")
@@ -80,6 +85,9 @@ func parse(args []string, stderr io.Writer) (settings, error) {
 	if fs.NArg() > 0 {
 		return s, fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	}
+	if s.talos != "" && s.machines.DataDir == "" {
+		return s, errors.New("--talos needs --data, a folder for the disks")
+	}
 	if s.chaos {
 		c := faults.DefaultChaos(s.chaosSeed)
 		s.options.Chaos = &c
@@ -97,7 +105,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		level = slog.LevelDebug
 	}
 	s.options.Log = slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: level}))
-	if s.machines.ToolsDir != "" {
+	switch {
+	case s.talos != "":
+		s.options.Wired, s.options.Saved = vm.Public, filepath.Join(s.machines.DataDir, "project.json")
+		s.options.NewGuests = vm.New(vm.Options{System: s.talos, Data: s.machines.DataDir})
+	case s.machines.ToolsDir != "":
 		if s.machines.DataDir == "" {
 			if s.machines.DataDir, err = os.MkdirTemp("", "devcloud-"); err != nil {
 				return err

@@ -3,6 +3,8 @@ package kubelet
 import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
 
 // What Talos' kubelet reserves for the system when the machine config says
@@ -15,9 +17,6 @@ const (
 	evictionMemoryMiB       = 100
 	evictionDiskPercent     = 10
 	maxPods                 = 110
-	// systemPartitionsMiB are Talos' partitions before EPHEMERAL since 1.11: EFI
-	// 100, BIOS 1, BOOT 2000, META 1, STATE 100.
-	systemPartitionsMiB = 2202
 	// gpu is what NVIDIA's device plugin calls what it counts.
 	gpu corev1.ResourceName = "nvidia.com/gpu"
 )
@@ -34,7 +33,7 @@ type Resources struct {
 // Capacity is what a kubelet on Talos reports: the memory is what Linux leaves
 // of the nominal size, the disk what Talos leaves of it.
 func (r Resources) Capacity() corev1.ResourceList {
-	return r.list(int64(r.VCPUs)*1000, r.memory(), r.disk())
+	return r.list(int64(r.VCPUs)*1000, guest.MemoryBytes(r.MemoryMiB), guest.EphemeralBytes(r.DiskGiB))
 }
 
 // Allocatable is the capacity without what is reserved.
@@ -43,29 +42,10 @@ func (r Resources) Allocatable() corev1.ResourceList {
 	if r.ControlPlane {
 		reserved = reservedMemoryPlaneMiB
 	}
-	disk := r.disk()
+	disk := guest.EphemeralBytes(r.DiskGiB)
 	return r.list(int64(r.VCPUs)*1000-reservedMilliCPU,
-		r.memory()-(reserved+evictionMemoryMiB)<<20,
+		guest.MemoryBytes(r.MemoryMiB)-(reserved+evictionMemoryMiB)<<20,
 		disk-disk*evictionDiskPercent/100-reservedDiskMiB<<20)
-}
-
-// memory models what the kernel keeps for itself: page structures (a 64th), 16
-// MiB of code and tables, the 64 MiB bounce buffer of machines above 3 GiB and 8
-// MiB more up to 8 GiB. Measured on a 24 GiB guest: 470 MiB missing, 464 here.
-func (r Resources) memory() int64 {
-	missing := int64(r.MemoryMiB)<<20/64 + 16<<20
-	if r.MemoryMiB > 3<<10 {
-		missing += 64 << 20
-	}
-	if r.MemoryMiB <= 8<<10 {
-		missing += 8 << 20
-	}
-	return max(0, int64(r.MemoryMiB)<<20-missing)
-}
-
-// disk is the EPHEMERAL partition less one per cent for XFS.
-func (r Resources) disk() int64 {
-	return max(0, (int64(r.DiskGiB)<<10-systemPartitionsMiB)<<20) * 99 / 100
 }
 
 func (r Resources) list(milliCPU, memory, disk int64) corev1.ResourceList {

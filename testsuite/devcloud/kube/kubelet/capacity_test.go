@@ -16,12 +16,12 @@ func TestResources(t *testing.T) {
 		allocCPU           int64 // milli
 		capDisk, allocDisk int64 // MiB
 	}{
-		"4 GiB worker":         {Resources{VCPUs: 1, MemoryMiB: 4096, DiskGiB: 10}, 3944, 3460, 950, 7957, 6905},
-		"8 GiB worker":         {Resources{VCPUs: 2, MemoryMiB: 8192, DiskGiB: 50}, 7976, 7492, 1950, 48508, 43401},
-		"16 GiB worker":        {Resources{VCPUs: 4, MemoryMiB: 16384, DiskGiB: 50}, 16048, 15564, 3950, 48508, 43401},
-		"8 GiB control plane":  {Resources{VCPUs: 4, MemoryMiB: 8192, DiskGiB: 50, ControlPlane: true}, 7976, 7364, 3950, 48508, 43401},
-		"2 GiB has no bounce":  {Resources{VCPUs: 1, MemoryMiB: 2048, DiskGiB: 10}, 1992, 1508, 950, 7957, 6905},
-		"disk below the least": {Resources{VCPUs: 1, MemoryMiB: 4096, DiskGiB: 1}, 3944, 3460, 950, 0, 0},
+		"4 GiB worker":         {Resources{VCPUs: 1, MemoryMiB: 4096, DiskGiB: 10}, 3917, 3433, 950, 5971, 5117},
+		"8 GiB worker":         {Resources{VCPUs: 2, MemoryMiB: 8192, DiskGiB: 50}, 7949, 7465, 1950, 46931, 41981},
+		"16 GiB worker":        {Resources{VCPUs: 4, MemoryMiB: 16384, DiskGiB: 50}, 16013, 15529, 3950, 46931, 41981},
+		"8 GiB control plane":  {Resources{VCPUs: 4, MemoryMiB: 8192, DiskGiB: 50, ControlPlane: true}, 7949, 7337, 3950, 46931, 41981},
+		"2 GiB has no bounce":  {Resources{VCPUs: 1, MemoryMiB: 2048, DiskGiB: 10}, 1965, 1481, 950, 5971, 5117},
+		"disk below the least": {Resources{VCPUs: 1, MemoryMiB: 4096, DiskGiB: 1}, 3917, 3433, 950, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			capacity, allocatable := test.in.Capacity(), test.in.Allocatable()

@@ -130,6 +130,9 @@ func (j *joined) reconcile(ctx context.Context) error {
 		}
 		note("status", err)
 	}
+	if j.k.spec.PodsHang != nil && j.k.spec.PodsHang() {
+		return refused
+	}
 	note("static pods", j.mirror(ctx))
 	note("pods", j.pods.sync(ctx, j.api, j.network, j.podCIDR, j.k.spec.InternalIP))
 	return refused

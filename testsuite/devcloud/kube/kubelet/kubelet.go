@@ -164,7 +164,7 @@ func (k *Kubelet) session() error {
 	}
 	defer api.Close()
 	j := &joined{k: k, api: api, bootID: k.spec.BootID}
-	j.pods.clock = k.opts.Clock
+	j.pods.clock, j.pods.booted = k.opts.Clock, k.spec.Booted.Truncate(time.Second) // the API keeps whole seconds
 	if err := j.register(); err != nil {
 		return fmt.Errorf("register with %s: %w", k.spec.Endpoint, err)
 	}

@@ -35,6 +35,8 @@ type podSet struct {
 	// are gone, except for the pods in fresh, which were started since.
 	rebooted bool
 	fresh    map[string]bool
+	// booted tells the same to a kubelet that is not the first of its boot.
+	booted time.Time
 	// since is when a pod was first seen to start or to stop.
 	since  map[string]time.Time
 	clock  guest.Clock
@@ -170,7 +172,10 @@ func (p *podSet) sync(ctx context.Context, api kubernetes.Interface, network boo
 
 // lostContainers says whether a pod ran when its machine went down.
 func (p *podSet) lostContainers(pod *corev1.Pod) bool {
-	return p.rebooted && !p.fresh[string(pod.UID)] && !isMirror(pod) && pod.Status.Phase == corev1.PodRunning
+	return pod.Status.Phase == corev1.PodRunning && (p.rebooted && !p.fresh[string(pod.UID)] ||
+		slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+			return c.State.Running != nil && c.State.Running.StartedAt.Time.Before(p.booted)
+		}))
 }
 
 // stopTime is how long a pod's containers take to end.

@@ -26,7 +26,7 @@ func running(pod *corev1.Pod, host, address netip.Addr) corev1.PodStatus {
 	}
 	status.InitContainerStatuses = containers(pod.Spec.InitContainers, func(container corev1.Container) corev1.ContainerState {
 		if always(container) {
-			return corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: *status.StartTime}}
+			return corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
 		}
 		return done(*status.StartTime, now)
 	})
@@ -35,7 +35,7 @@ func running(pod *corev1.Pod, host, address netip.Addr) corev1.PodStatus {
 		restarts[container.Name] = container.RestartCount
 	}
 	status.ContainerStatuses = containers(pod.Spec.Containers, func(corev1.Container) corev1.ContainerState {
-		return corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: *status.StartTime}}
+		return corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
 	})
 	for i, container := range status.ContainerStatuses {
 		status.ContainerStatuses[i].RestartCount = restarts[container.Name]
@@ -62,6 +62,7 @@ func restarted(pod *corev1.Pod) corev1.PodStatus {
 	status := unready(pod)
 	for i := range status.ContainerStatuses {
 		status.ContainerStatuses[i].RestartCount++
+		status.ContainerStatuses[i].State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}}
 	}
 	return status
 }

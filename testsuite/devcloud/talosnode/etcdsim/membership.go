@@ -16,7 +16,7 @@ func (c *Cluster) AddLearner(name, peerURL string) (uint64, error) {
 	}
 
 	for _, m := range c.members {
-		if m.Name == name {
+		if m.Name == name && name != "" {
 			if err := c.remove(m.ID); err != nil {
 				return 0, fmt.Errorf("removing stale member %q: %w", name, err)
 			}

@@ -11,6 +11,9 @@ import (
 
 // Kubernetes records the requests of the nodes; everything is ready at once.
 type Kubernetes struct {
+	// Budget holds drains until it is done.
+	Budget sync.WaitGroup
+
 	mu       sync.Mutex
 	controls []guest.ControlPlane
 	kubelets []guest.Kubelet
@@ -163,9 +166,10 @@ func (r *running) Restart(spec guest.ControlPlane) error {
 // Drain implements guest.RunningKubelet.
 func (r *running) Drain(context.Context) error {
 	r.k.mu.Lock()
-	defer r.k.mu.Unlock()
-
 	r.k.drained = append(r.k.drained, r.name)
+	r.k.mu.Unlock()
+
+	r.k.Budget.Wait()
 
 	return nil
 }

@@ -1,0 +1,93 @@
+package activities
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// serving returns why a node is not seen to work in its current boot and with its current config: its Node object, the
+// components of a control plane, and these DaemonSets.
+//
+// Being ready does not show that. Kubernetes keeps the statuses of a node and its pods across a reboot until the
+// kubelet replaces them, and Talos does not miss a static pod that has no status yet.
+func (k *Kube) serving(ctx context.Context, ref cluster.Ref, t UpgradeTarget, daemonSets []string) (missing string, err error) {
+	_, bundle, err := open(ctx, k.Store, ref)
+	if err != nil {
+		return "", err
+	}
+	reading, cancel := within(ctx, factsTimeout)
+	defer cancel()
+	boot, err := k.Machines.Boot(reading, bundle, t.Node.Address)
+	if err != nil {
+		return "its machine API does not tell its boot", err
+	}
+	node, missing, err := k.nodeReady(ctx, NodeWorkInput{Ref: ref, Target: t})
+	if err != nil || missing != "" {
+		return missing, err
+	}
+	if node.BootID != boot.ID {
+		return "its kubelet has not reported since the reboot", nil
+	}
+	pods, err := k.systemPods(ctx, ref, t.Node.Name)
+	if err != nil {
+		return apiSilent, err
+	}
+	var all []string
+	lacks := podsLack(boot, pods, daemonSets)
+	for _, of := range slices.Sorted(maps.Keys(lacks)) {
+		all = append(all, of+" "+lacks[of])
+	}
+	return strings.Join(all, ", "), nil
+}
+
+// podsLack returns the components and DaemonSets that have no working pod, with the reason of each.
+func podsLack(boot cluster.NodeBoot, pods []cluster.SystemPod, daemonSets []string) map[string]string {
+	lacks := map[string]string{}
+	for name := range boot.StaticPods {
+		lacks[name] = "has no pod"
+	}
+	var works []string
+	for _, p := range pods {
+		versions, component := boot.StaticPods[p.Of]
+		current := true
+		for key, version := range versions {
+			current = current && p.Annotations[key] == version
+		}
+		switch {
+		case !component && !slices.Contains(daemonSets, p.Of):
+		case p.Lacks != "":
+			lacks[p.Of] = p.Lacks
+		case p.Started.Before(boot.Since):
+			lacks[p.Of] = "has not started since the reboot"
+		case !current:
+			lacks[p.Of] = "has not started with its current config and secrets"
+		default:
+			works = append(works, p.Of)
+		}
+	}
+	maps.DeleteFunc(lacks, func(of, _ string) bool { return slices.Contains(works, of) })
+	return lacks
+}
+
+func (k *Kube) systemPods(ctx context.Context, ref cluster.Ref, node string) (pods []cluster.SystemPod, err error) {
+	err = k.onNode(ctx, NodeWorkInput{Ref: ref}, func(ctx context.Context, api KubeAPI) error {
+		pods, err = api.SystemPods(ctx, node)
+		return err
+	})
+	return pods, err
+}
+
+// workingDaemonSets returns the system's DaemonSets that have a working pod on a node.
+func (k *Kube) workingDaemonSets(ctx context.Context, ref cluster.Ref, node string) (working []string, err error) {
+	pods, err := k.systemPods(ctx, ref, node)
+	for _, p := range pods {
+		if !p.Static && p.Lacks == "" {
+			working = append(working, p.Of)
+		}
+	}
+	return working, err
+}

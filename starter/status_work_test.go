@@ -1,0 +1,139 @@
+package starter
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/converter"
+	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/worker"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// holdsDrain starts an operation and the group "a", which each drain a node for ever. It returns when the second attempts have said why.
+func (s *server) holdsDrain(t *testing.T, name string) {
+	t.Helper()
+	w := worker.New(s.client, api.TaskQueue, worker.Options{DeadlockDetectionTimeout: time.Minute})
+	w.RegisterWorkflowWithOptions(func(ctx workflow.Context) error {
+		p := api.Progress{Cluster: cluster.Ref{Name: name, UID: "u1"}, Phase: cluster.PhaseReady, Steps: []api.StepStatus{
+			{Name: "find the node", State: api.StepDone},
+			{Name: "boot the other slot", State: api.StepDoing, Started: workflow.Now(ctx), Detail: "0 of 1 nodes"},
+		}}
+		if err := workflow.SetQueryHandler(ctx, api.QueryProgress, func() (api.Progress, error) { return p, nil }); err != nil {
+			return err
+		}
+		ctx = workflow.WithChildOptions(ctx, workflow.ChildWorkflowOptions{WorkflowID: cluster.NodeWorkID(name, "node-1")})
+		return workflow.ExecuteChildWorkflow(ctx, api.TypeUpgradeNode).Get(ctx, nil)
+	}, workflow.RegisterOptions{Name: api.TypeRollbackNode})
+	w.RegisterWorkflowWithOptions(func(ctx workflow.Context) error {
+		return workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
+			Summary: "drain node-1", ScheduleToCloseTimeout: time.Hour, RetryPolicy: &temporal.RetryPolicy{InitialInterval: time.Millisecond},
+		}), "DrainForWork").Get(ctx, nil)
+	}, workflow.RegisterOptions{Name: api.TypeUpgradeNode})
+	held := make(chan struct{}, 2)
+	w.RegisterActivityWithOptions(func(ctx context.Context) error {
+		if activity.GetInfo(ctx).Attempt == 1 {
+			return temporal.NewApplicationError("the worker is stopping", string(fault.Unavailable))
+		}
+		activity.RecordHeartbeat(ctx, api.Observation{Saw: "1 pods are left: shop/web: a budget"}) // the first one is sent at once
+		held <- struct{}{}
+		<-t.Context().Done()
+		return nil
+	}, activity.RegisterOptions{Name: "DrainForWork"})
+	s.runWorker(t, w)
+	for id, kind := range map[string]string{cluster.LifecycleID(name): api.TypeRollbackNode, groupName{name, "a"}.workflowID(): api.TypeUpgradeNode} {
+		if _, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue}, kind); err != nil {
+			t.Fatal(err)
+		}
+		<-held
+	}
+}
+
+func TestStatusSaysWhatIsUnderWay(t *testing.T) {
+	s := startServer(t)
+	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
+	s.ichor(t, "store", "create").wants(t, exitOK)
+	s.holdsDrain(t, "demo")
+	drain := work{Node: "node-1", What: "drain node-1", Waits: "1 pods are left: shop/web: a budget", Retried: "the worker is stopping", Do: freePods}
+	for name, tc := range map[string]struct {
+		queue string
+		want  []work
+	}{
+		"with a worker":    {api.TaskQueue, []work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
+		"without a worker": {"deserted", []work{drain}},
+	} {
+		c := s.ichor(t, "status", "demo", "-o", "json", "--task-queue", tc.queue)
+		c.wants(t, exitOK)
+		var got struct{ Doing []work }
+		if err := json.Unmarshal([]byte(c.out.String()), &got); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(tc.want, got.Doing, cmpopts.IgnoreTypes(time.Time{})); diff != "" {
+			t.Fatalf("%s (-want +got):\n%s", name, diff)
+		}
+		if w := got.Doing[len(got.Doing)-1]; w.Since.IsZero() || w.Seen.IsZero() || w.Until.IsZero() {
+			t.Errorf("%s: a time is missing in %+v", name, w)
+		}
+	}
+	s.ichor(t, "status", "demo").wants(t, exitOK, "Now:\n  boot the other slot, since ", "node node-1: drain node-1, since ", "kubectl get pdb")
+
+	drain.Node, drain.Group = "", "a"
+	for phase, want := range map[api.MemberPhase][]work{api.MemberDraining: {drain}, api.MemberReady: nil} {
+		var group api.GroupStatus
+		group.Group, group.Members = "a", make([]api.GroupMember, 1)
+		group.Members[0].Phase = phase
+		got := state{Cluster: cluster.Ref{Name: "demo"}, Groups: []api.GroupStatus{group}}
+		got.queryWork(t.Context(), s.client, converter.GetDefaultDataConverter())
+		if diff := cmp.Diff(want, got.Doing, cmpopts.IgnoreTypes(time.Time{})); diff != "" || len(got.Unknown) > 0 {
+			t.Errorf("a group with a %s member, unknown %v (-want +got):\n%s", phase, got.Unknown, diff)
+		}
+	}
+}
+
+func TestPrintWork(t *testing.T) {
+	at := func(minute int) time.Time { return time.Date(2026, 1, 1, 3, minute, 0, 0, time.Local) }
+	all := []work{
+		{Node: "n1", What: "drain n1", Since: at(2), Until: at(12), Waits: "a pod\x1b", Seen: at(5), Retried: "no answer", Do: "free it"},
+		{Group: "general", What: "WatchGroup"},
+	}
+	want := `
+Now:
+  node n1: drain n1, since 03:02:00 (4m0s), at most until 03:12:00
+    03:05:00 a pod` + " " + `
+    the last attempt failed: no answer
+    → free it
+  group general: WatchGroup
+`
+	for range workShown {
+		all = append(all, work{What: "more"})
+	}
+	want += strings.Repeat("  more\n", workShown-2) + "  and 2 more, which -o json lists\n"
+	var out bytes.Buffer
+	printWork(&out, all, at(6))
+	if diff := cmp.Diff(want, out.String()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestRemediesAreForActivities(t *testing.T) {
+	for name := range remedies {
+		if _, ok := reflect.TypeFor[*activities.Kube]().MethodByName(name); !ok {
+			t.Errorf("there is no activity %s", name)
+		}
+	}
+}

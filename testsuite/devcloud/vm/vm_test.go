@@ -1,0 +1,68 @@
+package vm
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"testing"
+	"testing/fstest"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestDriveMissed(t *testing.T) {
+	const (
+		boot   = `BdsDxe: starting Boot0001 "UEFI Misc Device"` + "\n"
+		found  = `[   47.6] [talos] found config disk (config-drive) at /dev/vdb` + "\n"
+		closed = `[   47.8] [talos] volume status {"volume": "platform/config-2/config", "phase": "ready -> closed", "location": "/dev/vdb"}` + "\n"
+		search = `[   48.2] [talos] downloading config {"controller": "config.AcquireController", "platform": "openstack"}` + "\n"
+	)
+	for console, want := range map[string]bool{
+		"":                                     false,
+		boot + found + closed:                  false, // for the network; the config is on the disk
+		boot + search:                          false, // none was found so far
+		boot + found + search:                  false, // one of the two reads it
+		boot + found + closed + search:         true,
+		boot + search + found + closed:         true,
+		boot + found + closed + search + found: false, // the other reads it
+		boot + found + closed + search + boot:  false, // it was reset
+		boot + found + closed + boot + search + found + closed: true,
+	} {
+		if got := driveMissed(lastBoot(console)); got != want {
+			t.Errorf("%v, not %v, after\n%s", got, want, console)
+		}
+	}
+}
+
+func TestRegistry(t *testing.T) {
+	dir := t.TempDir()
+	err := os.CopyFS(dir, fstest.MapFS{
+		"tags/etcd":       {Data: []byte("sha256:1\n")},
+		"tags/kubelet:v1": {Data: []byte("sha256:2\n")},
+		"blobs/sha256:1":  {Data: []byte("etcd")},
+		"blobs/sha256:2":  {Data: []byte("kubelet")},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	type answer struct {
+		Status       int
+		Digest, Body string
+	}
+	missing := answer{Status: http.StatusNotFound, Body: "404 page not found\n"}
+	for path, want := range map[string]answer{
+		"/v2/":                                      {Status: http.StatusOK},
+		"/v2/etcd/manifests/any":                    {http.StatusOK, "sha256:1", "etcd"},
+		"/v2/siderolabs/kubelet/manifests/v1":       {http.StatusOK, "sha256:2", "kubelet"},
+		"/v2/siderolabs/kubelet/manifests/v2":       missing,
+		"/v2/siderolabs/kubelet/blobs/sha256:1":     {http.StatusOK, "sha256:1", "etcd"},
+		"/v2/siderolabs/scheduler/manifests/latest": missing,
+	} {
+		recorder := httptest.NewRecorder()
+		registry(dir).ServeHTTP(recorder, httptest.NewRequest(http.MethodGet, path, nil))
+		got := answer{recorder.Code, recorder.Header().Get("Docker-Content-Digest"), recorder.Body.String()}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", path, diff)
+		}
+	}
+}

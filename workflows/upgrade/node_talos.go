@@ -1,0 +1,141 @@
+package upgrade
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// changeInstall is the version marker of upgrades that install after the drain.
+const changeInstall = "install-after-drain"
+
+// installBoots limits the boots of one node's upgrade: one to get rid of an earlier installation, one that
+// comes unasked during the drain, and the one into the new system.
+const installBoots = 3
+
+// talosUpgrade is the work of installing another version or schematic.
+type talosUpgrade struct {
+	*nodeUpgrade
+	image string
+	want  plan.Versions
+}
+
+// talos installs another version or schematic, unless an earlier attempt has done that.
+func (n *nodeUpgrade) talos(ctx workflow.Context) error {
+	pinned := n.in.Stage.Pinned.ForGroup(n.in.Target.Group)
+	t := talosUpgrade{nodeUpgrade: n, image: pinned.InstallerImage, want: activities.VersionsOf(pinned)}
+	boot := func(ctx workflow.Context) error { return t.waitFor(ctx, true, t.want) }
+	if !t.wanted(n.in.Seen) {
+		var err error
+		if boot, err = t.prepare(ctx); err != nil {
+			return err
+		}
+	}
+	// From here on a cancellation does not stop the work on the node.
+	detached, cancel := workflow.NewDisconnectedContext(ctx)
+	defer cancel()
+	if err := boot(detached); err != nil {
+		return err
+	}
+	return n.steps(detached, []nodeStep{{"all etcd members are healthy again", n.waitEtcdHealthy}, {"health gates", n.healthGates}})
+}
+
+func (t talosUpgrade) wanted(n plan.UpgradeNode) bool {
+	return n.Talos == t.want.Talos && runsSchematic(n) == t.want.Schematic
+}
+
+// prepare does all that can be cancelled, and returns the function that boots the new system.
+func (t talosUpgrade) prepare(ctx workflow.Context) (boot func(workflow.Context) error, err error) {
+	if err := t.step(ctx, "etcd has quorum without it", t.waitQuorumWithout); err != nil {
+		return nil, err
+	}
+	// Talos before 1.13 has one call that pulls the image, installs it and reboots the node.
+	boot = func(ctx workflow.Context) error { return t.restart(ctx, t.upgradeWhole, t.want) }
+	if v, ok := cluster.ParseVersion(t.in.Seen.Talos); !ok || v.Major > 1 || v.Minor >= 13 {
+		if err := t.step(ctx, "pull the installer", t.pull); err != nil {
+			return nil, err
+		}
+		boot = t.installAndBoot
+		if workflow.GetVersion(ctx, changeInstall, workflow.DefaultVersion, 1) < 1 {
+			boot = func(ctx workflow.Context) error { return t.restart(ctx, t.reboot, t.want) }
+			if _, err := t.install(ctx, ""); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return boot, t.steps(ctx, []nodeStep{
+		{"drain", t.drain},
+		// A drain may take hours, so etcd is checked again.
+		{"move etcd leadership", t.moveLeadership},
+		{"etcd still has quorum without it", t.waitQuorumWithout},
+	})
+}
+
+// installAndBoot installs the new system and boots it. A node can install only once in a boot without losing the
+// system to roll back to. If it has an earlier installation, it boots first, and installs only if it does not run
+// the new system then. An earlier installation that is known to be of another version is taken back instead of booted.
+func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
+	for range installBoots {
+		found, err := t.install(ctx, t.in.Seen.BootID)
+		if err != nil {
+			return err
+		}
+		// An installation takes minutes.
+		if err := t.step(ctx, "etcd has quorum for the reboot", t.waitQuorumWithout); err != nil {
+			return err
+		}
+		if !found.Earlier {
+			return t.restart(ctx, t.reboot, t.want)
+		}
+		send := t.reboot
+		if found.Version != "" && found.Version != t.want.Talos {
+			send = t.bootOtherSlot
+		}
+		if err := t.restart(ctx, send, plan.Versions{}); err != nil || t.wanted(t.booted) {
+			return err
+		}
+		t.in.Seen.BootID = t.booted.BootID
+	}
+	return runbook.Fail(fault.Unsafe, "%s runs %s after %d reboots, and each boot seemed to have an installation already; replace the node",
+		t.name(), SystemOf(t.booted), installBoots)
+}
+
+func (t talosUpgrade) pull(ctx workflow.Context) error {
+	return runbook.Do(ctx, &t.Caller, t.Waiting("pull "+t.image, t.Timing().Image), runbook.ATalos.PullImage,
+		activities.PullImageInput{NodeWorkInput: t.work(), Image: t.image, Space: cluster.SystemImage})
+}
+
+func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found cluster.Installation, err error) {
+	err = t.step(ctx, "install "+t.want.Talos, func(ctx workflow.Context) (err error) {
+		t.note = "its installation has not ended well, and may take effect with its next reboot"
+		found, err = runbook.Call(ctx, &t.Caller, t.Waiting("install "+t.image, t.Timing().Image), runbook.ATalos.InstallTalos,
+			activities.InstallInput{NodeWorkInput: t.work(), Image: t.image, BootID: bootID})
+		return err
+	})
+	if err == nil {
+		t.note = "installed; it takes effect with its next reboot"
+	}
+	return found, err
+}
+
+func (t talosUpgrade) upgradeWhole(ctx workflow.Context) error {
+	return runbook.Do(ctx, &t.Caller, t.Waiting("upgrade "+t.name(), t.Timing().Joined), runbook.ATalos.UpgradeTalosWhole,
+		activities.WholeUpgradeInput{NodeWorkInput: t.work(), Image: t.image, BootID: t.in.Seen.BootID})
+}
+
+// restart ends the node's boot with send, and waits for the next one. Without versions any system will do.
+func (t talosUpgrade) restart(ctx workflow.Context, send func(workflow.Context) error, want plan.Versions) error {
+	t.note = "the reboot was sent"
+	if err := t.step(ctx, "reboot", send); err != nil {
+		return err
+	}
+	return t.waitFor(ctx, false, want)
+}
+
+func (t talosUpgrade) waitFor(ctx workflow.Context, already bool, want plan.Versions) error {
+	return t.step(ctx, "wait for "+t.want.Talos, func(ctx workflow.Context) error { return t.waitBooted(ctx, already, want) })
+}
