@@ -139,6 +139,9 @@ func TestExamplesAreWellFormed(t *testing.T) {
 		commands = append(commands, name)
 	}
 	makefile := read(t, "Makefile")
+	for _, included := range strings.Fields(regexp.MustCompile(`(?m)^include (.*)`).FindStringSubmatch(makefile)[1]) {
+		makefile += read(t, included)
+	}
 	examples, used := 0, 0
 	for _, page := range pages(t) {
 		body := read(t, page)

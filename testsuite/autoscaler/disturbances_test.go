@@ -27,8 +27,8 @@ var disturbances = []scenario{
 
 // TestDisturbances runs the disturbances.
 func TestDisturbances(t *testing.T) {
-	s := start(t, groupsOf(disturbances), nil)
-	s.startAutoscaler(oldWire)
+	s := start(t, groupsOf(disturbances), map[string]string{"ICHOR_PROVISION_DEADLINE": longProvision})
+	s.startAutoscaler(oldWire, longCAProvision)
 	for _, d := range disturbances {
 		t.Run(d.name, func(t *testing.T) {
 			defer report(s.on(t))
@@ -182,9 +182,8 @@ func anotherLeader(s *system, g string) {
 	if c := s.calls(mark, "Cleanup", ""); len(c) != 1 || c[0].Code != codes.OK {
 		s.t.Errorf("Cleanup: %v", c)
 	}
-	elect := []string{
-		"--leader-elect=true", "--leader-elect-lease-duration=4s", "--leader-elect-renew-deadline=3s", "--leader-elect-retry-period=1s",
-	}
+	// The lease has its usual times, since a leader that is late with a renewal exits.
+	elect := []string{"--leader-elect=true", "--leader-elect-retry-period=1s"}
 	first := s.startAutoscaler(oldWire, elect...)
 	s.until("the first leads", func() bool { return len(s.calls(mark, mRefresh, "")) >= 3 })
 	s.startAutoscaler(oldWire, elect...)
@@ -263,6 +262,11 @@ func cloudAway(s *system, g string) {
 	s.must(err)
 	l := s.pods(g, 2)
 	s.pass(g, s.outage.outage)
+	// The outage ends right after a request. Machines that are created late in one miss its deadline, and are created again.
+	mark, since := s.proxy.Mark(), time.Now()
+	s.until("the next request", func() bool {
+		return len(s.calls(mark, mIncrease, g)) > 0 || time.Since(since) > s.outage.limit+s.outage.backoff
+	})
 	s.must(s.Cloud(s.ctx(), http.MethodDelete, "_devcloud/faults/"+id, nil, nil))
 	l.running(2)
 	if b := s.bill(g); b != (bill{2, 2}) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -149,9 +150,15 @@ func replaceThree(s *system, g string) {
 	l.running(3)
 	mark := s.proxy.Mark()
 	old := s.nodes(g)
+	s.keepNodes(g)
 	for i, node := range old {
-		s.ichor("scale", s.id(g), "--by", "+1", "--wait")
+		s.ichor("scale", s.id(g), "--by", "+1")
+		// The new node has no pod, so the autoscaler would delete it five seconds after it is ready.
+		s.until("the new node is registered", func() bool {
+			return slices.ContainsFunc(s.nodes(g), func(n corev1.Node) bool { return n.Annotations[keepAnnotation] == "" })
+		})
 		s.keepNodes(g)
+		s.ichor("watch", s.id(g))
 		s.ichor("scale", s.id(g), "--delete", node.Name, "--wait")
 		s.until("the old machine is gone", func() bool { return len(s.servers(g)) == 3 })
 		s.t.Logf("%d of 3 replaced", i+1)
@@ -180,11 +187,14 @@ func replaceThree(s *system, g string) {
 	}
 }
 
-// keepNodes sets the annotation by which the autoscaler does not delete a group's nodes.
+// keepAnnotation keeps the autoscaler from deleting a node.
+const keepAnnotation = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
+
+// keepNodes sets keepAnnotation on a group's nodes.
 func (s *system) keepNodes(g string) {
 	s.t.Helper()
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
-		"annotations": map[string]string{"cluster-autoscaler.kubernetes.io/scale-down-disabled": "true"},
+		"annotations": map[string]string{keepAnnotation: "true"},
 	}})
 	s.must(err)
 	for _, n := range s.nodes(g) {

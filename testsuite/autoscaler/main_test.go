@@ -1,11 +1,8 @@
 package autoscaler
 
 import (
-	"flag"
 	"fmt"
 	"os"
-	"slices"
-	"sync"
 	"testing"
 
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -30,39 +27,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	// Lanes and scenarios limit what runs at the same time, not processors, since most of it waits.
-	flag.Parse()
-	if err := flag.Set("test.parallel", "64"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
 	os.Exit(m.Run())
-}
-
-// lanes limit how many systems run at the same time, since each needs a third of a processor. The
-// tests of a lane run one after another, and all lanes take about the same time.
-var lanes = [][]string{
-	{"TestNewWire", "TestOldWire"},
-	{"TestFailures", "TestMany"},
-	{"TestDisturbances", "TestOutages/cloud", "TestOutages/worker"},
-	{"TestRepairs", "TestHarness"},
-}
-
-var busy = make([]sync.Mutex, len(lanes))
-
-// enter waits for the test's turn in its lane, and occupies the lane until the test ends. Long
-// outages run alone and begin at once.
-func enter(t *testing.T) {
-	t.Helper()
-	if os.Getenv("ICHOR_OUTAGE") != "" {
-		return
-	}
-	lane := slices.IndexFunc(lanes, func(tests []string) bool { return slices.Contains(tests, t.Name()) })
-	if lane < 0 {
-		t.Fatalf("%s is in no lane", t.Name())
-	}
-	busy[lane].Lock()
-	t.Cleanup(busy[lane].Unlock)
 }
 
 // scenariosAtOnce limits the concurrent scenarios of one system.

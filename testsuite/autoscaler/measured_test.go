@@ -19,9 +19,9 @@ var measured = []scenario{
 // machines on a small host.
 func TestMany(t *testing.T) {
 	s := start(t, []cluster.NodeGroup{newGroup("forty", 0, 50), newGroup("warm", 0, 50)}, map[string]string{
-		"ICHOR_PROVISION_DEADLINE": "4m", "ICHOR_REPLACEMENTS": "0",
+		"ICHOR_PROVISION_DEADLINE": longProvision, "ICHOR_REPLACEMENTS": "0",
 	})
-	s.startAutoscaler(oldWire, "--max-node-provision-time=5m")
+	s.startAutoscaler(oldWire, longCAProvision)
 	for _, c := range []struct {
 		name, group string
 		warm, more  int32

@@ -67,10 +67,22 @@ func options(s *system, g string) {
 	})
 	template := seen[1][s.id(g)].Template
 	s.must(s.increase(s.dial(), g, 1))
-	s.until("a node of the group is ready", func() bool { return len(s.nodes(g)) == 1 && ready(s.nodes(g)[0]) })
-	s.wantTrue(template, s.nodes(g)[0])
+	var node corev1.Node
+	s.until("a node of the group is ready", func() bool {
+		nodes := s.nodes(g)
+		if len(nodes) != 1 {
+			return false
+		}
+		node = nodes[0]
+		node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == unneededTaint })
+		return ready(node)
+	})
+	s.wantTrue(template, node)
 	s.cleaned(g)
 }
+
+// unneededTaint is what the autoscaler puts on a node without pods, in the first loop in which that is ready.
+const unneededTaint = "DeletionCandidateOfClusterAutoscaler"
 
 func (s *system) wantOptions(w Wire, d description) {
 	s.t.Helper()

@@ -65,7 +65,7 @@ func troubleStays(s *system, held, ended, barren, well string) {
 	// instances.
 	failed, mark := time.Now(), s.proxy.Mark()
 	seen := s.first(mark, mNodes, held, nil).Start
-	s.until("the autoscaler has lost its waitTimeout", func() bool { return time.Since(seen) > caProvision+5*time.Second })
+	s.until("the autoscaler has lost its patience", func() bool { return time.Since(seen) > caProvision+5*time.Second })
 	s.loops(s.proxy.Mark(), 2)
 
 	mark = s.proxy.Mark()

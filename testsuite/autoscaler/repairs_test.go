@@ -49,7 +49,7 @@ var repairs = []broken{
 
 // repairSettings shorten the times of repairs. A node of this suite is not ready 16 seconds after its kubelet's last
 // report.
-var repairSettings = map[string]string{"ICHOR_NODE_INTERVAL": "5s", "ICHOR_REPAIR_AFTER": "12s"}
+var repairSettings = map[string]string{"ICHOR_NODE_INTERVAL": "5s", "ICHOR_REPAIR_AFTER": "12s", "ICHOR_PROVISION_DEADLINE": longProvision}
 
 // group is the node group of a case.
 func (b broken) group() cluster.NodeGroup {
@@ -78,7 +78,7 @@ func TestRepairs(t *testing.T) {
 			load{s, b.name}.running(b.size)
 		}
 	}
-	s.startAutoscaler(oldWire)
+	s.startAutoscaler(oldWire, longCAProvision)
 	before := map[string][]victim{}
 	for _, b := range repairs {
 		s.until("all nodes of "+b.name+" are ready", func() bool { return s.readyNodes(b.name) == b.size })
@@ -119,7 +119,7 @@ func TestRepairs(t *testing.T) {
 func (s *system) awaitRepairs(before map[string][]victim) {
 	s.t.Helper()
 	open := slices.DeleteFunc(slices.Clone(repairs), func(b broken) bool { return b.want == leftAlone })
-	turned := time.Now()
+	turned, hangs := time.Now(), true
 	for end := time.Now().Add(repairsTimeout); len(open) > 0; time.Sleep(time.Second) {
 		if time.Now().After(end) {
 			s.t.Fatalf("not repaired: %+v", open)
@@ -128,8 +128,12 @@ func (s *system) awaitRepairs(before map[string][]victim) {
 			if !b.flaps || time.Since(turned) < flapTime {
 				continue
 			}
+			if down := s.readyNodes(b.name) < b.size; down != hangs {
+				continue // Kubernetes is late; another flapTime would leave the node down for long enough to be repaired
+			}
+			hangs = !hangs
 			faults := b.faults
-			if s.readyNodes(b.name) < b.size {
+			if !hangs {
 				faults = nil
 			}
 			s.must(s.Break(s.ctx(), before[b.name][0].server, faults))

@@ -263,6 +263,7 @@ func burst(s *system, g string) {
 	l := s.pods(g, 2)
 	l.running(2)
 	s.keepNodes(g)
+	s.until("the provider knows both", func() bool { return s.knows(g, s.providerIDs(g)) })
 	c, id := s.dial(), s.providerIDs(g)[0]
 	l.scale(0)
 	for range 50 {

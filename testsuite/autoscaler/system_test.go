@@ -38,6 +38,12 @@ const (
 	caBackoff = 10 * time.Second
 )
 
+// Deadlines for systems in which no machine has to miss one.
+const (
+	longProvision   = "4m"
+	longCAProvision = "--max-node-provision-time=5m"
+)
+
 // settings are those of the worker in this suite.
 func settings() map[string]string {
 	all := stack.Scaled(speed)
@@ -93,26 +99,18 @@ func start(t *testing.T, groups []cluster.NodeGroup, override map[string]string)
 func startCluster(t *testing.T, groups []cluster.NodeGroup, override map[string]string) *system {
 	t.Helper()
 	t.Parallel()
-	enter(t)
-	dir := t.TempDir()
 	all := settings()
 	maps.Copy(all, override)
-	st, err := stack.Start(t.Context(), stack.Options{
-		Bin: bin, Dir: dir, Speed: speed, UIPort: -1, Settings: all,
-	})
-	s := &system{Stack: st, t: t, whole: t, dir: dir, name: "ca", processes: &processes{}}
+	st := stack.Test(t, stack.Options{Bin: bin, Speed: speed, UIPort: -1, Settings: all})
+	s := &system{Stack: st, t: t, whole: t, dir: st.Dir(), name: "ca", processes: &processes{}}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the last lines of the logs:\n%s", st.Tail(15))
 			for _, name := range []string{"provider", "autoscaler"} {
 				t.Logf("--- %s\n%s", name, proc.Tail(st.Log(name), 30))
 			}
 		}
-		if err := st.Close(); err != nil {
-			t.Errorf("stop the system: %v", err)
-		}
 	})
-	s.must(err)
+	var err error
 	s.temporal, err = s.Dial(t.Context())
 	s.must(err)
 	t.Cleanup(s.temporal.Close)
@@ -316,18 +314,15 @@ func (s *system) group(name string) api.GroupStatus {
 	return g
 }
 
-// waitTimeout limits every wait.
-const waitTimeout = 3 * time.Minute
-
 // until waits until ok returns true.
 func (s *system) until(what string, ok func() bool) {
 	s.t.Helper()
-	s.within(waitTimeout+s.outage.limit+s.outage.backoff, what, ok)
+	s.within(stack.Patience+s.outage.limit+s.outage.backoff, what, ok)
 }
 
 func (s *system) within(d time.Duration, what string, ok func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(d); !ok(); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(d); !ok(); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(end) {
 			s.t.Fatalf("no success within the timeout: %s", what)
 		}

@@ -12,10 +12,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
@@ -75,10 +75,14 @@ func (s *Set) walk(where string, node any, found findings) {
 	}
 }
 
-var (
-	base64Run = regexp.MustCompile(`[A-Za-z0-9+/_-]{16,}`)
-	blank     = regexp.MustCompile(`(?:[ \t\r\n]|\\n|\\r)+`)
-)
+var blank = strings.NewReplacer(" ", "", "\t", "", "\r", "", "\n", "", `\n`, "", `\r`, "")
+
+// minRun is the shortest sequence of base64 characters that is decoded.
+const minRun = 16
+
+func notBase64(r rune) bool {
+	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("+/_-", r)
+}
 
 // scan searches b and the parts that are encoded in it. how has the encodings that were decoded so far.
 func (s *Set) scan(where, how string, b []byte, depth int, found findings) {
@@ -94,7 +98,7 @@ func (s *Set) scan(where, how string, b []byte, depth int, found findings) {
 		s.scan(where, how+"escaped > ", plain, depth-1, found)
 	}
 	// Base64 and keys are wrapped at line ends, in YAML with indentation.
-	if joined := blank.ReplaceAll(b, nil); len(joined) < len(b) {
+	if joined := []byte(blank.Replace(string(b))); len(joined) < len(b) {
 		s.match(where, how+"re-wrapped > ", joined, found)
 		s.scanBase64(where, how+"re-wrapped base64 > ", joined, depth, found)
 	}
@@ -134,7 +138,10 @@ func (s *Set) match(where, how string, b []byte, found findings) {
 // scanBase64 decodes every sequence of base64 characters from each of the four positions within a group, since
 // text before the encoded part may look like base64 as well.
 func (s *Set) scanBase64(where, how string, b []byte, depth int, found findings) {
-	for _, run := range base64Run.FindAll(b, -1) {
+	for run := range bytes.FieldsFuncSeq(b, notBase64) {
+		if len(run) < minRun {
+			continue
+		}
 		enc := base64.RawStdEncoding
 		if bytes.ContainsAny(run, "-_") {
 			enc = base64.RawURLEncoding
@@ -182,10 +189,22 @@ func inflate(b []byte) []inflated {
 		}
 	}
 	if len(out) == 0 && len(b) > 0 && len(b) < 1<<20 && b[0]&0x06 != 0x06 && !printable(b) {
-		out = appendRead(out, "deflate", flate.NewReader(bytes.NewReader(b)))
+		r := inflaters.Get().(inflater)
+		defer inflaters.Put(r)
+		if r.Reset(bytes.NewReader(b), nil) == nil {
+			out = appendRead(out, "deflate", r)
+		}
 	}
 	return out
 }
+
+type inflater interface {
+	io.ReadCloser
+	flate.Resetter
+}
+
+// inflaters are reused, since each has a window of 32 KiB and every word that looks like base64 needs one.
+var inflaters = sync.Pool{New: func() any { return flate.NewReader(nil) }}
 
 func printable(b []byte) bool {
 	return !slices.ContainsFunc(b[:min(len(b), 64)], func(c byte) bool { return c < 9 || c > 126 })

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
@@ -155,7 +156,7 @@ func sorted(names []string) []string {
 func runLeaky(t *testing.T, c client.Client, id string, in leaks, find func() canary.Report) canary.Report {
 	t.Helper()
 	beating, finish := make(chan struct{}), make(chan struct{})
-	w := worker.New(c, id, worker.Options{})
+	w := worker.New(c, id, worker.Options{DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(leakyWorkflow, workflow.RegisterOptions{Name: "leaky"})
 	w.RegisterActivityWithOptions(func(context.Context, leaks) error {
 		return temporal.NewApplicationErrorWithCause(in["error message"], "Quota", errors.New(in["error cause"]), in["error details"])
@@ -189,6 +190,13 @@ func runLeaky(t *testing.T, c client.Client, id string, in leaks, find func() ca
 	if err := handle.Get(ctx, &result); err != nil {
 		t.Fatal(err)
 	}
+	for listed := false; !listed; time.Sleep(10 * time.Millisecond) { // the scanner lists runs, and lists lag behind
+		list, err := c.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: "WorkflowId = '" + id + "'"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		listed = len(list.GetExecutions()) > 0
+	}
 	report := find()
 	close(finish)
 	if err := c.SignalWorkflow(ctx, id, "", "release", in["signal"]); err != nil {
@@ -208,7 +216,9 @@ func TestWorkerWithoutKeyDoesNoHarm(t *testing.T) {
 	for name, wrong := range map[string][]codec.Key{"no key": nil, "another key": {codecKey(t, 2)}} {
 		t.Run(name, func(t *testing.T) {
 			ctx, right := t.Context(), dial(keys)
-			run, err := right.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: name, TaskQueue: name, WorkflowTaskTimeout: time.Second}, "echo", "input")
+			// The first task must not time out: the history has no failures of later attempts.
+			options := client.StartWorkflowOptions{ID: name, TaskQueue: name, WorkflowTaskTimeout: 5 * time.Second}
+			run, err := right.ExecuteWorkflow(ctx, options, "echo", "input")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -216,7 +226,7 @@ func TestWorkerWithoutKeyDoesNoHarm(t *testing.T) {
 				t.Fatal(err)
 			}
 			work := func(c client.Client, until func()) {
-				w := worker.New(c, name, worker.Options{})
+				w := worker.New(c, name, worker.Options{DeadlockDetectionTimeout: time.Minute})
 				w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in string) (string, error) {
 					var s string
 					workflow.GetSignalChannel(ctx, "release").Receive(ctx, &s)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,13 +14,8 @@ import (
 // workload with a disruption budget runs. The demonstration checks the changes itself, and the test requires the output of
 // these checks.
 func TestDemoApply(t *testing.T) {
-	chosen, err := stack.Chosen()
-	if err != nil {
-		t.Fatal(err)
-	}
-	i := slices.IndexFunc(clouds, func(c cloud) bool { return c.name == chosen.Name })
 	// One control plane and three workers at first; three of each in the end.
-	onCloud(t, clouds[i], "apply", 4+6, func(t *testing.T, out string) {
+	demonstrate(t, "apply", 4+6, func(t *testing.T, out string) {
 		if i := strings.Index(out, "What each edit did"); i >= 0 {
 			t.Log(out[i:])
 		}

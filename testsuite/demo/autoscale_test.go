@@ -8,7 +8,7 @@ import (
 // TestDemoAutoscale runs `make demo-autoscale`: the real autoscaler scales a group from zero to its maximum and back.
 func TestDemoAutoscale(t *testing.T) {
 	// The control plane, then all.
-	onClouds(t, "autoscale", 1+7, checkAutoscale)
+	demonstrate(t, "autoscale", 1+7, checkAutoscale)
 }
 
 func checkAutoscale(t *testing.T, out string) {

@@ -40,7 +40,7 @@ func (d demo) disaster(ctx context.Context) (err error) {
 	settings := stack.Scaled(d.speed)
 	settings["ICHOR_SNAPSHOT_EVERY"] = backupEvery.String()
 	s, err := stack.Start(ctx, stack.Options{
-		Bin: d.bins, Worker: d.worker, Temporal: d.temporal, Kubernetes: d.kubernetes, Dir: d.dir, Speed: d.speed, UIPort: -1,
+		Bin: d.bins, Worker: d.worker, Dir: d.dir, Speed: d.speed, UIPort: -1,
 		Settings: settings,
 	})
 	defer func() { err = errors.Join(err, s.Close(), d.remove()) }()

@@ -1,23 +1,15 @@
 package main
 
 import (
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestDemoDisaster runs `make demo-disaster` on the cloud that ICHOR_TEST_CLOUD names. The demonstration checks what came
 // back itself, and the test requires the output of these checks.
 func TestDemoDisaster(t *testing.T) {
-	chosen, err := stack.Chosen()
-	if err != nil {
-		t.Fatal(err)
-	}
-	i := slices.IndexFunc(clouds, func(c cloud) bool { return c.name == chosen.Name })
 	// Three control planes and three workers, and as many after the disaster.
-	onCloud(t, clouds[i], "disaster", 6+6, func(t *testing.T, out string) {
+	demonstrate(t, "disaster", 6+6, func(t *testing.T, out string) {
 		for _, want := range []string{
 			"6 machines, Temporal with its database and the worker are gone", "Recovered in ", "200 of 200 are back", "Lost are 10 that",
 			"with a backup every 30s", "20 of 20 are told to list anew",

@@ -14,10 +14,13 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestKilledTestLeavesNoProcess kills the test of a demonstration and requires that all processes of its system end.
 func TestKilledTestLeavesNoProcess(t *testing.T) {
+	t.Parallel()
+	stack.TakeSlot(t) // for the other test, which must not wait for one
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -32,16 +35,16 @@ func TestKilledTestLeavesNoProcess(t *testing.T) {
 		}
 	})
 	killed, err := proc.Start(proc.Spec{
-		Name: "the test to be killed", Path: self, Args: []string{"-test.run=^TestDemoAutoscale$/^cloudscale$"},
-		Env: append(os.Environ(), "TMPDIR="+dir), Log: filepath.Join(dir, "test.log"),
+		Name: "the test to be killed", Path: self, Args: []string{"-test.run=^TestDemoAutoscale$"},
+		Env: append(os.Environ(), "TMPDIR="+dir, "ICHOR_TEST_SYSTEMS=1000"), Log: filepath.Join(dir, "test.log"),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	// The last processes to start; by then the command and its server have the same name.
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), stack.Patience)
 	defer cancel()
-	if err := killed.WaitReady(ctx, 100*time.Millisecond, func(context.Context) error {
+	if err := killed.WaitReady(ctx, 500*time.Millisecond, func(context.Context) error {
 		names := slices.Sorted(maps.Values(processes(t, dir)))
 		for _, want := range []string{
 			"cluster-autoscaler", "devcloud", "ichor-demo", "ichor-grpcprovider", "ichor-worker", "kine", "kube-apiserver", "temporal",

@@ -55,8 +55,6 @@ func run(ctx context.Context, args []string) error {
 	}
 	fs.StringVar(&d.bins, "bin", bins, "folder with the programs")
 	fs.StringVar(&d.worker, "worker", "", "the program of the worker; by default ichor-worker in the folder with the programs")
-	fs.StringVar(&d.temporal, "temporal", "", "the program of the Temporal server; by default temporal in the folder tools of the programs")
-	fs.StringVar(&d.kubernetes, "kubernetes", "", "the folder of kine and the Kubernetes programs; by default the folder tools of the programs")
 	fs.BoolVar(&d.building, "building", false, "begin while Kubernetes is still being compiled")
 	fs.StringVar(&d.dir, "dir", d.dir, "folder for all state")
 	fs.BoolVar(&d.tied, "tied", false, "end the system with this process, however that ends; up then stays until it is told to end")

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,17 +28,17 @@ var clouds = []cloud{
 	{"aws", regexp.MustCompile(`True .* aws:///eu-central-1[abc]/i-[0-9a-f]{17}\n`), "Their machines run in other zones: "},
 }
 
-// onClouds runs a demonstration on each cloud, as onCloud does.
-func onClouds(t *testing.T, command string, nodes int, check func(t *testing.T, out string)) {
-	for _, c := range clouds {
-		t.Run(c.name, func(t *testing.T) { onCloud(t, c, command, nodes, check) })
-	}
-}
-
-// onCloud runs a demonstration and calls check with its output, which must list at least so many nodes with their provider
-// IDs.
-func onCloud(t *testing.T, c cloud, command string, nodes int, check func(t *testing.T, out string)) {
+// demonstrate runs a demonstration on the cloud that ICHOR_TEST_CLOUD names, and calls check with its output, which must
+// list at least so many nodes with their provider IDs.
+func demonstrate(t *testing.T, command string, nodes int, check func(t *testing.T, out string)) {
 	t.Helper()
+	t.Parallel()
+	chosen, err := stack.Chosen()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := clouds[slices.IndexFunc(clouds, func(c cloud) bool { return c.name == chosen.Name })]
+	stack.TakeSlot(t)
 	out := show(t, command, "--cloud", c.name)
 	if n := len(c.ids.FindAllString(out, -1)); n < nodes || !strings.Contains(out, c.refused) {
 		t.Errorf("%d ready nodes with provider IDs of %s, want %d, and %q:\n%s", n, c.name, nodes, c.refused, out)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,10 +33,8 @@ type daemon struct {
 	root string // of the repository
 	dir  string // state, removed by down
 	bins string // the programs
-	// worker and temporal are programs that are not those of bins.
-	worker, temporal string
-	// kubernetes is the folder of kine and the Kubernetes programs, if that is not the folder tools of bins.
-	kubernetes string
+	// worker is the program of the worker, if that is not the one of bins.
+	worker string
 	// building says that the Kubernetes programs are still being compiled. The machines' API servers start when they are
 	// there.
 	building bool
@@ -80,7 +77,7 @@ func (d daemon) start(ctx context.Context) (sys *system, err error) {
 	server, err := proc.Start(proc.Spec{
 		Name: "the system", Path: self, Dir: d.root, Log: d.path("logs/demo.log"), Detached: !d.tied, Grace: time.Minute,
 		Args: []string{
-			"serve", "-dir", d.dir, "-bin", d.bins, "-worker", d.worker, "-temporal", d.temporal, "-kubernetes", d.kubernetes,
+			"serve", "-dir", d.dir, "-bin", d.bins, "-worker", d.worker,
 			"-speed", strconv.FormatFloat(d.speed, 'f', -1, 64),
 			"-building=" + strconv.FormatBool(d.building),
 		},
@@ -106,7 +103,7 @@ func (d daemon) serve(ctx context.Context) error {
 		}
 	}
 	s, err := stack.Start(ctx, stack.Options{
-		Bin: d.bins, Worker: d.worker, Temporal: d.temporal, Kubernetes: d.kubernetes, Dir: d.dir, Speed: d.speed,
+		Bin: d.bins, Worker: d.worker, Dir: d.dir, Speed: d.speed,
 		TemporalPort: preferred(7233), UIPort: preferred(8233), CloudPort: preferred(8899), FactoryPort: preferred(8898),
 		Settings: settings,
 	})
@@ -326,8 +323,8 @@ Try next:
   bin/ichor status demo
   bin/ichor talosconfig demo > .demo/talosconfig
   kubectl --kubeconfig .demo/kubeconfig get pods -A
-  %s workflow list
+  bin/tools/temporal workflow list
   bin/ichor delete demo
   make demo-down                    # stops everything, removes all state
-`, s.UI, cmp.Or(d.temporal, "bin/tools/temporal"))
+`, s.UI)
 }

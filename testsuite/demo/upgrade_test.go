@@ -10,7 +10,7 @@ import (
 // Kubernetes, node by node, with a disruption budget, while the real autoscaler adds a node. The demonstration checks the
 // upgrade itself, and the test requires the output of these checks.
 func TestDemoUpgrade(t *testing.T) {
-	onClouds(t, "upgrade", 6, checkUpgrade)
+	demonstrate(t, "upgrade", 6, checkUpgrade)
 }
 
 func checkUpgrade(t *testing.T, out string) {

@@ -20,6 +20,7 @@ const version = "v0.0.1-test"
 
 // TestArchive requires that an archive has all files, and that two builds produce the same one.
 func TestArchive(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	archive := func() string {
 		t.Helper()

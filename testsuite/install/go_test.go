@@ -11,6 +11,7 @@ import (
 
 // TestGoInstall runs go install with an empty home directory and a Git URL.
 func TestGoInstall(t *testing.T) {
+	t.Parallel()
 	home, repository := t.TempDir(), t.TempDir()
 	publish(t, repository)
 	// The command with which a user replaces the URL of a module.

@@ -2,7 +2,6 @@ package install
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -44,21 +43,8 @@ func provisions(t *testing.T, installed, version string) {
 			t.Fatal(err)
 		}
 	}
-	s, err := stack.Start(t.Context(), stack.Options{
-		Bin: installed, Dir: t.TempDir(), Speed: speed, LoopbackPrefix: fmt.Sprintf("127.%d", 40+rand.IntN(60)), UIPort: -1, Settings: stack.Scaled(speed),
-	})
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("the last lines of the logs:\n%s", s.Tail(25))
-		}
-		if err := s.Close(); err != nil {
-			t.Errorf("stop the system: %v", err)
-		}
-	})
-	if err == nil {
-		_, err = s.StartWorker(t.Context())
-	}
-	if err != nil {
+	s := stack.Test(t, stack.Options{Bin: installed, Speed: speed, UIPort: -1, Settings: stack.Scaled(speed)})
+	if _, err := s.StartWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	spec, err := cloud.Spec(root, "installed")

@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestAWSCLI checks by AWS' own command line the resources of a cluster, the account's refusals, and a cluster that
 // was changed without Ichor.
 func TestAWSCLI(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	t.Run("lists", s.lists)
 	t.Run("refusals", s.refusals)
@@ -112,6 +115,8 @@ func (s *system) refusals(t *testing.T) {
 	group := cli.text(t, "elbv2", "describe-target-groups", "--query", "TargetGroups[0].TargetGroupArn")
 	s.settings(t, map[string]any{"denied": []string{"StopInstances"}})
 
+	// Each client takes seconds of processor time. All at once would starve the systems of other tests.
+	slots := make(chan struct{}, 2)
 	const none = "0123456789abcdef0"
 	unknownKey, wrongSecret := cli.with("AWS_ACCESS_KEY_ID=AKIAIOSFODNN7EXAMPLE"), cli.with("AWS_SECRET_ACCESS_KEY=guessed")
 	for _, test := range []struct {
@@ -145,6 +150,8 @@ func (s *system) refusals(t *testing.T) {
 	} {
 		t.Run(test.code+" "+test.args[1], func(t *testing.T) {
 			t.Parallel()
+			slots <- struct{}{}
+			defer func() { <-slots }()
 			test.by.refused(t, test.code, test.args...)
 		})
 	}
@@ -186,7 +193,7 @@ func (s *system) launches(t *testing.T) {
 	cli.does(t, "ec2", "describe-regions")
 
 	cli.does(t, "ec2", "terminate-instances", "--instance-ids", machine)
-	s.until(t, "the instance is terminated", func() bool {
+	stack.Until(t, "the instance is terminated", func() bool {
 		return cli.text(t, "ec2", "describe-instances", "--instance-ids", machine, "--query", "Reservations[].Instances[].State.Name") == "terminated"
 	})
 	cli.refused(t, "IdempotentInstanceTerminated", launch("once", "c6i.xlarge")...)
@@ -249,7 +256,7 @@ func (s *system) changes(t *testing.T) {
 
 	cli.does(t, append([]string{"ec2", "terminate-instances", "--instance-ids"}, was...)...)
 	var now []string
-	s.until(t, "another machine replaces it", func() bool {
+	stack.Until(t, "another machine replaces it", func() bool {
 		now = s.instances(t, "worker", "running")
 		return len(now) == 1 && now[0] != was[0] && slices.Contains(s.machines(t), now[0])
 	})

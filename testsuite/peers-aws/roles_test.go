@@ -17,6 +17,7 @@ import (
 
 // TestRoles attaches policies to the role of machines and detaches them, as the guide for AWS says. It needs no cluster.
 func TestRoles(t *testing.T) {
+	t.Parallel()
 	clock := guest.NewClock(1000)
 	settings := account.DefaultSettings()
 	settings.PageLimit, settings.MissingPolicies = 1, []string{"ichor-none"}

@@ -2,14 +2,11 @@ package peersaws
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -18,8 +15,6 @@ import (
 const (
 	speed = 40
 	name  = "checked"
-	// waitTimeout limits every wait.
-	waitTimeout = 3 * time.Minute
 )
 
 // system is a running system with a cluster on AWS, and AWS' command line.
@@ -42,22 +37,8 @@ func start(t *testing.T) *system {
 	}
 	settings := stack.Scaled(speed)
 	settings["ICHOR_RECONCILE_INTERVAL"] = "5s"
-	s := &system{}
-	s.Stack, err = stack.Start(t.Context(), stack.Options{
-		Bin: bin, Dir: t.TempDir(), Speed: speed, LoopbackPrefix: fmt.Sprintf("127.%d", 40+rand.IntN(60)), UIPort: -1, Settings: settings,
-	})
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("the last lines of the logs:\n%s", s.Tail(25))
-		}
-		if err := s.Close(); err != nil {
-			t.Errorf("stop the system: %v", err)
-		}
-	})
-	if err == nil {
-		_, err = s.StartWorker(t.Context())
-	}
-	if err != nil {
+	s := &system{Stack: stack.Test(t, stack.Options{Bin: bin, Speed: speed, UIPort: -1, Settings: settings})}
+	if _, err := s.StartWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	s.cli = newAWSCLI(t, s.AWSOwner)
@@ -147,13 +128,4 @@ func (s *system) instances(t *testing.T, group string, states ...string) []strin
 	ids := asks[[]string](t, s.cli, args...)
 	slices.Sort(ids)
 	return ids
-}
-
-func (s *system) until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("no success within the timeout: %s", what)
-		}
-	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestHealth runs talosctl's own checks, from the client's side, against nodes
@@ -26,7 +27,7 @@ func TestHealth(t *testing.T) {
 	ctl := newTalosctl(t, p, cp)
 	ctl.says([]string{"-n", cp.Loopback.String(), "bootstrap"})
 
-	out, err := ctl.try("-n", cp.Loopback.String(), "health", "--server=false", "--wait-timeout", "50s",
+	out, err := ctl.try("-n", cp.Loopback.String(), "health", "--server=false", "--wait-timeout", stack.Patience.String(),
 		"--control-plane-nodes", cp.Private[0].String(), "--worker-nodes", w.Private[0].String())
 	if err != nil {
 		t.Errorf("talosctl health: %v\n%s", err, out)

@@ -1,13 +1,16 @@
 package peerstalos
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestRecover stores a snapshot of etcd by talosctl, destroys the only control plane, and recovers the cluster on a new
@@ -45,9 +48,17 @@ func TestRecover(t *testing.T) {
 	ctl.says([]string{"-n", at, "get", "machinestatus"}, "running", "true")
 
 	// The lost machine's node is in the snapshot, too, with the addresses of the new one.
-	ctl.refuses([]string{
-		"-n", at, "health", "--server=false", "--wait-timeout", "15s",
-		"--control-plane-nodes", found.Private[0].String(), "--worker-nodes", w.Private[0].String(),
-	}, "unexpected nodes with IPs")
+	// The command ends only by its timeout, which may come before the new API server answers.
+	stack.Eventually(t, "talosctl health finds the lost node", func(context.Context) error {
+		out, err := ctl.try("-n", at, "health", "--server=false", "--wait-timeout", "15s",
+			"--control-plane-nodes", found.Private[0].String(), "--worker-nodes", w.Private[0].String())
+		if err == nil {
+			t.Fatalf("talosctl health succeeded:\n%s", out)
+		}
+		if !strings.Contains(out, "unexpected nodes with IPs") {
+			return fmt.Errorf("%w:\n%s", err, out)
+		}
+		return nil
+	})
 	ctl.says([]string{"-n", worker, "get", "machinestatus"}, "running", "true")
 }

@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"github.com/siderolabs/talos/pkg/machinery/role"
+	"go.uber.org/goleak"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -31,7 +31,7 @@ type talosctl struct {
 	home        string
 }
 
-func newTalosctl(t *testing.T, p *nodetest.PKI, at guest.Server) *talosctl {
+func talosctlProgram(t *testing.T) string {
 	t.Helper()
 
 	binary := os.Getenv("ICHOR_TALOSCTL")
@@ -48,6 +48,12 @@ func newTalosctl(t *testing.T, p *nodetest.PKI, at guest.Server) *talosctl {
 		t.Fatalf("the program is missing, build it with `make bin/tools/talosctl`: %v", err)
 	}
 
+	return binary
+}
+
+func newTalosctl(t *testing.T, p *nodetest.PKI, at guest.Server) *talosctl {
+	t.Helper()
+
 	pem, err := p.Bundle.GenerateTalosAPIClientCertificate(role.MakeSet(role.Admin))
 	if err != nil {
 		t.Fatal(err)
@@ -60,13 +66,13 @@ func newTalosctl(t *testing.T, p *nodetest.PKI, at guest.Server) *talosctl {
 		t.Fatal(err)
 	}
 
-	return &talosctl{t: t, binary: binary, talosconfig: path, home: t.TempDir()}
+	return &talosctl{t: t, binary: talosctlProgram(t), talosconfig: path, home: t.TempDir()}
 }
 
 func (ctl *talosctl) try(args ...string) (string, error) {
 	ctl.t.Helper()
 
-	ctx, cancel := context.WithTimeout(ctl.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(ctl.t.Context(), stack.Patience)
 	defer cancel()
 
 	return ctl.run(ctx, args...)
@@ -91,7 +97,7 @@ func (ctl *talosctl) says(args []string, texts ...string) {
 
 	var missing, out string
 
-	deadline := time.Now().Add(2 * time.Minute)
+	deadline := time.Now().Add(stack.Patience)
 
 	for time.Now().Before(deadline) {
 		var err error
@@ -115,7 +121,7 @@ func (ctl *talosctl) says(args []string, texts ...string) {
 			return
 		}
 
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(200 * time.Millisecond)
 	}
 
 	ctl.t.Errorf("talosctl %s: missing %q in:\n%s", strings.Join(args, " "), missing, out)
@@ -184,7 +190,7 @@ func TestCluster(t *testing.T) {
 	ctl.says([]string{"-n", worker, "version"}, "v1.13.5")
 	ctl.says([]string{"-n", first + "," + worker, "version"}, "NODE:        "+first, "NODE:        "+worker)
 	ctl.says([]string{"-n", first + "," + worker, "service", "kubelet"}, "STATE                 Running")
-	ctl.says([]string{"-n", first, "memory"}, "TOTAL", "4096")
+	ctl.says([]string{"-n", first, "memory"}, "TOTAL", "3917") // as a real node of 4096 MiB
 	ctl.says([]string{"-n", first, "mounts"}, "/var")
 	ctl.says([]string{"-n", first, "read", "/proc/sys/kernel/random/boot_id"}, "-")
 	ctl.says([]string{"-n", first, "dmesg"}, "booting Talos v1.13.5")

@@ -19,10 +19,12 @@ const (
 var ports = struct {
 	sync.Mutex
 	next int
-}{next: firstPort + rand.IntN(lastPort-firstPort)}
+	// claims are UDP sockets at the ports that were returned. They keep FreePort of other processes from these ports.
+	claims map[netip.AddrPort]net.PacketConn
+}{next: firstPort + rand.IntN(lastPort-firstPort), claims: map[netip.AddrPort]net.PacketConn{}}
 
 // FreePort returns a TCP port without a listener at the address. It returns each port once until the range has
-// been used up. Another process may still take the port before it is used.
+// been used up, and none that it has returned in another process that still runs.
 func FreePort(address netip.Addr) (uint16, error) {
 	ports.Lock()
 	defer ports.Unlock()
@@ -32,7 +34,13 @@ func FreePort(address netip.Addr) (uint16, error) {
 		if ports.next++; ports.next >= lastPort {
 			ports.next = firstPort
 		}
-		listener, err := net.Listen("tcp", netip.AddrPortFrom(address, port).String())
+		at := netip.AddrPortFrom(address, port)
+		if ports.claims[at] == nil {
+			if ports.claims[at], last = net.ListenPacket("udp", at.String()); last != nil {
+				continue
+			}
+		}
+		listener, err := net.Listen("tcp", at.String())
 		if err != nil {
 			last = err
 			continue

@@ -3,6 +3,7 @@ package proc_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -141,6 +142,9 @@ func TestFreePortsDiffer(t *testing.T) {
 			t.Errorf("port %d: given twice or out of range", port)
 		}
 		seen[port] = true
+		if claim, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			t.Errorf("port %d: another process could claim it, too (closed: %v)", port, claim.Close())
+		}
 	}
 	address, err := proc.FreeAddress()
 	if err != nil {

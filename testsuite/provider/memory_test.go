@@ -7,12 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
+	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -73,7 +73,7 @@ func TestNothingIsForgottenWithoutAWorker(t *testing.T) {
 
 	s.worker()
 	s.sees(p, "two machines", func(g group) bool { return g.Target == 2 && len(g.Instances) == 2 && g.count("Running") == 2 })
-	s.until("two machines", func() bool { n, _ := s.machines(); return n == 2 })
+	stack.Until(s.t, "two machines", func() bool { n, _ := s.machines(); return n == 2 })
 	s.remove(p, victim) // gone is success
 	if machines, creates := s.machines(); machines != 2 || creates != 3 {
 		t.Errorf("%d machines of %d create requests", machines, creates)
@@ -89,7 +89,7 @@ func TestACloudThatHangsHoldsNothingUp(t *testing.T) {
 	p := s.serve("--cluster", "shop")
 	s.increase(p, 2)
 	s.sees(p, "two machines", func(g group) bool { return g.count("Running") == 2 })
-	s.until("a memo with two ready", func() bool { return s.memo().Ready == 2 })
+	stack.Until(s.t, "a memo with two ready", func() bool { return s.memo().Ready == 2 })
 	s.must(w.Kill())
 	s.must(s.Cloud(t.Context(), http.MethodPost, "_devcloud/faults",
 		map[string]any{"id": "hang", "route": chosen.Routes.All, "effect": "hang", "count": -1}, nil))
@@ -188,7 +188,7 @@ func TestWithoutTemporalNothingChanges(t *testing.T) {
 	s.begin()
 	p := s.serve("--cluster", "shop")
 	s.increase(p, 1)
-	before := s.sees(p, "one machine", func(g group) bool { return g.count("Running") == 1 })
+	before := s.sees(p, "one machine", func(g group) bool { return g.count("Running") == 1 && g.named() })
 	s.must(s.KillTemporal())
 	if _, err := p.Refresh(t.Context(), &pb.RefreshRequest{}); status.Code(err) != codes.Unavailable {
 		t.Errorf("refresh without Temporal: %v", err)
@@ -199,18 +199,9 @@ func TestWithoutTemporalNothingChanges(t *testing.T) {
 	s.same("without Temporal", p, before)
 	s.must(s.StartTemporal(t.Context()))
 	s.sees(p, "one machine again", func(g group) bool { return g.Target == 1 && g.count("Running") == 1 })
-	s.until("the cancellation is in history", func() bool { return s.signals(api.SignalCancelRequest) == 1 })
+	stack.Until(s.t, "the cancellation is in history", func() bool { return s.signals(api.SignalCancelRequest) == 1 })
 	if n := s.signals(api.SignalIncreaseSize); n != 1 {
 		t.Errorf("%d increases are in history", n)
 	}
 	s.same("after the cancellation", p, before)
-}
-
-func (s *system) until(what string, f func() bool) {
-	s.t.Helper()
-	for end := time.Now().Add(waitTimeout); !f(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Fatalf("%s: not yet", what)
-		}
-	}
 }

@@ -3,16 +3,17 @@ package provider
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
@@ -25,8 +26,6 @@ import (
 const (
 	// speed is how many times faster than real the cloud runs.
 	speed = 40
-	// waitTimeout limits every wait.
-	waitTimeout = 4 * time.Minute
 
 	groupID    = "shop/worker"
 	workflowID = "cluster/shop/group/worker"
@@ -56,27 +55,20 @@ func TestMain(m *testing.M) {
 type system struct {
 	*stack.Stack
 	t        *testing.T
-	dir      string
 	fixture  stack.Fixture
 	temporal client.Client
 }
 
 func start(t *testing.T) *system {
 	t.Helper()
-	s := &system{t: t, dir: t.TempDir()}
-	var err error
-	s.Stack, err = stack.Start(t.Context(), stack.Options{
-		Bin: bin, Dir: s.dir, Speed: speed, UIPort: -1, Settings: stack.Scaled(speed),
-	})
+	t.Parallel()
+	s := &system{t: t, Stack: stack.Test(t, stack.Options{Bin: bin, Speed: speed, UIPort: -1, Settings: stack.Scaled(speed)})}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the last lines of the logs:\n%s\n--- provider\n%s", s.Tail(15), proc.Tail(s.Log("provider"), 60))
-		}
-		if err := s.Close(); err != nil {
-			t.Errorf("stop the system: %v", err)
+			t.Logf("--- provider\n%s", proc.Tail(s.Log("provider"), 60))
 		}
 	})
-	s.must(err)
+	var err error
 	s.fixture, err = chosen.Prepare(t.Context(), s.Stack)
 	s.must(err)
 	s.temporal, err = s.Dial(t.Context())
@@ -105,11 +97,19 @@ func (s *system) begin() {
 	p := s.serve("--config", s.config())
 	s.sees(p, "an empty group", func(g group) bool { return g.Target == 0 && s.memo().Target == 0 })
 	s.must(p.Process.Kill())
+	// The next provider finds the group only in Temporal's list, which is written later.
+	stack.Eventually(s.t, "Temporal lists the group", func(ctx context.Context) error {
+		r, err := s.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: api.RunningGroups})
+		if err == nil && len(r.GetExecutions()) == 0 {
+			err = errors.New("the list is empty")
+		}
+		return err
+	})
 }
 
 func (s *system) config() string {
 	s.t.Helper()
-	path := filepath.Join(s.dir, "groups.yaml")
+	path := filepath.Join(s.Dir(), "groups.yaml")
 	s.must(os.WriteFile(path, fmt.Appendf(nil, file, s.fixture.File(), s.fixture.Group("role=worker")), 0o600))
 	return path
 }
@@ -117,7 +117,7 @@ func (s *system) config() string {
 // memo waits for the memo that the group's workflow writes at its beginning.
 func (s *system) memo() (m api.GroupMemo) {
 	s.t.Helper()
-	s.eventually("the memo", func(ctx context.Context) error {
+	stack.Eventually(s.t, "the memo", func(ctx context.Context) error {
 		d, err := s.temporal.DescribeWorkflowExecution(ctx, workflowID, "")
 		if err != nil {
 			return err
@@ -126,17 +126,6 @@ func (s *system) memo() (m api.GroupMemo) {
 		return json.Unmarshal(p.GetData(), &m)
 	})
 	return m
-}
-
-func (s *system) eventually(what string, f func(ctx context.Context) error) {
-	s.t.Helper()
-	var last error
-	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if last = f(s.t.Context()); last == nil {
-			return
-		}
-	}
-	s.t.Fatalf("%s: %v", what, last)
 }
 
 // signals counts the signals of one name in the group's history.
@@ -189,7 +178,7 @@ func (s *system) serve(args ...string) *server {
 			s.t.Errorf("stop the provider: %v", err)
 		}
 	})
-	ctx, cancel := context.WithTimeout(s.t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(s.t.Context(), stack.Patience)
 	defer cancel()
 	s.must(p.Ready(ctx, func(ctx context.Context) error {
 		_, err := p.NodeGroups(ctx, &pb.NodeGroupsRequest{})
@@ -264,7 +253,7 @@ func (g group) named() bool {
 func (s *system) sees(p *server, what string, good func(group) bool) group {
 	s.t.Helper()
 	var g group
-	s.eventually(what, func(ctx context.Context) (err error) {
+	stack.Eventually(s.t, what, func(ctx context.Context) (err error) {
 		if _, err := p.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
 			return err
 		}

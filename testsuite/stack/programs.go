@@ -48,7 +48,7 @@ func (s *Stack) productProgram(name string) string {
 // programs are those that a stack and its tests start.
 var programs = []string{
 	"ichor", "ichor-worker", "devcloud", "tools/temporal", "tools/kine", "tools/kube-apiserver",
-	"tools/kube-controller-manager", "tools/kube-scheduler", "tools/talosctl", "tools/tctl",
+	"tools/kube-controller-manager", "tools/kube-scheduler",
 }
 
 // Missing lists the programs that have not been built, those of further clouds

@@ -17,6 +17,7 @@ func Scaled(speed float64) map[string]string {
 		"ICHOR_BACKOFF":        scale(2*time.Second, 200*time.Millisecond),
 		"ICHOR_SETTLE":         scale(30*time.Second, time.Second),
 		"ICHOR_ABSENCE_WINDOW": scale(time.Minute, time.Second),
+		"ICHOR_HEARTBEAT":      scale(30*time.Second, 6*time.Second),
 		"ICHOR_REQUEST_RATE":   "200",
 	}
 }

@@ -31,10 +31,6 @@ type Options struct {
 	Bin string
 	// Worker is the program of the workers; empty means ichor-worker in Bin.
 	Worker string
-	// Temporal is the program of the Temporal server; empty means that in the folder tools.
-	Temporal string
-	// Kubernetes is the folder of kine and the Kubernetes programs; empty means the folder tools.
-	Kubernetes string
 	// Dir gets every file: databases, logs, the store.
 	Dir string
 	// Speed is how many times faster than real time the cloud runs.
@@ -130,7 +126,7 @@ func (s *Stack) StartTemporal(ctx context.Context) error {
 		args = append(args, "--ui-ip", "127.0.0.1", "--ui-port", strconv.Itoa(ui))
 	}
 	s.temporal, err = proc.Start(proc.Spec{
-		Name: "temporal", Path: cmp.Or(s.opts.Temporal, s.tool("temporal")), Args: args, Log: s.log("temporal"),
+		Name: "temporal", Path: s.tool("temporal"), Args: args, Log: s.log("temporal"),
 		Env: append(os.Environ(), "HOME="+s.opts.Dir, "XDG_CONFIG_HOME="+filepath.Join(s.opts.Dir, "config")),
 	})
 	if err != nil {
@@ -178,7 +174,7 @@ func (s *Stack) startCloud(ctx context.Context) error {
 		Args: append([]string{
 			"--listen", "127.0.0.1:" + strconv.Itoa(cloudPort), "--factory-listen", "127.0.0.1:" + strconv.Itoa(factoryPort),
 			"--speed", strconv.FormatFloat(max(s.opts.Speed, 1), 'f', -1, 64), "--loopback-prefix", prefix,
-			"--data", filepath.Join(s.opts.Dir, "devcloud"), "--tools", cmp.Or(s.opts.Kubernetes, filepath.Join(s.opts.Bin, "tools")),
+			"--data", filepath.Join(s.opts.Dir, "devcloud"), "--tools", filepath.Join(s.opts.Bin, "tools"),
 			"--aws-policy", filepath.Join(policies, "aws-iam-policy.json"), "--aws-node-policy", filepath.Join(policies, "aws-iam-node-policy.json"),
 		}, s.opts.CloudArgs...),
 		Grace: 20 * time.Second,

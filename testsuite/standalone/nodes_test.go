@@ -54,7 +54,7 @@ func TestNodesOfATakenOverGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.eventually("two workers join by themselves", base.ready("hand-made-0", "hand-made-1"))
+	stack.Eventually(s.t, "two workers join by themselves", base.ready("hand-made-0", "hand-made-1"))
 	before := s.byName()
 	hand := []string{before["hand-made-0"], before["hand-made-1"]}
 	_, seq := s.writes(0)
@@ -71,7 +71,7 @@ func TestNodesOfATakenOverGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	var third, name string
-	s.eventually("the third", func(context.Context) error {
+	stack.Eventually(s.t, "the third", func(context.Context) error {
 		for n, uuid := range s.byName() {
 			if strings.HasPrefix(n, "shop-pool-") {
 				third, name = uuid, n
@@ -81,7 +81,7 @@ func TestNodesOfATakenOverGroup(t *testing.T) {
 		return errors.New("is not there")
 	})
 	s.sees(p, "shop/pool", "three members", group{Target: 3, Instances: running(append(slices.Clone(hand), third)...)})
-	s.eventually("the third joins with the user data of the file", base.ready("hand-made-0", "hand-made-1", name))
+	stack.Eventually(s.t, "the third joins with the user data of the file", base.ready("hand-made-0", "hand-made-1", name))
 
 	t.Run("the autoscaler deletes one that was taken over", func(t *testing.T) {
 		s := s.on(t)
@@ -92,7 +92,7 @@ func TestNodesOfATakenOverGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.sees(p, "shop/pool", "two members", group{Target: 2, Instances: running(hand[0], third)})
-		s.eventually("its Node object goes", base.gone("hand-made-1"))
+		stack.Eventually(s.t, "its Node object goes", base.gone("hand-made-1"))
 	})
 	t.Run("an operator scales the group to none", func(t *testing.T) {
 		s := s.on(t)
@@ -101,7 +101,7 @@ func TestNodesOfATakenOverGroup(t *testing.T) {
 			t.Fatalf("%v %s", err, r)
 		}
 		s.sees(p, "shop/pool", "no member", group{Instances: running()})
-		s.eventually("all Node objects go", base.gone("hand-made-0", name))
+		stack.Eventually(s.t, "all Node objects go", base.gone("hand-made-0", name))
 	})
 	for _, n := range base.nodes(t) {
 		if after := s.byName(); after[n] == "" || after[n] != before[n] {
@@ -154,7 +154,7 @@ func (s *system) cluster(name string) foreign {
 		s.t.Fatalf("%v %s", err, r)
 	}
 	rec, config := s.record(name)
-	out := foreign{image: rec.Pinned.ImageID, userData: config, kubeconfig: filepath.Join(s.dir, "base.kubeconfig")}
+	out := foreign{image: rec.Pinned.ImageID, userData: config, kubeconfig: filepath.Join(s.Dir(), "base.kubeconfig")}
 	if r, err := s.Ichor(s.t.Context(), "kubeconfig", name, "--write", out.kubeconfig); err != nil || r.Code != 0 {
 		s.t.Fatalf("%v %s", err, r)
 	}
@@ -176,7 +176,7 @@ func (s *system) cluster(name string) foreign {
 // record reads a cluster's record and the config that all its workers have in common.
 func (s *system) record(name string) (cluster.Record, string) {
 	s.t.Helper()
-	st, err := store.Open(s.t.Context(), store.Options{URL: "file://" + filepath.Join(s.dir, "store")})
+	st, err := store.Open(s.t.Context(), store.Options{URL: "file://" + filepath.Join(s.Dir(), "store")})
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -39,7 +40,7 @@ func TestProvidersBeforeTheWorker(t *testing.T) {
 	_, seq := s.writes(0)
 
 	one, two := s.launch(config), s.launch(config)
-	s.eventually("both wait for the namespace", func(context.Context) error {
+	stack.Eventually(s.t, "both wait for the namespace", func(context.Context) error {
 		if !one.Process.Running() || !two.Process.Running() {
 			return fmt.Errorf("a provider has ended:\n%s", proc.Tail(s.Log("provider"), 5))
 		}
@@ -51,7 +52,7 @@ func TestProvidersBeforeTheWorker(t *testing.T) {
 	s.worker()
 	for _, p := range []*provider{s.answers(one), s.answers(two)} {
 		s.sees(p, "shop/many", "two members beyond max", group{Target: 2, Instances: running(many...)})
-		s.eventually("three members", func(ctx context.Context) error {
+		stack.Eventually(s.t, "three members", func(ctx context.Context) error {
 			all := s.members("few")
 			g, err := p.group(ctx, "shop/few")
 			if diff := cmp.Diff(group{Target: 3, Instances: running(all...)}, g); err != nil || len(all) != 3 || diff != "" {
@@ -90,7 +91,7 @@ func (s *system) removeMany(p *provider, seq int, servers []string) {
 	if diff := cmp.Diff(want, slices.Compact(done)); diff != "" {
 		s.t.Errorf("requests of the end:\n%s", diff)
 	}
-	s.eventually("one group", func(ctx context.Context) error {
+	stack.Eventually(s.t, "one group", func(ctx context.Context) error {
 		if _, err := p.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
 			return err
 		}

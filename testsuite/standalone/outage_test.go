@@ -52,17 +52,17 @@ func TestTakeOverInAnOutage(t *testing.T) {
 			return nil
 		}
 	}
-	s.eventually("the cloud is asked more than once", asked(http.MethodGet, http.StatusServiceUnavailable, 4))
+	stack.Eventually(s.t, "the cloud is asked more than once", asked(http.MethodGet, http.StatusServiceUnavailable, 4))
 
 	// The second tagging fails, and fails again with the next worker.
 	s.addFault(map[string]any{"id": "tags", "route": "PATCH /v1/servers/" + two[1], "effect": "tag-patch-500", "count": -1})
 	s.removeFault("down")
-	s.eventually("the takeover is half done", asked(http.MethodPatch, http.StatusInternalServerError, 1))
+	stack.Eventually(s.t, "the takeover is half done", asked(http.MethodPatch, http.StatusInternalServerError, 1))
 	if err := w.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	s.worker()
-	s.eventually("the next worker tries", asked(http.MethodPatch, http.StatusInternalServerError, 2))
+	stack.Eventually(s.t, "the next worker tries", asked(http.MethodPatch, http.StatusInternalServerError, 2))
 	if tags := s.tags(); tags[two[1]]["ichor/machine"] != "" {
 		t.Errorf("the fault did not hold: %v", tags)
 	}

@@ -3,15 +3,12 @@ package standalone
 import (
 	"context"
 	"fmt"
-	"maps"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"go.temporal.io/sdk/client"
 
@@ -23,9 +20,6 @@ import (
 
 // speed is how many times faster than real the cloud runs.
 const speed = 40
-
-// waitTimeout limits every wait.
-const waitTimeout = 4 * time.Minute
 
 var bin string
 
@@ -42,7 +36,6 @@ func TestMain(m *testing.M) {
 type system struct {
 	*stack.Stack
 	t        *testing.T
-	dir      string
 	temporal client.Client
 	// last is the worker that was started last.
 	last *proc.Process
@@ -50,24 +43,16 @@ type system struct {
 
 func start(t *testing.T) *system {
 	t.Helper()
+	t.Parallel()
 	settings := stack.Scaled(speed)
-	maps.Copy(settings, map[string]string{"ICHOR_RECONCILE": "2s", "ICHOR_HEARTBEAT": "3s"})
-	s := &system{t: t, dir: t.TempDir()}
-	var err error
-	s.Stack, err = stack.Start(t.Context(), stack.Options{
-		Bin: bin, Dir: s.dir, Speed: speed, LoopbackPrefix: fmt.Sprintf("127.%d", 20+rand.IntN(50)), UIPort: -1, Settings: settings,
-	})
+	settings["ICHOR_RECONCILE_INTERVAL"] = "2s"
+	s := &system{t: t, Stack: stack.Test(t, stack.Options{Bin: bin, Speed: speed, UIPort: -1, Settings: settings})}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the last lines of the logs:\n%s\n--- provider\n%s", s.Tail(25), proc.Tail(s.Log("provider"), 40))
-		}
-		if err := s.Close(); err != nil {
-			t.Errorf("stop the system: %v", err)
+			t.Logf("--- provider\n%s", proc.Tail(s.Log("provider"), 40))
 		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	var err error
 	if s.temporal, err = s.Dial(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -92,18 +77,6 @@ func (s *system) on(t *testing.T) *system {
 	return &sub
 }
 
-// eventually waits until f returns no error.
-func (s *system) eventually(what string, f func(ctx context.Context) error) {
-	s.t.Helper()
-	var last error
-	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if last = f(s.t.Context()); last == nil {
-			return
-		}
-	}
-	s.t.Fatalf("%s: %v", what, last)
-}
-
 // server creates a server without Ichor.
 func (s *system) server(name string, tags map[string]string) string {
 	s.t.Helper()
@@ -114,7 +87,7 @@ func (s *system) server(name string, tags map[string]string) string {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.eventually(name+" runs", func(ctx context.Context) error {
+	stack.Eventually(s.t, name+" runs", func(ctx context.Context) error {
 		var r struct{ Status string }
 		if err := s.Cloud(ctx, http.MethodGet, "v1/servers/"+made.UUID, nil, &r); err != nil {
 			return err
@@ -169,7 +142,7 @@ func (s *system) writes(seq int) (out []string, next int) {
 // write puts a file into the system's folder.
 func (s *system) write(name, text string) string {
 	s.t.Helper()
-	file := filepath.Join(s.dir, name)
+	file := filepath.Join(s.Dir(), name)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
@@ -202,7 +175,7 @@ func (s *system) serve(file string) *provider {
 // answers waits until a provider answers.
 func (s *system) answers(p *provider) *provider {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(s.t.Context(), stack.Patience)
 	defer cancel()
 	err := p.Ready(ctx, func(ctx context.Context) error {
 		_, err := p.Refresh(ctx, &pb.RefreshRequest{})

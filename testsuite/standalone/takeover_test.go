@@ -170,7 +170,7 @@ func (x *takeover) addOne() {
 		x.t.Fatal(err)
 	}
 	var four []string
-	x.eventually("the fourth", func(ctx context.Context) error {
+	stack.Eventually(x.t, "the fourth", func(ctx context.Context) error {
 		four = x.members("worker")
 		g, err := x.provider.group(ctx, groupID)
 		if diff := cmp.Diff(group{Target: 4, Instances: running(four...)}, g); err != nil || len(four) != 4 || diff != "" {
@@ -254,7 +254,7 @@ func (x *takeover) changeFile() {
 	} {
 		from, flavors := len(x.log("provider")), x.flavors()
 		p := x.serve(x.write("groups.yaml", c.text))
-		x.eventually("the group's new max", func(ctx context.Context) error {
+		stack.Eventually(x.t, "the group's new max", func(ctx context.Context) error {
 			if _, err := p.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
 				return err
 			}
@@ -293,7 +293,7 @@ func (x *takeover) grow(p *provider, more int32, flavor string) {
 		x.t.Fatal(err)
 	}
 	want := int32(len(x.servers)) + more
-	x.eventually("as many as the new max allows", func(ctx context.Context) error {
+	stack.Eventually(x.t, "as many as the new max allows", func(ctx context.Context) error {
 		x.servers = x.members("worker")
 		g, err := p.group(ctx, groupID)
 		if diff := cmp.Diff(group{Target: want, Instances: running(x.servers...)}, g); err != nil || diff != "" || len(x.servers) != int(want) {
@@ -318,7 +318,7 @@ func (x *takeover) changeTag() {
 	process := x.launch(x.write("groups.yaml", strings.Replace(file, "clusterTag: shop", "cluster: shop\nclusterTag: bank", 1))).Process
 	select {
 	case <-process.Done():
-	case <-time.After(waitTimeout):
+	case <-time.After(stack.Patience):
 		x.t.Error("the provider continues with another tag")
 	}
 	if err := process.Stop(); err != nil {
@@ -354,7 +354,7 @@ func (x *takeover) searchToken() {
 // sees waits until the provider shows the group like that.
 func (s *system) sees(p *provider, id, what string, want group) {
 	s.t.Helper()
-	s.eventually(what, func(ctx context.Context) error {
+	stack.Eventually(s.t, what, func(ctx context.Context) error {
 		g, err := p.group(ctx, id)
 		if diff := cmp.Diff(want, g); err != nil || diff != "" {
 			return fmt.Errorf("%w\n%s", err, diff)

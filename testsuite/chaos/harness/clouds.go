@@ -30,9 +30,24 @@ type cloudFacts struct {
 	limitMachines func(ctx context.Context, h *Harness) error
 	// extensions are those of the first group.
 	extensions []string
+	// admitted and flavors implement the methods of Harness with these names.
+	admitted func(ctx context.Context, h *Harness) (string, error)
+	flavors  [2]string
 }
 
 var clouds = map[string]cloudFacts{"cloudscale": cloudscale, "aws": aws}
+
+// Addresses of administrators, before a change and after it.
+const (
+	FormerOffice = "198.51.100.0/24"
+	NewOffice    = "203.0.113.0/24"
+)
+
+// Admitted returns a text with the addresses from which the cloud admits administrators.
+func (h *Harness) Admitted(ctx context.Context) (string, error) { return h.cloud.admitted(ctx, h) }
+
+// Flavors are two for workers that no control plane has.
+func (h *Harness) Flavors() [2]string { return h.cloud.flavors }
 
 // shards is how many placement groups the machines need when so many fit in one.
 func (h *Harness) shards(limit int) (n int) {

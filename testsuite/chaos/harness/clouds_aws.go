@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"net/url"
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -18,6 +19,11 @@ const (
 const perPlacementGroup = 7
 
 var aws = cloudFacts{
+	flavors: [2]string{"m6i.xlarge", "c6i.xlarge"},
+	admitted: func(ctx context.Context, h *Harness) (string, error) {
+		out, err := h.EC2(ctx, "DescribeSecurityGroups", url.Values{})
+		return string(out), err
+	},
 	wanted: func(h *Harness) map[string]int {
 		zones := len(h.zones())
 		return map[string]int{

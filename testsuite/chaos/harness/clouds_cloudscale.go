@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -21,6 +22,12 @@ const (
 const perServerGroup = 4
 
 var cloudscale = cloudFacts{
+	flavors: [2]string{"flex-8-4", "flex-16-4"},
+	admitted: func(ctx context.Context, h *Harness) (string, error) {
+		var out json.RawMessage
+		err := h.Cloud(ctx, http.MethodGet, "v1/load-balancers/listeners", nil, &out)
+		return string(out), err
+	},
 	wanted: func(h *Harness) map[string]int {
 		return map[string]int{
 			stack.Machines: h.machines(), volumes: h.machines(), serverGroups: h.shards(perServerGroup),

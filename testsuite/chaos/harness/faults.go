@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 )
@@ -54,3 +55,15 @@ func (h *Harness) Requests(ctx context.Context) ([]faults.Request, error) {
 
 // testUserAgent is the user agent of stack.Cloud.
 const testUserAgent = "Go-http-client/1.1"
+
+// createTimeout limits one create call in tests in which the cloud answers later.
+const createTimeout = 3 * time.Second
+
+// Late is how long the cloud takes for such a create, in real time.
+const Late = createTimeout + time.Second
+
+// LateSettings are for creates that take Late. They take effect before ICHOR_SETTLE is over, as on the real cloud with
+// its default of 30 s.
+func LateSettings() map[string]string {
+	return map[string]string{"ICHOR_CREATE_TIMEOUT": createTimeout.String(), "ICHOR_POST_WINDOW": "1s", "ICHOR_SETTLE": "3s"}
+}

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"go.temporal.io/sdk/client"
 
@@ -83,20 +82,8 @@ func Start(t *testing.T, o Options) *Harness {
 		t.Fatal(err)
 	}
 	h := &Harness{Home: home, cloud: clouds[home.Name], root: root, dir: folder(t), bin: bin}
-	started.Add(1)
-	s, err := stack.Start(t.Context(), stack.Options{
-		Bin: h.bin, Dir: h.dir, Speed: Speed, UIPort: -1, Settings: settings, CloudArgs: args,
-		LoopbackPrefix: "127.150",
-	})
+	s := stack.Test(t, stack.Options{Bin: h.bin, Dir: h.dir, Speed: Speed, UIPort: -1, Settings: settings, CloudArgs: args})
 	h.Stack = s
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Errorf("close the stack: %v", err)
-		}
-	})
-	if err != nil {
-		t.Fatalf("start: %v\n%s", err, s.Tail(30))
-	}
 	h.Proxy, err = temporalproxy.Start(s.TemporalAddress, func(task temporalproxy.Task, m temporalproxy.Moment) bool {
 		return o.Hook != nil && o.Hook(h, task, m)
 	})
@@ -135,63 +122,6 @@ func (h *Harness) Republish(t *testing.T) {
 func (h *Harness) Kills() int {
 	n, _ := h.supervisor.state()
 	return n
-}
-
-// Provision runs ProvisionCluster to its end.
-func (h *Harness) Provision(ctx context.Context) (api.ProvisionResult, error) {
-	var out api.ProvisionResult
-	err := h.run(ctx, api.TypeProvisionCluster, api.ProvisionInput{Cluster: h.Spec}, &out)
-	return out, err
-}
-
-// Delete runs DeleteCluster to its end.
-func (h *Harness) Delete(ctx context.Context) (api.DeleteResult, error) {
-	var out api.DeleteResult
-	err := h.run(ctx, api.TypeDeleteCluster, api.DeleteInput{Name: Cluster}, &out)
-	return out, err
-}
-
-// ErrStuck is returned when a workflow does not end in time.
-var ErrStuck = errors.New("the workflow did not end in time")
-
-func (h *Harness) run(ctx context.Context, kind string, in, out any) error {
-	id := cluster.LifecycleID(Cluster)
-	run, err := h.Temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue}, kind, in)
-	if err != nil {
-		return fmt.Errorf("start %s: %w", kind, err)
-	}
-	done := make(chan error, 1)
-	go func() {
-		for {
-			err := run.Get(ctx, out)
-			if err == nil || ctx.Err() != nil || h.ended(ctx, id, run.GetRunID()) {
-				done <- err
-				return
-			}
-			time.Sleep(200 * time.Millisecond) // Temporal itself may be away for a moment
-		}
-	}()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case err := <-done:
-			if ctx.Err() != nil {
-				return fmt.Errorf("%s: %w", kind, ErrStuck)
-			}
-			return err
-		case <-tick.C:
-			if _, crash := h.supervisor.state(); crash != nil {
-				return crash
-			}
-		}
-	}
-}
-
-// ended says whether a run is closed.
-func (h *Harness) ended(ctx context.Context, id, run string) bool {
-	d, err := h.Temporal.DescribeWorkflowExecution(ctx, id, run)
-	return err == nil && d.GetWorkflowExecutionInfo().GetCloseTime() != nil
 }
 
 // Explain returns the state of workflows, machines and logs for the message of a failing test.

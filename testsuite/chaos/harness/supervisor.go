@@ -6,16 +6,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
-
-var started, killed atomic.Int64
-
-// Totals counts the systems started and the workers killed by this process.
-func Totals() (systems, kills int64) { return started.Load(), killed.Load() }
 
 // supervisor runs one worker at a time and replaces each one that it kills. A worker
 // that ends by itself is kept as the error crash.
@@ -74,7 +68,6 @@ func (c *supervisor) replace() (ready func(context.Context) error) {
 		return nil
 	}
 	c.kills++
-	killed.Add(1)
 	w, ready, err := c.stack.LaunchWorker(c.env...)
 	if err != nil {
 		c.crash = fmt.Errorf("start a worker: %w", err)

@@ -1,0 +1,262 @@
+package matrix
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/chaos/harness"
+	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
+	"github.com/ichor-project/ichor/workflows"
+)
+
+// notHere are activities that neither ProvisionCluster nor DeleteCluster needs, with their
+// purpose. TestKillMatrix fails if one of them runs.
+var notHere = map[string]string{
+	// Kills around these are in TestNeverLost, and in TestKillMatrixApply where it calls them.
+	"CordonNode":    "for node groups that shrink",
+	"DrainNode":     "for node groups that shrink",
+	"DeleteNode":    "for node groups that shrink",
+	"DeleteMachine": "for node groups that shrink",
+
+	// Kills around these are in TestKillMatrixRollback.
+	"DeleteResource": "for rollbacks and for groups that leave a cluster",
+	"ListOwned":      "for clusters that are not complete",
+
+	"InspectGroup":  "for node groups that have existed for a while",
+	"WatchNodes":    "for node groups that have existed for a while",
+	"AdoptMachines": "for stand-alone groups, see testsuite/standalone",
+	"FindOrphans":   "for sweeps, which a schedule starts",
+	"CheckAccount":  "for specs of which nothing is created yet",
+	"FindHolder":    "for existing clusters, and for workflows that were started under a wrong id",
+	"ReadSource":    "for clusters that follow Git, see TestGit of testsuite/e2e",
+	"FollowCluster": "for clusters that follow Git",
+	"ReportSource":  "for clusters that follow Git",
+
+	"FindUnreadyNodes": "for nodes that are not ready any more, see TestRepairs of testsuite/autoscaler",
+
+	// Kills around these are in TestNotices of testsuite/e2e.
+	"FindReceivers": "for messages to people",
+	"SendNotice":    "for messages to people",
+
+	// Kills around these are in TestKillMatrixRotate.
+	"PlanRotation":     "for new secrets",
+	"BeginRotation":    "for new secrets",
+	"AdvanceRotation":  "for new secrets",
+	"ProveRotation":    "for new secrets",
+	"RestartClients":   "for new secrets",
+	"RenewTokens":      "for new secrets",
+	"EncryptSecrets":   "for new secrets",
+	"FinishRotation":   "for new secrets",
+	"AcceptFormerKeys": "for clusters that are restored after they got a new encryption key",
+
+	// Kills around this are in TestKillMatrixApply.
+	"PruneAddons": "for addons that change or leave a cluster",
+}
+
+// variants are calls of one activity that create different things, and have rows of their
+// own.
+func variants() map[string][]string {
+	return map[string][]string{
+		"EnsureResource": current.kinds, "UpdateRecord": {"bootstrap machine", "group workflows", "endpoint"},
+		"InstallAddons": {"before nodes", "complete"},
+	}
+}
+
+// registry records the names that the worker registers.
+type registry struct {
+	names []string
+}
+
+var _ workflows.Registry = (*registry)(nil)
+
+func (r *registry) RegisterActivity(a any) {
+	t := reflect.TypeOf(a)
+	for i := range t.NumMethod() {
+		r.names = append(r.names, t.Method(i).Name)
+	}
+}
+
+func (r *registry) RegisterActivityWithOptions(a any, o activity.RegisterOptions) {
+	if o.Name == "" {
+		r.RegisterActivity(a)
+		return
+	}
+	r.names = append(r.names, o.Name)
+}
+
+func (r *registry) RegisterDynamicActivity(any, activity.DynamicRegisterOptions) {}
+func (r *registry) RegisterWorkflow(any)                                         {}
+func (r *registry) RegisterWorkflowWithOptions(any, workflow.RegisterOptions)    {}
+func (r *registry) RegisterDynamicWorkflow(any, workflow.DynamicRegisterOptions) {}
+
+// notInApply are activities on existing clusters that TestKillMatrixApply does not need, with their purpose.
+var notInApply = map[string]string{
+	"CompareObjects":    "for comparisons of a cluster with its record",
+	"UpgradeTalosWhole": "for Talos before 1.13, see TestUpgradeOldPath of testsuite/e2e",
+	"RollbackNode":      "for repairs",
+	"RestoreEtcd":       "for repairs, see TestKillMatrixRestore",
+	"ProveEtcdLost":     "for repairs, see TestKillMatrixRestore",
+	"StopControlPlanes": "for repairs, see TestKillMatrixRestore",
+	"StoreSnapshot":     "for schedules of older releases",
+	"TakeBackup":        "for backups, see TestKillMatrixRestore",
+	"CheckBackup":       "for backups, see TestKillMatrixRestore",
+	"CheckSnapshot":     "for repairs, see TestKillMatrixRestore",
+	"PruneBackups":      "for backups, see TestKillMatrixRestore",
+	"FindBackup":        "for recoveries, see TestRecover of testsuite/e2e",
+	"ReopenRecord":      "for recoveries, see TestRecover of testsuite/e2e",
+	"DeleteLostNodes":   "for recoveries, see TestRecover of testsuite/e2e",
+	"ExpireBackups":     "for backups of deleted clusters, see TestExpireBackups of activities",
+}
+
+// upgrades are the activities on existing clusters. All others must fire in TestKillMatrix.
+func upgrades() []string {
+	return strings.Fields(`
+		ReadGroup ResolveUpgrade FreezeLeg CommitLeg PlanNetworkChange SettleRecord CheckUpgrade
+		ObserveNodes PullImage PullComponentImages InstallTalos UpgradeTalosWhole RebootNode RollbackNode WaitBooted ApplyMachineConfig StopControlPlanes
+		WaitEtcdGate ForfeitLeadership SnapshotEtcd StoreSnapshot TakeBackup CheckBackup CheckSnapshot PruneBackups ExpireBackups
+		FindBackup ReopenRecord DeleteLostNodes RemoveEtcdMember ProveEtcdLost RestoreEtcd
+		HoldNode ReleaseNode DrainForWork WaitComponent WaitGates SetKubeSecrets ApplyUpgradeManifests PruneManifests
+		DiffUpgradeManifests SyncBootstrapManifests WaitRollout
+		LeaseMember ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes`)
+}
+
+// upgradeVariants are variants as those of rows, for activities of upgrades and for others that they need, too.
+var upgradeVariants = map[string][]string{
+	"PlanNetworkChange": {"opening", "closing"},
+	"SettleRecord":      {"groups", "administrators", "due", "pruned", "pruned addons"},
+	"UpdateRecord":      {"holding", "released", "group workflows", "control planes"},
+	"WaitReplaced":      {"", "control plane", "worker"},
+	"CordonNode":        {"control plane", "worker"},
+	"DrainNode":         {"control plane", "worker"},
+	"DeleteNode":        {"control plane", "worker"},
+	"InstallAddons":     {"complete"},
+}
+
+// addonRows are the calls that change addons, and the record of them.
+var addonRows = []string{
+	"CommitLeg", "InstallAddons complete", "SettleRecord due", "PruneAddons", "SettleRecord pruned addons", "WaitAddons",
+}
+
+// applyRows are all that must fire in TestKillMatrixApply while everything changes.
+func applyRows() []string {
+	// The resource that admits administrators exists, so it is found and changed.
+	out := []string{"EnsureResource " + current.gate + " (look)"}
+	for _, name := range slices.Concat(upgrades(), strings.Fields(`
+		FindHolder EnsureMachine SyncEndpoint UpdateRecord CordonNode DrainNode DeleteNode InstallAddons WaitAddons PruneAddons`)) {
+		switch variants := upgradeVariants[name]; {
+		case notInApply[name] != "":
+		case variants == nil:
+			out = append(out, name)
+		default:
+			for _, v := range variants {
+				out = append(out, strings.TrimSpace(name+" "+v))
+			}
+		}
+	}
+	return out
+}
+
+// rows are all that must fire: one for each activity that the worker registers,
+// more for those with variants. Those of upgrades have a matrix of their own.
+func rows() []string {
+	var r registry
+	workflows.Register(&r, workflows.Activities{})
+	var out []string
+	for _, name := range r.names {
+		if _, ok := notHere[name]; ok || slices.Contains(upgrades(), name) || slices.Contains(current.notNeeded, name) {
+			continue
+		}
+		kinds, ok := variants()[name]
+		if !ok {
+			out = append(out, name)
+			continue
+		}
+		for _, k := range kinds {
+			out = append(out, name+" "+k)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// TestKillMatrixRowsAreTheRegistry compares the lists of this file with the activities that
+// the worker registers.
+func TestKillMatrixRowsAreTheRegistry(t *testing.T) {
+	var r registry
+	workflows.Register(&r, workflows.Activities{})
+	if len(r.names) < 20 {
+		t.Fatalf("the worker registers only %v", r.names)
+	}
+	for name := range notHere {
+		if !slices.Contains(r.names, name) {
+			t.Errorf("%s is said not to belong here, but the worker registers no such activity", name)
+		}
+	}
+	for name := range notInApply {
+		if !slices.Contains(upgrades(), name) {
+			t.Errorf("%s is said to be needed by other upgrades, but upgrades have no such activity", name)
+		}
+	}
+	for _, name := range upgrades() {
+		if !slices.Contains(r.names, name) {
+			t.Errorf("the worker does not register %s", name)
+		}
+	}
+	for name := range upgradeVariants {
+		if !slices.Contains(r.names, name) {
+			t.Errorf("%s has variants, but the worker registers no such activity", name)
+		}
+	}
+	for _, name := range current.notNeeded {
+		if !slices.Contains(r.names, name) {
+			t.Errorf("%s is said to be unnecessary, but the worker registers no such activity", name)
+		}
+	}
+	for name := range variants() {
+		if !slices.Contains(r.names, name) {
+			t.Errorf("%s has variants, but the worker registers no such activity", name)
+		}
+	}
+	for _, s := range []struct {
+		task temporalproxy.Task
+		want string
+	}{
+		{temporalproxy.Task{Activity: "EnsureResource", Input: []byte(`{"step":{"kind":"pool"},"create":true}`)}, "EnsureResource pool"},
+		{temporalproxy.Task{Activity: "EnsureMachine", Input: []byte(`{"create":false}`)}, "EnsureMachine (look)"},
+		{temporalproxy.Task{Activity: "EnsureMachine", Input: []byte(`{"create":true}`)}, "EnsureMachine"},
+		{temporalproxy.Task{Activity: "UpdateRecord", Input: []byte(`{"bootstrapMachine":"abcde"}`)}, "UpdateRecord bootstrap machine"},
+		{temporalproxy.Task{Activity: "UpdateRecord", Input: []byte(`{"holding":{"image":"i"}}`)}, "UpdateRecord holding"},
+		{temporalproxy.Task{Activity: "UpdateRecord", Input: []byte(`{"released":"i"}`)}, "UpdateRecord released"},
+		{temporalproxy.Task{Activity: "PlanNetworkChange", Input: []byte(`{"spec":{}}`)}, "PlanNetworkChange opening"},
+		{temporalproxy.Task{Activity: "PlanNetworkChange", Input: []byte(`{"close":true}`)}, "PlanNetworkChange closing"},
+		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"groups":["batch"]}`)}, "SettleRecord groups"},
+		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"admins":["192.0.2.0/24"]}`)}, "SettleRecord administrators"},
+		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"done":["groups"]}`)}, "SettleRecord due"},
+		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"pruned":["1"]}`)}, "SettleRecord pruned"},
+		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"prunedAddons":["1"]}`)}, "SettleRecord pruned addons"},
+		{temporalproxy.Task{Activity: "UpdateRecord", Input: []byte(`{"controlPlanes":[{"name":"demo-cp-abcde"}]}`)}, "UpdateRecord control planes"},
+		{ofLifecycle("DrainNode", `{"name":"demo-cp-abcde"}`), "DrainNode control plane"},
+		{ofLifecycle("DrainNode", `{"name":"demo-former-abcde"}`), "DrainNode worker"},
+		{ofLifecycle("WaitReplaced", `{"group":"cp","machine":"abcde"}`), "WaitReplaced control plane"},
+		{
+			temporalproxy.Task{Activity: "DrainNode", Workflow: cluster.GroupID(harness.Cluster, "former"), Input: []byte(`{"name":"demo-former-abcde"}`)},
+			"DrainNode",
+		},
+		{temporalproxy.Task{Activity: "GetEndpointHost", Input: []byte(`{"have":[]}`)}, "GetEndpointHost"},
+	} {
+		if got := harness.Row(s.task); got != s.want {
+			t.Errorf("row of %s %s: %q, want %q", s.task.Activity, s.task.Input, got, s.want)
+		}
+	}
+}
+
+// ofLifecycle is a task of the workflow that changes the cluster.
+func ofLifecycle(activity, input string) temporalproxy.Task {
+	return temporalproxy.Task{Activity: activity, Workflow: cluster.LifecycleID(harness.Cluster), Input: []byte(input)}
+}

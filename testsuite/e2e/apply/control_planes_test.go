@@ -1,0 +1,50 @@
+package apply
+
+import (
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/e2e"
+)
+
+// planesOfAnotherFlavor replaces all control planes, one by one.
+func planesOfAnotherFlavor(e *e2e.Edited) {
+	old, flavor := e.MachinesOf(changed), e.Upgradable(changed, 1).Spec.NodeGroups[0].Flavor
+	if e.Cluster.Spec.ControlPlane.Flavor == flavor {
+		flavor = e.Upgradable(changed, 1).Spec.ControlPlane.Flavor
+	}
+	count := e.Cluster.Spec.ControlPlane.Replicas
+	e.ResetQuorum()
+	e.Edit(func(s *cluster.Spec) { s.ControlPlane.Flavor = flavor })
+	e.Apply([]string{"spec.controlPlane.flavor is " + flavor})
+	e.WantQuorumOf(count)
+	for name, m := range e.MachinesOf(changed) {
+		if _, stays := old[name]; m.Tags[cluster.TagGroup] == cluster.ControlPlaneGroup && (stays || m.Detail != flavor) {
+			e.T.Errorf("%s has the flavor %s, want a new machine with %s", name, m.Detail, flavor)
+		}
+	}
+	e.WantNothingToDo()
+}
+
+// threeToOne removes two of three control planes.
+func threeToOne(e *e2e.Edited) {
+	e.ResetQuorum()
+	e.Edit(func(s *cluster.Spec) { s.ControlPlane.Replicas = 1 })
+	e.Apply(nil)
+	e.WantQuorumOf(1)
+	e.WantNothingToDo()
+}
+
+// planeInAnotherZone moves the only control plane to a zone in which it is not.
+func planeInAnotherZone(e *e2e.Edited) {
+	was := e.ZonesOf(changed, cluster.ControlPlaneGroup)
+	zone := e.Provider.Zones[slices.IndexFunc(e.Provider.Zones, func(z string) bool { return was[z] == 0 })]
+	e.ResetQuorum()
+	e.Edit(func(s *cluster.Spec) { s.ControlPlane.Zone, s.ControlPlane.Zones = "", []string{zone} })
+	e.Apply([]string{"spec.controlPlane.zones is " + zone})
+	e.WantQuorumOf(1)
+	if now := e.ZonesOf(changed, cluster.ControlPlaneGroup); now[zone] != 1 {
+		e.T.Errorf("control planes by zone: %v, want one in %s", now, zone)
+	}
+	e.WantNothingToDo()
+}

@@ -1,0 +1,170 @@
+package apply
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// scale changes the number of machines in the group "general".
+func scale(e *e2e.Edited, to int) {
+	e.T.Helper()
+	n := strconv.Itoa(to)
+	e.Ichor(e2e.OK, []string{n + " of " + n + " ready"}, "scale", changed+"/general", "--to", n, "--wait")
+}
+
+// duringAnUpgrade applies the file while a person upgrades Talos by flags: that is refused with the run that
+// holds the lock. A plan of the file works.
+func duringAnUpgrade(e *e2e.Edited) {
+	run := e.Begin("upgrade", changed, "--talos", e2e.NewTalos, "--strategy", e.Strategy, "--single-control-plane", "--approve", "stage")
+	e.UntilAsked(changed, e2e.NewTalos)
+	e.Edit(func(s *cluster.Spec) {
+		s.Talos.Version = e2e.NewTalos
+		e2e.AddGroup(s, "db")
+		e2e.AddGroup(s, "web")
+	})
+	e.Ichor(e2e.Conflict, []string{"RollingUpgrade, running since", "holds the lock"}, e.Command()...)
+	e.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is new", "creates 1 machine", "RollingUpgrade has been running since"}, "plan", "-f", e.Path)
+	e.Ichor(e2e.OK, nil, "approve", changed)
+	e.CheckResult(<-run, e2e.OK, []string{"2 nodes were upgraded"}, "the upgrade")
+	e.WantVersions(changed, e2e.NewTalos, e2e.OldKubernetes)
+}
+
+// groupAdded applies a reviewed plan that adds two groups. Only their machines are made, with the versions that the
+// cluster runs by now.
+func groupAdded(e *e2e.Edited) {
+	before, boots := e.MachinesOf(changed), e.AllBoots(changed)
+	reviewed := filepath.Join(e.Dir(), "plan.json")
+	r := e.Ichor(e2e.OK, nil, "plan", "-f", e.Path, "-o", "json")
+	if err := os.WriteFile(reviewed, []byte(r.Stdout), 0o600); err != nil {
+		e.T.Fatal(err)
+	}
+	e.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is new", "spec.nodeGroups[web] is new"}, "apply", "-f", e.Path, "--plan", reviewed)
+	e.WantKept(before, boots)
+	e.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, "general": 1, "db": 1, "web": 1})
+	e.WantNodes(changed, 4)
+	e.WantVersions(changed, e2e.NewTalos, e2e.OldKubernetes)
+	if got := e.AllBoots(changed)[e.NodesOf(changed, "db")[0]]; !slices.Equal(got, []string{e2e.NewTalos}) {
+		e.T.Errorf("the new machine has booted %q", got)
+	}
+	var db api.GroupStatus
+	r = e.Ichor(e2e.OK, nil, "group", changed+"/db", "-o", "json")
+	if err := json.Unmarshal([]byte(r.Stdout), &db); err != nil || db.Template == nil {
+		e.T.Errorf("the autoscaler has no template of the new group: %v %+v", err, db.GroupFacts)
+	}
+	e.WantNothingToDo()
+}
+
+// groupRemoved removes a group while a disruption budget forbids evictions.
+func groupRemoved(e *e2e.Edited) {
+	e.RestartWorker(shortDrain)
+	defer e.RestartWorker()
+	e.Workload(changed, "held", 3)
+	e.Budget(changed, "held", 3)
+	e.Edit(func(s *cluster.Spec) { e2e.RemoveGroup(s, "db") })
+	node := e.NodesOf(changed, "db")[0]
+	e.Ichor(e2e.Usage, []string{"spec.nodeGroups[db] is removed", "drains and deletes 1 machine: " + node, "confirm with --yes"}, "apply", "-f", e.Path)
+	run := e.Begin(e.Command()...)
+	e.UntilBlocked(changed, "remove group db", node, "held")
+	if got := e.NodesOf(changed, "db"); !slices.Equal(got, []string{node}) {
+		e.T.Errorf("while a budget forbids evictions the group has %v", got)
+	}
+	e.Lift(changed, "held")
+	e.Ichor(e2e.OK, nil, "resume", changed)
+	e.UntilResuming(changed, "drain", nil)
+	e.CheckResult(<-run, e2e.OK, []string{"spec.nodeGroups[db] is removed"}, "ichor apply")
+	e.Remove(changed, "held")
+	for _, r := range e.Account().Resources {
+		if r.Tags[cluster.TagGroup] == "db" {
+			e.T.Errorf("of the removed group there is %s", r)
+		}
+	}
+	e.WantNodes(changed, 3)
+	e.WantReleased(changed)
+	e.WantNothingToDo()
+}
+
+// labelAndTaint adds a label and a taint to a group and removes them again. Existing and new nodes must be alike.
+func labelAndTaint(e *e2e.Edited) {
+	const key = "example.com/web"
+	size := 1
+	for _, has := range []bool{true, false} {
+		e.Edit(func(s *cluster.Spec) {
+			s.NodeGroups[0].Labels, s.NodeGroups[0].Taints = nil, nil
+			if has {
+				s.NodeGroups[0].Labels = map[string]string{key: "yes"}
+				s.NodeGroups[0].Taints = []cluster.Taint{{Key: key, Effect: string(corev1.TaintEffectNoSchedule)}}
+			}
+		})
+		e.Apply(nil)
+		size++
+		scale(e, size)
+		nodes, err := e.Kube(changed).CoreV1().Nodes().List(e.T.Context(), metav1.ListOptions{})
+		if err != nil {
+			e.T.Fatal(err)
+		}
+		for _, n := range nodes.Items {
+			want := has && strings.HasPrefix(n.Name, changed+"-general-")
+			tainted := slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == key })
+			if _, labelled := n.Labels[key]; labelled != want || tainted != want {
+				e.T.Errorf("%s is to have label and taint: %t; label %t, taint %t", n.Name, want, labelled, tainted)
+			}
+		}
+	}
+	e.WantNothingToDo()
+}
+
+// anotherFlavor changes the flavor of a group that has grown from one machine to five: five new ones take their
+// place, and five nodes are usable all the time.
+func anotherFlavor(e *e2e.Edited) {
+	scale(e, 5)
+	old := e.NodesOf(changed, "general")
+	w := e.WatchNodes(changed, "general")
+	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Flavor = s.ControlPlane.Flavor })
+	e.Apply([]string{"spec.nodeGroups[general].flavor is ", "replaces 5 machines", "5 nodes were upgraded"}, "--max-unavailable", "3")
+	w.Stop()
+	if w.Least < 5 {
+		e.T.Errorf("only %d of 5 nodes were usable all the time", w.Least)
+	}
+	e.WantMachines(5, old)
+	e.WantNothingToDo()
+}
+
+// soldOut changes to a flavor that the cloud lacks. The old machines stay, and the former file ends it.
+func soldOut(e *e2e.Edited) {
+	was, before, boots := e.Cluster, e.MachinesOf(changed), e.AllBoots(changed)
+	words := map[string]string{"cloudscale": "not enough resources available for this flavor", "aws": "do not have sufficient capacity"}
+	e.Fault(map[string]any{"route": e.Provider.Routes.Machine, "contains": "-general-", "effect": "out-of-stock", "count": -1})
+	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Flavor = e.Upgradable(changed, 1).Spec.NodeGroups[0].Flavor })
+	run := e.Begin(e.Command()...)
+	e.UntilBlocked(changed, words[e.Provider.Name])
+	e.WantKept(before, boots)
+	e.WantNodes(changed, len(before))
+	e.Save(was)
+	e.Ichor(e2e.Conflict, []string{"it is blocked", "ichor cancel " + changed}, e.Command()...)
+	e.Ichor(e2e.OK, nil, "cancel", changed)
+	if r := <-run; r.Code == e2e.OK {
+		e.T.Errorf("the cancelled run succeeded: %s", r)
+	}
+	if e.ClearFaults() == 0 {
+		e.T.Error("no request was refused")
+	}
+	e.Until("the plan says that no machine has to be replaced", func() bool {
+		return strings.Contains(e.Ichor(e2e.OK, nil, "plan", "-f", e.Path).Stdout, "replaces 0 machines")
+	})
+	e.Apply(nil)
+	e.WantKept(before, boots)
+	e.WantNodes(changed, len(before))
+	e.WantReleased(changed)
+	e.WantNothingToDo()
+}

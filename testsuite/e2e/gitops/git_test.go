@@ -1,0 +1,377 @@
+package gitops
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/gitserver"
+	"github.com/ichor-project/ichor/testsuite/stack"
+)
+
+// gitToken is the password of the repository.
+const gitToken = "git-token-0815"
+
+// fleet is a source with the repository that it follows.
+type fleet struct {
+	*e2e.System
+	git      *gitserver.Server
+	chat     *chat
+	statuses *commitStatuses
+}
+
+// chat is a webhook that keeps the messages.
+type chat struct {
+	mu       sync.Mutex
+	messages []activities.SourceMessage
+}
+
+func (c *chat) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var m activities.SourceMessage
+	if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.messages = append(c.messages, m)
+}
+
+// gets waits for a message about a cluster, or about the source itself if that is empty.
+func (f *fleet) gets(clusterName string, state cluster.FollowState) {
+	f.T.Helper()
+	f.Until("a message that "+clusterName+" is "+string(state), func() bool {
+		f.chat.mu.Lock()
+		defer f.chat.mu.Unlock()
+		return slices.ContainsFunc(f.chat.messages, func(m activities.SourceMessage) bool { return m.Cluster == clusterName && m.State == state })
+	})
+}
+
+// push commits files and returns the commit's id.
+func (f *fleet) push(files map[string]string) string {
+	f.T.Helper()
+	id, err := f.git.Push(f.T.Context(), files)
+	if err != nil {
+		f.T.Fatal(err)
+	}
+	return id
+}
+
+func (f *fleet) found() cluster.SourceStatus {
+	f.T.Helper()
+	var out struct{ Status cluster.SourceStatus }
+	r := f.Ichor(e2e.OK, nil, "source", "show", "fleet", "-o", "json")
+	if err := json.Unmarshal([]byte(r.Stdout), &out); err != nil {
+		f.T.Fatalf("%v: %s", err, r)
+	}
+	return out.Status
+}
+
+// follows waits until the source follows a commit and all clusters have a state.
+func (f *fleet) follows(commit string, state cluster.FollowState, clusters ...string) {
+	f.T.Helper()
+	f.wait(strings.Join(clusters, ", ")+" "+string(state)+" at "+commit, func(s cluster.SourceStatus) bool {
+		return s.Commit.ID == commit && !slices.ContainsFunc(clusters, func(name string) bool {
+			return !slices.ContainsFunc(s.Clusters, func(c cluster.FollowedCluster) bool { return c.Name == name && c.State == state })
+		})
+	})
+}
+
+// wait waits until the status of the source is right.
+func (f *fleet) wait(what string, ok func(cluster.SourceStatus) bool) {
+	f.T.Helper()
+	var s cluster.SourceStatus
+	defer func() {
+		if f.T.Failed() {
+			f.T.Logf("the status is %+v", s)
+		}
+	}()
+	f.Until(what, func() bool {
+		s = f.found()
+		return ok(s)
+	})
+}
+
+// specFiles writes a spec and its documents as files of a repository.
+func specFiles(t *testing.T, c cluster.Cluster) map[string]string {
+	t.Helper()
+	out := map[string]string{}
+	c.Spec.Manifests = slices.Clone(c.Spec.Manifests) // the caller's keep their paths
+	for _, s := range c.Sources() {
+		if s.Source.File == "" {
+			continue
+		}
+		body, err := os.ReadFile(s.Source.File)
+		if err != nil {
+			t.Fatal(err)
+		}
+		name := filepath.Base(s.Source.File)
+		out[path.Join("shared", name)] = string(body)
+		s.Source.File = path.Join("..", "shared", name)
+	}
+	body, err := json.MarshalIndent(c, "", "  ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	out["clusters/"+c.Metadata.Name+".yaml"] = string(body)
+	return out
+}
+
+// gitSpec is a small cluster, with one worker node or none.
+func (f *fleet) gitSpec(name string, workers int) cluster.Cluster {
+	f.T.Helper()
+	c := f.Spec(name)
+	c.Spec.NodeGroups[0].Min, c.Spec.NodeGroups[0].Count = workers, &workers
+	return c
+}
+
+// TestGit lets three clusters follow one folder of a repository, which a real Git serves.
+func TestGit(t *testing.T) {
+	t.Parallel()
+	messages := &chat{}
+	hook := httptest.NewServer(messages)
+	t.Cleanup(hook.Close)
+	s := e2e.Start(t, e2e.Options{Settings: map[string]string{"FLEET_TOKEN": gitToken, "FLEET_CHAT": hook.URL, "FLEET_STATUS_TOKEN": statusToken}})
+	git, err := gitserver.Start(t.Context(), t.TempDir(), gitToken)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := git.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	statuses := &commitStatuses{git: git}
+	api := httptest.NewServer(statuses)
+	t.Cleanup(api.Close)
+	f := &fleet{System: s, git: git, chat: messages, statuses: statuses}
+	all := []string{"one", "two", "three"}
+	specs := map[string]cluster.Cluster{"one": f.gitSpec("one", 1), "two": f.gitSpec("two", 0), "three": f.gitSpec("three", 0)}
+	files := map[string]string{}
+	for _, name := range all {
+		for file, text := range specFiles(t, specs[name]) {
+			files[file] = text
+		}
+	}
+	first := f.push(files)
+	allowed := []string{specs["one"].Spec.Cloud.Credentials}
+	for _, k := range specs["one"].Spec.Secrets {
+		allowed = append(allowed, k.From)
+	}
+	s.HoldCreation()
+	s.Ichor(e2e.OK, []string{"Source fleet follows branch main"}, "source", "add", "fleet", "--repository", git.URL, "--folder", "clusters",
+		"--login", "env:FLEET_TOKEN", "--webhook", "env:FLEET_CHAT", "--allow", strings.Join(allowed, ","), "--every", "1s",
+		"--status-token", "env:FLEET_STATUS_TOKEN", "--status-api", api.URL+"/api/v3")
+
+	// The worker is killed while the clusters are created.
+	f.follows(first, cluster.FollowApplying, all...)
+	f.KillWorker()
+	f.ClearFaults()
+	f.StartWorker()
+	f.follows(first, cluster.FollowApplied, all...)
+	f.shows(first, "success", all...)
+	machines := len(s.Account().Machines())
+	if machines != 4 {
+		t.Errorf("%d machines, want 4:\n%s", machines, s.Account())
+	}
+
+	t.Run("one-bad-file", func(t *testing.T) { f.on(t).badFile(specs) })
+	t.Run("emptied-folder", func(t *testing.T) { f.on(t).emptied(all) })
+	t.Run("wrong-branch", func(t *testing.T) { f.on(t).wrongBranch(all) })
+	t.Run("rewritten-history", func(t *testing.T) { f.on(t).rewritten(first, all) })
+	t.Run("git-away", func(t *testing.T) { f.on(t).gitAway(specs) })
+	t.Run("killed-in-a-fetch", func(t *testing.T) { f.on(t).killedInFetch(specs["three"]) })
+	t.Run("upgraded-by-hand", func(t *testing.T) { f.on(t).upgradedByHand(specs["three"]) })
+	t.Run("removed-group", func(t *testing.T) { f.on(t).removedGroup(specs["one"]) })
+	t.Run("killed-at-statuses", func(t *testing.T) { f.on(t).killed(specs["two"]) })
+	statuses.wantNonePending(t)
+
+	s.Ichor(e2e.OK, []string{"its clusters stay"}, "source", "remove", "fleet")
+	s.Ichor(e2e.NotFound, []string{"no such source"}, "source", "show", "fleet")
+	for _, name := range all {
+		s.Ichor(e2e.OK, nil, "delete", "--yes", name)
+	}
+	s.WantEmpty()
+}
+
+func (f *fleet) on(t *testing.T) *fleet {
+	f.On(t)
+	return f
+}
+
+// badFile changes two clusters, one of them to a spec that is not valid. The other one follows.
+func (f *fleet) badFile(specs map[string]cluster.Cluster) {
+	f.T.Helper()
+	good := e2e.Copied(specs["one"])
+	good.Spec.NodeGroups[0].Max += 2
+	files := specFiles(f.T, good)
+	files["clusters/two.yaml"] = "apiVersion: ichor.dev/v1alpha1\nkind: Cluster\nmetadata: {name: two}\nspec:\n  talos: {version: old}\n"
+	commit := f.push(files)
+	f.follows(commit, cluster.FollowApplied, "one", "three")
+	f.follows(commit, cluster.FollowInvalid, "two")
+	f.Ichor(e2e.OK, []string{"spec.talos.version (line 5)"}, "source", "show", "fleet")
+	f.gets("two", cluster.FollowInvalid)
+	f.showsAll(commit, map[string]string{"ichor/one": "success", "ichor/two": "failure"})
+	f.Ichor(e2e.OK, []string{"nothing was changed"}, "provision", "-f", f.Write(good))
+	f.shows(f.push(specFiles(f.T, specs["two"])), "success", "two")
+}
+
+// emptied removes all specs and brings them back. No cluster notices.
+func (f *fleet) emptied(all []string) {
+	f.T.Helper()
+	before := f.Account().Machines()
+	if _, err := f.git.Git(f.T.Context(), "mv", "clusters", "elsewhere"); err != nil {
+		f.T.Fatal(err)
+	}
+	without := f.push(nil)
+	f.follows(without, cluster.FollowMissing, all...)
+	f.shows(without, "failure", all...)
+	if _, err := f.git.Git(f.T.Context(), "mv", "elsewhere", "clusters"); err != nil {
+		f.T.Fatal(err)
+	}
+	with := f.push(nil)
+	f.follows(with, cluster.FollowApplied, all...)
+	f.shows(with, "success", all...)
+	if after := f.Account().Machines(); len(after) != len(before) {
+		f.T.Errorf("there were %v, and are %v", before, after)
+	}
+}
+
+// wrongBranch lets the source follow a branch that does not exist. No cluster notices.
+func (f *fleet) wrongBranch(all []string) {
+	f.T.Helper()
+	before, last := f.Account().String(), f.found().Commit.ID
+	f.Ichor(e2e.OK, nil, "source", "add", "fleet", "--branch", "none")
+	f.wait("there is no such branch", func(s cluster.SourceStatus) bool { return s.Unreachable != "" })
+	f.Ichor(e2e.OK, []string{"problem:"}, "source", "show", "fleet")
+	f.Ichor(e2e.OK, nil, "source", "add", "fleet", "--branch", "main")
+	f.wait("the branch is followed again", func(s cluster.SourceStatus) bool { return s.Unreachable == "" })
+	f.follows(last, cluster.FollowApplied, all...)
+	if after := f.Account().String(); after != before {
+		f.T.Errorf("the account has changed; before: %s\nafter: %s", before, after)
+	}
+}
+
+// rewritten returns the branch to its first commit, which is followed only after an approval.
+func (f *fleet) rewritten(first string, all []string) {
+	f.T.Helper()
+	last := f.found().Commit.ID
+	if _, err := f.git.Git(f.T.Context(), "reset", "--quiet", "--hard", first); err != nil {
+		f.T.Fatal(err)
+	}
+	head := f.push(nil)
+	f.wait("the new history is refused", func(s cluster.SourceStatus) bool { return s.Rewritten && s.Head == head })
+	if s := f.found(); s.Commit.ID != last {
+		f.T.Errorf("followed %s, want %s still", s.Commit.ID, last)
+	}
+	f.Ichor(e2e.OK, []string{"was rewritten", "ichor source resume fleet --commit " + head}, "source", "show", "fleet")
+	f.Ichor(e2e.OK, nil, "source", "resume", "fleet", "--commit", head)
+	f.follows(head, cluster.FollowApplied, all...)
+	f.shows(head, "success", "one")
+}
+
+// gitAway pushes two commits while the server does not answer. Only the newest is applied. ICHOR_OUTAGE makes the outage
+// longer; one of ten minutes is also told to the webhook.
+func (f *fleet) gitAway(specs map[string]cluster.Cluster) {
+	f.T.Helper()
+	f.git.Away(true)
+	f.wait("the source is away", func(s cluster.SourceStatus) bool { return s.Unreachable != "" })
+	f.Ichor(e2e.OK, []string{"problem:", "503"}, "source", "show", "fleet")
+	for _, more := range []int{3, 4} {
+		c := e2e.Copied(specs["three"])
+		c.Spec.NodeGroups[0].Max += more
+		f.push(specFiles(f.T, c))
+	}
+	last, err := f.git.Git(f.T.Context(), "rev-parse", "HEAD")
+	if err != nil {
+		f.T.Fatal(err)
+	}
+	if text := os.Getenv("ICHOR_OUTAGE"); text != "" {
+		outage, err := time.ParseDuration(text)
+		if err != nil {
+			f.T.Fatalf("ICHOR_OUTAGE: %v", err)
+		}
+		time.Sleep(outage)
+		if outage >= 10*time.Minute {
+			f.gets("", "unreachable")
+		}
+	}
+	f.git.Away(false)
+	f.follows(last, cluster.FollowApplied, "one", "two", "three")
+	f.shows(last, "success", "three")
+	for _, c := range f.found().Clusters {
+		if c.Name == "three" && c.Commit != last {
+			f.T.Errorf("cluster three has commit %s, want the newest, %s", c.Commit, last)
+		}
+	}
+}
+
+// killedInFetch kills the worker while it reads a commit. The next worker applies only the one that came after it.
+func (f *fleet) killedInFetch(c cluster.Cluster) {
+	f.T.Helper()
+	push := func(more int) string {
+		changed := e2e.Copied(c)
+		changed.Spec.NodeGroups[0].Max += more
+		return f.push(specFiles(f.T, changed))
+	}
+	begun := f.git.Hold()
+	unread := push(5)
+	select {
+	case <-begun:
+	case <-time.After(stack.Patience):
+		f.T.Fatalf("commit %s was not fetched", unread)
+	}
+	f.KillWorker()
+	last := push(6)
+	f.StartWorker()
+	f.follows(last, cluster.FollowApplied, "one", "two", "three")
+	f.shows(last, "success", "three")
+	f.showsAll(unread, map[string]string{})
+}
+
+// upgradedByHand upgrades a cluster beyond its file. A newer commit with the old version is refused, and lowers nothing.
+func (f *fleet) upgradedByHand(c cluster.Cluster) {
+	f.T.Helper()
+	name, strategy := c.Metadata.Name, f.File("stable: 1ms\n")
+	f.Ichor(e2e.OK, []string{"1 node was upgraded"}, "upgrade", name, "--talos", e2e.OldTalos, "--strategy", strategy, "--single-control-plane")
+	changed := e2e.Copied(c)
+	changed.Spec.NodeGroups[0].Max += 8
+	older := f.push(specFiles(f.T, changed))
+	f.follows(older, cluster.FollowRefused, name)
+	f.Ichor(e2e.OK, []string{"spec.talos.version is " + c.Spec.Talos.Version}, "source", "show", "fleet")
+	f.shows(older, "failure", name)
+	f.WantVersions(name, e2e.OldTalos, c.Spec.Kubernetes.Version)
+	changed.Spec.Talos.Version = e2e.OldTalos
+	f.follows(f.push(specFiles(f.T, changed)), cluster.FollowApplied, name)
+	f.WantVersions(name, e2e.OldTalos, c.Spec.Kubernetes.Version)
+}
+
+// removedGroup removes the node group of a cluster, which needs an approval.
+func (f *fleet) removedGroup(c cluster.Cluster) {
+	f.T.Helper()
+	without, group := e2e.Copied(c), c.Spec.NodeGroups[0].Name
+	without.Spec.NodeGroups = nil
+	commit := f.push(specFiles(f.T, without))
+	f.follows(commit, cluster.FollowApproval, "one")
+	if n := f.NodesOf("one", group); len(n) != 1 {
+		f.T.Fatalf("without an approval there are %v", n)
+	}
+	f.shows(commit, "pending", "one")
+	f.Ichor(e2e.OK, []string{"Approved", group}, "approve", "one")
+	f.follows(commit, cluster.FollowApplied, "one")
+	f.shows(commit, "success", "one")
+	if n := f.NodesOf("one", group); len(n) != 0 {
+		f.T.Errorf("of the removed group there are %v", n)
+	}
+}

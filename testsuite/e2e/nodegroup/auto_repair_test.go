@@ -1,0 +1,37 @@
+package nodegroup
+
+import (
+	"slices"
+	"testing"
+
+	enumspb "go.temporal.io/api/enums/v1"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/stack"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// TestRepairsAControlPlane stops one of three control planes of a cluster whose spec lets Ichor repair them. Another one replaces it
+// without a command.
+func TestRepairsAControlPlane(t *testing.T) {
+	t.Parallel()
+	s := e2e.Start(t, e2e.Options{Settings: map[string]string{"ICHOR_NODE_INTERVAL": "1s", "ICHOR_RECONCILE_INTERVAL": "15s", "ICHOR_REPAIR_AFTER": "2s"}})
+	spec := s.Spec(repaired)
+	spec.Spec.ControlPlane.Replicas, spec.Spec.ControlPlane.Repair = 3, cluster.RepairAuto
+	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
+	lost := s.NodesOf(repaired, cluster.ControlPlaneGroup)[0]
+	s.ByHand(repaired, lost, stack.PowerOff)
+	s.Until("Ichor has replaced "+lost, func() bool {
+		run, err := s.Temporal.DescribeWorkflowExecution(t.Context(), cluster.LifecycleID(repaired), "")
+		info := run.GetWorkflowExecutionInfo()
+		return err == nil && info.GetType().GetName() == api.TypeReplaceNode && info.GetStatus() == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED
+	})
+	planes := s.NodesOf(repaired, cluster.ControlPlaneGroup)
+	if len(planes) != 3 || slices.Contains(planes, lost) {
+		t.Errorf("the control planes are %v, without a repair of %s", planes, lost)
+	}
+	s.WantPlanes(repaired, planes)
+	s.Ichor(e2e.OK, nil, "delete", "--yes", repaired)
+	s.WantEmpty()
+}

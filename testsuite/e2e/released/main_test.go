@@ -1,0 +1,10 @@
+// Package released tests the current programs on clusters and running workflows of released commits.
+package released
+
+import (
+	"testing"
+
+	"github.com/ichor-project/ichor/testsuite/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }

@@ -1,0 +1,163 @@
+package released
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// changed is the cluster of the tests.
+const changed = e2e.EditedName
+
+// TestReleased creates a cluster with the programs of a released commit, and lets them begin an upgrade. The current worker
+// then takes over all running workflows, ends the upgrade, and changes the cluster by ichor apply.
+func TestReleased(t *testing.T) {
+	t.Parallel()
+	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
+	if len(releases) == 0 {
+		t.Fatal("no released commits are named; the Makefile lists them and builds their programs: make test-released")
+	}
+	for _, commit := range releases {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			e := createdBy(t, commit)
+			began := firstRuns(e)
+			takeOver(e)
+			e.Run(t, "same-file", sameFile)
+			e.Run(t, "another-office", (*e2e.Edited).AnotherOffice)
+			e.Run(t, "group-added", groupBesideReleased)
+			e.Run(t, "flavor", releasedGroupOfAnotherFlavor)
+			e.Run(t, "one-to-three", (*e2e.Edited).OneToThree)
+			e.Run(t, "talos", newerTalos)
+			if now := firstRuns(e); !maps.Equal(now, began) {
+				t.Errorf("the workflows of the groups began with the runs %v, now with %v", began, now)
+			}
+			e.Run(t, "group-removed", releasedGroupRemoved)
+			e.Ichor(e2e.OK, nil, "delete", "--yes", changed)
+			e.WantEmpty()
+		})
+	}
+}
+
+// createdBy runs a system with the programs of a released commit, which create a cluster.
+func createdBy(t *testing.T, commit string) *e2e.Edited {
+	t.Helper()
+	folder := filepath.Join(e2e.Bin, "released", commit)
+	for _, program := range []string{"ichor", "ichor-worker"} {
+		if _, err := os.Stat(filepath.Join(folder, program)); err != nil {
+			t.Fatalf("%v; build it from the history of the repository, and run this test, with: make test-released", err)
+		}
+	}
+	e := e2e.NewEdited(e2e.StartWithoutWorker(t, e2e.Options{Settings: e2e.UpgradeSettings}))
+	e.Limit("any_tag_keys", true) // the first release needs it
+	e.Use(folder)
+	e.StartWorker()
+	spec := e.Upgradable(changed, 1)
+	spec.Spec.Network.AdminCIDRs = []string{"127.0.0.1/32", e2e.OldOffice + "/32"}
+	e.Save(spec)
+	e.Ichor(e2e.OK, nil, "provision", "-f", e.Path)
+	return e
+}
+
+// firstRuns are the ids of the runs with which the workflows of the first groups began.
+func firstRuns(e *e2e.Edited) map[string]string {
+	e.T.Helper()
+	out := map[string]string{}
+	for _, group := range []string{cluster.ControlPlaneGroup, "general"} {
+		d, err := e.Temporal.DescribeWorkflowExecution(e.T.Context(), cluster.GroupID(changed, group), "")
+		if err != nil {
+			e.T.Fatal(err)
+		}
+		out[group] = d.GetWorkflowExecutionInfo().GetFirstRunId()
+	}
+	return out
+}
+
+// takeOver has the released programs begin an upgrade of Kubernetes to the edited file, and upgrade the control plane. The
+// current ones do the rest, while the released command still watches. An upgrade of Talos would need an image for which the
+// first release does not wait.
+func takeOver(e *e2e.Edited) {
+	e.T.Helper()
+	before := e.AllBoots(changed)
+	e.Edit(func(s *cluster.Spec) { s.Kubernetes.Version = e2e.NewKubernetes })
+	run := e.Begin("upgrade", changed, "-f", e.Path, "--strategy", e.Strategy, "--single-control-plane", "--approve", "node")
+	e.UntilUpgrade(changed, "the control plane is done, and it asks for the worker", func(st api.UpgradeStatus) bool {
+		if strings.Contains(st.Asks, changed+"-cp-") {
+			if _, err := e.Stack.Ichor(e.T.Context(), "approve", changed); err != nil {
+				e.T.Fatal(err)
+			}
+		}
+		return strings.Contains(st.Asks, changed+"-general-")
+	})
+
+	e.StopWorker()
+	e.Use("")
+	e.StartWorker()
+	e.Ichor(e2e.OK, []string{"approved", changed + "-general-"}, "approve", changed)
+	e.CheckResult(<-run, e2e.OK, nil, "ichor upgrade of the release")
+	e.WantBoots(changed, before, 0)
+	e.WantVersions(changed, e2e.OldTalos, e2e.NewKubernetes)
+}
+
+// sameFile applies the file that the release has applied.
+func sameFile(e *e2e.Edited) {
+	before, boots := e.MachinesOf(changed), e.AllBoots(changed)
+	e.WantNothingToDo()
+	e.WantKept(before, boots)
+	e.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, "general": 1})
+	e.WantNodes(changed, 2)
+}
+
+// groupBesideReleased adds a group to those that the release has created.
+func groupBesideReleased(e *e2e.Edited) {
+	before, boots := e.MachinesOf(changed), e.AllBoots(changed)
+	e.Edit(func(s *cluster.Spec) { e2e.AddGroup(s, "db") })
+	e.Apply([]string{"spec.nodeGroups[db] is new", "creates 1 machine"})
+	e.WantKept(before, boots)
+	e.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, "general": 1, "db": 1})
+	e.WantNodes(changed, 3)
+	e.WantNothingToDo()
+}
+
+// releasedGroupOfAnotherFlavor replaces the machine that the release has created.
+func releasedGroupOfAnotherFlavor(e *e2e.Edited) {
+	old := e.NodesOf(changed, "general")
+	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Flavor = s.ControlPlane.Flavor })
+	e.Apply([]string{"spec.nodeGroups[general].flavor is ", "replaces 1 machine"})
+	e.WantMachines(1, old)
+	e.WantNothingToDo()
+}
+
+func newerTalos(e *e2e.Edited) {
+	before := e.MachinesOf(changed)
+	e.Edit(func(s *cluster.Spec) { s.Talos.Version = e2e.NewTalos })
+	e.Apply([]string{"spec.talos.version is " + e2e.NewTalos})
+	e.WantVersions(changed, e2e.NewTalos, e2e.NewKubernetes)
+	for name, m := range e.MachinesOf(changed) {
+		if before[name].ID != m.ID {
+			e.T.Errorf("%s was %s, now it is %s", name, before[name].ID, m.ID)
+		}
+	}
+	e.WantNothingToDo()
+}
+
+// releasedGroupRemoved removes the group that the release has created.
+func releasedGroupRemoved(e *e2e.Edited) {
+	nodes := len(e.MachinesOf(changed)) - len(e.NodesOf(changed, "general"))
+	e.Edit(func(s *cluster.Spec) { e2e.RemoveGroup(s, "general") })
+	e.Apply([]string{"spec.nodeGroups[general] is removed"})
+	for _, r := range e.Account().Resources {
+		if r.Tags[cluster.TagGroup] == "general" || strings.HasPrefix(r.Name, changed+"-general-") {
+			e.T.Errorf("of the removed group there is %s", r)
+		}
+	}
+	e.WantNodes(changed, nodes)
+	e.WantReleased(changed)
+	e.WantNothingToDo()
+}

@@ -1,0 +1,63 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+)
+
+// Patience limits each wait of a test. It is far above what a step takes on a busy machine, so that only a hang
+// reaches it.
+const Patience = 10 * time.Minute
+
+// Eventually polls until try returns no error. After Patience it fails the test with the last one.
+func Eventually(t testing.TB, what string, try func(context.Context) error) {
+	t.Helper()
+	for end := time.Now().Add(Patience); ; time.Sleep(200 * time.Millisecond) {
+		err := try(t.Context())
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%s: after %s: %v", what, Patience, err)
+		}
+	}
+}
+
+// Until is Eventually for a condition.
+func Until(t testing.TB, what string, ok func() bool) {
+	t.Helper()
+	Eventually(t, what, func(context.Context) error {
+		if !ok() {
+			return errors.New("still not so")
+		}
+		return nil
+	})
+}
+
+// Test starts a system when the pool has a slot for it, and stops it when the test ends. An empty Options.Dir
+// means a temporary folder.
+func Test(t testing.TB, o Options) *Stack {
+	t.Helper()
+	TakeSlot(t)
+	if o.Dir == "" {
+		o.Dir = t.TempDir()
+	}
+	s, err := Start(t.Context(), o)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the last lines of the logs:\n%s", s.Tail(25))
+		}
+		if err := s.Close(); err != nil {
+			t.Errorf("stop the system: %v", err)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// Dir is the folder with the system's files.
+func (s *Stack) Dir() string { return s.opts.Dir }

@@ -1,0 +1,155 @@
+# The test suites. The Makefile includes this file; paths are relative to the root.
+
+# The cloud of suites and demos.
+CLOUD ?= cloudscale
+export ICHOR_TEST_CLOUD ?= $(CLOUD)
+cloud_tools := $(if $(filter aws,$(CLOUD)),$(AWS_TOOLS))
+
+RUNNER := $(BIN)/runner
+$(RUNNER): FORCE
+	$(call build-command,./testsuite/runner)
+
+# suite ARGUMENTS [ENVIRONMENT] runs go test on packages; make lint does the vetting. RUN=pattern selects tests, V=1 shows their output.
+# The pool of testsuite/stack bounds the load, so go test may start many tests. TIMEOUT is that of each package, and includes
+# its waits for the pool.
+TIMEOUT ?= 60m
+suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) -- -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(1)
+below = $(addprefix ./testsuite/,$(1))
+
+## ---------------------------------------------------------------- without a whole system
+
+# $(shell) does not see exported variables before make 4.4, so the flags are named.
+packages = $(or $(patsubst $(MODULE)/%,./%,$(shell GOFLAGS= GOWORK= $(GO) list ./...)),$(error go list found no packages))
+# These have targets of their own. Every other package is one of make unit.
+NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy layers realtalos% realcluster)
+units    = $(filter-out $(NOT_UNIT),$(packages))
+# Without AWS and Git, the worker of a first demo must refuse what needs them.
+test_noaws = $(GO) test -vet=off -tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource
+
+.PHONY: unit race
+unit: $(RUNNER) $(DEMO_TOOLS) ## Unit, workflow, contract and replay tests
+	$(call suite,-parallel 4 $(units))
+	$(test_noaws)
+
+race: $(RUNNER) $(DEMO_TOOLS) ## The same under the race detector; needs a C compiler
+	$(call suite,-p 2 -parallel 2 -race $(units),CGO_ENABLED=1)
+
+## ---------------------------------------------------------------- whole systems
+
+# The packages below testsuite that CI runs in one pool, the longest first.
+E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup gitops backup lifecycle alerts addons cloud)
+SYSTEMS := $(E2E) e2e/released peers-talos install provider standalone peers peers-aws devcloud/machines
+# Those that depend most on the cloud. make systems CLOUD=aws runs all.
+ON_AWS  := e2e/cloud
+
+PROGRAMS := $(RUNNER) $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/cluster-autoscaler
+suite_targets := systems systems-aws e2e matrix matrix-short demos chaos chaos-upgrade never-lost autoscaler e2e-long test-released test-presets \
+	test-peers test-peers-aws test-install test-tctl test-devcloud
+.PHONY: smoke $(suite_targets)
+$(suite_targets): $(PROGRAMS)
+
+smoke: $(RUNNER) $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## Create, scale, change, upgrade, back up and recover clusters; CLOUD=aws
+	$(call suite,./testsuite/e2e/smoke)
+
+# A failing seed is run again by SEED=number, or several by SEED=41-60, which overrides SEEDS.
+SEEDS      ?= 20
+OPERATIONS ?= 300
+export ICHOR_CHAOS_SEEDS = $(SEEDS)
+export ICHOR_CHAOS_SEED = $(SEED)
+export ICHOR_SCALE_SEED = $(SEED)
+export ICHOR_SCALE_OPERATIONS = $(OPERATIONS)
+
+# The released commits, the newest last. RELEASES=c9df9038 tests one alone.
+RELEASES := f8892d5 7cfed41 c9df9038 7630e8e9
+export ICHOR_TEST_RELEASES = $(RELEASES)
+
+systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
+systems: $(BIN)/released/$(lastword $(RELEASES))/ichor-worker ## All suites of the pool, with the newest release; CLOUD=aws
+	$(call suite,$(call below,$(SYSTEMS)))
+
+systems-aws: ICHOR_TEST_CLOUD = aws
+systems-aws: ## The suites that depend most on the cloud, on the simulated AWS
+	$(call suite,$(call below,$(ON_AWS)))
+
+e2e: ## The end-to-end suites, or some as E2E='e2e/apply e2e/backup'; CLOUD=aws
+	$(call suite,$(call below,$(E2E)))
+
+demos: ## The demonstrations, with checks of their output; CLOUD=aws
+	$(call suite,./testsuite/demo)
+
+# These print what they did: counts of kills, wall time, seeds.
+matrix chaos chaos-upgrade never-lost: V = 1
+chaos chaos-upgrade: TIMEOUT = 300m
+
+matrix: ## Kill the worker before and after every step
+	$(call suite,./testsuite/chaos/matrix)
+
+matrix-short: export ICHOR_ONE_MOMENT = yes
+matrix-short: ## Kill it after every step that creates or deletes a cluster
+	$(call suite,-run '^TestKillMatrix(RowsAreTheRegistry)?$$' ./testsuite/chaos/matrix)
+
+chaos: ## Random faults and kills while clusters are created and deleted: SEEDS=200, or one SEED=number
+	$(call suite,./testsuite/chaos/random)
+
+chaos-upgrade: ## The same while a cluster is upgraded or follows edited specs
+	$(call suite,./testsuite/chaos/upgrade)
+
+never-lost: ## Kill provider, worker and Temporal while a group is scaled; OPERATIONS=n requests
+	$(call suite,./testsuite/chaos/scale)
+
+# The autoscaler decides by time, so fewer systems run at once, and no other suite should.
+autoscaler: export ICHOR_TEST_SYSTEMS ?= 3
+autoscaler: $(AUTOSCALERS) ## The real Cluster Autoscaler drives the provider
+	$(call suite,./testsuite/autoscaler)
+
+e2e-long: export ICHOR_OUTAGE = 10m
+e2e-long: $(AUTOSCALERS) ## Outages of ten minutes, under the real autoscaler and of a Git server
+	$(call suite,-run '^Test(Outages|Git)$$' ./testsuite/autoscaler ./testsuite/e2e/gitops)
+
+# The programs of a released commit, built as that commit says.
+$(BIN)/released/%/ichor $(BIN)/released/%/ichor-worker:
+	@git rev-parse --quiet --verify '$*^{commit}' >/dev/null || { \
+		echo 'This clone lacks the released commit $*. Fetch the whole history: git fetch --unshallow' >&2; exit 1; }
+	@printf '%s\n' '  release $*'
+	@rm -rf $(@D) && mkdir -p $(@D)/source
+	@git archive $* | tar --extract --directory=$(@D)/source
+	+@$(MAKE) --no-print-directory -C $(@D)/source BIN=$(abspath $(@D)) VERSION=$* $(abspath $(@D)/ichor $(@D)/ichor-worker)
+	@rm -r $(@D)/source
+
+test-released: $(RELEASES:%=$(BIN)/released/%/ichor-worker) ## Change clusters that released commits created; needs their history
+	$(call suite,./testsuite/e2e/released)
+
+test-presets: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
+test-presets: ## Apply the presets of addons; CHARTS=folder has the archives of their charts
+	$(call suite,./testsuite/e2e/presets)
+
+test-peers: ## Reference clients check devcloud: the cloudscale SDK's suite, talosctl
+	$(call suite,./testsuite/peers ./testsuite/peers-talos)
+
+test-peers-aws: ## AWS' own command line checks a cluster on the simulated AWS (.ci/packages installs it)
+	$(call suite,./testsuite/peers-aws)
+
+test-devcloud: ## devcloud's control planes and kubelets, with the real Kubernetes
+	$(call suite,./testsuite/devcloud/kube)
+
+test-tctl: ## The documented commands for tctl work
+	$(call suite,-tags tctl -run Tctl ./starter)
+
+test-install: ## Clusters made by the commands as people install them
+	$(call suite,./testsuite/install)
+
+## ---------------------------------------------------------------- recordings and measurements
+
+.PHONY: histories bench
+histories: build $(TEST_TOOLS) ## Record the histories that the replay test keeps, after a version gate
+	$(GO) run ./testsuite/replay/record
+
+bench: $(COMMANDS) $(TEST_TOOLS) ## Measure provisioning, provider, scale-up, idle groups and upgrades into docs/reference/benchmarks.md
+	$(GO) run ./testsuite/bench -out docs/reference/benchmarks.md
+
+# tofu init installs the providers of cloudscale.ch and Talos from OpenTofu's registry.
+# PROVIDERS names a folder that has them, for a machine without access to it.
+PROVIDERS ?=
+.PHONY: bench-peers
+bench-peers: $(SYSTEM) $(DEMO_TOOLS) $(TOOLBIN)/tofu ## Create, grow and destroy a cluster with Ichor and with OpenTofu; PROVIDERS=folder
+	$(GO) run ./testsuite/bench -only peers $(if $(PROVIDERS),-providers $(PROVIDERS)) -out docs/reference/benchmarks.md

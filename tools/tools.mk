@@ -1,0 +1,170 @@
+# The programs in bin/tools, each from a pinned module in this folder. The Makefile includes this file; paths are
+# relative to the root.
+
+# kubernetes_version is the version that the kube binaries report, the one in tools/kubernetes.
+kubernetes_version := 1.36.3
+kube_stamp := k8s.io/component-base/version
+kube_ldflags := -X $(kube_stamp).gitVersion=v$(kubernetes_version) \
+	-X $(kube_stamp).gitMajor=$(word 1,$(subst ., ,$(kubernetes_version))) \
+	-X $(kube_stamp).gitMinor=$(word 2,$(subst ., ,$(kubernetes_version))) \
+	-X $(kube_stamp).gitTreeState=clean
+
+# Packages that only tools use, and whose speed matters less than the time to compile them: without inlining
+# and debug information that is a third less.
+light := $(foreach module,k8s.io/kubernetes k8s.io/apiserver k8s.io/apiextensions-apiserver k8s.io/kube-aggregator \
+	go.temporal.io/server,-gcflags='$(module)/...=-l -dwarf=false')
+
+# build-tool MODULE PACKAGE [LDFLAGS]: a binary from the module tools/MODULE.
+define build-tool
+@mkdir -p $(TOOLBIN)
+@printf '%s\n' '  tool    $(@F)$(if $(wildcard $@),,: the first time takes minutes)'
+@if [[ -L $@ ]]; then rm $@; fi
+@GOWORK=off $(GO) build -C tools/$(1) $(VERBOSE) $(light) -ldflags '-s -w $(3)' -o $(CURDIR)/$@ $(2)
+@touch $@
+endef
+
+## ---------------------------------------------------------------- Temporal and Kubernetes
+
+KUBE := $(addprefix $(TOOLBIN)/,kube-apiserver kube-controller-manager kube-scheduler)
+
+# Compiling these takes minutes, so where micromamba is installed they are links to conda-forge's builds, unless they are in
+# bin/tools already. Its Kubernetes is older than the one pinned here. SERVERS=source replaces the links by the pinned ones.
+export SERVERS ?= $(if $(and $(filter x86_64,$(shell uname -m)),$(shell command -v micromamba)),conda,source)
+linked = $(if $(shell test -L $(1) && echo yes),FORCE)
+
+# from-conda PACKAGE DIGESTS PROGRAMS links to the programs of a package, or else compiles them. DIGESTS are pairs of a
+# SHA-256 and a name.
+define from-conda
+@mkdir -p $(TOOLBIN)
+@printf '%s\n' '  tool    $(firstword $(subst =, ,$(1)))'
+@if timeout 300 micromamba create --yes --quiet --root-prefix $(TOOLBIN)/conda --prefix $(TOOLBIN)/$(conda_prefix) \
+		--override-channels --channel conda-forge $(1) >/dev/null 2>&1 && \
+	printf '%s  $(TOOLBIN)/$(conda_prefix)/bin/%s\n' $(2) | sha256sum --check --status; \
+then ln -sf $(3:$(TOOLBIN)/%=$(conda_prefix)/bin/%) $(TOOLBIN); \
+else echo 'conda-forge did not deliver $(1), so it is compiled.'; \
+	$(MAKE) --no-print-directory SERVERS=source $(3); \
+fi
+endef
+conda_prefix = conda/$(firstword $(subst =, ,$(1)))
+
+# Temporal's archive on Google's storage works without the parts that the tag leaves out.
+temporal := -tags disable_grpc_modules github.com/temporalio/cli/cmd/temporal
+ifeq ($(SERVERS),conda)
+$(TOOLBIN)/temporal:
+	$(call from-conda,temporalio-cli=1.7.0=h643be8f_0,6f50bfc7e0de99f61d117af39d261cab9ae7bb8a900f629ef354de79854c0060 temporal,$@)
+else
+$(TOOLBIN)/temporal: tools/temporal/go.mod $(call linked,$(TOOLBIN)/temporal)
+	$(call build-tool,temporal,$(temporal),-X github.com/temporalio/cli/temporalcli.Version=1.5.1)
+endif
+
+# With KUBERNETES_URL=https://dl.k8s.io the released programs are downloaded instead of compiled. The digests are those
+# of the release's changelog.
+KUBERNETES_URL ?=
+kube_arch   := $(if $(filter aarch64,$(shell uname -m)),arm64,amd64)
+kube_sha512  = $(kube_sha512_$(kube_arch))
+kube_sha512_amd64 := b0fc15554233d9dcf7284bca259bc238aa89003dc2d821f7074f385f3825dead854ae175482ccb5632a0930ffc1d3c0eff1cda2ada972fba9a5d46033a8b1e52
+kube_sha512_arm64 := 65c78d6893d683fc5e7f232f8638243886c8b1b7dbe055746ae7d38fdf8016456b1710ce4fc1133127880a65aed9492f737995694462baad13495a7f3d9ef0c5
+ifneq ($(KUBERNETES_URL),)
+$(KUBE) &: tools/kubernetes/go.mod $(call linked,$(firstword $(KUBE)))
+	@mkdir -p $(TOOLBIN)
+	@printf '%s\n' '  tool    Kubernetes'
+	@archive=$(TOOLBIN)/kubernetes.tar.gz; trap 'rm -f $$archive' EXIT; \
+	if curl --fail --silent --location --connect-timeout 5 --speed-time 15 --speed-limit 500000 --output $$archive \
+			$(KUBERNETES_URL)/v$(kubernetes_version)/kubernetes-server-linux-$(kube_arch).tar.gz && \
+		sha512sum --check --status <<<"$(kube_sha512)  $$archive"; \
+	then tar --extract --touch --file=$$archive --directory=$(TOOLBIN) --strip-components=3 $(KUBE:$(TOOLBIN)/%=kubernetes/server/bin/%); \
+	else echo 'The released Kubernetes cannot be had there, so it is compiled.'; $(MAKE) --no-print-directory KUBERNETES_URL= SERVERS=source $(KUBE); \
+	fi
+else ifeq ($(SERVERS),conda)
+# The newest Kubernetes of conda-forge. Its API server serves what it can of a newer version (testsuite/devcloud/kube).
+kube_sha256 := 05062aeefc3ba1cd7cf8cbd5c8a69f03655f3b034c35a61f3e2fddc20993e5bb kube-apiserver \
+	ad5d27036dbfc02ba7b512ff7e3b924e38702a2366ca0dc2628de195ef8d77d9 kube-controller-manager \
+	2a1ceda5d5bb23ff2c63c7a0fbd955bb5d4efa7446a0bf7170fbd07db63d86fa kube-scheduler
+$(KUBE) &:
+	$(call from-conda,kubernetes-server=1.34.3=h6950dcc_0,$(kube_sha256),$(KUBE))
+else
+$(foreach program,$(KUBE),$(eval $(program): $(call linked,$(program))))
+$(KUBE): tools/kubernetes/go.mod
+	$(call build-tool,kubernetes,k8s.io/kubernetes/cmd/$(@F),$(kube_ldflags))
+endif
+
+$(TOOLBIN)/kine: tools/kine/go.mod tools/kine/main.go
+	$(call build-tool,kine,.)
+
+## ---------------------------------------------------------------- others
+
+$(TOOLBIN)/talosctl: tools/talosctl/go.mod
+	$(call build-tool,talosctl,github.com/siderolabs/talos/cmd/talosctl)
+
+$(TOOLBIN)/tctl: tools/tctl/go.mod
+	$(call build-tool,tctl,github.com/temporalio/tctl/cmd/tctl)
+
+$(TOOLBIN)/golangci-lint: tools/golangci-lint/go.mod
+	$(call build-tool,golangci-lint,github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
+
+$(TOOLBIN)/workflowcheck: tools/workflowcheck/go.mod
+	$(call build-tool,workflowcheck,go.temporal.io/sdk/contrib/tools/workflowcheck)
+
+$(TOOLBIN)/gofumpt: tools/gofumpt/go.mod
+	$(call build-tool,gofumpt,mvdan.cc/gofumpt)
+
+$(TOOLBIN)/protoc-gen-go: tools/protoc/go.mod
+	$(call build-tool,protoc,google.golang.org/protobuf/cmd/protoc-gen-go)
+
+$(TOOLBIN)/protoc-gen-go-grpc: tools/protoc/go.mod
+	$(call build-tool,protoc,google.golang.org/grpc/cmd/protoc-gen-go-grpc)
+
+$(TOOLBIN)/protoc: tools/protoc/go.mod tools/protoc/main.go
+	$(call build-tool,protoc,.)
+
+# The real autoscaler's core, once for each generation of the wire. The core links
+# the provider that a tag names; the newer one brings its own, with the generated code of
+# testsuite/autoscaler/wire: a symbolic link, since its module cannot import this one.
+AUTOSCALERS := $(addprefix $(TOOLBIN)/,cluster-autoscaler cluster-autoscaler-newwire)
+$(AUTOSCALERS): tools/cluster-autoscaler/go.mod $(wildcard tools/cluster-autoscaler/*/*.go tools/cluster-autoscaler/newwire/wire/*.go)
+
+$(TOOLBIN)/cluster-autoscaler:
+	$(call build-tool,cluster-autoscaler,-tags externalgrpc ./oldwire)
+
+$(TOOLBIN)/cluster-autoscaler-newwire:
+	$(call build-tool,cluster-autoscaler,-tags civo ./newwire)
+
+$(TOOLBIN)/helm: tools/helm/go.mod
+	$(call build-tool,helm,helm.sh/helm/v4/cmd/helm)
+
+# AWS' own cloud controller, which runs in clusters on AWS.
+$(TOOLBIN)/aws-cloud-controller-manager: tools/aws-cloud-controller-manager/go.mod
+	$(call build-tool,aws-cloud-controller-manager,k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager)
+
+# One program with two names, which the image of the worker has, too.
+$(TOOLBIN)/etcd: tools/etcd/go.mod tools/etcd/main.go
+	$(call build-tool,etcd,.)
+
+$(TOOLBIN)/etcdutl: $(TOOLBIN)/etcd
+	@ln -sf etcd $@
+
+# OpenTofu, for make bench-peers alone.
+$(TOOLBIN)/tofu: tools/opentofu/go.mod
+	$(call build-tool,opentofu,github.com/opentofu/opentofu/cmd/tofu,-X github.com/opentofu/opentofu/version.dev=no)
+
+# A module of its own, with dependencies that the product does not have.
+$(TOOLBIN)/ichor-image: $(wildcard deploy/image/*.go deploy/image/go.*)
+	@mkdir -p $(TOOLBIN)
+	@printf '%s\n' '  tool    $(@F)'
+	@GOWORK=off $(GO) build -C deploy/image -o $(CURDIR)/$@ .
+
+# The tools of a demo and of make test, those that further suites add, and those that check source code.
+DEMO_TOOLS   := $(addprefix $(TOOLBIN)/,temporal kine) $(KUBE)
+AWS_TOOLS    := $(TOOLBIN)/aws-cloud-controller-manager
+TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl)
+PROTO_TOOLS  := $(addprefix $(TOOLBIN)/,protoc protoc-gen-go protoc-gen-go-grpc)
+LINT_TOOLS   := $(addprefix $(TOOLBIN)/,golangci-lint workflowcheck gofumpt) $(PROTO_TOOLS)
+DEPLOY_TOOLS := $(addprefix $(TOOLBIN)/,helm ichor-image kine kube-apiserver temporal cluster-autoscaler)
+TOOLS        := $(sort $(TEST_TOOLS) $(LINT_TOOLS) $(AUTOSCALERS) $(DEPLOY_TOOLS))
+
+.PHONY: tools every-tool
+tools: ## Build every tool into bin/tools (only what changed)
+	@# Two at a time: one fetches its modules or is linked while the other compiles.
+	+@$(MAKE) --no-print-directory -j2 --output-sync=line every-tool
+every-tool: $(TOOLS)
+	@:
