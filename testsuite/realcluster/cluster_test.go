@@ -1,0 +1,243 @@
+package realcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/ichor-project/ichor/testsuite/devcloud/vm"
+	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/stack"
+)
+
+// What testdata/cluster.yaml says, and the newer versions that assemble provides.
+const (
+	name                         = "real"
+	talosOld, talosNew           = "v1.13.5", "v1.13.7"
+	kubernetesOld, kubernetesNew = "v1.33.4", "v1.34.3"
+	controlPlanes, workers       = name + "-cp-", name + "-work-" // how the names of nodes begin
+	workloadLabel, workloadTaint = "example.com/workload", "example.com/batch"
+)
+
+// shelfLife is how long a saved cluster is used. The certificates of the machine API are valid for a day, and the
+// timers that renew them stand still while a machine is saved.
+const shelfLife = 12 * time.Hour
+
+// settings give emulated machines on a busy host time, and leave them the processor.
+var settings = map[string]string{
+	"ICHOR_BOOTSTRAP_DEADLINE": "2h", "ICHOR_JOINED_DEADLINE": "2h", "ICHOR_PROVISION_DEADLINE": "4h", "ICHOR_DRAIN_DEADLINE": "1h",
+	"ICHOR_POLL": "5s", "ICHOR_SETTLE": "6s", "ICHOR_ABSENCE_WINDOW": "12s", "ICHOR_SNAPSHOT_EVERY": "off",
+}
+
+// cluster is a running system: Temporal, devcloud with its machines, and a worker.
+type cluster struct {
+	t     *testing.T
+	began time.Time
+	root  string // of the repository
+	// dir has the state: the spec, the store, Temporal's database, and the machines.
+	dir      string
+	machines vm.Options
+	stack    *stack.Stack
+	worker   *proc.Process
+	kube     *kubernetes.Clientset
+}
+
+// newCluster has an empty folder, and runs nothing yet. Only logs and consoles stay in it after the test.
+func newCluster(t *testing.T) *cluster {
+	t.Helper()
+	root, err := stack.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	system := filepath.Join(root, "bin", "real-cluster")
+	dir := filepath.Join(system, "runs", t.Name())
+	c := &cluster{t: t, began: time.Now(), root: root, dir: dir, machines: vm.Options{System: system, Data: filepath.Join(dir, "devcloud")}}
+	c.must(os.RemoveAll(dir))
+	c.must(os.MkdirAll(dir, 0o700))
+	t.Cleanup(func() {
+		c.stop()
+		c.keepOnlyLogs()
+		if t.Failed() {
+			t.Logf("logs and consoles are in %s", dir)
+		}
+	})
+	return c
+}
+
+// ready continues the saved cluster, which it creates first if there is none.
+func ready(t *testing.T) *cluster {
+	t.Helper()
+	c := newCluster(t)
+	if !c.haveSaved() {
+		c.create()
+	}
+	c.must(os.RemoveAll(c.dir))
+	c.copy(c.saved(), c.dir)
+	c.start()
+	c.connect()
+	c.wantNodes(2, talosOld, kubernetesOld)
+	c.startWorker()
+	c.wantPreflight()
+	return c
+}
+
+// wantPreflight waits until all nodes answer in time. Emulated ones do not for a while after they boot or continue,
+// though their Nodes are Ready.
+func (c *cluster) wantPreflight() {
+	c.t.Helper()
+	c.eventually("the pre-flight checks pass", func(context.Context) error {
+		return c.begin("upgrade", name, "--talos", talosNew, "--plan").wait()
+	})
+}
+
+func (c *cluster) saved() string { return filepath.Join(c.machines.System, "saved") }
+
+func (c *cluster) haveSaved() bool {
+	system, err := os.Stat(filepath.Join(c.machines.System, "assembled"))
+	if err != nil {
+		c.t.Fatalf("make real-cluster assembles what is missing: %v", err)
+	}
+	saved, err := os.Stat(filepath.Join(c.saved(), "devcloud", "project.json"))
+	return err == nil && saved.ModTime().After(system.ModTime()) && time.Since(saved.ModTime()) < shelfLife
+}
+
+// save ends the system, and keeps all its state for ready: also the memory of the machines, so that they need no boot.
+func (c *cluster) save() {
+	c.must(c.worker.Stop())
+	c.must(c.stack.StopTemporal(false))
+	// Not by the stack's client, whose time limit is too short for gigabytes.
+	response, err := http.Post(c.stack.CloudURL+"_devcloud/save", "", nil)
+	c.must(err)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusNoContent {
+		c.t.Fatalf("devcloud does not save its machines: %s", response.Status)
+	}
+	next := c.saved() + ".new"
+	c.must(errors.Join(os.RemoveAll(next), os.RemoveAll(c.saved())))
+	c.copy(c.dir, next)
+	c.must(os.Rename(next, c.saved()))
+	c.stop()
+	c.logf("the cluster is saved")
+}
+
+func (c *cluster) copy(from, to string) {
+	c.t.Helper()
+	if out, err := exec.Command("cp", "--archive", "--sparse=always", from, to).CombinedOutput(); err != nil {
+		c.t.Fatalf("copy %s: %v: %s", from, err, out)
+	}
+}
+
+// start runs Temporal and devcloud. Their ports are fixed, since machine configs name the Image Factory.
+func (c *cluster) start() {
+	c.must(os.RemoveAll(filepath.Join(c.dir, "logs"))) // the stack looks for devcloud's first line there
+	var err error
+	c.stack, err = stack.Start(c.t.Context(), stack.Options{
+		Bin: filepath.Join(c.root, "bin"), Dir: c.dir, Speed: 5, Settings: settings,
+		TemporalPort: 7233, UIPort: -1, CloudPort: 8899, FactoryPort: 8898,
+		CloudArgs: []string{"--talos", c.machines.System, "--data", c.machines.Data},
+	})
+	c.must(err)
+}
+
+func (c *cluster) startWorker() {
+	var err error
+	c.worker, err = c.stack.StartWorker(c.t.Context())
+	c.must(err)
+}
+
+func (c *cluster) stop() {
+	if c.stack == nil {
+		return
+	}
+	if err := c.stack.Close(); err != nil {
+		c.t.Error(err)
+	}
+	c.stack = nil
+}
+
+func (c *cluster) keepOnlyLogs() {
+	err := filepath.WalkDir(c.dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || entry.Name() == "console" || filepath.Ext(path) == ".log" {
+			return err
+		}
+		return os.Remove(path)
+	})
+	if err != nil {
+		c.t.Error(err)
+	}
+}
+
+// servers returns those whose names begin with a prefix.
+func (c *cluster) servers(prefix string) []stack.Resource {
+	c.t.Helper()
+	account, err := c.stack.Account(c.t.Context())
+	c.must(err)
+	var out []stack.Resource
+	for _, m := range account.Machines() {
+		if strings.HasPrefix(m.Name, prefix) {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// server returns the only one whose name begins with a prefix.
+func (c *cluster) server(prefix string) stack.Resource {
+	c.t.Helper()
+	all := c.servers(prefix)
+	if len(all) != 1 {
+		c.t.Fatalf("want one server %s…, have %v", prefix, all)
+	}
+	return all[0]
+}
+
+// printed counts a text on the console of a server, over all its boots.
+func (c *cluster) printed(server stack.Resource, text string) int {
+	c.t.Helper()
+	lines, err := c.stack.Console(c.t.Context(), server)
+	c.must(err)
+	return strings.Count(strings.Join(lines, "\n"), text)
+}
+
+func (c *cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// logf prints with the time since the test began.
+func (c *cluster) logf(format string, args ...any) {
+	fmt.Fprintf(c.t.Output(), "%7s  %s\n", time.Since(c.began).Round(time.Second), fmt.Sprintf(format, args...))
+}
+
+// patience ends a wait for what will never happen. It is many times what the longest one takes.
+const patience = time.Hour
+
+// eventually repeats a check until it holds. It prints each new reason, since waits are long.
+func (c *cluster) eventually(what string, check func(context.Context) error) {
+	c.t.Helper()
+	for last, end := "", time.Now().Add(patience); ; time.Sleep(3 * time.Second) {
+		err := check(c.t.Context())
+		switch {
+		case err == nil:
+			c.logf("%s", what)
+			return
+		case time.Now().After(end):
+			c.t.Fatalf("waited in vain until %s: %v", what, err)
+		case err.Error() != last:
+			last = err.Error()
+			c.logf("waiting until %s: %s", what, last)
+		}
+	}
+}

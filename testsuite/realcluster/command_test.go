@@ -1,0 +1,68 @@
+package realcluster
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+
+	"github.com/ichor-project/ichor/testsuite/proc"
+)
+
+// command is a run of ichor.
+type command struct {
+	done chan struct{}
+	err  error // set before done is closed
+}
+
+// begin starts ichor, and shows its lines as they come. It is ended with an error when its operation begins to wait
+// for an operator.
+func (c *cluster) begin(args ...string) *command {
+	c.logf("$ ichor %s", strings.Join(args, " "))
+	ctx, cancel := context.WithCancelCause(c.t.Context())
+	cmd := exec.CommandContext(ctx, c.stack.Program("ichor"), args...)
+	output, input := io.Pipe()
+	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = c.stack.Env(), c.dir, input, input
+	run := &command{done: make(chan struct{})}
+	c.t.Cleanup(func() { <-run.done })
+	go func() { input.CloseWithError(proc.Run(cmd)) }()
+	go func() {
+		defer close(run.done)
+		defer cancel(nil)
+		lines := bufio.NewScanner(output)
+		for lines.Scan() {
+			c.logf("  %s", lines.Text())
+			if strings.Contains(lines.Text(), "blocked: ") {
+				cancel(errors.New(lines.Text()))
+			}
+		}
+		if err := errors.Join(context.Cause(ctx), lines.Err()); err != nil {
+			run.err = fmt.Errorf("ichor %s: %w", args[0], err)
+		}
+	}()
+	return run
+}
+
+func (r *command) wait() error {
+	<-r.done
+	return r.err
+}
+
+// runs returns an error if the command has ended.
+func (r *command) runs() error {
+	select {
+	case <-r.done:
+		return errors.Join(errors.New("the command has ended too early"), r.err)
+	default:
+		return nil
+	}
+}
+
+// ichor runs a command that must succeed.
+func (c *cluster) ichor(args ...string) {
+	c.t.Helper()
+	c.must(c.begin(args...).wait())
+}

@@ -1,0 +1,8 @@
+# An emulated processor loses leases, and has no time for an audit log.
+cluster:
+  apiServer: {auditPolicy: {apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}}
+  controllerManager: {extraArgs: {leader-elect: "false", node-monitor-grace-period: 5m}}
+  scheduler: {extraArgs: {leader-elect: "false"}}
+# Its timers are slow, too: the kubelet would need minutes to notice a new static pod.
+machine:
+  kubelet: {extraConfig: {httpCheckFrequency: 3s}}
