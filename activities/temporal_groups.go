@@ -89,8 +89,8 @@ type GroupReplacements interface {
 }
 
 // ReplaceMember requests a new machine that replaces a member of a group. Safe to repeat. Errors:
-// NotFound; Conflict when the group is paused or being deleted; Unsafe for a control plane that is
-// still a member of etcd.
+// NotFound; Conflict when the group is paused or being deleted; Invalid for a member without a machine
+// when the group has reached its max; Unsafe for a control plane that is still a member of etcd.
 func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceResult, error) {
 	defer heartbeat(ctx, "asking for a replacement of "+in.Machine)()
 	return g.Replacements.Replace(ctx, in)

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 func replaceFirst(t *testing.T, machine *string) act {
@@ -94,6 +95,56 @@ func TestReplaceMember(t *testing.T) {
 	})
 	if w.calls["create machine"] != 4 {
 		t.Errorf("creates %v", w.creates)
+	}
+}
+
+// A member that the autoscaler requested beyond max gets a machine by a replacement only when the group has room,
+// and then one. If that fails, the member stays as it was.
+func TestReplacementBeyondMax(t *testing.T) {
+	w := newFakeWorld()
+	var ready, beyond string
+	var refused error
+	fails := false
+	w.inject = func(op string, _ int) (error, error) {
+		if op == "create machine" && fails {
+			return fault.New(fault.Quota, op, "the quota is reached"), nil
+		}
+		return nil, nil
+	}
+	runGroup(t, w, scalable(1, 0, 1), map[time.Duration]act{
+		1 * time.Hour: more("a", 1),
+		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
+			ready, beyond = s.Members[0].ID, s.Members[1].ID
+			update(env, t, api.UpdateReplace, "r", activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: beyond},
+				func(_ activities.ReplaceResult, err error) { refused = err })
+		},
+		3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
+			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "d", Nodes: []string{ready}, Origin: api.OriginAutoscaler})
+		},
+		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			w.change(func() { fails = true })
+			replaceFirst(t, &beyond)(env)
+		},
+		5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			m := expect(t, env, map[api.MemberPhase]int{api.MemberFailed: 1}).Members[0]
+			if m.Failure == nil || m.Failure.Reason != fault.BeyondMax {
+				t.Errorf("after a failed replacement: %+v", m.Failure)
+			}
+			w.change(func() { fails = false })
+			replaceFirst(t, &beyond)(env)
+		},
+		6 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
+		},
+		7 * time.Hour: end(demoRef),
+	})
+	if runbook.KindOf(refused) != fault.Invalid || !strings.Contains(refused.Error(), "max of 1") {
+		t.Errorf("refused: %v", refused)
+	}
+	if w.calls["create machine"] != 3 { // the first machine, the failed replacement and the second one
+		t.Errorf("%d calls, creates %v", w.calls["create machine"], w.creates)
 	}
 }
 

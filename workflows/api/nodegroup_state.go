@@ -172,6 +172,8 @@ type Member struct {
 	Adopted bool `json:"adopted,omitempty"`
 	// Beyond says that the member exceeds the group's max.
 	Beyond bool `json:"beyond,omitempty"`
+	// Admitted says that such a member counts towards max while its replacement is under way.
+	Admitted bool `json:"admitted,omitempty"`
 	// Drain says that pods are evicted before the machine is deleted.
 	Drain bool `json:"drain,omitempty"`
 	// Choice is the index of the combination of flavor and zone in use; 0 is the group's own.

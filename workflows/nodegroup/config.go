@@ -12,6 +12,7 @@ import (
 type configuration struct {
 	*group
 	template *nodeTemplate
+	limits   *growthLimits
 }
 
 // configure changes the group's configuration. It applies to new machines; existing ones
@@ -24,6 +25,9 @@ func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest
 		c.nameImage(req.Input)
 		was, had := runbook.MachineSettings(c.in), c.in.Cloud.Credentials
 		changed := c.applyConfig(req.Input)
+		if changed {
+			c.limits.reconsiderMax(ctx)
+		}
 		if had != c.in.Cloud.Credentials {
 			c.Resumed++ // calls that wait for valid credentials are repeated with these
 		}
@@ -88,11 +92,6 @@ func (c *configuration) applyConfig(in api.GroupInput) bool {
 	c.state.Template = nil // fetchTemplate fetches it again
 	for _, m := range c.state.Members {
 		m.Choice = min(m.Choice, c.countPlacementOptions()-1)
-		if m.Beyond {
-			// max may have changed: enforceMax decides again.
-			m.Beyond, m.Failure = false, nil
-			m.Phase, m.Note = api.MemberWanted, ""
-		}
 	}
 	return true
 }

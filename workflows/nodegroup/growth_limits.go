@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"go.temporal.io/sdk/workflow"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -42,12 +44,7 @@ func (l *growthLimits) enforceMax() {
 	if l.in.Max == 0 {
 		return
 	}
-	excess := l.targetSize() - l.in.Max
-	for _, m := range l.state.Members {
-		if m.Beyond && m.Counted() {
-			excess--
-		}
-	}
+	excess := l.excess()
 	for i := len(l.state.Members) - 1; i >= 0 && excess > 0; i-- {
 		m := l.state.Members[i]
 		if m.Phase != api.MemberWanted || m.Surge || !l.autoRepairs(m) {
@@ -59,6 +56,94 @@ func (l *growthLimits) enforceMax() {
 		m.Failure, m.Note = why, why.Message
 		l.state.Generation++
 		excess--
+	}
+}
+
+// changeKeepMax is the version marker of max holding for replacements, retries and new configurations, too.
+const changeKeepMax = "no-replacement-beyond-max"
+
+func keepsMax(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, changeKeepMax, workflow.DefaultVersion, 1) == 1
+}
+
+// reconsiderMax decides again, for a new configuration, which members are beyond max. One that fits now gets its
+// full time for a machine.
+func (l *growthLimits) reconsiderMax(ctx workflow.Context) {
+	renewed := false
+	for _, m := range l.state.Members {
+		if !m.Beyond || l.isAdmitted(m) || l.in.Max == 0 && keepsMax(ctx) {
+			continue
+		}
+		m.Beyond, m.Admitted, m.Failure = false, false, nil
+		m.Phase, m.Note = api.MemberWanted, ""
+		if keepsMax(ctx) {
+			m.Accepted, renewed = workflow.Now(ctx), true
+		}
+	}
+	if renewed {
+		l.enforceMax() // an update may follow before the next reconcile
+	}
+}
+
+// admitRequested admits members that a person requested beyond max while there is room. They are then retried like
+// other failed members. The autoscaler deletes its own.
+func (l *growthLimits) admitRequested(ctx workflow.Context) {
+	for _, m := range l.state.Members {
+		if m.Beyond && m.Origin == api.OriginPerson && !l.isAdmitted(m) {
+			if l.excess() >= 0 || !keepsMax(ctx) {
+				return
+			}
+			m.Admitted = l.replacementOf(m.ID) != nil // it gets no second machine
+			m.Beyond = m.Admitted
+		}
+	}
+}
+
+// isAdmitted reports whether a member beyond max counts towards it, because its replacement is under way.
+func (l *growthLimits) isAdmitted(m *api.Member) bool {
+	return m.Admitted && l.replacementOf(m.ID) != nil
+}
+
+// excess is by how many the members that may have a machine exceed max; negative if there is room.
+func (l *growthLimits) excess() int {
+	n := l.targetSize() - l.in.Max
+	for _, m := range l.state.Members {
+		if m.Beyond && m.Counted() && !l.isAdmitted(m) {
+			n--
+		}
+	}
+	return n
+}
+
+// admit reports whether a member may be replaced. One beyond max needs room, which another has left since.
+func (l *growthLimits) admit(m *api.Member) bool {
+	m.Admitted = m.Beyond && l.excess() < 0
+	return m.Admitted || !m.Beyond && !l.lacksRoom(m)
+}
+
+// lacksRoom reports whether a member has failed without a machine, and those that have or get one fill the group. That
+// happens when max is lowered: enforceMax marks such a member only when it is retried.
+func (l *growthLimits) lacksRoom(m *api.Member) bool {
+	vacant := func(m *api.Member) bool {
+		return m.Phase == api.MemberFailed && m.CloudID == "" && !m.Beyond && l.replacementOf(m.ID) == nil
+	}
+	if l.in.Max == 0 || !vacant(m) {
+		return false
+	}
+	room := -l.excess()
+	for _, other := range l.state.Members {
+		if other.Counted() && vacant(other) {
+			room++
+		}
+	}
+	return room <= 0
+}
+
+// checkAdmissions is for the start of a run. During an update of the workers an older one may have begun the run, and
+// ignored Admitted in its input; the replay must do the same.
+func (l *growthLimits) checkAdmissions(ctx workflow.Context) {
+	for _, m := range l.state.Members {
+		m.Admitted = m.Admitted && keepsMax(ctx)
 	}
 }
 

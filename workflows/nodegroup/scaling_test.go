@@ -55,7 +55,7 @@ func event(t *rapid.T, r *run, now time.Time) {
 		r.replacer.failMember(now, m.ID, runbook.Fail(fault.Internal, "broken"))
 	case what == "vanishes":
 		r.replacer.replaceMissing(now, []string{m.ID}, now)
-	case what == "is replaced" && m.Counted() && r.replacementOf(m.ID) == nil:
+	case what == "is replaced" && m.Counted() && r.replacementOf(m.ID) == nil && r.limits.admit(m):
 		r.replacer.addSurgeMachine(now, m)
 	case m.Phase == api.MemberWanted:
 		create(r, m, now)

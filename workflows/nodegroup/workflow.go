@@ -24,6 +24,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	runbook.KeepMarker(ctx, "scaling")
 	runbook.KeepMarker(ctx, "shared-looks")
 	r.requiresEvidence = workflow.GetVersion(ctx, changeEvidence, workflow.DefaultVersion, 1) >= 1
+	r.limits.checkAdmissions(ctx)
 	if err := r.registerHandlers(ctx); err != nil {
 		return err
 	}
@@ -38,7 +39,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	for !r.state.Ending {
 		// Nothing yields between receiving signals and writing the memo, so the memo tells
 		// exactly which signals it includes.
-		r.reconcile(workflow.Now(ctx))
+		r.reconcile(ctx)
 		r.startWork(ctx)
 		r.memo.publishMemo(ctx)
 		r.memo.publishPhase(ctx)
@@ -138,7 +139,7 @@ func newParts(g *group) *run {
 	r.tasks = &tasks{group: g, replacer: r.replacer}
 	r.template = &nodeTemplate{group: g, tasks: r.tasks}
 	r.requests = &requests{group: g, limits: r.limits}
-	r.configuration = &configuration{group: g, template: r.template}
+	r.configuration = &configuration{group: g, template: r.template, limits: r.limits}
 	r.timeouts = &joinTimeouts{group: g, replacer: r.replacer, tasks: r.tasks}
 	r.joins = &joinWatch{group: g, replacer: r.replacer, template: r.template}
 	r.creator = &creator{group: g, joins: r.joins, shards: map[int]workflow.Mutex{}}
@@ -155,13 +156,18 @@ func newParts(g *group) *run {
 
 // reconcile corrects the list of members: it adds missing ones, fails those that exceeded
 // their deadline, and enforces min and max. startWork then acts on the result.
-func (r *run) reconcile(now time.Time) {
+func (r *run) reconcile(ctx workflow.Context) {
+	now := workflow.Now(ctx)
 	r.initMembers(now)
 	r.leases.checkExpiredLeases(now)
 	r.timeouts.failOverdueMembers(now)
 	r.replacer.removeUnneededSurge(now)
 	r.limits.enforceMax()
+	r.limits.admitRequested(ctx)
 	r.limits.retryFailedAndKeepMin(now)
+	if r.in.Max > 0 && r.limits.excess() > 0 && keepsMax(ctx) {
+		r.limits.enforceMax() // for the members that are retried
+	}
 	r.state.Target = r.targetSize()
 	slices.SortStableFunc(r.state.Members, func(a, b *api.Member) int { return a.Slot - b.Slot })
 }
