@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.temporal.io/sdk/activity"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -154,8 +156,9 @@ func rendered(ctx context.Context, m Machines, bundle secrets.Value, t UpgradeTa
 // except pods of DaemonSets on nodes that are not Ready. Workloads that do not exist are ignored.
 // Errors: NotYet, naming each workload and what it lacks, when the time is over.
 func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
-	late := 0
-	return poll(ctx, "wait for the rollout of bootstrap manifests", k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	late, finished := 0, false
+	var untouched error // of the last change of the endpoints
+	err := poll(ctx, "wait for the rollout of bootstrap manifests", k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		api, _, err := k.api(ctx, in.Ref)
 		if err != nil {
 			return false, apiSilent, err
@@ -170,17 +173,27 @@ func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
 				return false, apiSilent, err
 			}
 		}
+		finished = len(lacking) == 0
 		if slices.Contains(in.Workloads, kubeProxy) {
-			switch err := touchAPIEndpoints(ctx, api); {
-			case len(lacking) == 0 && (err == nil || fault.Is(err, fault.Unavailable, fault.RateLimited, fault.Ambiguous)):
+			switch untouched = touchAPIEndpoints(ctx, api); {
+			case fault.Is(untouched, fault.NotFound):
+				untouched = nil
+			case finished && (untouched == nil || fault.Is(untouched, fault.Unavailable, fault.RateLimited, fault.Ambiguous)):
 				late++
 				return late > lateTouches, "kube-proxy writes its rules", nil
-			case err != nil && len(lacking) > 0 && !fault.Is(err, fault.NotFound): // most clusters do without, so it is only shown
-				lacking = slices.Insert(lacking, 0, err.Error())
+			case untouched != nil: // most clusters do without, so it is only shown
+				lacking = slices.Insert(lacking, 0, untouched.Error())
 			}
 		}
-		return len(lacking) == 0, strings.Join(firstOf(lacking, mostNames), "; "), nil
+		return finished, strings.Join(firstOf(lacking, mostNames), "; "), nil
 	})
+	if untouched != nil {
+		activity.GetLogger(ctx).Warn("the EndpointSlice kubernetes was not annotated, so kube-proxy may lack the rules for the API", "error", untouched)
+	}
+	if finished && fault.Is(err, fault.NotYet) {
+		return nil // the time has ended after the rollout
+	}
+	return err
 }
 
 var kubeProxy = cluster.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}

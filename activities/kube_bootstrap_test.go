@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -290,6 +291,12 @@ func TestWaitRolloutTouchesTheEndpointsOfTheAPI(t *testing.T) {
 			}
 		})
 	}
+	t.Run("the time ends after the rollout", func(t *testing.T) {
+		t.Parallel()
+		u := newBootFixture().upgrades()
+		u.Kube.Timing.Poll = 24 * time.Hour // no time for a second check
+		wantType(t, do(t, u.WaitRollout, WaitRolloutInput{Ref: testRef, Workloads: []cluster.WorkloadRef{proxy}}), "")
+	})
 	t.Run("a refusal is named", func(t *testing.T) {
 		t.Parallel()
 		s := newBootFixture()
