@@ -19,6 +19,8 @@
 //	recovering     a cluster that has lost its control planes, with a worker node that is newer than its backup
 //	notices        messages about a cluster whose creation fails at first
 //	nodes          nodes that stayed not ready, repaired by RepairNodes
+//	bounded        a group with members beyond its max, which are replaced or get machines when there is room
+//	unbounded      the same requests, answered by the released commit 7630e8e9
 //	checking       a check of an account before a cluster is created
 //	running        waiting runs of the released commit f8892d5; see released
 //
@@ -28,8 +30,13 @@
 //
 // fills. The other folders do not change as long as such runs may exist. The flag -what
 // chooses the scenario: apply, drift, upgrade, phases (in the folder of upgrade), repair,
-// rotate, nodes, elsewhere, running, backups, recover, notices, or life. Each replaces only its own histories:
+// rotate, nodes, max, elsewhere, running, backups, recover, notices, or life. Each replaces only its own histories:
 //
 //	go run ./testsuite/replay/record -what phases
 //	ICHOR_TEST_CLOUD=aws go run ./testsuite/replay/record -what elsewhere -out testsuite/replay/histories/elsewhere
+//
+// The flag -programs records the other side of a gate, with the programs of a released commit:
+//
+//	make bin/released/7630e8e9/ichor-worker
+//	go run ./testsuite/replay/record -what max -programs bin/released/7630e8e9 -out testsuite/replay/histories/unbounded
 package replay

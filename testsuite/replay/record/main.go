@@ -30,13 +30,14 @@ func record(ctx context.Context, args []string) error {
 	what := flags.String("what", "upgrade", "which scenarios: one of "+strings.Join(whats, ", ")+"; life has all others")
 	keep := flags.String("keep", "", "a folder for the store and Temporal's database as they are at the end")
 	prefix := flags.String("loopback-prefix", "127.98", "first two octets of the emulated public addresses")
+	programs := flags.String("programs", "", "where ichor and ichor-worker are, below the repository's root; empty for bin")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	return run(ctx, *what, *out, *prefix, *keep)
+	return run(ctx, *what, *out, *prefix, *keep, *programs)
 }
 
-func run(ctx context.Context, what, out, prefix, keep string) (err error) {
+func run(ctx context.Context, what, out, prefix, keep, programs string) (err error) {
 	if !slices.Contains(whats, what) {
 		return fmt.Errorf("-what %s: is none of %v", what, whats)
 	}
@@ -62,7 +63,7 @@ func run(ctx context.Context, what, out, prefix, keep string) (err error) {
 	maps.Copy(settings, map[string]string{
 		"CANARY_ENV": replay.PlantedSecrets["a secret from the environment"], "ICHOR_GROUP_HISTORY": historyLimit, hookURL: hook.URL,
 	})
-	withRepairs(what, settings)
+	maps.Copy(settings, scenarioSettings[what])
 	s, err := stack.Start(ctx, stack.Options{Bin: bin, Dir: dir, Speed: speed, LoopbackPrefix: prefix, UIPort: -1, Settings: settings})
 	defer func() { err = errors.Join(err, s.Close()) }()
 	if err != nil {
@@ -70,6 +71,9 @@ func run(ctx context.Context, what, out, prefix, keep string) (err error) {
 	}
 	if err := home.Accept(ctx, s, settings); err != nil {
 		return err
+	}
+	if programs != "" {
+		s.Use(filepath.Join(root, programs))
 	}
 	if _, err := s.StartWorker(ctx); err != nil {
 		return err
@@ -113,6 +117,8 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 		return []func(context.Context) error{r.notices}
 	case whatNodes:
 		return []func(context.Context) error{r.nodes}
+	case whatMax:
+		return []func(context.Context) error{r.beyondMax}
 	case "repair":
 		return []func(context.Context) error{r.repair}
 	case "rotate":
@@ -128,6 +134,15 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
+	whatMax,
+}
+
+// scenarioSettings are the worker's settings that only one scenario has.
+var scenarioSettings = map[string]map[string]string{
+	// Short times for repairs, and an end for RepairNodes.
+	whatNodes: {"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s"},
+	// All requests in one run.
+	whatMax: {"ICHOR_GROUP_HISTORY": "5000"},
 }
 
 // owns reports whether a scenario records the histories of a name.

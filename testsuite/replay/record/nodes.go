@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"maps"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -19,16 +18,6 @@ const (
 	// repairTimeout limits a repair, with the time for which it remembers the node.
 	repairTimeout = 5 * time.Minute
 )
-
-// repairSettings shorten the times of repairs, and give RepairNodes an end.
-var repairSettings = map[string]string{"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s"}
-
-// withRepairs adds them for that scenario.
-func withRepairs(what string, settings map[string]string) {
-	if what == whatNodes {
-		maps.Copy(settings, repairSettings)
-	}
-}
 
 // nodes records the repair of a node whose kubelet hangs, by a reboot, and that of one that hangs as a whole, by another
 // machine.

@@ -1,0 +1,58 @@
+package replay
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"go.temporal.io/sdk/converter"
+
+	"github.com/ichor-project/ichor/activities"
+)
+
+// TestMaxIsRecorded requires that the same requests are recorded on both sides of the version gate for a group's max, with
+// the decisions of each side. A recording that missed the gate would replay as well.
+func TestMaxIsRecorded(t *testing.T) {
+	type decisions struct {
+		Marker bool
+		// Refused has an entry for each request of a replacement.
+		Refused  []bool
+		Machines int
+	}
+	want := map[string]decisions{
+		"bounded/group-beyond-max":   {Marker: true, Refused: []bool{true, false}, Machines: 4},
+		"unbounded/group-beyond-max": {Refused: []bool{false, false}, Machines: 4},
+	}
+	have := map[string]decisions{}
+	payloads := converter.GetDefaultDataConverter()
+	for _, h := range histories(t) {
+		if _, ok := want[h.name]; !ok {
+			continue
+		}
+		var d decisions
+		machines := map[string]bool{}
+		for _, e := range h.GetEvents() {
+			if marker := e.GetMarkerRecordedEventAttributes(); marker.GetMarkerName() == "Version" {
+				var change string
+				if err := payloads.FromPayloads(marker.GetDetails()["change-id"], &change); err != nil {
+					t.Fatal(err)
+				}
+				d.Marker = d.Marker || change == "no-replacement-beyond-max"
+			}
+			if update := e.GetWorkflowExecutionUpdateCompletedEventAttributes(); update != nil {
+				d.Refused = append(d.Refused, update.GetOutcome().GetFailure() != nil)
+			}
+			if a := e.GetActivityTaskScheduledEventAttributes(); a.GetActivityType().GetName() == "EnsureMachine" {
+				var in activities.EnsureMachineInput
+				if err := payloads.FromPayloads(a.GetInput(), &in); err != nil {
+					t.Fatal(err)
+				}
+				machines[in.Machine.ID] = true
+			}
+		}
+		d.Machines = len(machines)
+		have[h.name] = d
+	}
+	if diff := cmp.Diff(want, have); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
