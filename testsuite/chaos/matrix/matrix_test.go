@@ -53,6 +53,13 @@ func (p *plan) missed() []string {
 	return slices.DeleteFunc(rows(), func(want string) bool { return slices.Contains(p.fired, want) })
 }
 
+// hasFired reports whether the worker was killed at a row.
+func (p *plan) hasFired(row string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Contains(p.fired, row)
+}
+
 // restrict limits further kills to some rows.
 func (p *plan) restrict(only []string) {
 	p.mu.Lock()

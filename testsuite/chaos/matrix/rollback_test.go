@@ -3,7 +3,6 @@ package matrix
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +32,7 @@ func TestKillMatrixRollback(t *testing.T) {
 		p.begin(moment, rollbackRows)
 		refused(t, h)
 		for _, name := range rollbackRows {
-			if !slices.Contains(p.fired, name) {
+			if !p.hasFired(name) {
 				t.Errorf("the row %q did not fire %s", name, moment)
 			}
 		}
