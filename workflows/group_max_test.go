@@ -31,6 +31,16 @@ func setsBounds(least, most int) act {
 	}
 }
 
+// overQuota refuses machines while fails is set.
+func overQuota(fails *bool) func(string, int) (error, error) {
+	return func(op string, _ int) (error, error) {
+		if op == "create machine" && *fails {
+			return fault.New(fault.Quota, op, "the quota is reached"), nil
+		}
+		return nil, nil
+	}
+}
+
 // refusesToReplace requires that the replacement of a member is refused because of max.
 func refusesToReplace(t *testing.T, env *testsuite.TestWorkflowEnvironment, machine string) {
 	answered := false
@@ -97,12 +107,7 @@ func TestConfigureBeyondMax(t *testing.T) {
 func TestRetryBeyondMax(t *testing.T) {
 	w := newFakeWorld()
 	fails := false
-	w.inject = func(op string, _ int) (error, error) {
-		if op == "create machine" && fails {
-			return fault.New(fault.Quota, op, "the quota is reached"), nil
-		}
-		return nil, nil
-	}
+	w.inject = overQuota(&fails)
 	runGroup(t, w, bounded(0, 2), map[time.Duration]act{
 		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			w.change(func() { fails = true })
@@ -128,12 +133,7 @@ func TestRetryBeyondMax(t *testing.T) {
 func TestReplacementAfterLowerMax(t *testing.T) {
 	w := newFakeWorld()
 	fails := false
-	w.inject = func(op string, _ int) (error, error) {
-		if op == "create machine" && fails {
-			return fault.New(fault.Quota, op, "the quota is reached"), nil
-		}
-		return nil, nil
-	}
+	w.inject = overQuota(&fails)
 	var replaced, other string
 	runGroup(t, w, bounded(0, 3), map[time.Duration]act{
 		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
@@ -153,6 +153,44 @@ func TestReplacementAfterLowerMax(t *testing.T) {
 		},
 		6 * time.Hour: end(demoRef),
 	})
+}
+
+// A failed member whose replacement is under way is not retried, so its room goes to no other member.
+func TestRetryDuringReplacement(t *testing.T) {
+	for name, c := range map[string]struct {
+		origin api.Origin
+		member int // in the status, after the ready one
+	}{
+		"one of the autoscaler": {api.OriginAutoscaler, 1}, "the other of the autoscaler": {api.OriginAutoscaler, 2},
+		"one of a person": {api.OriginPerson, 1}, "the other of a person": {api.OriginPerson, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFakeWorld()
+			fails, silent, replaced := false, false, ""
+			w.silent = func(cloud.Machine) bool { return silent }
+			w.inject = overQuota(&fails)
+			runGroup(t, w, bounded(0, 3), map[time.Duration]act{
+				1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+					w.change(func() { fails = true })
+					sends(api.SignalIncreaseSize, api.ScaleRequest{RequestID: "a", Delta: 2, Origin: c.origin})(env)
+				},
+				1*time.Hour + 5*time.Second: func(env *testsuite.TestWorkflowEnvironment) { // during the back-off
+					replaced = expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 2}).Members[c.member].ID
+					w.change(func() { fails, silent = false, true })
+					setsBounds(0, 2)(env)
+					replaceFirst(t, &replaced)(env)
+				},
+				1*time.Hour + 5*time.Second + time.Millisecond: onceBooting(t, func(env *testsuite.TestWorkflowEnvironment) {
+					sends(api.SignalResume, api.ScaleRequest{RequestID: "r"})(env)
+					env.RegisterDelayedCallback(func() { w.change(func() { silent = false }) }, time.Millisecond)
+				}),
+				3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+					expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2, api.MemberFailed: 1})
+				},
+				4 * time.Hour: end(demoRef),
+			})
+		})
+	}
 }
 
 // Members that a person requested beyond max get machines as others leave, and no more.
@@ -196,12 +234,7 @@ func TestRoomWhileGroupWaits(t *testing.T) {
 	t.Run("backing off", func(t *testing.T) {
 		w := newFakeWorld()
 		fails, before := false, 0
-		w.inject = func(op string, _ int) (error, error) {
-			if op == "create machine" && fails {
-				return fault.New(fault.Quota, op, "the quota is reached"), nil
-			}
-			return nil, nil
-		}
+		w.inject = overQuota(&fails)
 		runGroup(t, w, bounded(0, 2), map[time.Duration]act{
 			1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 				w.change(func() { fails = true })

@@ -172,7 +172,7 @@ type Member struct {
 	Adopted bool `json:"adopted,omitempty"`
 	// Beyond says that the member exceeds the group's max.
 	Beyond bool `json:"beyond,omitempty"`
-	// Admitted says that such a member counts towards max while its replacement is under way.
+	// Admitted says that max had room for the last replacement that was requested for the member.
 	Admitted bool `json:"admitted,omitempty"`
 	// Drain says that pods are evicted before the machine is deleted.
 	Drain bool `json:"drain,omitempty"`

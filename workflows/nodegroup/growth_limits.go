@@ -99,7 +99,8 @@ func (l *growthLimits) admitRequested(ctx workflow.Context) {
 	}
 }
 
-// isAdmitted reports whether a member beyond max counts towards it, because its replacement is under way.
+// isAdmitted reports whether a member keeps its room for a replacement that is under way: it counts towards max even
+// if it was beyond it, and it is not retried.
 func (l *growthLimits) isAdmitted(m *api.Member) bool {
 	return m.Admitted && l.replacementOf(m.ID) != nil
 }
@@ -117,8 +118,8 @@ func (l *growthLimits) excess() int {
 
 // admit reports whether a member may be replaced. One beyond max needs room, which another has left since.
 func (l *growthLimits) admit(m *api.Member) bool {
-	m.Admitted = m.Beyond && l.excess() < 0
-	return m.Admitted || !m.Beyond && !l.lacksRoom(m)
+	m.Admitted = m.Beyond && l.excess() < 0 || !m.Beyond && !l.lacksRoom(m)
+	return m.Admitted
 }
 
 // lacksRoom reports whether a member has failed without a machine, and those that have or get one fill the group. That
@@ -167,7 +168,7 @@ func (l *growthLimits) retryFailedAndKeepMin(now time.Time) {
 
 // retriesAutomatically reports whether a failed member is retried without a request.
 func (l *growthLimits) retriesAutomatically(m *api.Member) bool {
-	return m.Phase == api.MemberFailed && !m.Beyond && m.Origin == api.OriginPerson && l.autoRepairs(m)
+	return m.Phase == api.MemberFailed && !m.Beyond && !l.isAdmitted(m) && m.Origin == api.OriginPerson && l.autoRepairs(m)
 }
 
 // retryFailedMembers retries all failed members after resume or attach. Those without a machine get new
@@ -177,7 +178,7 @@ func (l *growthLimits) retryFailedMembers(now time.Time, request string) {
 	l.state.Failure = nil
 	renewed := 0
 	for _, m := range l.state.Members {
-		if m.Phase != api.MemberFailed || m.Beyond {
+		if m.Phase != api.MemberFailed || m.Beyond || l.isAdmitted(m) {
 			continue
 		}
 		if m.CloudID == "" && request != "" && request != l.generatedRequestID() && m.Instance != "" {

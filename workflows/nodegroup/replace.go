@@ -153,7 +153,7 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 	if s := r.replacementOf(m.ID); s != nil {
 		return activities.ReplaceResult{By: s.Name, Message: "already requested"}, nil
 	}
-	if (m.Beyond || r.limits.lacksRoom(m)) && keepsMax(ctx) && !r.limits.admit(m) {
+	if keepsMax(ctx) && !r.limits.admit(m) {
 		return out, runbook.Fail(fault.Invalid, "%s has no machine, because group %s has reached its max of %d; raise its max first",
 			m.Name, r.in.Group, r.in.Max)
 	}
