@@ -157,7 +157,7 @@ func rendered(ctx context.Context, m Machines, bundle secrets.Value, t UpgradeTa
 // Errors: NotYet, naming each workload and what it lacks, when the time is over.
 func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
 	late, finished := 0, false
-	var untouched error // of the last change of the endpoints
+	var untouched error // why the last change of the endpoints is missing
 	err := poll(ctx, "wait for the rollout of bootstrap manifests", k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		api, _, err := k.api(ctx, in.Ref)
 		if err != nil {
@@ -187,11 +187,11 @@ func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
 		}
 		return finished, strings.Join(firstOf(lacking, mostNames), "; "), nil
 	})
-	if untouched != nil {
-		activity.GetLogger(ctx).Warn("the EndpointSlice kubernetes was not annotated, so kube-proxy may lack the rules for the API", "error", untouched)
+	if finished && fault.Is(err, fault.NotYet) { // the time has ended after the rollout
+		untouched, err = err, nil
 	}
-	if finished && fault.Is(err, fault.NotYet) {
-		return nil // the time has ended after the rollout
+	if untouched != nil {
+		activity.GetLogger(ctx).Warn("the EndpointSlice kubernetes lacks an annotation, so kube-proxy may lack its rules", "error", untouched)
 	}
 	return err
 }
