@@ -190,9 +190,11 @@ func stopTime(pod *corev1.Pod) time.Duration {
 	return d
 }
 
-// end removes a terminating pod when its containers have ended.
+// end removes a terminating pod when its containers have ended. That includes one whose grace
+// period is 0: the API server marks and removes a pod in two writes, and leaves it marked when
+// the request is interrupted between them.
 func (p *podSet) end(ctx context.Context, api kubernetes.Interface, pod *corev1.Pod) error {
-	if pod.DeletionGracePeriodSeconds != nil && *pod.DeletionGracePeriodSeconds == 0 {
+	if grace := pod.DeletionGracePeriodSeconds; grace != nil && *grace == 0 && len(pod.Finalizers) > 0 {
 		return nil // only finalizers keep it
 	}
 	if pod.Status.Phase == corev1.PodRunning && !p.passed(pod, "stop", stopTime(pod)) {
