@@ -138,6 +138,10 @@ func (svc *kubernetesService) reconcileComponents(config *nodeConfig) (apiServer
 			continue
 		}
 
+		if svc.s.current() != config {
+			return apiServer // the versions may be those of the new config, which has its own reconciliation
+		}
+
 		svc.s.mu.Lock()
 		old, runs := svc.state.components[cc.id]
 		svc.s.mu.Unlock()

@@ -2,7 +2,9 @@ package talosnode_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -153,4 +155,38 @@ func TestAPIServerAndKubeletChange(t *testing.T) {
 	if spec := l.Kube.LastKubelet("demo-cp-0"); spec.Version != "v1.37.0" || spec.BootID == "" {
 		t.Errorf("kubelet %+v", spec)
 	}
+}
+
+// A config that is applied while the API server starts for the first time restarts it.
+func TestConfigDuringFirstStart(t *testing.T) {
+	l := nodetest.New(t)
+	l.Kube.Starts.Add(1)
+
+	started := sync.OnceFunc(l.Kube.Starts.Done)
+	defer started()
+
+	p := nodetest.NewPKI(t, "v1.13")
+	s := l.Server("demo-cp-0", p.ControlPlane(), func(s *guest.Server) { s.Image.TalosVersion = "v1.13.5" })
+	n := l.Boot(s)
+	c := p.Dial(s.Loopback)
+
+	nodetest.Logged(t, n, "booting as controlplane")
+	nodetest.Eventually(t, "bootstrap", func() error { return c.Bootstrap(t.Context(), &machine.BootstrapRequest{}) })
+	nodetest.Eventually(t, "start", func() error {
+		if _, ok := l.Kube.Control("demo-cp-0"); !ok {
+			return errors.New("the control plane has not begun to start")
+		}
+
+		return nil
+	})
+
+	apply(t, c, p.ControlPlane("cluster: {apiServer: {image: 'registry.k8s.io/kube-apiserver:v1.37.0'}}"))
+	started()
+	nodetest.Eventually(t, "restart", func() error {
+		if r := l.Kube.Restarts(); len(r) != 1 || r[0].KubernetesVersion != "v1.37.0" {
+			return fmt.Errorf("%d restarts", len(r))
+		}
+
+		return nil
+	})
 }

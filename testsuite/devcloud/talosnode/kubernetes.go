@@ -58,7 +58,8 @@ func (svc *kubernetesService) reconcileControlPlane(config *nodeConfig) {
 	case starting:
 		return
 	case running == nil && healthy:
-		svc.startAPIServer(config, nil)
+		svc.reconcileComponents(config) // so that a config which is applied during the start is a change
+		svc.startAPIServer(svc.s.current(), nil)
 
 		return
 	case running == nil:

@@ -13,6 +13,8 @@ import (
 type Kubernetes struct {
 	// Budget holds drains until it is done.
 	Budget sync.WaitGroup
+	// Starts holds the starts of control planes until it is done.
+	Starts sync.WaitGroup
 
 	mu       sync.Mutex
 	controls []guest.ControlPlane
@@ -30,9 +32,10 @@ type Kubernetes struct {
 // StartControlPlane implements guest.Kubernetes.
 func (k *Kubernetes) StartControlPlane(_ context.Context, spec guest.ControlPlane) (guest.RunningControlPlane, error) {
 	k.mu.Lock()
-	defer k.mu.Unlock()
-
 	k.controls = append(k.controls, spec)
+	k.mu.Unlock()
+
+	k.Starts.Wait()
 
 	return &running{k: k, name: spec.NodeName}, nil
 }
