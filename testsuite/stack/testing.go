@@ -47,6 +47,7 @@ func Test(t testing.TB, o Options) *Stack {
 	s, err := Start(t.Context(), o)
 	t.Cleanup(func() {
 		if t.Failed() {
+			t.Logf("workflows that have not completed:\n%s", s.workflows())
 			t.Logf("the last lines of the logs:\n%s", s.Tail(25))
 		}
 		if err := s.Close(); err != nil {

@@ -124,27 +124,10 @@ func (h *Harness) Kills() int {
 	return n
 }
 
-// Explain returns the state of workflows, machines and logs for the message of a failing test.
+// Explain returns the progress, the machines and the logs for the message of a failing test. stack.Test adds the workflows.
 func (h *Harness) Explain(ctx context.Context) string {
 	var b strings.Builder
-	const name = Cluster
-	ids := []string{cluster.LifecycleID(name), cluster.GroupID(name, cluster.ControlPlaneGroup)}
-	for _, g := range h.Spec.Spec.NodeGroups {
-		ids = append(ids, cluster.GroupID(name, g.Name))
-	}
-	for _, id := range ids {
-		d, err := h.Temporal.DescribeWorkflowExecution(ctx, id, "")
-		if err != nil {
-			b.WriteString(fmt.Sprintf("%s: %v\n", id, err))
-			continue
-		}
-		b.WriteString(fmt.Sprintf("%s: %s\n", id, d.GetWorkflowExecutionInfo().GetStatus()))
-		for _, a := range d.GetPendingActivities() {
-			b.WriteString(fmt.Sprintf("  pending %s attempt %d %s: %s %s\n", a.GetActivityType().GetName(), a.GetAttempt(), a.GetState(),
-				a.GetLastFailure().GetMessage(), a.GetHeartbeatDetails()))
-		}
-	}
-	if v, err := h.Temporal.QueryWorkflow(ctx, ids[0], "", api.QueryProgress); err == nil {
+	if v, err := h.Temporal.QueryWorkflow(ctx, cluster.LifecycleID(Cluster), "", api.QueryProgress); err == nil {
 		var p api.Progress
 		if v.Get(&p) == nil {
 			b.WriteString(fmt.Sprintf("progress: %+v\n", p))
