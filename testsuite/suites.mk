@@ -13,8 +13,15 @@ $(RUNNER): FORCE
 # The pool of testsuite/stack bounds the load, so go test may start many tests. TIMEOUT is that of each package, and includes
 # its waits for the pool.
 TIMEOUT ?= 60m
-suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) -- -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(1)
+suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) $(runner_flags) -- -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(1)
 below = $(addprefix ./testsuite/,$(1))
+
+# .ci/run names a folder in which failed tests of whole systems are noted, and runs them once more.
+runner_flags = $(if $(ICHOR_RERUNS),-reruns '$(ICHOR_RERUNS)' -systems '$(call below,$(SYSTEMS) e2e/smoke chaos/matrix autoscaler deploy realtalos)')
+
+# Property tests draw the same cases in every run, and leave no file that changes the next one. make soak has new seeds.
+export RAPID_SEED = $(or $(SEED),1)
+export RAPID_NOFAILFILE := true
 
 ## ---------------------------------------------------------------- without a whole system
 
@@ -33,6 +40,16 @@ unit: $(RUNNER) $(DEMO_TOOLS) ## Unit, workflow, contract and replay tests
 
 race: $(RUNNER) $(DEMO_TOOLS) ## The same under the race detector; needs a C compiler
 	$(call suite,-p 2 -parallel 2 -race $(units),CGO_ENABLED=1)
+
+# The change is all that differs from BASE. PACKAGES names packages instead, also of whole systems. Each test binary is
+# stopped for PAUSE every few seconds.
+BASE   ?= $(shell git rev-parse --abbrev-ref '@{upstream}' 2>/dev/null || echo HEAD)
+ROUNDS ?= 10
+PAUSE  ?= 3s
+.PHONY: soak
+soak: runner_flags = -soak $(ROUNDS) -pause $(PAUSE) $(if $(SEED),-seed $(SEED)) $(if $(PACKAGES),,-since '$(BASE)')
+soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under load and with new seeds; BASE=commit or PACKAGES=./folder
+	$(call suite,-parallel 4 $(or $(PACKAGES),$(units)))
 
 ## ---------------------------------------------------------------- whole systems
 
@@ -62,6 +79,8 @@ export ICHOR_SCALE_OPERATIONS = $(OPERATIONS)
 # The released commits, the newest last. RELEASES=c9df9038 tests one alone.
 RELEASES := f8892d5 7cfed41 c9df9038 7630e8e9
 export ICHOR_TEST_RELEASES = $(RELEASES)
+
+soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS))
 
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(BIN)/released/$(lastword $(RELEASES))/ichor-worker ## All suites of the pool, with the newest release; CLOUD=aws

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 const (
 	module = "github.com/ichor-project/ichor/"
-	// timesFormat is the last line of a package's output.
-	timesFormat = "runner: %f s wall, %f s processor\n"
 	// slow is the time from which a test gets a line of its own.
 	slow = 30 * time.Second
 )
@@ -22,15 +22,18 @@ const (
 // event is a line of go test -json; see go doc test2json.
 type event struct {
 	Action, Package, Test, Output string
+	Key, Value                    string
 	Elapsed                       float64
 }
 
 // suite is the state of one package.
 type suite struct {
 	// output is that of the tests that have not ended, by name. The package's own has the empty name.
-	output          map[string]string
-	tests           int
-	wall, processor float64
+	output map[string]string
+	// failed is the output of failed tests, and final their failure.Final, by the name of the top-level test.
+	failed, final             map[string]string
+	tests, failures, exitCode int
+	wall, processor           float64
 }
 
 // report prints events as they come, and counts them.
@@ -41,9 +44,9 @@ type report struct {
 	began   time.Time
 	suites  map[string]*suite
 
-	passed          int
-	failed, skipped []string
-	processor       float64
+	result
+	passed, failed, skipped int
+	processor               float64
 }
 
 func newReport(out io.Writer, name string, verbose bool) *report {
@@ -65,36 +68,56 @@ func (r *report) read(events io.Reader) error {
 func (r *report) take(e event) {
 	pkg := strings.TrimPrefix(e.Package, module)
 	if r.suites[pkg] == nil {
-		r.suites[pkg] = &suite{output: map[string]string{}}
+		r.suites[pkg] = &suite{output: map[string]string{}, failed: map[string]string{}, final: map[string]string{}}
 	}
 	s := r.suites[pkg]
+	top, _, _ := strings.Cut(e.Test, "/")
 	switch e.Action {
 	case "build-output":
 		fmt.Fprint(r.out, e.Output)
+	case "attr":
+		if e.Key == promise.Attribute {
+			s.final[top] = "it broke the promise that " + e.Value
+		}
 	case "output":
-		if _, err := fmt.Sscanf(e.Output, timesFormat, &s.wall, &s.processor); err != nil && !strings.HasPrefix(e.Output, "=== ") {
+		if isRace(e.Output) {
+			s.final[top] = "a data race"
+		}
+		if _, err := fmt.Sscanf(e.Output, timesFormat, &s.wall, &s.processor, &s.exitCode); err != nil && !strings.HasPrefix(e.Output, "=== ") {
 			s.output[e.Test] += e.Output
 		}
 	case "pass", "fail", "skip":
 		if e.Test == "" {
 			r.endSuite(pkg, s, e)
 		} else {
-			r.endTest(pkg+" "+e.Test, s, e)
+			r.endTest(pkg, top, s, e)
 		}
 	}
 }
 
-func (r *report) endTest(name string, s *suite, e event) {
+// Vendor text: the race detector has no other way to say what it has found.
+func isRace(output string) bool {
+	return strings.Contains(output, "WARNING: DATA RACE") || strings.Contains(output, "race detected during execution of test")
+}
+
+func (r *report) endTest(pkg, top string, s *suite, e event) {
+	name, output := pkg+" "+e.Test, resultFirst(s.output[e.Test])
 	if e.Action != "pass" || r.verbose {
-		fmt.Fprint(r.out, resultFirst(s.output[e.Test]))
+		fmt.Fprint(r.out, output)
 	}
 	delete(s.output, e.Test)
 	s.tests++
 	switch e.Action {
 	case "fail":
-		r.failed = append(r.failed, name)
+		r.failed++
+		s.failed[top] += output
+		if e.Test == top {
+			s.failures++
+			r.failures = append(r.failures, failure{Package: pkg, Test: top, Output: s.failed[top], Final: s.final[top]})
+		}
 	case "skip":
-		r.skipped = append(r.skipped, name)
+		r.skipped++
+		r.faults = append(r.faults, fmt.Errorf("skipped, which no test may be: %s", name))
 	default:
 		r.passed++
 	}
@@ -117,7 +140,12 @@ func (r *report) endSuite(pkg string, s *suite, e event) {
 		for _, test := range slices.Backward(slices.Sorted(maps.Keys(s.output))) {
 			fmt.Fprint(r.out, s.output[test])
 		}
-		r.failed = append(r.failed, pkg)
+		// Failed tests alone make a binary exit with 1. A panic or the timeout makes it 2, and cuts other tests off.
+		delete(s.output, "")
+		if s.exitCode != 1 || s.failures == 0 || len(s.output) > 0 || s.final[""] != "" {
+			r.failed++
+			r.faults = append(r.faults, fmt.Errorf("failed: %s, which did not compile, panicked, hung or failed outside its tests", pkg))
+		}
 	}
 	if e.Action != "skip" { // which go test says of a package without test files
 		r.say("%s %-40s %4d tests %5.0f s wall %5.0f s processor", e.Action, pkg, s.tests, s.wall, s.processor)
@@ -129,19 +157,12 @@ func (r *report) say(format string, args ...any) {
 	fmt.Fprintf(r.out, "%s %2d:%02d  %s\n", r.name, took/60, took%60, fmt.Sprintf(format, args...))
 }
 
-// verdict prints the totals, and is nil if tests ran and all of them passed.
-func (r *report) verdict() error {
+// end prints the totals.
+func (r *report) end() result {
 	r.say("done; the tests took %.0f s of processor time, without compiling", r.processor)
-	fmt.Fprintf(r.out, "%s: %d passed, %d failed, %d skipped\n", r.name, r.passed, len(r.failed), len(r.skipped))
-	var errs []error
-	for _, name := range r.failed {
-		errs = append(errs, fmt.Errorf("failed: %s", name))
+	fmt.Fprintf(r.out, "%s: %d passed, %d failed, %d skipped\n", r.name, r.passed, r.failed, r.skipped)
+	if r.err() == nil && r.passed == 0 {
+		r.faults = append(r.faults, errors.New("no test ran"))
 	}
-	for _, name := range r.skipped {
-		errs = append(errs, fmt.Errorf("skipped, which no test may be: %s", name))
-	}
-	if errs == nil && r.passed == 0 {
-		return errors.New("no test ran")
-	}
-	return errors.Join(errs...)
+	return r.result
 }
