@@ -32,26 +32,38 @@ KUBE := $(addprefix $(TOOLBIN)/,kube-apiserver kube-controller-manager kube-sche
 export SERVERS ?= $(if $(and $(filter x86_64,$(shell uname -m)),$(shell command -v micromamba)),conda,source)
 linked = $(if $(shell test -L $(1) && echo yes),FORCE)
 
-# from-conda PACKAGE DIGESTS PROGRAMS links to the programs of a package, or else compiles them. DIGESTS are pairs of a
-# SHA-256 and a name.
+# Builds of conda-forge, and pairs of a SHA-256 and a program.
+conda_temporalio-cli  := 1.7.0=h643be8f_0
+sha256_temporalio-cli := 6f50bfc7e0de99f61d117af39d261cab9ae7bb8a900f629ef354de79854c0060 temporal
+# The newest Kubernetes of conda-forge. Its API server serves what it can of a newer version (testsuite/devcloud/kube).
+conda_kubernetes-server  := 1.34.3=h6950dcc_0
+sha256_kubernetes-server := 05062aeefc3ba1cd7cf8cbd5c8a69f03655f3b034c35a61f3e2fddc20993e5bb kube-apiserver \
+	ad5d27036dbfc02ba7b512ff7e3b924e38702a2366ca0dc2628de195ef8d77d9 kube-controller-manager \
+	2a1ceda5d5bb23ff2c63c7a0fbd955bb5d4efa7446a0bf7170fbd07db63d86fa kube-scheduler
+
+# The file is missing afterwards if the package could not be had.
+conda_packages := $(patsubst %,$(TOOLBIN)/conda/%/checked,temporalio-cli kubernetes-server)
+$(conda_packages): $(TOOLBIN)/conda/%/checked:
+	@mkdir -p $(TOOLBIN)
+	@printf '%s\n' '  fetch   $*'
+	@timeout 300 micromamba create --yes --quiet --root-prefix $(TOOLBIN)/conda --prefix $(@D) \
+			--override-channels --channel conda-forge $*=$(conda_$*) >/dev/null 2>&1 && \
+		printf '%s  $(@D)/bin/%s\n' $(sha256_$*) | sha256sum --check --status && touch $@ || \
+		echo 'conda-forge did not deliver $*=$(conda_$*), so it is compiled.'
+
+# from-conda PACKAGE PROGRAMS links to the programs of a package, or else compiles them.
 define from-conda
-@mkdir -p $(TOOLBIN)
-@printf '%s\n' '  tool    $(firstword $(subst =, ,$(1)))'
-@if timeout 300 micromamba create --yes --quiet --root-prefix $(TOOLBIN)/conda --prefix $(TOOLBIN)/$(conda_prefix) \
-		--override-channels --channel conda-forge $(1) >/dev/null 2>&1 && \
-	printf '%s  $(TOOLBIN)/$(conda_prefix)/bin/%s\n' $(2) | sha256sum --check --status; \
-then ln -sf $(3:$(TOOLBIN)/%=$(conda_prefix)/bin/%) $(TOOLBIN); \
-else echo 'conda-forge did not deliver $(1), so it is compiled.'; \
-	$(MAKE) --no-print-directory SERVERS=source $(3); \
+@$(MAKE) --no-print-directory --silent $(TOOLBIN)/conda/$(1)/checked
+@if [[ -e $(TOOLBIN)/conda/$(1)/checked ]]; then ln -sf $(2:$(TOOLBIN)/%=conda/$(1)/bin/%) $(TOOLBIN); \
+else $(MAKE) --no-print-directory SERVERS=source $(2); \
 fi
 endef
-conda_prefix = conda/$(firstword $(subst =, ,$(1)))
 
 # Temporal's archive on Google's storage works without the parts that the tag leaves out.
 temporal := -tags disable_grpc_modules github.com/temporalio/cli/cmd/temporal
 ifeq ($(SERVERS),conda)
 $(TOOLBIN)/temporal:
-	$(call from-conda,temporalio-cli=1.7.0=h643be8f_0,6f50bfc7e0de99f61d117af39d261cab9ae7bb8a900f629ef354de79854c0060 temporal,$@)
+	$(call from-conda,temporalio-cli,$@)
 else
 $(TOOLBIN)/temporal: tools/temporal/go.mod $(call linked,$(TOOLBIN)/temporal)
 	$(call build-tool,temporal,$(temporal),-X github.com/temporalio/cli/temporalcli.Version=1.5.1)
@@ -76,12 +88,8 @@ $(KUBE) &: tools/kubernetes/go.mod $(call linked,$(firstword $(KUBE)))
 	else echo 'The released Kubernetes cannot be had there, so it is compiled.'; $(MAKE) --no-print-directory KUBERNETES_URL= SERVERS=source $(KUBE); \
 	fi
 else ifeq ($(SERVERS),conda)
-# The newest Kubernetes of conda-forge. Its API server serves what it can of a newer version (testsuite/devcloud/kube).
-kube_sha256 := 05062aeefc3ba1cd7cf8cbd5c8a69f03655f3b034c35a61f3e2fddc20993e5bb kube-apiserver \
-	ad5d27036dbfc02ba7b512ff7e3b924e38702a2366ca0dc2628de195ef8d77d9 kube-controller-manager \
-	2a1ceda5d5bb23ff2c63c7a0fbd955bb5d4efa7446a0bf7170fbd07db63d86fa kube-scheduler
 $(KUBE) &:
-	$(call from-conda,kubernetes-server=1.34.3=h6950dcc_0,$(kube_sha256),$(KUBE))
+	$(call from-conda,kubernetes-server,$(KUBE))
 else
 $(foreach program,$(KUBE),$(eval $(program): $(call linked,$(program))))
 $(KUBE): tools/kubernetes/go.mod

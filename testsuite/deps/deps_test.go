@@ -1,0 +1,156 @@
+// Package deps tests make deps: tools/deps.mk and tools/download.
+package deps
+
+import (
+	"archive/zip"
+	"bytes"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+const root = "../.."
+
+// TestEveryToolIsDownloaded compares the tools that the targets of .ci/run build with the lines of make deps.
+func TestEveryToolIsDownloaded(t *testing.T) {
+	t.Parallel()
+	listed := map[string][]string{}
+	for _, line := range regexp.MustCompile(`'([a-z -]+): modules ((?:tools|deploy)/[a-z-]+)`).FindAllStringSubmatch(dryRun(t, "deps"), -1) {
+		for _, target := range strings.Fields(line[1]) {
+			listed[target] = append(listed[target], line[2])
+		}
+	}
+	script, err := os.ReadFile(root + "/.ci/run")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var targets []string
+	for _, line := range regexp.MustCompile(`(?m)^(?:make|suites)(?: -j\d)?((?: [a-z-]+)+)`).FindAllSubmatch(script, -1) {
+		targets = append(targets, strings.Fields(string(line[1]))...)
+	}
+	if len(targets) < 3 || targets[0] != "deps" {
+		t.Fatalf(".ci/run makes %v, want deps and then the suites", targets)
+	}
+	listed["tools"] = slices.Concat(slices.Collect(maps.Values(listed))...)
+	for _, target := range targets[1:] {
+		for _, module := range built(t, target) {
+			if !slices.Contains(listed[target], module) {
+				t.Errorf("make %s builds from %s, but tools/deps.mk does not say so", target, module)
+			}
+		}
+	}
+}
+
+// TestFirstCommandsNeedFewTools keeps tctl, the autoscaler, CoreDNS and Talos' sources out of make demo and make test.
+func TestFirstCommandsNeedFewTools(t *testing.T) {
+	t.Parallel()
+	for _, target := range []string{"test", "programs-of-demo"} {
+		if diff := cmp.Diff([]string{"tools/kine", "tools/kubernetes", "tools/temporal"}, built(t, target)); diff != "" {
+			t.Errorf("modules of %s (-want +got):\n%s", target, diff)
+		}
+	}
+}
+
+// built lists the modules other than the root from which a target builds programs in a fresh clone.
+func built(t *testing.T, target string) []string {
+	t.Helper()
+	if target == "tools" {
+		target = "every-tool"
+	}
+	var modules []string
+	for _, m := range regexp.MustCompile(` build -C (\S+)`).FindAllStringSubmatch(dryRun(t, target), -1) {
+		modules = append(modules, m[1])
+	}
+	slices.Sort(modules)
+	return slices.Compact(modules)
+}
+
+func dryRun(t *testing.T, target string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "make", "-C", root, "--dry-run", "-f", "Makefile", "-f", "-", "BIN="+t.TempDir(), "SERVERS=source",
+		"KUBERNETES_URL=", "CLOUD=cloudscale", "MAKE=true", "units=", target)
+	// make demo itself runs a program even in a dry run.
+	cmd.Stdin = strings.NewReader("programs-of-demo: $(demo_first) $(demo_rest)\n")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("make %s: %v\n%s", target, err, out)
+	}
+	return string(out)
+}
+
+// TestMissingAreNamed downloads from a module proxy in a folder. The module that it lacks hides another one.
+func TestMissingAreNamed(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const requires = "go 1.26\nrequire (\n\texample.com/served v1.0.0\n"
+	const lacking = "\texample.com/refused v1.0.0\n\texample.com/behind v0.0.0 // indirect\n)\nreplace example.com/behind => example.com/behind v1.2.0\n"
+	for name, text := range map[string]string{
+		"good/go.mod":  "module good\n" + requires + ")\n",
+		"good/main.go": "package main\nimport _ \"example.com/served\"\n",
+		"bad/go.mod":   "module bad\n" + requires + lacking,
+		"bad/main.go":  "package main\nimport _ \"example.com/refused\"\n",
+		"proxy/example.com/served/@v/v1.0.0.info": `{"Version": "v1.0.0"}`,
+		"proxy/example.com/served/@v/v1.0.0.mod":  "module example.com/served\n",
+		"proxy/example.com/served/@v/v1.0.0.zip":  archive(t, "example.com/served@v1.0.0/served.go", "package served\n"),
+	} {
+		file := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	script, err := filepath.Abs(root + "/tools/download")
+	if err != nil {
+		t.Fatal(err)
+	}
+	download := func(lines ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), script)
+		cmd.Dir, cmd.Stdin = dir, strings.NewReader(strings.Join(lines, "\n")+"\n")
+		cmd.Env = append(os.Environ(), "GOPROXY=file://"+dir+"/proxy", "GOMODCACHE="+dir+"/cache", "GOSUMDB=off", "GOPRIVATE=", "GONOPROXY=",
+			"GOFLAGS=-mod=mod -modcacherw")
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+
+	if out, err := download("test: modules good .", "", "lint: package there true"); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if _, err := os.Stat(dir + "/cache/example.com/served@v1.0.0/served.go"); err != nil {
+		t.Error(err)
+	}
+
+	out, err := download("lint charts: modules bad .", "charts image: files bad", "test: modules good .", "systems: package awscli false",
+		"systems: release 0000000")
+	const want = `Could not get:
+  commit 0000000 (git fetch --unshallow), needed by: make systems
+  module example.com/behind@v1.2.0, needed by: make lint charts image
+  module example.com/refused@v1.0.0, needed by: make lint charts image
+  package awscli, needed by: make systems
+`
+	if err == nil || !strings.HasSuffix(out, want) {
+		t.Errorf("error %v and output:\n%s\nwant an error, and at the end:\n%s", err, out, want)
+	}
+}
+
+func archive(t *testing.T, name, text string) string {
+	t.Helper()
+	var b bytes.Buffer
+	files := zip.NewWriter(&b)
+	file, err := files.Create(name)
+	if err == nil {
+		_, err = file.Write([]byte(text))
+	}
+	if err != nil || files.Close() != nil {
+		t.Fatalf("write the archive: %v", err)
+	}
+	return b.String()
+}
