@@ -61,10 +61,16 @@ $(REAL_CLUSTER)/assembled: testsuite/realtalos/system.sh $(addprefix testsuite/r
 	@printf '%s\n' '  system  Talos with Kubernetes'
 	@testsuite/realcluster/assemble $(TOOLBIN) $(@D)
 
-# SCENARIO is the name of a test without "Test", or several with | between them. Not by the runner, which shows the lines
-# of a test only at its end.
-SCENARIO ?= .*
+# SCENARIO is the name of a test without "Test", or several with | between them. It is checked before anything is built.
+scenarios = $(shell sed -n 's/^func Test\([A-Za-z]*\)(t \*testing.T).*/\1/p' testsuite/realcluster/*_test.go)
+ifneq ($(filter real-cluster,$(MAKECMDGOALS)),)
+ifneq ($(if $(SCENARIO),$(filter-out $(scenarios),$(subst |, ,$(SCENARIO))),none),)
+$(error $(if $(SCENARIO),there is no scenario $(SCENARIO),name a scenario): make real-cluster SCENARIO=NAME, with one of \
+	$(sort $(scenarios)). testsuite/realcluster/README.md says what each covers and how long it takes)
+endif
+endif
+
+# Not by the runner, which shows the lines of a test only at its end.
 .PHONY: real-cluster
-real-cluster: $(REAL_CLUSTER)/assembled $(addprefix $(BIN)/,ichor ichor-worker devcloud) $(TOOLBIN)/temporal ## The commands on real Talos nodes with Kubernetes, for hours; SCENARIO=UpgradeTalos runs one
-	@grep -qE '^func Test($(SCENARIO))\(t ' testsuite/realcluster/*_test.go || { echo 'there is no scenario $(SCENARIO)' >&2; exit 1; }
+real-cluster: $(REAL_CLUSTER)/assembled $(addprefix $(BIN)/,ichor ichor-worker devcloud) $(TOOLBIN)/temporal ## The commands on real Talos nodes with Kubernetes, in one scenario: SCENARIO=Scale
 	$(GO) test -vet=off -count=1 -v -timeout 12h -run '^Test($(SCENARIO))$$' ./testsuite/realcluster
