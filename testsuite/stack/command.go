@@ -57,6 +57,7 @@ func (s *Stack) appendLog(log string, args []string, r Result) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(f, "$ %s %q\n%s\n", log, args, r)
+	// Stderr begins a line, where a panic is looked for.
+	_, err = fmt.Fprintf(f, "$ %s %q\nexit code %d\n%s\n%s\n", log, args, r.Code, r.Stdout, r.Stderr)
 	return errors.Join(err, f.Close())
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // Patience limits each wait of a test. It is far above what a step takes on a busy machine, so that only a hang
@@ -20,7 +22,7 @@ func Eventually(t testing.TB, what string, try func(context.Context) error) {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("%s: after %s: %v", what, Patience, err)
+			promise.Of(err).Fatalf(t, "%s: after %s: %v", what, Patience, err)
 		}
 	}
 }
@@ -36,8 +38,8 @@ func Until(t testing.TB, what string, ok func() bool) {
 	})
 }
 
-// Test starts a system when the pool has a slot for it, and stops it when the test ends. An empty Options.Dir
-// means a temporary folder.
+// Test starts a system when the pool has a slot for it, and stops it when the test ends. The test fails if one of
+// our programs has logged a panic or a data race by then. An empty Options.Dir means a temporary folder.
 func Test(t testing.TB, o Options) *Stack {
 	t.Helper()
 	TakeSlot(t)
@@ -53,6 +55,7 @@ func Test(t testing.TB, o Options) *Stack {
 		if err := s.Close(); err != nil {
 			t.Errorf("stop the system: %v", err)
 		}
+		s.wantNoCrash(t)
 	})
 	if err != nil {
 		t.Fatal(err)
