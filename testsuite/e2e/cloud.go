@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -62,7 +63,7 @@ func (s *System) Account() stack.Account {
 func (s *System) WantEmpty() {
 	s.T.Helper()
 	if a := s.Account(); a.Count != 0 {
-		s.T.Errorf("the account is not empty: %s", a)
+		promise.NoLeak.Errorf(s.T, "the account is not empty: %s", a)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -104,7 +105,7 @@ func (e *Edited) WantMachines(count int, old []string) {
 	e.T.Helper()
 	now, flavor := e.NodesOf(EditedName, "general"), e.Cluster.Spec.NodeGroups[0].Flavor
 	if len(now) != count || slices.ContainsFunc(now, func(n string) bool { return slices.Contains(old, n) }) {
-		e.T.Errorf("the group has %v, want %d new machines; it had %v", now, count, old)
+		promise.NoSurplus.If(len(now) > count).Errorf(e.T, "the group has %v, want %d new machines; it had %v", now, count, old)
 	}
 	machines := e.MachinesOf(EditedName)
 	for _, n := range now {

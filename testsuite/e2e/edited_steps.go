@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // OldOffice is an address that the cluster admits at first; newOffice takes its place.
@@ -23,7 +24,7 @@ func (e *Edited) AnotherOffice() {
 	e.WantAccess(EditedName, NewOffice, true)
 	e.WantAccess(EditedName, OldOffice, false)
 	if w.Least < 2 {
-		e.T.Errorf("only %d of 2 nodes reached the API all the time", w.Least)
+		promise.Budget.Errorf(e.T, "only %d of 2 nodes reached the API all the time", w.Least)
 	}
 	e.WantNothingToDo()
 }
@@ -70,8 +71,8 @@ func (e *Edited) etcd() quorum.Cluster {
 // quorum, and that it still has the data.
 func (e *Edited) WantQuorumOf(count int) {
 	e.T.Helper()
-	if r := e.etcd(); r.Now.Members != count || r.Now.Voters != count || r.Now.Healthy != count || len(r.Losses) > 0 || r.SentWhileAway > 0 {
-		e.T.Errorf("etcd is to have %d voters, and never to lose its quorum: %+v", count, r)
+	if r := e.etcd(); r.Now.Members != count || r.Now.Voters != count || r.Now.Healthy != count || r.Harmed() {
+		promise.Quorum.If(r.Harmed()).Errorf(e.T, "etcd is to have %d voters, and never to lose its quorum: %+v", count, r)
 	}
 	a := e.Account()
 	behind := len(a.Kind("load balancer members"))
@@ -80,10 +81,10 @@ func (e *Edited) WantQuorumOf(count int) {
 		behind += len(strings.Fields(ids))
 	}
 	if behind != count {
-		e.T.Errorf("%d control planes are behind the endpoint, want %d", behind, count)
+		promise.NoSurplus.If(behind > count).Errorf(e.T, "%d control planes are behind the endpoint, want %d", behind, count)
 	}
 	if got := e.NodesOf(EditedName, cluster.ControlPlaneGroup); len(got) != count {
-		e.T.Errorf("the control planes are %v, want %d", got, count)
+		promise.NoSurplus.If(len(got) > count).Errorf(e.T, "the control planes are %v, want %d", got, count)
 	}
 	if _, err := e.Kube(EditedName).CoreV1().ConfigMaps(metav1.NamespaceDefault).Get(e.T.Context(), mark, metav1.GetOptions{}); err != nil {
 		e.T.Errorf("an object from before is gone: %v", err)

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -61,7 +62,8 @@ func (s *System) WantNodes(name string, count int) {
 		}
 	}
 	if len(nodes.Items) != count || len(machines) != count {
-		s.T.Errorf("%d nodes and %d machines, want %d of each", len(nodes.Items), len(machines), count)
+		promise.NoSurplus.If(max(len(nodes.Items), len(machines)) > count).Errorf(s.T,
+			"%d nodes and %d machines, want %d of each", len(nodes.Items), len(machines), count)
 	}
 	for _, n := range nodes.Items {
 		m := machines[n.Name]

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // WantTalos checks the machines by the real talosctl with an operator's credentials.
@@ -43,7 +44,7 @@ func (s *System) WantTalos(name string) {
 		}
 	}
 	if got := len(strings.Split(strings.TrimSpace(members), "\n")) - 1; got != controls {
-		s.T.Errorf("%d etcd members, want %d:\n%s", got, controls, members)
+		promise.NoSurplus.If(got > controls).Errorf(s.T, "%d etcd members, want %d:\n%s", got, controls, members)
 	}
 	if out := talosctl("get", "members"); strings.Count(out, " Member ") != machines {
 		s.T.Errorf("talosctl get members lists other than %d members:\n%s", machines, out)

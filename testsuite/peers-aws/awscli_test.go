@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -65,7 +66,8 @@ func (s *system) lists(t *testing.T) {
 	for _, kind := range kinds {
 		found := s.list(t, kind.command, kind.query)
 		if len(found) != kind.many {
-			t.Errorf("aws ec2 %s: %d with the cluster's tag, want %d: %v", kind.command, len(found), kind.many, found)
+			promise.NoDuplicate.If(len(found) > kind.many).Errorf(t,
+				"aws ec2 %s: %d with the cluster's tag, want %d: %v", kind.command, len(found), kind.many, found)
 		}
 		for _, r := range found {
 			if !slices.ContainsFunc(r.Tags, func(t struct{ Key, Value string }) bool {
@@ -271,19 +273,19 @@ func (s *system) deletion(t *testing.T) {
 	s.ichor(t, `Cluster "`+name+`" is deleted`, "delete", "--yes", name)
 	for _, kind := range kinds[1:] {
 		if left := s.list(t, kind.command, kind.query); len(left) > 0 {
-			t.Errorf("aws ec2 %s: %v", kind.command, left)
+			promise.NoLeak.Errorf(t, "aws ec2 %s: %v", kind.command, left)
 		}
 	}
 	if left := s.instances(t, "", "pending", "running", "shutting-down", "stopping", "stopped"); len(left) > 0 {
-		t.Errorf("instances %v", left)
+		promise.NoLeak.Errorf(t, "instances %v", left)
 	}
 	for _, command := range []string{"describe-load-balancers", "describe-target-groups"} {
 		if out := s.cli.text(t, "elbv2", command, "--query", "*[]"); strings.Contains(out, "arn:") {
-			t.Errorf("aws elbv2 %s: %s", command, out)
+			promise.NoLeak.Errorf(t, "aws elbv2 %s: %s", command, out)
 		}
 	}
 	a, err := s.Account(t.Context())
 	if err != nil || a.Count != 0 {
-		t.Errorf("the account is not empty: %v\n%s", err, a)
+		promise.NoLeak.If(err == nil).Errorf(t, "the account is not empty: %v\n%s", err, a)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -56,7 +57,7 @@ func TestProvidersBeforeTheWorker(t *testing.T) {
 			all := s.members("few")
 			g, err := p.group(ctx, "shop/few")
 			if diff := cmp.Diff(group{Target: 3, Instances: running(all...)}, g); err != nil || len(all) != 3 || diff != "" {
-				return fmt.Errorf("%d servers: %w\n%s", len(all), err, diff)
+				return promise.NoDuplicate.If(len(all) > 3).Broken("%d servers: %w\n%s", len(all), err, diff)
 			}
 			return nil
 		})
@@ -69,7 +70,7 @@ func TestProvidersBeforeTheWorker(t *testing.T) {
 	}
 	done, seq := s.writes(seq)
 	if diff := cmp.Diff([]string{"POST server-groups", "POST servers"}, done); diff != "" {
-		t.Errorf("requests:\n%s", diff)
+		promise.NoDuplicate.If(creates(done) > 1).Errorf(t, "requests:\n%s", diff)
 	}
 	s.removeMany(two, seq, many)
 }

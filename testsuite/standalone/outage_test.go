@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -69,10 +70,10 @@ func TestTakeOverInAnOutage(t *testing.T) {
 	s.removeFault("tags")
 	s.sees(p, groupID, "two members", group{Target: 2, Instances: running(two...)})
 	if done, _ := s.writes(seq); len(done) > 0 {
-		t.Errorf("the takeover made or deleted something: %q", done)
+		promise.NoDuplicate.If(creates(done) > 0).Errorf(t, "the takeover made or deleted something: %q", done)
 	}
 	if log := s.log("worker"); strings.Contains(log, stack.Token) {
-		t.Error("the log of the worker has the token")
+		promise.Secret.Errorf(t, "the log of the worker has the token")
 	}
 }
 

@@ -224,3 +224,13 @@ func running(uuids ...string) map[string]string {
 	}
 	return out
 }
+
+// creates counts the writes that create a server.
+func creates(writes []string) (n int) {
+	for _, w := range writes {
+		if w == "POST servers" {
+			n++
+		}
+	}
+	return n
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -76,7 +77,7 @@ func (x *takeover) written() (done []string) {
 func (x *takeover) wantNothingWritten() {
 	x.t.Helper()
 	if done := x.written(); len(done) > 0 {
-		x.t.Errorf("requests: %q", done)
+		promise.NoDuplicate.If(creates(done) > 0).Errorf(x.t, "requests: %q", done)
 	}
 }
 
@@ -113,7 +114,7 @@ func TestTakeOverAGroupOfThree(t *testing.T) {
 	x.step("the servers belong to the group", func() { x.belong(other, plain) })
 	// The takeover must have caused no request until now.
 	if done := x.written(); len(done) > 0 {
-		t.Fatalf("taking over made or deleted something: %q", done)
+		promise.NoDuplicate.If(creates(done) > 0).Fatalf(t, "taking over made or deleted something: %q", done)
 	}
 	x.step("one more is made with the user data of the file", x.addOne)
 	x.step("one that was taken over is deleted", x.deleteOne)
@@ -174,7 +175,7 @@ func (x *takeover) addOne() {
 		four = x.members("worker")
 		g, err := x.provider.group(ctx, groupID)
 		if diff := cmp.Diff(group{Target: 4, Instances: running(four...)}, g); err != nil || len(four) != 4 || diff != "" {
-			return fmt.Errorf("%d servers: %w\n%s", len(four), err, diff)
+			return promise.NoDuplicate.If(len(four) > 4).Broken("%d servers: %w\n%s", len(four), err, diff)
 		}
 		return nil
 	})
@@ -194,7 +195,7 @@ func (x *takeover) addOne() {
 	}
 	done := slices.DeleteFunc(x.written(), func(w string) bool { return w == "POST server-groups" })
 	if !slices.Equal(done, []string{"POST servers"}) {
-		x.t.Errorf("requests: %q", done)
+		promise.NoDuplicate.If(creates(done) > 1).Errorf(x.t, "requests: %q", done)
 	}
 }
 
@@ -297,7 +298,7 @@ func (x *takeover) grow(p *provider, more int32, flavor string) {
 		x.servers = x.members("worker")
 		g, err := p.group(ctx, groupID)
 		if diff := cmp.Diff(group{Target: want, Instances: running(x.servers...)}, g); err != nil || diff != "" || len(x.servers) != int(want) {
-			return fmt.Errorf("%d servers: %w\n%s", len(x.servers), err, diff)
+			return promise.NoDuplicate.If(len(x.servers) > int(want)).Broken("%d servers: %w\n%s", len(x.servers), err, diff)
 		}
 		return nil
 	})
@@ -336,7 +337,7 @@ func (x *takeover) changeTag() {
 func (x *takeover) searchToken() {
 	for _, name := range []string{"provider", "worker"} {
 		if strings.Contains(x.log(name), joinToken) {
-			x.t.Errorf("the log of the %s has it", name)
+			promise.Secret.Errorf(x.t, "the log of the %s has it", name)
 		}
 	}
 	events := x.temporal.GetWorkflowHistory(x.t.Context(), workflowID, x.run, false, 0)
@@ -346,7 +347,7 @@ func (x *takeover) searchToken() {
 			x.t.Fatal(err)
 		}
 		if strings.Contains(e.String(), joinToken) || strings.Contains(e.String(), stack.Token) {
-			x.t.Errorf("event %d has a secret", e.GetEventId())
+			promise.Secret.Errorf(x.t, "event %d has a secret", e.GetEventId())
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // uninitialized is the taint of a node until a cloud controller has seen it.
@@ -70,7 +71,7 @@ func (h *Harness) nodes(ctx context.Context, s State) error {
 	slices.Sort(have)
 	slices.Sort(want)
 	if !slices.Equal(have, want) {
-		return fmt.Errorf("nodes:\n    %s\n  want\n    %s", strings.Join(have, "\n    "), strings.Join(want, "\n    "))
+		return promise.NoSurplus.If(len(have) > len(want)).Broken("nodes:\n    %s\n  want\n    %s", strings.Join(have, "\n    "), strings.Join(want, "\n    "))
 	}
 	return nil
 }

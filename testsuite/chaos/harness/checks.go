@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -32,7 +34,7 @@ func (h *Harness) CheckEmpty(ctx context.Context) error {
 		return err
 	}
 	if s.Count != 0 || len(s.Resources) > 0 {
-		return fmt.Errorf("%d resources are left in the account:\n%s", s.Count, s)
+		return promise.NoLeak.Broken("%d resources are left in the account:\n%s", s.Count, s)
 	}
 	return nil
 }
@@ -45,6 +47,7 @@ func (h *Harness) CheckComplete(ctx context.Context) error {
 		return err
 	}
 	var wrong []string
+	broken := promise.None
 	expect := func(ok bool, format string, args ...any) {
 		if !ok {
 			wrong = append(wrong, fmt.Sprintf(format, args...))
@@ -60,17 +63,20 @@ func (h *Harness) CheckComplete(ctx context.Context) error {
 		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(want)) {
+		broken = cmp.Or(broken, promise.NoSurplus.If(have[kind] > want[kind]))
 		expect(have[kind] == want[kind], "%d %s, want %d", have[kind], kind, want[kind])
 	}
 	machines, groups := map[string]string{}, map[string]int{}
 	for _, v := range s.Machines() {
 		id := v.Tags[cluster.TagMachine]
+		broken = cmp.Or(broken, promise.NoDuplicate.If(id != "" && machines[id] != ""))
 		expect(id != "" && machines[id] == "", "machine %s (%s) has machine id %q, as has %q", v.Name, v.ID, id, machines[id])
 		expect(v.State == "running", "machine %s is %s", v.Name, v.State)
 		machines[id] = v.Name
 		groups[v.Tags[cluster.TagGroup]]++
 	}
 	for name, n := range h.groups() {
+		broken = cmp.Or(broken, promise.NoSurplus.If(groups[name] > n))
 		expect(groups[name] == n, "group %s has %d machines, want %d", name, groups[name], n)
 	}
 	expect(len(uids) == 1, "resources carry the cluster uids %v, want one", uids)
@@ -85,11 +91,11 @@ func (h *Harness) CheckComplete(ctx context.Context) error {
 	}
 	for _, check := range []func(context.Context, State) error{h.members, h.nodes} {
 		if err := check(ctx, s); err != nil {
-			wrong = append(wrong, err.Error())
+			wrong, broken = append(wrong, err.Error()), cmp.Or(broken, promise.Of(err))
 		}
 	}
 	if err := h.CheckNoDuplicates(ctx); err != nil {
-		wrong = append(wrong, err.Error())
+		wrong, broken = append(wrong, err.Error()), cmp.Or(broken, promise.Of(err))
 	}
 	launches, err := h.Launches(ctx)
 	if err != nil {
@@ -99,7 +105,7 @@ func (h *Harness) CheckComplete(ctx context.Context) error {
 		expect(launches[v.Name] > 0, "the timeline has no launch of %s", v.Name)
 	}
 	if len(wrong) > 0 {
-		return fmt.Errorf("the account is not as it should be:\n  %s\n%s", strings.Join(wrong, "\n  "), s)
+		return broken.Broken("the account is not as it should be:\n  %s\n%s", strings.Join(wrong, "\n  "), s)
 	}
 	return nil
 }
@@ -181,7 +187,7 @@ func (h *Harness) members(ctx context.Context, s State) error {
 	slices.Sort(have)
 	slices.Sort(want)
 	if !slices.Equal(have, want) {
-		return fmt.Errorf("the endpoint forwards to %v, the control planes are %v", have, want)
+		return promise.NoSurplus.If(len(have) > len(want)).Broken("the endpoint forwards to %v, the control planes are %v", have, want)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/cloudscale/project"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // timeline is everything that has happened in the account.
@@ -81,7 +82,7 @@ func (h *Harness) CheckNoDuplicates(ctx context.Context) error {
 		switch {
 		case a.Name == h.cloud.born:
 			if other := living[name]; other != "" {
-				return fmt.Errorf("%s was made as %s at %s while %s was there", name, a.Subject, a.Time.Format("15:04:05.000"), other)
+				return promise.NoDuplicate.Broken("%s was made as %s at %s while %s was there", name, a.Subject, a.Time.Format("15:04:05.000"), other)
 			}
 			living[name] = a.Subject
 		case slices.Contains(h.cloud.dead, a.Name) && living[name] == a.Subject:

@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -74,7 +75,7 @@ func (h *Harness) MustProvision(t *testing.T) {
 	}
 	took := time.Since(started)
 	if err := h.CheckComplete(t.Context()); err != nil {
-		t.Fatalf("after provisioning: %v\n%s", err, h.Explain(t.Context()))
+		promise.Of(err).Fatalf(t, "after provisioning: %v\n%s", err, h.Explain(t.Context()))
 	}
 	extra, err := h.ExtraCreates(t.Context(), before)
 	if err != nil {
@@ -94,7 +95,7 @@ func (h *Harness) MustDelete(t *testing.T) {
 		t.Fatalf("delete: %v\n%s", err, h.Explain(t.Context()))
 	}
 	if err := errors.Join(h.CheckEmpty(t.Context()), h.CheckNoWorkflows(t.Context()), h.CheckNoDuplicates(t.Context())); err != nil {
-		t.Fatalf("after deletion: %v\n%s", err, h.Explain(t.Context()))
+		promise.Of(err).Fatalf(t, "after deletion: %v\n%s", err, h.Explain(t.Context()))
 	}
 	t.Logf("deleted %d machines and %d resources in %s, %d kills so far", out.Machines, out.Resources, time.Since(started).Round(100*time.Millisecond),
 		h.Kills())

@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -189,7 +190,7 @@ func stands(h *harness.Harness) string {
 func changedSettings(t *testing.T, h *harness.Harness) {
 	t.Helper()
 	if err := h.CheckComplete(t.Context()); err != nil {
-		t.Error(err)
+		promise.Of(err).Errorf(t, "%v", err)
 	}
 	admitted, err := h.Admitted(t.Context())
 	if err != nil || !strings.Contains(admitted, harness.NewOffice) || strings.Contains(admitted, harness.FormerOffice) {
@@ -201,7 +202,7 @@ func changedSettings(t *testing.T, h *harness.Harness) {
 	}
 	for _, name := range []string{"former", "gone"} {
 		if _, err := api.CoreV1().ConfigMaps(metav1.NamespaceDefault).Get(t.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-			t.Errorf("the object %s, which only the former spec has: %v", name, err)
+			promise.NoLeak.If(err == nil).Errorf(t, "the object %s, which only the former spec has: %v", name, err)
 		}
 	}
 	wantHooked(t, api, "second")
@@ -242,7 +243,7 @@ func rebootedOnce(t *testing.T, h *harness.Harness, before harness.State) {
 	}
 	q, err := quorum.Fetch(t.Context(), h.CloudURL)
 	if err != nil || len(q.Clusters) != 1 || !q.Clusters[0].Intact() {
-		t.Fatalf("the quorum: %+v, %v", q, err)
+		promise.Quorum.If(slices.ContainsFunc(q.Clusters, quorum.Cluster.Harmed)).Fatalf(t, "the quorum: %+v, %v", q, err)
 	}
 	reboots := map[string]int{}
 	for _, a := range q.Clusters[0].Absences {

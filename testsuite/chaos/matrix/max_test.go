@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -48,10 +49,10 @@ func TestKillMatrixBeyondMax(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(stack.Births{Created: 1 + len(all), Deleted: len(all), Peak: 1}, births); diff != "" {
-		t.Errorf("machines of the group (-want +got):\n%s", diff)
+		promise.NoSurplus.If(births.Peak > 1 || births.Created > 1+len(all)).Errorf(t, "machines of the group (-want +got):\n%s", diff)
 	}
 	if err := h.CheckComplete(t.Context()); err != nil {
-		t.Errorf("%v\n%s", err, h.Explain(t.Context()))
+		promise.Of(err).Errorf(t, "%v\n%s", err, h.Explain(t.Context()))
 	}
 	h.MustDelete(t)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // rollbackRows are the activities of a rollback: those that delete, and those that prove
@@ -51,7 +52,7 @@ func refused(t *testing.T, h *harness.Harness) {
 		t.Fatalf("provision: %v, want a failure for quota\n%s", err, h.Explain(t.Context()))
 	}
 	if left := errors.Join(h.CheckEmpty(t.Context()), h.CheckNoWorkflows(t.Context())); left != nil {
-		t.Fatalf("after the failure %v: %v\n%s", err, left, h.Explain(t.Context()))
+		promise.Of(left).Fatalf(t, "after the failure %v: %v\n%s", err, left, h.Explain(t.Context()))
 	}
 	t.Logf("failed and undone in %s, %d kills so far: %v", time.Since(started).Round(100*time.Millisecond), h.Kills(), err)
 }

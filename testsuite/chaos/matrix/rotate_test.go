@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -55,7 +56,7 @@ func TestKillMatrixRotate(t *testing.T) {
 		t.Errorf("%+v", out)
 	}
 	if err := h.CheckNodes(t.Context()); err != nil {
-		t.Errorf("after the rotation: %v\n%s", err, h.Explain(t.Context()))
+		promise.Of(err).Errorf(t, "after the rotation: %v\n%s", err, h.Explain(t.Context()))
 	}
 	t.Logf("%s in %s, %d workers killed", out.Message, time.Since(started).Round(time.Second), h.Kills()-kills)
 

@@ -6,6 +6,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // TestLateCreateWithOtherFlavor has a machine created after the timeout of the request, while
@@ -28,11 +29,11 @@ func TestLateCreateWithOtherFlavor(t *testing.T) {
 	h.MustProvision(t)
 	launches, err := h.Launches(t.Context())
 	if err != nil || len(launches) != h.Spec.Spec.ControlPlane.Replicas+1 {
-		t.Errorf("machines were made by these names: %v, %v", launches, err)
+		promise.NoDuplicate.If(len(launches) > h.Spec.Spec.ControlPlane.Replicas+1).Errorf(t, "machines were made by these names: %v, %v", launches, err)
 	}
 	for name, n := range launches {
 		if n != 1 {
-			t.Errorf("%s was made %d times", name, n)
+			promise.NoDuplicate.Errorf(t, "%s was made %d times", name, n)
 		}
 	}
 	h.MustDelete(t)

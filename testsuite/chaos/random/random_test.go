@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -108,7 +109,7 @@ func runSeed(t *testing.T, seed uint64) {
 	tookDelete := time.Since(started).Round(100 * time.Millisecond)
 	stopFaults(t, h)
 	if err := errors.Join(h.CheckEmpty(t.Context()), h.CheckNoWorkflows(t.Context()), h.CheckNoDuplicates(t.Context())); err != nil {
-		t.Fatalf("after deletion: %v\n%s", err, h.Explain(t.Context()))
+		promise.Of(err).Fatalf(t, "after deletion: %v\n%s", err, h.Explain(t.Context()))
 	}
 	faulty, total := faultyRequests(t, h)
 	t.Logf("seed %d: %s in %s, deleted in %s; %d of %d requests with faults (%s), %d workers killed; created twice for a moment: %s",
@@ -127,7 +128,7 @@ func provisionWithFaults(ctx context.Context, t *testing.T, h *harness.Harness, 
 	stopFaults(t, h)
 	if failure == nil {
 		if err := h.CheckComplete(t.Context()); err != nil {
-			t.Fatalf("after provisioning: %v\n%s", err, h.Explain(t.Context()))
+			promise.Of(err).Fatalf(t, "after provisioning: %v\n%s", err, h.Explain(t.Context()))
 		}
 		return "provisioned", took
 	}
@@ -135,7 +136,8 @@ func provisionWithFaults(ctx context.Context, t *testing.T, h *harness.Harness, 
 		t.Fatalf("provision: %v\n%s", failure, h.Explain(t.Context()))
 	}
 	if err := h.CheckEmpty(t.Context()); err != nil {
-		t.Fatalf("after a failure (%v) that should have been undone: %v\n%s", failure, err, h.Explain(t.Context()))
+		ended := !errors.Is(failure, harness.ErrStuck)
+		promise.Of(err).If(ended).Fatalf(t, "after a failure (%v) that should have been undone: %v\n%s", failure, err, h.Explain(t.Context()))
 	}
 	return "refused and undone", took
 }

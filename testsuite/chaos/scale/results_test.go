@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -239,7 +240,7 @@ func (rec *record) resultOf(c *call, ids []string) (*result, error) {
 	case len(ids) == 0:
 		return nil, nil
 	case len(ids) > 1:
-		return nil, fmt.Errorf("one call became %v", ids)
+		return nil, promise.NoDuplicate.Broken("one call became %v", ids)
 	case rec.results[ids[0]] == nil:
 		return nil, fmt.Errorf("request %s is stored and has no result", ids[0])
 	}
@@ -282,7 +283,7 @@ func (rec *record) once() error {
 	var errs []error
 	for id, r := range rec.results {
 		if r.first != r.last && r.last.Message != "cancelled" {
-			errs = append(errs, fmt.Errorf("%s took effect twice: %+v, then %+v", id, r.first, r.last))
+			errs = append(errs, promise.NoDuplicate.Broken("%s took effect twice: %+v, then %+v", id, r.first, r.last))
 		}
 	}
 	return errors.Join(errs...)

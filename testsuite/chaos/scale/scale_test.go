@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -128,7 +129,7 @@ func TestNeverLost(t *testing.T) {
 		t.Fatalf("delete: %v\n%s", err, h.Explain(t.Context()))
 	}
 	if err := errors.Join(h.CheckEmpty(t.Context()), h.CheckNoWorkflows(t.Context())); err != nil {
-		t.Errorf("after deletion: %v", err)
+		promise.Of(err).Errorf(t, "after deletion: %v", err)
 	}
 }
 
@@ -144,7 +145,7 @@ func checkRequests(ctx context.Context, t *testing.T, h *harness.Harness, ca *au
 	var fates tally
 	target, chain := rec.chain()
 	if err := errors.Join(chain, rec.once(), rec.autoscaler(ca.calls, &fates), rec.people(asked)); err != nil {
-		t.Errorf("requests: %v", err)
+		promise.Of(err).Errorf(t, "requests: %v", err)
 	}
 	if target != g.Target {
 		t.Errorf("the acknowledged requests make a target of %d, the group's is %d", target, g.Target)
@@ -200,14 +201,14 @@ func machines(t *testing.T, h *harness.Harness, g api.GroupStatus) int {
 		}
 		have++
 		if !wanted[h.Home.ProviderID(v)] {
-			t.Errorf("machine %s %s is no member of the group", v.Name, v.ID)
+			promise.NoLeak.Errorf(t, "machine %s %s is no member of the group", v.Name, v.ID)
 		}
 	}
 	if have != g.Target {
-		t.Errorf("%d machines, target %d", have, g.Target)
+		promise.NoSurplus.If(have > g.Target).Errorf(t, "%d machines, target %d", have, g.Target)
 	}
 	if err := errors.Join(h.CheckNodes(t.Context()), h.CheckNoDuplicates(t.Context())); err != nil {
-		t.Error(err)
+		promise.Of(err).Errorf(t, "%v", err)
 	}
 	launches, err := h.Launches(t.Context())
 	if err != nil {
@@ -220,7 +221,7 @@ func machines(t *testing.T, h *harness.Harness, g api.GroupStatus) int {
 		}
 		made++
 		if n != 1 {
-			t.Errorf("%s was made %d times", name, n)
+			promise.NoDuplicate.Errorf(t, "%s was made %d times", name, n)
 		}
 	}
 	return made

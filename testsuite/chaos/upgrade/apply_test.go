@@ -20,6 +20,7 @@ import (
 	rolls "github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -57,7 +58,7 @@ func (s *upgrading) applyFiles(t *testing.T, seed uint64, dice *rand.Rand) {
 		enough := s.watchBudget(ctx)
 		s.run(ctx, t, st)
 		if err := enough(); err != nil {
-			t.Errorf("seed %d: %v", seed, err)
+			promise.Budget.Errorf(t, "seed %d: %v", seed, err)
 		}
 	}
 	var again api.ApplyResult

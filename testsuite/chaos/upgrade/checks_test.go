@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	rolls "github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -64,17 +65,17 @@ const settleTimeout = 100 * time.Second
 // leader before its upgrade. One further change is allowed.
 func checkQuorum(r quorum.Report, needed int) error {
 	var wrong []error
-	say := func(format string, args ...any) { wrong = append(wrong, fmt.Errorf(format, args...)) }
+	say := func(p promise.Promise, format string, args ...any) { wrong = append(wrong, p.Broken(format, args...)) }
 	alive := 0
 	for _, c := range r.Clusters {
 		if c.Now.Members > 0 {
 			alive++
 		}
 		for _, l := range c.Losses {
-			say("the quorum was lost at %s: %s", l.Since.Format(time.StampMilli), l.Cause)
+			say(promise.Quorum, "the quorum was lost at %s: %s", l.Since.Format(time.StampMilli), l.Cause)
 		}
 		if c.LeastMargin < 0 && len(c.Losses) == 0 {
-			say("the quorum was lost by %d", -c.LeastMargin)
+			say(promise.Quorum, "the quorum was lost by %d", -c.LeastMargin)
 		}
 		for i, a := range c.Absences {
 			for j, b := range c.Absences {
@@ -82,19 +83,20 @@ func checkQuorum(r quorum.Report, needed int) error {
 					continue
 				}
 				if b.Sent {
-					say("%s was taken out while %s was out", a.Member, b.Member)
+					say(promise.Quorum, "%s was taken out while %s was out", a.Member, b.Member)
 				} else if e := eventAt(c, a.Since); e.Healthy < e.Voters {
-					say("%s was taken out while %s was out (%s) and %d of %d voters were healthy", a.Member, b.Member, b.Cause, e.Healthy, e.Voters)
+					say(promise.Quorum,
+						"%s was taken out while %s was out (%s) and %d of %d voters were healthy", a.Member, b.Member, b.Cause, e.Healthy, e.Voters)
 				}
 			}
 		}
 		forced := forcedLeaders(c)
 		if most := needed + 2*forced + 1; c.LeaderChanges > most {
-			say("%d leaders followed each other, %d of them forced: at most %d were expected", c.LeaderChanges, forced, most)
+			say(promise.None, "%d leaders followed each other, %d of them forced: at most %d were expected", c.LeaderChanges, forced, most)
 		}
 	}
 	if alive != 1 {
-		say("there are %d etcd clusters", alive)
+		say(promise.Quorum, "there are %d etcd clusters", alive)
 	}
 	if len(wrong) > 0 {
 		wrong = append(wrong, fmt.Errorf("events of etcd:%s", eventText(r)))

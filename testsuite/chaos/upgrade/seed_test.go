@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -184,7 +185,7 @@ func (s *upgrading) run(ctx context.Context, t *testing.T, st *faultSchedule) {
 		t.Errorf("seed %d: %d runs ended in the middle and should have been blocked", st.seed, res.middle)
 	}
 	if err != nil {
-		t.Fatalf("seed %d: %v\n%s", st.seed, err, s.Explain(t.Context()))
+		promise.Of(err).Fatalf(t, "seed %d: %v\n%s", st.seed, err, s.Explain(t.Context()))
 	}
 }
 

@@ -81,6 +81,9 @@ type Event struct {
 	Sample
 }
 
+// Harmed says whether the quorum was lost, or a machine was sent away while another one was away.
+func (c Cluster) Harmed() bool { return len(c.Losses) > 0 || c.SentWhileAway > 0 }
+
 // Intact says whether the quorum was never lost, no two machines were away at once, and the
 // leader changed only by request.
 func (c Cluster) Intact() bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // broken is the cluster of TestStatusNamesRemedies.
@@ -46,7 +47,7 @@ func TestStatusNamesRemedies(t *testing.T) {
 		untilOpen(s, r, gone+" is no member of etcd", true)
 		typed(s, do)
 		if planes := s.NodesOf(broken, cluster.ControlPlaneGroup); len(planes) != 3 || slices.Contains(planes, gone) {
-			t.Errorf("the control planes are %v", planes)
+			promise.NoSurplus.If(len(planes) > 3).Errorf(t, "the control planes are %v", planes)
 		}
 		untilNothingIsTold(s)
 		untilOpen(s, r, gone+" is no member of etcd", false)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // TestChangeByFile changes the groups, credentials, objects and administrators of a running cluster by its file, with
@@ -85,7 +86,7 @@ func groupsInTheFile(s *e2e.System, spec cluster.Cluster) cluster.Cluster {
 	}
 	s.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is removed"}, "upgrade", changed, "-f", file, "--yes")
 	if n := s.NodesOf(changed, "db"); len(n) != 0 {
-		s.T.Errorf("of the removed group there are %v", n)
+		promise.NoLeak.Errorf(s.T, "of the removed group there are %v", n)
 	}
 	s.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, general: 1})
 	s.WantNodes(changed, 2)

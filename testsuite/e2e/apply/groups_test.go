@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -77,7 +78,7 @@ func groupRemoved(e *e2e.Edited) {
 	run := e.Begin(e.Command()...)
 	e.UntilBlocked(changed, "remove group db", node, "held")
 	if got := e.NodesOf(changed, "db"); !slices.Equal(got, []string{node}) {
-		e.T.Errorf("while a budget forbids evictions the group has %v", got)
+		promise.Budget.Errorf(e.T, "while a budget forbids evictions the group has %v", got)
 	}
 	e.Lift(changed, "held")
 	e.Ichor(e2e.OK, nil, "resume", changed)
@@ -86,7 +87,7 @@ func groupRemoved(e *e2e.Edited) {
 	e.Remove(changed, "held")
 	for _, r := range e.Account().Resources {
 		if r.Tags[cluster.TagGroup] == "db" {
-			e.T.Errorf("of the removed group there is %s", r)
+			promise.NoLeak.Errorf(e.T, "of the removed group there is %s", r)
 		}
 	}
 	e.WantNodes(changed, 3)
@@ -134,7 +135,7 @@ func anotherFlavor(e *e2e.Edited) {
 	e.Apply([]string{"spec.nodeGroups[general].flavor is ", "replaces 5 machines", "5 nodes were upgraded"}, "--max-unavailable", "3")
 	w.Stop()
 	if w.Least < 5 {
-		e.T.Errorf("only %d of 5 nodes were usable all the time", w.Least)
+		promise.Budget.Errorf(e.T, "only %d of 5 nodes were usable all the time", w.Least)
 	}
 	e.WantMachines(5, old)
 	e.WantNothingToDo()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // secretsAndManifests adds a Secret and a manifest to a cluster, and removes them again.
@@ -44,7 +45,7 @@ func secretsAndManifests(s *e2e.System, spec cluster.Cluster) {
 	}
 	s.Ichor(e2e.OK, []string{"1 object of former manifests deleted", "deleted: ConfigMap default/extra"}, "apply", "-f", file, "--yes", "--prune")
 	if exists() {
-		s.T.Error("the object is still there")
+		promise.NoLeak.Errorf(s.T, "the object is still there")
 	}
 	if _, err := api.Secrets("default").Get(s.T.Context(), "extra", metav1.GetOptions{}); err != nil {
 		s.T.Errorf("the Secret: %v", err)

@@ -3,6 +3,7 @@ package apply
 import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // maxBelowSize gives a group a max below its size, first with ichor upgrade, which keeps the machines.
@@ -18,7 +19,7 @@ func maxBelowSize(s *e2e.System, spec cluster.Cluster) {
 	s.Ichor(e2e.OK, []string{field + " ", "drains and deletes 2 machines", "was reduced from 4 to 2 machines"}, "apply", "-f", file, "--yes")
 	s.WantNodes(changed, 3)
 	if n := s.NodesOf(changed, general); len(n) != 2 {
-		s.T.Errorf("the machines are %v", n)
+		promise.NoSurplus.If(len(n) > 2).Errorf(s.T, "the machines are %v", n)
 	}
 	s.Ichor(e2e.OK, []string{"nothing was changed"}, "apply", "-f", file, "--yes")
 	s.Ichor(e2e.OK, nil, "apply", "-f", s.Write(spec), "--yes")

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/etcdsim"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -116,7 +117,7 @@ func TestDamagedBackups(t *testing.T) {
 		t.Errorf("the record has changed: it is %s, control planes (-before +after):\n%s", after.Phase, diff)
 	}
 	if now, err := s.Births(t.Context(), name+"-"); err != nil || now.Created != made.Created {
-		t.Errorf("%d machines were made, %v", now.Created-made.Created, err)
+		promise.NoDuplicate.If(err == nil).Errorf(t, "%d machines were made, %v", now.Created-made.Created, err)
 	}
 	spoil(s, newest.Key, func(b []byte) []byte { return b[:len(b)/2] })
 	s.Ichor(e2e.Invalid, []string{newest.Key, "latest is an older one"}, "restore", name, "--yes", "--snapshot", "latest")

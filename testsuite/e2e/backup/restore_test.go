@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -52,7 +53,7 @@ func TestRestore(t *testing.T) {
 
 	after := s.NodesOf(name, cluster.ControlPlaneGroup)
 	if len(after) != 3 || slices.ContainsFunc(after, func(n string) bool { return slices.Contains(before, n) }) {
-		t.Fatalf("control planes before %v, now %v", before, after)
+		promise.NoSurplus.If(len(after) > 3).Fatalf(t, "control planes before %v, now %v", before, after)
 	}
 	s.WantPlanes(name, after)
 	maps = s.Kube(name).CoreV1().ConfigMaps(metav1.NamespaceDefault)

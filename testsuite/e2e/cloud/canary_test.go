@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/canary"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -252,7 +253,7 @@ func failures(s *e2e.System, set *canary.Set) {
 	c.Spec.Manifests[0].Source = cluster.Source{Inline: "not-a-canary-but-a-body"}
 	r := s.TemporalStart(cluster.LifecycleID("by-tool"), s.Write(c))
 	if err := s.RunError(e2e.StartedRun(s.T, r)); err == nil || strings.Contains(err.Error(), "not-a-canary") {
-		s.T.Errorf("an inline body sent by temporal: %v", err)
+		promise.Secret.If(err != nil).Errorf(s.T, "an inline body sent by temporal: %v", err)
 	}
 }
 
@@ -264,7 +265,7 @@ func wantSilence(s *e2e.System, set *canary.Set, o canary.TemporalOptions, when 
 		s.T.Fatal(err)
 	}
 	if err := report.Err(); err != nil {
-		s.T.Errorf("%s: %v", when, err)
+		promise.Secret.If(len(report.Findings) > 0).Errorf(s.T, "%s: %v", when, err)
 	}
 	// The store is encrypted. Specs and secrets that this test wrote are outside it.
 	logs := 0
@@ -275,7 +276,7 @@ func wantSilence(s *e2e.System, set *canary.Set, o canary.TemporalOptions, when 
 		}
 		logs += len(body)
 		if err := canary.Error(set.Scan(name+".log", body)); err != nil {
-			s.T.Errorf("%s: %v", when, err)
+			promise.Secret.Errorf(s.T, "%s: %v", when, err)
 		}
 	}
 	files, found, err := set.ScanDir(filepath.Join(s.Dir(), "store"), nil)
@@ -283,7 +284,7 @@ func wantSilence(s *e2e.System, set *canary.Set, o canary.TemporalOptions, when 
 		s.T.Errorf("%d files in the store: %v", files, err)
 	}
 	if err := canary.Error(found); err != nil {
-		s.T.Errorf("%s: the store: %v", when, err)
+		promise.Secret.Errorf(s.T, "%s: the store: %v", when, err)
 	}
 	s.T.Logf("%s: %d secrets; %d runs, %d events, %d answers, %d schedules, %d bytes of logs, %d files of the store",
 		when, len(set.Names()), report.Workflows, report.Events, report.Answers, report.Schedules, logs, files)

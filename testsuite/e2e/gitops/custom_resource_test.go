@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // objects are the custom resources in a cluster called admin, whose API is a real kube-apiserver.
@@ -201,7 +202,7 @@ func TestCustomResource(t *testing.T) {
 	s.ClearFaults()
 	o.ready("demo", "Applied")
 	if n := o.MachinesOf("demo"); len(n) != 2 {
-		t.Errorf("the cluster has the machines %v, want 2", n)
+		promise.NoDuplicate.If(len(n) > 2).Errorf(t, "the cluster has the machines %v, want 2", n)
 	}
 	if got, want := o.events("demo"), []string{"Applied", "Applying"}; !slices.Equal(got, want) {
 		t.Errorf("the events are %v, want %v", got, want)
@@ -234,7 +235,7 @@ func (o *objects) removedGroup(c cluster.Cluster) {
 	o.cluster(without, map[string]any{"ichor.dev/remove-groups": group})
 	o.ready("demo", "Applied")
 	if n := o.NodesOf("demo", group); len(n) != 0 {
-		o.T.Errorf("of the removed group there are %v", n)
+		promise.NoLeak.Errorf(o.T, "of the removed group there are %v", n)
 	}
 }
 
@@ -258,11 +259,11 @@ func (o *objects) deleted(c cluster.Cluster) {
 	o.cluster(c, map[string]any{"ichor.dev/delete-cluster": "demo"})
 	o.ready("demo", "Applied")
 	if after := o.MachinesOf("demo"); len(after) != len(before) {
-		o.T.Errorf("there were %v, and are %v", before, after)
+		promise.NoDuplicate.If(len(after) > len(before)).Errorf(o.T, "there were %v, and are %v", before, after)
 	}
 	o.wait("the finalizer is set", "demo", func(is *kube.ClusterObject) bool { return is != nil && len(is.Finalizers) == 1 })
 	remove()
 	if left := o.MachinesOf("demo"); len(left) != 0 {
-		o.T.Errorf("of the deleted cluster there are %v", left)
+		promise.NoLeak.Errorf(o.T, "of the deleted cluster there are %v", left)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -183,7 +184,7 @@ func TestGit(t *testing.T) {
 	f.shows(first, "success", all...)
 	machines := len(s.Account().Machines())
 	if machines != 4 {
-		t.Errorf("%d machines, want 4:\n%s", machines, s.Account())
+		promise.NoDuplicate.If(machines > 4).Errorf(t, "%d machines, want 4:\n%s", machines, s.Account())
 	}
 
 	t.Run("one-bad-file", func(t *testing.T) { f.on(t).badFile(specs) })
@@ -372,6 +373,6 @@ func (f *fleet) removedGroup(c cluster.Cluster) {
 	f.follows(commit, cluster.FollowApplied, "one")
 	f.shows(commit, "success", "one")
 	if n := f.NodesOf("one", group); len(n) != 0 {
-		f.T.Errorf("of the removed group there are %v", n)
+		promise.NoLeak.Errorf(f.T, "of the removed group there are %v", n)
 	}
 }

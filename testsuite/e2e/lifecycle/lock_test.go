@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -27,7 +28,8 @@ func TestTwoProvisionsAtOnce(t *testing.T) {
 		t.Errorf("the refusal does not name the run: %s\nruns: %s", loser, history)
 	}
 	if a := s.Account(); len(a.Machines()) != 2 || len(a.Kind(stack.LoadBalancers)) != 1 || len(a.Kind(stack.Images)) != 1 {
-		t.Errorf("want 2 machines, 1 load balancer, 1 image: %s", a)
+		twice := len(a.Machines()) > 2 || len(a.Kind(stack.LoadBalancers)) > 1 || len(a.Kind(stack.Images)) > 1
+		promise.NoDuplicate.If(twice).Errorf(t, "want 2 machines, 1 load balancer, 1 image: %s", a)
 	}
 	s.Ichor(e2e.OK, nil, "delete", "--yes", "twice")
 	s.WantEmpty()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -124,7 +125,7 @@ func refusedInline(s *e2e.System, tool string, start func(s *e2e.System, id, inp
 		if err == nil || !strings.Contains(err.Error(), "type: Invalid") || !strings.Contains(err.Error(), field) {
 			s.T.Errorf("an inline body at %s: %v", field, err)
 		} else if strings.Contains(err.Error(), value) {
-			s.T.Errorf("the error repeats the inline body at %s: %v", field, err)
+			promise.Secret.Errorf(s.T, "the error repeats the inline body at %s: %v", field, err)
 		}
 	}
 }

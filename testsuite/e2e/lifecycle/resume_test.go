@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -22,7 +23,7 @@ func TestCredentialsThatStopWorking(t *testing.T) {
 	})
 	s.Ichor(e2e.OK, []string{"Blocked:", "load balancer", "ichor resume blocked"}, "status", "blocked")
 	if a := s.Account(); len(a.Kind(stack.Networks)) != 1 || len(a.Kind(stack.LoadBalancers)) != 0 {
-		t.Errorf("a blocked run keeps the resources that it created, and no others: %s", a)
+		promise.NoDuplicate.If(len(a.Kind(stack.Networks)) > 1).Errorf(t, "a blocked run keeps the resources that it created, and no others: %s", a)
 	}
 	if s.ClearFaults() == 0 {
 		t.Error("no request was refused")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -19,14 +20,14 @@ func TestSharedImage(t *testing.T) {
 	s.CheckResult(<-second, e2e.OK, nil, "provision two")
 	images := s.Account().Kind(stack.Images)
 	if len(images) != 1 {
-		t.Fatalf("two clusters that began at once made the images %v", images)
+		promise.NoDuplicate.If(len(images) > 1).Fatalf(t, "two clusters that began at once made the images %v", images)
 	}
 
 	s.Ichor(e2e.OK, nil, "delete", "--yes", "one")
 	wantImage(s, images[0])
 	for _, r := range s.Account().Resources {
 		if strings.HasPrefix(r.Name, "one-") || r.Name == "one" || r.Tags[cluster.TagClusterName] == "one" {
-			t.Errorf("left of the first cluster: %s", r)
+			promise.NoLeak.Errorf(t, "left of the first cluster: %s", r)
 		}
 	}
 	s.WantNodes("two", 2)
@@ -43,6 +44,6 @@ func TestSharedImage(t *testing.T) {
 func wantImage(s *e2e.System, want stack.Resource) {
 	s.T.Helper()
 	if got := s.Account().Kind(stack.Images); len(got) != 1 || got[0].ID != want.ID {
-		s.T.Errorf("images %v, want %v", got, want)
+		promise.NoDuplicate.If(len(got) > 1).Errorf(s.T, "images %v, want %v", got, want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -29,7 +30,7 @@ func TestRepairsAControlPlane(t *testing.T) {
 	})
 	planes := s.NodesOf(repaired, cluster.ControlPlaneGroup)
 	if len(planes) != 3 || slices.Contains(planes, lost) {
-		t.Errorf("the control planes are %v, without a repair of %s", planes, lost)
+		promise.NoSurplus.If(len(planes) > 3).Errorf(t, "the control planes are %v, without a repair of %s", planes, lost)
 	}
 	s.WantPlanes(repaired, planes)
 	s.Ichor(e2e.OK, nil, "delete", "--yes", repaired)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -177,7 +178,8 @@ func wantGroup(s *e2e.System, target int) {
 		}
 	}
 	if g.Target != target || ready != target || len(machines) != target {
-		s.T.Errorf("target %d, ready %d, machines %d; want %d of each: %+v", g.Target, ready, len(machines), target, g.Members)
+		promise.NoSurplus.If(len(machines) > target).Errorf(s.T,
+			"target %d, ready %d, machines %d; want %d of each: %+v", g.Target, ready, len(machines), target, g.Members)
 	}
 }
 
@@ -200,7 +202,7 @@ func downWithBudget(s *e2e.System) {
 		return len(leaving) == 2
 	})
 	if got := len(machines(s)); got != 4 {
-		s.T.Errorf("%d machines while the budget holds all pods, want 4", got)
+		promise.Budget.If(got < 4).Errorf(s.T, "%d machines while the budget holds all pods, want 4", got)
 	}
 	for name := range leaving {
 		n, err := kube.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
@@ -214,7 +216,7 @@ func downWithBudget(s *e2e.System) {
 	s.WantNodes(scaled, 3)
 	for name := range leaving {
 		if _, err := kube.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err == nil {
-			s.T.Errorf("the Node object of %s is still there", name)
+			promise.NoLeak.Errorf(s.T, "the Node object of %s is still there", name)
 		}
 	}
 	s.Remove(scaled, "held")
@@ -330,7 +332,7 @@ func foreignMachines(s *e2e.System) {
 	})
 	s.Ichor(e2e.OK, []string{"Unknown machine"}, "group", group)
 	if machines := machines(s); !has(original.ID) || len(machines) != 3 {
-		s.T.Errorf("machines %v; want the two members and the unknown one", machines)
+		promise.NoSurplus.If(len(machines) > 3).Errorf(s.T, "machines %v; want the two members and the unknown one", machines)
 	}
 	s.ByHand(scaled, scaled+"-worker-zzzzz", stack.Delete)
 	s.Until("the unknown one is forgotten", func() bool { return len(groupStatus(s).Unknown) == 0 && len(machines(s)) == 2 })

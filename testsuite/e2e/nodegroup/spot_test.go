@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -56,12 +57,16 @@ func TestSpotInterruption(t *testing.T) {
 	wantSpot(s)
 	after := inventory(s)
 	if diff := cmp.Diff(before, after); diff != "" {
-		t.Errorf("resources by kind, before and after (-before +after):\n%s", diff)
+		more := false
+		for kind, n := range after {
+			more = more || n > before[kind]
+		}
+		promise.NoSurplus.If(more).Errorf(t, "resources by kind, before and after (-before +after):\n%s", diff)
 	}
 	s.Ichor(e2e.OK, []string{`Cluster "scale" is deleted`, "3 machines"}, "delete", "--yes", scaled)
 	s.WantEmpty()
 	if n := births(s); n != 7 {
-		t.Errorf("%d machines were ever made; want 3, and one for each that was taken back", n)
+		promise.NoDuplicate.If(n > 7).Errorf(t, "%d machines were ever made; want 3, and one for each that was taken back", n)
 	}
 }
 
@@ -96,7 +101,7 @@ func takeBack(s *e2e.System, zone string, what stack.Action) {
 	wantGroup(s, 2)
 	s.WantNodes(scaled, 3)
 	if n := births(s) - made; n != 1 {
-		s.T.Errorf("%d machines were made for one", n)
+		promise.NoDuplicate.If(n > 1).Errorf(s.T, "%d machines were made for one", n)
 	}
 	for id := range others {
 		if _, ok := machines(s)[id]; !ok {

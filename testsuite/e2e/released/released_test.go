@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -154,7 +155,7 @@ func releasedGroupRemoved(e *e2e.Edited) {
 	e.Apply([]string{"spec.nodeGroups[general] is removed"})
 	for _, r := range e.Account().Resources {
 		if r.Tags[cluster.TagGroup] == "general" || strings.HasPrefix(r.Name, changed+"-general-") {
-			e.T.Errorf("of the removed group there is %s", r)
+			promise.NoLeak.Errorf(e.T, "of the removed group there is %s", r)
 		}
 	}
 	e.WantNodes(changed, nodes)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -27,7 +28,7 @@ func TestLifeByApply(t *testing.T) {
 		before := s.MachinesOf(name)
 		s.Ichor(e2e.OK, []string{"nothing was changed"}, "apply", "-f", file)
 		if after := s.MachinesOf(name); !slices.Equal(names(after), names(before)) {
-			t.Errorf("%s: machines %v, before %v", why, names(after), names(before))
+			promise.NoDuplicate.If(len(after) > len(before)).Errorf(t, "%s: machines %v, before %v", why, names(after), names(before))
 		}
 	}
 
@@ -55,7 +56,7 @@ func TestLifeByApply(t *testing.T) {
 	machines := names(s.MachinesOf(name))
 	s.Ichor(e2e.OK, []string{"groups that did not run were started again: db"}, "apply", "-f", file)
 	if now := names(s.MachinesOf(name)); !slices.Equal(now, machines) {
-		t.Errorf("machines %v, before %v", now, machines)
+		promise.NoSurplus.If(len(now) > len(machines)).Errorf(t, "machines %v, before %v", now, machines)
 	}
 
 	// Plans answer while an upgrade waits, and are not in its way.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // TestLifeOfACluster runs the commands of the tutorial, and checks Kubernetes and the
@@ -49,7 +50,7 @@ func TestLifeOfACluster(t *testing.T) {
 		before := s.Account()
 		s.Ichor(e2e.OK, []string{"already ready", "nothing was changed"}, "provision", "-f", file)
 		if after := s.Account(); after.String() != before.String() {
-			t.Errorf("the account has changed; before: %s\nafter: %s", before, after)
+			promise.NoDuplicate.If(after.Count > before.Count).Errorf(t, "the account has changed; before: %s\nafter: %s", before, after)
 		}
 	})
 	t.Run("another spec", func(t *testing.T) {
@@ -59,7 +60,7 @@ func TestLifeOfACluster(t *testing.T) {
 		other.Spec.ControlPlane.Replicas = 5
 		s.Ichor(e2e.Conflict, []string{"life", "spec"}, "provision", "-f", s.Write(other))
 		if after := s.Account(); after.String() != before.String() {
-			t.Errorf("the account has changed; before: %s\nafter: %s", before, after)
+			promise.NoDuplicate.If(after.Count > before.Count).Errorf(t, "the account has changed; before: %s\nafter: %s", before, after)
 		}
 		s.WantReady("life", groups)
 	})

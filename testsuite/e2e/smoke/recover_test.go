@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
 // TestRecover loses the machines of a cluster but for one that is newer than the backup, Temporal with its database, and the worker. One
@@ -44,7 +45,7 @@ func TestRecover(t *testing.T) {
 	s.Ichor(e2e.OK, []string{"is back: 2 nodes"}, "recover", name, "--yes")
 	wantRecovered(s, name, before)
 	if now := s.NodesOf(name, "general"); len(left) != 1 || !slices.Equal(now, left) {
-		t.Errorf("the worker nodes are %v, want the one that was left, %v", now, left)
+		promise.NoSurplus.If(len(now) > len(left)).Errorf(t, "the worker nodes are %v, want the one that was left, %v", now, left)
 	}
 
 	s.Ichor(e2e.OK, nil, "delete", name, "--yes")
@@ -67,7 +68,7 @@ func wantRecovered(s *e2e.System, name string, lost []string) {
 	s.T.Helper()
 	if now := s.NodesOf(name, cluster.ControlPlaneGroup); len(now) != len(lost) ||
 		slices.ContainsFunc(now, func(n string) bool { return slices.Contains(lost, n) }) {
-		s.T.Errorf("control planes before %v, now %v", lost, now)
+		promise.NoSurplus.If(len(now) > len(lost)).Errorf(s.T, "control planes before %v, now %v", lost, now)
 	}
 	maps := s.Kube(name).CoreV1().ConfigMaps("default")
 	if _, err := maps.Get(s.T.Context(), "kept", metav1.GetOptions{}); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -172,7 +173,7 @@ func (u *upgrades) lostReboot() {
 		u.T.Errorf("%s waits for a budget and is not cordoned", n.Name)
 	}
 	if now := u.AllBoots(upgraded)[u.workers[0]]; len(now) != len(before[u.workers[0]]) {
-		u.T.Errorf("%s was rebooted while a budget forbade evictions: %q", u.workers[0], now)
+		promise.Budget.Errorf(u.T, "%s was rebooted while a budget forbade evictions: %q", u.workers[0], now)
 	}
 	u.Ichor(e2e.OK, []string{"paused"}, "pause", upgraded)
 	u.Ichor(e2e.Conflict, []string{"paused already"}, "pause", upgraded)
@@ -201,7 +202,7 @@ func (u *upgrades) silentRollback() {
 	run := u.BeginUpgrade(upgraded, api.UpgradeInput{UpgradeChange: change(1), Strategy: careful()})
 	st := u.UntilBlocked(upgraded, u.workers[0], "old slot")
 	if got := stateOf(st, u.workers[1]); got != plan.RolloutPending {
-		u.T.Errorf("%s is %s although the node before fell back", u.workers[1], got)
+		promise.Budget.Errorf(u.T, "%s is %s although the node before fell back", u.workers[1], got)
 	}
 	u.WantReleased(upgraded)
 	u.Ichor(e2e.OK, nil, "resume", upgraded)
@@ -229,7 +230,7 @@ func (u *upgrades) installerFails() {
 	} {
 		st := u.UntilBlocked(upgraded, append(next.texts, u.workers[0])...)
 		if got := stateOf(st, u.workers[1]); got != plan.RolloutPending {
-			u.T.Errorf("%s is %s although the installer of the node before failed", u.workers[1], got)
+			promise.Budget.Errorf(u.T, "%s is %s although the installer of the node before failed", u.workers[1], got)
 		}
 		u.WantReleased(upgraded)
 		breakNode(u.System, upgraded, u.workers[0], next.faults)

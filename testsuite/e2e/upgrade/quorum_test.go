@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -219,8 +220,8 @@ func wantQuorum(s *e2e.System) {
 		s.T.Fatalf("the record of the quorum: %+v, %v", r, err)
 	}
 	for _, c := range r.Clusters {
-		if len(c.Losses) > 0 || c.SentWhileAway > 0 {
-			s.T.Errorf("etcd of %s: %+v", c.Name, c)
+		if c.Harmed() {
+			promise.Quorum.Errorf(s.T, "etcd of %s: %+v", c.Name, c)
 		}
 	}
 }
