@@ -47,32 +47,35 @@ func TestBackupCluster(t *testing.T) {
 			var without []string
 			var keys []string
 			pruned := false
-			env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
-				register := func(name string, f any) { env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name}) }
-				register("TakeBackup", func(_ context.Context, in activities.TakeBackupInput) (activities.TakeBackupResult, error) {
-					if in.Ref != w.record.Ref || in.At.IsZero() || in.Scheduled != tc.scheduled {
-						t.Errorf("asked for %+v", in)
-					}
-					without = in.Without
-					key := "backups/" + in.At.Format("05.000")
-					keys = append(keys, key)
-					return activities.TakeBackupResult{
-						Backup: cluster.StoredBackup{Key: key, Bytes: 1025}, Node: "demo-cp-" + string(rune('1'+len(in.Without))), Skipped: tc.skipped,
-					}, nil
+			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+				env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
+					register := func(name string, f any) { env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name}) }
+					register("TakeBackup", func(_ context.Context, in activities.TakeBackupInput) (activities.TakeBackupResult, error) {
+						if in.Ref != w.record.Ref || in.At.IsZero() || in.Scheduled != tc.scheduled {
+							t.Errorf("asked for %+v", in)
+						}
+						without = in.Without
+						key := "backups/" + in.At.Format("05.000")
+						keys = append(keys, key)
+						return activities.TakeBackupResult{
+							Backup: cluster.StoredBackup{Key: key, Bytes: 1025}, Node: "demo-cp-" + string(rune('1'+len(in.Without))), Skipped: tc.skipped,
+						}, nil
+					})
+					register("CheckBackup", func(_ context.Context, in activities.CheckBackupInput) (activities.CheckBackupResult, error) {
+						proof := &cluster.BackupProof{EtcdSnapshot: cluster.EtcdSnapshot{Keys: 7}}
+						if len(without) < tc.damaged {
+							proof.Damage = "a page is missing"
+						}
+						return activities.CheckBackupResult{Backup: cluster.StoredBackup{Key: in.Key, Bytes: 1025, Proof: proof}}, nil
+					})
+					register("PruneBackups", func(context.Context, activities.PruneBackupsInput) (activities.PruneBackupsResult, error) {
+						pruned = true
+						return activities.PruneBackupsResult{Removed: 1}, nil
+					})
 				})
-				register("CheckBackup", func(_ context.Context, in activities.CheckBackupInput) (activities.CheckBackupResult, error) {
-					proof := &cluster.BackupProof{EtcdSnapshot: cluster.EtcdSnapshot{Keys: 7}}
-					if len(without) < tc.damaged {
-						proof.Damage = "a page is missing"
-					}
-					return activities.CheckBackupResult{Backup: cluster.StoredBackup{Key: in.Key, Bytes: 1025, Proof: proof}}, nil
-				})
-				register("PruneBackups", func(context.Context, activities.PruneBackupsInput) (activities.PruneBackupsResult, error) {
-					pruned = true
-					return activities.PruneBackupsResult{Removed: 1}, nil
-				})
+				env.ExecuteWorkflow(backup.BackupCluster, api.BackupInput{Cluster: "demo", Scheduled: tc.scheduled})
+				return env
 			})
-			env.ExecuteWorkflow(backup.BackupCluster, api.BackupInput{Cluster: "demo", Scheduled: tc.scheduled})
 			out, err := came[api.BackupResult](t, env)
 			if runbook.KindOf(err) != tc.want || !strings.Contains(out.Message, tc.says) || pruned != tc.pruned {
 				t.Errorf("%v, %+v, pruned %v", err, out, pruned)
@@ -106,32 +109,35 @@ func TestFailedBackupsArePublished(t *testing.T) {
 			w := listening()
 			provisionDemo(t, w, nil)
 			w.change(func() { w.published = nil })
-			env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
-				register := func(name string, f any) { env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name}) }
-				register("TakeBackup", func(context.Context, activities.TakeBackupInput) (activities.TakeBackupResult, error) {
-					if tc.fails {
-						return activities.TakeBackupResult{}, activities.ApplicationError(fault.New(fault.Invalid, "", "no disk"))
-					}
-					return activities.TakeBackupResult{Backup: cluster.StoredBackup{Key: "one"}}, nil
+			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+				env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
+					register := func(name string, f any) { env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name}) }
+					register("TakeBackup", func(context.Context, activities.TakeBackupInput) (activities.TakeBackupResult, error) {
+						if tc.fails {
+							return activities.TakeBackupResult{}, activities.ApplicationError(fault.New(fault.Invalid, "", "no disk"))
+						}
+						return activities.TakeBackupResult{Backup: cluster.StoredBackup{Key: "one"}}, nil
+					})
+					register("CheckBackup", func(context.Context, activities.CheckBackupInput) (activities.CheckBackupResult, error) {
+						proof := &cluster.BackupProof{}
+						if tc.refused {
+							proof.Refused = "too old"
+						}
+						return activities.CheckBackupResult{Backup: cluster.StoredBackup{Key: "one", Proof: proof}}, nil
+					})
+					register("PruneBackups", func(context.Context, activities.PruneBackupsInput) (activities.PruneBackupsResult, error) {
+						return activities.PruneBackupsResult{}, nil
+					})
 				})
-				register("CheckBackup", func(context.Context, activities.CheckBackupInput) (activities.CheckBackupResult, error) {
-					proof := &cluster.BackupProof{}
-					if tc.refused {
-						proof.Refused = "too old"
-					}
-					return activities.CheckBackupResult{Backup: cluster.StoredBackup{Key: "one", Proof: proof}}, nil
-				})
-				register("PruneBackups", func(context.Context, activities.PruneBackupsInput) (activities.PruneBackupsResult, error) {
-					return activities.PruneBackupsResult{}, nil
-				})
+				if tc.before {
+					env.SetLastError(errors.New("no control plane answers"))
+				}
+				if tc.wasRefused {
+					env.SetLastCompletionResult(api.BackupResult{Backup: cluster.StoredBackup{Proof: &cluster.BackupProof{Refused: "too old"}}})
+				}
+				env.ExecuteWorkflow(api.TypeBackupCluster, api.BackupInput{Cluster: "demo", Scheduled: tc.scheduled})
+				return env
 			})
-			if tc.before {
-				env.SetLastError(errors.New("no control plane answers"))
-			}
-			if tc.wasRefused {
-				env.SetLastCompletionResult(api.BackupResult{Backup: cluster.StoredBackup{Proof: &cluster.BackupProof{Refused: "too old"}}})
-			}
-			env.ExecuteWorkflow(api.TypeBackupCluster, api.BackupInput{Cluster: "demo", Scheduled: tc.scheduled})
 			if _, err := came[api.BackupResult](t, env); (err != nil) != tc.fails {
 				t.Fatal(err)
 			}
@@ -157,15 +163,18 @@ func TestStoppedBackupsArePublished(t *testing.T) {
 	in := groupInput(1)
 	in.Group, in.Role = cluster.ControlPlaneGroup, cluster.RoleControlPlane
 	w.rev, w.record = 1, recordWith(in)
-	env := newEnv(t, w, cluster.GroupID("demo", in.Group))
-	set := func(when time.Duration, stopped *cluster.StoppedBackups) {
-		env.RegisterDelayedCallback(func() { w.change(func() { w.unbacked = stopped }) }, when)
-	}
-	at := time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
-	set(5*time.Hour, &cluster.StoppedBackups{Last: at, Paused: "paused: too large"})
-	set(15*time.Hour, nil)
-	env.RegisterDelayedCallback(func() { end(demoRef)(env) }, 20*time.Hour)
-	env.ExecuteWorkflow(api.TypeScaleNodeGroup, in)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.GroupID("demo", in.Group))
+		set := func(when time.Duration, stopped *cluster.StoppedBackups) {
+			env.RegisterDelayedCallback(func() { w.change(func() { w.unbacked = stopped }) }, when)
+		}
+		at := time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
+		set(5*time.Hour, &cluster.StoppedBackups{Last: at, Paused: "paused: too large"})
+		set(15*time.Hour, nil)
+		env.RegisterDelayedCallback(func() { end(demoRef)(env) }, 20*time.Hour)
+		env.ExecuteWorkflow(api.TypeScaleNodeGroup, in)
+		return env
+	})
 	if err := env.GetWorkflowError(); err != nil {
 		t.Fatal(err)
 	}

@@ -90,20 +90,24 @@ func TestDeleteAfterTheEndOfAllGroupsProvesAbsenceOnce(t *testing.T) {
 	ref := w.record.Ref
 	var mu sync.Mutex // groups are told at the same time
 	ended := map[string]bool{}
-	env := newEnv(t, w, cluster.LifecycleID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
-		env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalEnd, mock.Anything).Return(func(_, id, _, _ string, _ any) error {
-			mu.Lock()
-			defer mu.Unlock()
-			if ended[id] {
-				return &temporal.UnknownExternalWorkflowExecutionError{}
-			}
-			ended[id] = true
-			report := api.GroupReport{Cluster: ref, Group: runbook.GroupOf(id), Full: true, Ended: true}
-			env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, report) }, 0)
-			return nil
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.LifecycleID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
+			env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalEnd, mock.Anything).Return(
+				func(_, id, _, _ string, _ any) error {
+					mu.Lock()
+					defer mu.Unlock()
+					if ended[id] {
+						return &temporal.UnknownExternalWorkflowExecutionError{}
+					}
+					ended[id] = true
+					report := api.GroupReport{Cluster: ref, Group: runbook.GroupOf(id), Full: true, Ended: true}
+					env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, report) }, 0)
+					return nil
+				})
 		})
+		env.ExecuteWorkflow(lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"})
+		return env
 	})
-	env.ExecuteWorkflow(lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"})
 	if err := env.GetWorkflowError(); err != nil || !late || len(w.resources) > 0 {
 		t.Fatalf("%v, late %v, left %v", err, late, w.resources)
 	}
@@ -183,20 +187,23 @@ func TestRefusedCredentialsBlockUntilResume(t *testing.T) {
 			return nil, nil
 		}
 	})
-	env := newEnv(t, w, cluster.LifecycleID("demo"))
-	env.RegisterDelayedCallback(func() {
-		v, err := env.QueryWorkflow(api.QueryProgress)
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		var p api.Progress
-		if err := v.Get(&p); err != nil || !strings.Contains(p.Blocked, "token revoked") || !strings.Contains(p.Blocked, api.SignalResume) {
-			t.Errorf("blocked: %q, %v", p.Blocked, err)
-		}
-		env.SignalWorkflow(api.SignalResume, nil)
-	}, time.Hour)
-	env.ExecuteWorkflow(lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"})
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.LifecycleID("demo"))
+		env.RegisterDelayedCallback(func() {
+			v, err := env.QueryWorkflow(api.QueryProgress)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			var p api.Progress
+			if err := v.Get(&p); err != nil || !strings.Contains(p.Blocked, "token revoked") || !strings.Contains(p.Blocked, api.SignalResume) {
+				t.Errorf("blocked: %q, %v", p.Blocked, err)
+			}
+			env.SignalWorkflow(api.SignalResume, nil)
+		}, time.Hour)
+		env.ExecuteWorkflow(lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"})
+		return env
+	})
 	if err := env.GetWorkflowError(); err != nil {
 		t.Fatal(err)
 	}

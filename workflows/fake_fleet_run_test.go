@@ -50,47 +50,50 @@ func (f *fakeFleet) run(t *testing.T, in api.UpgradeInput, acts map[time.Duratio
 // runFleet runs a workflow that changes the fleet, with acts at given times, and returns its outcome.
 func runFleet[Out any](t *testing.T, f *fakeFleet, id string, fn, in any, acts map[time.Duration]act) (Out, error) {
 	t.Helper()
-	var suite testsuite.WorkflowTestSuite
-	env := suite.NewTestWorkflowEnvironment()
-	env.SetTestTimeout(time.Minute)
-	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
-	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue})
-	env.RegisterWorkflow(apply.ApplyCluster)
-	env.RegisterWorkflow(upgrade.PlanCluster)
-	env.RegisterWorkflow(upgrade.RollingUpgrade)
-	env.RegisterWorkflow(upgrade.UpgradeNode)
-	env.RegisterWorkflow(image.HoldImage)
-	f.register(env)
-	env.OnWorkflow(image.HoldImage, mock.Anything, mock.Anything).Return(api.ImageResult{ID: "image-new"}, nil).Maybe()
-	env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalAsk, mock.Anything).Return(
-		func(_, id, _, _ string, _ any) error {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			r := f.members(runbook.GroupOf(id))
-			env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, r) }, 0)
-			return nil
-		})
-	env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalConfigure, mock.Anything).Return(
-		func(_, id, _, _ string, arg any) error {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			if req, ok := arg.(api.ConfigureRequest); ok {
-				f.tell(runbook.GroupOf(id), req.Input)
-			}
-			return nil
-		}).Maybe()
-	f.settles(env)
-	f.applies(env)
-	if f.more != nil {
-		f.more(env)
-	}
-	for change, v := range f.versions {
-		env.OnGetVersion(change, workflow.DefaultVersion, workflow.Version(1)).Return(v).Maybe()
-	}
-	for at, do := range acts {
-		env.RegisterDelayedCallback(func() { do(env) }, at)
-	}
-	env.ExecuteWorkflow(fn, in)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		var suite testsuite.WorkflowTestSuite
+		env := suite.NewTestWorkflowEnvironment()
+		env.SetTestTimeout(time.Minute)
+		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+		env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue})
+		env.RegisterWorkflow(apply.ApplyCluster)
+		env.RegisterWorkflow(upgrade.PlanCluster)
+		env.RegisterWorkflow(upgrade.RollingUpgrade)
+		env.RegisterWorkflow(upgrade.UpgradeNode)
+		env.RegisterWorkflow(image.HoldImage)
+		f.register(env)
+		env.OnWorkflow(image.HoldImage, mock.Anything, mock.Anything).Return(api.ImageResult{ID: "image-new"}, nil).Maybe()
+		env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalAsk, mock.Anything).Return(
+			func(_, id, _, _ string, _ any) error {
+				f.mu.Lock()
+				defer f.mu.Unlock()
+				r := f.members(runbook.GroupOf(id))
+				env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, r) }, 0)
+				return nil
+			})
+		env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalConfigure, mock.Anything).Return(
+			func(_, id, _, _ string, arg any) error {
+				f.mu.Lock()
+				defer f.mu.Unlock()
+				if req, ok := arg.(api.ConfigureRequest); ok {
+					f.tell(runbook.GroupOf(id), req.Input)
+				}
+				return nil
+			}).Maybe()
+		f.settles(env)
+		f.applies(env)
+		if f.more != nil {
+			f.more(env)
+		}
+		for change, v := range f.versions {
+			env.OnGetVersion(change, workflow.DefaultVersion, workflow.Version(1)).Return(v).Maybe()
+		}
+		for at, do := range acts {
+			env.RegisterDelayedCallback(func() { do(env) }, at)
+		}
+		env.ExecuteWorkflow(fn, in)
+		return env
+	})
 	out, err := came[Out](t, env)
 	f.wantReleased(t)
 	if f.worst > 1 {

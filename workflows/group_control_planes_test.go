@@ -31,77 +31,80 @@ func TestGroupAddsAndDeletesControlPlanes(t *testing.T) {
 	in := groupInput(1)
 	in.Group, in.Role, in.Zones = cluster.ControlPlaneGroup, cluster.RoleControlPlane, []string{"z1", "z2", "z3"}
 	var first, added string
-	env := newEnv(t, w, cluster.GroupID("demo", in.Group))
-	ask := func(name, id string, in any, want fault.Kind, check func(string)) {
-		update(env, t, name, id, in, func(r activities.ReplaceResult, err error) {
-			if runbook.KindOf(err) != want {
-				t.Errorf("%s %s: %v, want %q", name, id, err, want)
-			}
-			if check != nil {
-				check(r.By)
-			}
-		})
-	}
-	join := func(key, zone string) activities.JoinInput {
-		return activities.JoinInput{Ref: demoRef, Key: key, Zone: zone}
-	}
-	leave := func(id string, out bool) activities.LeaveInput {
-		return activities.LeaveInput{Ref: demoRef, Machine: id, Out: out}
-	}
-	for when, f := range map[time.Duration]func(){
-		1 * time.Hour: func() {
-			first = status(t, env).Members[0].ID
-			ask(api.UpdateLeave, "the last", leave(first, true), fault.Unsafe, nil)
-			ask(api.UpdateJoin, "no key", join("", ""), fault.Invalid, nil)
-			ask(api.UpdateJoin, "a", join("run-0", "z3"), "", func(by string) { added = by })
-			ask(api.UpdateJoin, "b", join("run-0", "z3"), "", func(by string) {
-				if by != added || by == "" {
-					t.Errorf("a repeated request added %q to %q", by, added)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.GroupID("demo", in.Group))
+		ask := func(name, id string, in any, want fault.Kind, check func(string)) {
+			update(env, t, name, id, in, func(r activities.ReplaceResult, err error) {
+				if runbook.KindOf(err) != want {
+					t.Errorf("%s %s: %v, want %q", name, id, err, want)
+				}
+				if check != nil {
+					check(r.By)
 				}
 			})
-		},
-		2 * time.Hour: func() {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
-			i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Name == added })
-			if s.Target != 2 || i < 0 || w.asked[len(w.asked)-1].Zone != "z3" {
-				t.Errorf("%+v, machines %+v", s, w.asked)
-			}
-			ask(api.UpdateJoin, "known", join(first, ""), "", nil)
-			ask(api.UpdateLeave, "in etcd", leave(first, false), fault.Unsafe, nil)
-			ask(api.UpdateLeave, "unknown", leave("xxxxx", true), fault.NotFound, nil)
-			ask(api.UpdateLeave, "out", leave(first, true), "", nil)
-			ask(api.UpdateLeave, "again", leave(first, true), "", nil)
-		},
-		3 * time.Hour: func() {
-			if s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1}); s.Members[0].Name != added {
-				t.Errorf("%+v, want %s", s.Members, added)
-			}
-			soldOut = true
-			ask(api.UpdateJoin, "c", join("run-1", "z1"), "", nil)
-		},
-		5 * time.Hour: func() {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
-			if s.Failure == nil || s.Failure.Kind != fault.Capacity {
-				t.Errorf("failure %+v", s.Failure)
-			}
-			soldOut = false
-			ask(api.UpdateJoin, "d", join("run-1", "z1"), "", nil)
-		},
-		7 * time.Hour: func() {
-			if s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2}); s.Failure != nil {
-				t.Errorf("still failing: %+v", s.Failure)
-			}
-			env.SignalWorkflow(api.SignalPause, api.ScaleRequest{RequestID: "p", Reason: "night"})
-		},
-		8 * time.Hour: func() {
-			ask(api.UpdateJoin, "paused", join("run-2", ""), fault.Conflict, nil)
-			ask(api.UpdateLeave, "paused too", leave(status(t, env).Members[0].ID, true), fault.Conflict, nil)
-			end(demoRef)(env)
-		},
-	} {
-		env.RegisterDelayedCallback(f, when)
-	}
-	env.ExecuteWorkflow(nodegroup.ScaleNodeGroup, in)
+		}
+		join := func(key, zone string) activities.JoinInput {
+			return activities.JoinInput{Ref: demoRef, Key: key, Zone: zone}
+		}
+		leave := func(id string, out bool) activities.LeaveInput {
+			return activities.LeaveInput{Ref: demoRef, Machine: id, Out: out}
+		}
+		for when, f := range map[time.Duration]func(){
+			1 * time.Hour: func() {
+				first = status(t, env).Members[0].ID
+				ask(api.UpdateLeave, "the last", leave(first, true), fault.Unsafe, nil)
+				ask(api.UpdateJoin, "no key", join("", ""), fault.Invalid, nil)
+				ask(api.UpdateJoin, "a", join("run-0", "z3"), "", func(by string) { added = by })
+				ask(api.UpdateJoin, "b", join("run-0", "z3"), "", func(by string) {
+					if by != added || by == "" {
+						t.Errorf("a repeated request added %q to %q", by, added)
+					}
+				})
+			},
+			2 * time.Hour: func() {
+				s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
+				i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Name == added })
+				if s.Target != 2 || i < 0 || w.asked[len(w.asked)-1].Zone != "z3" {
+					t.Errorf("%+v, machines %+v", s, w.asked)
+				}
+				ask(api.UpdateJoin, "known", join(first, ""), "", nil)
+				ask(api.UpdateLeave, "in etcd", leave(first, false), fault.Unsafe, nil)
+				ask(api.UpdateLeave, "unknown", leave("xxxxx", true), fault.NotFound, nil)
+				ask(api.UpdateLeave, "out", leave(first, true), "", nil)
+				ask(api.UpdateLeave, "again", leave(first, true), "", nil)
+			},
+			3 * time.Hour: func() {
+				if s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1}); s.Members[0].Name != added {
+					t.Errorf("%+v, want %s", s.Members, added)
+				}
+				soldOut = true
+				ask(api.UpdateJoin, "c", join("run-1", "z1"), "", nil)
+			},
+			5 * time.Hour: func() {
+				s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
+				if s.Failure == nil || s.Failure.Kind != fault.Capacity {
+					t.Errorf("failure %+v", s.Failure)
+				}
+				soldOut = false
+				ask(api.UpdateJoin, "d", join("run-1", "z1"), "", nil)
+			},
+			7 * time.Hour: func() {
+				if s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2}); s.Failure != nil {
+					t.Errorf("still failing: %+v", s.Failure)
+				}
+				env.SignalWorkflow(api.SignalPause, api.ScaleRequest{RequestID: "p", Reason: "night"})
+			},
+			8 * time.Hour: func() {
+				ask(api.UpdateJoin, "paused", join("run-2", ""), fault.Conflict, nil)
+				ask(api.UpdateLeave, "paused too", leave(status(t, env).Members[0].ID, true), fault.Conflict, nil)
+				end(demoRef)(env)
+			},
+		} {
+			env.RegisterDelayedCallback(f, when)
+		}
+		env.ExecuteWorkflow(nodegroup.ScaleNodeGroup, in)
+		return env
+	})
 	if err := env.GetWorkflowError(); err != nil {
 		t.Fatal(err)
 	}

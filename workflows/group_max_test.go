@@ -269,7 +269,7 @@ func replacingBeyondMax(in api.GroupInput, second api.MemberPhase) *api.GroupSta
 	member := func(id string, slot int, phase api.MemberPhase) *api.Member {
 		m := &api.Member{Beyond: phase == api.MemberFailed}
 		m.ID, m.Name, m.Slot, m.Phase = id, "demo-worker-"+id, slot, phase
-		m.Group, m.Role, m.Origin, m.Accepted = in.Group, in.Role, api.OriginPerson, time.Now().AddDate(1, 0, 0)
+		m.Group, m.Role, m.Origin, m.Accepted = in.Group, in.Role, api.OriginPerson, simulatedStart.AddDate(1, 0, 0)
 		return m
 	}
 	replaced, other, surge := member("aaaaa", 0, api.MemberFailed), member("bbbbb", 1, second), member("ccccc", 2, api.MemberWanted)

@@ -45,15 +45,18 @@ func runGroup(t *testing.T, w *fakeWorld, in api.GroupInput, at map[time.Duratio
 	if in.Standalone == nil { // only clusters of Ichor have a record
 		w.rev, w.record = 1, recordWith(in)
 	}
-	env := newEnv(t, w, cluster.GroupID("demo", in.Group))
-	if w.mocks != nil {
-		w.mocks(env)
-	}
 	happened := 0
-	for when, f := range at {
-		env.RegisterDelayedCallback(func() { happened++; f(env) }, when)
-	}
-	env.ExecuteWorkflow(nodegroup.ScaleNodeGroup, in)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.GroupID("demo", in.Group))
+		if w.mocks != nil {
+			w.mocks(env)
+		}
+		for when, f := range at {
+			env.RegisterDelayedCallback(func() { happened++; f(env) }, when)
+		}
+		env.ExecuteWorkflow(nodegroup.ScaleNodeGroup, in)
+		return env
+	})
 	if err := env.GetWorkflowError(); err != nil {
 		t.Fatal(err)
 	}

@@ -138,20 +138,15 @@ func TestSpreadTogether(t *testing.T) {
 	}{{true, members}, {false, 2}} {
 		t.Run(fmt.Sprint(tc.together), func(t *testing.T) {
 			w := newFakeWorld()
-			under, most, closed := 0, 0, false
-			full := make(chan struct{})
+			under, most := 0, 0
 			w.inject = func(op string, _ int) (error, error) {
 				if op != "create machine" {
 					return nil, nil
 				}
 				under++
-				if most = max(most, under); under == tc.want && !closed {
-					closed = true
-					close(full)
-				}
+				most = max(most, under)
 				w.mu.Unlock()                     // the caller holds it
-				<-full                            // blocks until the test times out if there are fewer
-				time.Sleep(20 * time.Millisecond) // time for one create too many
+				time.Sleep(20 * time.Millisecond) // ends when no other create can begin
 				w.mu.Lock()
 				under--
 				return nil, nil

@@ -6,6 +6,7 @@ import (
 
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/converter"
+	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/google/go-cmp/cmp"
@@ -32,15 +33,18 @@ func TestImagesAreBuiltBeforeTheyAreImported(t *testing.T) {
 			w := newFakeWorld()
 			w.images = tc.have
 			spec := cloud.ImageSpec{Name: "talos", URL: "https://factory.example/image"}
-			env := newEnv(t, w, cluster.ImageID("fake", "acct", spec.Name))
-			env.OnGetVersion("build-image-first", workflow.DefaultVersion, workflow.Version(1)).Return(tc.version)
 			var calls []string
-			env.SetOnActivityStartedListener(func(info *activity.Info, _ context.Context, _ converter.EncodedValues) {
-				calls = append(calls, info.ActivityType.Name)
-			})
-			env.ExecuteWorkflow(image.HoldImage, api.ImageInput{
-				Cloud: cluster.Cloud{Provider: "fake"}, Account: "acct", User: demoRef, Image: spec,
-				CloudContext: api.CloudContext{Account: "acct", Capabilities: fakeProvider{}.Capabilities()},
+			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+				env := newEnv(t, w, cluster.ImageID("fake", "acct", spec.Name))
+				env.OnGetVersion("build-image-first", workflow.DefaultVersion, workflow.Version(1)).Return(tc.version)
+				env.SetOnActivityStartedListener(func(info *activity.Info, _ context.Context, _ converter.EncodedValues) {
+					calls = append(calls, info.ActivityType.Name)
+				})
+				env.ExecuteWorkflow(image.HoldImage, api.ImageInput{
+					Cloud: cluster.Cloud{Provider: "fake"}, Account: "acct", User: demoRef, Image: spec,
+					CloudContext: api.CloudContext{Account: "acct", Capabilities: fakeProvider{}.Capabilities()},
+				})
+				return env
 			})
 			if err := env.GetWorkflowError(); err != nil {
 				t.Fatal(err)

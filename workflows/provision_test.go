@@ -69,11 +69,14 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 // run executes one workflow in the test environment under its proper id.
 func run(t *testing.T, w *fakeWorld, id string, fn any, in any, during func(*testsuite.TestWorkflowEnvironment)) *testsuite.TestWorkflowEnvironment {
 	t.Helper()
-	env := newEnv(t, w, id)
-	if during != nil {
-		during(env)
-	}
-	env.ExecuteWorkflow(fn, in)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, id)
+		if during != nil {
+			during(env)
+		}
+		env.ExecuteWorkflow(fn, in)
+		return env
+	})
 	if !env.IsWorkflowCompleted() {
 		t.Fatal("the workflow did not end")
 	}

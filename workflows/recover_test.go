@@ -96,9 +96,12 @@ func (l *leftWorker) recover(t *testing.T, more ...func(*testsuite.TestWorkflowE
 			env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name})
 		}
 	}
-	env := newEnv(t, l.fakeWorld, cluster.LifecycleID("demo"), append(more, register)...)
-	slowWatch(l.fakeWorld)(env)
-	env.ExecuteWorkflow(lifecycle.RecoverCluster, api.RecoverInput{Cluster: "demo", Key: "one"})
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, l.fakeWorld, cluster.LifecycleID("demo"), append(more, register)...)
+		slowWatch(l.fakeWorld)(env)
+		env.ExecuteWorkflow(lifecycle.RecoverCluster, api.RecoverInput{Cluster: "demo", Key: "one"})
+		return env
+	})
 	return came[api.RecoverResult](t, env)
 }
 

@@ -111,28 +111,31 @@ func (s *sickNode) PublishNotices(_ context.Context, u plan.NoticesUpdate) error
 // run runs RepairNodes until it ends or a day has passed, and returns its result.
 func (s *sickNode) run(t *testing.T) (api.RepairNodesResult, error) {
 	t.Helper()
-	var suite testsuite.WorkflowTestSuite
-	env := suite.NewTestWorkflowEnvironment()
-	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
-	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.RepairID("demo"), TaskQueue: api.TaskQueue})
-	env.SetTestTimeout(time.Minute)
-	env.RegisterWorkflowWithOptions(runbook.Announcing(repair.RepairNodes), workflow.RegisterOptions{Name: api.TypeRepairNodes})
-	env.RegisterWorkflowWithOptions(repair.ReplaceNode, workflow.RegisterOptions{Name: api.TypeReplaceNode})
-	for name, f := range map[string]any{
-		"FindUnreadyNodes": s.FindUnreadyNodes, "LeaseMember": s.LeaseMember, "ObserveNodes": s.ObserveNodes, "RebootNode": s.RebootNode,
-		"HoldNode": s.HoldNode, "ReleaseNode": s.ReleaseNode, "ReplaceMember": s.ReplaceMember, "PublishNotices": s.PublishNotices,
-	} {
-		env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name})
-	}
-	env.OnWorkflow(api.TypeReplaceNode, mock.Anything, mock.Anything).Return(
-		func(_ workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNodeResult, error) {
-			if in.Cluster != "demo" || in.Node != "demo-w-abcde" {
-				t.Errorf("replaced: %+v", in)
-			}
-			return api.ReplaceNodeResult{}, s.did("replace the control plane")
-		}).Maybe()
-	env.RegisterDelayedCallback(env.CancelWorkflow, 24*time.Hour)
-	env.ExecuteWorkflow(api.TypeRepairNodes, api.RepairNodesInput{Cluster: demoRef, Timing: activities.DefaultTiming()})
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		var suite testsuite.WorkflowTestSuite
+		env := suite.NewTestWorkflowEnvironment()
+		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+		env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.RepairID("demo"), TaskQueue: api.TaskQueue})
+		env.SetTestTimeout(time.Minute)
+		env.RegisterWorkflowWithOptions(runbook.Announcing(repair.RepairNodes), workflow.RegisterOptions{Name: api.TypeRepairNodes})
+		env.RegisterWorkflowWithOptions(repair.ReplaceNode, workflow.RegisterOptions{Name: api.TypeReplaceNode})
+		for name, f := range map[string]any{
+			"FindUnreadyNodes": s.FindUnreadyNodes, "LeaseMember": s.LeaseMember, "ObserveNodes": s.ObserveNodes, "RebootNode": s.RebootNode,
+			"HoldNode": s.HoldNode, "ReleaseNode": s.ReleaseNode, "ReplaceMember": s.ReplaceMember, "PublishNotices": s.PublishNotices,
+		} {
+			env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name})
+		}
+		env.OnWorkflow(api.TypeReplaceNode, mock.Anything, mock.Anything).Return(
+			func(_ workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNodeResult, error) {
+				if in.Cluster != "demo" || in.Node != "demo-w-abcde" {
+					t.Errorf("replaced: %+v", in)
+				}
+				return api.ReplaceNodeResult{}, s.did("replace the control plane")
+			}).Maybe()
+		env.RegisterDelayedCallback(env.CancelWorkflow, 24*time.Hour)
+		env.ExecuteWorkflow(api.TypeRepairNodes, api.RepairNodesInput{Cluster: demoRef, Timing: activities.DefaultTiming()})
+		return env
+	})
 	return came[api.RepairNodesResult](t, env)
 }
 

@@ -136,16 +136,19 @@ func (r *replacing) ListOwned(context.Context, activities.ListOwnedInput) (activ
 
 func (r *replacing) run(t *testing.T, node string) (api.ReplaceNodeResult, error) {
 	t.Helper()
-	env := repairEnv(t, r.fakeFleet, repair.ReplaceNode)
-	s := &slots{fakeFleet: r.fakeFleet}
-	for name, fn := range map[string]any{
-		"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "RemoveEtcdMember": r.RemoveEtcdMember, "ReplaceMember": r.ReplaceMember,
-		"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
-		"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned,
-	} {
-		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
-	}
-	env.ExecuteWorkflow(repair.ReplaceNode, api.ReplaceNodeInput{Cluster: "demo", Node: node})
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := repairEnv(t, r.fakeFleet, repair.ReplaceNode)
+		s := &slots{fakeFleet: r.fakeFleet}
+		for name, fn := range map[string]any{
+			"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "RemoveEtcdMember": r.RemoveEtcdMember, "ReplaceMember": r.ReplaceMember,
+			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
+			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned,
+		} {
+			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
+		}
+		env.ExecuteWorkflow(repair.ReplaceNode, api.ReplaceNodeInput{Cluster: "demo", Node: node})
+		return env
+	})
 	if !env.IsWorkflowCompleted() {
 		t.Fatal("it did not end")
 	}
@@ -270,83 +273,86 @@ func TestGroupReplacesControlPlane(t *testing.T) {
 	ask := func(env *testsuite.TestWorkflowEnvironment, id, machine string, out bool, check func(activities.ReplaceResult, error)) {
 		update(env, t, api.UpdateReplace, id, activities.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: machine, Out: out}, check)
 	}
-	env := newEnv(t, w, cluster.GroupID("demo", in.Group))
-	for when, f := range map[time.Duration]act{
-		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			old = status(t, env).Members[1]
-			ask(env, "not-out", old.ID, false, func(_ activities.ReplaceResult, err error) {
-				if runbook.KindOf(err) != fault.Unsafe {
-					t.Errorf("replaced while it is in etcd: %v", err)
-				}
-			})
-			quota = true
-			ask(env, "a", old.ID, true, func(r activities.ReplaceResult, _ error) { by = r.By })
-		},
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2, api.MemberFailed: 1})
-			if s.Target != 3 || s.Failure == nil || s.Failure.Kind != fault.Quota {
-				t.Errorf("target %d, failure %+v", s.Target, s.Failure)
-			}
-			quota = false
-			ask(env, "b", old.Name, true, func(r activities.ReplaceResult, err error) {
-				if err != nil || r.By != by || by == "" {
-					t.Errorf("asked again: %+v, %v, want %s", r, err, by)
-				}
-			})
-		},
-		3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 3})
-			if s.Target != 3 || slices.ContainsFunc(s.Members, func(m api.GroupMember) bool { return m.ID == old.ID }) {
-				t.Errorf("%+v", s)
-			}
-			ask(env, "c", old.ID, true, func(r activities.ReplaceResult, err error) {
-				if err != nil || r.By != by {
-					t.Errorf("long done: %+v, %v", r, err)
-				}
-			})
-			ask(env, "d", "xxxxx", true, func(_ activities.ReplaceResult, err error) {
-				if runbook.KindOf(err) != fault.NotFound {
-					t.Errorf("unknown: %v", err)
-				}
-			})
-		},
-		// A restored cluster keeps the old machine until it is ready.
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			kept = status(t, env).Members[0]
-			update(env, t, api.UpdateReplace, "keep", activities.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: kept.ID, Out: true, Keep: true},
-				func(r activities.ReplaceResult, err error) {
-					if by = r.By; err != nil || by == "" {
-						t.Errorf("keep: %+v, %v", r, err)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.GroupID("demo", in.Group))
+		for when, f := range map[time.Duration]act{
+			1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+				old = status(t, env).Members[1]
+				ask(env, "not-out", old.ID, false, func(_ activities.ReplaceResult, err error) {
+					if runbook.KindOf(err) != fault.Unsafe {
+						t.Errorf("replaced while it is in etcd: %v", err)
 					}
 				})
-			w.change(func() {
-				i := slices.IndexFunc(w.machines, func(m cloud.Machine) bool { return m.Ref.ID == kept.ID })
-				w.machines[i].State = cloud.MachineStopped
-			})
-		},
-		5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 4})
-			i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.ID == kept.ID })
-			if s.Target != 3 || i < 0 || !s.Members[i].Kept || s.Members[i].Counted() || !strings.Contains(s.Members[i].Note, "kept until") {
-				t.Errorf("the old machine is not kept: %+v", s)
-			}
-			ask(env, "let go", kept.ID, true, func(r activities.ReplaceResult, err error) {
-				if err != nil || r.By != by {
-					t.Errorf("let go: %+v, %v, want %s", r, err, by)
+				quota = true
+				ask(env, "a", old.ID, true, func(r activities.ReplaceResult, _ error) { by = r.By })
+			},
+			2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+				s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2, api.MemberFailed: 1})
+				if s.Target != 3 || s.Failure == nil || s.Failure.Kind != fault.Quota {
+					t.Errorf("target %d, failure %+v", s.Target, s.Failure)
 				}
-			})
-		},
-		6 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			if s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 3}); s.Target != 3 ||
-				slices.ContainsFunc(s.Members, func(m api.GroupMember) bool { return m.ID == kept.ID }) {
-				t.Errorf("it was not deleted: %+v", s)
-			}
-		},
-		7 * time.Hour: end(demoRef),
-	} {
-		env.RegisterDelayedCallback(func() { f(env) }, when)
-	}
-	env.ExecuteWorkflow(nodegroup.ScaleNodeGroup, in)
+				quota = false
+				ask(env, "b", old.Name, true, func(r activities.ReplaceResult, err error) {
+					if err != nil || r.By != by || by == "" {
+						t.Errorf("asked again: %+v, %v, want %s", r, err, by)
+					}
+				})
+			},
+			3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+				s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 3})
+				if s.Target != 3 || slices.ContainsFunc(s.Members, func(m api.GroupMember) bool { return m.ID == old.ID }) {
+					t.Errorf("%+v", s)
+				}
+				ask(env, "c", old.ID, true, func(r activities.ReplaceResult, err error) {
+					if err != nil || r.By != by {
+						t.Errorf("long done: %+v, %v", r, err)
+					}
+				})
+				ask(env, "d", "xxxxx", true, func(_ activities.ReplaceResult, err error) {
+					if runbook.KindOf(err) != fault.NotFound {
+						t.Errorf("unknown: %v", err)
+					}
+				})
+			},
+			// A restored cluster keeps the old machine until it is ready.
+			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+				kept = status(t, env).Members[0]
+				update(env, t, api.UpdateReplace, "keep", activities.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: kept.ID, Out: true, Keep: true},
+					func(r activities.ReplaceResult, err error) {
+						if by = r.By; err != nil || by == "" {
+							t.Errorf("keep: %+v, %v", r, err)
+						}
+					})
+				w.change(func() {
+					i := slices.IndexFunc(w.machines, func(m cloud.Machine) bool { return m.Ref.ID == kept.ID })
+					w.machines[i].State = cloud.MachineStopped
+				})
+			},
+			5 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+				s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 4})
+				i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.ID == kept.ID })
+				if s.Target != 3 || i < 0 || !s.Members[i].Kept || s.Members[i].Counted() || !strings.Contains(s.Members[i].Note, "kept until") {
+					t.Errorf("the old machine is not kept: %+v", s)
+				}
+				ask(env, "let go", kept.ID, true, func(r activities.ReplaceResult, err error) {
+					if err != nil || r.By != by {
+						t.Errorf("let go: %+v, %v, want %s", r, err, by)
+					}
+				})
+			},
+			6 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+				if s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 3}); s.Target != 3 ||
+					slices.ContainsFunc(s.Members, func(m api.GroupMember) bool { return m.ID == kept.ID }) {
+					t.Errorf("it was not deleted: %+v", s)
+				}
+			},
+			7 * time.Hour: end(demoRef),
+		} {
+			env.RegisterDelayedCallback(func() { f(env) }, when)
+		}
+		env.ExecuteWorkflow(nodegroup.ScaleNodeGroup, in)
+		return env
+	})
 	if err := env.GetWorkflowError(); err != nil {
 		t.Fatal(err)
 	}

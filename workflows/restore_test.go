@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -82,17 +83,20 @@ func (r *restoring) WaitKubernetesAPI(context.Context, activities.WaitAPIInput) 
 
 func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 	t.Helper()
-	env := repairEnv(t, r.fakeFleet, repair.RestoreCluster)
-	s := &slots{fakeFleet: r.fakeFleet}
-	for name, fn := range map[string]any{
-		"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "ReplaceMember": r.ReplaceMember, "ProveEtcdLost": r.ProveEtcdLost,
-		"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
-		"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "RestoreEtcd": r.RestoreEtcd, "StopControlPlanes": r.StopControlPlanes,
-		"WaitKubernetesAPI": r.WaitKubernetesAPI, "CheckSnapshot": r.CheckSnapshot, "ObserveNodes": r.ObserveNodes,
-	} {
-		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
-	}
-	env.ExecuteWorkflow(repair.RestoreCluster, api.RestoreInput{Cluster: "demo", Snapshot: activities.SnapshotResult{Key: key}})
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := repairEnv(t, r.fakeFleet, repair.RestoreCluster)
+		s := &slots{fakeFleet: r.fakeFleet}
+		for name, fn := range map[string]any{
+			"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "ReplaceMember": r.ReplaceMember, "ProveEtcdLost": r.ProveEtcdLost,
+			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
+			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "RestoreEtcd": r.RestoreEtcd, "StopControlPlanes": r.StopControlPlanes,
+			"WaitKubernetesAPI": r.WaitKubernetesAPI, "CheckSnapshot": r.CheckSnapshot, "ObserveNodes": r.ObserveNodes,
+		} {
+			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
+		}
+		env.ExecuteWorkflow(repair.RestoreCluster, api.RestoreInput{Cluster: "demo", Snapshot: activities.SnapshotResult{Key: key}})
+		return env
+	})
 	if !env.IsWorkflowCompleted() {
 		t.Fatal("it did not end")
 	}

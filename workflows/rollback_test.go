@@ -75,18 +75,21 @@ func (s *slots) WaitBooted(_ context.Context, in activities.WaitBootedInput) (pl
 
 func (s *slots) run(t *testing.T, in api.RollbackInput, acts map[time.Duration]act) (api.RollbackResult, error) {
 	t.Helper()
-	env := repairEnv(t, s.fakeFleet, repair.RollbackNode)
-	env.RegisterWorkflow(upgrade.UpgradeNode)
-	for name, fn := range map[string]any{
-		"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "RollbackNode": s.RollbackNode, "WaitBooted": s.WaitBooted,
-		"WaitEtcdGate": s.WaitEtcdGate,
-	} {
-		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
-	}
-	for at, do := range acts {
-		env.RegisterDelayedCallback(func() { do(env) }, at)
-	}
-	env.ExecuteWorkflow(repair.RollbackNode, in)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := repairEnv(t, s.fakeFleet, repair.RollbackNode)
+		env.RegisterWorkflow(upgrade.UpgradeNode)
+		for name, fn := range map[string]any{
+			"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "RollbackNode": s.RollbackNode, "WaitBooted": s.WaitBooted,
+			"WaitEtcdGate": s.WaitEtcdGate,
+		} {
+			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
+		}
+		for at, do := range acts {
+			env.RegisterDelayedCallback(func() { do(env) }, at)
+		}
+		env.ExecuteWorkflow(repair.RollbackNode, in)
+		return env
+	})
 	out, err := came[api.RollbackResult](t, env)
 	s.wantReleased(t)
 	return out, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -176,30 +177,33 @@ func (r *rotating) PublishNotices(_ context.Context, u plan.NoticesUpdate) error
 func (r *rotating) run(t *testing.T, in api.RotateInput) (api.RotateResult, error) {
 	t.Helper()
 	announcing := runbook.Announcing(rotate.RotateSecrets)
-	env := repairEnv(t, r.fakeFleet, announcing)
-	s := &slots{fakeFleet: r.fakeFleet}
-	for name, fn := range map[string]any{
-		"OpenAccount": s.OpenAccount, "PlanRotation": r.PlanRotation, "BeginRotation": r.BeginRotation, "AdvanceRotation": r.AdvanceRotation,
-		"FinishRotation": r.FinishRotation, "ApplyMachineConfig": r.ApplyMachineConfig, "ProveRotation": r.ProveRotation,
-		"RestartClients": r.RestartClients, "RenewTokens": r.RenewTokens, "EncryptSecrets": r.EncryptSecrets, "StoreSnapshot": r.StoreSnapshot,
-		"TakeBackup": r.TakeBackup, "CheckBackup": r.CheckBackup,
-		"ReadGroup": r.ReadGroup, "PublishNotices": r.PublishNotices,
-	} {
-		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
-	}
-	in.Cluster = "demo"
-	began := env.Now()
-	if r.stuck {
-		env.RegisterDelayedCallback(func() {
-			r.mu.Lock()
-			r.stuck = false
-			r.mu.Unlock()
-			env.SignalWorkflow(api.SignalResume, nil)
-		}, 12*time.Hour)
-	}
-	r.until = began.Add(time.Hour)
-	env.ExecuteWorkflow(announcing, in)
-	r.took = env.Now().Sub(began)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := repairEnv(t, r.fakeFleet, announcing)
+		s := &slots{fakeFleet: r.fakeFleet}
+		for name, fn := range map[string]any{
+			"OpenAccount": s.OpenAccount, "PlanRotation": r.PlanRotation, "BeginRotation": r.BeginRotation, "AdvanceRotation": r.AdvanceRotation,
+			"FinishRotation": r.FinishRotation, "ApplyMachineConfig": r.ApplyMachineConfig, "ProveRotation": r.ProveRotation,
+			"RestartClients": r.RestartClients, "RenewTokens": r.RenewTokens, "EncryptSecrets": r.EncryptSecrets, "StoreSnapshot": r.StoreSnapshot,
+			"TakeBackup": r.TakeBackup, "CheckBackup": r.CheckBackup,
+			"ReadGroup": r.ReadGroup, "PublishNotices": r.PublishNotices,
+		} {
+			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
+		}
+		in.Cluster = "demo"
+		began := env.Now()
+		if r.stuck {
+			env.RegisterDelayedCallback(func() {
+				r.mu.Lock()
+				r.stuck = false
+				r.mu.Unlock()
+				env.SignalWorkflow(api.SignalResume, nil)
+			}, 12*time.Hour)
+		}
+		r.until = began.Add(time.Hour)
+		env.ExecuteWorkflow(announcing, in)
+		r.took = env.Now().Sub(began)
+		return env
+	})
 	return came[api.RotateResult](t, env)
 }
 

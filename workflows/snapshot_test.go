@@ -37,15 +37,18 @@ func TestSnapshotCluster(t *testing.T) {
 			provisionDemo(t, w, nil)
 			w.change(func() { w.record.Phase = tc.phase })
 			stored := 0
-			env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
-				env.RegisterActivityWithOptions(func(_ context.Context, in activities.StoreSnapshotInput) (activities.StoreSnapshotResult, error) {
-					if stored++; in.Ref != w.record.Ref || in.At.IsZero() || in.Scheduled != tc.scheduled {
-						t.Errorf("asked for %+v", in)
-					}
-					return activities.StoreSnapshotResult{Snapshot: activities.SnapshotResult{Key: "etcd/one", Bytes: 1025}, Node: "demo-cp-1"}, nil
-				}, activity.RegisterOptions{Name: "StoreSnapshot"})
+			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+				env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
+					env.RegisterActivityWithOptions(func(_ context.Context, in activities.StoreSnapshotInput) (activities.StoreSnapshotResult, error) {
+						if stored++; in.Ref != w.record.Ref || in.At.IsZero() || in.Scheduled != tc.scheduled {
+							t.Errorf("asked for %+v", in)
+						}
+						return activities.StoreSnapshotResult{Snapshot: activities.SnapshotResult{Key: "etcd/one", Bytes: 1025}, Node: "demo-cp-1"}, nil
+					}, activity.RegisterOptions{Name: "StoreSnapshot"})
+				})
+				env.ExecuteWorkflow(snapshot.SnapshotCluster, api.SnapshotClusterInput{Cluster: "demo", Scheduled: tc.scheduled})
+				return env
 			})
-			env.ExecuteWorkflow(snapshot.SnapshotCluster, api.SnapshotClusterInput{Cluster: "demo", Scheduled: tc.scheduled})
 			out, err := came[api.SnapshotClusterResult](t, env)
 			if runbook.KindOf(err) != tc.want || !strings.Contains(out.Message, tc.says) || stored != tc.stored {
 				t.Errorf("%v, %+v, stored %d times", err, out, stored)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/mock"
+	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -20,18 +21,21 @@ import (
 func runSweep(t *testing.T, w *fakeWorld, mode activities.SweepMode, before *api.SweepResult) api.SweepResult {
 	t.Helper()
 	w.sweeps = mode
-	env := newEnv(t, w, cluster.SweepID("demo"))
-	if before != nil {
-		last := *before
-		last.Since = map[string]time.Time{}
-		for id, at := range before.Since {
-			last.Since[id] = at.Add(-time.Hour)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.SweepID("demo"))
+		if before != nil {
+			last := *before
+			last.Since = map[string]time.Time{}
+			for id, at := range before.Since {
+				last.Since[id] = at.Add(-time.Hour)
+			}
+			env.SetLastCompletionResult(last)
 		}
-		env.SetLastCompletionResult(last)
-	}
-	// The worker uses its own settings, not the older ones of the schedule.
-	env.ExecuteWorkflow(sweep.SweepOrphans,
-		api.SweepInput{Cluster: w.record.Ref, Settings: activities.SweepSettings{Mode: activities.SweepDelete, Age: time.Nanosecond}})
+		// The worker uses its own settings, not the older ones of the schedule.
+		env.ExecuteWorkflow(sweep.SweepOrphans,
+			api.SweepInput{Cluster: w.record.Ref, Settings: activities.SweepSettings{Mode: activities.SweepDelete, Age: time.Nanosecond}})
+		return env
+	})
 	var out api.SweepResult
 	if err := env.GetWorkflowResult(&out); err != nil {
 		t.Fatal(err)
@@ -86,9 +90,12 @@ func TestSweepDeletesAfterTwoSweeps(t *testing.T) {
 func TestSweepOfAnOlderWorkerDeletesNothing(t *testing.T) {
 	w := newFakeWorld()
 	provisionDemo(t, w, nil)
-	env := newEnv(t, w, cluster.SweepID("demo"))
-	env.OnActivity("FindOrphans", mock.Anything, mock.Anything).Return(activities.FindOrphansResult{Unclaimed: []string{"x"}, Orphans: w.machines}, nil)
-	env.ExecuteWorkflow(sweep.SweepOrphans, api.SweepInput{Cluster: w.record.Ref, Settings: activities.SweepSettings{Mode: activities.SweepDelete}})
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.SweepID("demo"))
+		env.OnActivity("FindOrphans", mock.Anything, mock.Anything).Return(activities.FindOrphansResult{Unclaimed: []string{"x"}, Orphans: w.machines}, nil)
+		env.ExecuteWorkflow(sweep.SweepOrphans, api.SweepInput{Cluster: w.record.Ref, Settings: activities.SweepSettings{Mode: activities.SweepDelete}})
+		return env
+	})
 	var out api.SweepResult
 	if err := env.GetWorkflowResult(&out); err != nil {
 		t.Fatal(err)

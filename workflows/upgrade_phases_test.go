@@ -244,9 +244,9 @@ var phaseRows = []phaseRow{
 	},
 }
 
-// laterToday is a window that opens half a day from now.
+// laterToday is a window that opens half a day after the start of a simulated run.
 func laterToday() plan.Window {
-	return plan.Window{Start: time.Now().UTC().Add(12 * time.Hour).Format("15:04"), Length: cluster.Duration(time.Hour)}
+	return plan.Window{Start: simulatedStart.Add(12 * time.Hour).Format("15:04"), Length: cluster.Duration(time.Hour)}
 }
 
 // TestUpgradeAtEveryPhase makes each request at each moment of a rollout. It checks the answer or the reason

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -68,19 +69,24 @@ func (b *inbox) send(_ context.Context, in activities.SendNoticeInput) error {
 func (b *inbox) run(t *testing.T, in api.SendNoticesInput, updates map[time.Duration][]cluster.Notice) (api.SendNoticesResult, error) {
 	t.Helper()
 	b.got, b.calls = map[string][]string{}, map[string]int{}
-	var s testsuite.WorkflowTestSuite
-	env := s.NewTestWorkflowEnvironment()
-	env.SetTestTimeout(time.Minute)
-	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
-	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.NoticesID("demo"), TaskQueue: api.TaskQueue})
-	env.RegisterActivityWithOptions(b.find, activity.RegisterOptions{Name: "FindReceivers"})
-	env.RegisterActivityWithOptions(b.send, activity.RegisterOptions{Name: "SendNotice"})
-	for at, notices := range updates {
-		env.RegisterDelayedCallback(func() {
-			env.SignalWorkflow(api.SignalNotices, api.NoticesUpdate{Cluster: "demo", Subject: cmp.Or(b.subject, "operation"), Notices: notices, At: env.Now()})
-		}, at)
-	}
-	env.ExecuteWorkflow(notice.SendNotices, in)
+	var env *testsuite.TestWorkflowEnvironment
+	// The environment measures the timeouts of activities by the wall clock, so that is simulated, too.
+	synctest.Test(t, func(*testing.T) {
+		var s testsuite.WorkflowTestSuite
+		env = s.NewTestWorkflowEnvironment()
+		env.SetTestTimeout(time.Minute)
+		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+		env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.NoticesID("demo"), TaskQueue: api.TaskQueue})
+		env.RegisterActivityWithOptions(b.find, activity.RegisterOptions{Name: "FindReceivers"})
+		env.RegisterActivityWithOptions(b.send, activity.RegisterOptions{Name: "SendNotice"})
+		for at, notices := range updates {
+			env.RegisterDelayedCallback(func() {
+				env.SignalWorkflow(api.SignalNotices,
+					api.NoticesUpdate{Cluster: "demo", Subject: cmp.Or(b.subject, "operation"), Notices: notices, At: env.Now()})
+			}, at)
+		}
+		env.ExecuteWorkflow(notice.SendNotices, in)
+	})
 	var out api.SendNoticesResult
 	if !env.IsWorkflowCompleted() {
 		t.Fatal("it did not end")

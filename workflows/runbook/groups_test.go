@@ -3,6 +3,7 @@ package runbook
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/mock"
@@ -17,7 +18,9 @@ import (
 
 // A group whose workflow was terminated fails the workflow that waits for it. That is no NotFound, which
 // means that a cluster or group of a request does not exist.
-func TestWaitForATerminatedGroup(t *testing.T) {
+func TestWaitForATerminatedGroup(t *testing.T) { synctest.Test(t, testWaitForATerminatedGroup) }
+
+func testWaitForATerminatedGroup(t *testing.T) {
 	var suite testsuite.WorkflowTestSuite
 	env := suite.NewTestWorkflowEnvironment().SetTestTimeout(time.Minute).SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute})
 	env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, mock.Anything, mock.Anything).

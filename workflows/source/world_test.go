@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/mock"
@@ -151,9 +152,20 @@ func (w *world) post(_ context.Context, _ string, _ map[string]string, body []by
 }
 
 // pass runs FollowSource once.
-func (w *world) pass() api.FollowSourceResult {
+func (w *world) pass() (out api.FollowSourceResult) {
 	w.t.Helper()
 	w.started, w.checked = nil, nil
+	var err error
+	// The environment measures the timeouts of activities by the wall clock, so that is simulated, too.
+	synctest.Test(w.t, func(*testing.T) { err = w.follow().GetWorkflowResult(&out) })
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return out
+}
+
+// follow executes FollowSource in a new environment.
+func (w *world) follow() *testsuite.TestWorkflowEnvironment {
 	var s testsuite.WorkflowTestSuite
 	env := s.NewTestWorkflowEnvironment()
 	env.SetTestTimeout(time.Minute)
@@ -179,11 +191,7 @@ func (w *world) pass() api.FollowSourceResult {
 		return api.ApplyResult{}, nil
 	}).Maybe()
 	env.ExecuteWorkflow(source.FollowSource, api.FollowSourceInput{Source: "fleet"})
-	var out api.FollowSourceResult
-	if err := env.GetWorkflowResult(&out); err != nil {
-		w.t.Fatal(err)
-	}
-	return out
+	return env
 }
 
 func (w *world) status() cluster.SourceStatus {
