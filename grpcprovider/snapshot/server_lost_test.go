@@ -74,16 +74,14 @@ func TestLostAnswersOnARealServer(t *testing.T) {
 	s.instances()
 	g := newGate(t, s.address)
 	src := s.open(options(t, g.Addr().String()))
-	if err := src.IncreaseSize(provider.WithRequestID(t.Context(), "counts"), group, 1); err != nil {
-		t.Fatal(err)
-	}
+	want := []string{s.increase(src, "counts")}
+	cancelled := src.Numbers().Cancelled
 	stop()
 	g.shut.Store(true)
 	err := src.IncreaseSize(provider.WithRequestID(t.Context(), "lost"), group, 3)
 	if !fault.Is(err, fault.Ambiguous) {
 		t.Errorf("a request whose answer is lost: %v", err)
 	}
-	want := []string{"ichor://demo/worker/counts-0"}
 	if got := shown(t, src); !slices.Equal(got, want) {
 		t.Errorf("shown: %q", got)
 	}
@@ -92,7 +90,7 @@ func TestLostAnswersOnARealServer(t *testing.T) {
 	}
 	g.shut.Store(false)
 	s.until("a refresh", func() bool { return src.Refresh(t.Context()) == nil })
-	if n := src.Numbers(); n.Cancellations != 0 || n.Cancelled != 1 {
+	if n := src.Numbers(); n.Cancellations != 0 || n.Cancelled != cancelled+1 {
 		t.Errorf("%+v", n)
 	}
 	for _, p := range []*snapshot.Source{src, s.open(s.options)} {

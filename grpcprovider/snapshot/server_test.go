@@ -157,6 +157,24 @@ func (s *server) until(what string, good func() bool) {
 	}
 }
 
+// increase adds one machine and returns its instance. A request that misses its deadline is refused and must not count, so it
+// is made again under another id.
+func (s *server) increase(src *snapshot.Source, name string) string {
+	s.t.Helper()
+	id, tries := "", 0
+	s.until("an accepted request", func() bool {
+		tries++
+		id = fmt.Sprint(name, tries)
+		err := src.IncreaseSize(provider.WithRequestID(s.t.Context(), id), group, 1)
+		if err != nil && !fault.Is(err, fault.Unavailable, fault.Ambiguous) {
+			s.t.Fatal(err)
+		}
+		return err == nil
+	})
+	s.until("refused requests are cancelled", func() bool { return src.Numbers().Cancellations == 0 })
+	return api.PlaceholderInstance("demo", "worker", id, 0)
+}
+
 // instances returns the members that the workflow itself reports.
 func (s *server) instances() []string {
 	s.t.Helper()
@@ -305,10 +323,7 @@ func TestRequestsCountOnceOnARealServer(t *testing.T) {
 		}
 	}
 	stop()
-	if err := sources[0].IncreaseSize(provider.WithRequestID(t.Context(), "last"), group, 1); err != nil {
-		t.Fatal(err)
-	}
-	want = append(want, api.PlaceholderInstance("demo", "worker", "last", 0))
+	want = append(want, s.increase(sources[0], "last"))
 	slices.Sort(want)
 	if got := shown(t, s.open(s.options)); !slices.Equal(got, want) {
 		t.Errorf("a provider that begins without a worker shows %d instances, %d were accepted", len(got), len(want))
@@ -341,15 +356,10 @@ func TestEncryptedState(t *testing.T) {
 	stop := s.worker()
 	s.begin(5)
 	first := s.open(s.options)
-	if err := first.IncreaseSize(provider.WithRequestID(t.Context(), "one"), group, 1); err != nil {
-		t.Fatal(err)
-	}
+	one := s.increase(first, "one")
 	s.until("the memo", func() bool { return len(s.instances()) == 1 })
 	stop()
-	if err := first.IncreaseSize(provider.WithRequestID(t.Context(), "two"), group, 1); err != nil {
-		t.Fatal(err)
-	}
-	want := []string{"ichor://demo/worker/one-0", "ichor://demo/worker/two-0"}
+	want := []string{one, s.increase(first, "two")}
 	if got := shown(t, s.open(s.options)); !slices.Equal(got, want) {
 		t.Errorf("shown: %q", got)
 	}
