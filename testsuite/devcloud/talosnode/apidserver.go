@@ -188,6 +188,17 @@ func (a *apidService) serve(conf apid.Config, config *nodeConfig) error {
 	return nil
 }
 
+// awaitReplies lets the call that ends the node's connections have its response first, however fast the clock runs.
+func (a *apidService) awaitReplies() {
+	a.s.mu.Lock()
+	running := a.running
+	a.s.mu.Unlock()
+
+	if running != nil {
+		running.server.AwaitReplies(a.s.ctx)
+	}
+}
+
 func (a *apidService) stop() {
 	a.s.mu.Lock()
 	running := a.running

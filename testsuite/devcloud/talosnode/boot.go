@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -231,7 +230,7 @@ func (b *bootProcess) configure() {
 		return
 	}
 
-	time.Sleep(replyTime)
+	b.s.apid.awaitReplies()
 	b.s.apid.stop()
 
 	b.s.mu.Lock()

@@ -87,7 +87,7 @@ func (q *sequencer) run(d *sequence) bool {
 
 	stopped := q.s.sleep(serviceStopDelay)
 
-	time.Sleep(replyTime)
+	q.s.apid.awaitReplies()
 
 	if q.yields(d) {
 		return q.run(d)

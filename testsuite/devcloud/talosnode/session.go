@@ -305,10 +305,6 @@ func (s *session) dialer() *net.Dialer {
 	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: s.node.server.Loopback.AsSlice()}, Timeout: dialTimeout}
 }
 
-// replyTime is the time for a response to be sent before its call ends the connection. It is
-// real time, whatever the speed of the clock.
-const replyTime = 100 * time.Millisecond
-
 // dialTimeout is real time; everything is on this host.
 const dialTimeout = 3 * time.Second
 

@@ -39,15 +39,16 @@ type Config struct {
 
 // Server is a running apid.
 type Server struct {
-	cfg  Config
-	grpc *grpc.Server
+	cfg     Config
+	grpc    *grpc.Server
+	replies replies
 }
 
 // New makes an apid; Serve starts it.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg}
+	s := &Server{cfg: cfg, replies: replies{owed: map[stream]chan struct{}{}}}
 	s.grpc = grpc.NewServer(
-		grpc.Creds(credentials.NewTLS(cfg.TLS)),
+		grpc.Creds(watchedTLS{credentials.NewTLS(cfg.TLS), &s.replies}),
 		grpc.ForceServerCodecV2(rawCodec{}),
 		grpc.UnknownServiceHandler(s.handle),
 		grpc.MaxRecvMsgSize(constants.GRPCMaxMessageSize),
