@@ -46,10 +46,7 @@ func (svc *kubernetesService) relay(in net.Conn) {
 
 	var d net.Dialer
 
-	ctx, cancel := context.WithTimeout(svc.s.ctx, dialTimeout)
-	defer cancel()
-
-	out, err := d.DialContext(ctx, "tcp", control.Backend().String())
+	out, err := d.DialContext(svc.s.ctx, "tcp", control.Backend().String())
 	if err != nil {
 		return
 	}

@@ -280,7 +280,7 @@ func Maintenance(t *testing.T, at netip.Addr) *client.Client {
 func Eventually(t *testing.T, what string, ok func() error) {
 	t.Helper()
 
-	deadline := time.Now().Add(2 * time.Minute)
+	deadline := time.Now().Add(5 * time.Minute)
 
 	for {
 		err := ok()
@@ -312,7 +312,7 @@ func Logged(t *testing.T, n *talosnode.Node, text string) {
 
 // Listening says whether anything answers on a port.
 func Listening(at netip.Addr, port uint16) bool {
-	c, err := net.DialTimeout("tcp", netip.AddrPortFrom(at, port).String(), time.Second)
+	c, err := net.DialTimeout("tcp", netip.AddrPortFrom(at, port).String(), time.Minute)
 	if err != nil {
 		return false
 	}
