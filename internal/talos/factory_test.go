@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 // plainSchematic is the id of the schematic without any customization: ids are made of
@@ -150,6 +151,7 @@ func TestCheckInstaller(t *testing.T) {
 		if status != http.StatusOK {
 			continue
 		}
+		there.URL = "http://" + proc.Refusing(t)
 		if err := there.CheckInstaller(t.Context(), there.InstallerImage(schematic, "v1.14.1", "openstack")); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("no server listens: %v", err)
 		}
@@ -186,8 +188,7 @@ func TestFactoryErrors(t *testing.T) {
 	if _, err := (talos.Factory{URL: liar.URL}).EnsureSchematic(context.Background(), nil); fault.KindOf(err) != fault.Internal {
 		t.Errorf("a wrong id: %v", err)
 	}
-	liar.Close()
-	if _, err := (talos.Factory{URL: liar.URL}).EnsureSchematic(context.Background(), nil); fault.KindOf(err) != fault.Unavailable {
+	if _, err := (talos.Factory{URL: "http://" + proc.Refusing(t)}).EnsureSchematic(context.Background(), nil); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("no server listens: %v", err)
 	}
 }

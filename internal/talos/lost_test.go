@@ -17,15 +17,17 @@ import (
 type wire struct {
 	address string
 	cut     atomic.Bool
+	// lasts keeps the caller's connection until the node hangs up. What the node sends first may be the answer to a ping, before the request is out.
+	lasts bool
 }
 
-func newWire(t *testing.T, target string) *wire {
+func newWire(t *testing.T, target string, lasts bool) *wire {
 	t.Helper()
 	l, err := net.Listen("tcp", net.JoinHostPort(target, "0"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &wire{address: l.Addr().String()}
+	w := &wire{address: l.Addr().String(), lasts: lasts}
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var open []net.Conn
@@ -70,9 +72,9 @@ func (w *wire) answer(caller, node net.Conn) {
 	buf := make([]byte, 16<<10)
 	for {
 		n, err := node.Read(buf)
-		if w.cut.Load() {
+		if cut := w.cut.Load(); cut && !w.lasts {
 			_ = caller.Close() // once is enough
-		} else if n > 0 {
+		} else if !cut && n > 0 {
 			if _, err := caller.Write(buf[:n]); err != nil {
 				return
 			}
@@ -84,10 +86,11 @@ func (w *wire) answer(caller, node net.Conn) {
 	}
 }
 
-// lose makes a call whose answer is lost, on a connection that worked until then.
+// lose makes a call whose answer is lost, on a connection that worked until then. An ambiguous call must reach the node,
+// and make it reboot.
 func (m *machines) lose(i int, what string, kind fault.Kind, work func(*talos.Node) error) {
 	m.t.Helper()
-	w := newWire(m.t, m.servers[i].Loopback.String())
+	w := newWire(m.t, m.servers[i].Loopback.String(), kind == fault.Ambiguous)
 	n, err := talos.Dial(m.t.Context(), talos.DialOptions{Bundle: m.bundle, Address: w.address})
 	if err == nil {
 		_, err = n.Version(m.t.Context())

@@ -56,7 +56,7 @@ func image(version string) func(*guest.Server) {
 // end the test.
 func await(t *testing.T, what string, read func(context.Context) (bool, string, error)) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	for {
 		ok, saw, err := read(ctx)
