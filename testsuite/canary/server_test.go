@@ -12,6 +12,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
+	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -19,7 +20,7 @@ import (
 
 // startTemporal runs a real server and returns a function that creates clients. The test fails without the
 // program, which `make bin/tools/temporal` builds.
-func startTemporal(t *testing.T) (dial func(keys []codec.Key) client.Client) {
+func startTemporal(t *testing.T) (dial func(keys []codec.Key, more ...grpc.DialOption) client.Client) {
 	t.Helper()
 	path, err := filepath.Abs("../../bin/tools/temporal")
 	if err != nil {
@@ -47,14 +48,15 @@ func startTemporal(t *testing.T) (dial func(keys []codec.Key) client.Client) {
 			t.Error(err)
 		}
 	})
-	options := func(keys []codec.Key) client.Options {
+	options := func(keys []codec.Key, more ...grpc.DialOption) client.Options {
 		o := client.Options{HostPort: address, Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler))}
+		o.ConnectionOptions = client.ConnectionOptions{GetSystemInfoTimeout: time.Minute, DialOptions: more}
 		if err := codec.ClientOptions(&o, keys); err != nil {
 			t.Fatal(err)
 		}
 		return o
 	}
-	ready, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ready, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	if err := p.WaitReady(ready, 100*time.Millisecond, func(ctx context.Context) error {
 		c, err := client.DialContext(ctx, options(nil))
@@ -67,8 +69,8 @@ func startTemporal(t *testing.T) (dial func(keys []codec.Key) client.Client) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	return func(keys []codec.Key) client.Client {
-		c, err := client.DialContext(t.Context(), options(keys))
+	return func(keys []codec.Key, more ...grpc.DialOption) client.Client {
+		c, err := client.DialContext(t.Context(), options(keys, more...))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
+	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -53,7 +54,7 @@ func leakyWorkflow(ctx workflow.Context, in leaks) (string, error) {
 		return "", err
 	}
 	ctx = workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-		StartToCloseTimeout: time.Minute, Summary: in["activity summary"],
+		StartToCloseTimeout: time.Hour, Summary: in["activity summary"],
 		RetryPolicy: &temporal.RetryPolicy{MaximumAttempts: 1},
 	})
 	var out string
@@ -61,7 +62,7 @@ func leakyWorkflow(ctx workflow.Context, in leaks) (string, error) {
 		return "", errors.New("the activity succeeded")
 	}
 	pending := workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-		StartToCloseTimeout: time.Minute, HeartbeatTimeout: time.Minute, WaitForCancellation: true,
+		StartToCloseTimeout: time.Hour, HeartbeatTimeout: time.Hour, WaitForCancellation: true,
 	})
 	waiting := workflow.ExecuteActivity(pending, "beat", in)
 	var release string
@@ -102,8 +103,8 @@ func TestScanTemporal(t *testing.T) {
 			for _, p := range where {
 				in[p] = set.Plant(p)
 			}
-			c := dial(tc.keys)
 			id := "leaky " + tc.name
+			c := dial(tc.keys, queriesOf(t, id))
 			tc.o.Dir, tc.o.Queries = t.TempDir(), []string{"leak", "unknown"}
 			before := runLeaky(t, c, id, in, func() canary.Report {
 				report, err := set.ScanTemporal(t.Context(), c, tc.o)
@@ -112,7 +113,7 @@ func TestScanTemporal(t *testing.T) {
 				}
 				return report
 			})
-			after, err := set.ScanTemporal(t.Context(), c, tc.o)
+			after, err := set.ScanTemporal(t.Context(), dial(tc.keys, queriesOf(t, "")), tc.o)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -144,6 +145,58 @@ func TestScanTemporal(t *testing.T) {
 			}
 		})
 	}
+}
+
+// queriesOf takes the clock out of the scanner's limit for queries. It never ends for the workflow that has a worker, and at once for
+// all others.
+func queriesOf(t *testing.T, served string) grpc.DialOption {
+	t.Helper()
+	return grpc.WithChainUnaryInterceptor(func(
+		ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
+	) error {
+		query, ok := req.(*workflowservice.QueryWorkflowRequest)
+		if !ok {
+			return invoke(ctx, method, req, reply, cc, o...)
+		}
+		if _, limited := ctx.Deadline(); !limited {
+			t.Error("the scanner would wait for ever for a run without a worker")
+		}
+		var limit time.Duration
+		if query.GetExecution().GetWorkflowId() == served {
+			limit = 5 * time.Minute
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+		defer cancel()
+		return invoke(ctx, method, req, reply, cc, o...)
+	})
+}
+
+// oneTask lets a worker have one workflow task. The SDK does not report that a later attempt has failed, so another worker would
+// have to wait until that times out.
+func oneTask() grpc.DialOption {
+	turn := make(chan struct{}, 1)
+	return grpc.WithChainUnaryInterceptor(func(
+		ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
+	) error {
+		poll, ok := req.(*workflowservice.PollWorkflowTaskQueueRequest)
+		if !ok {
+			return invoke(ctx, method, req, reply, cc, o...)
+		}
+		mine := turn
+		if poll.GetTaskQueue().GetKind() == enumspb.TASK_QUEUE_KIND_STICKY {
+			mine = nil // a first task is never there
+		}
+		select {
+		case mine <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		err := invoke(ctx, method, req, reply, cc, o...)
+		if task, ok := reply.(*workflowservice.PollWorkflowTaskQueueResponse); !ok || len(task.GetTaskToken()) == 0 {
+			<-turn
+		}
+		return err
+	})
 }
 
 func sorted(names []string) []string {
@@ -217,7 +270,7 @@ func TestWorkerWithoutKeyDoesNoHarm(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx, right := t.Context(), dial(keys)
 			// The first task must not time out: the history has no failures of later attempts.
-			options := client.StartWorkflowOptions{ID: name, TaskQueue: name, WorkflowTaskTimeout: 5 * time.Second}
+			options := client.StartWorkflowOptions{ID: name, TaskQueue: name, WorkflowTaskTimeout: 2 * time.Minute}
 			run, err := right.ExecuteWorkflow(ctx, options, "echo", "input")
 			if err != nil {
 				t.Fatal(err)
@@ -238,7 +291,7 @@ func TestWorkerWithoutKeyDoesNoHarm(t *testing.T) {
 				defer w.Stop()
 				until()
 			}
-			work(dial(wrong), func() {
+			work(dial(wrong, oneTask()), func() {
 				events := right.GetWorkflowHistory(ctx, name, "", true, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
 				for events.HasNext() {
 					event, err := events.Next()
