@@ -65,20 +65,37 @@ func (a *app) askAccount(ctx context.Context, t client.Client, name string, spec
 // planDialTimeout is how long a plan waits for Temporal. It does not need the answer.
 const planDialTimeout = 3 * time.Second
 
-// askAccount adds to a plan what the account lacks.
-func (p *planAnswer) askAccount(ctx context.Context, a *app, c cluster.Cluster, offline bool) {
-	if offline {
-		p.NotAsked = "--offline"
-		return
+// planTemporal is how a plan gets to Temporal.
+type planTemporal struct {
+	offline bool
+	// connected is the client of a command that acts on the plan, which must not lack answers because a second connection was late.
+	connected client.Client
+}
+
+// reach returns a client and what ends its use, or why Temporal is not asked.
+func (r planTemporal) reach(ctx context.Context, a *app) (t client.Client, done func(), err error) {
+	switch {
+	case r.offline:
+		return nil, nil, errors.New("--offline")
+	case r.connected != nil:
+		return r.connected, func() {}, nil
 	}
-	dialing, cancel := context.WithTimeout(ctx, planDialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, planDialTimeout)
 	defer cancel()
-	t, err := a.dial(dialing)
+	if t, err = a.dial(ctx); err != nil {
+		return nil, nil, err
+	}
+	return t, t.Close, nil
+}
+
+// askAccount adds to a plan what the account lacks.
+func (p *planAnswer) askAccount(ctx context.Context, a *app, c cluster.Cluster, via planTemporal) {
+	t, done, err := via.reach(ctx, a)
 	if err != nil {
 		p.NotAsked = err.Error()
 		return
 	}
-	defer t.Close()
+	defer done()
 	answer, err := a.askAccount(ctx, t, p.Cluster, c.Spec)
 	switch p.Lacks = answer.Lacks; {
 	case refused(err):

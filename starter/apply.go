@@ -80,7 +80,7 @@ spec has changed since ichor plan -o json wrote that file.`,
 		if err := checkUnlocked(ctx, t, in.Cluster); err != nil {
 			return err
 		}
-		if err := a.agree(ctx, l, reviewed, u.yes, &in); err != nil {
+		if err := a.agree(ctx, t, l, reviewed, u.yes, &in); err != nil {
 			return err
 		}
 		if a.workerHas(ctx, t, api.TypeApplyCluster) {
@@ -105,8 +105,8 @@ func (u *upgradeFlags) applyByOlder(ctx context.Context, a *app, t client.Client
 
 // agree shows what a spec creates or changes, and asks whether to do it. It returns an error if that is
 // not possible or not wanted, or if it is not the reviewed plan. Without a digest there is no such plan.
-func (a *app) agree(ctx context.Context, l loaded, reviewed planAnswer, yes bool, in *api.UpgradeInput) error {
-	p, err := a.planSpec(ctx, l, false)
+func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed planAnswer, yes bool, in *api.UpgradeInput) error {
+	p, err := a.planSpec(ctx, l, planTemporal{connected: t})
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/devcloud/tcpproxy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -182,7 +184,28 @@ func TestApplyContinuesACreationAtTheQuota(t *testing.T) {
 		return api.CheckAccountResult{Lacks: []cloud.AccountProblem{{Field: "spec.controlPlane.flavor", Problem: "the quota is used up"}}}, nil
 	})
 	changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseDeleted })
-	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitInvalid, "the quota is used up")
+	s.oneConnection(t).ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitInvalid, "the quota is used up")
 	changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseCreating })
 	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitOK, "the quota is used up", "Started cluster/demo/lifecycle")
+}
+
+// oneConnection returns the server behind an address at which only the first connection is ever answered.
+func (s *server) oneConnection(t *testing.T) *server {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := net.Dial("tcp", s.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = l.Close(), out.Close() }) // the command has ended
+	go func() {
+		if in, err := l.Accept(); err == nil {
+			tcpproxy.Join(in, out)
+			_ = in.Close() // it has ended
+		}
+	}()
+	return &server{client: s.client, addr: l.Addr().String()}
 }

@@ -82,7 +82,7 @@ nothing and takes no lock, so it also works during an upgrade.`,
 		if err != nil {
 			return err
 		}
-		answer, err := a.planSpec(cmd.Context(), l, *offline)
+		answer, err := a.planSpec(cmd.Context(), l, planTemporal{offline: *offline})
 		if err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ nothing and takes no lock, so it also works during an upgrade.`,
 }
 
 // planSpec returns what a spec would create or change.
-func (a *app) planSpec(ctx context.Context, l loaded, offline bool) (planAnswer, error) {
+func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAnswer, error) {
 	p := planAnswer{Cluster: l.Cluster.Metadata.Name}
 	rec, recorded, err := storeAccess{a}.recorded(ctx, p.Cluster)
 	if err != nil {
@@ -124,9 +124,9 @@ func (a *app) planSpec(ctx context.Context, l loaded, offline bool) (planAnswer,
 	p.decide(p.wanted, rec, recorded, advice)
 	switch {
 	case len(p.Create) > 0:
-		p.askAccount(ctx, a, p.wanted, offline)
+		p.askAccount(ctx, a, p.wanted, via)
 	case p.Exists == cluster.PhaseReady:
-		p.compare(ctx, a, rec, l, offline)
+		p.compare(ctx, a, rec, l, via)
 		p.Changes = slices.DeleteFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == "spec.onFailure" }) // only for creations
 	}
 	p.PlanDigest = p.contentDigest(rec)

@@ -18,8 +18,8 @@ import (
 )
 
 // compare adds to a plan what the wanted spec changes in a ready cluster. It only reads, and takes no lock.
-func (p *planAnswer) compare(ctx context.Context, a *app, rec cluster.Record, l loaded, offline bool) {
-	sizes, madeOf, machines := p.askGroups(ctx, a, rec, offline)
+func (p *planAnswer) compare(ctx context.Context, a *app, rec cluster.Record, l loaded, via planTemporal) {
+	sizes, madeOf, machines := p.askGroups(ctx, a, rec, via)
 	p.Changes = plan.WithMadeOf(plan.ChangedFields(rec.Spec, l.Wanted(), sizes), rec.Spec, l.Wanted(), madeOf)
 	nameRemoved(p.Changes, machines)
 	if len(p.Changes) == 0 { // no number is missing
@@ -84,20 +84,14 @@ func (p planAnswer) refusal() error {
 // askGroups reads how many machines the groups of a cluster have, and finds the operation that runs. That needs no
 // worker. Groups that answer also say of which settings their machines were made, see plan.WithMadeOf, and their names.
 func (p *planAnswer) askGroups(
-	ctx context.Context, a *app, rec cluster.Record, offline bool,
+	ctx context.Context, a *app, rec cluster.Record, via planTemporal,
 ) (sizes map[string]int, madeOf, machines map[string][]string) {
-	if offline {
-		p.NotAsked = "--offline"
-		return nil, nil, nil
-	}
-	dialing, cancel := context.WithTimeout(ctx, planDialTimeout)
-	defer cancel()
-	t, err := a.dial(dialing)
+	t, done, err := via.reach(ctx, a)
 	if err != nil {
 		p.NotAsked = err.Error()
 		return nil, nil, nil
 	}
-	defer t.Close()
+	defer done()
 	sizes, madeOf, machines = map[string]int{}, map[string][]string{}, map[string][]string{}
 	groups := groupsOf(rec.Ref.Name, rec)
 	for _, g := range groups {
