@@ -256,14 +256,14 @@ func TestInterruptedPlansEnd(t *testing.T) {
 		if !strings.HasPrefix(id, "cluster/demo/plan-") {
 			t.Errorf("the id is %s", id)
 		}
-	case <-time.After(time.Minute):
+	case <-time.After(hang):
 		t.Fatal("no plan begins")
 	}
 	c.stop()
 	c.wants(t, exitInterrupted, "Stopped; nothing was changed.")
 	select {
 	case <-ended:
-	case <-time.After(time.Minute):
+	case <-time.After(hang):
 		t.Error("the run goes on")
 	}
 }

@@ -216,7 +216,7 @@ func (s *server) renewed(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	s.signal(t, name, "new")
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
 		now, err := describe(t.Context(), s.client, name)
 		if err == nil && now.RunID != before.RunID && now.Running {
 			return

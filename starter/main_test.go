@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 func TestMain(m *testing.M) {
@@ -21,13 +23,14 @@ func TestScripts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	refusing := proc.Refusing(t)
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script",
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("XDG_CONFIG_HOME", env.Getenv("WORK")+"/config")
 			env.Setenv("ICHOR_STORE", "file://"+env.WorkDir+"/store")
-			env.Setenv("TEMPORAL_ADDRESS", "127.0.0.1:1") // no server listens there
+			env.Setenv("TEMPORAL_ADDRESS", refusing)
 			env.Setenv("EXAMPLES", examples)
 			return nil
 		},

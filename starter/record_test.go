@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 // recorded makes a store with a ready cluster from a spec file, and more clusters with the same spec.
@@ -27,7 +28,7 @@ func recorded(t *testing.T, file string, others ...string) {
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	t.Setenv("TEMPORAL_ADDRESS", "127.0.0.1:1") // no server listens there
+	t.Setenv("TEMPORAL_ADDRESS", proc.Refusing(t))
 	ctx := t.Context()
 	st, err := store.Create(ctx, store.Options{URL: os.Getenv("ICHOR_STORE")})
 	if err != nil {
@@ -98,7 +99,7 @@ func TestTheRecordIsEnoughWithoutTemporal(t *testing.T) {
 
 	out, _ := ichor(t, exitOK, "status", "demo")
 	wantText(t, out, "demo (uid 0123456789ab)", "ready", "Talos v1.13.5", "https://198.51.100.1:6443", "demo-cp-abcde, machine API at 203.0.113.7",
-		"reach Temporal at 127.0.0.1:1")
+		"reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS"))
 	out, _ = ichor(t, exitOK, "status", "demo", "-o", "json")
 	var s state
 	if err := json.Unmarshal([]byte(out), &s); err != nil || s.Phase != cluster.PhaseReady || len(s.Unknown) != 1 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -206,7 +207,7 @@ func TestWrongSettingsOfSources(t *testing.T) {
 	if err := os.WriteFile(private, []byte("-----BEGIN OPENSSH PRIVATE KEY-----\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := &server{addr: "127.0.0.1:1"} // no server listens there
+	s := &server{addr: proc.Refusing(t)}
 	for _, tc := range []struct {
 		want  string
 		flags []string

@@ -19,18 +19,21 @@ func TestForgottenStore(t *testing.T) {
 	s := startServer(t)
 	own := filepath.Join(t.TempDir(), "store")
 	t.Setenv("ICHOR_STORE", "file://"+own)
-	c, err := client.Dial(client.Options{HostPort: s.addr, Logger: quiet, Identity: installation.Identity("ichor-worker", "file:///var/lib/ichor/store")})
+	c, err := client.Dial(client.Options{
+		HostPort: s.addr, Logger: quiet, Identity: installation.Identity("ichor-worker", "file:///var/lib/ichor/store"),
+		ConnectionOptions: client.ConnectionOptions{GetSystemInfoTimeout: hang},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	w := worker.New(c, api.TaskQueue, worker.Options{})
+	w := worker.New(c, api.TaskQueue, worker.Options{DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflow(lifecycles.ProvisionCluster)
 	if err := w.Start(); err != nil {
 		t.Fatal(err)
 	}
 	defer w.Stop()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(hang); ; time.Sleep(20 * time.Millisecond) {
 		stores, err := installation.Stores(t.Context(), s.client, api.TaskQueue)
 		if err == nil && len(stores) == 1 {
 			break

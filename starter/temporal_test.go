@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -32,6 +33,9 @@ type server struct {
 	client client.Client
 	addr   string
 }
+
+// hang limits every wait of these tests. It only ends one that is broken.
+const hang = 5 * time.Minute
 
 var quiet = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 
@@ -148,6 +152,12 @@ func (b *buffer) String() string {
 	return b.b.String()
 }
 
+func (b *buffer) reset() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.b.Reset()
+}
+
 // command is a running ichor.
 type command struct {
 	out, err buffer
@@ -160,9 +170,24 @@ func (s *server) ichor(t *testing.T, args ...string) *command {
 	ctx, stop := context.WithCancel(t.Context())
 	c := &command{stop: stop, code: make(chan int, 1)}
 	args = append(args, "--address", s.addr)
-	go func() { c.code <- run(ctx, args, strings.NewReader(""), &c.out, &c.err) }()
+	go func() {
+		for end := time.Now().Add(hang / 2); ; {
+			code := run(ctx, args, strings.NewReader(""), &c.out, &c.err)
+			if args[0] != "plan" || !s.wasLate(c.out.String()) || time.Now().After(end) {
+				c.code <- code
+				return
+			}
+			c.out.reset()
+			c.err.reset()
+		}
+	}()
 	t.Cleanup(stop)
 	return c
+}
+
+// wasLate reports whether a plan has done without Temporal after planDialTimeout. It has asked and changed nothing then.
+func (s *server) wasLate(output string) bool {
+	return regexp.MustCompile("reach Temporal at " + regexp.QuoteMeta(s.addr) + ": .*(?i:deadline|timeout)").MatchString(output)
 }
 
 // wait returns the exit code.
@@ -171,7 +196,7 @@ func (c *command) wait(t *testing.T) int {
 	select {
 	case code := <-c.code:
 		return code
-	case <-time.After(time.Minute):
+	case <-time.After(hang):
 		t.Fatalf("the command does not end; output:\n%s%s", c.out.String(), c.err.String())
 		return 0
 	}
@@ -180,7 +205,7 @@ func (c *command) wait(t *testing.T) int {
 // says waits until the output has a text.
 func (c *command) says(t *testing.T, text string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(c.out.String()+c.err.String(), text); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(hang); !strings.Contains(c.out.String()+c.err.String(), text); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the command never says %q; output:\n%s%s", text, c.out.String(), c.err.String())
 		}

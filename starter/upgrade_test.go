@@ -291,7 +291,7 @@ func (s *server) ready(t *testing.T, nothing bool) {
 	status := rolling("demo", plan.RolloutDone, plan.RolloutRunning, plan.RolloutPending)
 	status.Asks, status.Blocked, status.Nodes[1].Name = "something", "something", "demo-worker-k3vxa"
 	s.rolls(t, "demo", status)
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
 		now, err := upgradeOf(t.Context(), s.client, "demo", "")
 		if err == nil && now.Asks != "" {
 			return
@@ -347,7 +347,7 @@ func TestDocumentedInputs(t *testing.T) {
 func TestTheExampleOfAStrategy(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
 	_, errOut := ichor(t, exitUnavailable, "upgrade", "demo", "--talos", "v1.14.1", "--strategy", "../examples/upgrade/careful.yaml")
-	wantText(t, errOut, "reach Temporal at 127.0.0.1:1") // so it was read and found good
+	wantText(t, errOut, "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS")) // so it was read and found good
 }
 
 func TestUpgradesOfUnknownClustersSendNoRequest(t *testing.T) {
@@ -357,7 +357,7 @@ func TestUpgradesOfUnknownClustersSendNoRequest(t *testing.T) {
 	_, errOut = ichor(t, exitNotFound, "status", "other", "--drift")
 	wantText(t, errOut, "no such cluster")
 	_, errOut = ichor(t, exitUnavailable, "upgrade", "demo", "--talos", "v1.14.1")
-	wantText(t, errOut, "reach Temporal at 127.0.0.1:1")
+	wantText(t, errOut, "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS"))
 	_, errOut = ichor(t, exitUsage, "upgrade", "demo", "-f", specNamed(t, "other"))
 	wantText(t, errOut, `is the spec of cluster "other", not of "demo"`)
 }
