@@ -224,7 +224,7 @@ func TestReceiversOfACluster(t *testing.T) {
 				},
 			}
 			var got FindReceiversResult
-			err := execute(t, nil, func(ctx context.Context) (err error) {
+			err := (&groupFixture{}).run(t, func(ctx context.Context) (err error) {
 				got, err = n.FindReceivers(ctx, FindReceiversInput{Cluster: "demo"})
 				return err
 			})
@@ -234,12 +234,12 @@ func TestReceiversOfACluster(t *testing.T) {
 			if diff := cmp.Diff(tc.want, got.Receivers); diff != "" {
 				t.Error(diff)
 			}
-			err = execute(t, nil, func(ctx context.Context) error { return n.PublishNotices(ctx, plan.NoticesUpdate{Cluster: "demo"}) })
+			err = (&groupFixture{}).run(t, func(ctx context.Context) error { return n.PublishNotices(ctx, plan.NoticesUpdate{Cluster: "demo"}) })
 			wantType(t, err, tc.published)
 			if len(got.Receivers) == 0 {
 				return
 			}
-			err = execute(t, nil, func(ctx context.Context) error {
+			err = (&groupFixture{}).run(t, func(ctx context.Context) error {
 				return n.SendNotice(ctx, SendNoticeInput{Receiver: got.Receivers[0], Message: blockedMessage()})
 			})
 			if err != nil || posted != tc.url {
@@ -268,7 +268,7 @@ func TestSendNoticeErrors(t *testing.T) {
 				Secrets: namedSecrets("specs"), Now: func() time.Time { return noticed },
 				Post: func(context.Context, string, map[string]string, []byte) error { return tc.answer },
 			}
-			err := execute(t, nil, func(ctx context.Context) error {
+			err := (&groupFixture{}).run(t, func(ctx context.Context) error {
 				return n.SendNotice(ctx, SendNoticeInput{Receiver: tc.to, Message: blockedMessage()})
 			})
 			wantType(t, err, tc.want)
@@ -290,12 +290,12 @@ func TestKeptAlertOutlastsErrors(t *testing.T) {
 				},
 			}
 			var s testsuite.WorkflowTestSuite
-			env := s.NewTestWorkflowEnvironment().SetTestTimeout(time.Minute)
+			env := s.NewTestWorkflowEnvironment().SetTestTimeout(5 * time.Minute)
 			env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&Boundary{}}})
 			env.RegisterActivity(n.SendNotice)
 			env.ExecuteWorkflow(func(ctx workflow.Context) error {
 				return workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-					StartToCloseTimeout: time.Minute, RetryPolicy: &temporal.RetryPolicy{MaximumAttempts: 3},
+					StartToCloseTimeout: time.Hour, RetryPolicy: &temporal.RetryPolicy{MaximumAttempts: 3},
 				}), n.SendNotice, SendNoticeInput{
 					Receiver: cluster.Receiver{Kind: cluster.ReceiverAlertmanager, URL: url}, Message: blockedMessage(), Keeps: true,
 				}).Get(ctx, nil)

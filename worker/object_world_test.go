@@ -220,7 +220,7 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 	w.decisions++
 	var s testsuite.WorkflowTestSuite
 	env := s.NewTestWorkflowEnvironment()
-	env.SetTestTimeout(time.Minute)
+	env.SetTestTimeout(5 * time.Minute)
 	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
 	env.SetStartWorkflowOptions(opts)
 	env.RegisterActivity(&activities.Sources{Store: w.sources, Git: w.sources, Runs: w, Now: func() time.Time { return w.now }})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 // The answer of a receiver decides whether the message is sent again. No error contains the URL, which may be a secret.
@@ -51,9 +52,7 @@ func TestPostJSON(t *testing.T) {
 			}
 		})
 	}
-	s := httptest.NewServer(http.NotFoundHandler())
-	s.Close()
-	if err := postJSON(t.Context(), s.URL+secret, nil, []byte(`{}`)); !fault.Is(err, fault.Unavailable) || strings.Contains(err.Error(), secret) {
+	if err := postJSON(t.Context(), "http://"+proc.Refusing(t)+secret, nil, []byte(`{}`)); !fault.Is(err, fault.Unavailable) || strings.Contains(err.Error(), secret) {
 		t.Errorf("without a server: %v", err)
 	}
 }

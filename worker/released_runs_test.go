@@ -3,6 +3,7 @@ package worker
 import (
 	"compress/gzip"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/testsuite"
@@ -167,15 +169,21 @@ func (r *runsOfThen) query(id, kind string, out any) {
 	})
 }
 
+// update repeats a request until it is answered, as commands do: a worker that is held up for a second fails its workflow task.
 func (r *runsOfThen) update(id, op string, req any) {
 	r.t.Helper()
-	h, err := r.client.UpdateWorkflow(r.t.Context(), client.UpdateWorkflowOptions{
-		WorkflowID: id, UpdateName: op, Args: []any{req}, WaitForStage: client.WorkflowUpdateStageCompleted,
+	r.until(id+" answers "+op, func() bool {
+		h, err := r.client.UpdateWorkflow(r.t.Context(), client.UpdateWorkflowOptions{
+			WorkflowID: id, UpdateID: op, UpdateName: op, Args: []any{req}, WaitForStage: client.WorkflowUpdateStageCompleted,
+		})
+		if err == nil {
+			err = h.Get(r.t.Context(), nil)
+		}
+		_, failed := errors.AsType[*serviceerror.WorkflowNotReady](err)
+		_, late := errors.AsType[*client.WorkflowUpdateServiceTimeoutOrCanceledError](err)
+		if err != nil && !failed && !late {
+			r.t.Fatalf("%s of %s: %v", op, id, err)
+		}
+		return err == nil
 	})
-	if err == nil {
-		err = h.Get(r.t.Context(), nil)
-	}
-	if err != nil {
-		r.t.Fatalf("%s of %s: %v", op, id, err)
-	}
 }

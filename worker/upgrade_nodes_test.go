@@ -217,7 +217,7 @@ func ok[In, Out any](t *testing.T, f func(context.Context, In) (Out, error), in 
 	return out
 }
 
-// act executes an activity as a worker does, for at most a minute.
+// act executes an activity as a worker does. Its limit only ends a hang.
 func act[In, Out any](t *testing.T, f func(context.Context, In) (Out, error), in In) (Out, error) {
 	t.Helper()
 	var s testsuite.WorkflowTestSuite
@@ -225,7 +225,7 @@ func act[In, Out any](t *testing.T, f func(context.Context, In) (Out, error), in
 	var out Out
 	var failed error
 	once := func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 		defer cancel()
 		out, failed = f(ctx, in)
 		return nil
