@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // Options configure a devcloud. The zero value serves on free ports of
@@ -31,6 +32,9 @@ type Options struct {
 	// Listen and FactoryListen are host:port of the cloud's API and of the Image
 	// Factory; empty means a free port of 127.0.0.1.
 	Listen, FactoryListen string
+	// Net replaces the network of the host for the APIs, the Image Factory and the load balancers, so that a
+	// test can run in simulated time. Guests do not use it.
+	Net *memnet.Network
 	// Speed divides all simulated durations; zero means 1.
 	Speed float64
 	// LoopbackPrefix is the first two octets of the pool of public addresses;
@@ -114,12 +118,12 @@ func Start(ctx context.Context, o Options) (*Devcloud, error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	d := &Devcloud{log: o.Log, saved: o.Saved}
-	api, err := listen(ctx, o.Listen)
+	api, err := listen(ctx, o.Net, o.Listen)
 	if err != nil {
 		return nil, err
 	}
 	d.url = "http://" + api.Addr().String() + "/"
-	images, err := listen(ctx, o.FactoryListen)
+	images, err := listen(ctx, o.Net, o.FactoryListen)
 	if err != nil {
 		return nil, errors.Join(err, api.Close())
 	}
@@ -133,12 +137,11 @@ func Start(ctx context.Context, o Options) (*Devcloud, error) {
 	return d, nil
 }
 
-func listen(ctx context.Context, addr string) (net.Listener, error) {
+func listen(ctx context.Context, n *memnet.Network, addr string) (net.Listener, error) {
 	if addr == "" {
 		addr = "127.0.0.1:0"
 	}
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", addr)
+	l, err := n.Listen(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("devcloud: %w", err)
 	}
@@ -151,7 +154,12 @@ func (d *Devcloud) assemble(o Options) error {
 		return fmt.Errorf("devcloud: %w", err)
 	}
 	d.images = images
+	var client *http.Client
+	if o.Net != nil {
+		client = o.Net.Client()
+	}
 	w, err := project.New(project.Options{
+		Net: o.Net, ImageClient: client,
 		Speed: o.Speed, Latencies: o.Latencies, Limits: o.Limits, LoopbackPrefix: o.LoopbackPrefix, Wired: o.Wired, Log: o.Log,
 		Describe: images.Describe, Slow: images.Unbuilt, ImageURL: func(u string) (string, error) { return imageURL(o.ImageHosts, u) },
 	})
@@ -165,7 +173,7 @@ func (d *Devcloud) assemble(o Options) error {
 	}
 	d.aws = aws.New(account.New(account.Options{
 		Clock: w.Clock(), Addresses: w, Latencies: o.AWSLatencies, Settings: o.AWSSettings,
-		TalosVersions: factory.Versions(), Published: published, Identify: images.Identify, Log: o.Log,
+		TalosVersions: factory.Versions(), Published: published, Identify: images.Identify, Net: o.Net, Log: o.Log,
 	}), o.Log)
 	if err := d.admit(o.AWSPolicies); err != nil {
 		return err
@@ -215,7 +223,8 @@ func (d *Devcloud) handler() http.Handler {
 }
 
 func (d *Devcloud) serve(l net.Listener, h http.Handler) {
-	s := &http.Server{Handler: h, ReadHeaderTimeout: time.Minute, ErrorLog: slog.NewLogLogger(d.log.Handler(), slog.LevelDebug)}
+	// The panic of a handler shows nowhere but in ErrorLog.
+	s := &http.Server{Handler: h, ReadHeaderTimeout: time.Minute, ErrorLog: slog.NewLogLogger(d.log.Handler(), slog.LevelWarn)}
 	d.servers = append(d.servers, s)
 	go func() {
 		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {

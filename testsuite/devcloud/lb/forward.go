@@ -133,7 +133,7 @@ func (b *Balancer) dial(ctx context.Context, m Member, port uint16, timeout time
 	if err != nil {
 		return nil, err
 	}
-	return connect(ctx, b.opts.Source, netip.AddrPortFrom(at, port), timeout)
+	return b.open(ctx, b.opts.Source, netip.AddrPortFrom(at, port), timeout)
 }
 
 // dialAs connects to a member from the address of a client.
@@ -146,18 +146,16 @@ func (b *Balancer) dialAs(client netip.Addr, m Member, timeout time.Duration) (n
 	if at == client {
 		return nil, fmt.Errorf("member %s is the client itself", m.ID)
 	}
-	return connect(b.ctx, client, netip.AddrPortFrom(at, m.Port), timeout)
+	return b.open(b.ctx, client, netip.AddrPortFrom(at, m.Port), timeout)
 }
 
-func connect(ctx context.Context, from netip.Addr, to netip.AddrPort, timeout time.Duration) (net.Conn, error) {
+func (b *Balancer) open(ctx context.Context, from netip.Addr, to netip.AddrPort, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 {
 		timeout = defaultConnect
 	}
-	d := net.Dialer{Timeout: timeout}
-	if from.IsValid() {
-		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
-	}
-	return d.DialContext(ctx, "tcp", to.String())
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return b.opts.Net.Dial(ctx, from, to)
 }
 
 // pipe copies one direction until its end, then closes the receiver for writing. An idle
@@ -170,7 +168,7 @@ func pipe(dst, src net.Conn, idle time.Duration) {
 		_ = dst.Close() // likewise
 		return
 	}
-	if t, ok := dst.(*net.TCPConn); ok {
+	if t, ok := dst.(interface{ CloseWrite() error }); ok {
 		_ = t.CloseWrite() // fails when the receiver has gone, which its own direction notices
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // Options connect a balancer with the simulated cloud. Its functions are called without any
@@ -29,7 +31,9 @@ type Options struct {
 	Identities func(netip.Addr) []netip.Addr
 	// Report is told the health of a member whenever it changes.
 	Report func(member string, up bool)
-	Log    *slog.Logger
+	// Net is where the balancer listens and connects; nil means on the host.
+	Net *memnet.Network
+	Log *slog.Logger
 }
 
 // Config is everything a balancer does. It must not be changed once applied.
@@ -183,7 +187,7 @@ func (b *Balancer) applySockets(c Config) {
 		if b.sockets[at] != nil {
 			continue
 		}
-		l, err := net.Listen("tcp", at.String())
+		l, err := b.opts.Net.Listen(b.ctx, at.String())
 		if err != nil {
 			b.problems[at] = err.Error()
 			b.opts.Log.Warn("load balancer: listen", "address", at, "error", err)

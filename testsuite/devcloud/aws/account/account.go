@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // Addresses allocates loopback addresses, which are the public addresses of this cloud.
@@ -40,7 +41,9 @@ type Options struct {
 	// Identify recognises the system on a disk, of which it gets the content up to the last
 	// byte that is not zero; false means that the content is unknown.
 	Identify func(disk []byte) (guest.Image, bool)
-	Log      *slog.Logger
+	// Net is where load balancers listen and connect; nil means on the host.
+	Net *memnet.Network
+	Log *slog.Logger
 }
 
 // Account is one account with its resources.
@@ -124,6 +127,9 @@ func (a *Account) SetBooter(b guest.Booter) {
 
 // Clock returns the clock that scales every duration.
 func (a *Account) Clock() guest.Clock { return a.clock }
+
+// Net returns Options.Net.
+func (a *Account) Net() *memnet.Network { return a.opts.Net }
 
 // Latencies returns how long things take, before scaling.
 func (a *Account) Latencies() Latencies { return a.lat }

@@ -17,7 +17,7 @@ type forwarding struct{ s *Service }
 func (fw *forwarding) forwarder(b *balancer) {
 	source, vpc := b.address, b.vpc
 	b.forward = lb.New(lb.Options{
-		Source: source, Identities: fw.s.account.Network.Identities, Report: fw.report, Log: fw.s.log,
+		Source: source, Identities: fw.s.account.Network.Identities, Report: fw.report, Net: fw.s.account.Net(), Log: fw.s.log,
 		Reach: func(_ string, to netip.AddrPort) (netip.Addr, error) {
 			return fw.s.account.Network.Reach(source, vpc, to)
 		},

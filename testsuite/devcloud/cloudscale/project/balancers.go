@@ -90,7 +90,7 @@ func (bs *Balancers) prepare(b *LoadBalancer) {
 		source = netip.Addr{} // the address of this host in the private network
 	}
 	b.forward = lb.New(lb.Options{
-		Source: source, Identities: bs.pr.Identities, Report: bs.reportMember, Log: bs.pr.log,
+		Source: source, Identities: bs.pr.Identities, Report: bs.reportMember, Net: bs.pr.net, Log: bs.pr.log,
 		Reach: func(subnet string, to netip.AddrPort) (netip.Addr, error) {
 			return bs.pr.Subnets.reach(source, subnet, to)
 		},

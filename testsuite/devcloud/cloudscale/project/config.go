@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // Latencies are simulated durations of the cloud; the clock's speed divides
@@ -91,5 +92,7 @@ type Options struct {
 	// Slow reports whether the server at an address sends nothing for longer than an import
 	// waits; nil means never.
 	Slow func(url string) bool
-	Log  *slog.Logger
+	// Net is where load balancers and servers with a stock image listen; nil means on the host.
+	Net *memnet.Network
+	Log *slog.Logger
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // Project is a simulated project at cloudscale.ch.
@@ -26,6 +27,7 @@ type Project struct {
 	imageURL func(string) (string, error)
 	describe DescribeFunc
 	slow     func(string) bool
+	net      *memnet.Network
 	log      *slog.Logger
 
 	ctx    context.Context
@@ -74,7 +76,7 @@ func New(o Options) (*Project, error) {
 	}
 	pr := &Project{
 		clock: guest.NewClock(o.Speed), lat: DefaultLatencies(), limits: o.Limits, addresses: p, wired: o.Wired.IsValid(),
-		booter: o.Booter, client: o.ImageClient, imageURL: o.ImageURL, describe: o.Describe, slow: o.Slow, log: o.Log,
+		booter: o.Booter, client: o.ImageClient, imageURL: o.ImageURL, describe: o.Describe, slow: o.Slow, net: o.Net, log: o.Log,
 	}
 	if o.Latencies != nil {
 		pr.lat = *o.Latencies

@@ -246,7 +246,7 @@ func (ss *Servers) boot(spec guest.Server) guest.Guest {
 	booter := ss.pr.booter
 	ss.pr.mu.Unlock()
 	if spec.Image.UUID == "" {
-		return newStockGuest(spec, ss.pr.log)
+		return newStockGuest(spec, ss.pr.net, ss.pr.log)
 	}
 	if booter == nil {
 		return idleGuest{}

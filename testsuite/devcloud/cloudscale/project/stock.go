@@ -1,6 +1,7 @@
 package project
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // idleGuest is a machine on which nothing listens.
@@ -23,6 +25,7 @@ func (idleGuest) Log() []string { return []string{"no guest is emulated for this
 // SSH banner, which is enough for a health monitor.
 type stockGuest struct {
 	addr string
+	net  *memnet.Network
 	log  *slog.Logger
 
 	mu      sync.Mutex
@@ -31,8 +34,8 @@ type stockGuest struct {
 	lines   []string
 }
 
-func newStockGuest(s guest.Server, log *slog.Logger) *stockGuest {
-	g := &stockGuest{addr: netip.AddrPortFrom(s.Loopback, 22).String(), log: log}
+func newStockGuest(s guest.Server, n *memnet.Network, log *slog.Logger) *stockGuest {
+	g := &stockGuest{addr: netip.AddrPortFrom(s.Loopback, 22).String(), net: n, log: log}
 	g.PowerOn()
 	return g
 }
@@ -43,7 +46,7 @@ func (g *stockGuest) PowerOn() {
 	if g.l != nil {
 		return
 	}
-	l, err := net.Listen("tcp", g.addr)
+	l, err := g.net.Listen(context.Background(), g.addr)
 	if err != nil {
 		g.lines = append(g.lines, "sshd: "+err.Error())
 		g.log.Warn("stock image: no sshd", "error", err)
