@@ -65,7 +65,7 @@ func (a *api) handler() http.Handler {
 		mux.HandleFunc(route, func(rw http.ResponseWriter, r *http.Request) {
 			a.mu.Lock()
 			defer a.mu.Unlock()
-			a.things = slices.DeleteFunc(a.things, func(t *thing) bool { return !t.gone.IsZero() && time.Now().After(t.gone) })
+			a.things = slices.DeleteFunc(a.things, func(t *thing) bool { return !t.gone.IsZero() && !time.Now().Before(t.gone) })
 			status, body := f(r)
 			answer(rw, status, body)
 		})

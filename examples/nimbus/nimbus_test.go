@@ -2,10 +2,7 @@ package nimbus_test
 
 import (
 	"cmp"
-	"flag"
 	"net/http"
-	"net/http/httptest"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -18,21 +15,13 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/conformance"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // testWaits are shorter than for a real cloud, and longer than the simulated API takes.
 var testWaits = cloud.Waits{
 	Settle: 300 * time.Millisecond, AbsenceWindow: 600 * time.Millisecond, CreateTimeout: 5 * time.Second,
 	PostWindow: time.Minute, Poll: 10 * time.Millisecond,
-}
-
-// TestMain runs more tests at once than there are processors, because they mostly wait.
-func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", "8"); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
 }
 
 func TestConformance(t *testing.T) {
@@ -42,22 +31,22 @@ func TestConformance(t *testing.T) {
 // testCloud is an account with faults between it and the provider.
 type testCloud struct {
 	*conformance.FaultInjector
-	api       *api
-	url       string
-	transport *http.Transport
+	api    *api
+	url    string
+	client *http.Client
 }
 
 func newCloud(t *testing.T) cloudtest.Cloud {
 	t.Helper()
 	a, in := &api{}, faults.New(guest.NewClock(1), 0, nil)
-	server := httptest.NewServer(in.WrapAs(a.handler(), 0, canned))
+	network := &memnet.Network{} // the suite runs in simulated time
+	server := network.Server(in.WrapAs(a.handler(), 0, canned))
 	c := &testCloud{&conformance.FaultInjector{
 		Injector: in, Routes: func(c cloudtest.Call) []conformance.Route { return routes[c] }, Effects: effects,
 		Late: testWaits.CreateTimeout + testWaits.Settle/2,
-	}, a, server.URL, &http.Transport{}}
+	}, a, server.URL, network.Client()}
 	t.Cleanup(func() {
 		c.Heal()
-		c.transport.CloseIdleConnections()
 		server.Close()
 	})
 	return c
@@ -66,7 +55,7 @@ func newCloud(t *testing.T) cloudtest.Cloud {
 func (c *testCloud) Open(t testing.TB) cloud.Provider {
 	t.Helper()
 	p, err := nimbus.New(nimbus.Options{
-		Token: secrets.NewValue([]byte("a-token")), BaseURL: c.url, HTTPClient: &http.Client{Transport: c.transport},
+		Token: secrets.NewValue([]byte("a-token")), BaseURL: c.url, HTTPClient: c.client,
 		Rate: 1000, Waits: testWaits,
 	})
 	if err != nil {
@@ -141,7 +130,7 @@ func (c *testCloud) ResourceCounts(uid string) map[string]int {
 	out := map[string]int{}
 	for _, t := range c.api.things {
 		_, uses := t.Labels[cluster.TagImageUser+uid]
-		if !uses && t.Labels[cluster.TagCluster] != uid || !t.gone.IsZero() && time.Now().After(t.gone) {
+		if !uses && t.Labels[cluster.TagCluster] != uid || !t.gone.IsZero() && !time.Now().Before(t.gone) {
 			continue
 		}
 		out[map[string]string{"machines": "machine", "networks": "subnet", "balancers": "load-balancer", "images": "image"}[t.kind]]++

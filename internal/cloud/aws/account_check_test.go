@@ -4,11 +4,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/aws"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
@@ -52,7 +54,7 @@ func TestCheckAccount(t *testing.T) {
 			{Field: second, Zones: []string{zone}, Flavor: "m7g.large", Now: 1, Image: "x86_64"},
 		}, []string{first + ".image|the account sees no image ami-0123456789abcdef0", second + ".image|is for x86_64, and the instance type is arm64"}},
 	} {
-		t.Run(test.name, func(t *testing.T) {
+		cloudtest.Simulate(t, test.name, func(t *testing.T) {
 			c := startCloud(t)
 			c.account.SetSettings(test.settings)
 			for i, m := range test.machines {
@@ -94,7 +96,9 @@ func (c *testCloud) wantProblems(t *testing.T, n cloud.Needs, want ...string) {
 	}
 }
 
-func TestCheckExistingNetwork(t *testing.T) {
+func TestCheckExistingNetwork(t *testing.T) { synctest.Test(t, testCheckExistingNetwork) }
+
+func testCheckExistingNetwork(t *testing.T) {
 	c := startCloud(t)
 	machines := []cloud.MachineNeeds{group("spec.nodeGroups[0]", "m6i.large", 1, 300)}
 	c.wantProblems(t, cloud.Needs{Infrastructure: c.existingNetwork(t, true), Machines: machines},
@@ -107,7 +111,9 @@ func TestCheckExistingNetwork(t *testing.T) {
 	c.wantProblems(t, cloud.Needs{Infrastructure: private}, "spec.network.existing.subnet|the account has no subnet")
 }
 
-func TestCheckRights(t *testing.T) {
+func TestCheckRights(t *testing.T) { synctest.Test(t, testCheckRights) }
+
+func testCheckRights(t *testing.T) {
 	c := startCloud(t)
 	s := account.DefaultSettings()
 	s.Denied = []string{"CreateVpc"}
@@ -120,7 +126,9 @@ func TestCheckRights(t *testing.T) {
 }
 
 // The dry run of a launch finds out that the instance profile does not exist.
-func TestCheckInstanceProfile(t *testing.T) {
+func TestCheckInstanceProfile(t *testing.T) { synctest.Test(t, testCheckInstanceProfile) }
+
+func testCheckInstanceProfile(t *testing.T) {
 	c := startCloud(t)
 	if _, err := c.Injector.Add(faults.Fault{
 		Route: ec2Path + "RunInstances", Effect: faults.Status, Status: http.StatusBadRequest, Code: "InvalidParameterValue",

@@ -2,6 +2,7 @@ package aws_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
@@ -22,8 +23,7 @@ func TestChangedRequestAfterALostAnswer(t *testing.T) {
 		"tags":    func(r *cloud.EnsureMachineRequest) { r.Spec.Tags = []cluster.Tag{{Key: "team", Value: "b"}} },
 		"nothing": func(*cloud.EnsureMachineRequest) {},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		cloudtest.Simulate(t, name, func(t *testing.T) {
 			c := startCloud(t)
 			req := cloud.EnsureMachineRequest{Spec: c.Machine(owner, "m1"), UserData: c.UserData(), Create: true}
 			c.Inject(t, cloudtest.Fault{On: cloudtest.CreateMachine, Effect: cloudtest.LostReply})
@@ -63,6 +63,10 @@ func TestChangedRequestAfterALostAnswer(t *testing.T) {
 
 // If the instance of the first request is gone, only another attempt creates a new one.
 func TestChangedRequestAfterTheInstanceIsGone(t *testing.T) {
+	synctest.Test(t, testChangedRequestAfterTheInstanceIsGone)
+}
+
+func testChangedRequestAfterTheInstanceIsGone(t *testing.T) {
 	owner := cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "drift"}, Group: "workers"}
 	c := startCloud(t)
 	p := c.open(t)

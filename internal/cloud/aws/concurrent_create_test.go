@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -32,6 +33,10 @@ func (c *testCloud) hideNewResources(t *testing.T) {
 // and after the deletion none is left, also of a third process that was too late.
 func TestTwoMakeTheSame(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testTwoMakeTheSame)
+}
+
+func testTwoMakeTheSame(t *testing.T) {
 	owner := cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "twice"}}
 	c := startCloud(t)
 	one, two := c.open(t), c.open(t)
@@ -104,6 +109,10 @@ func TestTwoMakeTheSame(t *testing.T) {
 // A gateway cannot be attached while the VPC has its duplicate, which lists may show later.
 func TestGatewayBesideAnUnlistedDuplicate(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testGatewayBesideAnUnlistedDuplicate)
+}
+
+func testGatewayBesideAnUnlistedDuplicate(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -141,6 +150,10 @@ func TestGatewayBesideAnUnlistedDuplicate(t *testing.T) {
 // and a launch into a full one fails for lack of capacity.
 func TestSpreadOverShards(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testSpreadOverShards)
+}
+
+func testSpreadOverShards(t *testing.T) {
 	owner := cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "spread"}, Group: "workers"}
 	c := startCloud(t)
 	p := c.open(t)

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,10 +25,11 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // speed divides the latencies of the simulated cloud, which are those of a real one. The provider's
-// waits are divided by the same, except for the limits of a create, which a busy machine must not reach.
+// waits are divided by the same, except for the limits of a create.
 const speed = 100
 
 var testWaits = cloud.Waits{
@@ -36,25 +37,29 @@ var testWaits = cloud.Waits{
 	PostWindow: time.Minute, Poll: 10 * time.Millisecond,
 }
 
+// TestMain keeps the host's certificates from the SDK, which would parse them for each of thousands of providers.
+func TestMain(m *testing.M) {
+	if err := os.Unsetenv("AWS_CA_BUNDLE"); err != nil {
+		panic(err)
+	}
+	os.Exit(m.Run())
+}
+
 func TestConformance(t *testing.T) {
 	cloudtest.Run(t, cloudtest.Harness{New: newCloud, Seeds: 16})
 }
 
-// addresses provides loopback addresses on which nothing listens. Each package has its own range,
-// because tests of several packages run at the same time.
+// addresses provides loopback addresses of a network in memory.
 type addresses struct {
 	mu   sync.Mutex
 	next uint16
-	net  byte
 }
-
-var nets atomic.Int32
 
 func (a *addresses) TakeAddress() (netip.Addr, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.next++
-	return netip.AddrFrom4([4]byte{127, a.net, byte(a.next >> 8), byte(a.next)}), nil
+	return netip.AddrFrom4([4]byte{127, 30, byte(a.next >> 8), byte(a.next)}), nil
 }
 
 func (a *addresses) GiveAddress(netip.Addr) {}
@@ -68,7 +73,7 @@ type testCloud struct {
 	published string // schematic of published images
 	balancers *elb.Service
 	endpoints map[string]string
-	transport *http.Transport
+	client    *http.Client
 	images    map[string]string // published, by architecture
 	subnets   map[string]string // of a network that is not the tests', by zone
 	observe   httpcall.Observe
@@ -77,16 +82,17 @@ type testCloud struct {
 
 func newCloud(t *testing.T) cloudtest.Cloud { return startCloud(t) }
 
+// startCloud serves an account in memory, for a test in simulated time.
 func startCloud(t *testing.T) *testCloud {
 	t.Helper()
-	clock := guest.NewClock(speed)
+	clock, network := guest.NewClock(speed), &memnet.Network{}
 	lat := account.DefaultLatencies()
 	lat.Retention = 1000 * time.Hour // otherwise terminated instances would disappear during a test
 	c := &testCloud{
 		FaultInjector: &conformance.FaultInjector{
 			Injector: faults.New(clock, 0, nil), Routes: routes, Effects: effects, Late: (testWaits.CreateTimeout + testWaits.Settle/2) * speed,
 		},
-		transport: &http.Transport{}, images: map[string]string{}, subnets: map[string]string{}, made: map[string]bool{},
+		client: network.Client(), images: map[string]string{}, subnets: map[string]string{}, made: map[string]bool{},
 	}
 	images, err := factory.New(nil)
 	if err != nil {
@@ -96,9 +102,9 @@ func startCloud(t *testing.T) *testCloud {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.factory = httptest.NewServer(images)
+	c.factory = network.Server(images)
 	c.account = account.New(account.Options{
-		Clock: clock, Addresses: &addresses{net: byte(30 + nets.Add(1)%60)}, Latencies: &lat,
+		Clock: clock, Addresses: &addresses{}, Net: network, Latencies: &lat,
 		TalosVersions: []string{version}, Published: published, Identify: images.Identify,
 	})
 	c.stock, c.published = images.Stock(), published
@@ -107,7 +113,7 @@ func startCloud(t *testing.T) *testCloud {
 	front.Register(mux, c.Injector)
 	c.front, c.balancers = front, front.Balancing()
 	c.enforcePolicy(t)
-	server := httptest.NewServer(mux)
+	server := network.Server(mux)
 	at := front.Endpoints(server.URL)
 	c.endpoints = map[string]string{
 		"ec2": at["AWS_ENDPOINT_URL_EC2"], "elasticloadbalancing": at["AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2"],
@@ -116,7 +122,6 @@ func startCloud(t *testing.T) *testCloud {
 	}
 	t.Cleanup(func() {
 		c.Heal()
-		c.transport.CloseIdleConnections()
 		server.Close()
 		c.factory.Close()
 		c.balancers.Close()
@@ -156,7 +161,7 @@ func (c *testCloud) open(t testing.TB, change ...func(*aws.Options)) *aws.Provid
 	}
 	o := aws.Options{
 		Region: account.Region, Credentials: secrets.NewValue(keys), Endpoints: c.endpoints,
-		HTTPClient: &http.Client{Transport: c.transport}, Rate: 1000, Waits: testWaits, Observe: c.observe,
+		HTTPClient: c.client, Rate: 1000, Waits: testWaits, Observe: c.observe,
 	}
 	for _, f := range change {
 		f(&o)

@@ -4,9 +4,11 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 func TestKinds(t *testing.T) {
@@ -205,9 +207,11 @@ func TestCredentials(t *testing.T) {
 }
 
 // Throttling of one action does not stop the others.
-func TestRateLimitPerAction(t *testing.T) {
+func TestRateLimitPerAction(t *testing.T) { synctest.Test(t, testRateLimitPerAction) }
+
+func testRateLimitPerAction(t *testing.T) {
 	w := &fakeAPI{answer: map[string]func(url.Values) (int, string){"DescribeInstances": nothing, "RunInstances": refusal(503, "RequestLimitExceeded", "slow")}}
-	p := open(t, w)
+	p := openInMemory(t, &memnet.Network{}, w)
 	s := sample()
 	for range 3 {
 		if _, err := ensure(t, p, s); !fault.Is(err, fault.RateLimited) || fault.RetryAfter(err) <= 0 {

@@ -4,9 +4,11 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
@@ -56,7 +58,7 @@ func TestEndpointInExistingNetwork(t *testing.T) {
 		public bool
 		scheme string
 	}{{"public", true, "internet-facing"}, {"private", false, "internal"}} {
-		t.Run(test.name, func(t *testing.T) {
+		cloudtest.Simulate(t, test.name, func(t *testing.T) {
 			c := startCloud(t)
 			have := c.build(t, c.existingNetwork(t, test.public))
 			groups := c.account.Consistent().SecurityGroups()
@@ -77,7 +79,9 @@ func TestEndpointInExistingNetwork(t *testing.T) {
 }
 
 // Names of security groups must not start with "sg-", as their ids do.
-func TestClusterNamedLikeAGroup(t *testing.T) {
+func TestClusterNamedLikeAGroup(t *testing.T) { synctest.Test(t, testClusterNamedLikeAGroup) }
+
+func testClusterNamedLikeAGroup(t *testing.T) {
 	c := startCloud(t)
 	spec := c.Infrastructure(cloud.Owner{Cluster: cluster.Ref{Name: "sg", UID: "u-sg"}})
 	spec.LoadBalancer = nil
@@ -85,7 +89,9 @@ func TestClusterNamedLikeAGroup(t *testing.T) {
 }
 
 // A new VPC may not be visible to the load balancing API, which then answers as to a wrong request.
-func TestTargetGroupOfANewVPC(t *testing.T) {
+func TestTargetGroupOfANewVPC(t *testing.T) { synctest.Test(t, testTargetGroupOfANewVPC) }
+
+func testTargetGroupOfANewVPC(t *testing.T) {
 	c := startCloud(t)
 	s := c.account.Settings()
 	s.Visibility["CreateTargetGroup"] = account.Duration(20 * time.Second)
@@ -96,6 +102,10 @@ func TestTargetGroupOfANewVPC(t *testing.T) {
 // If a read does not show an existing target group, the create is refused, and the next read finds
 // it.
 func TestTargetGroupThatIsThereAlready(t *testing.T) {
+	synctest.Test(t, testTargetGroupThatIsThereAlready)
+}
+
+func testTargetGroupThatIsThereAlready(t *testing.T) {
 	c := startCloud(t)
 	spec := c.Infrastructure(testOwner)
 	have := c.build(t, spec)

@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -111,6 +112,15 @@ func open(t *testing.T, w *fakeAPI, change ...func(*Options)) *Provider {
 	return openAt(t, s.URL, change...)
 }
 
+// openInMemory is open for tests in simulated time.
+func openInMemory(t *testing.T, network *memnet.Network, w *fakeAPI, change ...func(*Options)) *Provider {
+	t.Helper()
+	w.t = t
+	s := network.Server(w)
+	t.Cleanup(s.Close)
+	return openAt(t, s.URL, append(change, func(o *Options) { o.HTTPClient = network.Client() })...)
+}
+
 func openAt(t *testing.T, url string, change ...func(*Options)) *Provider {
 	t.Helper()
 	o := Options{
@@ -125,6 +135,7 @@ func openAt(t *testing.T, url string, change ...func(*Options)) *Provider {
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.calls.ReadTimeout, p.calls.ChangeTimeout = time.Minute, time.Minute // they only end a hang
 	t.Cleanup(o.HTTPClient.CloseIdleConnections)
 	return p
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // disks is the part of the EBS direct APIs that writes blocks. refuse may return an error for a
@@ -69,10 +70,11 @@ func writer(t *testing.T, d *disks, image func(http.ResponseWriter, *http.Reques
 	if d.state == "" {
 		d.state = "pending"
 	}
-	api, files := httptest.NewServer(d), httptest.NewServer(http.HandlerFunc(image))
+	network := &memnet.Network{}
+	api, files := network.Server(d), network.Server(http.HandlerFunc(image))
 	t.Cleanup(api.Close)
 	t.Cleanup(files.Close)
-	p := open(t, &fakeAPI{answer: map[string]func(url.Values) (int, string){"DescribeSnapshots": func(url.Values) (int, string) {
+	p := openInMemory(t, network, &fakeAPI{answer: map[string]func(url.Values) (int, string){"DescribeSnapshots": func(url.Values) (int, string) {
 		return http.StatusOK, `<DescribeSnapshotsResponse><snapshotSet><item><snapshotId>snap-1</snapshotId><status>` + d.state +
 			`</status></item></snapshotSet></DescribeSnapshotsResponse>`
 	}}}, func(o *Options) { o.Endpoints["ebs"], o.FactoryURL = api.URL, files.URL })
@@ -83,7 +85,10 @@ func writer(t *testing.T, d *disks, image func(http.ResponseWriter, *http.Reques
 func gzipped(t *testing.T, data []byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	z := gzip.NewWriter(&b)
+	z, err := gzip.NewWriterLevel(&b, gzip.BestSpeed)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if _, err := z.Write(data); err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +117,9 @@ func serve(body []byte) func(http.ResponseWriter, *http.Request) {
 	}
 }
 
-func TestWriteImage(t *testing.T) {
+func TestWriteImage(t *testing.T) { synctest.Test(t, testWriteImage) }
+
+func testWriteImage(t *testing.T) {
 	data := sparse()
 	seen := map[string]int{}
 	d := &disks{refuse: func(r *http.Request) (int, string) {
@@ -147,7 +154,9 @@ func TestWriteImage(t *testing.T) {
 	}
 }
 
-func TestWriteImageFails(t *testing.T) {
+func TestWriteImageFails(t *testing.T) { synctest.Test(t, testWriteImageFails) }
+
+func testWriteImageFails(t *testing.T) {
 	whole := gzipped(t, sparse())
 	status := func(s int) func(http.ResponseWriter, *http.Request) {
 		return func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(s) }

@@ -3,6 +3,7 @@ package aws_test
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -30,7 +31,9 @@ func importImage(t *testing.T, p *aws.Provider, spec cloud.ImageSpec) string {
 }
 
 // A new image may not be visible to launches at first.
-func TestLaunchOfANewImage(t *testing.T) {
+func TestLaunchOfANewImage(t *testing.T) { synctest.Test(t, testLaunchOfANewImage) }
+
+func testLaunchOfANewImage(t *testing.T) {
 	c := startCloud(t)
 	s := c.account.Settings()
 	s.Visibility["RunInstances"], s.Visibility["PutSnapshotBlock"] = account.Duration(20*time.Second), account.Duration(20*time.Second)
@@ -45,7 +48,9 @@ func TestLaunchOfANewImage(t *testing.T) {
 }
 
 // Another cluster may start to use an image after its users were listed and before it is removed.
-func TestImageTakenIntoUseMeanwhile(t *testing.T) {
+func TestImageTakenIntoUseMeanwhile(t *testing.T) { synctest.Test(t, testImageTakenIntoUseMeanwhile) }
+
+func testImageTakenIntoUseMeanwhile(t *testing.T) {
 	c := startCloud(t)
 	p := c.open(t)
 	spec := c.Image("shared")

@@ -5,11 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/aws"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 )
@@ -84,6 +86,10 @@ func (c *testCloud) createEverything(t *testing.T, p *aws.Provider) []string {
 // and on the second page of one.
 func TestListsOutlastThrottling(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testListsOutlastThrottling)
+}
+
+func testListsOutlastThrottling(t *testing.T) {
 	c := startCloud(t)
 	p := c.open(t)
 	want := c.createEverything(t, p)
@@ -128,8 +134,7 @@ func TestListsEndWithThrottling(t *testing.T) {
 		ec2Path + "DescribeVpcs",          // the last kind
 		ec2Path + "DescribeImages",
 	} {
-		t.Run(route[strings.LastIndex(route, "/")+1:], func(t *testing.T) {
-			t.Parallel()
+		cloudtest.Simulate(t, route[strings.LastIndex(route, "/")+1:], func(t *testing.T) {
 			c := startCloud(t)
 			p := c.open(t)
 			want := c.createEverything(t, p)

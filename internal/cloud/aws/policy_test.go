@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -94,7 +95,9 @@ func TestPolicyIsNarrow(t *testing.T) {
 
 // All functions of the provider together use each part of the policy: its actions, its resources
 // and the values in its conditions.
-func TestPolicy(t *testing.T) {
+func TestPolicy(t *testing.T) { synctest.Test(t, testPolicy) }
+
+func testPolicy(t *testing.T) {
 	c := startCloud(t)
 	var seen recorder
 	c.observe = seen.observe

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/ichor-project/ichor/internal/cloud/aws"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
@@ -19,7 +21,9 @@ const (
 )
 
 // Policies can be attached and detached twice. Control planes may have another role than workers.
-func TestRoles(t *testing.T) {
+func TestRoles(t *testing.T) { synctest.Test(t, testRoles) }
+
+func testRoles(t *testing.T) {
 	c := startCloud(t)
 	s := c.account.Settings()
 	s.PageLimit = 1
@@ -106,7 +110,7 @@ func TestRolesRefused(t *testing.T) {
 			fault: attaching(faults.Status, "LimitExceeded", http.StatusConflict), attach: true, kind: fault.Quota, want: "LimitExceeded",
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		cloudtest.Simulate(t, name, func(t *testing.T) {
 			c := startCloud(t)
 			if tc.settings != nil {
 				s := c.account.Settings()

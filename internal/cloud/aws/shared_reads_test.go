@@ -5,13 +5,16 @@ import (
 	"net/url"
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // Many waits for machines share their calls.
-func TestReadsAreShared(t *testing.T) {
+func TestReadsAreShared(t *testing.T) { synctest.Test(t, testReadsAreShared) }
+
+func testReadsAreShared(t *testing.T) {
 	var items []string
 	var refs []cloud.MachineRef
 	for n := range 50 {
@@ -22,8 +25,7 @@ func TestReadsAreShared(t *testing.T) {
 		refs = append(refs, cloud.MachineRef{Owner: s.Owner, ID: s.ID, Cloud: id})
 	}
 	w := &fakeAPI{answer: map[string]func(url.Values) (int, string){"DescribeInstances": described(items...)}}
-	p := open(t, w)
-	p.byID.Window = 100 * time.Millisecond
+	p := openInMemory(t, &memnet.Network{}, w)
 	var wg sync.WaitGroup
 	for _, ref := range refs {
 		wg.Go(func() {
@@ -33,7 +35,7 @@ func TestReadsAreShared(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := w.called("DescribeInstances"); n > 5 {
+	if n := w.called("DescribeInstances"); n != 1 {
 		t.Errorf("%d calls for %d machines", n, len(refs))
 	}
 }

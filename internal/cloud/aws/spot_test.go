@@ -3,8 +3,10 @@ package aws_test
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
@@ -48,8 +50,7 @@ func (c *testCloud) wantSpot(t *testing.T, ids ...string) {
 func TestSpotLaunchIsRepeated(t *testing.T) {
 	t.Parallel()
 	for _, effect := range []string{faults.CommitThenDrop, faults.CommitThenFail} {
-		t.Run(effect, func(t *testing.T) {
-			t.Parallel()
+		cloudtest.Simulate(t, effect, func(t *testing.T) {
 			c := startCloud(t)
 			m := c.spot("m1")
 			c.hideNewResources(t)
@@ -73,6 +74,10 @@ func TestSpotLaunchIsRepeated(t *testing.T) {
 // Several processes launch one machine at the same time, and none sees the instance of another one.
 func TestSpotLaunchedAtOnce(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testSpotLaunchedAtOnce)
+}
+
+func testSpotLaunchedAtOnce(t *testing.T) {
 	c := startCloud(t)
 	m := c.spot("m1")
 	c.hideNewResources(t)
@@ -105,6 +110,10 @@ func TestSpotLaunchedAtOnce(t *testing.T) {
 // that does not know of the launch. Only the next attempt does.
 func TestSpotTakenBackIsNotRepeated(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testSpotTakenBackIsNotRepeated)
+}
+
+func testSpotTakenBackIsNotRepeated(t *testing.T) {
 	c := startCloud(t)
 	m := c.spot("m1")
 	if _, err := c.Injector.Add(faults.Fault{Route: ec2Path + "RunInstances", Effect: faults.CommitThenDrop}); err != nil {
@@ -139,7 +148,9 @@ func TestSpotTakenBackIsNotRepeated(t *testing.T) {
 
 // A spot machine that the cloud ended is gone like one that was deleted, and its replacement is a
 // new one.
-func TestSpotIsTakenBack(t *testing.T) {
+func TestSpotIsTakenBack(t *testing.T) { synctest.Test(t, testSpotIsTakenBack) }
+
+func testSpotIsTakenBack(t *testing.T) {
 	owner := cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "spot"}, Group: "workers"}
 	c := startCloud(t)
 	p := c.open(t)
@@ -179,7 +190,9 @@ func TestSpotIsTakenBack(t *testing.T) {
 
 // The provider names the machines that got their notice, and while the account does not allow to
 // read them, it asks once.
-func TestSpotNotices(t *testing.T) {
+func TestSpotNotices(t *testing.T) { synctest.Test(t, testSpotNotices) }
+
+func testSpotNotices(t *testing.T) {
 	c := startCloud(t)
 	first, err := c.launch(t, c.spot("m1"))
 	if err != nil {

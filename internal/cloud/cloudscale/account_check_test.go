@@ -4,11 +4,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudscale"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -18,7 +20,9 @@ import (
 
 const noID = "2db69ba3-1864-4608-853a-0771b6885a3a"
 
-func TestCheckAccount(t *testing.T) {
+func TestCheckAccount(t *testing.T) { synctest.Test(t, testCheckAccount) }
+
+func testCheckAccount(t *testing.T) {
 	c := newCloud(t).(*testCloud)
 	p := c.Open(t).(cloud.AccountChecker)
 	network, err := c.Cloudscale().Networks.Create("theirs", "lpg1", 1500, false, nil)
@@ -59,29 +63,27 @@ func TestCheckAccount(t *testing.T) {
 		},
 		"no such image": {image: noID, want: []string{first + ".image: the account has no image \"" + noID + "\""}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			zone := "lpg1"
-			if test.zone != "" {
-				zone = test.zone
-			}
-			problems, err := p.CheckAccount(t.Context(), cloud.Needs{
-				Infrastructure: cloud.InfrastructureSpec{Zone: zone, Existing: test.existing},
-				Machines:       []cloud.MachineNeeds{{Field: first, Zones: []string{zone}, Image: test.image}},
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			var got []string
-			for _, l := range problems {
-				got = append(got, l.Field+": "+l.Problem)
-			}
-			if diff := cmp.Diff(test.want, got); diff != "" {
-				t.Errorf("problems (-want +got):\n%s", diff)
-			}
-			if n := len(c.Cloudscale().Servers.List()); n != 0 {
-				t.Errorf("%d servers were made", n)
-			}
+		zone := "lpg1"
+		if test.zone != "" {
+			zone = test.zone
+		}
+		problems, err := p.CheckAccount(t.Context(), cloud.Needs{
+			Infrastructure: cloud.InfrastructureSpec{Zone: zone, Existing: test.existing},
+			Machines:       []cloud.MachineNeeds{{Field: first, Zones: []string{zone}, Image: test.image}},
 		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, l := range problems {
+			got = append(got, l.Field+": "+l.Problem)
+		}
+		if diff := cmp.Diff(test.want, got); diff != "" {
+			t.Errorf("%s: problems (-want +got):\n%s", name, diff)
+		}
+		if n := len(c.Cloudscale().Servers.List()); n != 0 {
+			t.Errorf("%s: %d servers were made", name, n)
+		}
 	}
 }
 
@@ -107,7 +109,7 @@ func TestCheckServer(t *testing.T) {
 		"no answer, which is no problem":  {fault: faults.Fault{Effect: faults.Status, Status: http.StatusServiceUnavailable}},
 		"an account that takes no server": {fault: faults.Fault{Effect: faults.Quota}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		cloudtest.Simulate(t, name, func(t *testing.T) {
 			c := newCloud(t).(*testCloud)
 			c.Cloudscale().SetLimits(test.limits)
 			if test.fault.Effect != "" {
@@ -139,7 +141,9 @@ func TestCheckServer(t *testing.T) {
 }
 
 // Without the check, the refusal of the first server has the same remedy.
-func TestUserDataOfSeveralDocuments(t *testing.T) {
+func TestUserDataOfSeveralDocuments(t *testing.T) { synctest.Test(t, testUserDataOfSeveralDocuments) }
+
+func testUserDataOfSeveralDocuments(t *testing.T) {
 	c := newCloud(t).(*testCloud)
 	c.Cloudscale().SetLimits(project.Limits{OneDocument: true})
 	owner := cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Group: "workers"}
@@ -153,7 +157,9 @@ func TestUserDataOfSeveralDocuments(t *testing.T) {
 }
 
 // Talos gets its machine config only from an image with user data handling pass-through.
-func TestCheckImage(t *testing.T) {
+func TestCheckImage(t *testing.T) { synctest.Test(t, testCheckImage) }
+
+func testCheckImage(t *testing.T) {
 	c := newCloud(t).(*testCloud)
 	p := c.Open(t)
 	req := cloud.EnsureImageRequest{Spec: c.Image("talos"), User: cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "u"}}, Create: true}

@@ -1,10 +1,8 @@
 package cloudscale_test
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,10 +15,11 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/cloudscale/project"
 	"github.com/ichor-project/ichor/testsuite/devcloud/conformance"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 // speed divides the latencies of the simulated cloud. The provider's waits are those of the real
-// cloud, divided by the same, except for the limits of a create, which a busy machine must not reach.
+// cloud, divided by the same, except for the limits of a create.
 const speed = 100
 
 var testWaits = cloud.Waits{
@@ -32,27 +31,21 @@ func TestConformance(t *testing.T) {
 	cloudtest.Run(t, cloudtest.Harness{New: newCloud, Seeds: 16})
 }
 
-// prefixes gives each cloud its own range of addresses. Each package has its own ranges, because
-// tests of several packages run at the same time.
-var prefixes atomic.Int32
-
 type testCloud struct {
 	*devcloud.Devcloud
 	*conformance.FaultInjector
-	transport *http.Transport
+	client *http.Client
 }
 
+// newCloud serves a project in memory, for a test in simulated time.
 func newCloud(t *testing.T) cloudtest.Cloud {
 	t.Helper()
-	d, err := devcloud.Start(t.Context(), devcloud.Options{
-		Speed: speed, LoopbackPrefix: fmt.Sprintf("127.%d", 140+prefixes.Add(1)%100),
-	})
+	network := &memnet.Network{}
+	d, err := devcloud.Start(t.Context(), devcloud.Options{Speed: speed, Net: network})
 	if err != nil {
 		t.Fatal(err)
 	}
-	tr := &http.Transport{}
 	t.Cleanup(func() {
-		tr.CloseIdleConnections()
 		if err := d.Close(); err != nil {
 			t.Error(err)
 		}
@@ -60,7 +53,7 @@ func newCloud(t *testing.T) cloudtest.Cloud {
 	return &testCloud{d, &conformance.FaultInjector{
 		Injector: d.Faults(), Routes: func(c cloudtest.Call) []conformance.Route { return routes[c] }, Effects: effects,
 		Late: (testWaits.CreateTimeout + testWaits.Settle/2) * speed,
-	}, tr}
+	}, network.Client()}
 }
 
 func (c *testCloud) Open(t testing.TB) cloud.Provider { t.Helper(); return c.open(t) }
@@ -68,7 +61,7 @@ func (c *testCloud) Open(t testing.TB) cloud.Provider { t.Helper(); return c.ope
 func (c *testCloud) open(t testing.TB, change ...func(*cloudscale.Options)) cloud.Provider {
 	t.Helper()
 	o := cloudscale.Options{
-		Token: secrets.NewValue([]byte("a-token")), BaseURL: c.URL(), HTTPClient: &http.Client{Transport: c.transport},
+		Token: secrets.NewValue([]byte("a-token")), BaseURL: c.URL(), HTTPClient: c.client,
 		Rate: 1000, Waits: testWaits,
 	}
 	for _, f := range change {

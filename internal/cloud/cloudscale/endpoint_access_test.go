@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -19,7 +20,9 @@ import (
 
 // Nodes connect to the endpoint from public addresses that no range of the spec contains. Each
 // address is allowed while its node exists, also when many nodes are created at once.
-func TestNodesReachTheEndpoint(t *testing.T) {
+func TestNodesReachTheEndpoint(t *testing.T) { synctest.Test(t, testNodesReachTheEndpoint) }
+
+func testNodesReachTheEndpoint(t *testing.T) {
 	c, ok := newCloud(t).(*testCloud)
 	if !ok {
 		t.Fatal("another cloud")

@@ -36,7 +36,7 @@ func open(t *testing.T, h http.Handler) *Provider {
 
 func openURL(t *testing.T, url string, c *http.Client) *Provider {
 	t.Helper()
-	return openFor(t, url, c, 0)
+	return openFor(t, url, c, time.Minute)
 }
 
 // openFor returns a provider with a PostWindow.
@@ -49,6 +49,7 @@ func openFor(t *testing.T, url string, c *http.Client, window time.Duration) *Pr
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.calls.ReadTimeout, p.calls.ChangeTimeout = time.Minute, time.Minute // they only end a hang
 	return p
 }
 

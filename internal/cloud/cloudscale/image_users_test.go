@@ -1,10 +1,10 @@
 package cloudscale_test
 
 import (
-	"net/http"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -14,7 +14,9 @@ import (
 )
 
 // Another cluster may start to use an image after its users were listed and before it is removed.
-func TestImageTakenIntoUseMeanwhile(t *testing.T) {
+func TestImageTakenIntoUseMeanwhile(t *testing.T) { synctest.Test(t, testImageTakenIntoUseMeanwhile) }
+
+func testImageTakenIntoUseMeanwhile(t *testing.T) {
 	c, ok := newCloud(t).(*testCloud)
 	if !ok {
 		t.Fatal("another cloud")
@@ -32,7 +34,7 @@ func TestImageTakenIntoUseMeanwhile(t *testing.T) {
 	})
 	var lists atomic.Int32
 	p, err := cloudscale.New(cloudscale.Options{
-		Token: secrets.NewValue([]byte("a-token")), BaseURL: c.URL(), HTTPClient: &http.Client{Transport: c.transport}, Rate: 1000, Waits: testWaits,
+		Token: secrets.NewValue([]byte("a-token")), BaseURL: c.URL(), HTTPClient: c.client, Rate: 1000, Waits: testWaits,
 		Observe: func(route, _ string, _ int, _ time.Duration) {
 			// Images are listed twice, by both forms of their tag.
 			if route != "/v1/custom-images" || lists.Add(1) != 2 {

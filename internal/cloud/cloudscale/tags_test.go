@@ -3,6 +3,7 @@ package cloudscale_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -14,7 +15,9 @@ import (
 
 // Older releases wrote keys with a slash. Resources with these keys are found once, and deleted
 // like others.
-func TestOlderKeysOfTags(t *testing.T) {
+func TestOlderKeysOfTags(t *testing.T) { synctest.Test(t, testOlderKeysOfTags) }
+
+func testOlderKeysOfTags(t *testing.T) {
 	c, ok := newCloud(t).(*testCloud)
 	if !ok {
 		t.Fatal("another cloud")

@@ -5,6 +5,7 @@ package cloudtest
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -118,12 +119,14 @@ type Publisher interface {
 // Harness creates clouds. The waits of its providers are short, but longer than the latencies of
 // the simulated cloud.
 type Harness struct {
+	// New is called in simulated time, which stands still while a goroutine waits for a socket. So the
+	// cloud is served in memory, and all its goroutines end with the test.
 	New func(t *testing.T) Cloud
 	// Seeds is the number of random fault schedules.
 	Seeds int
 }
 
-// waitTimeout limits every wait of the suite.
+// waitTimeout limits every wait of the suite, in simulated time.
 const waitTimeout = 2 * time.Minute
 
 // Run tests a provider.
@@ -167,13 +170,19 @@ func Run(t *testing.T, h Harness) {
 		{"ImageLostReply", testImageLost},
 		{"ImageFails", testImageFails},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			tc.run(t, h.New(t))
-		})
+		Simulate(t, tc.name, func(t *testing.T) { tc.run(t, h.New(t)) })
 	}
 	t.Run("EveryFaultEndsWithOne", func(t *testing.T) { testEveryFault(t, h) })
 	t.Run("EveryScheduleEndsWithOne", func(t *testing.T) { testSchedules(t, h) })
+}
+
+// Simulate runs f as a parallel subtest in simulated time.
+func Simulate(t *testing.T, name string, f func(*testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, f)
+	})
 }
 
 func owner(uid string) cloud.Owner {

@@ -44,8 +44,7 @@ func testEveryFault(t *testing.T, h Harness) {
 			if killed {
 				name += "/killed"
 			}
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
+			Simulate(t, name, func(t *testing.T) {
 				w := h.New(t)
 				w.Inject(t, f)
 				kills := 0
@@ -66,8 +65,7 @@ func testEveryFault(t *testing.T, h Harness) {
 func testSchedules(t *testing.T, h Harness) {
 	all := machineFaults(h.New(t))
 	for seed := range h.Seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
+		Simulate(t, fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 1))
 			w := h.New(t)
 			for range 1 + rng.IntN(6) {

@@ -42,7 +42,7 @@ func serve(t *testing.T, c s3.Conditions) objects {
 		"AWS_REGION": "", "AWS_DEFAULT_REGION": "", "AWS_PROFILE": "", "AWS_EC2_METADATA_DISABLED": "true",
 		// The pauses between the client's attempts are seconds.
 		"AWS_MAX_ATTEMPTS": "1",
-		"AWS_CONFIG_FILE":  "/dev/null", "AWS_SHARED_CREDENTIALS_FILE": "/dev/null",
+		"AWS_CONFIG_FILE":  "/dev/null", "AWS_SHARED_CREDENTIALS_FILE": "/dev/null", "AWS_CA_BUNDLE": "",
 	} {
 		t.Setenv(name, value)
 	}
