@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cloudscale-ch/cloudscale-go-sdk/v8"
@@ -19,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/cloudscale/project"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -33,17 +35,18 @@ type fixture struct {
 	http *http.Client
 }
 
+// start serves a devcloud in memory, for a test in simulated time.
 func start(t *testing.T, o devcloud.Options) *fixture {
 	t.Helper()
 	if o.Speed == 0 {
 		o.Speed = 5000
 	}
-	o.LoopbackPrefix = "127.203"
+	o.Net = &memnet.Network{}
 	d, err := devcloud.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &fixture{t: t, Devcloud: d, http: &http.Client{Transport: &http.Transport{}}}
+	s := &fixture{t: t, Devcloud: d, http: o.Net.Client()}
 	t.Setenv("CLOUDSCALE_API_URL", d.URL())
 	s.sdk = cloudscale.NewClient(s.http)
 	s.sdk.AuthToken = "any"
@@ -99,7 +102,9 @@ func (s *fixture) server(req *cloudscale.ServerRequest) *cloudscale.Server {
 
 // What the API refuses, word for word, so that providers can be tested against
 // the same.
-func TestRefusals(t *testing.T) {
+func TestRefusals(t *testing.T) { synctest.Test(t, testRefusals) }
+
+func testRefusals(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	const minimal = `"name": "a", "flavor": "flex-8-4", "image": "flatcar"`
 	if _, err := s.Faults().Add(faults.Fault{Route: "POST /v1/servers", Effect: faults.StuckChanging}); err != nil {
@@ -148,7 +153,9 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func TestTagFilters(t *testing.T) {
+func TestTagFilters(t *testing.T) { synctest.Test(t, testTagFilters) }
+
+func testTagFilters(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	for name, tags := range map[string]cloudscale.TagMap{"a": {"x": "1", "y": "1"}, "b": {"x": "1"}, "c": {"y": "2"}} {
 		r := request(name)
@@ -176,7 +183,9 @@ func TestTagFilters(t *testing.T) {
 }
 
 // hrefs lead back to this cloud.
-func TestHrefs(t *testing.T) {
+func TestHrefs(t *testing.T) { synctest.Test(t, testHrefs) }
+
+func testHrefs(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	v := s.server(request("a"))
 	path, ok := strings.CutPrefix(v.HREF, s.URL())
@@ -189,7 +198,9 @@ func TestHrefs(t *testing.T) {
 }
 
 // The project log shows a creation whose response was lost.
-func TestLostResponse(t *testing.T) {
+func TestLostResponse(t *testing.T) { synctest.Test(t, testLostResponse) }
+
+func testLostResponse(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	if _, err := s.Faults().Add(faults.Fault{Route: "POST /v1/servers", Effect: faults.CommitThenDrop}); err != nil {
 		t.Fatal(err)
@@ -201,13 +212,15 @@ func TestLostResponse(t *testing.T) {
 	if err != nil || len(servers) != 1 || servers[0].Name != "lost" {
 		t.Fatalf("servers %v, %v; want the lost one", servers, err)
 	}
-	_, body := s.call("GET", "v1/project-logs?start=2020-01-01T00:00:00Z", "")
+	_, body := s.call("GET", "v1/project-logs?start=1999-01-01T00:00:00Z", "")
 	if !strings.Contains(body, `"action":"server_create"`) || !strings.Contains(body, servers[0].UUID) || !strings.Contains(body, `"poll_more":"`+s.URL()) {
 		t.Errorf("project log %s", body)
 	}
 }
 
-func TestBentCreations(t *testing.T) {
+func TestBentCreations(t *testing.T) { synctest.Test(t, testBentCreations) }
+
+func testBentCreations(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	add := func(f faults.Fault) {
 		t.Helper()
@@ -239,7 +252,9 @@ func TestBentCreations(t *testing.T) {
 	}
 }
 
-func TestStaleReads(t *testing.T) {
+func TestStaleReads(t *testing.T) { synctest.Test(t, testStaleReads) }
+
+func testStaleReads(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	v := s.server(request("fresh"))
 	for _, route := range []string{"GET /v1/servers", "GET /v1/servers/*"} {
@@ -259,7 +274,9 @@ func TestStaleReads(t *testing.T) {
 	}
 }
 
-func TestControl(t *testing.T) {
+func TestControl(t *testing.T) { synctest.Test(t, testControl) }
+
+func testControl(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	a, b := s.server(request("a")), s.server(request("b"))
 	eventually(t, "running", func() bool {
@@ -298,7 +315,9 @@ func TestControl(t *testing.T) {
 }
 
 // An import from the Image Factory ends as a machine that knows its schematic.
-func TestFactoryToGuest(t *testing.T) {
+func TestFactoryToGuest(t *testing.T) { synctest.Test(t, testFactoryToGuest) }
+
+func testFactoryToGuest(t *testing.T) {
 	specs := make(chan guest.Server, 1)
 	s := start(t, devcloud.Options{NewGuests: func(e devcloud.Environment) (devcloud.Guests, error) {
 		if e.Clock.Scale(5000*time.Second) != time.Second {
@@ -353,7 +372,9 @@ func (still) Destroy()      {}
 func (still) Log() []string { return nil }
 
 // Nothing outside this host is ever fetched.
-func TestNoImagesFromOutside(t *testing.T) {
+func TestNoImagesFromOutside(t *testing.T) { synctest.Test(t, testNoImagesFromOutside) }
+
+func testNoImagesFromOutside(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	imp, err := s.sdk.CustomImageImports.Create(context.WithoutCancel(t.Context()), &cloudscale.CustomImageImportRequest{
 		URL: "https://factory.example/image/x.raw", Name: "x", UserDataHandling: "pass-through", Zones: []string{"rma1"},

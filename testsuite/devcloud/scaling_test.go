@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/cloudscale-ch/cloudscale-go-sdk/v8"
 
@@ -84,7 +84,7 @@ func TestWhatKeepsAGroupFromGrowing(t *testing.T) {
 			readsToFail: true,
 		},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		test := func(t *testing.T) {
 			s := start(t, devcloud.Options{})
 			for _, name := range []string{"worker-0", "worker-1"} {
 				s.server(request(name))
@@ -104,11 +104,7 @@ func TestWhatKeepsAGroupFromGrowing(t *testing.T) {
 					t.Errorf("another flavor: %d %s", status, says)
 				}
 			}
-			limit := patience
-			if tt.readsToFail { // it may hang
-				limit = 200 * time.Millisecond
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			ctx, cancel := context.WithTimeout(t.Context(), patience) // it may hang
 			_, err := s.sdk.Servers.List(ctx)
 			cancel()
 			if (err != nil) != tt.readsToFail {
@@ -116,7 +112,8 @@ func TestWhatKeepsAGroupFromGrowing(t *testing.T) {
 			}
 			tt.end(s)
 			s.server(request("worker-2"))
-		})
+		}
+		t.Run(tt.name, func(t *testing.T) { synctest.Test(t, test) })
 	}
 }
 
@@ -128,20 +125,12 @@ func remove(fault string) func(*fixture) {
 	}
 }
 
-// try creates a server and returns the status, 0 for none. It gives up as soon as the request hangs.
+// try creates a server and returns the status, 0 for none. It gives up on a request that hangs.
 func (s *fixture) try(req *cloudscale.ServerRequest) (int, string) {
 	s.t.Helper()
 	before := len(s.Faults().Requests(0))
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	go func() {
-		for ctx.Err() == nil {
-			if log := s.Faults().Requests(0); len(log) > before && log[before].Fault == faults.Hang {
-				cancel()
-			}
-			time.Sleep(time.Millisecond)
-		}
-	}()
 	_, err := s.sdk.Servers.Create(ctx, req)
 	log := s.Faults().Requests(0)
 	if len(log) != before+1 || log[before].Method != http.MethodPost {
@@ -160,6 +149,10 @@ func (s *fixture) try(req *cloudscale.ServerRequest) (int, string) {
 // A machine that never runs, and one that is deleted or stopped behind the
 // owner's back, in the panel (fault API) or with the API itself.
 func TestWhatHappensToMembersOfAGroup(t *testing.T) {
+	synctest.Test(t, testWhatHappensToMembersOfAGroup)
+}
+
+func testWhatHappensToMembersOfAGroup(t *testing.T) {
 	s := start(t, devcloud.Options{})
 	if _, err := s.Faults().Add(faults.Fault{Route: "POST /v1/servers", Effect: faults.StuckChanging, Contains: "stuck", Count: -1}); err != nil {
 		t.Fatal(err)

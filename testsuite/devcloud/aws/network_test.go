@@ -14,7 +14,7 @@ import (
 
 func TestGroupOfAnInstanceThatIsShuttingDown(t *testing.T) {
 	lat := account.DefaultLatencies()
-	lat.Terminate = 24 * time.Hour // longer than the test
+	lat.Terminate = 10000 * time.Hour // longer than the test
 	c := startAt(t, account.Settings{PageLimit: 1000}, lat)
 	n := c.network(t)
 	id := *c.run(t, c.spec(t, n)).InstanceId

@@ -95,7 +95,7 @@ func (s *fixture) listen(change func(*Listener)) string {
 	if err := probe.Close(); err != nil {
 		s.t.Fatal(err)
 	}
-	l := Listener{ID: "listener", Port: addr.Port(), Pool: "pool"}
+	l := Listener{ID: "listener", Port: addr.Port(), Pool: "pool", Connect: patience}
 	if change != nil {
 		change(&l)
 	}

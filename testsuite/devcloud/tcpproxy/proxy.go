@@ -19,8 +19,8 @@ import (
 // hangs.
 const holdFor = 30 * time.Second
 
-// dialTimeout is generous for loopback under load.
-const dialTimeout = 5 * time.Second
+// dialTimeout only ends a hang: on loopback a connection is made or refused at once.
+const dialTimeout = time.Minute
 
 // Proxy forwards connections while it is open. While it is closed it accepts connections and
 // leaves them unanswered.

@@ -13,11 +13,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/tcpproxy"
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var loopback = netip.MustParseAddr("127.0.0.1")
+// loopback is an address of these tests alone, so that nothing else takes the port of a closed proxy.
+var loopback = netip.MustParseAddr("127.201.255.2")
 
 // echo answers each connection with what it gets, until it ends.
 func echo(t *testing.T) netip.AddrPort {
@@ -153,7 +155,8 @@ func TestNoTargetEndsAtOnce(t *testing.T) {
 }
 
 func TestTargetThatDoesNotListen(t *testing.T) {
-	p := newProxy(t, func() (netip.AddrPort, bool) { return netip.MustParseAddrPort("127.0.0.1:1"), true })
+	target := netip.MustParseAddrPort(proc.Refusing(t))
+	p := newProxy(t, func() (netip.AddrPort, bool) { return target, true })
 	ends(t, dial(t, p))
 }
 

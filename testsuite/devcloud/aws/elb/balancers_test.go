@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sdk "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
@@ -31,7 +32,9 @@ func (s *fixture) newBalancer(change func(*sdk.CreateLoadBalancerInput)) (string
 	return aws.ToString(out.LoadBalancers[0].LoadBalancerArn), nil
 }
 
-func TestLoadBalancerLife(t *testing.T) {
+func TestLoadBalancerLife(t *testing.T) { synctest.Test(t, testLoadBalancerLife) }
+
+func testLoadBalancerLife(t *testing.T) {
 	s := start(t)
 	ctx := t.Context()
 	var first *sdk.CreateLoadBalancerInput
@@ -88,7 +91,9 @@ func TestLoadBalancerLife(t *testing.T) {
 	}
 }
 
-func TestLoadBalancersThatAreRefused(t *testing.T) {
+func TestLoadBalancersThatAreRefused(t *testing.T) { synctest.Test(t, testLoadBalancersThatAreRefused) }
+
+func testLoadBalancersThatAreRefused(t *testing.T) {
 	s := start(t)
 	v := s.account.Consistent()
 	lonely := must(v.CreateVPC("10.9.0.0/16", nil))(t)
@@ -118,10 +123,10 @@ func TestLoadBalancersThatAreRefused(t *testing.T) {
 		"one tag twice":        {func(in *sdk.CreateLoadBalancerInput) { in.Tags = append(in.Tags, in.Tags[0]) }, "DuplicateTagKeys"},
 		"what is not modelled": {func(in *sdk.CreateLoadBalancerInput) { in.CustomerOwnedIpv4Pool = aws.String("x") }, "UnknownParameter"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			_, err := s.newBalancer(tt.change)
-			wantCode(t, err, tt.code)
-		})
+		_, err := s.newBalancer(tt.change)
+		if got := codeOf(t, err); got != tt.code {
+			t.Errorf("%s: code %q, want %q: %v", name, got, tt.code, err)
+		}
 	}
 	if n := len(s.account.Consistent().Interfaces()); n != 4 {
 		t.Errorf("refused load balancers left %d interfaces", n-4)
@@ -134,7 +139,9 @@ func TestLoadBalancersThatAreRefused(t *testing.T) {
 
 // A load balancer holds its subnets, its groups and the gateway until a while
 // after it was deleted.
-func TestLoadBalancerBlocksDeletion(t *testing.T) {
+func TestLoadBalancerBlocksDeletion(t *testing.T) { synctest.Test(t, testLoadBalancerBlocksDeletion) }
+
+func testLoadBalancerBlocksDeletion(t *testing.T) {
 	s := start(t)
 	v := s.account.Consistent()
 	front := must(v.CreateSecurityGroup("front", "front", s.vpc, nil))(t)
@@ -164,7 +171,9 @@ func TestLoadBalancerBlocksDeletion(t *testing.T) {
 	}
 }
 
-func TestPaging(t *testing.T) {
+func TestPaging(t *testing.T) { synctest.Test(t, testPaging) }
+
+func testPaging(t *testing.T) {
 	s := start(t)
 	want := []string{"one", "two", "three"}
 	for _, name := range want {
@@ -192,7 +201,9 @@ func TestPaging(t *testing.T) {
 	wantCode(t, err, "ValidationError")
 }
 
-func TestLoadBalancerAttributes(t *testing.T) {
+func TestLoadBalancerAttributes(t *testing.T) { synctest.Test(t, testLoadBalancerAttributes) }
+
+func testLoadBalancerAttributes(t *testing.T) {
 	s := start(t)
 	ctx := t.Context()
 	arn, err := s.newBalancer(nil)
@@ -222,6 +233,10 @@ func TestLoadBalancerAttributes(t *testing.T) {
 }
 
 func TestSecurityGroupsOfLoadBalancers(t *testing.T) {
+	synctest.Test(t, testSecurityGroupsOfLoadBalancers)
+}
+
+func testSecurityGroupsOfLoadBalancers(t *testing.T) {
 	s := start(t)
 	ctx := t.Context()
 	v := s.account.Consistent()
@@ -248,7 +263,9 @@ func TestSecurityGroupsOfLoadBalancers(t *testing.T) {
 }
 
 // What a fault of devcloud does to a load balancer.
-func TestFaults(t *testing.T) {
+func TestFaults(t *testing.T) { synctest.Test(t, testFaults) }
+
+func testFaults(t *testing.T) {
 	s := start(t)
 	for effect, want := range map[string]types.LoadBalancerStateEnum{
 		faults.ErrorState: types.LoadBalancerStateEnumFailed, faults.StuckChanging: types.LoadBalancerStateEnumProvisioning,

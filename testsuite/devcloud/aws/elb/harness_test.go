@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"strconv"
 	"sync"
@@ -27,12 +25,12 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/sigv4"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds waits for something that must happen; it is no measure of
-// speed.
+// patience bounds waits for something that must happen, in simulated time.
 const patience = 60 * time.Second
 
 // fixture is an account with a network and a client of the vendor's.
@@ -51,16 +49,17 @@ type fixture struct {
 // speed divides simulated durations: provisioning takes a fifth of a second.
 const speed = 600
 
+// start serves an account in memory, for a test in simulated time.
 func start(t *testing.T) *fixture {
 	t.Helper()
 	lent := loopback.New(251)
-	clock := guest.NewClock(speed)
+	clock, network := guest.NewClock(speed), &memnet.Network{}
 	a := account.New(account.Options{
-		Clock: clock, Addresses: lent, Settings: &account.Settings{PageLimit: 1000}, TalosVersions: []string{"v1.13.0"},
+		Clock: clock, Addresses: lent, Settings: &account.Settings{PageLimit: 1000}, TalosVersions: []string{"v1.13.0"}, Net: network,
 	})
 	e := elb.New(elb.Options{Account: a})
 	in := faults.New(clock, 0, nil)
-	srv := httptest.NewServer(in.Wrap(signed(t, a, e.Server())))
+	srv := network.Server(in.Wrap(signed(t, a, e.Server())))
 	t.Cleanup(func() {
 		srv.Close()
 		e.Close()
@@ -69,12 +68,10 @@ func start(t *testing.T) *fixture {
 			t.Errorf("%d addresses are still lent", n)
 		}
 	})
-	transport := &http.Transport{}
-	t.Cleanup(transport.CloseIdleConnections)
 	s := &fixture{
 		t: t, account: a, elb: e, faults: in, addresses: lent,
 		Client: sdk.New(sdk.Options{
-			Region: account.Region, BaseEndpoint: aws.String(srv.URL), Retryer: aws.NopRetryer{}, HTTPClient: &http.Client{Transport: transport},
+			Region: account.Region, BaseEndpoint: aws.String(srv.URL), Retryer: aws.NopRetryer{}, HTTPClient: network.Client(),
 			Credentials: credentials.NewStaticCredentialsProvider(account.DefaultKey, account.DefaultSecret, ""),
 		}),
 	}
@@ -137,17 +134,19 @@ func check(t *testing.T, err error) {
 // wantCode checks the code of a refusal; empty means success.
 func wantCode(t *testing.T, err error, want string) {
 	t.Helper()
-	var api smithy.APIError
-	got := ""
-	switch {
-	case errors.As(err, &api):
-		got = api.ErrorCode()
-	case err != nil:
-		t.Fatal(err)
-	}
-	if got != want {
+	if got := codeOf(t, err); got != want {
 		t.Fatalf("code %q, want %q: %v", got, want, err)
 	}
+}
+
+func codeOf(t *testing.T, err error) string {
+	t.Helper()
+	var api smithy.APIError
+	if errors.As(err, &api) {
+		return api.ErrorCode()
+	}
+	check(t, err)
+	return ""
 }
 
 // eventually waits for something that must happen.
@@ -184,7 +183,7 @@ func (s *fixture) machine(subnet, port int) *machine {
 		return i.State == account.Running
 	})
 	m := &machine{id: i.ID, private: i.Private, loopback: i.Interfaces[0].Loopback}
-	l, err := net.Listen("tcp", netip.AddrPortFrom(m.loopback, uint16(port)).String())
+	l, err := s.account.Net().Listen(s.t.Context(), netip.AddrPortFrom(m.loopback, uint16(port)).String())
 	check(s.t, err)
 	m.port = netip.MustParseAddrPort(l.Addr().String()).Port()
 	var wg sync.WaitGroup
@@ -215,8 +214,7 @@ func (s *fixture) machine(subnet, port int) *machine {
 // closed without a word.
 func (s *fixture) ask(from netip.Addr, to string) string {
 	s.t.Helper()
-	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
-	c, err := d.DialContext(s.t.Context(), "tcp", to)
+	c, err := s.account.Net().Dial(s.t.Context(), from, netip.MustParseAddrPort(to))
 	if err != nil {
 		return ""
 	}

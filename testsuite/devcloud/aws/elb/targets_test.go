@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sdk "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
@@ -17,7 +18,9 @@ import (
 )
 
 // A target goes through its states, and connections really reach it meanwhile.
-func TestTargetsAreCheckedAndReached(t *testing.T) {
+func TestTargetsAreCheckedAndReached(t *testing.T) { synctest.Test(t, testTargetsAreCheckedAndReached) }
+
+func testTargetsAreCheckedAndReached(t *testing.T) {
 	s := start(t)
 	ctx := t.Context()
 	m := s.machine(0, 0)
@@ -68,36 +71,40 @@ func TestTargetsAreCheckedAndReached(t *testing.T) {
 // itself, which is what becomes of the first control plane of a cluster.
 func TestHairpin(t *testing.T) {
 	for _, preserve := range []bool{true, false} {
-		t.Run(strconv.FormatBool(preserve), func(t *testing.T) {
-			s := start(t)
-			m := s.machine(0, 0)
-			other := s.machine(1, int(m.port))
-			lb := s.balancer("api")
-			group := s.targetGroup("api", m.port, preserve)
-			s.listen(lb.LoadBalancerArn, group, 6443)
-			check(t, s.register(group, m.id))
-			s.becomes(group, m.id, "healthy")
-			to := net.JoinHostPort(aws.ToString(lb.DNSName), "6443")
-			want := m.id + " " + aws.ToString(lb.DNSName)
-			if preserve {
-				want = ""
-			}
-			if got := s.ask(m.loopback, to); got != want {
-				t.Errorf("the target reaches itself: %q, want %q", got, want)
-			}
-			// Another machine reaches it either way, under its own address or not.
-			want = m.id + " " + aws.ToString(lb.DNSName)
-			if preserve {
-				want = fmt.Sprint(m.id, " ", other.loopback)
-			}
-			if got := s.ask(other.loopback, to); got != want {
-				t.Errorf("another machine: %q, want %q", got, want)
-			}
-		})
+		t.Run(strconv.FormatBool(preserve), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testHairpin(t, preserve) }) })
 	}
 }
 
-func TestTargetsFollowTheirInstances(t *testing.T) {
+func testHairpin(t *testing.T, preserve bool) {
+	s := start(t)
+	m := s.machine(0, 0)
+	other := s.machine(1, int(m.port))
+	lb := s.balancer("api")
+	group := s.targetGroup("api", m.port, preserve)
+	s.listen(lb.LoadBalancerArn, group, 6443)
+	check(t, s.register(group, m.id))
+	s.becomes(group, m.id, "healthy")
+	to := net.JoinHostPort(aws.ToString(lb.DNSName), "6443")
+	want := m.id + " " + aws.ToString(lb.DNSName)
+	if preserve {
+		want = ""
+	}
+	if got := s.ask(m.loopback, to); got != want {
+		t.Errorf("the target reaches itself: %q, want %q", got, want)
+	}
+	// Another machine reaches it either way, under its own address or not.
+	want = m.id + " " + aws.ToString(lb.DNSName)
+	if preserve {
+		want = fmt.Sprint(m.id, " ", other.loopback)
+	}
+	if got := s.ask(other.loopback, to); got != want {
+		t.Errorf("another machine: %q, want %q", got, want)
+	}
+}
+
+func TestTargetsFollowTheirInstances(t *testing.T) { synctest.Test(t, testTargetsFollowTheirInstances) }
+
+func testTargetsFollowTheirInstances(t *testing.T) {
 	s := start(t)
 	v := s.account.Consistent()
 	m, n := s.machine(0, 0), s.machine(1, 0)
@@ -120,7 +127,9 @@ func TestTargetsFollowTheirInstances(t *testing.T) {
 	s.becomes(group, m.id, "healthy")
 }
 
-func TestTargetsThatAreRefused(t *testing.T) {
+func TestTargetsThatAreRefused(t *testing.T) { synctest.Test(t, testTargetsThatAreRefused) }
+
+func testTargetsThatAreRefused(t *testing.T) {
 	s := start(t)
 	m := s.machine(0, 0)
 	v := s.account.Consistent()
@@ -139,7 +148,9 @@ func TestTargetsThatAreRefused(t *testing.T) {
 }
 
 // Addresses are targets as well, without client addresses unless asked.
-func TestTargetsByAddress(t *testing.T) {
+func TestTargetsByAddress(t *testing.T) { synctest.Test(t, testTargetsByAddress) }
+
+func testTargetsByAddress(t *testing.T) {
 	s := start(t)
 	ctx := t.Context()
 	m := s.machine(1, 0)
@@ -168,7 +179,9 @@ func TestTargetsByAddress(t *testing.T) {
 
 // The security group of a target must let the load balancer in, that of a load
 // balancer its clients.
-func TestSecurityGroupsDecide(t *testing.T) {
+func TestSecurityGroupsDecide(t *testing.T) { synctest.Test(t, testSecurityGroupsDecide) }
+
+func testSecurityGroupsDecide(t *testing.T) {
 	s := start(t)
 	v := s.account.Consistent()
 	m := s.machine(0, 0)
@@ -196,7 +209,9 @@ func TestSecurityGroupsDecide(t *testing.T) {
 	s.becomes(group, m.id, "unhealthy Target.FailedHealthChecks")
 }
 
-func TestTargetGroupLife(t *testing.T) {
+func TestTargetGroupLife(t *testing.T) { synctest.Test(t, testTargetGroupLife) }
+
+func testTargetGroupLife(t *testing.T) {
 	s := start(t)
 	ctx := t.Context()
 	in := func() *sdk.CreateTargetGroupInput {
@@ -223,12 +238,12 @@ func TestTargetGroupLife(t *testing.T) {
 		"path for TCP":   {func(in *sdk.CreateTargetGroupInput) { in.HealthCheckPath = aws.String("/") }, "ValidationError"},
 		"threshold":      {func(in *sdk.CreateTargetGroupInput) { in.HealthyThresholdCount = aws.Int32(1) }, "ValidationError"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			bad := in()
-			tt.change(bad)
-			_, err := s.CreateTargetGroup(ctx, bad)
-			wantCode(t, err, tt.code)
-		})
+		bad := in()
+		tt.change(bad)
+		_, err := s.CreateTargetGroup(ctx, bad)
+		if got := codeOf(t, err); got != tt.code {
+			t.Errorf("%s: code %q, want %q: %v", name, got, tt.code, err)
+		}
 	}
 	changed, err := s.ModifyTargetGroup(ctx, &sdk.ModifyTargetGroupInput{
 		TargetGroupArn: g.TargetGroupArn, HealthCheckProtocol: types.ProtocolEnumHttps, HealthCheckPath: aws.String("/readyz"),
@@ -250,7 +265,9 @@ func TestTargetGroupLife(t *testing.T) {
 	wantCode(t, s.setGroup(aws.ToString(g.TargetGroupArn), "deregistration_delay.timeout_seconds", "3601"), "ValidationError")
 }
 
-func TestListenerLife(t *testing.T) {
+func TestListenerLife(t *testing.T) { synctest.Test(t, testListenerLife) }
+
+func testListenerLife(t *testing.T) {
 	s := start(t)
 	ctx := t.Context()
 	one, two := s.balancer("one"), s.balancer("two")
@@ -295,7 +312,9 @@ func TestListenerLife(t *testing.T) {
 	}
 }
 
-func TestTags(t *testing.T) {
+func TestTags(t *testing.T) { synctest.Test(t, testTags) }
+
+func testTags(t *testing.T) {
 	s := start(t)
 	ctx := t.Context()
 	lb := aws.ToString(s.balancer("one").LoadBalancerArn)

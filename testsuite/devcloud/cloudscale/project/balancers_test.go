@@ -1,13 +1,15 @@
 package project
 
 import (
-	"net"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func TestPoolOfAChangingBalancer(t *testing.T) {
+func TestPoolOfAChangingBalancer(t *testing.T) { synctest.Test(t, testPoolOfAChangingBalancer) }
+
+func testPoolOfAChangingBalancer(t *testing.T) {
 	pr, _, _ := newProject(t, nil)
 	pr.lat.LoadBalancer = 24 * time.Hour // longer than the test
 	b, err := pr.Balancers.Create("lb", "", BalancerFlavor, nil, nil)
@@ -21,15 +23,17 @@ func TestPoolOfAChangingBalancer(t *testing.T) {
 
 // A load balancer in front of a stock server shows health, and its connections
 // come from its address in the members' subnet.
-func TestLoadBalancer(t *testing.T) {
+func TestLoadBalancer(t *testing.T) { synctest.Test(t, testLoadBalancer) }
+
+func testLoadBalancer(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	n, err := pr.Networks.Create("n", "", 0, true, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := mustServer(t, pr, ServerSpec{Name: "a", Image: image, Interfaces: []InterfaceSpec{{Network: n.UUID}}})
-	seen := make(chan netip.Addr, 10)
-	l, err := net.Listen("tcp", netip.AddrPortFrom(s.Loopback, 0).String())
+	seen := make(chan netip.Addr, 1)
+	l, err := pr.net.Listen(t.Context(), netip.AddrPortFrom(s.Loopback, 0).String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +46,10 @@ func TestLoadBalancer(t *testing.T) {
 				return
 			}
 			_, _ = c.Write([]byte("hello")) // a health check does not listen
-			seen <- netip.MustParseAddrPort(c.RemoteAddr().String()).Addr()
+			select {
+			case seen <- netip.MustParseAddrPort(c.RemoteAddr().String()).Addr():
+			default: // health checks
+			}
 			if err := c.Close(); err != nil {
 				t.Error(err)
 			}
@@ -85,7 +92,7 @@ func TestLoadBalancer(t *testing.T) {
 	if _, err := pr.Listeners.Create(ListenerSpec{MetaPatch: MetaPatch{Name: &name}, Pool: p.UUID, Protocol: "tcp", Port: port}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := net.Dial("tcp", netip.AddrPortFrom(b.VIPs[0].Bind, uint16(port)).String())
+	c, err := pr.net.Dial(t.Context(), netip.Addr{}, netip.AddrPortFrom(b.VIPs[0].Bind, uint16(port)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,8 +1,13 @@
 package project
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+)
 
-func TestFloatingIPs(t *testing.T) {
+func TestFloatingIPs(t *testing.T) { synctest.Test(t, testFloatingIPs) }
+
+func testFloatingIPs(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	s := mustServer(t, pr, ServerSpec{Name: "a", Zone: "rma1", Image: image})
 	b, err := pr.Balancers.Create("lb", "rma1", BalancerFlavor, nil, nil)

@@ -2,7 +2,6 @@ package project
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -69,10 +69,12 @@ func (g fakeGuest) Log() []string { return []string{g.name + " booted"} }
 
 const talosURL = "/image/abc/v1.13.5/openstack-amd64.raw"
 
-// newProject returns a fast world with a Talos image, and the image's UUID.
+// newProject returns a fast world with a Talos image, and the image's UUID. It is in memory, for a
+// test in simulated time.
 func newProject(t *testing.T, change func(*Options)) (*Project, *fakeBooter, string) {
 	t.Helper()
-	images := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+	network := &memnet.Network{}
+	images := network.Server(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, ".xz"):
 			_, _ = rw.Write([]byte("\xfd7zXZ\x00")) // the client shows what is missing
@@ -86,7 +88,7 @@ func newProject(t *testing.T, change func(*Options)) (*Project, *fakeBooter, str
 	}))
 	p := &fakeBooter{specs: map[string]guest.Server{}}
 	o := Options{
-		Speed: 5000, LoopbackPrefix: "127.202", Booter: p, ImageClient: images.Client(),
+		Speed: 5000, LoopbackPrefix: "127.202", Booter: p, Net: network, ImageClient: network.Client(),
 		ImageURL: func(u string) (string, error) { return images.URL + strings.TrimPrefix(u, "http://factory"), nil },
 		Describe: func(u string) (guest.Image, bool) {
 			return guest.Image{Schematic: "abc", TalosVersion: "v1.13.5", Platform: "openstack", Arch: "amd64"}, strings.HasSuffix(u, talosURL)

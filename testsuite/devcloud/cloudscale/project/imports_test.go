@@ -2,10 +2,15 @@ package project
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestNoImageBeforeItsImportIsDone(t *testing.T) {
+	synctest.Test(t, testNoImageBeforeItsImportIsDone)
+}
+
+func testNoImageBeforeItsImportIsDone(t *testing.T) {
 	pr, _, _ := newProject(t, nil)
 	pr.lat.ImageImport = 24 * time.Hour // longer than the test
 	i, err := pr.Imports.Create(ImportSpec{URL: "http://factory" + talosURL, Name: "newer", UserDataHandling: "pass-through"})
@@ -17,7 +22,9 @@ func TestNoImageBeforeItsImportIsDone(t *testing.T) {
 	}
 }
 
-func TestImports(t *testing.T) {
+func TestImports(t *testing.T) { synctest.Test(t, testImports) }
+
+func testImports(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	newer, err := pr.Imports.Create(ImportSpec{
 		URL: "http://factory" + talosURL, Name: "newer", Slug: "talos", UserDataHandling: "pass-through",

@@ -5,10 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func TestPrivateNetwork(t *testing.T) {
+func TestPrivateNetwork(t *testing.T) { synctest.Test(t, testPrivateNetwork) }
+
+func testPrivateNetwork(t *testing.T) {
 	pr, p, image := newProject(t, nil)
 	n, err := pr.Networks.Create("n", "", 0, false, nil)
 	if err != nil {

@@ -6,11 +6,14 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // Many clients at once; run with -race.
-func TestConcurrentUse(t *testing.T) {
+func TestConcurrentUse(t *testing.T) { synctest.Test(t, testConcurrentUse) }
+
+func testConcurrentUse(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	var wg sync.WaitGroup
 	for n := range 8 {
@@ -42,7 +45,9 @@ func TestConcurrentUse(t *testing.T) {
 	}
 }
 
-func TestResetForgetsEverything(t *testing.T) {
+func TestResetForgetsEverything(t *testing.T) { synctest.Test(t, testResetForgetsEverything) }
+
+func testResetForgetsEverything(t *testing.T) {
 	pr, p, image := newProject(t, nil)
 	s := mustServer(t, pr, ServerSpec{Name: "a", Image: image})
 	eventually(t, "a console", func() bool {

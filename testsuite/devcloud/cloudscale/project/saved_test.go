@@ -3,14 +3,18 @@ package project
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
+	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
 )
 
-func TestSaveAndLoad(t *testing.T) {
+func TestSaveAndLoad(t *testing.T) { synctest.Test(t, testSaveAndLoad) }
+
+func testSaveAndLoad(t *testing.T) {
 	pr, booted, image := newProject(t, nil)
 	n, err := pr.Networks.Create("n", "", 0, true, nil)
 	if err != nil {
@@ -32,7 +36,7 @@ func TestSaveAndLoad(t *testing.T) {
 	}
 
 	again := &fakeBooter{specs: map[string]guest.Server{}}
-	loaded, err := New(Options{Speed: 5000, LoopbackPrefix: "127.202", Booter: again})
+	loaded, err := New(Options{Speed: 5000, LoopbackPrefix: "127.202", Booter: again, Net: &memnet.Network{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +61,9 @@ func TestSaveAndLoad(t *testing.T) {
 	}
 }
 
-func TestSaveRefusesATransition(t *testing.T) {
+func TestSaveRefusesATransition(t *testing.T) { synctest.Test(t, testSaveRefusesATransition) }
+
+func testSaveRefusesATransition(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	mustServer(t, pr, ServerSpec{Name: "a", Image: image, Fault: CreationFault{Stuck: true}})
 	if _, err := pr.Save(); !IsKind(err, Busy) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -14,7 +15,9 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
 
-func TestServerLife(t *testing.T) {
+func TestServerLife(t *testing.T) { synctest.Test(t, testServerLife) }
+
+func testServerLife(t *testing.T) {
 	pr, p, image := newProject(t, nil)
 	s := mustServer(t, pr, ServerSpec{Name: "a", Image: image, UserData: []byte("config"), RootGB: 50})
 	if s.Status != Changing {
@@ -60,7 +63,9 @@ func TestServerLife(t *testing.T) {
 	}
 }
 
-func TestChangingServersRefuse(t *testing.T) {
+func TestChangingServersRefuse(t *testing.T) { synctest.Test(t, testChangingServersRefuse) }
+
+func testChangingServersRefuse(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	s := mustServer(t, pr, ServerSpec{Name: "a", Image: image, Fault: CreationFault{Stuck: true}})
 	for name, do := range map[string]func(string) error{
@@ -80,7 +85,9 @@ func TestChangingServersRefuse(t *testing.T) {
 	}
 }
 
-func TestQuirks(t *testing.T) {
+func TestQuirks(t *testing.T) { synctest.Test(t, testQuirks) }
+
+func testQuirks(t *testing.T) {
 	pr, p, image := newProject(t, nil)
 	late := mustServer(t, pr, ServerSpec{Name: "late", Image: image, Fault: CreationFault{Stuck: true, StuckFor: time.Minute}})
 	eventually(t, "running after all", func() bool { return pr.status(late.UUID) == Running })
@@ -104,7 +111,9 @@ func TestQuirks(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestRefusals(t *testing.T) { synctest.Test(t, testRefusals) }
+
+func testRefusals(t *testing.T) {
 	pr, _, image := newProject(t, func(o *Options) {
 		o.Limits = Limits{VCPUs: 10, StorageGB: 100, Networks: 1, LoadBalancers: 1, CustomImages: 1, FloatingIPs: 1, OutOfStock: []string{"flex-4-1@lpg1"}}
 	})
@@ -157,7 +166,9 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func TestServerGroupHoldsFour(t *testing.T) {
+func TestServerGroupHoldsFour(t *testing.T) { synctest.Test(t, testServerGroupHoldsFour) }
+
+func testServerGroupHoldsFour(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	g, err := pr.Groups.Create("g", "anti-affinity", "", nil)
 	if err != nil {
@@ -187,7 +198,9 @@ func TestServerGroupHoldsFour(t *testing.T) {
 }
 
 // Names are not unique, and creation times tell the older of two twins.
-func TestTwins(t *testing.T) {
+func TestTwins(t *testing.T) { synctest.Test(t, testTwins) }
+
+func testTwins(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	a := mustServer(t, pr, ServerSpec{Name: "twin", Image: image})
 	b := mustServer(t, pr, ServerSpec{Name: "twin", Image: image})

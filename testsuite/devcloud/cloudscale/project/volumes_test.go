@@ -3,9 +3,12 @@ package project
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 )
 
-func TestVolumes(t *testing.T) {
+func TestVolumes(t *testing.T) { synctest.Test(t, testVolumes) }
+
+func testVolumes(t *testing.T) {
 	pr, _, image := newProject(t, nil)
 	s := mustServer(t, pr, ServerSpec{Name: "a", Image: image, Volumes: []VolumeSpec{{SizeGB: 100, Type: "bulk"}}})
 	size := func(n int) *int { return &n }

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -42,6 +43,8 @@ type Options struct {
 	// Source is the address connections come from; the kernel chooses if unset.
 	Source    netip.Addr
 	UserAgent string
+	// ConnectTimeout replaces the limits of a connection attempt and of its TLS handshake.
+	ConnectTimeout time.Duration
 }
 
 // Client is a client with its connections.
@@ -107,7 +110,7 @@ func (c *Client) dialWith(opts Options) error {
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
-	dialer := &net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}
+	dialer := &net.Dialer{Timeout: cmp.Or(opts.ConnectTimeout, dialTimeout), KeepAlive: 30 * time.Second}
 	if opts.Source.IsValid() {
 		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(opts.Source, 0))
 	}
@@ -120,7 +123,7 @@ func (c *Client) dialWith(opts Options) error {
 			return c.track(conn)
 		},
 		TLSClientConfig:     config,
-		TLSHandshakeTimeout: 10 * time.Second,
+		TLSHandshakeTimeout: cmp.Or(opts.ConnectTimeout, 10*time.Second),
 		// Never through a proxy of the environment.
 		Proxy: func(*http.Request) (*url.URL, error) { return nil, nil },
 	}))

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -35,7 +36,7 @@ func api(t *testing.T) (server *httptest.Server, ca []byte, requests <-chan *htt
 func TestConnectsFromTheSource(t *testing.T) {
 	server, ca, requests := api(t)
 	c, err := client.New(client.Options{
-		Server: server.URL, CA: ca, Token: "abc.def", Source: netip.MustParseAddr("127.0.0.9"),
+		Server: server.URL, CA: ca, Token: "abc.def", Source: netip.MustParseAddr("127.0.0.9"), ConnectTimeout: time.Minute,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +61,7 @@ func TestConnectsFromTheSource(t *testing.T) {
 func TestTrustsOnlyTheAuthority(t *testing.T) {
 	server, ca, _ := api(t)
 	// The certificate names addresses only.
-	c, err := client.New(client.Options{Server: strings.Replace(server.URL, "127.0.0.1", "localhost", 1), CA: ca})
+	c, err := client.New(client.Options{Server: strings.Replace(server.URL, "127.0.0.1", "localhost", 1), CA: ca, ConnectTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
