@@ -1,6 +1,7 @@
 package addons
 
 import (
+	"fmt"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -8,10 +9,12 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/charts"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -61,8 +64,16 @@ func TestAddons(t *testing.T) {
 	if strings.Contains(r.Stdout, "shop/large") {
 		t.Errorf("the plan has an object that stays as it is: %s", r)
 	}
+	release := holdApply(s)
 	one, other := s.Background("apply", "-f", file, "--yes"), s.Background("apply", "-f", file, "--yes")
-	if codes := []int{(<-one).Code, (<-other).Code}; !slices.Contains(codes, e2e.OK) || !slices.Contains(codes, e2e.Conflict) {
+	var refused stack.Result
+	select {
+	case refused = <-one:
+	case refused = <-other:
+		other = one
+	}
+	release()
+	if codes := []int{refused.Code, (<-other).Code}; !slices.Equal(codes, []int{e2e.Conflict, e2e.OK}) {
 		t.Errorf("two applies at once: exit codes %d", codes)
 	}
 	is := wantShop(s, "1.1.0", "3")
@@ -72,12 +83,14 @@ func TestAddons(t *testing.T) {
 	}
 
 	file = with(from(oci, first, "size: 2"))
+	release = holdApply(s)
 	out := s.Background("apply", "-f", file, "--yes")
 	s.Until("it has begun", func() bool {
 		d, err := s.Temporal.DescribeWorkflowExecution(t.Context(), cluster.LifecycleID(equipped), "")
 		return err == nil && api.Running(d.GetWorkflowExecutionInfo().GetStatus())
 	})
 	s.KillWorker()
+	release()
 	s.StartWorker()
 	s.CheckResult(<-out, e2e.OK, nil, "apply while the worker is killed")
 	wantShop(s, "1.0.0", "2")
@@ -93,6 +106,20 @@ func TestAddons(t *testing.T) {
 	takesPresetBack(s, without)
 	s.Ichor(e2e.OK, nil, "delete", "--yes", equipped)
 	s.WantEmpty()
+}
+
+// holdApply keeps a change of shop from ending: the Job of its last hook cannot be deleted, so the next one does not begin.
+func holdApply(s *e2e.System) (release func()) {
+	s.T.Helper()
+	set := func(finalizers string) {
+		s.T.Helper()
+		patch := fmt.Appendf(nil, `{"metadata":{"finalizers":%s}}`, finalizers)
+		if _, err := s.Kube(equipped).BatchV1().Jobs("shop").Patch(s.T.Context(), "announce", types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
+			s.T.Fatal(err)
+		}
+	}
+	set(`["example.com/held"]`)
+	return func() { set("null") }
 }
 
 // takesPresetBack adds a preset, with a chart of the test's own, and removes it. The rule of the nodes' firewall and the label of the
