@@ -38,7 +38,7 @@ func certificates(s *system) {
 		s.until("the log says "+c.reason, func() bool { return strings.Count(s.log("provider"), c.reason) > before })
 	}
 
-	if _, err := describe(s.ctx(), oldWire, s.cloudConfigIn("here", s.listen)); err != nil {
+	if _, err := describe(s.ctx(), oldWire, s.describeConfig("here", s.listen)); err != nil {
 		s.t.Errorf("before the renewal: %v", err)
 	}
 	was := s.serial()
@@ -48,19 +48,19 @@ func certificates(s *system) {
 		s.t.Error("the provider has ended")
 	}
 	for _, w := range wires {
-		if _, err := describe(s.ctx(), w, s.cloudConfigIn("here", s.listen)); err != nil {
+		if _, err := describe(s.ctx(), w, s.describeConfig("here", s.listen)); err != nil {
 			s.t.Errorf("after the renewal: %v", err)
 		}
 	}
 
 	s.issue("provider", "provider", "elsewhere.example.com")
 	s.until("the wrong certificate is used", func() bool {
-		_, err := describe(s.ctx(), oldWire, s.cloudConfigIn("here", s.listen))
+		_, err := describe(s.ctx(), oldWire, s.describeConfig("here", s.listen))
 		return err != nil
 	})
 	s.issue("provider", "provider", "127.0.0.1")
 	s.until("the right one is used again", func() bool {
-		_, err := describe(s.ctx(), newWire, s.cloudConfigIn("here", s.listen))
+		_, err := describe(s.ctx(), newWire, s.describeConfig("here", s.listen))
 		return err == nil
 	})
 }

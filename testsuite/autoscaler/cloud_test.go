@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/ichor-project/ichor/testsuite/autoscaler/wire"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -33,6 +35,35 @@ func (s *system) bill(group string) bill {
 	b, err := s.Births(s.ctx(), s.prefix(group))
 	s.must(err)
 	return bill{Created: b.Created, Peak: b.Peak}
+}
+
+// wantNoneTwice requires that no two machines had the same name. A machine that replaces a late one has another.
+func (s *system) wantNoneTwice() {
+	s.t.Helper()
+	lives, err := s.Lives(s.ctx(), s.name+"-")
+	s.must(err)
+	seen := map[string]bool{}
+	for _, l := range lives {
+		if seen[l.Name] {
+			promise.NoDuplicate.Errorf(s.t, "%s was created twice", l.Name)
+		}
+		seen[l.Name] = true
+	}
+}
+
+// wantOnlyAsked requires that no group got more machines than the autoscaler has asked for, whatever the answers were. It is for
+// systems in which nobody else asks, and no machine is replaced.
+func (s *system) wantOnlyAsked() {
+	s.t.Helper()
+	for _, g := range s.spec.Spec.NodeGroups {
+		created, asked := s.bill(g.Name).Created, 0
+		for _, c := range s.calls(0, mIncrease, g.Name) {
+			asked += int(c.Request.(*wire.NodeGroupIncreaseSizeRequest).GetDelta())
+		}
+		if created > asked {
+			promise.NoDuplicate.Errorf(s.t, "%s got %d machines, the autoscaler has asked for %d", g.Name, created, asked)
+		}
+	}
 }
 
 // fault makes the requests that create machines of a group fail until the test ends.

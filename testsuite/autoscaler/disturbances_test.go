@@ -35,6 +35,7 @@ func TestDisturbances(t *testing.T) {
 			d.run(s.on(t))
 		})
 	}
+	s.wantOnlyAsked()
 	s.checkLog()
 }
 

@@ -36,7 +36,7 @@ var failures = []scenario{
 	{name: "boots but never joins", groups: []cluster.NodeGroup{newGroup("lone", 0, 5)}, run: func(s *system) {
 		neverReady(s, "lone", map[string]any{"neverJoins": true})
 	}},
-	{name: "deleted by hand", groups: []cluster.NodeGroup{newGroup("byhand", 0, 5)}, run: func(s *system) {
+	{name: "deleted by hand", groups: []cluster.NodeGroup{keeping(newGroup("byhand", 0, 5))}, run: func(s *system) {
 		deletedByHand(s, "byhand")
 	}},
 	{name: "the cloud's answer is lost", groups: []cluster.NodeGroup{newGroup("mute", 0, 5)}, run: func(s *system) {
@@ -166,9 +166,7 @@ func deletedByHand(s *system, g string) {
 		nodes := s.nodes(g)
 		return len(nodes) == 1 && nodes[0].Name != was.Name
 	})
-	// Kubernetes deletes the pod of the lost node only after a minute. Until then no pod needs the
-	// new node.
-	s.keepNodes(g)
+	// Kubernetes deletes the pod of the lost node only after a minute.
 	s.must(s.kube.CoreV1().Pods("default").DeleteCollection(s.ctx(), metav1.DeleteOptions{GracePeriodSeconds: new(int64)},
 		metav1.ListOptions{LabelSelector: "app=" + g, FieldSelector: "spec.nodeName=" + was.Name}))
 	l.running(1)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -27,7 +26,7 @@ var lifecycle = []scenario{
 	{name: "drains before it deletes", groups: []cluster.NodeGroup{newGroup("drain", 0, 5)}, run: func(s *system) {
 		drains(s, "drain")
 	}},
-	{name: "replace three", groups: []cluster.NodeGroup{newGroup("swap", 0, 6)}, run: func(s *system) {
+	{name: "replace three", groups: []cluster.NodeGroup{keeping(newGroup("swap", 0, 6))}, run: func(s *system) {
 		replaceThree(s, "swap")
 	}},
 	{name: "person and autoscaler at once", groups: []cluster.NodeGroup{newGroup("both", 0, 6)}, run: func(s *system) {
@@ -150,14 +149,9 @@ func replaceThree(s *system, g string) {
 	l.running(3)
 	mark := s.proxy.Mark()
 	old := s.nodes(g)
-	s.keepNodes(g)
 	for i, node := range old {
 		s.ichor("scale", s.id(g), "--by", "+1")
-		// The new node has no pod, so the autoscaler would delete it five seconds after it is ready.
-		s.until("the new node is registered", func() bool {
-			return slices.ContainsFunc(s.nodes(g), func(n corev1.Node) bool { return n.Annotations[keepAnnotation] == "" })
-		})
-		s.keepNodes(g)
+		s.until("the new node is registered", func() bool { return len(s.nodes(g)) > 3 })
 		s.ichor("watch", s.id(g))
 		s.ichor("scale", s.id(g), "--delete", node.Name, "--wait")
 		s.until("the old machine is gone", func() bool { return len(s.servers(g)) == 3 })
@@ -185,6 +179,16 @@ func replaceThree(s *system, g string) {
 	if n := s.group(g).Target; n != 3 {
 		s.t.Errorf("target %d", n)
 	}
+}
+
+// keeping has the autoscaler keep the nodes of a group that have no pods, from their first moment.
+func keeping(g cluster.NodeGroup) cluster.NodeGroup {
+	g.Autoscaling = &cluster.Autoscaling{
+		ScaleDownUnneededTime: cluster.Duration(time.Hour), ScaleDownUnreadyTime: cluster.Duration(time.Hour),
+		// These are as for the other groups.
+		ScaleDownUtilizationThreshold: 0.5, ScaleDownGPUUtilizationThreshold: 0.5, MaxNodeProvisionTime: cluster.Duration(caProvision),
+	}
+	return g
 }
 
 // keepAnnotation keeps the autoscaler from deleting a node.
@@ -299,7 +303,5 @@ func twoProviders(s *system, g string) {
 		}
 	}
 	s.cleaned(g)
-	if b := s.bill(g); b.Created > 5 || b.Created < 3 {
-		s.t.Errorf("machines: %+v", b)
-	}
+	s.wantCreated(g, 3, 5)
 }

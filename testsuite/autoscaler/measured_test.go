@@ -32,6 +32,7 @@ func TestMany(t *testing.T) {
 			exactly(s, c.group, c.warm, c.more)
 		})
 	}
+	s.wantOnlyAsked()
 	s.checkLog()
 }
 

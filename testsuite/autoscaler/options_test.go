@@ -1,6 +1,7 @@
 package autoscaler
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -11,9 +12,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/wire"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // The options of the group that has some.
@@ -30,11 +33,11 @@ func withOptions(name string) cluster.NodeGroup {
 	return g
 }
 
-// options requires that the group with options answers with all of them in both forms, and the other
-// groups with none. The template is the same for both generations of the contract, and a real node
+// options requires that the group with options answers with all of them in both forms, and groups
+// without options with none. The template is the same for both generations of the contract, and a real node
 // of the group has everything that it shows.
 func options(s *system, g string) {
-	config := s.cloudConfigIn("options", s.listen)
+	config := s.describeConfig("options", s.listen)
 	var seen []map[string]description
 	for _, w := range wires {
 		list, err := describe(s.ctx(), w, config)
@@ -47,8 +50,8 @@ func options(s *system, g string) {
 				s.t.Errorf("%s: %s has no template", w, d.ID)
 			case d.ID == s.id(g):
 				s.wantOptions(w, d)
-			case string(d.Options) != "null":
-				s.t.Errorf("%s: %s has options: %s", w, d.ID, d.Options)
+			case (string(d.Options) != "null") != s.hasOptions(d.ID):
+				s.t.Errorf("%s: %s has the options %s", w, d.ID, d.Options)
 			}
 		}
 		seen = append(seen, groups)
@@ -66,19 +69,36 @@ func options(s *system, g string) {
 		})
 	})
 	template := seen[1][s.id(g)].Template
-	s.must(s.increase(s.dial(), g, 1))
-	var node corev1.Node
-	s.until("a node of the group is ready", func() bool {
-		nodes := s.nodes(g)
-		if len(nodes) != 1 {
-			return false
-		}
-		node = nodes[0]
-		node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == unneededTaint })
-		return ready(node)
-	})
-	s.wantTrue(template, node)
+	s.wantTrue(template, s.newNode(g))
 	s.cleaned(g)
+}
+
+// hasOptions reports whether the spec has options for the group with this id.
+func (s *system) hasOptions(id string) bool {
+	return slices.ContainsFunc(s.spec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return s.id(g.Name) == id && g.Autoscaling != nil })
+}
+
+// newNode asks for a machine and returns its node as it was when it became ready. It has no pod, so the autoscaler deletes it soon.
+func (s *system) newNode(g string) corev1.Node {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.ctx(), stack.Patience)
+	defer cancel()
+	changes, err := s.kube.CoreV1().Nodes().Watch(ctx, metav1.ListOptions{LabelSelector: poolLabel + "=" + g})
+	s.must(err)
+	defer changes.Stop()
+	s.must(s.increase(s.dial(), g, 1))
+	for change := range changes.ResultChan() {
+		node, ok := change.Object.(*corev1.Node)
+		if !ok {
+			s.t.Fatalf("watch the nodes: %v", change.Object)
+		}
+		node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == unneededTaint })
+		if ready(*node) {
+			return *node
+		}
+	}
+	s.t.Fatalf("no node of %s became ready: %v", g, ctx.Err())
+	return corev1.Node{}
 }
 
 // unneededTaint is what the autoscaler puts on a node without pods, in the first loop in which that is ready.

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -216,7 +217,7 @@ func (s *system) oneAtATime(before map[string][]victim) {
 	for i, r := range all {
 		s.t.Logf("%s: replaced from %s to %s", r.Name, r.Born.Format(time.TimeOnly), r.Gone.Format(time.TimeOnly))
 		if i > 0 && r.Born.Before(all[i-1].Gone) {
-			s.t.Errorf("%s and %s were replaced at once", all[i-1].Name, r.Name)
+			promise.Budget.Errorf(s.t, "%s and %s were replaced at once", all[i-1].Name, r.Name)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -63,13 +64,48 @@ func (s *system) instances(g string) []*wire.Instance {
 	return r.GetInstances()
 }
 
+// answer makes a request again while the provider says that Temporal did not answer in time, as the autoscaler does.
+func (s *system) answer(request func() error) (refusals int, err error) {
+	for end := time.Now().Add(stack.Patience); ; time.Sleep(200 * time.Millisecond) {
+		if err = request(); status.Code(err) != codes.Unavailable || time.Now().After(end) {
+			return refusals, err
+		}
+		s.t.Logf("asked again after: %v", err)
+		refusals++
+	}
+}
+
 func (s *system) increase(c wire.CloudProviderClient, g string, delta int32) error {
-	_, err := c.NodeGroupIncreaseSize(s.ctx(), &wire.NodeGroupIncreaseSizeRequest{Id: s.id(g), Delta: delta})
+	refusals, err := s.answer(func() error {
+		_, err := c.NodeGroupIncreaseSize(s.ctx(), &wire.NodeGroupIncreaseSizeRequest{Id: s.id(g), Delta: delta})
+		return err
+	})
+	s.vain(g).Add(int64(refusals) * int64(delta))
 	return err
 }
 
+// vain counts the machines of the test's refused increases. The group may have created them before it got the cancellation.
+func (s *system) vain(g string) *atomic.Int64 {
+	n, _ := s.inVain.LoadOrStore(g, new(atomic.Int64))
+	return n.(*atomic.Int64)
+}
+
+// wantCreated requires that the test's accepted increases have led to so many machines.
+func (s *system) wantCreated(g string, least, most int) {
+	s.t.Helper()
+	if b := s.bill(g); b.Created < least || b.Created > most+int(s.vain(g).Load()) {
+		s.t.Errorf("machines: %+v, want %d to %d", b, least, most)
+	}
+}
+
 func (s *system) decreaseBy(c wire.CloudProviderClient, g string, delta int32) error {
-	_, err := c.NodeGroupDecreaseTargetSize(s.ctx(), &wire.NodeGroupDecreaseTargetSizeRequest{Id: s.id(g), Delta: -delta})
+	refusals, err := s.answer(func() error {
+		_, err := c.NodeGroupDecreaseTargetSize(s.ctx(), &wire.NodeGroupDecreaseTargetSizeRequest{Id: s.id(g), Delta: -delta})
+		return err
+	})
+	if refusals > 0 && status.Code(err) == codes.FailedPrecondition {
+		return nil // an earlier attempt has left nothing to give up
+	}
 	return err
 }
 
@@ -79,7 +115,10 @@ func (s *system) remove(c wire.CloudProviderClient, g string, ids ...string) err
 	for _, id := range ids {
 		r.Nodes = append(r.Nodes, &wire.ExternalGrpcNode{ProviderID: id, Name: id})
 	}
-	_, err := c.NodeGroupDeleteNodes(s.ctx(), r)
+	_, err := s.answer(func() error {
+		_, err := c.NodeGroupDeleteNodes(s.ctx(), r)
+		return err
+	})
 	return err
 }
 
@@ -152,9 +191,10 @@ func bounds(s *system, g string) {
 		s.t.Errorf("two requests for 3 of 5: %v, %v", answers[0], answers[1])
 	}
 	s.wantTarget(g, 3)
-	s.until("three machines", func() bool { return s.bill(g).Created == 3 })
+	s.until("three machines", func() bool { return s.bill(g).Created >= 3 })
 	s.cleaned(g)
-	if b := s.bill(g); b != (bill{3, 3}) {
+	s.wantCreated(g, 3, 3)
+	if b := s.bill(g); b.Peak < 3 {
 		s.t.Errorf("machines: %+v", b)
 	}
 }
@@ -174,9 +214,7 @@ func decrease(s *system, g string) {
 	s.wantTarget(g, 0)
 	release()
 	s.until("nothing is left", func() bool { return len(s.servers(g)) == 0 && len(s.instances(g)) == 0 })
-	if b := s.bill(g); b.Created > 2 {
-		s.t.Errorf("machines: %+v", b)
-	}
+	s.wantCreated(g, 1, 2)
 	s.wantTarget(g, 0)
 }
 
@@ -287,7 +325,8 @@ func burst(s *system, g string) {
 func revert(s *system, g string) {
 	s.defect(g, 1, map[string]any{"neverBoots": true})
 	l := s.pods(g, 2)
-	l.running(1)
+	s.until("a pod runs", func() bool { return l.count() > 0 })
+	runs := slices.Max(s.podNodes(g)) // a pending pod has no node
 	c := s.dial()
 	err := s.decreaseBy(c, g, 2)
 	if code := status.Code(err); code != codes.OK && code != codes.FailedPrecondition {
@@ -296,8 +335,8 @@ func revert(s *system, g string) {
 	if n := s.target(g); n < 1 {
 		s.t.Errorf("target %d although one machine runs", n)
 	}
-	if n := l.count(); n != 1 {
-		s.t.Errorf("%d pods run after the revert", n)
+	if n, on := l.count(), s.podNodes(g); n < 1 || !slices.Contains(on, runs) {
+		s.t.Errorf("%d pods run after the revert, on %q; one ran on %s", n, on, runs)
 	}
 	s.until("the autoscaler is told that it runs", func() bool {
 		return slices.ContainsFunc(s.instances(g), func(i *wire.Instance) bool {

@@ -103,7 +103,7 @@ func TestProgramsDecodeAlike(t *testing.T) {
 	}
 	s := &system{t: t, whole: t, dir: t.TempDir(), trust: trust}
 	p := scriptedProvider()
-	config := s.cloudConfig(serve(t, trust, p))
+	config := s.describeConfig("here", serve(t, trust, p))
 	var seen [][]description
 	for _, w := range wires {
 		groups, err := describe(t.Context(), w, config)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -74,6 +75,8 @@ type system struct {
 	listen string
 	// outage are the times of TestOutages.
 	outage times
+	// inVain has, by group, how many machines the test has asked for in requests that missed their deadline.
+	inVain *sync.Map
 	*processes
 }
 
@@ -102,7 +105,7 @@ func startCluster(t *testing.T, groups []cluster.NodeGroup, override map[string]
 	all := settings()
 	maps.Copy(all, override)
 	st := stack.Test(t, stack.Options{Bin: bin, Speed: speed, UIPort: -1, Settings: all})
-	s := &system{Stack: st, t: t, whole: t, dir: st.Dir(), name: "ca", processes: &processes{}}
+	s := &system{Stack: st, t: t, whole: t, dir: st.Dir(), name: "ca", inVain: &sync.Map{}, processes: &processes{}}
 	t.Cleanup(func() {
 		if t.Failed() {
 			for _, name := range []string{"provider", "autoscaler"} {
@@ -114,6 +117,7 @@ func startCluster(t *testing.T, groups []cluster.NodeGroup, override map[string]
 	s.temporal, err = s.Dial(t.Context())
 	s.must(err)
 	t.Cleanup(s.temporal.Close)
+	t.Cleanup(s.wantNoneTwice)
 	s.startWorker()
 
 	spec, err := chosen.Spec(root, s.name)
@@ -203,7 +207,7 @@ func (s *system) startProvider(args ...string) {
 	s.must(err)
 	s.provider = p
 	s.whole.Cleanup(func() { s.noError(p.Stop()) })
-	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(s.t.Context(), stack.Patience)
 	defer cancel()
 	s.must(p.WaitReady(ctx, 50*time.Millisecond, func(ctx context.Context) error { return httpOK(ctx, "http://"+health+"/readyz") }))
 }
@@ -248,17 +252,23 @@ func (s *system) startProxy() {
 	s.whole.Cleanup(func() { s.noError(p.Close()) })
 }
 
-// cloudConfig writes the autoscaler's --cloud-config for an address.
+// cloudConfig writes the autoscaler's --cloud-config for an address. Calls have their usual timeout.
 func (s *system) cloudConfig(address string) string {
 	s.t.Helper()
-	return s.cloudConfigIn("autoscaler", address)
+	return s.writeConfig("autoscaler", map[string]string{"address": address})
 }
 
-// cloudConfigIn does so in a folder of its own.
-func (s *system) cloudConfigIn(folder, address string) string {
+// describeConfig writes one for describe, in a folder of its own. Its timeout only ends a hang.
+func (s *system) describeConfig(folder, address string) string {
+	s.t.Helper()
+	return s.writeConfig(folder, map[string]string{"address": address, "grpc_timeout": stack.Patience.String()})
+}
+
+func (s *system) writeConfig(folder string, config map[string]string) string {
 	s.t.Helper()
 	f := s.issue(folder, "autoscaler")
-	body, err := json.Marshal(map[string]string{"address": address, "cert": f.Cert, "key": f.Key, "cacert": f.CA})
+	config["cert"], config["key"], config["cacert"] = f.Cert, f.Key, f.CA
+	body, err := json.Marshal(config)
 	s.must(err)
 	return s.file(filepath.Join("tls", folder, "cloud-config.json"), body)
 }

@@ -100,7 +100,7 @@ func Start(ctx context.Context, o Options) (*Proxy, error) {
 		grpc.WithTransportCredentials(credentials.NewTLS(o.Client)),
 		// Reconnect quickly after a restart of the provider, as the autoscaler would.
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1, MaxDelay: 100 * time.Millisecond}, MinConnectTimeout: 2 * time.Second,
+			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1, MaxDelay: 100 * time.Millisecond}, MinConnectTimeout: time.Minute,
 		}))
 	if err != nil {
 		return nil, err
