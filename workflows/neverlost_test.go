@@ -164,13 +164,19 @@ func (s *soak) setTargets(ctx context.Context, target int) {
 	}
 	asked := make(chan struct{})
 	go func() { wg.Wait(); close(asked) }()
-	for asking := true; asking; {
+	for asking, before := true, 0; asking; {
 		select {
 		case <-asked:
 			asking = false
 		case <-time.After(500 * time.Millisecond):
-			s.rest()
-			s.work()
+			mu.Lock()
+			answered := len(answers)
+			mu.Unlock()
+			if answered > before { // on a slow machine a worker would otherwise be stopped before its first answer, for ever
+				before = answered
+				s.rest()
+				s.work()
+			}
 		}
 	}
 	slices.SortFunc(answers, func(a, b api.ScaleResult) int { return cmp.Compare(a.Generation, b.Generation) })
