@@ -39,15 +39,11 @@ func TestNothingIsForgottenWithoutAWorker(t *testing.T) {
 	if _, err := p.NodeGroupIncreaseSize(t.Context(), &pb.NodeGroupIncreaseSizeRequest{Id: groupID, Delta: 3}); status.Code(err) != codes.OutOfRange {
 		t.Errorf("three and three are more than max: %v", err)
 	}
-	if n := s.signals(api.SignalIncreaseSize); n != 1 {
-		t.Errorf("%d requests are in history", n)
-	}
+	s.wantOneSignal(api.SignalIncreaseSize)
 
 	w = s.worker()
 	three := s.sees(p, "three machines", func(g group) bool { return g.Target == 3 && g.count("Running") == 3 && g.named() })
-	if machines, creates := s.machines(); machines != 3 || creates != 3 {
-		t.Errorf("%d machines of %d create requests", machines, creates)
-	}
+	s.wantMachines(3, 3)
 	for id := range asked.Instances {
 		if g := s.groupOf(p, id); g != groupID {
 			t.Errorf("placeholder %s belongs to %q", id, g)
@@ -65,9 +61,7 @@ func TestNothingIsForgottenWithoutAWorker(t *testing.T) {
 	if left.Target != 2 || left.Instances[victim] != "Deleting" || left.count("Running") != 2 {
 		t.Errorf("after a deletion: %+v", left)
 	}
-	if n := s.signals(api.SignalDeleteNodes); n != 1 {
-		t.Errorf("%d deletions are in history", n)
-	}
+	s.wantOneSignal(api.SignalDeleteNodes)
 	p = s.restart(p)
 	s.sees(p, "two machines and one that leaves", func(g group) bool { return g.Target == 2 && maps.Equal(g.Instances, left.Instances) })
 
@@ -75,9 +69,7 @@ func TestNothingIsForgottenWithoutAWorker(t *testing.T) {
 	s.sees(p, "two machines", func(g group) bool { return g.Target == 2 && len(g.Instances) == 2 && g.count("Running") == 2 })
 	stack.Until(s.t, "two machines", func() bool { n, _ := s.machines(); return n == 2 })
 	s.remove(p, victim) // gone is success
-	if machines, creates := s.machines(); machines != 2 || creates != 3 {
-		t.Errorf("%d machines of %d create requests", machines, creates)
-	}
+	s.wantMachines(2, 3)
 }
 
 // TestACloudThatHangsHoldsNothingUp starts a provider while the cloud's API does not answer and no worker
@@ -138,9 +130,7 @@ func TestAGroupThatHasNeverRun(t *testing.T) {
 	s.same("before the first refresh of the next provider", p, asked)
 	s.worker()
 	s.sees(p, "two machines", func(g group) bool { return g.Target == 2 && g.count("Running") == 2 })
-	if machines, creates := s.machines(); machines != 2 || creates != 2 {
-		t.Errorf("%d machines of %d create requests", machines, creates)
-	}
+	s.wantMachines(2, 2)
 }
 
 // TestTwoProvidersExceedMax has two providers accept five machines each at the same time, for a group with
@@ -154,7 +144,7 @@ func TestTwoProvidersExceedMax(t *testing.T) {
 	var both sync.WaitGroup
 	for _, p := range []*server{one, two} {
 		both.Go(func() {
-			if _, err := p.NodeGroupIncreaseSize(t.Context(), &pb.NodeGroupIncreaseSizeRequest{Id: groupID, Delta: 3}); err != nil {
+			if _, err := s.answer(p.increase(3)); err != nil {
 				t.Error(err)
 			}
 		})
@@ -175,9 +165,7 @@ func TestTwoProvidersExceedMax(t *testing.T) {
 	for _, p := range []*server{one, two} {
 		s.sees(p, "five places", func(g group) bool { return g.Target == 5 && g.count("Running") == 5 && len(g.Instances) == 5 })
 	}
-	if machines, creates := s.machines(); machines != 5 || creates != 5 {
-		t.Errorf("%d machines of %d create requests", machines, creates)
-	}
+	s.wantMachines(5, 5)
 }
 
 // TestWithoutTemporalNothingChanges requires that the provider refuses requests while Temporal does not run, and
@@ -189,6 +177,8 @@ func TestWithoutTemporalNothingChanges(t *testing.T) {
 	p := s.serve("--cluster", "shop")
 	s.increase(p, 1)
 	before := s.sees(p, "one machine", func(g group) bool { return g.count("Running") == 1 && g.named() })
+	increases, cancellations := s.signals(api.SignalIncreaseSize), s.signals(api.SignalCancelRequest)
+	s.wantOneSignal(api.SignalIncreaseSize)
 	s.must(s.KillTemporal())
 	if _, err := p.Refresh(t.Context(), &pb.RefreshRequest{}); status.Code(err) != codes.Unavailable {
 		t.Errorf("refresh without Temporal: %v", err)
@@ -199,9 +189,9 @@ func TestWithoutTemporalNothingChanges(t *testing.T) {
 	s.same("without Temporal", p, before)
 	s.must(s.StartTemporal(t.Context()))
 	s.sees(p, "one machine again", func(g group) bool { return g.Target == 1 && g.count("Running") == 1 })
-	stack.Until(s.t, "the cancellation is in history", func() bool { return s.signals(api.SignalCancelRequest) == 1 })
-	if n := s.signals(api.SignalIncreaseSize); n != 1 {
-		t.Errorf("%d increases are in history", n)
+	stack.Until(s.t, "the cancellation is in history", func() bool { return s.signals(api.SignalCancelRequest) == cancellations+1 })
+	if n := s.signals(api.SignalIncreaseSize); n != increases {
+		t.Errorf("%d increases are in history, want %d", n, increases)
 	}
 	s.same("after the cancellation", p, before)
 }

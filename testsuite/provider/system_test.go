@@ -9,15 +9,20 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/testsuite/stack/grpcserver"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -57,6 +62,8 @@ type system struct {
 	t        *testing.T
 	fixture  stack.Fixture
 	temporal client.Client
+	// refused counts the requests that missed their deadline. Each may be in the history, with its cancellation.
+	refused atomic.Int64
 }
 
 func start(t *testing.T) *system {
@@ -141,6 +148,27 @@ func (s *system) signals(name string) int {
 		}
 	}
 	return n
+}
+
+// wantOneSignal requires one signal of a name, besides those of refused requests.
+func (s *system) wantOneSignal(name string) {
+	s.t.Helper()
+	if n, refused := s.signals(name), int(s.refused.Load()); n < 1 || n > 1+refused {
+		s.t.Errorf("%d signals %s are in history, of one accepted request and %d refused ones", n, name, refused)
+	}
+}
+
+// wantMachines requires so many machines of the group, and so many create requests.
+func (s *system) wantMachines(machines, creates int) {
+	s.t.Helper()
+	births, err := s.Births(s.t.Context(), "shop-worker-")
+	s.must(err)
+	if births.Created > creates {
+		promise.NoDuplicate.Errorf(s.t, "%d machines were created, want %d", births.Created, creates)
+	}
+	if m, c := s.machines(); m != machines || c != creates || births.Created < creates {
+		s.t.Errorf("%d machines of %d create requests, and %d were created; want %d of %d", m, c, births.Created, machines, creates)
+	}
 }
 
 // machines counts the group's machines in the account, and the create requests
@@ -265,9 +293,23 @@ func (s *system) sees(p *server, what string, good func(group) bool) group {
 	return g
 }
 
+// answer makes a call again while the provider says that Temporal did not answer in time, as the autoscaler does.
+func (s *system) answer(call func(context.Context) error) (refusals int64, err error) {
+	for end := time.Now().Add(stack.Patience); ; time.Sleep(200 * time.Millisecond) {
+		if err = call(s.t.Context()); status.Code(err) != codes.Unavailable || time.Now().After(end) {
+			return refusals, err
+		}
+		s.t.Logf("called again after: %v", err)
+		refusals++
+	}
+}
+
 func (s *system) refresh(p *server) {
 	s.t.Helper()
-	_, err := p.Refresh(s.t.Context(), &pb.RefreshRequest{})
+	_, err := s.answer(func(ctx context.Context) error {
+		_, err := p.Refresh(ctx, &pb.RefreshRequest{})
+		return err
+	})
 	s.must(err)
 }
 
@@ -279,16 +321,35 @@ func (s *system) same(when string, p *server, want group) {
 	}
 }
 
+// request makes a request that must be accepted. Refused attempts are cancelled when it returns.
+func (s *system) request(p *server, call func(context.Context) error) {
+	s.t.Helper()
+	refusals, err := s.answer(call)
+	s.must(err)
+	if refusals > 0 {
+		s.refused.Add(refusals)
+		s.refresh(p)
+	}
+}
+
+func (p *server) increase(delta int32) func(context.Context) error {
+	return func(ctx context.Context) error {
+		_, err := p.NodeGroupIncreaseSize(ctx, &pb.NodeGroupIncreaseSizeRequest{Id: groupID, Delta: delta})
+		return err
+	}
+}
+
 func (s *system) increase(p *server, delta int32) {
 	s.t.Helper()
-	_, err := p.NodeGroupIncreaseSize(s.t.Context(), &pb.NodeGroupIncreaseSizeRequest{Id: groupID, Delta: delta})
-	s.must(err)
+	s.request(p, p.increase(delta))
 }
 
 func (s *system) remove(p *server, id string) {
 	s.t.Helper()
-	_, err := p.NodeGroupDeleteNodes(s.t.Context(), &pb.NodeGroupDeleteNodesRequest{Id: groupID, Nodes: []*pb.ExternalGrpcNode{{ProviderID: id, Name: id}}})
-	s.must(err)
+	s.request(p, func(ctx context.Context) error {
+		_, err := p.NodeGroupDeleteNodes(ctx, &pb.NodeGroupDeleteNodesRequest{Id: groupID, Nodes: []*pb.ExternalGrpcNode{{ProviderID: id, Name: id}}})
+		return err
+	})
 }
 
 // groupOf is the group of a node with a provider ID.
