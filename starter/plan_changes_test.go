@@ -3,6 +3,7 @@ package starter
 import (
 	"encoding/json"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
@@ -96,5 +97,19 @@ func TestRemovedGroupsNameTheirMachines(t *testing.T) {
 	nameRemoved(changes, map[string][]string{"db": names, "web": names})
 	if got, want := changes[0].Note, "m0, m1, m2, m3, m4, m5, m6, m7, m8, m9 and 2 more"; got != want || changes[1].Note != "the group has 3" {
 		t.Errorf("%+v, want %q", changes, want)
+	}
+}
+
+// A plan does without a Temporal that never answers, and says so in the words by which other tests know that they must ask again.
+func TestPlanWithASilentTemporal(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }() // it has accepted nothing
+	recorded(t, specNamed(t, "demo"))
+	s := &server{addr: l.Addr().String()}
+	if out, _ := ichor(t, exitOK, "plan", "-f", specNamed(t, "other"), "--address", s.addr); !s.wasLate(out) {
+		t.Error(out)
 	}
 }
