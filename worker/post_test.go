@@ -52,7 +52,8 @@ func TestPostJSON(t *testing.T) {
 			}
 		})
 	}
-	if err := postJSON(t.Context(), "http://"+proc.Refusing(t)+secret, nil, []byte(`{}`)); !fault.Is(err, fault.Unavailable) || strings.Contains(err.Error(), secret) {
+	err := postJSON(t.Context(), "http://"+proc.Refusing(t)+secret, nil, []byte(`{}`))
+	if !fault.Is(err, fault.Unavailable) || strings.Contains(err.Error(), secret) {
 		t.Errorf("without a server: %v", err)
 	}
 }
