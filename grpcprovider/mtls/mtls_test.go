@@ -40,7 +40,7 @@ func TestRefusalsAreExplained(t *testing.T) {
 		return &p
 	}
 	past := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
-	future := func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Minute) }
+	future := func(c *x509.Certificate) { c.NotBefore = time.Now().Add(30 * time.Minute) }
 	onlyServer := func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }
 	other := func(c *x509.Certificate) { c.Subject.CommonName, c.DNSNames = "somebody", []string{"somebody.test"} }
 

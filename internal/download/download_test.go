@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 func TestDo(t *testing.T) {
@@ -17,8 +19,6 @@ func TestDo(t *testing.T) {
 	mux.Handle("/loop", http.RedirectHandler("/loop", http.StatusFound))
 	secure := httptest.NewTLSServer(http.RedirectHandler(server.URL+"/file", http.StatusFound))
 	t.Cleanup(secure.Close)
-	stopped := httptest.NewServer(nil)
-	stopped.Close()
 	former := http.DefaultTransport
 	http.DefaultTransport = secure.Client().Transport // trusts the certificate
 	t.Cleanup(func() { http.DefaultTransport = former })
@@ -35,7 +35,7 @@ func TestDo(t *testing.T) {
 		"not allowed":      {url: server.URL + "/moved?token=secret", allows: only("/moved"), says: "which is not allowed"},
 		"too often":        {url: server.URL + "/loop?token=secret", says: "redirects too often"},
 		"less secure":      {url: secure.URL + "/?token=secret", says: "from https to http"},
-		"without a server": {url: stopped.URL + "/?token=secret", says: "refused"},
+		"without a server": {url: "http://" + proc.Refusing(t) + "/?token=secret", says: "refused"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, tc.url, nil)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 // serving is an API with deployments, secrets and nodes.
@@ -178,8 +179,6 @@ func TestGateURL(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	gone := httptest.NewServer(http.NotFoundHandler())
-	gone.Close()
 	c := against(t, serving(t))
 	for _, tc := range []struct {
 		url    string
@@ -195,7 +194,7 @@ func TestGateURL(t *testing.T) {
 		{s.URL + "/down?token=" + canary, 0, fault.NotYet, "/down answers 503, not 200"},
 		{s.URL + "/away", 0, fault.NotYet, "redirects to another host"},
 		{s.URL + "/loop", 0, fault.NotYet, "again and again"},
-		{gone.URL + "/?token=" + canary, 0, fault.NotYet, "refused"},
+		{"http://" + proc.Refusing(t) + "/?token=" + canary, 0, fault.NotYet, "refused"},
 		{"http://user:" + canary + "@" + strings.TrimPrefix(s.URL, "http://"), 0, fault.Invalid, "contains credentials"},
 		{"http://" + canary + " x/", 0, fault.Invalid, "not one of http or https"},
 		{"ftp://example.com/" + canary, 0, fault.Invalid, "not one of http or https"},

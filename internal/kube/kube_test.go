@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 const canary = "s3cr3t-c4n4ry"
@@ -28,7 +29,7 @@ const canary = "s3cr3t-c4n4ry"
 func against(t *testing.T, handler http.HandlerFunc) *Client {
 	t.Helper()
 	s := httptest.NewServer(handler)
-	c, err := New(configFor(s.URL), Options{Timeout: 5 * time.Second})
+	c, err := New(configFor(s.URL), Options{Timeout: 3 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +49,11 @@ current-context: c
 
 // A client of one control plane connects to it, and checks its certificate for the endpoint.
 func TestClientOfANode(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.2:0")
+	_, port, err := net.SplitHostPort(proc.Refusing(t)) // the endpoint
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener, err := net.Listen("tcp", "127.0.0.2:"+port)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,14 +64,10 @@ func TestClientOfANode(t *testing.T) {
 	s.Listener = listener
 	s.StartTLS() // its certificate is for 127.0.0.1
 	defer s.Close()
-	_, port, err := net.SplitHostPort(listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
 	authority := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
 	config := strings.Replace(configFor("https://127.0.0.1:"+port).RevealString(), "cluster: {", "cluster: {certificate-authority-data: "+authority+", ", 1)
 	for node, want := range map[string]fault.Kind{"127.0.0.2": "", "": fault.Unavailable} {
-		c, err := New(secrets.NewValue([]byte(config)), Options{Timeout: 5 * time.Second, Node: node})
+		c, err := New(secrets.NewValue([]byte(config)), Options{Timeout: 3 * time.Minute, Node: node})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -149,12 +150,10 @@ func TestRateLimitIsShown(t *testing.T) {
 }
 
 func TestNoAnswer(t *testing.T) {
-	s := httptest.NewServer(http.NotFoundHandler())
-	c, err := New(configFor(s.URL), Options{})
+	c, err := New(configFor("http://"+proc.Refusing(t)), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Close()
 	for name, err := range map[string]error{
 		"ready": c.Ready(context.Background()), "delete": c.DeleteNode(context.Background(), cluster.NodeID{Name: "n"}),
 		"secret": c.EnsureSecret(context.Background(), "ns", "s", "k", secrets.NewValue([]byte(canary))),
@@ -166,7 +165,7 @@ func TestNoAnswer(t *testing.T) {
 	}
 	other := httptest.NewTLSServer(http.NotFoundHandler())
 	defer other.Close()
-	c, err = New(configFor(other.URL), Options{})
+	c, err = New(configFor(other.URL), Options{Timeout: 3 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

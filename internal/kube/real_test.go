@@ -175,7 +175,7 @@ func TestRealAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := kube.New(kubeconfig, kube.Options{})
+	c, err := kube.New(kubeconfig, kube.Options{Timeout: patience})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -328,7 +328,7 @@ func TestRealAPI(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stranger, err := kube.New(kubeconfig, kube.Options{})
+		stranger, err := kube.New(kubeconfig, kube.Options{Timeout: patience})
 		if err != nil {
 			t.Fatal(err)
 		}

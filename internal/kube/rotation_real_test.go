@@ -76,7 +76,7 @@ func TestRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := kube.New(kubeconfig, kube.Options{})
+	c, err := kube.New(kubeconfig, kube.Options{Timeout: patience})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,9 +4,12 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
-func TestScreen(t *testing.T) {
+func TestScreen(t *testing.T) { synctest.Test(t, testScreen) }
+
+func testScreen(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		redraws bool
@@ -30,7 +33,9 @@ func TestScreen(t *testing.T) {
 }
 
 // An error of the compiler is printed whole, and a package is not.
-func TestOutputOfMake(t *testing.T) {
+func TestOutputOfMake(t *testing.T) { synctest.Test(t, testOutputOfMake) }
+
+func testOutputOfMake(t *testing.T) {
 	var out strings.Builder
 	b := build{progress: &progress{cores: 2}, screen: screen{out: &out}}
 	b.screen.update("") // so that no progress is due

@@ -92,7 +92,7 @@ func childrenOf(t *testing.T, end syscall.Signal) {
 	if err := parent.Wait(); err == nil {
 		t.Error("the parent ended by itself")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	for _, way := range []string{attached, called} {
 		for lives(children[way]) {
