@@ -3,8 +3,10 @@ package kube
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -199,15 +201,35 @@ func TestGateURL(t *testing.T) {
 		{"http://" + canary + " x/", 0, fault.Invalid, "not one of http or https"},
 		{"ftp://example.com/" + canary, 0, fault.Invalid, "not one of http or https"},
 		{"file:///etc/passwd", 0, fault.Invalid, "not one of http or https"},
-		{"http://169.254.169.254/latest/meta-data/", 0, fault.Invalid, "credentials of machines"},
-		{"http://[fe80::1]/", 0, fault.Invalid, "credentials of machines"},
-		{"http://[::ffff:169.254.169.254]/", 0, fault.Invalid, "credentials of machines"},
-		{"http://[fd00:ec2::254]/", 0, fault.Invalid, "credentials of machines"},
 		{s.URL + "/ok", 100, fault.Invalid, "100 is not a status"},
 	} {
 		err := c.Gate(t.Context(), plan.Gate{Name: "g", URL: tc.url, Status: tc.status})
 		if fault.KindOf(err) != tc.kind || err != nil && (!strings.Contains(err.Error(), tc.says) || strings.Contains(err.Error(), canary)) {
 			t.Errorf("%s: %q: %v", tc.url, fault.KindOf(err), err)
 		}
+	}
+}
+
+// TestMetadataAddresses asks the guard alone, so that no connection to these addresses is tried even if it is broken.
+func TestMetadataAddresses(t *testing.T) {
+	for address, want := range map[string]error{
+		"169.254.169.254:80": errMetadata, "[fe80::1]:80": errMetadata, "[::ffff:169.254.169.254]:80": errMetadata, "[fd00:ec2::254]:80": errMetadata,
+		"192.0.2.1:80": nil, "[fd00::1]:80": nil,
+	} {
+		if got := refuseMetadata("tcp", address, nil); !errors.Is(got, want) {
+			t.Errorf("%s: %v, want %v", address, got, want)
+		}
+	}
+}
+
+// TestGateRefusesMetadata makes a server of the test the metadata service.
+func TestGateRefusesMetadata(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the gate asked the metadata service") }))
+	defer s.Close()
+	defer func(before netip.Addr) { metadataIPv6 = before }(metadataIPv6)
+	metadataIPv6 = netip.MustParseAddrPort(s.Listener.Addr().String()).Addr()
+	err := httpGate(t.Context(), "gate", plan.Gate{Name: "g", URL: s.URL})
+	if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), "credentials of machines") {
+		t.Errorf("%q: %v", fault.KindOf(err), err)
 	}
 }
