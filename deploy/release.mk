@@ -17,7 +17,7 @@ dist: $(BIN)/ichor ## Archives for Linux and macOS with checksums in bin/dist; P
 		mkdir $(DIST)/$$name; \
 		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build $(STAMP) -o $(DIST)/$$name/ ./cmd/...; \
 		cp -r LICENSE README.md $(DIST)/completion $(DIST)/$$name/; \
-		$(dist_pack) $$name | gzip -9 --no-name >$(DIST)/$$name.tar.gz; \
+		$(dist_pack) $$name | gzip --no-name >$(DIST)/$$name.tar.gz; \
 		rm -r $(DIST)/$$name; \
 	done
 	@rm -r $(DIST)/completion

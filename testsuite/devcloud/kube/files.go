@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"os"
@@ -39,8 +40,8 @@ func toolEnv() []string {
 		"PATH=" + os.Getenv("PATH"),
 		"HOME=/nonexistent",
 		// The heaps are mostly live caches: collecting at half the usual growth
-		// saves memory at little cost.
-		"GOGC=60",
+		// saves memory at little cost. The suites prefer speed.
+		"GOGC=" + cmp.Or(os.Getenv("GOGC"), "60"),
 	}
 }
 
