@@ -52,7 +52,7 @@ func (s *system) wantNoneTwice() {
 }
 
 // wantOnlyAsked requires that no group got more machines than the autoscaler has asked for, whatever the answers were. It is for
-// systems in which nobody else asks, and no machine is replaced.
+// systems in which only the autoscaler asks, and no machine is replaced.
 func (s *system) wantOnlyAsked() {
 	s.t.Helper()
 	for _, g := range s.spec.Spec.NodeGroups {

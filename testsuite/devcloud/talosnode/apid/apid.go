@@ -46,7 +46,7 @@ type Server struct {
 
 // New makes an apid; Serve starts it.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, replies: replies{owed: map[stream]chan struct{}{}}}
+	s := &Server{cfg: cfg, replies: replies{pending: map[stream]chan struct{}{}}}
 	s.grpc = grpc.NewServer(
 		grpc.Creds(watchedTLS{credentials.NewTLS(cfg.TLS), &s.replies}),
 		grpc.ForceServerCodecV2(rawCodec{}),

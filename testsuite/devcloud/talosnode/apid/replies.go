@@ -29,7 +29,7 @@ var disconnecting = []string{
 // the reply is in the socket, or the caller is gone. Calls that arrive meanwhile do not count.
 func (s *Server) AwaitReplies(ctx context.Context) {
 	s.replies.mu.Lock()
-	calls := slices.Collect(maps.Values(s.replies.owed))
+	calls := slices.Collect(maps.Values(s.replies.pending))
 	s.replies.mu.Unlock()
 
 	for _, over := range calls {
@@ -43,8 +43,8 @@ func (s *Server) AwaitReplies(ctx context.Context) {
 // replies are the calls of disconnecting methods that are not over. gRPC only queues the reply of a handler, and does not
 // tell when it has sent it, so the frames of each connection are read here, too.
 type replies struct {
-	mu   sync.Mutex
-	owed map[stream]chan struct{}
+	mu      sync.Mutex
+	pending map[stream]chan struct{}
 }
 
 // stream is one call on a connection.
@@ -53,12 +53,12 @@ type stream struct {
 	id   uint32
 }
 
-func (r *replies) owe(s stream) {
+func (r *replies) expect(s stream) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if !s.conn.closed && r.owed[s] == nil {
-		r.owed[s] = make(chan struct{})
+	if !s.conn.closed && r.pending[s] == nil {
+		r.pending[s] = make(chan struct{})
 	}
 }
 
@@ -66,9 +66,9 @@ func (r *replies) settle(s stream) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if over, ok := r.owed[s]; ok {
+	if over, ok := r.pending[s]; ok {
 		close(over)
-		delete(r.owed, s)
+		delete(r.pending, s)
 	}
 }
 
@@ -78,10 +78,10 @@ func (r *replies) settleAll(c *watchedConn) {
 
 	c.closed = true
 
-	for s, over := range r.owed {
+	for s, over := range r.pending {
 		if s.conn == c {
 			close(over)
-			delete(r.owed, s)
+			delete(r.pending, s)
 		}
 	}
 }
@@ -120,7 +120,7 @@ func watch(conn net.Conn, r *replies) *watchedConn {
 	c := &watchedConn{Conn: conn, replies: r, in: frames{skip: len(http2.ClientPreface)}}
 	c.headers = hpack.NewDecoder(headerTableSize, func(f hpack.HeaderField) {
 		if f.Name == ":path" && slices.Contains(disconnecting, f.Value) {
-			r.owe(stream{c, c.opening})
+			r.expect(stream{c, c.opening})
 		}
 	})
 

@@ -41,7 +41,7 @@ func TestAwaitReplies(t *testing.T) {
 		"hung up": func(_, _ *http2.Framer, c net.Conn) error { return c.Close() },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, raw := &Server{replies: replies{owed: map[stream]chan struct{}{}}}, &socket{}
+			s, raw := &Server{replies: replies{pending: map[stream]chan struct{}{}}}, &socket{}
 			conn := watch(raw, &s.replies)
 			caller, node := http2.NewFramer(&raw.sent, nil), http2.NewFramer(conn, nil)
 			// must also lets the node read, in the smallest pieces.
