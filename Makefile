@@ -38,7 +38,7 @@ endef
 SYSTEM   := $(addprefix $(BIN)/,ichor ichor-worker devcloud ichor-demo)
 COMMANDS := $(SYSTEM) $(BIN)/ichor-grpcprovider
 
-.PHONY: build test lint fmt generate ci clean help FORCE
+.PHONY: build test lint fmt generate ci later-programs clean help FORCE
 build: $(COMMANDS) ## Build the commands into bin
 FORCE:
 
@@ -79,6 +79,9 @@ fmt: $(TOOLBIN)/gofumpt ## Format the Go code
 
 ci: ## What continuous integration runs
 	.ci/run
+
+# For .ci/run: what its last suites need besides make tools.
+later-programs: $(REAL_TALOS) $(TOOLBIN)/etcdutl $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 
 clean: ## Remove everything that was built
 	rm -rf $(BIN) .demo

@@ -47,6 +47,6 @@ $(IMAGES:%=image-%): image-%: $(TOOLBIN)/ichor-image
 
 .PHONY: charts
 charts: $(RUNNER) $(IMAGES:%=$(BIN)/%) $(DEPLOY_TOOLS) ## Check the Helm chart by a real kube-apiserver, and package it into bin/charts
-	GOWORK=off $(GO) test -C deploy/image ./...
+	GOWORK=off $(GO) test -C deploy/image -count=1 ./...
 	$(call suite,./testsuite/deploy)
 	$(TOOLBIN)/helm package deploy/charts/ichor --app-version $(VERSION) --destination $(BIN)/charts

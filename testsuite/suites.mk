@@ -20,7 +20,7 @@ below = $(addprefix ./testsuite/,$(1))
 runner_flags = $(if $(ICHOR_RERUNS),-reruns '$(ICHOR_RERUNS)' -systems '$(call below,$(SYSTEMS) e2e/smoke chaos/matrix autoscaler deploy realtalos)')
 
 # Property tests draw the same cases in every run, and leave no file that changes the next one. make soak has new seeds.
-export RAPID_SEED = $(or $(SEED),1)
+export RAPID_SEED := 1
 export RAPID_NOFAILFILE := true
 
 ## ---------------------------------------------------------------- without a whole system
@@ -31,7 +31,7 @@ packages = $(or $(patsubst $(MODULE)/%,./%,$(shell GOFLAGS= GOWORK= $(GO) list .
 NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy layers realtalos% realcluster)
 units    = $(filter-out $(NOT_UNIT),$(packages))
 # Without AWS and Git, the worker of a first demo must refuse what needs them.
-test_noaws = $(GO) test -vet=off -tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource
+test_noaws = $(call suite,-tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
 
 .PHONY: unit race
 unit: $(RUNNER) $(DEMO_TOOLS) ## Unit, workflow, contract and replay tests

@@ -43,17 +43,19 @@ sha256_kubernetes-server := 05062aeefc3ba1cd7cf8cbd5c8a69f03655f3b034c35a61f3e2f
 
 # The file is missing afterwards if the package could not be had.
 conda_packages := $(patsubst %,$(TOOLBIN)/conda/%/checked,temporalio-cli kubernetes-server)
-$(conda_packages): $(TOOLBIN)/conda/%/checked:
-	@mkdir -p $(TOOLBIN)
+$(conda_packages): $(TOOLBIN)/conda/%/checked: tools/tools.mk
+	@mkdir -p $(TOOLBIN) && rm -f $@
 	@printf '%s\n' '  fetch   $*'
 	@timeout 300 micromamba create --yes --quiet --root-prefix $(TOOLBIN)/conda --prefix $(@D) \
 			--override-channels --channel conda-forge $*=$(conda_$*) >/dev/null 2>&1 && \
 		printf '%s  $(@D)/bin/%s\n' $(sha256_$*) | sha256sum --check --status && touch $@ || \
 		echo 'conda-forge did not deliver $*=$(conda_$*), so it is compiled.'
 
+# conda-for PACKAGE PROGRAMS is the prerequisite of programs that are not there yet.
+conda-for = $(if $(filter-out $(wildcard $(2)),$(2)),$(TOOLBIN)/conda/$(1)/checked)
+
 # from-conda PACKAGE PROGRAMS links to the programs of a package, or else compiles them.
 define from-conda
-@$(MAKE) --no-print-directory --silent $(TOOLBIN)/conda/$(1)/checked
 @if [[ -e $(TOOLBIN)/conda/$(1)/checked ]]; then ln -sf $(2:$(TOOLBIN)/%=conda/$(1)/bin/%) $(TOOLBIN); \
 else $(MAKE) --no-print-directory SERVERS=source $(2); \
 fi
@@ -62,7 +64,7 @@ endef
 # Temporal's archive on Google's storage works without the parts that the tag leaves out.
 temporal := -tags disable_grpc_modules github.com/temporalio/cli/cmd/temporal
 ifeq ($(SERVERS),conda)
-$(TOOLBIN)/temporal:
+$(TOOLBIN)/temporal: $(call conda-for,temporalio-cli,$(TOOLBIN)/temporal)
 	$(call from-conda,temporalio-cli,$@)
 else
 $(TOOLBIN)/temporal: tools/temporal/go.mod $(call linked,$(TOOLBIN)/temporal)
@@ -88,7 +90,7 @@ $(KUBE) &: tools/kubernetes/go.mod $(call linked,$(firstword $(KUBE)))
 	else echo 'The released Kubernetes cannot be had there, so it is compiled.'; $(MAKE) --no-print-directory KUBERNETES_URL= SERVERS=source $(KUBE); \
 	fi
 else ifeq ($(SERVERS),conda)
-$(KUBE) &:
+$(KUBE) &: $(call conda-for,kubernetes-server,$(KUBE))
 	$(call from-conda,kubernetes-server,$(KUBE))
 else
 $(foreach program,$(KUBE),$(eval $(program): $(call linked,$(program))))

@@ -32,13 +32,15 @@ func TestEveryToolIsDownloaded(t *testing.T) {
 		t.Fatal(err)
 	}
 	var targets []string
-	for _, line := range regexp.MustCompile(`(?m)^(?:make|suites)(?: -j\d)?((?: [a-z-]+)+)`).FindAllSubmatch(script, -1) {
+	for _, line := range regexp.MustCompile(`(?m)^(?:make|suites|nice -n 19 make)(?: -j\d)?((?: [a-z-]+)+)`).FindAllSubmatch(script, -1) {
 		targets = append(targets, strings.Fields(string(line[1]))...)
 	}
 	if len(targets) < 3 || targets[0] != "deps" {
 		t.Fatalf(".ci/run makes %v, want deps and then the suites", targets)
 	}
+	// These two build for the others.
 	listed["tools"] = slices.Concat(slices.Collect(maps.Values(listed))...)
+	listed["later-programs"] = listed["tools"]
 	for _, target := range targets[1:] {
 		for _, module := range built(t, target) {
 			if !slices.Contains(listed[target], module) {

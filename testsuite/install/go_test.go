@@ -41,7 +41,7 @@ func publish(t *testing.T, repository string) {
 // itself is stored in home, since the next test has another one of the same version.
 func caches(t *testing.T, home string) []string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "env", "-json", "GOCACHE", "GOMODCACHE", "GOPROXY", "GOSUMDB", "GONOSUMDB", "GOTOOLCHAIN")
+	cmd := exec.CommandContext(t.Context(), "go", "env", "-json", "GOCACHE", "GOMODCACHE", "GOPROXY", "GOTOOLCHAIN")
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +53,8 @@ func caches(t *testing.T, home string) []string {
 	modules := filepath.Join(home, "modules")
 	overlay(t, settings["GOMODCACHE"], modules, "github.com", "cache/download/github.com")
 	settings["GOMODCACHE"] = modules
-	env := []string{"GOWORK=", "GOFLAGS=-trimpath -modcacherw", "CGO_ENABLED=0", "GOBIN=", "GOPATH="}
+	// The cached modules were checked against go.sum, and make deps cannot download the answers of the checksum database.
+	env := []string{"GOSUMDB=off", "GOWORK=", "GOFLAGS=-trimpath -modcacherw", "CGO_ENABLED=0", "GOBIN=", "GOPATH="}
 	for name, value := range settings {
 		env = append(env, name+"="+value)
 	}

@@ -81,7 +81,7 @@ func (r *report) take(e event) {
 		}
 	case "output":
 		if isRace(e.Output) {
-			s.final[top] = "a data race"
+			r.faults = append(r.faults, fmt.Errorf("a data race: %s %s", pkg, e.Test))
 		}
 		if _, err := fmt.Sscanf(e.Output, timesFormat, &s.wall, &s.processor, &s.exitCode); err != nil && !strings.HasPrefix(e.Output, "=== ") {
 			s.output[e.Test] += e.Output
@@ -97,7 +97,7 @@ func (r *report) take(e event) {
 
 // Vendor text: the race detector has no other way to say what it has found.
 func isRace(output string) bool {
-	return strings.Contains(output, "WARNING: DATA RACE") || strings.Contains(output, "race detected during execution of test")
+	return strings.Contains(output, "WARNING: DATA RACE")
 }
 
 func (r *report) endTest(pkg, top string, s *suite, e event) {
@@ -142,7 +142,7 @@ func (r *report) endSuite(pkg string, s *suite, e event) {
 		}
 		// Failed tests alone make a binary exit with 1. A panic or the timeout makes it 2, and cuts other tests off.
 		delete(s.output, "")
-		if s.exitCode != 1 || s.failures == 0 || len(s.output) > 0 || s.final[""] != "" {
+		if s.exitCode != 1 || s.failures == 0 || len(s.output) > 0 {
 			r.failed++
 			r.faults = append(r.faults, fmt.Errorf("failed: %s, which did not compile, panicked, hung or failed outside its tests", pkg))
 		}

@@ -144,7 +144,7 @@ func TestNeverRepeated(t *testing.T) {
 		args []string
 		want string
 	}{
-		"a data race":      {[]string{"-run=One|Races", "./system"}, `failed: system TestRaces: a data race`},
+		"a data race":      {[]string{"-run=One|Races", "./system"}, `a data race: system TestRaces`},
 		"a broken promise": {[]string{"-run=One|Breaks", "./system"}, `failed: system TestBreaks: it broke the promise that etcd keeps its quorum`},
 		"a panic":          {[]string{"-run=One|Panics", "./system"}, `(?s)panic: nil.*failed: system, which`},
 		"an exit":          {[]string{"-run=One|Exits", "./system"}, `failed: system, which`},

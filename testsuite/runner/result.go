@@ -9,7 +9,7 @@ import (
 // result is what went wrong in one call of go test.
 type result struct {
 	failures []failure
-	// faults is all else: a package that does not compile, panics or hangs, a skipped test, no test.
+	// faults is all else: a package that does not compile, panics or hangs, a data race, a skipped test, no test.
 	faults []error
 }
 
