@@ -110,6 +110,9 @@ func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed pla
 	if err != nil {
 		return err
 	}
+	if p.unread != nil {
+		return fmt.Errorf("%w; nothing was changed, run the command again", p.unread)
+	}
 	in.Shrink, in.Prune = p.shrinks(), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
 	if reviewed.PlanDigest != "" {
 		if err := p.refuseStale(reviewed); err != nil {

@@ -189,6 +189,28 @@ func TestApplyContinuesACreationAtTheQuota(t *testing.T) {
 	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitOK, "the quota is used up", "Started cluster/demo/lifecycle")
 }
 
+// TestApplyNeedsTheSizesOfGroups has a group whose size cannot be read, so that a lower max may or may not delete machines.
+func TestApplyNeedsTheSizesOfGroups(t *testing.T) {
+	s := startServer(t)
+	s.searchAttributes(t)
+	s.applyWorker(t)
+	file := specWithManifest(t, manifestText)
+	recorded(t, file)
+	id := cluster.GroupID("demo", "general")
+	changeRecord(t, func(rec *cluster.Record) { rec.GroupWorkflows = append(rec.GroupWorkflows, id) })
+	if _, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
+		ID: id, TaskQueue: api.TaskQueue, Memo: map[string]any{api.MemoFacts: api.GroupFacts{}, api.MemoState: "unreadable"},
+	}, api.TypeProvisionCluster, api.ProvisionInput{}); err != nil {
+		t.Fatal(err)
+	}
+	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "The numbers of machines are not known: read the size of group demo/general")
+	edit(t, file, "max: 6", "max: 5")
+	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitUnavailable, "read the size of group demo/general", "nothing was changed")
+	if l, err := describe(t.Context(), s.client, "demo"); err != nil || l != nil {
+		t.Errorf("there is a run: %+v, %v", l, err)
+	}
+}
+
 // oneConnection returns the server behind an address at which only the first connection is ever answered.
 func (s *server) oneConnection(t *testing.T) *server {
 	t.Helper()

@@ -59,6 +59,8 @@ type planAnswer struct {
 	NotAsked string                 `json:"notAsked,omitempty"`
 
 	wanted cluster.Cluster
+	// unread is why the size of a group is not known although Temporal was reached. Changes may lack its deletions.
+	unread error
 }
 
 func newPlan(a *app) *cobra.Command {

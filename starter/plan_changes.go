@@ -22,7 +22,7 @@ func (p *planAnswer) compare(ctx context.Context, a *app, rec cluster.Record, l 
 	sizes, madeOf, machines := p.askGroups(ctx, a, rec, via)
 	p.Changes = plan.WithMadeOf(plan.ChangedFields(rec.Spec, l.Wanted(), sizes), rec.Spec, l.Wanted(), madeOf)
 	nameRemoved(p.Changes, machines)
-	if len(p.Changes) == 0 { // no number is missing
+	if len(p.Changes) == 0 && p.unread == nil { // no number is missing
 		p.NotAsked = ""
 	}
 }
@@ -95,9 +95,16 @@ func (p *planAnswer) askGroups(
 	sizes, madeOf, machines = map[string]int{}, map[string][]string{}, map[string][]string{}
 	groups := groupsOf(rec.Ref.Name, rec)
 	for _, g := range groups {
-		if _, memo, err := (groupCommands{a}).memo(ctx, t, g); err == nil {
-			sizes[g.group] = memo.Target
+		_, memo, err := (groupCommands{a}).memo(ctx, t, g)
+		if missing(err) || fault.Is(err, fault.NotFound) {
+			continue
 		}
+		if err != nil {
+			p.unread = fault.New(fault.Unavailable, "read the size of group "+g.String(), "%v", err)
+			p.NotAsked = p.unread.Error()
+			break
+		}
+		sizes[g.group] = memo.Target
 	}
 	asking, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
