@@ -30,6 +30,7 @@ func TestP99(t *testing.T) {
 }
 
 func TestSample(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // whatever GOGC says
 	calls := 0
 	l, err := sample(t.Context(), 40, func(i int) error {
 		if i != calls {
