@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -25,9 +26,16 @@ var disconnecting = []string{
 	machine.MachineService_Upgrade_FullMethodName,
 }
 
-// AwaitReplies returns when ctx ends, or when the calls that may end the node's connections, such as Reboot, are over:
+// replyLimit is how long Talos lets calls finish when apid stops (v1.13.5, internal/app/apid/service.go:161). It is real
+// time, since the caller does not run on the node's clock.
+const replyLimit = 10 * time.Second
+
+// AwaitReplies returns when ctx ends, after replyLimit, or when the calls that may end the node's connections, such as Reboot, are over:
 // the reply is in the socket, or the caller is gone. Calls that arrive meanwhile do not count.
 func (s *Server) AwaitReplies(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, replyLimit)
+	defer cancel()
+
 	s.replies.mu.Lock()
 	calls := slices.Collect(maps.Values(s.replies.pending))
 	s.replies.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
+	"time"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -39,6 +40,11 @@ func TestAwaitReplies(t *testing.T) {
 			return caller.WriteRSTStream(reboot, http2.ErrCodeCancel)
 		},
 		"hung up": func(_, _ *http2.Framer, c net.Conn) error { return c.Close() },
+		"never answered": func(_, _ *http2.Framer, _ net.Conn) error {
+			time.Sleep(replyLimit)
+
+			return nil
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, raw := &Server{replies: replies{pending: map[stream]chan struct{}{}}}, &socket{}
