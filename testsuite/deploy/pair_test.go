@@ -31,6 +31,7 @@ import (
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 const pairValues = `
@@ -140,9 +141,11 @@ func startContainer(t *testing.T, pod corev1.PodSpec, secrets map[string]string,
 		}
 		env = append(env, e.Name+"="+value)
 	}
+	log := filepath.Join(dir, name+".log")
+	t.Cleanup(func() { stack.WantNoCrashIn(t, log) }) // runs after the cleanup that stops the process
 	process := startProcess(t, proc.Spec{
 		Path: filepath.Join(folder, config.Config.Entrypoint[0]), Args: args, Env: env,
-		Dir: filepath.Join(folder, config.Config.WorkingDir), Log: filepath.Join(dir, name+".log"),
+		Dir: filepath.Join(folder, config.Config.WorkingDir), Log: log,
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()

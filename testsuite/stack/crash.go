@@ -22,13 +22,19 @@ func (s *Stack) wantNoCrash(t testing.TB) {
 		if !ok || s.foreign(name) {
 			continue
 		}
-		text, err := os.ReadFile(s.log(name))
-		if err != nil {
-			t.Errorf("look for panics: %v", err)
-		}
-		if trace := firstCrash(string(text)); trace != "" {
-			promise.NoPanic.Errorf(t, "%s has a panic or a data race:\n%s", file.Name(), trace)
-		}
+		WantNoCrashIn(t, s.log(name))
+	}
+}
+
+// WantNoCrashIn fails the test if the log file of one of our programs has a panic or a data race.
+func WantNoCrashIn(t testing.TB, log string) {
+	t.Helper()
+	text, err := os.ReadFile(log)
+	if err != nil {
+		t.Errorf("look for panics: %v", err)
+	}
+	if trace := firstCrash(string(text)); trace != "" {
+		promise.NoPanic.Errorf(t, "%s has a panic or a data race:\n%s", filepath.Base(log), trace)
 	}
 }
 
