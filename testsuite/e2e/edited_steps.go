@@ -24,7 +24,7 @@ func (e *Edited) AnotherOffice() {
 	e.WantAccess(EditedName, NewOffice, true)
 	e.WantAccess(EditedName, OldOffice, false)
 	if w.Least < 2 {
-		promise.Budget.Errorf(e.T, "only %d of 2 nodes reached the API all the time", w.Least)
+		e.T.Errorf("only %d of 2 nodes reached the API all the time", w.Least)
 	}
 	e.WantNothingToDo()
 }

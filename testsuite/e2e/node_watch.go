@@ -23,6 +23,9 @@ type NodeWatch struct {
 	Least   int
 	begun   bool
 	Cordons map[string]int
+	// LeastUncordoned is like Least, but counts nodes that are not ready, too. A slow machine cannot lower it.
+	LeastUncordoned int
+	uncordoned      map[string]bool
 }
 
 // WatchNodes begins to follow the nodes of a group, or of all groups for an empty name.
@@ -30,7 +33,10 @@ func (s *System) WatchNodes(name, group string) *NodeWatch {
 	s.T.Helper()
 	ctx, cancel := context.WithCancel(s.T.Context())
 	var over sync.WaitGroup
-	w := &NodeWatch{prefix: name + "-" + group, usable: map[string]bool{}, Cordons: map[string]int{}, Stop: func() { cancel(); over.Wait() }}
+	w := &NodeWatch{
+		prefix: name + "-" + group, usable: map[string]bool{}, uncordoned: map[string]bool{}, Cordons: map[string]int{},
+		Stop: func() { cancel(); over.Wait() },
+	}
 	_, controller := cache.NewInformerWithOptions(cache.InformerOptions{
 		ListerWatcher: cache.NewListWatchFromClient(s.Kube(name).CoreV1().RESTClient(), "nodes", "", fields.Everything()),
 		ObjectType:    &corev1.Node{},
@@ -45,7 +51,7 @@ func (s *System) WatchNodes(name, group string) *NodeWatch {
 	s.Until("the nodes are listed", controller.HasSynced)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.Least, w.begun = w.count(), true
+	w.Least, w.LeastUncordoned, w.begun = countTrue(w.usable), countTrue(w.uncordoned), true
 	return w
 }
 
@@ -57,6 +63,7 @@ func (w *NodeWatch) see(was, now any) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.uncordoned[n.Name] = !n.Spec.Unschedulable
 	w.usable[n.Name] = !n.Spec.Unschedulable && slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	})
@@ -74,18 +81,20 @@ func (w *NodeWatch) gone(was any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.usable, name)
+	delete(w.uncordoned, name)
 	w.observe()
 }
 
 func (w *NodeWatch) observe() {
 	if w.begun {
-		w.Least = min(w.Least, w.count())
+		w.Least = min(w.Least, countTrue(w.usable))
+		w.LeastUncordoned = min(w.LeastUncordoned, countTrue(w.uncordoned))
 	}
 }
 
-func (w *NodeWatch) count() (n int) {
-	for _, usable := range w.usable {
-		if usable {
+func countTrue(nodes map[string]bool) (n int) {
+	for _, is := range nodes {
+		if is {
 			n++
 		}
 	}

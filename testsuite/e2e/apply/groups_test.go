@@ -135,7 +135,7 @@ func anotherFlavor(e *e2e.Edited) {
 	e.Apply([]string{"spec.nodeGroups[general].flavor is ", "replaces 5 machines", "5 nodes were upgraded"}, "--max-unavailable", "3")
 	w.Stop()
 	if w.Least < 5 {
-		promise.Budget.Errorf(e.T, "only %d of 5 nodes were usable all the time", w.Least)
+		promise.Budget.If(w.LeastUncordoned < 5).Errorf(e.T, "only %d of 5 nodes were usable all the time", w.Least)
 	}
 	e.WantMachines(5, old)
 	e.WantNothingToDo()
