@@ -69,7 +69,7 @@ func (h *Harness) CheckComplete(ctx context.Context) error {
 	machines, groups := map[string]string{}, map[string]int{}
 	for _, v := range s.Machines() {
 		id := v.Tags[cluster.TagMachine]
-		broken = cmp.Or(broken, promise.NoDuplicate.If(id != "" && machines[id] != ""))
+		broken = cmp.Or(promise.NoDuplicate.If(id != "" && machines[id] != ""), broken)
 		expect(id != "" && machines[id] == "", "machine %s (%s) has machine id %q, as has %q", v.Name, v.ID, id, machines[id])
 		expect(v.State == "running", "machine %s is %s", v.Name, v.State)
 		machines[id] = v.Name
@@ -95,7 +95,7 @@ func (h *Harness) CheckComplete(ctx context.Context) error {
 		}
 	}
 	if err := h.CheckNoDuplicates(ctx); err != nil {
-		wrong, broken = append(wrong, err.Error()), cmp.Or(broken, promise.Of(err))
+		wrong, broken = append(wrong, err.Error()), cmp.Or(promise.Of(err), broken)
 	}
 	launches, err := h.Launches(ctx)
 	if err != nil {

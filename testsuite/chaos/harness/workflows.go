@@ -53,7 +53,7 @@ func (h *Harness) Eventually(ctx context.Context, t *testing.T, what string, f f
 			return
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("%s: %v\n%s", what, err, h.Explain(t.Context()))
+			promise.Of(err).Fatalf(t, "%s: %v\n%s", what, err, h.Explain(t.Context()))
 		}
 		time.Sleep(200 * time.Millisecond)
 	}

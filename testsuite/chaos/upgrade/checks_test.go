@@ -34,7 +34,7 @@ func (s *upgrading) check(ctx context.Context, st *faultSchedule) error {
 	defer cancel()
 	var last error
 	for {
-		err := errors.Join(s.checkNodes(ctx, st), s.checkGroups(ctx), s.checkSpec(ctx), s.checkNoUpgradeRuns(ctx), s.CheckComplete(ctx))
+		err := errors.Join(s.checkNodes(ctx, st), s.checkGroups(ctx), s.checkSpec(ctx), s.checkNoUpgradeRuns(ctx), s.checkAccount(ctx))
 		if err == nil {
 			return nil
 		}
@@ -47,6 +47,16 @@ func (s *upgrading) check(ctx context.Context, st *faultSchedule) error {
 		case <-time.After(300 * time.Millisecond):
 		}
 	}
+}
+
+// checkAccount is CheckComplete with no promise but NoDuplicate: a slow machine may need more than settleTimeout to delete
+// what is too much.
+func (s *upgrading) checkAccount(ctx context.Context) error {
+	err := s.CheckComplete(ctx)
+	if err == nil || promise.Of(err) == promise.NoDuplicate {
+		return err
+	}
+	return errors.New(err.Error())
 }
 
 // settleTimeout limits the wait for the replacement of a deleted machine.
