@@ -37,15 +37,27 @@ func (s *system) bill(group string) bill {
 	return bill{Created: b.Created, Peak: b.Peak}
 }
 
+// beyond is the promise that is broken if a group got more than so many machines. A cloud without tokens may have made a
+// duplicate that is gone again.
+func (s *system) beyond(group string, most int) promise.Promise {
+	s.t.Helper()
+	return promise.NoDuplicate.If(chosen.Tokens && s.bill(group).Created > most || len(s.servers(group)) > most)
+}
+
 // wantNoneTwice requires that no two machines had the same name. A machine that replaces a late one has another.
 func (s *system) wantNoneTwice() {
 	s.t.Helper()
 	lives, err := s.Lives(s.ctx(), s.name+"-")
 	s.must(err)
-	seen := map[string]bool{}
+	a, err := s.Account(s.ctx())
+	s.must(err)
+	seen, left := map[string]bool{}, map[string]int{}
+	for _, m := range a.Machines() {
+		left[m.Name]++
+	}
 	for _, l := range lives {
 		if seen[l.Name] {
-			promise.NoDuplicate.Errorf(s.t, "%s was created twice", l.Name)
+			promise.NoDuplicate.If(chosen.Tokens || left[l.Name] > 1).Errorf(s.t, "%s was created twice", l.Name)
 		}
 		seen[l.Name] = true
 	}
@@ -61,7 +73,7 @@ func (s *system) wantOnlyAsked() {
 			asked += int(c.Request.(*wire.NodeGroupIncreaseSizeRequest).GetDelta())
 		}
 		if created > asked {
-			promise.NoDuplicate.Errorf(s.t, "%s got %d machines, the autoscaler has asked for %d", g.Name, created, asked)
+			s.beyond(g.Name, asked).Errorf(s.t, "%s got %d machines, the autoscaler has asked for %d", g.Name, created, asked)
 		}
 	}
 }

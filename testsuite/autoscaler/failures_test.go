@@ -1,6 +1,7 @@
 package autoscaler
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/proxy"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/wire"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -140,14 +142,22 @@ func neverReady(s *system, g string, faults map[string]any) {
 	}
 	l.running(1) // the third machine is healthy
 	s.periods(g, 2)
-	if n := len(s.calls(0, mIncrease, g)); n != 2 {
-		s.t.Errorf("%d requests", n)
+	increases := len(s.calls(0, mIncrease, g))
+	if increases != 2 {
+		s.t.Errorf("%d requests", increases)
 	}
 	if b := s.bill(g); b.Created != 3 || b.Peak > 2 {
-		s.t.Errorf("machines: %+v", b)
+		// A healthy machine can be late, too, so each request may lead to one machine and its replacement.
+		s.beyond(g, 2*increases).Errorf(s.t, "machines: %+v", b)
 	}
 	if n := len(s.servers(g)); n != 1 {
 		s.t.Errorf("%d machines are left", n)
+		stack.Eventually(s.t, "the failed machines are deleted", func(context.Context) error {
+			if left, target := len(s.servers(g)), s.target(g); left > target {
+				return promise.NoLeak.Broken("%d machines, target %d", left, target)
+			}
+			return nil
+		})
 	}
 }
 

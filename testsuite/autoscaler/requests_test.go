@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/certs"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/wire"
+	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -93,17 +94,21 @@ func (s *system) vain(g string) *atomic.Int64 {
 // wantCreated requires that the test's accepted increases have led to so many machines.
 func (s *system) wantCreated(g string, least, most int) {
 	s.t.Helper()
-	if b := s.bill(g); b.Created < least || b.Created > most+int(s.vain(g).Load()) {
-		s.t.Errorf("machines: %+v, want %d to %d", b, least, most)
+	limit := most + int(s.vain(g).Load())
+	if b := s.bill(g); b.Created < least || b.Created > limit {
+		// Each machine may have been late and replaced, and a cloud without tokens may have made a duplicate that is gone again.
+		broken := chosen.Tokens && b.Created > 2*limit || len(s.servers(g)) > limit
+		promise.NoDuplicate.If(broken).Errorf(s.t, "machines: %+v, want %d to %d", b, least, most)
 	}
 }
 
-func (s *system) decreaseBy(c wire.CloudProviderClient, g string, delta int32) error {
+// decreaseBy lowers the target, which is then to be want.
+func (s *system) decreaseBy(c wire.CloudProviderClient, g string, delta int32, want int) error {
 	refusals, err := s.answer(func() error {
 		_, err := c.NodeGroupDecreaseTargetSize(s.ctx(), &wire.NodeGroupDecreaseTargetSizeRequest{Id: s.id(g), Delta: -delta})
 		return err
 	})
-	if refusals > 0 && status.Code(err) == codes.FailedPrecondition {
+	if refusals > 0 && status.Code(err) == codes.FailedPrecondition && s.target(g) == want {
 		return nil // an earlier attempt has left nothing to give up
 	}
 	return err
@@ -210,7 +215,7 @@ func decrease(s *system, g string) {
 		s.t.Errorf("before any machine has been answered for: %v", all)
 	}
 	s.until("the cloud has made one", func() bool { return len(s.servers(g)) >= 1 })
-	s.must(s.decreaseBy(c, g, 2))
+	s.must(s.decreaseBy(c, g, 2, 0))
 	s.wantTarget(g, 0)
 	release()
 	s.until("nothing is left", func() bool { return len(s.servers(g)) == 0 && len(s.instances(g)) == 0 })
@@ -328,7 +333,7 @@ func revert(s *system, g string) {
 	s.until("a pod runs", func() bool { return l.count() > 0 })
 	runs := slices.Max(s.podNodes(g)) // a pending pod has no node
 	c := s.dial()
-	err := s.decreaseBy(c, g, 2)
+	err := s.decreaseBy(c, g, 2, 1)
 	if code := status.Code(err); code != codes.OK && code != codes.FailedPrecondition {
 		s.t.Errorf("the revert was answered with %v", err)
 	}

@@ -39,6 +39,9 @@ type Cloud struct {
 	Scarce, ScarceGroup string
 	// Arm are the groups of Demo whose machines are arm64.
 	Arm []string
+	// Tokens says that a repeated create of a machine has no second effect. Elsewhere a cloud that is slower than
+	// ICHOR_SETTLE may make a duplicate, which Ichor deletes later: see docs/explanation/never-twice.md.
+	Tokens bool
 
 	providerID func(Resource) string
 	// unauthorized is a fault that refuses the credentials on a route.

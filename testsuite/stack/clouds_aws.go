@@ -39,6 +39,7 @@ var aws = Cloud{
 	Demo: "aws/demo.yaml", Autoscale: "aws/autoscale.yaml", Upgrade: "aws/upgrade.yaml",
 	Programs: []string{"tools/aws-cloud-controller-manager"},
 	Zones:    []string{"eu-central-1a", "eu-central-1b"}, Region: "eu-central-1",
+	Tokens: true,
 	Creates: []Create{
 		{Route: ec2Route + "CreateVpc", Code: "VpcLimitExceeded"},
 		{Route: ec2Route + "CreateInternetGateway", Code: "InternetGatewayLimitExceeded"},

@@ -33,7 +33,7 @@ func TestLateCreateWithOtherFlavor(t *testing.T) {
 	}
 	for name, n := range launches {
 		if n != 1 {
-			promise.NoDuplicate.Errorf(t, "%s was made %d times", name, n)
+			promise.NoDuplicate.If(h.Home.Tokens).Errorf(t, "%s was made %d times", name, n)
 		}
 	}
 	h.MustDelete(t)

@@ -221,7 +221,7 @@ func machines(t *testing.T, h *harness.Harness, g api.GroupStatus) int {
 		}
 		made++
 		if n != 1 {
-			promise.NoDuplicate.Errorf(t, "%s was made %d times", name, n)
+			promise.NoDuplicate.If(h.Home.Tokens).Errorf(t, "%s was made %d times", name, n)
 		}
 	}
 	return made
