@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/proxy"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/wire"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // disturbances affect every group, so they run one after another.
@@ -30,7 +31,7 @@ func TestDisturbances(t *testing.T) {
 	s := start(t, groupsOf(disturbances), map[string]string{"ICHOR_PROVISION_DEADLINE": longProvision})
 	s.startAutoscaler(oldWire, longCAProvision)
 	for _, d := range disturbances {
-		t.Run(d.name, func(t *testing.T) {
+		stack.Step(t, d.name, func(t *testing.T) {
 			defer report(s.on(t))
 			d.run(s.on(t))
 		})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/proxy"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // measured are cases in which other providers create more machines than wanted, or wait for minutes.
@@ -26,7 +27,7 @@ func TestMany(t *testing.T) {
 		name, group string
 		warm, more  int32
 	}{{"forty from nothing", "forty", 0, 40}, {"twenty-five more", "warm", 5, 25}} {
-		t.Run(c.name, func(t *testing.T) {
+		stack.Step(t, c.name, func(t *testing.T) {
 			s := s.on(t)
 			defer report(s)
 			exactly(s, c.group, c.warm, c.more)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // scenario is a test with groups of its own, which runs at the same time as others.
@@ -52,7 +53,7 @@ func drive(t *testing.T, w Wire, list []scenario) {
 	s.startAutoscaler(w)
 	for _, sc := range list {
 		if sc.alone {
-			t.Run(sc.name, func(t *testing.T) {
+			stack.Step(t, sc.name, func(t *testing.T) {
 				defer report(s.on(t))
 				sc.run(s.on(t))
 			})

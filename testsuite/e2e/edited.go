@@ -31,9 +31,9 @@ func NewEdited(s *System) *Edited {
 	return &Edited{System: s, Path: filepath.Join(s.Dir(), "cluster.json"), Strategy: s.File("stable: 1ms\n")}
 }
 
-// Run runs a step as a subtest.
+// Run runs a step as a subtest, and ends the test if it fails.
 func (e *Edited) Run(t *testing.T, name string, step func(e *Edited)) {
-	t.Run(name, func(t *testing.T) {
+	stack.Step(t, name, func(t *testing.T) {
 		e.On(t)
 		step(e)
 	})

@@ -38,6 +38,15 @@ func Until(t testing.TB, what string, ok func() bool) {
 	})
 }
 
+// Step runs a subtest on a system that later steps use, too, and ends the test if it fails. They would take what it has
+// left for a broken promise.
+func Step(t *testing.T, name string, step func(t *testing.T)) {
+	t.Helper()
+	if !t.Run(name, step) {
+		t.FailNow()
+	}
+}
+
 // Test starts a system when the pool has a slot for it, and stops it when the test ends. The test fails if one of
 // our programs has logged a panic or a data race by then. An empty Options.Dir means a temporary folder.
 func Test(t testing.TB, o Options) *Stack {

@@ -40,12 +40,14 @@ func TestNeverLostTogether(t *testing.T) {
 	h := scalable(ctx, t, togetherMax)
 	s := &together{Harness: h, t: t, ctx: ctx}
 	s.providers[0], s.providers[1] = h.StartProvider(t, "provider"), h.StartProvider(t, "second-provider")
-	t.Run("a person sets 3 while the autoscaler adds 1", func(t *testing.T) { s.on(t).setAndAdd() })
-	t.Run("a person pauses while the autoscaler asks", func(t *testing.T) { s.on(t).pause() })
-	t.Run("two providers", func(t *testing.T) { s.on(t).twoProviders() })
-	if t.Failed() {
-		t.Log(h.Explain(t.Context()))
-	}
+	defer func() {
+		if t.Failed() {
+			t.Log(h.Explain(t.Context()))
+		}
+	}()
+	stack.Step(t, "a person sets 3 while the autoscaler adds 1", func(t *testing.T) { s.on(t).setAndAdd() })
+	stack.Step(t, "a person pauses while the autoscaler asks", func(t *testing.T) { s.on(t).pause() })
+	stack.Step(t, "two providers", func(t *testing.T) { s.on(t).twoProviders() })
 }
 
 func (s *together) on(t *testing.T) *together {

@@ -32,7 +32,7 @@ func TestNotices(t *testing.T) {
 	s.Ichor(e2e.OK, []string{"✔ slack url=env:CHAT_URL", "✔ alertmanager", "✔ pagerduty", "✔ webhook"}, "notify", told)
 	node := s.NodesOf(told, "general")[0]
 
-	t.Run("begin and end", func(t *testing.T) {
+	stack.Step(t, "begin and end", func(t *testing.T) {
 		s := s.On(t)
 		s.ByHand(told, node, stack.PowerOff)
 		awaitIncidents(s, r, 1, true)
@@ -41,7 +41,7 @@ func TestNotices(t *testing.T) {
 		awaitIncidents(s, r, 1, false)
 	})
 
-	t.Run("killed while it sends", func(t *testing.T) {
+	stack.Step(t, "killed while it sends", func(t *testing.T) {
 		s := s.On(t)
 		arrived, release := make(chan string, 10), make(chan struct{})
 		r.mu.Lock()

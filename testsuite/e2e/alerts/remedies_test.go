@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // broken is the cluster of TestStatusNamesRemedies.
@@ -27,7 +28,7 @@ func TestStatusNamesRemedies(t *testing.T) {
 	spec.Spec.NodeGroups[0].Min, spec.Spec.NodeGroups[0].Max = 1, 3
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
 
-	t.Run("a group cannot grow", func(t *testing.T) {
+	stack.Step(t, "a group cannot grow", func(t *testing.T) {
 		s := s.On(t)
 		s.Fault(s.Provider.Making(s.Provider.Routes.Machine, "-general-").Fault())
 		s.Ichor(e2e.OK, nil, "scale", broken+"/general", "--by", "1")
@@ -39,7 +40,7 @@ func TestStatusNamesRemedies(t *testing.T) {
 		untilNothingIsTold(s)
 		untilOpen(s, r, "node group general cannot create its machines", false)
 	})
-	t.Run("a member leaves etcd", func(t *testing.T) {
+	stack.Step(t, "a member leaves etcd", func(t *testing.T) {
 		s := s.On(t)
 		gone := s.NodesOf(broken, cluster.ControlPlaneGroup)[2]
 		s.Talosctl(broken, gone, "etcd", "leave")
@@ -52,7 +53,7 @@ func TestStatusNamesRemedies(t *testing.T) {
 		untilNothingIsTold(s)
 		untilOpen(s, r, gone+" is no member of etcd", false)
 	})
-	t.Run("the last backup is old", func(t *testing.T) {
+	stack.Step(t, "the last backup is old", func(t *testing.T) {
 		s := s.On(t)
 		toggle := func(args ...string) {
 			t.Helper()

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestChangeByFile changes the groups, credentials, objects and administrators of a running cluster by its file, with
@@ -22,12 +23,12 @@ func TestChangeByFile(t *testing.T) {
 	spec.Spec.Network.AdminCIDRs = []string{"127.0.0.1/32"}
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
 
-	t.Run("consent-for-workers-only", func(t *testing.T) { consentForWorkersOnly(s.On(t), spec) })
-	t.Run("node-groups-in-the-file", func(t *testing.T) { spec = groupsInTheFile(s.On(t), spec) })
-	t.Run("credentials", func(t *testing.T) { otherCredentials(s.On(t), spec) })
-	t.Run("size", func(t *testing.T) { maxBelowSize(s.On(t), spec) })
-	t.Run("secrets-and-manifests", func(t *testing.T) { secretsAndManifests(s.On(t), spec) })
-	t.Run("office-has-another-address", func(t *testing.T) { spec = officeAddedAndRemoved(s.On(t), spec) })
+	stack.Step(t, "consent-for-workers-only", func(t *testing.T) { consentForWorkersOnly(s.On(t), spec) })
+	stack.Step(t, "node-groups-in-the-file", func(t *testing.T) { spec = groupsInTheFile(s.On(t), spec) })
+	stack.Step(t, "credentials", func(t *testing.T) { otherCredentials(s.On(t), spec) })
+	stack.Step(t, "size", func(t *testing.T) { maxBelowSize(s.On(t), spec) })
+	stack.Step(t, "secrets-and-manifests", func(t *testing.T) { secretsAndManifests(s.On(t), spec) })
+	stack.Step(t, "office-has-another-address", func(t *testing.T) { spec = officeAddedAndRemoved(s.On(t), spec) })
 	s.Ichor(e2e.OK, nil, "delete", "--yes", changed)
 	s.WantEmpty()
 }
@@ -69,7 +70,7 @@ func groupsInTheFile(s *e2e.System, spec cluster.Cluster) cluster.Cluster {
 	file = s.Write(both)
 	s.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is new"}, "upgrade", changed, "-f", file, "--plan")
 	if n := s.NodesOf(changed, "db"); len(n) != 0 {
-		s.T.Fatalf("a plan has made %v", n)
+		promise.NoSurplus.Fatalf(s.T, "a plan has made %v", n)
 	}
 	s.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is new"}, "upgrade", changed, "-f", file)
 	s.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, general: 1, "db": 1})

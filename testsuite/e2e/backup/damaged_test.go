@@ -66,7 +66,7 @@ func TestDamagedBackups(t *testing.T) {
 		}},
 		{what: "cut short in the store", says: "it is damaged", snapshot: own, spoil: func(b []byte) []byte { return b[:len(b)/2] }},
 	} {
-		t.Run(tc.what, func(t *testing.T) {
+		stack.Step(t, tc.what, func(t *testing.T) {
 			s := s.On(t)
 			for _, command := range restores(name) {
 				stored++
@@ -84,7 +84,7 @@ func TestDamagedBackups(t *testing.T) {
 			}
 		})
 	}
-	t.Run("the key is lost", func(t *testing.T) {
+	stack.Step(t, "the key is lost", func(t *testing.T) {
 		s, file := s.On(t), filepath.Join(s.Dir(), "store.key")
 		key, err := os.ReadFile(file)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestFailureAtEachCreate exceeds the quota at each kind of resource.
@@ -13,7 +14,7 @@ func TestFailureAtEachCreate(t *testing.T) {
 	t.Parallel()
 	s := e2e.Start(t, e2e.Options{})
 	for i, c := range s.Provider.Creates {
-		t.Run(c.Route+c.Contains, func(t *testing.T) {
+		stack.Step(t, c.Route+c.Contains, func(t *testing.T) {
 			s, name := s.On(t), fmt.Sprintf("full-%d", i)
 			s.Fault(c.Fault())
 			spec := s.Spec(name)

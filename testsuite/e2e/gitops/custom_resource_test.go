@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // objects are the custom resources in a cluster called admin, whose API is a real kube-apiserver.
@@ -215,8 +216,8 @@ func TestCustomResource(t *testing.T) {
 	}
 
 	s.StartWorker(settings...)
-	t.Run("removed-group", func(t *testing.T) { o.on(t).removedGroup(demo) })
-	t.Run("deleted-object", func(t *testing.T) { o.on(t).deleted(demo) })
+	stack.Step(t, "removed-group", func(t *testing.T) { o.on(t).removedGroup(demo) })
+	stack.Step(t, "deleted-object", func(t *testing.T) { o.on(t).deleted(demo) })
 
 	s.Ichor(e2e.OK, nil, "delete", "--yes", "admin")
 	s.WantEmpty()

@@ -35,7 +35,7 @@ func TestCancel(t *testing.T) {
 			untilStep(s, name, "nodes ready", api.StepDoing)
 		}},
 	} {
-		t.Run(tc.what, func(t *testing.T) {
+		stack.Step(t, tc.what, func(t *testing.T) {
 			s, name := s.On(t), fmt.Sprintf("cancel-%d", i)
 			if tc.hold != nil {
 				tc.hold()

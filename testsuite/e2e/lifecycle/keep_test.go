@@ -46,7 +46,7 @@ func TestKeep(t *testing.T) {
 		s.Provider.Making(s.Provider.Routes.Machine, "-cp-"),
 		s.Provider.Making(s.Provider.Routes.Machine, "-general-"),
 	} {
-		t.Run("failed at "+c.Route+c.Contains, func(t *testing.T) {
+		stack.Step(t, "failed at "+c.Route+c.Contains, func(t *testing.T) {
 			s, name := s.On(t), fmt.Sprintf("keep-%d", i)
 			spec := s.Spec(name)
 			spec.Spec.OnFailure = cluster.OnFailureKeep
@@ -62,7 +62,7 @@ func TestKeep(t *testing.T) {
 		})
 	}
 
-	t.Run("canceled", func(t *testing.T) {
+	stack.Step(t, "canceled", func(t *testing.T) {
 		s, name := s.On(t), "keep-canceled"
 		spec := s.Spec(name)
 		spec.Spec.OnFailure = cluster.OnFailureKeep
@@ -81,7 +81,7 @@ func TestKeep(t *testing.T) {
 		s.WantNothingRuns(name)
 	})
 
-	t.Run("failed, then gone on with", func(t *testing.T) {
+	stack.Step(t, "failed, then gone on with", func(t *testing.T) {
 		s := s.On(t)
 		spec := s.Spec("keep-on")
 		spec.Spec.OnFailure = cluster.OnFailureKeep

@@ -36,7 +36,7 @@ func TestStartedByOtherTools(t *testing.T) {
 		{"tctl", tctlStart},
 	}
 	for _, tool := range tools {
-		t.Run(tool.name, func(t *testing.T) {
+		stack.Step(t, tool.name, func(t *testing.T) {
 			s, name := s.On(t), "by-"+tool.name
 			input := s.Published(s.Spec(name))
 			before, err := s.Requests(t.Context())

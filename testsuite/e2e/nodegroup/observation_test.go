@@ -32,8 +32,8 @@ func TestNodeObservation(t *testing.T) {
 	spec.Spec.NodeGroups[0].Count, spec.Spec.NodeGroups[0].Min, spec.Spec.NodeGroups[0].Max = &count, 0, 5
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
 
-	t.Run("taint-on-nodes-that-exist", func(t *testing.T) { taintedAndBack(s.On(t), spec) })
-	t.Run("worker-not-ready", func(t *testing.T) {
+	stack.Step(t, "taint-on-nodes-that-exist", func(t *testing.T) { taintedAndBack(s.On(t), spec) })
+	stack.Step(t, "worker-not-ready", func(t *testing.T) {
 		s := s.On(t)
 		victim := s.NodesOf(observed, "general")[0]
 		s.ByHand(observed, victim, stack.Halt)
@@ -48,7 +48,7 @@ func TestNodeObservation(t *testing.T) {
 		}
 		s.Ichor(e2e.OK, []string{"2 of 2 ready"}, "scale", observedGroup, "--delete", victim, "--wait")
 	})
-	t.Run("vanished-control-plane-counts-as-ready", func(t *testing.T) {
+	stack.Step(t, "vanished-control-plane-counts-as-ready", func(t *testing.T) {
 		s := s.On(t)
 		victim := s.NodesOf(observed, cluster.ControlPlaneGroup)[0]
 		s.ByHand(observed, victim, stack.Vanish)

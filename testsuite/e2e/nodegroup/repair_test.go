@@ -25,11 +25,11 @@ func TestRepair(t *testing.T) {
 	spec := s.Upgradable(repaired, 1)
 	spec.Spec.ControlPlane.Replicas = 3
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
-	t.Run("no other slot", func(t *testing.T) { noOtherSlot(s.On(t)) })
-	t.Run("control plane deleted", func(t *testing.T) { replacePlane(s.On(t), stack.Delete) })
-	t.Run("control plane off", func(t *testing.T) { replacePlane(s.On(t), stack.PowerOff) })
-	t.Run("roll back", func(t *testing.T) { rollBack(s.On(t)) })
-	t.Run("no quorum", func(t *testing.T) { withoutQuorum(s.On(t)) })
+	stack.Step(t, "no other slot", func(t *testing.T) { noOtherSlot(s.On(t)) })
+	stack.Step(t, "control plane deleted", func(t *testing.T) { replacePlane(s.On(t), stack.Delete) })
+	stack.Step(t, "control plane off", func(t *testing.T) { replacePlane(s.On(t), stack.PowerOff) })
+	stack.Step(t, "roll back", func(t *testing.T) { rollBack(s.On(t)) })
+	stack.Step(t, "no quorum", func(t *testing.T) { withoutQuorum(s.On(t)) })
 	s.Ichor(e2e.OK, nil, "delete", "--yes", repaired)
 	s.WantEmpty()
 }

@@ -39,19 +39,19 @@ func TestScale(t *testing.T) {
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
 	wantGroup(s, 1)
 
-	t.Run("up", func(t *testing.T) {
+	stack.Step(t, "up", func(t *testing.T) {
 		s := s.On(t)
 		s.Ichor(e2e.OK, []string{group + ": 4 of 4 ready."}, "scale", group, "--to", "4", "--wait")
 		s.WantNodes(scaled, 5)
 		wantGroup(s, 4)
 		s.Ichor(e2e.OK, []string{group, "1–5", "ok"}, "groups")
 	})
-	t.Run("down, when budgets allow", func(t *testing.T) { downWithBudget(s.On(t)) })
-	t.Run("refused", func(t *testing.T) { refusedSizes(s.On(t)) })
-	t.Run("by other tools, each id once", func(t *testing.T) { byOtherTools(s.On(t)) })
-	t.Run("a person and the autoscaler at once", func(t *testing.T) { atOnce(s.On(t)) })
-	t.Run("while no worker runs", func(t *testing.T) { withoutWorker(s.On(t)) })
-	t.Run("deleted by hand", func(t *testing.T) {
+	stack.Step(t, "down, when budgets allow", func(t *testing.T) { downWithBudget(s.On(t)) })
+	stack.Step(t, "refused", func(t *testing.T) { refusedSizes(s.On(t)) })
+	stack.Step(t, "by other tools, each id once", func(t *testing.T) { byOtherTools(s.On(t)) })
+	stack.Step(t, "a person and the autoscaler at once", func(t *testing.T) { atOnce(s.On(t)) })
+	stack.Step(t, "while no worker runs", func(t *testing.T) { withoutWorker(s.On(t)) })
+	stack.Step(t, "deleted by hand", func(t *testing.T) {
 		s := s.On(t)
 		victim := members(s)[0]
 		s.ByHand(scaled, victim.Name, stack.Vanish)
@@ -62,8 +62,8 @@ func TestScale(t *testing.T) {
 		wantGroup(s, 2)
 		s.WantNodes(scaled, 3)
 	})
-	t.Run("doubled, and unknown", func(t *testing.T) { foreignMachines(s.On(t)) })
-	t.Run("stopped by hand", func(t *testing.T) { stoppedByHand(s.On(t)) })
+	stack.Step(t, "doubled, and unknown", func(t *testing.T) { foreignMachines(s.On(t)) })
+	stack.Step(t, "stopped by hand", func(t *testing.T) { stoppedByHand(s.On(t)) })
 	d, err := s.Temporal.DescribeWorkflowExecution(t.Context(), cluster.GroupID(scaled, "worker"), "")
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestScale(t *testing.T) {
 	if info := d.GetWorkflowExecutionInfo(); info.GetFirstRunId() == info.GetExecution().GetRunId() {
 		t.Error("the group is still in its first run, so its state was never passed to the next")
 	}
-	t.Run("delete", func(t *testing.T) {
+	stack.Step(t, "delete", func(t *testing.T) {
 		s := s.On(t)
 		s.Ichor(e2e.OK, nil, "delete", "--yes", scaled)
 		s.WantEmpty()

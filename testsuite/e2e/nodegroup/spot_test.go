@@ -33,10 +33,10 @@ func TestSpotInterruption(t *testing.T) {
 		t.Errorf("workers by zone (-want +got):\n%s", diff)
 	}
 
-	t.Run("replaced", func(t *testing.T) { takeBack(s.On(t), s.Provider.Zones[0], stack.Interrupt) })
+	stack.Step(t, "replaced", func(t *testing.T) { takeBack(s.On(t), s.Provider.Zones[0], stack.Interrupt) })
 	// Without an interruption: the group itself drains and deletes the machine after the notice.
-	t.Run("announced", func(t *testing.T) { takeBack(s.On(t), s.Provider.Zones[0], stack.Announce) })
-	t.Run("the answer to the launch is lost", func(t *testing.T) {
+	stack.Step(t, "announced", func(t *testing.T) { takeBack(s.On(t), s.Provider.Zones[0], stack.Announce) })
+	stack.Step(t, "the answer to the launch is lost", func(t *testing.T) {
 		s := s.On(t)
 		s.Fault(map[string]any{"route": s.Provider.Routes.Machine, "effect": "commit-then-drop"})
 		takeBack(s, s.Provider.Zones[0], stack.Interrupt)
@@ -44,7 +44,7 @@ func TestSpotInterruption(t *testing.T) {
 			t.Errorf("%d answers were lost, want 1", n)
 		}
 	})
-	t.Run("no capacity", func(t *testing.T) {
+	stack.Step(t, "no capacity", func(t *testing.T) {
 		s := s.On(t)
 		if err := s.SetAWS(t.Context(), "capacity", map[string]int{g.Flavor + "@" + s.Provider.Zones[0]: 0}); err != nil {
 			t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestLifeOfACluster runs the commands of the tutorial, and checks Kubernetes and the
@@ -34,10 +35,10 @@ func TestLifeOfACluster(t *testing.T) {
 		"nodes ready: done", fmt.Sprintf(`Cluster "life" is ready: %d nodes`, nodes), "https://", "ichor kubeconfig life",
 	}, "provision", "-f", file)
 
-	t.Run("nodes", func(t *testing.T) { s.On(t).WantNodes("life", nodes) })
-	t.Run("status", func(t *testing.T) { s.On(t).WantReady("life", groups) })
-	t.Run("zones", func(t *testing.T) { wantZones(s.On(t), spec) })
-	t.Run("scale", func(t *testing.T) {
+	stack.Step(t, "nodes", func(t *testing.T) { s.On(t).WantNodes("life", nodes) })
+	stack.Step(t, "status", func(t *testing.T) { s.On(t).WantReady("life", groups) })
+	stack.Step(t, "zones", func(t *testing.T) { wantZones(s.On(t), spec) })
+	stack.Step(t, "scale", func(t *testing.T) {
 		s, g := s.On(t), spec.Spec.NodeGroups[0]
 		for _, more := range []int{1, 0} {
 			n := strconv.Itoa(*g.Count + more)
@@ -45,7 +46,7 @@ func TestLifeOfACluster(t *testing.T) {
 			s.WantNodes("life", nodes+more)
 		}
 	})
-	t.Run("the same spec again", func(t *testing.T) {
+	stack.Step(t, "the same spec again", func(t *testing.T) {
 		s := s.On(t)
 		before := s.Account()
 		s.Ichor(e2e.OK, []string{"already ready", "nothing was changed"}, "provision", "-f", file)
@@ -53,7 +54,7 @@ func TestLifeOfACluster(t *testing.T) {
 			promise.NoDuplicate.If(after.Count > before.Count).Errorf(t, "the account has changed; before: %s\nafter: %s", before, after)
 		}
 	})
-	t.Run("another spec", func(t *testing.T) {
+	stack.Step(t, "another spec", func(t *testing.T) {
 		s := s.On(t)
 		before := s.Account()
 		other := spec
@@ -65,9 +66,9 @@ func TestLifeOfACluster(t *testing.T) {
 		s.WantReady("life", groups)
 	})
 	if s.Provider.Scarce != "" {
-		t.Run("a zone without capacity", func(t *testing.T) { withoutCapacity(s.On(t), "life", nodes, groups) })
+		stack.Step(t, "a zone without capacity", func(t *testing.T) { withoutCapacity(s.On(t), "life", nodes, groups) })
 	}
-	t.Run("delete", func(t *testing.T) {
+	stack.Step(t, "delete", func(t *testing.T) {
 		s := s.On(t)
 		s.Ichor(e2e.OK, []string{`Cluster "life" is deleted`, fmt.Sprintf("%d machines", nodes)}, "delete", "--yes", "life")
 		s.WantEmpty()

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
+	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -46,14 +47,11 @@ type upgrades struct {
 
 // run makes the helpers report to a subtest while it runs.
 func (u *upgrades) run(t *testing.T, name string, f func(u *upgrades)) {
-	passed := t.Run(name, func(t *testing.T) {
+	stack.Step(t, name, func(t *testing.T) {
 		u.On(t)
 		u.cp, u.workers = u.NodesOf(upgraded, cluster.ControlPlaneGroup)[0], u.NodesOf(upgraded, "general")
 		f(u)
 	})
-	if !passed {
-		t.FailNow() // the next one would wait for this one's upgrade
-	}
 }
 
 // rounds are lists of extensions; no two neighbours are equal.

@@ -41,9 +41,9 @@ func TestUpgradeOldPath(t *testing.T) {
 	// blocked.
 	s.RestartWorker("ICHOR_BOOTSTRAP_DEADLINE=45s")
 	in := api.UpgradeInput{Strategy: plan.UpgradeStrategy{Stable: e2e.Briefly, Approve: plan.ApproveNode}}
-	t.Run("unhealthy peer before", func(t *testing.T) { unhealthyBefore(s.On(t), in) })
-	t.Run("unhealthy peer in the middle", func(t *testing.T) { unhealthyMidway(s.On(t), in) })
-	t.Run("two-member etcd", func(t *testing.T) { twoMembers(s.On(t)) })
+	stack.Step(t, "unhealthy peer before", func(t *testing.T) { unhealthyBefore(s.On(t), in) })
+	stack.Step(t, "unhealthy peer in the middle", func(t *testing.T) { unhealthyMidway(s.On(t), in) })
+	stack.Step(t, "two-member etcd", func(t *testing.T) { twoMembers(s.On(t)) })
 	s.Ichor(e2e.OK, nil, "delete", "--yes", elder)
 	s.WantEmpty()
 }
