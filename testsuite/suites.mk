@@ -29,7 +29,9 @@ export RAPID_NOFAILFILE := true
 packages = $(or $(patsubst $(MODULE)/%,./%,$(shell GOFLAGS= GOWORK= $(GO) list ./...)),$(error go list found no packages))
 # These have targets of their own. Every other package is one of make unit.
 NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy layers realtalos% realcluster)
-units    = $(filter-out $(NOT_UNIT),$(packages))
+# The longest begin first, so that no core is idle at the end.
+LONGEST := ./workflows ./starter ./internal/kube
+units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
 # Without AWS and Git, the worker of a first demo must refuse what needs them.
 test_noaws = $(call suite,-tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
 

@@ -54,7 +54,7 @@ func caches(t *testing.T, home string) []string {
 	overlay(t, settings["GOMODCACHE"], modules, "github.com", "cache/download/github.com")
 	settings["GOMODCACHE"] = modules
 	// The cached modules were checked against go.sum, and make deps cannot download the answers of the checksum database.
-	env := []string{"GOSUMDB=off", "GOWORK=", "GOFLAGS=-trimpath -modcacherw", "CGO_ENABLED=0", "GOBIN=", "GOPATH="}
+	env := []string{"GOSUMDB=off", "GOWORK=", "GOFLAGS=-trimpath -modcacherw -ldflags=-w", "CGO_ENABLED=0", "GOBIN=", "GOPATH="}
 	for name, value := range settings {
 		env = append(env, name+"="+value)
 	}
