@@ -55,9 +55,10 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 
 ## ---------------------------------------------------------------- whole systems
 
-# The packages below testsuite that CI runs in one pool, the longest first.
-E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup gitops backup lifecycle alerts addons cloud)
-SYSTEMS := $(E2E) e2e/released peers-talos install provider standalone peers peers-aws devcloud/machines
+# The packages below testsuite that CI runs in one pool. Those that cannot keep two cores busy begin early, and
+# short ones come last.
+E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup addons gitops backup alerts lifecycle cloud)
+SYSTEMS := peers-aws install peers $(E2E) e2e/released peers-talos standalone provider devcloud/machines
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
 
