@@ -51,7 +51,7 @@ const traceLines = 100
 //
 // Vendor text: Go's runtime, net/http and Temporal's SDK report these in no other way. The runtime begins a line with
 // its report; elsewhere in a line it is a quotation, such as devcloud's of a kube-apiserver. The dump after SIGQUIT has
-// another beginning. The SDK logs a workflow that got no processor for a second as a panic, with the code TMPRL1101.
+// another beginning.
 func firstCrash(log string) string {
 	fatal := []string{"panic: ", "fatal error: ", "WARNING: DATA RACE"}
 	recovered := []string{
@@ -60,12 +60,20 @@ func firstCrash(log string) string {
 		"http: panic serving ", "http2: panic serving ",
 		`"a handler panicked"`, // ichor-grpcprovider
 	}
+	// The SDK logs these as panics of a workflow, although its code is right.
+	harmless := []string{
+		"[TMPRL1101]", // it got no processor for a second
+		// A query rebuilt it while its history grew, so the SDK did not mark a command as sent: temporalio/sdk-go#755.
+		// Only that query fails. A real replay marks every command, and nondeterminism has other texts.
+		"state=Created, isDone()=false, history=[Created]",
+	}
 	lines := strings.Split(log, "\n")
 	for i, line := range lines {
+		has := func(text string) bool { return strings.Contains(line, text) }
 		switch {
 		case slices.ContainsFunc(fatal, func(text string) bool { return strings.HasPrefix(line, text) }):
 			return strings.Join(lines[i:min(len(lines), i+traceLines)], "\n")
-		case slices.ContainsFunc(recovered, func(text string) bool { return strings.Contains(line, text) }) && !strings.Contains(line, "[TMPRL1101]"):
+		case slices.ContainsFunc(recovered, has) && !slices.ContainsFunc(harmless, has):
 			return strings.NewReplacer(`\n`, "\n", `\t`, "\t").Replace(line) // slog quotes the trace
 		}
 	}

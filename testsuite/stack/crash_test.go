@@ -179,3 +179,16 @@ func TestCrashesOfOurProgramsBreakAPromise(t *testing.T) {
 		t.Errorf("failures (-want +got):\n%s", diff)
 	}
 }
+
+// TestQueryDuringReplayIsNoCrash has the line of a worker that met the SDK's fault, and one of real nondeterminism.
+func TestQueryDuringReplayIsNoCrash(t *testing.T) {
+	t.Parallel()
+	const line = `level=ERROR msg="Workflow panic" Attempt=1 Error="[TMPRL1100] invalid state transition: attempt to handleInitiatedEvent, ` +
+		`CommandType: ChildWorkflow, ID: cluster/phoenix/group/cp, `
+	if got := firstCrash(line + `state=Created, isDone()=false, history=[Created]"`); got != "" {
+		t.Errorf("a crash: %s", got)
+	}
+	if firstCrash(line+`state=Initiated, isDone()=false, history=[Created handleCommandSent CommandSent handleInitiatedEvent Initiated]"`) == "" {
+		t.Error("another invalid transition is no crash")
+	}
+}
