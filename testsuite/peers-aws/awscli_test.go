@@ -117,8 +117,6 @@ func (s *system) refusals(t *testing.T) {
 	group := cli.text(t, "elbv2", "describe-target-groups", "--query", "TargetGroups[0].TargetGroupArn")
 	s.settings(t, map[string]any{"denied": []string{"StopInstances"}})
 
-	// Each client takes seconds of processor time. All at once would starve the systems of other tests.
-	slots := make(chan struct{}, 2)
 	const none = "0123456789abcdef0"
 	unknownKey, wrongSecret := cli.with("AWS_ACCESS_KEY_ID=AKIAIOSFODNN7EXAMPLE"), cli.with("AWS_SECRET_ACCESS_KEY=guessed")
 	for _, test := range []struct {
@@ -150,12 +148,7 @@ func (s *system) refusals(t *testing.T) {
 		{cli, "TargetGroupNotFound", []string{"elbv2", "describe-target-health", "--target-group-arn", group + "0"}},
 		{cli, "LoadBalancerNotFound", []string{"elbv2", "describe-load-balancers", "--names", "nobody"}},
 	} {
-		t.Run(test.code+" "+test.args[1], func(t *testing.T) {
-			t.Parallel()
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			test.by.refused(t, test.code, test.args...)
-		})
+		t.Run(test.code+" "+test.args[1], func(t *testing.T) { test.by.refused(t, test.code, test.args...) })
 	}
 }
 

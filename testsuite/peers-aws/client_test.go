@@ -3,22 +3,25 @@
 package peersaws
 
 import (
-	"bytes"
-	"context"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 )
 
 const (
 	// aws is the program of Debian's package awscli. Others of this name in PATH are not used.
 	aws = "/usr/bin/aws"
-	// clientError is its exit code when the service refuses a request.
+	// python is the interpreter that it names.
+	python = "/usr/bin/python3"
+	// clientError is the exit code when the service refuses a request.
 	clientError = 254
 )
 
@@ -31,10 +34,21 @@ var endpoints = map[string]string{
 
 // awsCLI runs the command line with the account's keys.
 type awsCLI struct {
+	*launcher
 	cloud map[string]string // the environment of the account
-	home  string
-	more  []string // further environment, which wins
+	more  []string          // further environment, which wins
 }
+
+// launcher is a process of launcher.py. It runs one command at a time, whose output is in the files stdout and stderr of home.
+type launcher struct {
+	home  string
+	mu    sync.Mutex
+	calls *json.Encoder
+	codes *json.Decoder
+}
+
+//go:embed launcher.py
+var launcherSource string
 
 // newAWSCLI finds the program and logs its version.
 func newAWSCLI(t *testing.T, cloud map[string]string) awsCLI {
@@ -43,52 +57,55 @@ func newAWSCLI(t *testing.T, cloud map[string]string) awsCLI {
 	if err != nil || !strings.HasPrefix(string(owner), "awscli:") {
 		t.Fatalf("missing: %s of Debian's package awscli, which .ci/packages installs", aws)
 	}
-	cli := awsCLI{cloud: cloud, home: t.TempDir()}
-	version, err := cli.command(t.Context(), "--version").Output()
-	if err != nil {
-		t.Fatalf("%s --version: %v", aws, err)
-	}
-	t.Logf("the client is %s", bytes.TrimSpace(version))
+	cli := awsCLI{launcher: startLauncher(t), cloud: cloud}
+	t.Logf("the client is %s", strings.TrimSpace(cli.does(t, "--version")))
 	return cli
+}
+
+func startLauncher(t *testing.T) *launcher {
+	t.Helper()
+	home := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), python, "-c", launcherSource)
+	cmd.Dir, cmd.Stderr = home, os.Stderr
+	cmd.Env = []string{
+		"HOME=" + home, "PATH=" + os.Getenv("PATH"), "LC_ALL=C.UTF-8", "AWS_PAGER=", "AWS_DEFAULT_OUTPUT=json",
+		"AWS_EC2_METADATA_DISABLED=true",
+	}
+	calls, inErr := cmd.StdinPipe()
+	codes, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test has killed it
+	return &launcher{home: home, calls: json.NewEncoder(calls), codes: json.NewDecoder(codes)}
 }
 
 // with returns a client with a changed environment.
 func (cli awsCLI) with(env ...string) awsCLI {
-	cli.more = append(append([]string{}, cli.more...), env...)
+	cli.more = slices.Concat(cli.more, env)
 	return cli
-}
-
-func (cli awsCLI) command(ctx context.Context, args ...string) *exec.Cmd {
-	if url := cli.cloud[endpoints[args[0]]]; url != "" {
-		args = append(args, "--endpoint-url", url)
-	}
-	cmd := exec.CommandContext(ctx, aws, args...)
-	cmd.Dir = cli.home
-	cmd.Env = []string{
-		"HOME=" + cli.home, "PATH=" + os.Getenv("PATH"), "LC_ALL=C.UTF-8", "AWS_PAGER=", "AWS_DEFAULT_OUTPUT=json",
-		"AWS_EC2_METADATA_DISABLED=true",
-	}
-	for k, v := range cli.cloud {
-		cmd.Env = append(cmd.Env, k+"="+v)
-	}
-	cmd.Env = append(cmd.Env, cli.more...)
-	return cmd
 }
 
 // run returns the output and the exit code of a command.
 func (cli awsCLI) run(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cmd := cli.command(ctx, args...)
-	var out, complaint bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &complaint
-	err := cmd.Run()
-	var exit *exec.ExitError
-	if err != nil && (!errors.As(err, &exit) || ctx.Err() != nil) {
+	if url := cli.cloud[endpoints[args[0]]]; url != "" {
+		args = append(args, "--endpoint-url", url)
+	}
+	env := []string{}
+	for k, v := range cli.cloud {
+		env = append(env, k+"="+v)
+	}
+	cli.mu.Lock()
+	defer cli.mu.Unlock()
+	sent := cli.calls.Encode(map[string][]string{"args": append([]string{aws}, args...), "env": append(env, cli.more...)})
+	ended := cli.codes.Decode(&code)
+	out, outErr := os.ReadFile(filepath.Join(cli.home, "stdout"))
+	complaint, complaintErr := os.ReadFile(filepath.Join(cli.home, "stderr"))
+	if err := errors.Join(sent, ended, outErr, complaintErr); err != nil {
 		t.Fatalf("aws %s: %v", strings.Join(args, " "), err)
 	}
-	return out.String(), strings.TrimSpace(complaint.String()), cmd.ProcessState.ExitCode()
+	return string(out), strings.TrimSpace(string(complaint)), code
 }
 
 // does runs a command that must succeed and returns its output.
