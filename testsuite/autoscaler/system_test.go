@@ -332,11 +332,12 @@ func (s *system) until(what string, ok func() bool) {
 
 func (s *system) within(d time.Duration, what string, ok func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(d); !ok(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Fatalf("no success within the timeout: %s", what)
+	for range stack.Polls(d) {
+		if ok() {
+			return
 		}
 	}
+	s.t.Fatalf("no success within the timeout: %s", what)
 }
 
 func (s *system) file(name string, body []byte) string {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 )
@@ -16,9 +17,14 @@ const timesFormat = "runner: %f s wall, %f s processor, exit code %d\n"
 func runTimed(ctx context.Context, pause time.Duration, args []string) error {
 	cmd := command(ctx, args[0], args[1:]...)
 	cmd.Stdout = os.Stdout
-	// Temporal, devcloud and Kubernetes inherit this. It saves 7% of the processor time of a system, for a third more memory.
+	// All programs of a system inherit this. It saves 7% of the processor time of a system, for a third more memory.
 	cmd.Env = append([]string{"GOGC=300"}, os.Environ()...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	// They also inherit the timer slack of this thread. With the usual 50 µs, Go's runtime wakes up so often that
+	// a system needs 7% more processor time.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0) // without it, tests only take longer
 	began := time.Now()
 	if err := cmd.Start(); err != nil {
 		return err

@@ -210,7 +210,7 @@ func (s *Stack) readURLs() error {
 // Env is the environment in which workers and the CLI find everything.
 func (s *Stack) Env() []string {
 	env := []string{
-		"HOME=" + s.opts.Dir, "PATH=" + os.Getenv("PATH"),
+		"HOME=" + s.opts.Dir, "PATH=" + os.Getenv("PATH"), "GOGC=" + os.Getenv("GOGC"),
 		"TEMPORAL_ADDRESS=" + s.TemporalAddress, "TEMPORAL_CONFIG_FILE=" + filepath.Join(s.opts.Dir, "temporal.toml"),
 		"CLOUDSCALE_API_URL=" + s.CloudURL, "CLOUDSCALE_API_TOKEN=" + Token,
 		"ICHOR_FACTORY_URL=" + s.FactoryURL,

@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"errors"
+	"iter"
 	"testing"
 	"time"
 
@@ -13,18 +14,26 @@ import (
 // reaches it.
 const Patience = 10 * time.Minute
 
+// Polls runs the body of a loop again and again until limit has passed. The pause between two runs grows from 200 ms
+// to a second, since polling takes the processor time that a slow system needs.
+func Polls(limit time.Duration) iter.Seq[struct{}] {
+	return func(yield func(struct{}) bool) {
+		for began := time.Now(); yield(struct{}{}) && time.Since(began) <= limit; {
+			time.Sleep(min(200*time.Millisecond+time.Since(began)/5, time.Second))
+		}
+	}
+}
+
 // Eventually polls until try returns no error. After Patience it fails the test with the last one.
 func Eventually(t testing.TB, what string, try func(context.Context) error) {
 	t.Helper()
-	for end := time.Now().Add(Patience); ; time.Sleep(200 * time.Millisecond) {
-		err := try(t.Context())
-		if err == nil {
+	var err error
+	for range Polls(Patience) {
+		if err = try(t.Context()); err == nil {
 			return
 		}
-		if time.Now().After(end) {
-			promise.Of(err).Fatalf(t, "%s: after %s: %v", what, Patience, err)
-		}
 	}
+	promise.Of(err).Fatalf(t, "%s: after %s: %v", what, Patience, err)
 }
 
 // Until is Eventually for a condition.
