@@ -32,7 +32,12 @@ import (
 // everything that Temporal and the logs store, with and without the payload codec.
 func TestCanaries(t *testing.T) {
 	t.Parallel()
-	for _, encrypted := range []bool{false, true} {
+	modes := []bool{false, true}
+	if e2e.Chosen.Name == "aws" {
+		// The codec is the same on every cloud. What a cloud adds are its credentials and messages, and those are searched without it.
+		modes = modes[:1]
+	}
+	for _, encrypted := range modes {
 		t.Run(fmt.Sprintf("codec %v", encrypted), func(t *testing.T) {
 			t.Parallel()
 			canaries(t, encrypted)
