@@ -31,12 +31,22 @@ const (
 	handshakeTimeout = 10 * time.Second
 )
 
+// The autoscaler makes some five small calls per node and loop, one after the other, so the cost of each call decides.
+const (
+	// window is the fixed flow-control window of a connection and of a call, in bytes. To adapt it, gRPC would
+	// send a ping after each request.
+	window = 64 << 10
+	// streamWorkers keep their grown stacks between calls. A call that finds all of them busy gets a goroutine of its own.
+	streamWorkers = 2
+)
+
 // NewGRPC returns a gRPC server with limits, logs and metrics. The caller registers the services. creds
 // is nil for plaintext.
 func NewGRPC(creds credentials.TransportCredentials, log *slog.Logger, m *Metrics) *grpc.Server {
 	opts := []grpc.ServerOption{
 		grpc.ForceServerCodecV2(NewCodec()),
 		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(maxHeaders),
+		grpc.StaticConnWindowSize(window), grpc.StaticStreamWindowSize(window), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.KeepaliveParams(keepalive.ServerParameters{
 			MaxConnectionAge: maxConnectionAge, MaxConnectionAgeGrace: connectionGrace, Time: keepaliveTime, Timeout: keepaliveTimeout,
