@@ -128,15 +128,22 @@ e2e-long: export ICHOR_OUTAGE = 10m
 e2e-long: $(AUTOSCALERS) ## Outages of ten minutes, under the real autoscaler and of a Git server
 	$(call suite,-run '^Test(Outages|Git)$$' ./testsuite/autoscaler ./testsuite/e2e/gitops)
 
-# The programs of a released commit, built as that commit says.
+# build-released PROGRAMS builds programs of a released commit, as that commit says.
+define build-released
+@git rev-parse --quiet --verify '$*^{commit}' >/dev/null || { \
+	echo 'This clone lacks the released commit $*. Fetch the whole history: git fetch --unshallow' >&2; exit 1; }
+@printf '%s\n' '  release $*'
+@rm -rf $@.source && mkdir -p $@.source
+@git archive $* | tar --extract --directory=$@.source
++@$(MAKE) --no-print-directory -C $@.source BIN=$(abspath $(@D)) VERSION=$* $(abspath $(addprefix $(@D)/,$(1)))
+@rm -rf $@.source
+endef
+
 $(BIN)/released/%/ichor $(BIN)/released/%/ichor-worker:
-	@git rev-parse --quiet --verify '$*^{commit}' >/dev/null || { \
-		echo 'This clone lacks the released commit $*. Fetch the whole history: git fetch --unshallow' >&2; exit 1; }
-	@printf '%s\n' '  release $*'
-	@rm -rf $(@D) && mkdir -p $(@D)/source
-	@git archive $* | tar --extract --directory=$(@D)/source
-	+@$(MAKE) --no-print-directory -C $(@D)/source BIN=$(abspath $(@D)) VERSION=$* $(abspath $(@D)/ichor $(@D)/ichor-worker)
-	@rm -r $(@D)/source
+	$(call build-released,ichor ichor-worker)
+
+$(BIN)/released/%/ichor-grpcprovider:
+	$(call build-released,ichor-grpcprovider)
 
 test-released: $(RELEASES:%=$(BIN)/released/%/ichor-worker) ## Change clusters that released commits created; needs their history
 	$(call suite,./testsuite/e2e/released)
@@ -166,8 +173,10 @@ test-install: ## Clusters made by the commands as people install them
 histories: build $(TEST_TOOLS) ## Record the histories that the replay test keeps, after a version gate
 	$(GO) run ./testsuite/replay/record
 
-bench: $(COMMANDS) $(TEST_TOOLS) ## Measure provisioning, provider, scale-up, idle groups and upgrades into docs/reference/benchmarks.md
-	$(GO) run ./testsuite/bench -out docs/reference/benchmarks.md
+# The section "loop" compares with the provider of this commit; testsuite/bench names it, too.
+bench: $(BIN)/released/7630e8e9/ichor-grpcprovider
+bench: $(COMMANDS) $(TEST_TOOLS) ## Measure provisioning, provider, scale-up, idle groups and upgrades into docs/reference/benchmarks.md; ONLY=section
+	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md
 
 # tofu init installs the providers of cloudscale.ch and Talos from OpenTofu's registry.
 # PROVIDERS names a folder that has them, for a machine without access to it.

@@ -19,6 +19,7 @@ var sections = []section{
 	{"aws", clusters(onAWS)},
 	{peersName, peers},
 	{"provider", provider},
+	{"loop", loop},
 	{"scale-up", scaleUp},
 	{"idle", idle},
 	{"size", sizes},
@@ -27,7 +28,7 @@ var sections = []section{
 
 // names are those of the sections. The functions in sections use them, so they are written down again.
 func names() []string {
-	return []string{"provisioning", "aws", peersName, "provider", "scale-up", "idle", "size", "upgrade"}
+	return []string{"provisioning", "aws", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade"}
 }
 
 // peersName is the section that needs OpenTofu.

@@ -61,6 +61,7 @@ func TestParseSections(t *testing.T) {
 		{"-sizes", "0x5"},
 		{"-sizes", "5x-1"},
 		{"-calls", "0"},
+		{"-loops", "0"},
 		{"-burst", "0"},
 		{"-idle", "0"},
 		{"-large", "1000"},
@@ -108,6 +109,15 @@ func TestTexts(t *testing.T) {
 				"-only provider -sizes 2x10 -calls 100 -out", "| Reads, the slowest kind | 1.00 ms |",
 				"| – the cloud's API does not answer | 0.99 s, 7 of 1000 refused |",
 				"| One loop of the autoscaler, median | 11.00 s |", "| Resident memory of the provider | 50 MiB |",
+			},
+		},
+		// The ratio is the median of those of the rounds, not that of the medians.
+		"loop": {
+			loopText("a machine", contender{took: []time.Duration{sec, 3 * sec, 8 * sec}, processor: 3 * sec},
+				contender{took: []time.Duration{2 * sec, 10 * sec, 4 * sec}, processor: 12 * sec}),
+			[]string{
+				"-only loop -loops 3 -out", "5083 calls", "| **One loop**, median | 3.00 s | 4.00 s | **0.50** |",
+				"| Processor time of the provider in one loop | 1.00 s | 4.00 s | 0.25 |",
 			},
 		},
 		"scale-up": {

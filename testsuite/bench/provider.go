@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
@@ -30,8 +31,6 @@ const (
 	refreshes, changes, increases, loops = 101, 51, 201, 3
 	// changeInterval is the pause between two changes of all groups. The autoscaler refreshes every ten seconds.
 	changeInterval = 500 * time.Millisecond
-	// unmanaged is how many nodes without a group the autoscaler's loop has: three control planes.
-	unmanaged = 3
 )
 
 // served has the measurements of one size.
@@ -83,12 +82,15 @@ func (s settings) measureProvider(ctx context.Context, z size) (out served, err 
 	if err != nil {
 		return out, err
 	}
-	if err := sys.serve(ctx, "--cluster", fleetCluster, "--refresh-every", "1h"); err != nil {
+	c, err := sys.serveFleet(ctx, f, s.bin)
+	if err != nil {
 		return out, err
 	}
-	c := caller{system: sys, fleet: f, ctx: ctx, out: &out}
-	out.size = z
-	for _, step := range []func(calls int) error{c.waitComplete, c.reads, c.refreshes, c.loops, c.withoutCloud, c.withoutWorker} {
+	c.out, out.size = &out, z
+	if out.memory, err = memoryOf(c.provider.process.PID()); err != nil {
+		return out, err
+	}
+	for _, step := range []func(calls int) error{c.reads, c.refreshes, c.loops, c.withoutCloud, c.withoutWorker} {
 		if err := step(s.calls); err != nil {
 			return out, err
 		}
@@ -100,8 +102,19 @@ func (s settings) measureProvider(ctx context.Context, z size) (out served, err 
 type caller struct {
 	*system
 	*fleet
-	ctx context.Context
-	out *served
+	provider *serving
+	ctx      context.Context
+	out      *served
+}
+
+// serveFleet starts the provider of a folder, and waits until it shows the whole fleet.
+func (s *system) serveFleet(ctx context.Context, f *fleet, bin string) (*caller, error) {
+	p, err := s.serve(ctx, bin, "--cluster", fleetCluster, "--refresh-every", "1h")
+	if err != nil {
+		return nil, err
+	}
+	c := &caller{system: s, fleet: f, provider: p, ctx: ctx}
+	return c, c.waitComplete()
 }
 
 func (c *caller) id(g int) string { return fleetCluster + "/" + c.inputs[g%c.groups].Group }
@@ -117,16 +130,15 @@ func unmanagedNode(i int) *pb.ExternalGrpcNode {
 	return &pb.ExternalGrpcNode{ProviderID: fmt.Sprintf("cloudscale://00000000-0000-4000-8000-%012d", i), Name: fmt.Sprintf("unmanaged-%04d", i)}
 }
 
-// waitComplete waits until the provider shows the whole fleet.
-func (c *caller) waitComplete(int) error {
+func (c *caller) waitComplete() error {
 	ctx, cancel := context.WithTimeout(c.ctx, 10*time.Minute)
 	defer cancel()
-	err := until(ctx, time.Second, "the provider shows all machines", func(ctx context.Context) (bool, error) {
+	return until(ctx, time.Second, "the provider shows all machines", func(ctx context.Context) (bool, error) {
 		if _, err := c.provider.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
 			return false, err
 		}
 		for g := range c.groups {
-			n, err := c.running(ctx, c.id(g))
+			n, err := c.provider.running(ctx, c.id(g))
 			if err == nil && n != c.members {
 				err = fmt.Errorf("%s has %d running instances", c.id(g), n)
 			}
@@ -139,16 +151,11 @@ func (c *caller) waitComplete(int) error {
 		}
 		return true, nil
 	})
-	if err != nil {
-		return err
-	}
-	c.out.memory, err = memoryOf(c.provider.process.PID())
-	return err
 }
 
 // running counts the running instances that the provider shows in a group; requested ones have no machine yet.
-func (s *system) running(ctx context.Context, group string) (n int, err error) {
-	nodes, err := s.provider.NodeGroupNodes(ctx, &pb.NodeGroupNodesRequest{Id: group})
+func (s *serving) running(ctx context.Context, group string) (n int, err error) {
+	nodes, err := s.NodeGroupNodes(ctx, &pb.NodeGroupNodesRequest{Id: group})
 	for _, i := range nodes.GetInstances() {
 		if i.GetStatus().GetInstanceState() == pb.InstanceStatus_instanceRunning && !strings.HasPrefix(i.GetId(), "ichor:") {
 			n++
@@ -213,7 +220,10 @@ func (c *caller) options(g int) error {
 		want = codes.Unimplemented
 	}
 	_, err := c.provider.NodeGroupGetOptions(c.ctx, &pb.NodeGroupAutoscalingOptionsRequest{
-		Id: c.id(g), Defaults: &pb.NodeGroupAutoscalingOptions{ScaleDownUtilizationThreshold: 0.5},
+		Id: c.id(g), Defaults: &pb.NodeGroupAutoscalingOptions{
+			ScaleDownUtilizationThreshold: 0.5, ScaleDownGpuUtilizationThreshold: 0.5, ScaleDownUnneededDuration: durationpb.New(10 * time.Minute),
+			ScaleDownUnreadyDuration: durationpb.New(20 * time.Minute), MaxNodeProvisionDuration: durationpb.New(15 * time.Minute),
+		},
 	})
 	return expect(err, want)
 }
@@ -265,36 +275,13 @@ func (c *caller) afterChanges(n int, rest time.Duration) (out refreshed, err err
 	return out, nil
 }
 
-// Calls in one loop of the autoscaler 1.36.1 while all nodes are candidates for removal, as a recording server counted them.
-const (
-	callsPerUnmanaged = 7 // NodeGroupForNode
-	callsPerGroup     = 3 // NodeGroupTargetSize
-	callsPerNode      = 4 // NodeGroupGetOptions
-)
-
-// loops measures the calls of one loop of the autoscaler, one after another.
-func (c *caller) loops(int) error {
-	var took []time.Duration
-	for range loops {
-		began := time.Now()
-		for _, part := range []struct {
-			calls int
-			call  func(i int) error
-		}{
-			{1, c.refresh},
-			{1, func(int) error { _, err := c.provider.NodeGroups(c.ctx, &pb.NodeGroupsRequest{}); return err }},
-			{c.nodes(), func(i int) error { return c.belongs(c.node(i), c.id(i)) }},
-			{callsPerUnmanaged * unmanaged, func(i int) error { return c.belongs(unmanagedNode(i%unmanaged), "") }},
-			{callsPerGroup * c.groups, c.targetSize},
-			{callsPerNode * c.nodes(), c.options},
-		} {
-			for i := range part.calls {
-				if err := part.call(i); err != nil {
-					return err
-				}
-			}
+// loops measures loops of the autoscaler.
+func (c *caller) loops(int) (err error) {
+	took := make([]time.Duration, loops)
+	for i := range took {
+		if took[i], err = c.loop(); err != nil {
+			return err
 		}
-		took = append(took, time.Since(began))
 	}
 	c.out.loop = median(took)
 	return nil

@@ -65,15 +65,16 @@ func (s settings) measureScaleUp(ctx context.Context, spread bool, run int) (out
 	if err := os.WriteFile(file, []byte(groupFile(s.burst, spread)), 0o600); err != nil {
 		return out, err
 	}
-	if err := sys.serve(ctx, "--config", file); err != nil {
+	provider, err := sys.serve(ctx, s.bin, "--config", file)
+	if err != nil {
 		return out, err
 	}
 	// The group's workflow has begun when the provider knows the template of its nodes.
 	err = until(ctx, 200*time.Millisecond, "the group has a template", func(ctx context.Context) (bool, error) {
-		if _, err := sys.provider.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
+		if _, err := provider.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
 			return false, err
 		}
-		_, err := sys.provider.NodeGroupTemplateNodeInfo(ctx, &pb.NodeGroupTemplateNodeInfoRequest{Id: scaledGroup})
+		_, err := provider.NodeGroupTemplateNodeInfo(ctx, &pb.NodeGroupTemplateNodeInfoRequest{Id: scaledGroup})
 		return err == nil, err
 	})
 	if err != nil {
@@ -83,14 +84,14 @@ func (s settings) measureScaleUp(ctx context.Context, spread bool, run int) (out
 	if err != nil {
 		return out, err
 	}
-	if _, err = sys.provider.NodeGroupIncreaseSize(ctx, &pb.NodeGroupIncreaseSizeRequest{Id: scaledGroup, Delta: int32(s.burst)}); err != nil {
+	if _, err = provider.NodeGroupIncreaseSize(ctx, &pb.NodeGroupIncreaseSizeRequest{Id: scaledGroup, Delta: int32(s.burst)}); err != nil {
 		return out, err
 	}
 	err = until(ctx, 250*time.Millisecond, "all machines run", func(ctx context.Context) (bool, error) {
-		if _, err := sys.provider.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
+		if _, err := provider.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
 			return false, err
 		}
-		n, err := sys.running(ctx, scaledGroup)
+		n, err := provider.running(ctx, scaledGroup)
 		return n == s.burst, err
 	})
 	if err != nil {

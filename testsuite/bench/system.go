@@ -24,14 +24,16 @@ import (
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// system runs Temporal, a cloud, a worker, and an autoscaler provider after serve.
+// system runs Temporal, a cloud, a worker, and the autoscaler providers of serve.
 type system struct {
 	*stack.Stack
-	bin, dir string
+	dir      string
 	temporal client.Client
 	worker   *worker
-	provider *serving
-	undo     []func() error
+	// The providers of one system have the same certificates.
+	certificates certs.Files
+	clientTLS    *tls.Config
+	undo         []func() error
 }
 
 // begin starts a system with some settings of the worker; all others have their defaults.
@@ -40,7 +42,7 @@ func (s settings) begin(ctx context.Context, name string, speed float64, worker 
 	if err != nil {
 		return nil, err
 	}
-	out := &system{bin: s.bin, dir: dir, undo: []func() error{forget}}
+	out := &system{dir: dir, undo: []func() error{forget}}
 	out.Stack, err = stack.Start(ctx, stack.Options{
 		Bin: s.bin, Dir: dir, Speed: speed, LoopbackPrefix: s.prefix, UIPort: -1, Settings: worker,
 	})
@@ -156,40 +158,48 @@ type serving struct {
 	process *proc.Process
 }
 
-// serve starts the provider behind mutual TLS and waits until it answers.
-func (s *system) serve(ctx context.Context, args ...string) error {
+// serve starts the provider of a folder behind mutual TLS and waits until it answers.
+func (s *system) serve(ctx context.Context, bin string, args ...string) (*serving, error) {
 	address, err := proc.FreeAddress()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	files, config, err := s.trust()
-	if err != nil {
-		return err
+	if s.clientTLS == nil {
+		if s.certificates, s.clientTLS, err = s.trust(); err != nil {
+			return nil, err
+		}
 	}
 	p, err := proc.Start(proc.Spec{
-		Name: "ichor-grpcprovider", Path: filepath.Join(s.bin, "ichor-grpcprovider"), Log: s.Log("provider"), Env: s.Env(),
+		Name: "ichor-grpcprovider", Path: filepath.Join(bin, "ichor-grpcprovider"), Log: s.Log("provider"), Env: s.Env(),
 		Args: append([]string{
 			"--listen", address, "--metrics-listen", "",
-			"--tls-cert", files.Cert, "--tls-key", files.Key, "--tls-client-ca", files.CA,
+			"--tls-cert", s.certificates.Cert, "--tls-key", s.certificates.Key, "--tls-client-ca", s.certificates.CA,
 		}, args...),
 		Grace: 15 * time.Second,
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.undo = append(s.undo, p.Stop)
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(s.clientTLS)), grpc.WithUnaryInterceptor(withCallTimeout))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.undo = append(s.undo, conn.Close)
-	s.provider = &serving{CloudProviderClient: pb.NewCloudProviderClient(conn), health: healthpb.NewHealthClient(conn), process: p}
+	out := &serving{CloudProviderClient: pb.NewCloudProviderClient(conn), health: healthpb.NewHealthClient(conn), process: p}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	return p.WaitReady(ctx, 100*time.Millisecond, func(ctx context.Context) error {
-		_, err := s.provider.NodeGroups(ctx, &pb.NodeGroupsRequest{})
+	return out, p.WaitReady(ctx, 100*time.Millisecond, func(ctx context.Context) error {
+		_, err := out.NodeGroups(ctx, &pb.NodeGroupsRequest{})
 		return err
 	})
+}
+
+// withCallTimeout gives each call the autoscaler's default timeout, which travels in a header.
+func withCallTimeout(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	return call(ctx, method, in, out, conn, opts...)
 }
 
 // trust makes the certificates of both ends.
