@@ -20,8 +20,8 @@ func runTimed(ctx context.Context, pause time.Duration, args []string) error {
 	// All programs of a system inherit this. It saves 7% of the processor time of a system, for a third more memory.
 	cmd.Env = append([]string{"GOGC=300"}, os.Environ()...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	// They also inherit the timer slack of this thread. With the usual 50 µs, Go's runtime wakes up so often that
-	// a system needs 7% more processor time.
+	// They also inherit the timer slack of this thread. With the usual 50 µs, Go's runtime wakes up far more
+	// often, which costs system time.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0) // without it, tests only take longer
