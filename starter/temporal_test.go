@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -19,12 +18,12 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/temporal"
-	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -41,34 +40,10 @@ var quiet = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 
 func startServer(t *testing.T) *server {
 	t.Helper()
-	binary, err := filepath.Abs("../bin/tools/temporal")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(binary); err != nil {
-		t.Fatalf("%v; build it with: make bin/tools/temporal", err)
-	}
-	t.Setenv("HOME", t.TempDir()) // the server writes into its user's folders
+	t.Setenv("HOME", t.TempDir()) // commands read their user's folders
 	t.Setenv("XDG_CONFIG_HOME", filepath.Join(os.Getenv("HOME"), "config"))
-	dev, err := testsuite.StartDevServer(t.Context(), testsuite.DevServerOptions{
-		ExistingPath: binary, LogLevel: "error", Stdout: io.Discard, Stderr: io.Discard,
-		ClientOptions: &client.Options{Logger: quiet},
-		ExtraArgs: []string{
-			"--dynamic-config-value", "history.transferProcessorMaxPollRPS=1000",
-			"--dynamic-config-value", "matching.numTaskqueueReadPartitions=1",
-			"--dynamic-config-value", "matching.numTaskqueueWritePartitions=1",
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		dev.Client().Close()
-		if err := dev.Stop(); err != nil {
-			t.Errorf("stop Temporal: %v", err)
-		}
-	})
-	return &server{client: dev.Client(), addr: dev.FrontendHostPort()}
+	dev := devserver.Test(t, "../bin/tools/temporal")
+	return &server{client: dev.Client, addr: dev.Address}
 }
 
 func (s *server) searchAttributes(t *testing.T) {

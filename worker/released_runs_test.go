@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,10 +15,9 @@ import (
 
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/log"
-	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -43,7 +41,7 @@ func TestReleasedRunsGoOn(t *testing.T) {
 		t.Setenv(k, v)
 	}
 	s := formerServer(t, dir)
-	t.Setenv("TEMPORAL_ADDRESS", s.FrontendHostPort())
+	t.Setenv("TEMPORAL_ADDRESS", s.Address)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
@@ -58,7 +56,7 @@ func TestReleasedRunsGoOn(t *testing.T) {
 			t.Errorf("the worker ended: %v", err)
 		}
 	})
-	r := &runsOfThen{t: t, client: s.Client()}
+	r := &runsOfThen{t: t, client: s.Client}
 
 	lifecycle, group := cluster.LifecycleID("roll"), cluster.GroupID("roll", "general")
 	upgrade := func() (st api.UpgradeStatus) { r.query(lifecycle, api.QueryUpgrade, &st); return st }
@@ -93,7 +91,7 @@ func TestReleasedRunsGoOn(t *testing.T) {
 }
 
 // formerServer runs Temporal on the database of f8892d5.
-func formerServer(t *testing.T, dir string) *testsuite.DevServer {
+func formerServer(t *testing.T, dir string) devserver.Server {
 	t.Helper()
 	packed, err := os.Open(filepath.Join(dir, "temporal.db.gz"))
 	if err != nil {
@@ -112,27 +110,7 @@ func formerServer(t *testing.T, dir string) *testsuite.DevServer {
 	if err := os.WriteFile(db, body, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	binary, err := filepath.Abs("../bin/tools/temporal")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(binary); err != nil {
-		t.Fatalf("%v; build it with: make bin/tools/temporal", err)
-	}
-	s, err := testsuite.StartDevServer(t.Context(), testsuite.DevServerOptions{
-		ExistingPath: binary, DBFilename: db, LogLevel: "error", Stdout: io.Discard, Stderr: io.Discard,
-		ClientOptions: &client.Options{Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler))},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		s.Client().Close()
-		if err := s.Stop(); err != nil {
-			t.Errorf("stop Temporal: %v", err)
-		}
-	})
-	return s
+	return devserver.Test(t, "../bin/tools/temporal", "--db-filename", db)
 }
 
 // runsOfThen calls running workflows.

@@ -2,9 +2,6 @@ package workflows
 
 import (
 	"context"
-	"io"
-	"log/slog"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -12,13 +9,11 @@ import (
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/interceptor"
-	"go.temporal.io/sdk/log"
-	"go.temporal.io/sdk/temporal"
-	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -27,7 +22,7 @@ import (
 func TestGroupsSurviveContinueAsNew(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	c := realServer(ctx, t, "--dynamic-config-value", "limit.historyCount.suggestContinueAsNew=25").Client()
+	c := realServer(t, "--dynamic-config-value", "limit.historyCount.suggestContinueAsNew=25").Client
 	world := newFakeWorld()
 	w := startWorker(t, c, world)
 	defer w.Stop()
@@ -82,30 +77,10 @@ func TestGroupsSurviveContinueAsNew(t *testing.T) {
 	}
 }
 
-var noLog = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
-
 // realServer runs a Temporal server for the time of the test.
-func realServer(ctx context.Context, t *testing.T, args ...string) *testsuite.DevServer {
+func realServer(t *testing.T, args ...string) devserver.Server {
 	t.Helper()
-	temporalCLI, err := filepath.Abs("../bin/tools/temporal")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server, err := testsuite.StartDevServer(ctx, testsuite.DevServerOptions{
-		ExistingPath: temporalCLI, ClientOptions: &client.Options{Logger: noLog}, LogLevel: "error", Stdout: io.Discard, Stderr: io.Discard,
-		SearchAttributes: temporal.NewSearchAttributes(
-			api.AttrCluster.ValueSet(""), api.AttrPhase.ValueSet(""), api.AttrCloud.ValueSet(""), api.AttrKind.ValueSet("")),
-		ExtraArgs: args,
-	})
-	if err != nil {
-		t.Fatalf("%v (make bin/tools/temporal builds the server)", err)
-	}
-	t.Cleanup(func() {
-		if err := server.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	return server
+	return devserver.Test(t, "../bin/tools/temporal", append(devserver.Keywords(api.AttrCluster, api.AttrPhase, api.AttrCloud, api.AttrKind), args...)...)
 }
 
 func startWorker(t *testing.T, c client.Client, world *fakeWorld) worker.Worker {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
+	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -29,12 +31,7 @@ import (
 // historyLimit makes a group continue as new every few requests.
 const historyLimit = 60
 
-// quick makes a server with a single shard dispatch tasks immediately.
-var quick = []string{
-	"--dynamic-config-value", "history.transferProcessorMaxPollRPS=1000",
-	"--dynamic-config-value", "matching.numTaskqueueReadPartitions=1",
-	"--dynamic-config-value", "matching.numTaskqueueWritePartitions=1",
-}
+var noLog = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 
 // soak is a group on a real server whose worker stops and starts, with all requests that were sent to it.
 type soak struct {
@@ -61,9 +58,9 @@ type soak struct {
 
 func newSoak(ctx context.Context, t *testing.T) *soak {
 	t.Helper()
-	server := realServer(ctx, t, quick...)
+	server := realServer(t)
 	s := &soak{
-		t: t, c: server.Client(), address: server.FrontendHostPort(), id: cluster.GroupID("demo", "worker"), world: newFakeWorld(),
+		t: t, c: server.Client, address: server.Address, id: cluster.GroupID("demo", "worker"), world: newFakeWorld(),
 		instances: map[string]bool{}, dead: map[string]bool{}, results: map[string]api.ScaleResult{},
 	}
 	s.world.rev, s.world.record = 1, recordWith(groupInput(0))

@@ -4,10 +4,8 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,8 +14,6 @@ import (
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
-	"go.temporal.io/sdk/temporal"
-	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
@@ -27,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -47,29 +44,8 @@ type server struct {
 
 func start(t *testing.T, keys ...codec.Key) *server {
 	t.Helper()
-	path, err := filepath.Abs("../../bin/tools/temporal")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("HOME", t.TempDir()) // the server writes into its user's folders
-	dev, err := testsuite.StartDevServer(t.Context(), testsuite.DevServerOptions{
-		ExistingPath: path, ClientOptions: &client.Options{Logger: quiet}, LogLevel: "error", Stdout: io.Discard, Stderr: io.Discard,
-		SearchAttributes: temporal.NewSearchAttributes(api.AttrCluster.ValueSet(""), api.AttrKind.ValueSet("")),
-		ExtraArgs: []string{
-			"--dynamic-config-value", "history.transferProcessorMaxPollRPS=1000",
-			"--dynamic-config-value", "matching.numTaskqueueReadPartitions=1", "--dynamic-config-value", "matching.numTaskqueueWritePartitions=1",
-		},
-	})
-	if err != nil {
-		t.Fatalf("%v (make bin/tools/temporal builds the server)", err)
-	}
-	t.Cleanup(func() {
-		dev.Client().Close()
-		if err := dev.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	s := &server{t: t, address: dev.FrontendHostPort()}
+	dev := devserver.Test(t, "../../bin/tools/temporal", devserver.Keywords(api.AttrCluster, api.AttrKind)...)
+	s := &server{t: t, address: dev.Address}
 	s.options = options(t, s.address, keys...)
 	s.c = s.dial(s.options)
 	return s

@@ -18,7 +18,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -30,6 +29,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -50,17 +50,12 @@ providers: [{name: demo, cluster: demo}]
 // variables of the chart, against a real Temporal server. The certificates are those that
 // the chart requests from cert-manager.
 func TestPairAnswers(t *testing.T) {
-	port := freePort(t)
-	dir := t.TempDir()
-	values := filepath.Join(dir, "values.yaml")
+	port := devserver.Test(t, program(t, "tools/temporal")).Port
+	values := filepath.Join(t.TempDir(), "values.yaml")
 	if err := os.WriteFile(values, fmt.Appendf(nil, pairValues, port), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	objects := render(t, "--values", values)
-	startProcess(t, proc.Spec{
-		Name: "temporal", Path: program(t, "tools/temporal"), Log: filepath.Join(dir, "temporal.log"), Env: []string{"HOME=" + dir},
-		Args: []string{"server", "start-dev", "--headless", "--ip", "127.0.0.1", "--port", strconv.Itoa(port), "--log-level", "error"},
-	})
 	key := make([]byte, 32)
 	if _, err := rand.Read(key); err != nil {
 		t.Fatal(err)

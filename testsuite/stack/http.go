@@ -6,15 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"time"
 )
 
-var (
-	quiet = slog.New(slog.DiscardHandler)
-	web   = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-)
+var web = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
 func httpOK(url string) func(context.Context) error {
 	return func(ctx context.Context) error { return request(ctx, http.MethodGet, url, nil, nil) }

@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/log"
 
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -103,15 +103,9 @@ func (s *Stack) StartTemporal(ctx context.Context) error {
 		return err
 	}
 	s.opts.TemporalPort = p
-	s.TemporalAddress = "127.0.0.1:" + strconv.Itoa(p)
 	args := []string{
-		"server", "start-dev", "--ip", "127.0.0.1", "--port", strconv.Itoa(p), "--log-level", "warn",
 		"--db-filename", filepath.Join(s.opts.Dir, "temporal.db"),
 		"--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", "synchronous=1",
-		// A single-shard development server dispatches slowly without these.
-		"--dynamic-config-value", "history.transferProcessorMaxPollRPS=1000",
-		"--dynamic-config-value", "matching.numTaskqueueReadPartitions=1",
-		"--dynamic-config-value", "matching.numTaskqueueWritePartitions=1",
 		"--dynamic-config-value", "system.enableActivityEagerExecution=true",
 	}
 	if s.opts.UIPort < 0 {
@@ -125,29 +119,18 @@ func (s *Stack) StartTemporal(ctx context.Context) error {
 		s.UIURL = "http://127.0.0.1:" + strconv.Itoa(ui)
 		args = append(args, "--ui-ip", "127.0.0.1", "--ui-port", strconv.Itoa(ui))
 	}
-	s.temporal, err = proc.Start(proc.Spec{
-		Name: "temporal", Path: s.tool("temporal"), Args: args, Log: s.log("temporal"),
-		Env: append(os.Environ(), "HOME="+s.opts.Dir, "XDG_CONFIG_HOME="+filepath.Join(s.opts.Dir, "config")),
-	})
-	if err != nil {
-		return err
+	o := devserver.Options{Program: s.tool("temporal"), Home: s.opts.Dir, Log: s.log("temporal"), Port: p, Args: args}
+	s.TemporalAddress = o.Address()
+	server, err := devserver.Start(ctx, o)
+	if err == nil {
+		s.temporal = server
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	return s.temporal.WaitReady(ctx, 100*time.Millisecond, func(ctx context.Context) error {
-		c, err := s.Dial(ctx)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		_, err = c.CheckHealth(ctx, &client.CheckHealthRequest{})
-		return err
-	})
+	return err
 }
 
 // Dial opens a client of the stack's Temporal server.
 func (s *Stack) Dial(ctx context.Context) (client.Client, error) {
-	return client.DialContext(ctx, client.Options{HostPort: s.TemporalAddress, Logger: log.NewStructuredLogger(quiet)})
+	return devserver.Dial(ctx, s.TemporalAddress)
 }
 
 func (s *Stack) startCloud(ctx context.Context) error {

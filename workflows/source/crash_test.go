@@ -2,23 +2,18 @@ package source_test
 
 import (
 	"context"
-	"io"
-	"log/slog"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/interceptor"
-	"go.temporal.io/sdk/log"
-	"go.temporal.io/sdk/temporal"
-	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/source"
 )
@@ -60,25 +55,7 @@ func (w *world) startWorker(c client.Client, st activities.SourceStore) worker.W
 func TestWorkerDiesBeforeItReports(t *testing.T) {
 	w := newWorld(t, nil)
 	w.push("c1", file("a"))
-	binary, err := filepath.Abs("../../bin/tools/temporal")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server, err := testsuite.StartDevServer(t.Context(), testsuite.DevServerOptions{
-		ExistingPath: binary, LogLevel: "error", Stdout: io.Discard, Stderr: io.Discard,
-		ClientOptions: &client.Options{Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler))},
-		SearchAttributes: temporal.NewSearchAttributes(
-			api.AttrCluster.ValueSet(""), api.AttrPhase.ValueSet(""), api.AttrCloud.ValueSet(""), api.AttrKind.ValueSet("")),
-	})
-	if err != nil {
-		t.Fatalf("%v (make bin/tools/temporal builds the server)", err)
-	}
-	t.Cleanup(func() {
-		if err := server.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	c := server.Client()
+	c := devserver.Test(t, "../../bin/tools/temporal", devserver.Keywords(api.AttrCluster, api.AttrPhase, api.AttrCloud, api.AttrKind)...).Client
 
 	reached := make(chan struct{}, 1)
 	first := w.startWorker(c, lastMoment{w.st, reached})

@@ -19,6 +19,8 @@ func TestKillMatrixTemporalServer(t *testing.T) {
 		outages  []string
 		failures error
 		wait     sync.WaitGroup
+		// down is held until the server is ready again. It hands out tasks before that, and these wait for their outage.
+		down sync.Mutex
 	)
 	at := []string{"EnsureResource load-balancer", "EnsureMachine", "BootstrapEtcd", "DeleteMachines"}
 	h := harness.Start(t, harness.Options{SharedAPIServers: true, Hook: func(h *harness.Harness, task temporalproxy.Task, m temporalproxy.Moment) bool {
@@ -26,11 +28,13 @@ func TestKillMatrixTemporalServer(t *testing.T) {
 		defer mu.Unlock()
 		if name := harness.Row(task); m == temporalproxy.BeforeEffect && slices.Contains(at, name) && !slices.Contains(outages, name) {
 			outages = append(outages, name)
+			down.Lock()
 			wait.Go(func() {
 				err := h.KillTemporal()
 				if err == nil {
 					err = h.StartTemporal(t.Context())
 				}
+				down.Unlock()
 				mu.Lock()
 				defer mu.Unlock()
 				failures = errors.Join(failures, err)
