@@ -29,6 +29,8 @@ type Options struct {
 	Port int
 	// Args are further arguments of temporal server start-dev.
 	Args []string
+	// FrontendOnly ends the wait as soon as the frontend answers, when schedules may not work yet.
+	FrontendOnly bool
 }
 
 // Address is the host and port for clients.
@@ -37,7 +39,7 @@ func (o Options) Address() string { return "127.0.0.1:" + strconv.Itoa(o.Port) }
 // startLimit only ends a hang.
 const startLimit = 5 * time.Minute
 
-// Start returns when the server answers all kinds of calls. After an error no process is left.
+// Start returns when the server is ready. After an error no process is left.
 func Start(ctx context.Context, o Options) (*proc.Process, error) {
 	p, err := launch(o)
 	if err != nil {
@@ -80,7 +82,7 @@ func (o Options) ready(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	if _, err := c.CheckHealth(ctx, &client.CheckHealthRequest{}); err != nil {
+	if _, err := c.CheckHealth(ctx, &client.CheckHealthRequest{}); err != nil || o.FrontendOnly {
 		return err
 	}
 	q, err := c.DescribeTaskQueue(ctx, schedulerQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)

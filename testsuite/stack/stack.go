@@ -97,7 +97,12 @@ func port(want int) (int, error) {
 
 // StartTemporal runs the Temporal server on the stack's database; it is also how
 // a test brings it back after StopTemporal.
-func (s *Stack) StartTemporal(ctx context.Context) error {
+func (s *Stack) StartTemporal(ctx context.Context) error { return s.startTemporal(ctx, false) }
+
+// StartTemporalFrontend is StartTemporal for a test that may kill the server as soon as it answers.
+func (s *Stack) StartTemporalFrontend(ctx context.Context) error { return s.startTemporal(ctx, true) }
+
+func (s *Stack) startTemporal(ctx context.Context, frontendOnly bool) error {
 	p, err := port(s.opts.TemporalPort)
 	if err != nil {
 		return err
@@ -119,7 +124,7 @@ func (s *Stack) StartTemporal(ctx context.Context) error {
 		s.UIURL = "http://127.0.0.1:" + strconv.Itoa(ui)
 		args = append(args, "--ui-ip", "127.0.0.1", "--ui-port", strconv.Itoa(ui))
 	}
-	o := devserver.Options{Program: s.tool("temporal"), Home: s.opts.Dir, Log: s.log("temporal"), Port: p, Args: args}
+	o := devserver.Options{Program: s.tool("temporal"), Home: s.opts.Dir, Log: s.log("temporal"), Port: p, Args: args, FrontendOnly: frontendOnly}
 	s.TemporalAddress = o.Address()
 	server, err := devserver.Start(ctx, o)
 	if err == nil {

@@ -19,7 +19,7 @@ func TestKillMatrixTemporalServer(t *testing.T) {
 		outages  []string
 		failures error
 		wait     sync.WaitGroup
-		// down is held until the server is ready again. It hands out tasks before that, and these wait for their outage.
+		// down is held until the restart has returned. The server may hand out tasks before that, and these wait for their outage.
 		down sync.Mutex
 	)
 	at := []string{"EnsureResource load-balancer", "EnsureMachine", "BootstrapEtcd", "DeleteMachines"}
@@ -32,7 +32,7 @@ func TestKillMatrixTemporalServer(t *testing.T) {
 			wait.Go(func() {
 				err := h.KillTemporal()
 				if err == nil {
-					err = h.StartTemporal(t.Context())
+					err = h.StartTemporalFrontend(t.Context())
 				}
 				down.Unlock()
 				mu.Lock()

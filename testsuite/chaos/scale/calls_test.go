@@ -324,7 +324,7 @@ func (k *faultInjector) kill(ctx context.Context, who string, away time.Duration
 		errs = append(errs, k.provider.Start())
 	}
 	if strings.Contains(who, "temporal") {
-		errs = append(errs, k.StartTemporal(ctx))
+		errs = append(errs, k.StartTemporalFrontend(ctx))
 	}
 	return errors.Join(errs...)
 }
