@@ -32,17 +32,24 @@ func (e *Edited) AnotherOffice() {
 // mark is an object that every change of the control planes must keep.
 const mark = "made-by-one-control-plane"
 
-// OneToThree adds two control planes to one, and kills the worker after the second has joined.
+// OneToThree adds two control planes to one, and kills the worker after the second has joined, while it creates the third.
 func (e *Edited) OneToThree() {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: mark}}
 	if _, err := e.Kube(EditedName).CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(e.T.Context(), object, metav1.CreateOptions{}); err != nil {
 		e.T.Fatal(err)
 	}
 	e.ResetQuorum()
+	machines := len(e.MachinesOf(EditedName))
 	e.Edit(func(s *cluster.Spec) { s.ControlPlane.Replicas = 3 })
+	e.Fault(map[string]any{"route": e.Provider.Routes.Machine, "effect": "hold-after", "nth": 2, "count": -1})
 	run := e.Begin(e.Command()...)
-	e.Until("the second control plane is a member of etcd", func() bool { return e.etcd().Now.Members >= 2 })
+	e.Until("the second control plane is a member of etcd, and the third has a machine", func() bool {
+		return e.etcd().Now.Members >= 2 && len(e.MachinesOf(EditedName)) >= machines+2
+	})
 	e.KillWorker()
+	if e.ClearFaults() == 0 {
+		e.T.Error("the worker was not waiting for the third machine")
+	}
 	e.StartWorker()
 	e.CheckResult(<-run, OK, nil, "ichor apply")
 	e.WantQuorumOf(3)
