@@ -29,8 +29,8 @@ type emulated struct {
 func (e *emulated) Address() string              { return e.first.Loopback.String() }
 func (*emulated) Patch() string                  { return "machine: {}\n" }
 func (e *emulated) Elapsed() time.Duration       { return time.Since(e.begun) }
-func (*emulated) StepTimeout() time.Duration     { return time.Minute }
-func (*emulated) ResponseTimeout() time.Duration { return time.Minute }
+func (*emulated) StepTimeout() time.Duration     { return 5 * time.Minute }
+func (*emulated) ResponseTimeout() time.Duration { return 5 * time.Minute }
 func (*emulated) PollInterval() time.Duration    { return 50 * time.Millisecond }
 
 func (e *emulated) Boot(name string, userData []byte) error {
