@@ -29,7 +29,7 @@ import (
 
 // TestCanaries puts a recognisable secret into every field that may hold one. It
 // provisions, upgrades and deletes a cluster, with failures among it, and searches
-// everything that Temporal and the logs store, with and without the payload codec.
+// everything that Temporal and the logs store, with and without the payload codec (on AWS only without).
 func TestCanaries(t *testing.T) {
 	t.Parallel()
 	modes := []bool{false, true}
