@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -29,6 +30,8 @@ type Options struct {
 	Port int
 	// Args are further arguments of temporal server start-dev.
 	Args []string
+	// Env is further environment.
+	Env []string
 	// FrontendOnly ends the wait as soon as the frontend answers, when schedules may not work yet.
 	FrontendOnly bool
 }
@@ -56,7 +59,7 @@ func Start(ctx context.Context, o Options) (*proc.Process, error) {
 func launch(o Options) (*proc.Process, error) {
 	return proc.Start(proc.Spec{
 		Name: "temporal", Path: o.Program, Log: o.Log,
-		Env: append(os.Environ(), "HOME="+o.Home, "XDG_CONFIG_HOME="+filepath.Join(o.Home, "config")),
+		Env: slices.Concat(os.Environ(), o.Env, []string{"HOME=" + o.Home, "XDG_CONFIG_HOME=" + filepath.Join(o.Home, "config")}),
 		Args: append([]string{
 			"server", "start-dev", "--ip", "127.0.0.1", "--port", strconv.Itoa(o.Port), "--log-level", "warn",
 			// The check asks a server of the vendor for newer versions.

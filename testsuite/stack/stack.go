@@ -45,6 +45,8 @@ type Options struct {
 	Settings map[string]string
 	// CloudArgs are further arguments of devcloud.
 	CloudArgs []string
+	// serverEnv is further environment of Temporal, devcloud and its Kubernetes.
+	serverEnv []string
 }
 
 // Stack is a running system.
@@ -124,7 +126,9 @@ func (s *Stack) startTemporal(ctx context.Context, frontendOnly bool) error {
 		s.UIURL = "http://127.0.0.1:" + strconv.Itoa(ui)
 		args = append(args, "--ui-ip", "127.0.0.1", "--ui-port", strconv.Itoa(ui))
 	}
-	o := devserver.Options{Program: s.tool("temporal"), Home: s.opts.Dir, Log: s.log("temporal"), Port: p, Args: args, FrontendOnly: frontendOnly}
+	o := devserver.Options{
+		Program: s.tool("temporal"), Home: s.opts.Dir, Log: s.log("temporal"), Port: p, Args: args, Env: s.opts.serverEnv, FrontendOnly: frontendOnly,
+	}
 	s.TemporalAddress = o.Address()
 	server, err := devserver.Start(ctx, o)
 	if err == nil {
@@ -165,7 +169,7 @@ func (s *Stack) startCloud(ctx context.Context) error {
 			"--data", filepath.Join(s.opts.Dir, "devcloud"), "--tools", filepath.Join(s.opts.Bin, "tools"),
 			"--aws-policy", filepath.Join(policies, "aws-iam-policy.json"), "--aws-node-policy", filepath.Join(policies, "aws-iam-node-policy.json"),
 		}, s.opts.CloudArgs...),
-		Grace: 20 * time.Second,
+		Env: append(os.Environ(), s.opts.serverEnv...), Grace: 20 * time.Second,
 	})
 	if err != nil {
 		return err

@@ -64,6 +64,8 @@ func Test(t testing.TB, o Options) *Stack {
 	if o.Dir == "" {
 		o.Dir = t.TempDir()
 	}
+	// Beside other systems, a server that uses one core takes a tenth less processor time. Ichor's own programs use all.
+	o.serverEnv = []string{"GOMAXPROCS=1"}
 	s, err := Start(t.Context(), o)
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -39,6 +39,7 @@ func toolEnv() []string {
 	return []string{
 		"PATH=" + os.Getenv("PATH"),
 		"HOME=/nonexistent",
+		"GOMAXPROCS=" + os.Getenv("GOMAXPROCS"),
 		// The heaps are mostly live caches: collecting at half the usual growth
 		// saves memory at little cost. The suites prefer speed.
 		"GOGC=" + cmp.Or(os.Getenv("GOGC"), "60"),
