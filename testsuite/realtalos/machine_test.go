@@ -132,17 +132,18 @@ func (v *virtual) boot(name string, userData []byte) error {
 		fmt.Sprintf("guestfwd=tcp:%s-cmd:%s nc %s", registryInside, filepath.Join(v.system, "debian", "usr", "bin", "busybox"),
 			strings.Replace(v.registry, ":", " ", 1)),
 	}, ",")
-	// Guards against other tenants of a processor cost an emulated one much; pti=on is what
-	// Talos demands. A kernel that is kept waiting would mistrust its clock.
+	// Mitigations, and the processor's features that are switched off, are slow to emulate. Talos demands pti=on and reads the first
+	// word about it; the kernel reads the last. A kernel that is kept waiting would mistrust its clock.
 	machine, err := proc.Start(proc.Spec{
 		Name: "qemu", Path: filepath.Join(v.system, "run"), Log: log, Grace: time.Second,
 		Args: []string{
 			"qemu-system-x86_64",
 			"-L", filepath.Join(v.system, "debian", "usr", "share", "qemu"), "-L", filepath.Join(v.system, "debian", "usr", "share", "seabios"),
-			"-machine", "q35", "-accel", "tcg,thread=multi,tb-size=1024", "-cpu", "max,la57=off,smap=off", "-smp", "2", "-m", "4096",
+			"-machine", "q35", "-accel", "tcg,thread=multi,tb-size=1024", "-smp", "2", "-m", "4096",
+			"-cpu", "max,la57=off,smap=off,erms=off,fsrm=off,fzrm=off,fsrs=off,fsrc=off",
 			"-nodefaults", "-display", "none", "-serial", "stdio",
 			"-kernel", filepath.Join(v.system, "kernel"), "-initrd", filepath.Join(v.system, "initramfs"),
-			"-append", "console=ttyS0 panic=10 slab_nomerge pti=on mitigations=off init_on_alloc=0 tsc=reliable consoleblank=0 printk.devkmsg=on " +
+			"-append", "console=ttyS0 panic=10 slab_nomerge pti=on nopti mitigations=off init_on_alloc=0 tsc=reliable consoleblank=0 printk.devkmsg=on " +
 				"net.ifnames=0 talos.platform=openstack talos.dashboard.disabled=1",
 			"-drive", "if=none,id=disk,format=raw,cache=unsafe,file=" + disk, "-device", "virtio-blk-pci,drive=disk",
 			"-blockdev", "driver=vvfat,node-name=drive,floppy=on,read-only=on,label=config-2,dir=" + drive, "-device", "virtio-blk-pci,drive=drive",
