@@ -14,13 +14,12 @@ kube_ldflags := -X $(kube_stamp).gitVersion=v$(kubernetes_version) \
 light := $(foreach module,k8s.io/kubernetes k8s.io/apiserver k8s.io/apiextensions-apiserver k8s.io/kube-aggregator \
 	go.temporal.io/server,-gcflags='$(module)/...=-l -dwarf=false')
 
-# build-tool MODULE PACKAGE [LDFLAGS]: a binary from the module tools/MODULE.
+# build-tool MODULE PACKAGE [LDFLAGS]: a binary from the module tools/MODULE. Unlike go build, go run keeps what it has linked in
+# the build cache, so another clone only copies it. install replaces a symbolic link, and does not write through it.
 define build-tool
 @mkdir -p $(TOOLBIN)
 @printf '%s\n' '  tool    $(@F)$(if $(wildcard $@),,: the first time takes minutes)'
-@if [[ -L $@ ]]; then rm $@; fi
-@GOWORK=off $(GO) build -C tools/$(1) $(VERBOSE) $(light) -ldflags '-s -w $(3)' -o $(CURDIR)/$@ $(2)
-@touch $@
+@GOWORK=off $(GO) run -C tools/$(1) $(VERBOSE) $(light) -ldflags '-s -w $(3)' -exec install $(2) $(abspath $@)
 endef
 
 ## ---------------------------------------------------------------- Temporal and Kubernetes

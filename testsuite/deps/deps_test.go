@@ -67,7 +67,7 @@ func built(t *testing.T, target string) []string {
 		target = "every-tool"
 	}
 	var modules []string
-	for _, m := range regexp.MustCompile(` build -C (\S+)`).FindAllStringSubmatch(dryRun(t, target), -1) {
+	for _, m := range regexp.MustCompile(` (?:build|run) -C (\S+)`).FindAllStringSubmatch(dryRun(t, target), -1) {
 		modules = append(modules, m[1])
 	}
 	slices.Sort(modules)
