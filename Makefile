@@ -80,7 +80,7 @@ fmt: $(TOOLBIN)/gofumpt ## Format the Go code
 ci: ## What continuous integration runs
 	.ci/run
 
-# For .ci/run: what its last suites need besides make tools.
+# For .ci/run: what its later suites need besides make tools.
 later-programs: $(REAL_TALOS) $(TOOLBIN)/etcdutl $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 
 clean: ## Remove everything that was built
