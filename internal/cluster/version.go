@@ -17,7 +17,11 @@ const highestNumber = 999_999_999
 // metadata and the suffixes of Talos' kubelet images ("-slim", "-fat") are left out, since they do not
 // count when versions are compared.
 func ParseVersion(s string) (Version, bool) {
-	s, _, _ = strings.Cut(strings.TrimPrefix(s, "v"), "+")
+	s = strings.TrimPrefix(s, "v")
+	if v, ok := parsePlain(s); ok {
+		return v, true
+	}
+	s, _, _ = strings.Cut(s, "+")
 	core, pre, isPre := strings.Cut(withoutFlavour(s), "-")
 	if strings.Count(core, ".") == 1 {
 		core += ".0"
@@ -30,6 +34,23 @@ func ParseVersion(s string) (Version, bool) {
 		return Version{}, false
 	}
 	return v, true
+}
+
+// parsePlain reads two or three numbers without allocating: a plan compares thousands of versions.
+func parsePlain(s string) (Version, bool) {
+	var parts [3]uint64
+	part, digits := 0, 0
+	for _, c := range []byte(s) {
+		switch {
+		case c == '.' && digits > 0 && part < 2:
+			part, digits = part+1, 0
+		case c >= '0' && c <= '9' && digits < 9 && (digits == 0 || parts[part] > 0):
+			parts[part], digits = 10*parts[part]+uint64(c-'0'), digits+1
+		default:
+			return Version{}, false
+		}
+	}
+	return Version{Major: parts[0], Minor: parts[1], Patch: parts[2]}, part > 0 && digits > 0
 }
 
 // ParseRelease reads a complete version with leading v, as specs and records have it.
