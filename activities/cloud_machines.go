@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -102,6 +103,7 @@ func (c *Cloud) userData(ctx context.Context, p cloud.Provider, account string, 
 	caps := p.Capabilities()
 	return newRenderer(c.Store, c.Configs, rec, bundle).render(ctx, UserDataRequest{
 		Role: m.Role, Group: m.Owner.Group, Machine: m.Name, First: caps.UserDataFirst, Gzip: caps.UserDataGzip,
+		Components: plan.NewMachineVersions(rec, m.Role),
 	})
 }
 

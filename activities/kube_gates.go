@@ -41,6 +41,8 @@ type WaitComponentInput struct {
 // WaitComponent returns when a component of a node runs a version and is ready.
 func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 	node := in.Target.Node.Name
+	// A node that has got a newer version in the meantime keeps it.
+	reached := func(runs string) bool { return tagOf(runs) == in.Version || plan.Newer(tagOf(runs), in.Version) }
 	return poll(ctx, "wait for "+in.Component+" of "+node, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		api, _, err := k.api(ctx, in.Ref)
 		if err != nil {
@@ -48,7 +50,7 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 		}
 		if in.Component == plan.ComponentKubelet {
 			o, missing, err := k.nodeReady(ctx, in.NodeWorkInput)
-			if err == nil && missing == "" && tagOf(o.Version) != in.Version {
+			if err == nil && missing == "" && !reached(o.Version) {
 				missing = fmt.Sprintf("it runs %s, wanted is %s", o.Version, in.Version)
 			}
 			return err == nil && missing == "", missing, err
@@ -61,7 +63,7 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 			return false, "it has no pod", nil
 		case err != nil:
 			return false, apiSilent, err
-		case tagOf(pod.Version) != in.Version:
+		case !reached(pod.Version):
 			return false, fmt.Sprintf("it runs %s, wanted is %s", pod.Version, in.Version), nil
 		case !pod.Ready:
 			return false, "its pod is not ready", nil

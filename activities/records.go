@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -122,6 +123,8 @@ type RecordChange struct {
 	Failure          string                `json:"failure,omitempty"`
 	Account          string                `json:"account,omitempty"` // added
 	Due              []string              `json:"due,omitempty"`     // added
+	// Ahead are versions that a control plane has. Older ones than the record knows are ignored.
+	Ahead cluster.Components `json:"ahead,omitzero"`
 	// Released is the name of a former image that was released. Holding is an image that is about to
 	// be used: it counts as a former one until a stage of an upgrade records it, so that it is
 	// released when the cluster is deleted before.
@@ -174,6 +177,7 @@ func apply(rec *cluster.Record, in RecordChange) error {
 	if in.Pinned != nil {
 		fill(&rec.Pinned, *in.Pinned)
 	}
+	rec.Ahead = plan.Ahead(*rec, in.Ahead)
 	if in.Endpoint != "" {
 		rec.Endpoint = in.Endpoint
 	}

@@ -19,13 +19,16 @@ type CommitStageInput struct {
 	Spec       cluster.Spec   `json:"spec"`
 	SpecDigest string         `json:"specDigest"`
 	Pinned     cluster.Pinned `json:"frozen"`
+	// UnusedTalos is the recorded version of Talos, if all nodes were seen to run none newer than that of the stage. Only then
+	// it gives way to an older one.
+	UnusedTalos string `json:"unusedTalos,omitempty"`
 }
 
 // CommitLeg records a stage, so that new machines get its versions, and returns the record. The
 // replaced images are recorded as former ones, so that they can be released. Safe to repeat.
 // Errors: Conflict when the name belongs to another cluster, when the cluster is not ready, or when
 // the record has another spec than From; Unsafe when the PKI bundle or the config contract would
-// change.
+// change, or a version would go down.
 func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.Record, error) {
 	defer heartbeat(ctx, "recording the stage")()
 	return r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
@@ -44,6 +47,9 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		if err := upgradeable(*rec); err != nil {
 			return false, err
 		}
+		if err := notOlder(*rec, in); err != nil {
+			return false, err
+		}
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
 		rec.Due = dueAfter(*rec, in.Spec)
@@ -52,6 +58,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
 		rec.FormerBackups = cluster.FormerBackups(*rec, in.Spec)
 		rec.Spec, rec.SpecDigest, rec.Pinned = in.Spec, in.SpecDigest, in.Pinned
+		rec.Ahead = plan.Ahead(*rec, cluster.Components{})
 		for _, had := range was.Images() {
 			if had.ImageID != "" && idOf(rec.Pinned, had.Image) == "" {
 				rec.Pinned = rec.Pinned.WithImageID(had.Image, had.ImageID)
@@ -60,6 +67,22 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		noteFormer(rec, was)
 		return true, nil
 	})
+}
+
+// notOlder returns an error (Unsafe) for a stage with an older version than the record has.
+func notOlder(rec cluster.Record, in CommitStageInput) error {
+	refuse := func(what, has, gets string) error {
+		return fault.New(fault.Unsafe, "record a stage of the upgrade",
+			"the record has %s %s, and %s is older; run: ichor cancel %s, then start the change again", what, has, gets, rec.Ref.Name)
+	}
+	has, gets := VersionsOf(rec.Pinned), VersionsOf(in.Pinned)
+	switch {
+	case plan.Newer(has.Kubernetes, gets.Kubernetes):
+		return refuse("Kubernetes", has.Kubernetes, gets.Kubernetes)
+	case plan.Newer(has.Talos, gets.Talos) && in.UnusedTalos != has.Talos:
+		return refuse("Talos", has.Talos, gets.Talos)
+	}
+	return nil
 }
 
 // Entries of a record's Due.

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -47,7 +48,7 @@ func (c *Completion) node(ctx context.Context, r *renderer, role cluster.Role, g
 	ctx, cancel := within(ctx, completionTimeout)
 	defer cancel()
 	return c.Nodes.Complete(ctx, r.bundle, address, func() (secrets.Value, error) {
-		whole, _, err := r.config(ctx, role, group, name, cluster.Components{})
+		whole, _, err := r.config(ctx, role, group, name, plan.NewMachineVersions(r.rec, role))
 		return whole, err
 	})
 }

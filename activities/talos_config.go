@@ -1,12 +1,14 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -33,7 +35,8 @@ type ApplyConfigResult struct {
 // no other one staged: at once if the node accepts it without a reboot, else staged for the next
 // boot. It updates the taints of the Node object, too. Unless the config is staged, it returns when
 // the node reports it. While the access of administrators is being removed, the node first tries a
-// config that needs no reboot, and keeps it only if this worker can still connect. Safe to repeat.
+// config that needs no reboot, and keeps it only if this worker can still connect. A component that is newer
+// on the node keeps its version, and the record learns the versions of a control plane before that does. Safe to repeat.
 // Errors: Invalid, naming the field, when the config cannot be rendered or the node refuses it;
 // Unsafe when the worker could not connect and the node restored its previous config.
 func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (ApplyConfigResult, error) {
@@ -48,18 +51,14 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 			return out, err
 		}
 	}
-	config, _, err := r.config(ctx, t.Role, t.Group, t.Node.Name, in.Components)
+	apply := configChange{control: a.Machines, bundle: bundle, node: t.Node, tries: len(r.rec.FormerAdmins) > 0}
+	if err := apply.render(ctx, r, t, in.Components); err != nil {
+		return out, err
+	}
+	settings, err := a.Configs.NodeSettings(apply.config)
 	if err != nil {
 		return out, err
 	}
-	if out.SHA256, err = a.Configs.Digest(config); err != nil {
-		return out, err
-	}
-	settings, err := a.Configs.NodeSettings(config)
-	if err != nil {
-		return out, err
-	}
-	apply := configChange{control: a.Machines, bundle: bundle, node: t.Node, config: config, tries: len(r.rec.FormerAdmins) > 0}
 	sent, tainted := false, false
 	err = poll(ctx, "apply the config of "+t.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		f, err := facts(ctx, a.Machines, bundle, t)
@@ -70,6 +69,10 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 			return false, "", fault.New(fault.Unsafe, "apply the config of "+t.Node.Name,
 				"the node waits for a config (maintenance mode): it has lost its state and must be replaced")
 		}
+		if err := apply.keepNewer(ctx, r, t, f); err != nil {
+			return false, "its versions cannot be kept", err
+		}
+		out.SHA256 = apply.sha256
 		if !tainted {
 			if err := a.taint(ctx, in, r.rec.Spec, f.Taints, settings.Taints); err != nil {
 				return false, "the taints of its Node object cannot be set", err
@@ -125,9 +128,49 @@ type configChange struct {
 	bundle  secrets.Value
 	node    cluster.NodeAddress
 	config  secrets.Value
+	sha256  string
+	// versions are those of the config that differ from the renderer's.
+	versions cluster.Components
 	// tries means that the node restores the previous config unless keep follows.
 	tries  bool
 	trials int
+}
+
+// render makes the config with some versions.
+func (g *configChange) render(ctx context.Context, r *renderer, t UpgradeTarget, versions cluster.Components) error {
+	config, _, err := r.config(ctx, t.Role, t.Group, t.Node.Name, versions)
+	if err != nil {
+		return err
+	}
+	sum, err := r.configs.Digest(config)
+	if err == nil {
+		g.config, g.sha256, g.versions = config, sum, versions
+	}
+	return err
+}
+
+// keepNewer puts the newer versions that a node has into the config. It records those that a control plane is about to get, so
+// that no later machine starts an older API server on what this one stores.
+func (g *configChange) keepNewer(ctx context.Context, r *renderer, t UpgradeTarget, f cluster.NodeFacts) error {
+	version := r.rec.Pinned.KubernetesVersion
+	if kept := plan.KeepNewer(g.versions, version, nodeOf(t, f).Components()); kept != g.versions {
+		if err := g.render(ctx, r, t, kept); err != nil {
+			return err
+		}
+	}
+	if t.Role != cluster.RoleControlPlane {
+		return nil
+	}
+	gets := cluster.Components{
+		APIServer: cmp.Or(g.versions.APIServer, version), ControllerManager: cmp.Or(g.versions.ControllerManager, version),
+		Scheduler: cmp.Or(g.versions.Scheduler, version),
+	}
+	_, err := (&Records{Store: r.store, Now: time.Now}).swap(ctx, r.rec.Ref, func(rec *cluster.Record) (bool, error) {
+		had := rec.Ahead
+		rec.Ahead = plan.Ahead(*rec, gets)
+		return rec.Ahead != had, nil
+	})
+	return err
 }
 
 // send sends the node the config, staged if it needs a reboot.

@@ -81,6 +81,7 @@ func TestApplyMachineConfigKeepsVersions(t *testing.T) {
 		NodeWorkInput: workOn(planes[0]),
 		Components: cluster.Components{
 			APIServer: "v1.99.1", ControllerManager: tagOf(n.facts.ControllerManager), Scheduler: tagOf(n.facts.Scheduler), Kubelet: "v1.98.0",
+			Proxy: "v1.98.0",
 		},
 	})
 	wantType(t, err, "")

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -251,6 +252,8 @@ type PinStageInput struct {
 	// Spec is the spec after the upgrade, To the versions after the stage.
 	Spec cluster.Spec  `json:"spec"`
 	To   plan.Versions `json:"to"`
+	// Record are the versions to record, if To is only for nodes that lag behind.
+	Record plan.Versions `json:"record,omitzero"`
 }
 
 // PinnedStage has the contents of the record after a stage.
@@ -258,6 +261,17 @@ type PinnedStage struct {
 	Spec       cluster.Spec   `json:"spec"`
 	SpecDigest string         `json:"specDigest"`
 	Pinned     cluster.Pinned `json:"frozen"`
+	// Record has these contents instead, if the fields above are only for nodes that lag behind.
+	Record *PinnedStage `json:"record,omitempty"`
+}
+
+// Recorded returns the part of a stage that is recorded.
+func (s *PinnedStage) Recorded() *PinnedStage { return cmp.Or(s.Record, s) }
+
+// ForNodes returns the part of a stage that nodes get.
+func (s PinnedStage) ForNodes() PinnedStage {
+	s.Record = nil
+	return s
 }
 
 // FreezeLeg returns the contents of the record after a stage: spec, versions, images and base
@@ -266,6 +280,18 @@ type PinnedStage struct {
 // for each role and group to check the patches. Safe to repeat. Errors: Invalid, naming the field.
 func (v *Versions) FreezeLeg(ctx context.Context, in PinStageInput) (PinnedStage, error) {
 	defer heartbeat(ctx, "pinning Talos "+in.To.Talos+", Kubernetes "+in.To.Kubernetes)()
+	out, err := v.pinStage(ctx, in)
+	if err != nil || in.Record == (plan.Versions{}) {
+		return out, err
+	}
+	in.To = in.Record
+	record, err := v.pinStage(ctx, in)
+	out.Record = &record
+	return out, err
+}
+
+// pinStage returns the spec, images and base configs for the versions in.To.
+func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (PinnedStage, error) {
 	var out PinnedStage
 	rec, bundle, err := open(ctx, v.Store, in.Ref)
 	if err != nil {

@@ -35,13 +35,17 @@ units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
 # Without AWS and Git, the worker of a first demo must refuse what needs them.
 test_noaws = $(call suite,-tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
 
-.PHONY: unit race
+.PHONY: unit race plans
 unit: $(RUNNER) $(DEMO_TOOLS) ## Unit, workflow, contract and replay tests
 	$(call suite,-parallel 4 $(units))
 	$(test_noaws)
 
 race: $(RUNNER) $(DEMO_TOOLS) ## The same under the race detector; needs a C compiler
 	$(call suite,-p 2 -parallel 2 -race $(units),CGO_ENABLED=1)
+
+CASES ?= 1000000
+plans: $(RUNNER) ## The property test of the upgrade planner, with CASES=1000000
+	$(call suite,-run '^TestMakePlanCarriedOut$$' ./internal/plan,RAPID_CHECKS=$(CASES))
 
 # The change is all that differs from BASE. PACKAGES names packages instead, also of whole systems. Each test binary is
 # stopped for PAUSE every few seconds.

@@ -183,20 +183,30 @@ var fleetRules = plan.VersionRules{
 		{Minor: "1.13", KubernetesFrom: "1.31.0", KubernetesBelow: "1.37.0", HostFrom: "1.11.0", HostBelow: "1.15.0"},
 		{Minor: "1.14", KubernetesFrom: "1.32.0", KubernetesBelow: "1.38.0", HostFrom: "1.12.0", HostBelow: "1.16.0"},
 	},
-	TalosReleases: []string{"v1.12.8", "v1.13.9", "v1.14.1"}, KubernetesMax: "1.37",
+	TalosReleases: []string{"v1.12.8", "v1.13.9", "v1.14.1"}, KubernetesReleases: []string{"v1.35.4"}, KubernetesMax: "1.37",
 }
 
 func (f *fakeFleet) FreezeLeg(_ context.Context, in activities.PinStageInput) (activities.PinnedStage, error) {
-	in.Spec.Talos.Version, in.Spec.Kubernetes.Version = in.To.Talos, in.To.Kubernetes
-	return activities.PinnedStage{Spec: in.Spec, SpecDigest: fakeDigest(in.Spec), Pinned: cluster.Pinned{
-		TalosVersion: in.To.Talos, Schematic: in.To.Schematic, KubernetesVersion: in.To.Kubernetes, Image: "img-" + in.To.Talos,
-		InstallerImage: "installer:" + in.To.Talos,
-	}}, nil
+	pin := func(to plan.Versions) *activities.PinnedStage {
+		in.Spec.Talos.Version, in.Spec.Kubernetes.Version = to.Talos, to.Kubernetes
+		return &activities.PinnedStage{Spec: in.Spec, SpecDigest: fakeDigest(in.Spec), Pinned: cluster.Pinned{
+			TalosVersion: to.Talos, Schematic: to.Schematic, KubernetesVersion: to.Kubernetes, Image: "img-" + to.Talos, InstallerImage: "installer:" + to.Talos,
+		}}
+	}
+	out := pin(in.To)
+	if in.Record != (plan.Versions{}) {
+		out.Record = pin(in.Record)
+	}
+	return *out, nil
 }
 
 func (f *fakeFleet) CommitLeg(_ context.Context, in activities.CommitStageInput) (cluster.Record, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if has := f.record.Pinned; plan.Newer(has.KubernetesVersion, in.Pinned.KubernetesVersion) ||
+		plan.Newer(has.TalosVersion, in.Pinned.TalosVersion) && in.UnusedTalos != has.TalosVersion {
+		return f.record, fault.New(fault.Unsafe, "record a stage", "it is older")
+	}
 	if f.record.Pinned.Image != in.Pinned.Image {
 		f.record.Former = []cluster.FormerImage{{Image: f.record.Pinned.Image}}
 	}
@@ -227,6 +237,7 @@ func (f *fakeFleet) UpdateRecord(_ context.Context, in activities.RecordChange) 
 	defer f.mu.Unlock()
 	f.record.Former = slices.DeleteFunc(f.record.Former, func(o cluster.FormerImage) bool { return o.Image == in.Released })
 	f.record.GroupWorkflows = append(slices.Clone(f.record.GroupWorkflows), in.GroupWorkflows...)
+	f.record.Ahead = plan.Ahead(f.record, in.Ahead)
 	return f.record, nil
 }
 

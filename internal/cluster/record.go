@@ -31,6 +31,9 @@ type Record struct {
 	SpecDigest string `json:"specDigest"`
 	// Pinned holds what was resolved once, at creation.
 	Pinned Pinned `json:"frozen"`
+	// Ahead are the newest versions of API server, controller manager and scheduler that a control plane may have run, where
+	// they are newer than the pinned one: an upgrade records that after the last control plane. New control planes get them.
+	Ahead Components `json:"ahead,omitzero"`
 	// Endpoint is the URL of the Kubernetes API, https://host:6443.
 	Endpoint string `json:"endpoint,omitempty"`
 	// BootstrapMachine is the id of the one machine on which etcd was, or is

@@ -52,7 +52,7 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 			return
 		case have == "":
 			d.What = fmt.Sprintf("%s has no known version, and is to have %s", what, want)
-		case newer(have, want):
+		case Newer(have, want):
 			d.Remedy = fmt.Sprintf("nothing is downgraded; bring all nodes to it with: ichor upgrade %s --%s %s", name, flag, have)
 		}
 		out = append(out, d)

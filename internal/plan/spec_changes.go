@@ -52,9 +52,9 @@ func ChangedFields(was, want cluster.Spec, sizes map[string]int) []FieldChange {
 	for _, d := range compareSpecs(was, want) {
 		c := FieldChange{SettingChange: d.SettingChange, Effect: d.rule.effect, Note: d.rule.note}
 		switch {
-		case d.key == "talos.version" && newer(d.From, d.To):
+		case d.key == "talos.version" && Newer(d.From, d.To):
 			c.Effect, c.Note = EffectRefused, NeverDowngraded
-		case d.key == "kubernetes.version" && newer(d.From, d.To):
+		case d.key == "kubernetes.version" && Newer(d.From, d.To):
 			c.Effect, c.Note = EffectRefused, kubernetesStays
 		case d.key == "secrets":
 			c.Effect, c.Note = secretsEffect(was.Secrets, want.Secrets)

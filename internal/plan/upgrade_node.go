@@ -115,7 +115,7 @@ func LowestVersions(nodes []UpgradeNode, want string) Versions {
 	var v Versions
 	schematics := []string{}
 	lower := func(have *string, version string) {
-		if r, ok := cluster.ParseVersion(version); ok && (*have == "" || newer(*have, version)) {
+		if r, ok := cluster.ParseVersion(version); ok && (*have == "" || Newer(*have, version)) {
 			*have = "v" + r.String()
 		}
 	}

@@ -27,7 +27,7 @@ func newGrid(from, to Versions, rules VersionRules) versionGrid {
 		b, _ := cluster.ParseVersion(to.Talos)
 		for m := a.Minor; a.Major == b.Major && m < b.Minor; m++ {
 			v := latest(rules.TalosReleases, minorLine{a.Major, m})
-			if _, known := rules.rule(v); known && newer(v, from.Talos) {
+			if _, known := rules.rule(v); known && Newer(v, from.Talos) {
 				g.talos = append(g.talos, v)
 			}
 		}

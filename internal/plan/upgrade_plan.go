@@ -34,16 +34,18 @@ type StagePlan struct {
 // which count where no node answers. The plan is empty when the wanted state is reached. Stages that no
 // node needs are left out, except the last one of Kubernetes while the record has an older version: it
 // also applies the bootstrap manifests. Workers whose machines are replaced are in earlier stages only if
-// their kubelets have to follow.
+// their kubelets have to follow. No stage records an older version than from has, except a wanted Talos.
 func PlanUpgrade(from, to Versions, nodes []UpgradeNode, configChanged bool, rules VersionRules, s UpgradeStrategy) UpgradePlan {
 	final := cmp.Or(to.Kubernetes, from.Kubernetes)
 	at := currentVersions(from, to, StageNodes(Stage{}, nodes, final))
+	asked := to
 	to = withDefaults(at, to)
 	stages, refusals := PlanStages(at, to, configChanged, rules)
 	if len(refusals) == 0 {
 		stages = withMachines(withManifests(stages, from.Kubernetes, to), to, nodes)
+		stages = withRecord(stages, from, withDefaults(from, asked), nodes, rules)
 	}
-	p := UpgradePlan{Refusals: slices.Concat(refusals, nodeRefusals(nodes, at, to))}
+	p := UpgradePlan{Refusals: slices.Concat(refusals, recordRefusals(from, at, asked), nodeRefusals(nodes, at, to))}
 	touched := map[string]bool{}
 	then := slices.Clone(nodes) // as the stages before leave them
 	for _, stage := range stages {
@@ -89,7 +91,7 @@ func currentVersions(from, to Versions, nodes []UpgradeNode) Versions {
 // withManifests adds a stage for Kubernetes, before that of machine configs, when all nodes run the
 // wanted version and the record does not have it yet: the bootstrap manifests may be missing.
 func withManifests(stages []Stage, record string, to Versions) []Stage {
-	if !newer(to.Kubernetes, record) || slices.ContainsFunc(stages, func(l Stage) bool { return l.Kind == StageKubernetes }) {
+	if !Newer(to.Kubernetes, record) || slices.ContainsFunc(stages, func(l Stage) bool { return l.Kind == StageKubernetes }) {
 		return stages
 	}
 	before := to
@@ -131,7 +133,7 @@ func nodeRefusals(nodes []UpgradeNode, at, to Versions) []Refusal {
 		if _, ok := cluster.ParseVersion(n.Talos); !ok && to.Talos != "" {
 			add(n, RefusedUnknown, "its version of Talos is not known (%q)", n.Talos)
 		}
-		if newer(n.Talos, to.Talos) && !newer(at.Talos, to.Talos) {
+		if Newer(n.Talos, to.Talos) && !Newer(at.Talos, to.Talos) {
 			add(n, RefusedDowngrade, "it runs Talos %s and %s is older: %s", n.Talos, to.Talos, NeverDowngraded)
 		}
 		var unknown, ahead []string
@@ -140,7 +142,7 @@ func nodeRefusals(nodes []UpgradeNode, at, to Versions) []Refusal {
 			if _, ok := cluster.ParseVersion(v); !ok && to.Kubernetes != "" {
 				unknown = append(unknown, name)
 			}
-			if newer(v, to.Kubernetes) && !newer(at.Kubernetes, to.Kubernetes) {
+			if Newer(v, to.Kubernetes) && !Newer(at.Kubernetes, to.Kubernetes) {
 				ahead = append(ahead, name+" "+v)
 			}
 		}
@@ -148,7 +150,8 @@ func nodeRefusals(nodes []UpgradeNode, at, to Versions) []Refusal {
 			add(n, RefusedUnknown, "its versions of %s are not known", strings.Join(unknown, ", "))
 		}
 		if len(ahead) > 0 {
-			add(n, RefusedDowngrade, "it runs %s and %s is older: never downgraded", strings.Join(ahead, ", "), to.Kubernetes)
+			add(n, RefusedDowngrade, "it runs %s and %s is older: never downgraded; ask for the version that it runs, by --kubernetes or in the file",
+				strings.Join(ahead, ", "), to.Kubernetes)
 		}
 	}
 	return out

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -187,5 +188,38 @@ func TestRounds(t *testing.T) {
 		if got != want {
 			t.Fatalf("took %d rounds, %d were told", got, want)
 		}
+	})
+}
+
+// fleets draws nodes in mixed states at or between two states.
+func fleets(from, to Versions) *rapid.Generator[[]UpgradeNode] {
+	return rapid.Custom(func(t *rapid.T) []UpgradeNode {
+		pick := func(a, b, label string) string { return rapid.SampledFrom([]string{a, b}).Draw(t, label) }
+		var out []UpgradeNode
+		add := func(group string, role cluster.Role, n int) {
+			for i := range n {
+				u := UpgradeNode{
+					Machine: fmt.Sprintf("m-%s-%d", group, i), Name: fmt.Sprintf("demo-%s-%d", group, i), Group: group, Role: role,
+					Talos: pick(from.Talos, to.Talos, "talos"), Schematic: pick(from.Schematic, to.Schematic, "schematic"),
+					Kubelet:      pick(from.Kubernetes, to.Kubernetes, "kubelet"),
+					ConfigSHA256: pick("a", "b", "have"), WantSHA256: "b", Ready: true, NodeReady: true,
+					Former: role == cluster.RoleWorker && rapid.Bool().Draw(t, "former"),
+				}
+				if role == cluster.RoleControlPlane {
+					u.APIServer = pick(from.Kubernetes, to.Kubernetes, "apiserver")
+					u.ControllerManager = pick(from.Kubernetes, to.Kubernetes, "controller-manager")
+					u.Scheduler = pick(from.Kubernetes, to.Kubernetes, "scheduler")
+				}
+				out = append(out, u)
+			}
+		}
+		add("cp", cluster.RoleControlPlane, rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "planes"))
+		if rapid.Bool().Draw(t, "led") {
+			out[rapid.IntRange(0, len(out)-1).Draw(t, "leader")].Leader = true
+		}
+		for i := range rapid.IntRange(0, 3).Draw(t, "groups") {
+			add(fmt.Sprintf("g%d", i), cluster.RoleWorker, rapid.IntRange(1, 6).Draw(t, "size"))
+		}
+		return out
 	})
 }

@@ -22,19 +22,22 @@ const (
 // in a supported state after it.
 type Stage struct {
 	Kind StageKind `json:"kind"`
-	// From and To are what the cluster runs before and after.
+	// From and To are what the oldest nodes run before and after. Newer ones stay as they are.
 	From Versions `json:"from"`
 	To   Versions `json:"to"`
+	// Record is what the record has after it, and so what new machines get, if that differs from To.
+	Record Versions `json:"record,omitzero"`
 	// Reason says why the stage is needed, or why it comes in this order.
 	Reason string `json:"reason,omitempty"`
 }
 
 // NeverDowngraded is why an older version is refused, and what to do instead.
-const NeverDowngraded = "never downgraded automatically; ichor rollback NAME NODE boots the other slot of a node"
+const NeverDowngraded = "never downgraded automatically; ichor rollback NAME NODE boots the other slot of a node, and when no node runs the newer one, " +
+	"ichor upgrade NAME --talos VERSION records the older"
 
 // kubernetesStays is why an older version of Kubernetes is refused, and what to do instead.
-const kubernetesStays = "Kubernetes is never downgraded, since an older one may not read the objects that a newer one stored; upgrade to a newer patch, " +
-	"or restore a snapshot of etcd"
+const kubernetesStays = "Kubernetes is never downgraded, since an older one may not read the objects that a newer one stored; keep the version, " +
+	"or upgrade to a newer one"
 
 // PlanStages returns the stages that lead from the running versions to the wanted ones. After each
 // of them Talos supports the Kubernetes that runs: Kubernetes goes up one minor at a time, Talos in as

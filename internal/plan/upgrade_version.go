@@ -69,8 +69,8 @@ func older(version, want string) bool {
 	return !ok || c < 0
 }
 
-// newer reports whether version is above want. It is false for a version that cannot be read.
-func newer(version, want string) bool {
+// Newer reports whether version is above want. It is false for a version that cannot be read.
+func Newer(version, want string) bool {
 	c, ok := CompareVersions(version, want)
 	return ok && c > 0
 }

@@ -24,10 +24,13 @@ type talosUpgrade struct {
 	want  plan.Versions
 }
 
-// talos installs another version or schematic, unless an earlier attempt has done that.
+// talos installs another version or schematic, unless an earlier attempt has done that, or the node has got a newer one.
 func (n *nodeUpgrade) talos(ctx workflow.Context) error {
 	pinned := n.in.Stage.Pinned.ForGroup(n.in.Target.Group)
 	t := talosUpgrade{nodeUpgrade: n, image: pinned.InstallerImage, want: activities.VersionsOf(pinned)}
+	if t.ahead(ctx, n.in.Seen) {
+		t.want = plan.Versions{Talos: n.in.Seen.Talos, Schematic: runsSchematic(n.in.Seen)}
+	}
 	boot := func(ctx workflow.Context) error { return t.waitFor(ctx, true, t.want) }
 	if !t.wanted(n.in.Seen) {
 		var err error
@@ -46,6 +49,11 @@ func (n *nodeUpgrade) talos(ctx workflow.Context) error {
 
 func (t talosUpgrade) wanted(n plan.UpgradeNode) bool {
 	return n.Talos == t.want.Talos && runsSchematic(n) == t.want.Schematic
+}
+
+// ahead reports whether a node runs a newer Talos than the work would install.
+func (t talosUpgrade) ahead(ctx workflow.Context, n plan.UpgradeNode) bool {
+	return plan.Newer(n.Talos, t.want.Talos) && neverDown(ctx)
 }
 
 // prepare does all that can be cancelled, and returns the function that boots the new system.
@@ -95,7 +103,7 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 		if found.Version != "" && found.Version != t.want.Talos {
 			send = t.bootOtherSlot
 		}
-		if err := t.restart(ctx, send, plan.Versions{}); err != nil || t.wanted(t.booted) {
+		if err := t.restart(ctx, send, plan.Versions{}); err != nil || t.wanted(t.booted) || t.ahead(ctx, t.booted) {
 			return err
 		}
 		t.in.Seen.BootID = t.booted.BootID

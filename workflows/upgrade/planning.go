@@ -100,10 +100,12 @@ func (p *planner) unreachableNodes() string {
 
 // makePlan decides which stages are needed, or refuses the upgrade.
 func (p *planner) makePlan(ctx workflow.Context) error {
-	to := activities.VersionsOf(p.resolved.Pinned)
+	from, to := activities.VersionsOf(p.resolved.Record.Pinned), activities.VersionsOf(p.resolved.Pinned)
+	if plan.Newer(from.Kubernetes, to.Kubernetes) && !neverDown(ctx) {
+		from.Kubernetes = to.Kubernetes // older runs were refused only by what nodes run
+	}
 	p.stagesDone = 0
-	p.plan = plan.PlanUpgrade(activities.VersionsOf(p.resolved.Record.Pinned), to, p.observed, p.resolved.ConfigChanged || p.drifted(to), p.resolved.Rules,
-		p.in.Strategy)
+	p.plan = plan.PlanUpgrade(from, to, p.observed, p.resolved.ConfigChanged || p.drifted(to), p.resolved.Rules, p.in.Strategy)
 	p.plan.Changes = p.state.Changes
 	for i := range p.plan.Stages {
 		p.plan.Stages[i].Nodes = slices.DeleteFunc(p.plan.Stages[i].Nodes, func(n plan.RolloutNode) bool { return slices.Contains(p.state.Skipped, n.Machine) })

@@ -169,27 +169,11 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 		}
 		r.start(ctx, n, api.NodeUpgradeInput{
 			Ref: r.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.controlPlanes(),
-			Strategy: r.in.Strategy, Components: componentVersions(n.observed, work), CloudContext: r.CloudContext, Roll: cluster.LifecycleID(r.Ref().Name),
+			Strategy: r.in.Strategy, CloudContext: r.CloudContext, Roll: cluster.LifecycleID(r.Ref().Name),
+			Components: plan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion),
 		})
 	}
 	return nil
-}
-
-// componentVersions are the versions that a control plane keeps while one component after the other
-// is upgraded.
-func componentVersions(n plan.UpgradeNode, work api.NodeWork) cluster.Components {
-	if n.Role != cluster.RoleControlPlane {
-		return cluster.Components{}
-	}
-	switch work {
-	case api.WorkAPIServer:
-		return cluster.Components{ControllerManager: n.ControllerManager, Scheduler: n.Scheduler, Proxy: n.Kubelet, Kubelet: n.Kubelet}
-	case api.WorkControllerManager:
-		return cluster.Components{Scheduler: n.Scheduler, Proxy: n.Kubelet, Kubelet: n.Kubelet}
-	case api.WorkScheduler:
-		return cluster.Components{Proxy: n.Kubelet, Kubelet: n.Kubelet}
-	}
-	return cluster.Components{}
 }
 
 func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgradeInput) {

@@ -72,13 +72,13 @@ func (s *stages) awaitStart(ctx workflow.Context, stage plan.Stage) error {
 // talosStage changes the image of new machines first, so that nodes added by the autoscaler are up
 // to date.
 func (s *stages) talosStage(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage) error {
-	if err := s.newImage(ctx, &want); err != nil {
+	if err := s.newImage(ctx, want.Recorded()); err != nil {
 		return err
 	}
-	if err := s.commit(ctx, want); err != nil {
+	if err := s.commit(ctx, *want.Recorded()); err != nil {
 		return err
 	}
-	if err := s.rollout.run(ctx, stage, want, api.WorkTalos); err != nil {
+	if err := s.rollout.run(ctx, stage, want.ForNodes(), api.WorkTalos); err != nil {
 		return err
 	}
 	return s.releaseFormer(ctx)
@@ -88,11 +88,11 @@ func (s *stages) talosStage(ctx workflow.Context, stage plan.Stage, want activit
 // component is newer than an API server that it uses. The kubelets and the config of new machines
 // follow.
 func (s *stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage) error {
-	if err := s.pullImages(ctx, want); err != nil {
+	if err := s.pullImages(ctx, want.ForNodes()); err != nil {
 		return err
 	}
 	for _, work := range []api.NodeWork{api.WorkAPIServer, api.WorkControllerManager, api.WorkScheduler} {
-		if err := s.rollout.run(ctx, stage, want, work); err != nil {
+		if err := s.rollout.run(ctx, stage, want.ForNodes(), work); err != nil {
 			return err
 		}
 	}
@@ -101,19 +101,21 @@ func (s *stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want ac
 
 // configStage records the configs for new machines first, and then changes the nodes.
 func (s *stages) configStage(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage, work api.NodeWork) error {
-	if err := s.commitAndApply(ctx, &want); err != nil {
+	if err := s.commitAndApply(ctx, want.Recorded()); err != nil {
 		return err
 	}
-	return s.rollout.run(ctx, stage, want, work)
+	return s.rollout.run(ctx, stage, want.ForNodes(), work)
 }
 
-// commitAndApply records a stage that keeps the image, and applies its manifests.
+// commitAndApply records a stage that installs no Talos, and applies its manifests.
 func (s *stages) commitAndApply(ctx workflow.Context, want *activities.PinnedStage) error {
 	for _, f := range s.resolved.Record.Pinned.Images() {
 		want.Pinned = want.Pinned.WithImageID(f.Image, f.ImageID)
 	}
 	mayNeedImage := s.restoresGroup() || len(plan.ReplacedGroups(s.Spec, s.resolved.Spec)) > 0
-	if mayNeedImage && slices.ContainsFunc(want.Pinned.Images(), func(f cluster.Pinned) bool { return f.ImageID == "" }) {
+	// The record gets another Talos without a stage for it if all nodes have that already.
+	other := want.Pinned.Image != s.resolved.Record.Pinned.Image
+	if slices.ContainsFunc(want.Pinned.Images(), func(f cluster.Pinned) bool { return f.ImageID == "" }) && (mayNeedImage || other && neverDown(ctx)) {
 		if err := s.newImage(ctx, want); err != nil {
 			return err
 		}
@@ -127,7 +129,7 @@ func (s *stages) commitAndApply(ctx workflow.Context, want *activities.PinnedSta
 
 func (s *stages) resolveStage(ctx workflow.Context, stage plan.Stage) (activities.PinnedStage, error) {
 	return runbook.Call(ctx, &s.Caller, s.Short("render configs for "+describeStage(stage)), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: s.Ref(), Spec: s.stageSpec(stage), To: stage.To})
+		activities.PinStageInput{Ref: s.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record})
 }
 
 // stageSpec is the spec during a stage. Config changes that do not come from versions have a stage
@@ -137,9 +139,9 @@ func (s *stages) stageSpec(stage plan.Stage) cluster.Spec {
 	if !own || stage.Kind == plan.StageConfig || stage.Kind == plan.StageMachines {
 		return s.withCurrentGroups(s.resolved.Spec)
 	}
-	spec := s.Spec
-	spec.Talos.Version, spec.Kubernetes.Version = stage.To.Talos, stage.To.Kubernetes
-	if stage.To.Schematic == s.resolved.Pinned.Schematic {
+	spec, to := s.Spec, stage.Recorded()
+	spec.Talos.Version, spec.Kubernetes.Version = to.Talos, to.Kubernetes
+	if to.Schematic == s.resolved.Pinned.Schematic {
 		spec.Talos.Schematic, spec.Talos.Extensions = s.resolved.Spec.Talos.Schematic, s.resolved.Spec.Talos.Extensions
 	}
 	return spec
@@ -190,7 +192,10 @@ func (s *stages) newImage(ctx workflow.Context, want *activities.PinnedStage) er
 func (s *stages) commit(ctx workflow.Context, want activities.PinnedStage) error {
 	rec, err := runbook.Call(ctx, &s.Caller, s.conflictIsFinal("record "+want.Pinned.TalosVersion+", Kubernetes "+want.Pinned.KubernetesVersion),
 		runbook.ARecords.CommitLeg,
-		activities.CommitStageInput{Ref: s.Ref(), From: s.resolved.Record.SpecDigest, Spec: want.Spec, SpecDigest: want.SpecDigest, Pinned: want.Pinned})
+		activities.CommitStageInput{
+			Ref: s.Ref(), From: s.resolved.Record.SpecDigest, Spec: want.Spec, SpecDigest: want.SpecDigest, Pinned: want.Pinned,
+			UnusedTalos: s.unusedTalos(want.Pinned.TalosVersion),
+		})
 	if err != nil {
 		return err
 	}

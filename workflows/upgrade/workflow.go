@@ -128,6 +128,9 @@ func (r *run) iterate(ctx workflow.Context) (bool, error) {
 		return false, runbook.Fail(fault.Conflict, "still outdated after %d attempts: %s", maxIterations, r.reporter.outdatedText())
 	}
 	r.state.Rounds++
+	if err := r.recordAhead(ctx); err != nil {
+		return false, err
+	}
 	if step := r.settings.opening(ctx); step != "" {
 		if err := r.Step(ctx, step, r.settings.openNetwork); err != nil {
 			return false, err
