@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -24,8 +25,14 @@ func TestVersionRules(t *testing.T) {
 	if got.KubernetesMax != "1.37" {
 		t.Errorf("highest Kubernetes: %s", got.KubernetesMax)
 	}
-	if n := len(got.KubernetesReleases); n == 0 || got.KubernetesReleases[n-1] != "v1.37.0" || got.KubernetesReleases[0] != "v1.19.0" {
+	if n := len(got.KubernetesReleases); n == 0 || got.KubernetesReleases[n-1] != "v1.37.4" || got.KubernetesReleases[0] != "v1.19.0" {
 		t.Errorf("Kubernetes releases: %v", got.KubernetesReleases)
+	}
+	// Every minor that can be on the way has a patch, also one that comes with a newer machinery.
+	for _, release := range got.KubernetesReleases {
+		if !plan.Newer(got.Talos[0].KubernetesFrom, release) && strings.HasSuffix(release, ".0") {
+			t.Errorf("kubernetesPatches lacks the newest patch of %s", release)
+		}
 	}
 	if diff := cmp.Diff([]string{"v1.13.5"}, got.TalosReleases); diff != "" {
 		t.Error(diff)
