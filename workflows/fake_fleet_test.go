@@ -190,7 +190,8 @@ func (f *fakeFleet) FreezeLeg(_ context.Context, in activities.PinStageInput) (a
 	pin := func(to plan.Versions) *activities.PinnedStage {
 		in.Spec.Talos.Version, in.Spec.Kubernetes.Version = to.Talos, to.Kubernetes
 		return &activities.PinnedStage{Spec: in.Spec, SpecDigest: fakeDigest(in.Spec), Pinned: cluster.Pinned{
-			TalosVersion: to.Talos, Schematic: to.Schematic, KubernetesVersion: to.Kubernetes, Image: "img-" + to.Talos, InstallerImage: "installer:" + to.Talos,
+			TalosVersion: to.Talos, Schematic: to.Schematic, KubernetesVersion: to.Kubernetes, Image: "img-" + to.Talos,
+			InstallerImage: "installer:" + to.Talos,
 		}}
 	}
 	out := pin(in.To)

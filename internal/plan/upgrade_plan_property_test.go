@@ -161,8 +161,11 @@ func (f *fleet) commit(v, goal Versions) {
 func (f *fleet) set(i int, next UpgradeNode) {
 	was := f.nodes[i]
 	for _, v := range [][2]string{
-		{was.Talos, next.Talos}, {was.Kubelet, next.Kubelet},
-		{was.APIServer, next.APIServer}, {was.ControllerManager, next.ControllerManager}, {was.Scheduler, next.Scheduler},
+		{was.Talos, next.Talos},
+		{was.Kubelet, next.Kubelet},
+		{was.APIServer, next.APIServer},
+		{was.ControllerManager, next.ControllerManager},
+		{was.Scheduler, next.Scheduler},
 	} {
 		if f.below(v[1], v[0]) {
 			f.t.Fatalf("%s goes down from %s to %s:\n%+v\n%+v", was.Name, v[0], v[1], was, next)
@@ -308,7 +311,8 @@ func (f *fleet) upgrade() bool {
 	}
 	if len(p.Refusals) > 0 {
 		ahead := f.below(a.goal.Kubernetes, f.rec.Pinned.KubernetesVersion) || slices.ContainsFunc(f.nodes, func(n UpgradeNode) bool {
-			return f.below(a.goal.Talos, n.Talos) || slices.ContainsFunc(Components(n.Role), func(c string) bool { return f.below(a.goal.Kubernetes, n.component(c)) })
+			return f.below(a.goal.Talos, n.Talos) ||
+				slices.ContainsFunc(Components(n.Role), func(c string) bool { return f.below(a.goal.Kubernetes, n.component(c)) })
 		})
 		if !ahead && f.tidy {
 			f.t.Fatalf("%v is refused, and nothing has to go down for it: %v", a.goal, p.Refusals)

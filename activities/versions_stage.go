@@ -1,0 +1,203 @@
+package activities
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// PinStageInput names a stage of an upgrade.
+type PinStageInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Spec is the spec after the upgrade, To the versions after the stage.
+	Spec cluster.Spec  `json:"spec"`
+	To   plan.Versions `json:"to"`
+	// Record are the versions to record, if To is only for nodes that lag behind.
+	Record plan.Versions `json:"record,omitzero"`
+}
+
+// PinnedStage has the contents of the record after a stage.
+type PinnedStage struct {
+	Spec       cluster.Spec   `json:"spec"`
+	SpecDigest string         `json:"specDigest"`
+	Pinned     cluster.Pinned `json:"frozen"`
+	// Record has these contents instead, if the fields above are only for nodes that lag behind.
+	Record *PinnedStage `json:"record,omitempty"`
+}
+
+// Recorded returns the part of a stage that is recorded.
+func (s *PinnedStage) Recorded() *PinnedStage { return cmp.Or(s.Record, s) }
+
+// ForNodes returns the part of a stage that nodes get.
+func (s PinnedStage) ForNodes() PinnedStage {
+	s.Record = nil
+	return s
+}
+
+// FreezeLeg returns the contents of the record after a stage: spec, versions, images and base
+// configs, which it stores. A stage before the last one has the current spec with other versions;
+// all other changes come with the last versions, for which they were written. It renders a config
+// for each role and group to check the patches. Safe to repeat. Errors: Invalid, naming the field.
+func (v *Versions) FreezeLeg(ctx context.Context, in PinStageInput) (PinnedStage, error) {
+	defer heartbeat(ctx, "pinning Talos "+in.To.Talos+", Kubernetes "+in.To.Kubernetes)()
+	out, err := v.pinStage(ctx, in)
+	if err != nil || in.Record == (plan.Versions{}) {
+		return out, err
+	}
+	in.To = in.Record
+	record, err := v.pinStage(ctx, in)
+	out.Record = &record
+	return out, err
+}
+
+// pinStage returns the spec, images and base configs for the versions in.To.
+func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (PinnedStage, error) {
+	var out PinnedStage
+	rec, bundle, err := open(ctx, v.Store, in.Ref)
+	if err != nil {
+		return out, err
+	}
+	p, _, err := v.Clouds.Open(ctx, in.Spec.Cloud)
+	if err != nil {
+		return out, err
+	}
+	final, err := v.pin(ctx, rec, in.Spec, p)
+	if err != nil {
+		return out, err
+	}
+	spec := in.Spec
+	if to := VersionsOf(final); to != in.To {
+		spec = stageSpec(rec, in.Spec, final, in.To)
+	}
+	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: in.Ref.Name}, Spec: spec}.Normalise()
+	out.Spec, out.SpecDigest = c.Spec, c.Digest()
+	if out.Pinned, err = v.pin(ctx, rec, out.Spec, p); err != nil {
+		return PinnedStage{}, err
+	}
+	if got := VersionsOf(out.Pinned); got != in.To {
+		return PinnedStage{},
+			fault.New(fault.Internal, "pin the versions of a stage", "it would give Talos %s with schematic %s and Kubernetes %s instead of %s, %s and %s",
+				got.Talos, shortID(got.Schematic), got.Kubernetes, in.To.Talos, shortID(in.To.Schematic), in.To.Kubernetes)
+	}
+	view := rec
+	view.Spec, view.SpecDigest, view.Pinned, view.FormerAdmins = out.Spec, out.SpecDigest, out.Pinned, formerAdmins(rec, out.Spec)
+	if len(out.Pinned.BaseConfig) == 0 {
+		if out.Pinned.BaseConfig, err = v.rebase(ctx, rec, view); err != nil {
+			return PinnedStage{}, err
+		}
+		view.Pinned = out.Pinned
+	}
+	if err := v.tryConfigs(ctx, newRenderer(v.Store, v.Configs, view, bundle)); err != nil {
+		return PinnedStage{}, err
+	}
+	return out, nil
+}
+
+// VersionsOf are the versions that a cluster is pinned to.
+func VersionsOf(f cluster.Pinned) plan.Versions {
+	return plan.Versions{Talos: f.TalosVersion, Schematic: f.Schematic, Kubernetes: f.KubernetesVersion}
+}
+
+// stageSpec returns the recorded spec with the versions of an intermediate stage, and with the wanted credentials.
+func stageSpec(rec cluster.Record, want cluster.Spec, final cluster.Pinned, to plan.Versions) cluster.Spec {
+	spec := rec.Spec
+	spec.Cloud = want.Cloud
+	spec.Talos.Version, spec.Kubernetes.Version = to.Talos, to.Kubernetes
+	switch to.Schematic {
+	case rec.Pinned.Schematic: // as in the recorded spec
+	case final.Schematic:
+		spec.Talos.Schematic, spec.Talos.Extensions = want.Talos.Schematic, slices.Clone(want.Talos.Extensions)
+	default:
+		spec.Talos.Schematic, spec.Talos.Extensions = to.Schematic, nil
+	}
+	return spec
+}
+
+// rebase stores the base config of each role with the versions of view. The name depends on the
+// versions, so that a repeated call finds the same object.
+func (v *Versions) rebase(ctx context.Context, rec, view cluster.Record) ([]cluster.BaseConfig, error) {
+	out := make([]cluster.BaseConfig, 0, len(rec.Pinned.BaseConfig))
+	for _, b := range rec.Pinned.BaseConfig {
+		base, err := v.Store.Object(ctx, rec.Ref, b.Ref)
+		if err != nil {
+			return nil, err
+		}
+		body, err := v.Configs.Rebase(view, base, b.Role)
+		if err != nil {
+			return nil, err
+		}
+		name := "base-" + string(b.Role) + "-" + stageID(b, view.Pinned)
+		if !sameAdmins(rec.Spec, view.Spec) {
+			name += "-" + digestOf(strings.Join(view.Spec.Network.AdminCIDRs, ","))[:12]
+		}
+		key, sum, err := v.Store.EnsureObject(ctx, rec.Ref, name, body)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, cluster.BaseConfig{Role: b.Role, Ref: key, SHA256: sum})
+	}
+	return out, nil
+}
+
+// tryConfigs renders a config for each role and group, so that errors in patches are found before
+// anything changes.
+func (v *Versions) tryConfigs(ctx context.Context, r *renderer) error {
+	try := func(role cluster.Role, group string) error {
+		config, _, err := r.config(ctx, role, group, cluster.MachineName(r.rec.Ref.Name, group, "check"), cluster.Components{})
+		if err != nil {
+			return err
+		}
+		images, err := v.Configs.Images(config)
+		if err != nil {
+			return err
+		}
+		return pinned(images, group, r.rec.Pinned.KubernetesVersion)
+	}
+	if err := try(cluster.RoleControlPlane, cluster.ControlPlaneGroup); err != nil {
+		return err
+	}
+	for _, g := range r.rec.Spec.NodeGroups {
+		if err := try(cluster.RoleWorker, g.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pinned returns an error for a config whose patches set another version of a component: its nodes
+// would never run the wanted one.
+func pinned(images cluster.Images, group, version string) error {
+	for _, c := range []struct{ name, image string }{
+		{plan.ComponentAPIServer, images.APIServer},
+		{plan.ComponentControllerManager, images.ControllerManager},
+		{plan.ComponentScheduler, images.Scheduler},
+		{plan.ComponentKubelet, images.Kubelet},
+	} {
+		if c.image != "" && tagOf(c.image) != version {
+			return fault.New(fault.Invalid, "render the configs of group "+group,
+				"a config patch keeps %s at %s, and the cluster shall run %s: change or remove that patch", c.name, tagOf(c.image), version)
+		}
+	}
+	return nil
+}
+
+// stageID returns a short digest of a base config and the versions of a stage, for keys in the store.
+func stageID(from cluster.BaseConfig, f cluster.Pinned) string {
+	return digestOf(fmt.Sprintf("%s\n%s\n%s\n%s\n%s", from.SHA256, f.TalosVersion, f.Schematic, f.KubernetesVersion, f.InstallerImage))[:12]
+}
+
+func digestOf(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:])
+}
+
+// shortID shortens a schematic for messages.
+func shortID(schematic string) string { return schematic[:min(12, len(schematic))] }
