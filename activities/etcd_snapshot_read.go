@@ -79,14 +79,21 @@ type CheckSnapshotInput struct {
 	Snapshot SnapshotResult `json:"snapshot"`
 }
 
+// CheckSnapshotResult describes a snapshot.
+type CheckSnapshotResult struct {
+	cluster.EtcdSnapshot
+	// TakenBy is the latest time of its data. It is read only for a record that has an AheadSince.
+	TakenBy time.Time `json:"takenBy,omitzero"`
+}
+
 // CheckSnapshot reads a whole snapshot before a restore changes anything, and describes it. Errors: NotFound;
 // Unauthorized when the key does not open it; Invalid, naming the damage or the other cluster that it is of.
-func (e *Etcd) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (cluster.EtcdSnapshot, error) {
+func (e *Etcd) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (CheckSnapshotResult, error) {
 	report, stop := progress(ctx, "reading "+in.Snapshot.Key)
 	defer stop()
 	rec, _, err := (&Records{Store: e.Store}).record(ctx, in.Ref)
 	if err != nil {
-		return cluster.EtcdSnapshot{}, err
+		return CheckSnapshotResult{}, err
 	}
 	out, err := e.Files.Check(ctx, func(w io.Writer) error {
 		return e.readSnapshot(ctx, in.Ref, in.Snapshot, &countingWriter{w: w, report: report})
@@ -94,7 +101,20 @@ func (e *Etcd) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (cluste
 	if err == nil {
 		err = ofCluster(rec, out.Members)
 	}
-	return out, e.markDamaged(ctx, rec, in.Snapshot, err)
+	if err != nil || rec.AheadSince.IsZero() {
+		return CheckSnapshotResult{EtcdSnapshot: out}, e.markDamaged(ctx, rec, in.Snapshot, err)
+	}
+	at, err := e.takenBy(ctx, rec, in.Snapshot.Key)
+	return CheckSnapshotResult{EtcdSnapshot: out, TakenBy: at}, err
+}
+
+// takenBy returns the latest time of the data in a snapshot; zero if that is not known.
+func (e *Etcd) takenBy(ctx context.Context, rec cluster.Record, key string) (time.Time, error) {
+	if !strings.HasPrefix(key, backupPrefix(rec.Ref)) {
+		return e.Store.StreamTime(ctx, rec.Ref, key)
+	}
+	_, b, err := e.storedBackup(ctx, rec, key)
+	return TakenBy(b), err
 }
 
 // markDamaged is markDamaged for a snapshot that is a backup, unless another one was meant.

@@ -53,6 +53,8 @@ type Store interface {
 	EnsureStream(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (SnapshotResult, error)
 	// ReadStream copies a stored stream of this cluster to w and checks its digest.
 	ReadStream(ctx context.Context, ref cluster.Ref, stream SnapshotResult, w io.Writer) error
+	// StreamTime returns when a stream of this cluster was completed; zero for those of old releases.
+	StreamTime(ctx context.Context, ref cluster.Ref, key string) (time.Time, error)
 	// Streams lists the names of this cluster's streams with a prefix.
 	Streams(ctx context.Context, ref cluster.Ref, prefix string) ([]string, error)
 	// ForgetStream deletes a stream of this cluster by its name, complete or not. An absent one

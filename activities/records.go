@@ -8,7 +8,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -125,6 +124,8 @@ type RecordChange struct {
 	Due              []string              `json:"due,omitempty"`     // added
 	// Ahead are versions that a control plane has. Older ones than the record knows are ignored.
 	Ahead cluster.Components `json:"ahead,omitzero"`
+	// Restored is the latest time of the data to which etcd returns. Versions that are ahead only since then are forgotten.
+	Restored time.Time `json:"restored,omitzero"`
 	// Released is the name of a former image that was released. Holding is an image that is about to
 	// be used: it counts as a former one until a stage of an upgrade records it, so that it is
 	// released when the cluster is deleted before.
@@ -177,7 +178,8 @@ func apply(rec *cluster.Record, in RecordChange) error {
 	if in.Pinned != nil {
 		fill(&rec.Pinned, *in.Pinned)
 	}
-	rec.Ahead = plan.Ahead(*rec, in.Ahead)
+	sawAhead(rec, in.Ahead)
+	dropAhead(rec, in.Restored)
 	if in.Endpoint != "" {
 		rec.Endpoint = in.Endpoint
 	}

@@ -58,7 +58,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
 		rec.FormerBackups = cluster.FormerBackups(*rec, in.Spec)
 		rec.Spec, rec.SpecDigest, rec.Pinned = in.Spec, in.SpecDigest, in.Pinned
-		rec.Ahead = plan.Ahead(*rec, cluster.Components{})
+		sawAhead(rec, cluster.Components{})
 		for _, had := range was.Images() {
 			if had.ImageID != "" && idOf(rec.Pinned, had.Image) == "" {
 				rec.Pinned = rec.Pinned.WithImageID(had.Image, had.ImageID)

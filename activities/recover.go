@@ -110,11 +110,14 @@ func backedUp(key string) (cluster.Ref, error) {
 type ReopenRecordInput struct {
 	Ref      cluster.Ref      `json:"ref"`
 	Recovery cluster.Recovery `json:"recovery"`
+	// TakenBy is the latest time of the data in the backup.
+	TakenBy time.Time `json:"takenBy,omitzero"`
 }
 
 // ReopenRecord prepares a record for new machines: it forgets the addresses and the bootstrap of the lost ones, and the
-// configs that name the old endpoint. Keys, also former ones, versions and the spec stay. The backups of a deleted cluster stay
-// from then on. Safe to repeat; another backup may take the place of the first one until etcd is restored.
+// configs that name the old endpoint. Keys, also former ones, the spec and versions stay, except those that are ahead of the backup.
+// The backups of a deleted cluster stay from then on.
+// Safe to repeat; another backup may take the place of the first one until etcd is restored.
 func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (cluster.Record, error) {
 	defer heartbeat(ctx, "preparing the record")()
 	rec, err := r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
@@ -131,6 +134,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 			}
 			return changed, nil
 		}
+		dropAhead(rec, in.TakenBy)
 		keepSecrets(rec, in.Recovery.ID, r.Now())
 		rec.Phase, rec.Recovery, rec.Failure = cluster.PhaseCreating, &in.Recovery, ""
 		rec.Endpoint, rec.BootstrapMachine, rec.ControlPlanes, rec.Pinned.BaseConfig = "", "", nil, nil

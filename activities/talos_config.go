@@ -6,6 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"go.temporal.io/sdk/activity"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -82,11 +84,15 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		call, cancel := within(ctx, factsTimeout)
 		defer cancel()
 		if f.ConfigSHA256 == out.SHA256 {
+			apply.undo = nil
 			out.Changed = sent || f.NextConfigSHA256 != ""
 			return true, "has it", apply.keep(call, f)
 		}
 		out.BootID = f.BootID
 		staged, err := apply.send(call)
+		if !fault.Is(err, fault.Invalid) {
+			apply.undo = nil
+		}
 		if staged {
 			out.Changed, out.Staged = true, true
 			return true, "staged", nil
@@ -97,6 +103,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		}
 		return false, "sent; the node does not report it yet", err
 	})
+	apply.takeBack(ctx, r, err)
 	return out, err
 }
 
@@ -134,6 +141,8 @@ type configChange struct {
 	// tries means that the node restores the previous config unless keep follows.
 	tries  bool
 	trials int
+	// undo takes back what this attempt has added to the record's Ahead; nil once the node may have the config.
+	undo func(*cluster.Record) (bool, error)
 }
 
 // render makes the config with some versions.
@@ -165,12 +174,35 @@ func (g *configChange) keepNewer(ctx context.Context, r *renderer, t UpgradeTarg
 		APIServer: cmp.Or(g.versions.APIServer, version), ControllerManager: cmp.Or(g.versions.ControllerManager, version),
 		Scheduler: cmp.Or(g.versions.Scheduler, version),
 	}
-	_, err := (&Records{Store: r.store, Now: time.Now}).swap(ctx, r.rec.Ref, func(rec *cluster.Record) (bool, error) {
+	var before cluster.Record
+	after, err := (&Records{Store: r.store, Now: time.Now}).swap(ctx, r.rec.Ref, func(rec *cluster.Record) (bool, error) {
 		had := rec.Ahead
-		rec.Ahead = plan.Ahead(*rec, gets)
+		sawAhead(rec, nodeOf(t, f).Components())
+		before = *rec
+		goAhead(rec, gets, time.Now())
 		return rec.Ahead != had, nil
 	})
+	if err == nil && after.Ahead != before.Ahead {
+		g.undo = func(rec *cluster.Record) (bool, error) {
+			if rec.Ahead != after.Ahead {
+				return false, nil
+			}
+			rec.Ahead, rec.AheadSince = before.Ahead, before.AheadSince
+			return true, nil
+		}
+	}
 	return err
+}
+
+// takeBack removes the versions that this attempt has added to the record, if it has ended with a refusal. Those that an earlier
+// attempt has added stay, since its config may have arrived.
+func (g *configChange) takeBack(ctx context.Context, r *renderer, result error) {
+	if g.undo == nil || !fault.Is(result, fault.Invalid) {
+		return
+	}
+	if _, err := (&Records{Store: r.store, Now: time.Now}).swap(ctx, r.rec.Ref, g.undo); err != nil {
+		activity.GetLogger(ctx).Warn("the record keeps the versions of a refused config", "node", g.node.Name, "error", err)
+	}
 }
 
 // send sends the node the config, staged if it needs a reboot.

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,9 @@ type state struct {
 	Failure    string        `json:"failure,omitempty"`
 	Lifecycle  *lifecycle    `json:"lifecycle,omitempty"`
 	Progress   *api.Progress `json:"progress,omitempty"`
+	// Ahead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
+	Ahead      cluster.Components `json:"ahead,omitzero"`
+	AheadSince time.Time          `json:"aheadSince,omitzero"`
 	// Doing is what the running operation and the node groups do now.
 	Doing []work `json:"doing,omitempty"`
 	// Upgrade is the status of a running upgrade, LastUpgrade the report of the last one.
@@ -107,6 +111,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 		Cluster: rec.Ref, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion, Contract: rec.Pinned.Contract,
 		Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint, SpecDigest: rec.SpecDigest,
 		Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
+		Ahead: rec.Ahead, AheadSince: rec.AheadSince,
 	}
 	s.Cluster.Name = name
 	s.readBackups(ctx, a, st, rec)
@@ -315,6 +320,14 @@ func (s state) printRecord(out io.Writer) error {
 	}
 	if s.Talos != "" {
 		row("Versions", "Talos %s (config contract %s), Kubernetes %s", s.Talos, s.Contract, s.Kubernetes)
+	}
+	if a := s.Ahead; a != (cluster.Components{}) {
+		since := ""
+		if !s.AheadSince.IsZero() {
+			since = ", since " + s.AheadSince.Local().Format(time.DateTime)
+		}
+		row("Ahead", "new control planes get API server %s, controller manager %s, scheduler %s%s",
+			cmp.Or(a.APIServer, s.Kubernetes), cmp.Or(a.ControllerManager, s.Kubernetes), cmp.Or(a.Scheduler, s.Kubernetes), since)
 	}
 	if s.Endpoint != "" {
 		row("Endpoint", "%s", s.Endpoint)

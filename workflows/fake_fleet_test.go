@@ -38,6 +38,8 @@ type fakeFleet struct {
 	problems []plan.Refusal
 	// wanted changes the wanted spec, apart from versions.
 	wanted func(*cluster.Spec)
+	// olderPins makes FreezeLeg that of a release which does not know Record.
+	olderPins bool
 	// configured says whether the record has the wanted machine configs; nil if they stay the same.
 	configured func() bool
 	// asksConsent makes the pre-flight refuse an outage of the API without consent.
@@ -195,7 +197,7 @@ func (f *fakeFleet) FreezeLeg(_ context.Context, in activities.PinStageInput) (a
 		}}
 	}
 	out := pin(in.To)
-	if in.Record != (plan.Versions{}) {
+	if in.Record != (plan.Versions{}) && !f.olderPins {
 		out.Record = pin(in.Record)
 	}
 	return *out, nil

@@ -406,6 +406,10 @@ func (fakeStore) Names(context.Context) ([]string, error) { return nil, nil }
 
 func (fakeStore) ForgetStream(context.Context, cluster.Ref, string) error { return nil }
 
+func (fakeStore) StreamTime(context.Context, cluster.Ref, string) (time.Time, error) {
+	return time.Time{}, nil
+}
+
 func (fakeStore) ReadStream(context.Context, cluster.Ref, activities.SnapshotResult, io.Writer) error {
 	return nil
 }

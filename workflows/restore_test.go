@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/testsuite"
@@ -61,11 +62,31 @@ func (r *restoring) StopControlPlanes(_ context.Context, in activities.StopContr
 	return r.did("stop all")
 }
 
-func (r *restoring) CheckSnapshot(_ context.Context, in activities.CheckSnapshotInput) (cluster.EtcdSnapshot, error) {
+func (r *restoring) CheckSnapshot(_ context.Context, in activities.CheckSnapshotInput) (activities.CheckSnapshotResult, error) {
 	if in.Snapshot.Key == "etcd/damaged" {
-		return cluster.EtcdSnapshot{}, fault.New(fault.Invalid, "read", "it does not match its checksum")
+		return activities.CheckSnapshotResult{}, fault.New(fault.Invalid, "read", "it does not match its checksum")
 	}
-	return cluster.EtcdSnapshot{Keys: 1}, nil
+	return activities.CheckSnapshotResult{EtcdSnapshot: cluster.EtcdSnapshot{Keys: 1}, TakenBy: snapshotTaken}, nil
+}
+
+var snapshotTaken = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func (r *restoring) UpdateRecord(ctx context.Context, in activities.RecordChange) (cluster.Record, error) {
+	if in.Restored.Equal(snapshotTaken) {
+		return r.record, r.did("drop ahead")
+	}
+	return r.replacing.UpdateRecord(ctx, in)
+}
+
+// The record gives up a Kubernetes that is newer than the snapshot before any machine is created.
+func TestRestoreDropsWhatIsAhead(t *testing.T) {
+	for later, want := range map[time.Duration]int{time.Second: 0, -time.Second: -1} {
+		r := newRestoring()
+		r.record.Ahead, r.record.AheadSince = cluster.Components{APIServer: v14.Kubernetes}, snapshotTaken.Add(later)
+		if _, err := r.run(t, "etcd/one"); err != nil || slices.Index(r.log, "drop ahead") != want {
+			t.Errorf("ahead %v after the snapshot: %v, %v", later, err, r.log)
+		}
+	}
 }
 
 func (r *restoring) RestoreEtcd(_ context.Context, in activities.RestoreEtcdInput) error {

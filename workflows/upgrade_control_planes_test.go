@@ -38,6 +38,8 @@ type planesFleet struct {
 	// soldOut makes the cloud refuse new machines. refused is the member of which there is no machine.
 	soldOut bool
 	refused string
+	// missing is how many of the recorded control planes there were not at the start.
+	missing int
 }
 
 func newPlanes(t *testing.T, had int, want func(*cluster.ControlPlane)) *planesFleet {
@@ -102,7 +104,7 @@ func (p *planesFleet) do(what string, work func() error) error {
 	if err := work(); err != nil {
 		return err
 	}
-	if n := len(p.planes()); n < p.record.Spec.ControlPlane.Replicas {
+	if n := len(p.planes()); n+p.missing < p.record.Spec.ControlPlane.Replicas {
 		p.t.Errorf("%s: the record says %d, so a group that starts again would create more than the %d", what, p.record.Spec.ControlPlane.Replicas, n)
 	}
 	if p.lost == "after" && p.tries[what] == 1 {

@@ -124,3 +124,57 @@ func TestUpgradeRecordsWhatIsAhead(t *testing.T) {
 		t.Errorf("%+v after %v", f.record.Ahead, f.log)
 	}
 }
+
+// No control plane is made of a recorded Talos that is older than the others run, or is being given up.
+func TestControlPlanesWaitForTheRightTalos(t *testing.T) {
+	for _, recorded := range []string{"v1.12.8", "v1.14.1"} {
+		for _, change := range []func(*cluster.ControlPlane){
+			func(cp *cluster.ControlPlane) { cp.Replicas = 5 }, func(cp *cluster.ControlPlane) { cp.Flavor = "flex-8-4" },
+		} {
+			p := newPlanes(t, 3, change)
+			p.record.Pinned.TalosVersion = recorded
+			_, err := p.run(t, api.UpgradeInput{Cluster: "demo"}, nil)
+			if err == nil || !strings.Contains(err.Error(), "ichor upgrade demo --talos "+v13.Talos) || len(p.log) > 0 {
+				t.Errorf("with %s: %v after %v", recorded, err, p.log)
+			}
+		}
+	}
+}
+
+// The remedy is not refused for a control plane that is missing: it records the version first.
+func TestMissingControlPlaneFollowsTheRecord(t *testing.T) {
+	p := newPlanes(t, 2, nil)
+	p.wanted, p.record.Pinned.TalosVersion, p.record.Spec.Talos.Version = nil, "v1.12.8", "v1.12.8"
+	p.record.Spec.ControlPlane.Replicas, p.missing = 3, 1
+	p.record.SpecDigest = fakeDigest(p.record.Spec)
+	_, err := p.run(t, api.UpgradeInput{Cluster: "demo"}, nil)
+	if commit := slices.Index(p.log, "commit "+v13.Talos+" "+v13.Kubernetes); err != nil || commit < 0 || commit > slices.Index(p.log, "join demo-cp-10") {
+		t.Errorf("%v after %v", err, p.log)
+	}
+}
+
+func TestStageOfAnOlderWorkerIsNotRecorded(t *testing.T) {
+	f := newFleet(3, 1, v14, v14)
+	f.nodes[3].Talos, f.nodes[3].Kubelet, f.olderPins = v13.Talos, "v1.34.1", true
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, map[time.Duration]act{time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
+	if err == nil || !strings.Contains(err.Error(), "update all workers") || len(f.log) > 0 {
+		t.Errorf("%v after %v", err, f.log)
+	}
+}
+
+// A node has the recorded Talos by the time that the stage which gives it up is approved.
+func TestTalosThatGotUsedIsNotGivenUp(t *testing.T) {
+	f := newFleet(3, 1, v13, v13)
+	f.record.Pinned.TalosVersion, f.nodes[3].Talos = v14.Talos, "v1.13.0"
+	in := api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage}}
+	_, _ = f.run(t, in, map[time.Duration]act{
+		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			f.nodes[3].Talos = v14.Talos
+			env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
+		},
+		2 * time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow,
+	})
+	if f.record.Pinned.TalosVersion != v14.Talos || !slices.Contains(f.log, "snapshot demo-cp-00") {
+		t.Errorf("%s after %v", f.record.Pinned.TalosVersion, f.log)
+	}
+}

@@ -34,6 +34,8 @@ type Record struct {
 	// Ahead are the newest versions of API server, controller manager and scheduler that a control plane may have run, where
 	// they are newer than the pinned one: an upgrade records that after the last control plane. New control planes get them.
 	Ahead Components `json:"ahead,omitzero"`
+	// AheadSince is a time before which no control plane had any of these; zero if that is not known.
+	AheadSince time.Time `json:"aheadSince,omitzero"`
 	// Endpoint is the URL of the Kubernetes API, https://host:6443.
 	Endpoint string `json:"endpoint,omitempty"`
 	// BootstrapMachine is the id of the one machine on which etcd was, or is

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -125,6 +126,15 @@ func (s Store) ReadStream(ctx context.Context, ref cluster.Ref, stream activitie
 		return err
 	}
 	return s.Store.ReadStream(ctx, store.Stream(stream), w)
+}
+
+// StreamTime implements activities.Store.
+func (s Store) StreamTime(ctx context.Context, ref cluster.Ref, key string) (time.Time, error) {
+	if err := belongs(key, store.InstancePrefix(ref), ref); err != nil {
+		return time.Time{}, err
+	}
+	_, at, err := s.Store.StreamTime(ctx, key)
+	return at, err
 }
 
 // Streams implements activities.Store.

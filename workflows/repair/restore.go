@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
@@ -79,6 +80,8 @@ type restoration struct {
 	old               []cluster.NodeAddress
 	keepsOld, oldKept bool
 	result            api.RestoreResult
+	// takenBy is the latest time of the snapshot's data; zero if it is not known.
+	takenBy time.Time
 }
 
 // withOldMachines adds the kept old control planes to an error.
@@ -101,8 +104,9 @@ func (s *restoration) withOldMachines(err error) error {
 
 // readSnapshot fails if the snapshot is damaged or of another cluster.
 func (s *restoration) readSnapshot(ctx workflow.Context) error {
-	_, err := runbook.Call(ctx, &s.Caller, s.Waiting("read the snapshot", s.Timing().Image), runbook.AEtcd.CheckSnapshot,
+	out, err := runbook.Call(ctx, &s.Caller, s.Waiting("read the snapshot", s.Timing().Image), runbook.AEtcd.CheckSnapshot,
 		activities.CheckSnapshotInput{Ref: s.Ref(), Snapshot: s.in.Snapshot})
+	s.takenBy = out.TakenBy
 	return err
 }
 
@@ -139,6 +143,9 @@ func (s *restoration) targets() []activities.UpgradeTarget {
 // machines replaces each old machine, turns the old ones off, and waits until the new ones run.
 func (s *restoration) machines(ctx workflow.Context) error {
 	if err := s.acceptFormerKeys(ctx); err != nil {
+		return err
+	}
+	if err := s.dropAhead(ctx); err != nil {
 		return err
 	}
 	s.result.ControlPlanes = nil

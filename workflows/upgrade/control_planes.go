@@ -76,12 +76,13 @@ func (u *upgrade) wantedControlPlanes(all []plan.ControlPlane) int {
 	return want
 }
 
-// lacksControlPlanes reports whether control planes have to be added before nodes are changed.
+// lacksControlPlanes reports whether control planes have to be added before nodes are changed. They wait while the record has
+// the wrong Talos.
 func (u *upgrade) lacksControlPlanes(ctx workflow.Context) bool {
 	all := u.controlPlaneStates()
 	have, want := len(all), u.wantedControlPlanes(all)
 	some := have > 0 && want > 0 && (have < want || u.Spec.ControlPlane.Replicas < u.resolved.Spec.ControlPlane.Replicas)
-	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1
+	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1 && (u.talosToRecord() == "" || !neverDown(ctx))
 }
 
 // changesControlPlanes reports whether there are more or fewer control planes than wanted, or one with former

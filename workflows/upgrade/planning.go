@@ -107,6 +107,7 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	p.stagesDone = 0
 	p.plan = plan.PlanUpgrade(from, to, p.observed, p.resolved.ConfigChanged || p.drifted(to), p.resolved.Rules, p.in.Strategy)
 	p.plan.Changes = p.state.Changes
+	p.plan.Refusals = append(p.plan.Refusals, p.talosRefusals(ctx)...)
 	for i := range p.plan.Stages {
 		p.plan.Stages[i].Nodes = slices.DeleteFunc(p.plan.Stages[i].Nodes, func(n plan.RolloutNode) bool { return slices.Contains(p.state.Skipped, n.Machine) })
 	}

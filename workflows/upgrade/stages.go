@@ -128,8 +128,13 @@ func (s *stages) commitAndApply(ctx workflow.Context, want *activities.PinnedSta
 }
 
 func (s *stages) resolveStage(ctx workflow.Context, stage plan.Stage) (activities.PinnedStage, error) {
-	return runbook.Call(ctx, &s.Caller, s.Short("render configs for "+describeStage(stage)), runbook.AVersions.FreezeLeg,
+	out, err := runbook.Call(ctx, &s.Caller, s.Short("render configs for "+describeStage(stage)), runbook.AVersions.FreezeLeg,
 		activities.PinStageInput{Ref: s.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record})
+	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil && neverDown(ctx) {
+		err = runbook.Fail(fault.Unsafe, "a worker of an older release has rendered this stage, and would record the versions of nodes that lag behind; "+
+			"update all workers, then continue the upgrade")
+	}
+	return out, err
 }
 
 // stageSpec is the spec during a stage. Config changes that do not come from versions have a stage
@@ -190,11 +195,15 @@ func (s *stages) newImage(ctx workflow.Context, want *activities.PinnedStage) er
 
 // commit records a stage and tells every group to create new machines from it.
 func (s *stages) commit(ctx workflow.Context, want activities.PinnedStage) error {
+	unused, err := s.unusedTalos(ctx, want.Pinned.TalosVersion)
+	if err != nil {
+		return err
+	}
 	rec, err := runbook.Call(ctx, &s.Caller, s.conflictIsFinal("record "+want.Pinned.TalosVersion+", Kubernetes "+want.Pinned.KubernetesVersion),
 		runbook.ARecords.CommitLeg,
 		activities.CommitStageInput{
 			Ref: s.Ref(), From: s.resolved.Record.SpecDigest, Spec: want.Spec, SpecDigest: want.SpecDigest, Pinned: want.Pinned,
-			UnusedTalos: s.unusedTalos(want.Pinned.TalosVersion),
+			UnusedTalos: unused,
 		})
 	if err != nil {
 		return err

@@ -1,0 +1,41 @@
+package activities
+
+import (
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// sawAhead adds versions that a control plane has already. If the record did not know them, it is not known since when.
+func sawAhead(rec *cluster.Record, has cluster.Components) {
+	known := plan.Ahead(*rec, cluster.Components{})
+	rec.Ahead = plan.Ahead(*rec, has)
+	if rec.Ahead != known || known == (cluster.Components{}) {
+		rec.AheadSince = time.Time{}
+	}
+}
+
+// goAhead adds versions that a control plane is about to get.
+func goAhead(rec *cluster.Record, gets cluster.Components, now time.Time) {
+	known := rec.Ahead
+	rec.Ahead = plan.Ahead(*rec, gets)
+	if known == (cluster.Components{}) && rec.Ahead != known {
+		rec.AheadSince = now.UTC()
+	}
+}
+
+// dropAhead forgets the versions that are ahead if etcd returns to a time before them. The zero time is an unknown one.
+func dropAhead(rec *cluster.Record, restored time.Time) {
+	if !restored.IsZero() && restored.Before(rec.AheadSince) {
+		rec.Ahead, rec.AheadSince = cluster.Components{}, time.Time{}
+	}
+}
+
+// TakenBy returns the latest time of the data in a backup. That of its name is when it was asked for, and attempts may have failed first.
+func TakenBy(b cluster.StoredBackup) time.Time {
+	if b.At.IsZero() {
+		return b.At
+	}
+	return b.At.Add(time.Hour)
+}
