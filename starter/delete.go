@@ -34,6 +34,7 @@ resources, as the spec says.`,
 			return err
 		}
 		recordedAddons{a}.warnOfBalancers(ctx, name)
+		meant := storeAccess{a}.meant(ctx, name) // before the question, which may stay open for long
 		if !*yes {
 			if err := a.confirm(name); err != nil {
 				return err
@@ -44,7 +45,7 @@ resources, as the spec says.`,
 			return err
 		}
 		defer t.Close()
-		run, undone, err := a.deletion(ctx, t, name)
+		run, undone, err := a.deletion(ctx, t, name, meant)
 		if err != nil {
 			return err
 		}
@@ -67,7 +68,7 @@ resources, as the spec says.`,
 // deletion returns the run that deletes the cluster: a running one, or a new one after the
 // operation with the lock has stopped. It reports whether that was a creation, which may have
 // removed all resources already.
-func (a *app) deletion(ctx context.Context, t client.Client, name string) (run client.WorkflowRun, undone bool, err error) {
+func (a *app) deletion(ctx context.Context, t client.Client, name string, meant cluster.Record) (run client.WorkflowRun, undone bool, err error) {
 	held, err := describe(ctx, t, name)
 	if err != nil {
 		return nil, false, err
@@ -92,9 +93,12 @@ func (a *app) deletion(ctx context.Context, t client.Client, name string) (run c
 			return nil, false, err
 		}
 		undone = held.runsAs() == api.TypeProvisionCluster
+		if meant.Ref.UID == "" || meant.Phase == cluster.PhaseDeleted { // the operation may have written a record since
+			meant = storeAccess{a}.meant(ctx, name)
+		}
 	}
 	run, err = a.start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
-		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))}, api.DeleteInput{Name: name})
+		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))}, api.DeleteInput{Name: name, UID: meant.Ref.UID})
 	return run, undone, err
 }
 

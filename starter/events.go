@@ -42,7 +42,7 @@ func changes(old, now api.Progress, seen time.Time) []event {
 	if now.Failure != nil && (old.Failure == nil || *old.Failure != *now.Failure) {
 		l.add(seen, event{Event: "failed", State: string(now.Failure.Kind), Detail: now.Failure.Message})
 	}
-	for _, n := range now.Notes[min(len(old.Notes), len(now.Notes)):] {
+	for _, n := range added(old.Notes, now.Notes) {
 		l.add(seen, event{Event: "note", Detail: n})
 	}
 	if !slices.Equal(old.Remaining, now.Remaining) {
@@ -149,4 +149,15 @@ func (e event) line() string {
 		text += ": " + e.Detail
 	}
 	return printable(fmt.Sprintf("%8.1fs  %s", e.Elapsed, text))
+}
+
+// added returns the notes that are new. Those about refused signals come last, and the oldest of them are dropped.
+func added(old, now []string) []string {
+	now = slices.Clone(now)
+	for _, n := range old {
+		if i := slices.Index(now, n); i >= 0 {
+			now = slices.Delete(now, i, i+1)
+		}
+	}
+	return now
 }

@@ -199,6 +199,7 @@ func (v groupView) print(out io.Writer, now time.Time) error {
 		return err
 	}
 	printNodes(out, api.Progress{Nodes: memberRows(v.GroupStatus)}, now)
+	printRefused(out, "", v.Refused)
 	if len(v.Requests) == 0 {
 		return nil
 	}

@@ -46,6 +46,8 @@ func (s state) problems(now time.Time) []problem {
 		out = append(out, problem{What: s.Workers})
 	}
 	switch l, p := s.Lifecycle, s.Progress; {
+	case l != nil && l.Failure != "" && l.Type == api.TypeDeleteCluster && s.Phase == cluster.PhaseReady: // it may have meant another cluster
+		out = append(out, problem{l.problem(name).What, "the cluster is unchanged; only if it is to be deleted, run: ichor delete " + name})
 	case l != nil && l.Failure != "":
 		out = append(out, l.problem(name))
 	case l != nil && l.Running && p != nil && p.Failure != nil:

@@ -56,6 +56,23 @@ func (a storeAccess) openRecord(ctx context.Context, name string) (*store.Store,
 	return st, rec, nil
 }
 
+// meant returns the record of the cluster that a request means. It is empty if there is none, and if the store cannot be read,
+// which is printed.
+func (a storeAccess) meant(ctx context.Context, name string) cluster.Record {
+	st, err := a.openStore(ctx)
+	if err == nil {
+		defer func() { _ = st.Close() }() // nothing is buffered
+		var rec cluster.Record
+		if rec, _, err = st.Record(ctx, name); err == nil {
+			return rec
+		}
+	}
+	if !fault.Is(err, fault.NotFound) {
+		fmt.Fprintf(a.err, "ichor: the request is sent without the cluster's uid: %v\n", err)
+	}
+	return cluster.Record{}
+}
+
 // dialRecord reads a cluster's record, as record does, and connects to Temporal.
 // The caller closes the client.
 func (a storeAccess) dialRecord(ctx context.Context, name string) (client.Client, cluster.Record, error) {

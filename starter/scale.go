@@ -12,7 +12,6 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -186,16 +185,8 @@ func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g g
 // cluster with the same name. Without a record, as for clusters that Ichor did not create, and with a store that
 // cannot be read, the request is sent without the uid.
 func (a groupCommands) owner(ctx context.Context, name string) cluster.Ref {
-	st, err := storeAccess(a).openStore(ctx)
-	if err == nil {
-		defer func() { _ = st.Close() }() // nothing is buffered
-		var rec cluster.Record
-		if rec, _, err = st.Record(ctx, name); err == nil && rec.Phase != cluster.PhaseDeleted {
-			return rec.Ref
-		}
-	}
-	if err != nil && !fault.Is(err, fault.NotFound) {
-		fmt.Fprintf(a.err, "ichor: the request is sent without the cluster's uid: %v\n", err)
+	if rec := storeAccess(a).meant(ctx, name); rec.Phase != cluster.PhaseDeleted {
+		return rec.Ref
 	}
 	return cluster.Ref{}
 }

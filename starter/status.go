@@ -53,6 +53,8 @@ type state struct {
 	ControlPlanes []cluster.NodeAddress `json:"controlPlanes,omitempty"`
 	// Problems are the problems with their remedies.
 	Problems []problem `json:"troubles,omitempty"`
+	// Refused has the refused signals of workflows other than the last run and the groups.
+	Refused []refusals `json:"refused,omitempty"`
 	// Workers is why no operation continues; empty while a worker runs.
 	Workers string `json:"workers,omitempty"`
 	// Unknown lists what could not be read, with the reasons.
@@ -191,6 +193,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, entities []s
 		}
 	}
 	s.addRepairs(ctx, t)
+	s.addRefused(ctx, t)
 }
 
 // addMemos adds the saved states of the groups, for times without a worker.
@@ -288,6 +291,12 @@ func (s state) print(out io.Writer, now time.Time) error {
 		for _, n := range p.Notes {
 			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
 		}
+	}
+	for _, g := range s.Groups {
+		printRefused(out, "group "+g.Group+": ", g.Refused)
+	}
+	for _, r := range s.Refused {
+		printRefused(out, r.Workflow+": ", r.Signals)
 	}
 	if len(s.Unknown) > 0 {
 		fmt.Fprintln(out, "\nUnknown:")

@@ -104,8 +104,15 @@ func (s *server) work(t *testing.T) {
 			return api.DeleteResult{}, temporal.NewApplicationErrorWithOptions("there is no such cluster", string(fault.NotFound),
 				temporal.ApplicationErrorOptions{NonRetryable: true})
 		}
-		return api.DeleteResult{Machines: 8, Resources: 1, Message: "cluster \"" + in.Name + "\" is deleted"}, nil
+		return api.DeleteResult{Cluster: cluster.Ref{UID: in.UID}, Machines: 8, Resources: 1, Message: "cluster \"" + in.Name + "\" is deleted"}, nil
 	}, workflow.RegisterOptions{Name: api.TypeDeleteCluster})
+	w.RegisterWorkflowWithOptions(func(ctx workflow.Context) error {
+		refused := func() ([]api.RefusedSignal, error) { return []api.RefusedSignal{{Signal: api.SignalPause}}, nil }
+		if err := workflow.SetQueryHandler(ctx, api.QueryRefused, refused); err != nil {
+			return err
+		}
+		return workflow.Await(ctx, func() bool { return false })
+	}, workflow.RegisterOptions{Name: api.TypeRepairNodes})
 	s.runWorker(t, w)
 }
 
@@ -307,6 +314,24 @@ func TestConversationsWithTemporal(t *testing.T) {
 		if code := w.wait(t); code != exitOK && code != exitNotFound { // it may have ended already, and this worker writes no record
 			t.Errorf("exit code %d: %s", code, w.err.String())
 		}
+	})
+
+	t.Run("a deletion names the recorded uid", func(t *testing.T) {
+		recorded(t, specNamed(t, "known"))
+		s.ichor(t, "delete", "--yes", "known", "-o", "json").wants(t, exitOK, `"0123456789ab"`)
+	})
+
+	t.Run("status lists what other workflows have refused", func(t *testing.T) {
+		recorded(t, specNamed(t, "known"))
+		options := client.StartWorkflowOptions{ID: cluster.RepairID("known"), TaskQueue: api.TaskQueue}
+		if _, err := s.client.ExecuteWorkflow(t.Context(), options, api.TypeRepairNodes); err != nil {
+			t.Fatal(err)
+		}
+		until(t, "the status has the refusal", func() bool {
+			c := s.ichor(t, "status", "known")
+			c.wait(t)
+			return strings.Contains(c.out.String(), "Note: cluster/known/repair: ")
+		})
 	})
 
 	t.Run("deleting what never was", func(t *testing.T) {

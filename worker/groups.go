@@ -57,7 +57,7 @@ func (g groups) Leave(ctx context.Context, in activities.LeaveInput) (activities
 
 func (g groups) update(ctx context.Context, workflow, name, id string, in, out any) error {
 	handle, err := g.temporal.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
-		UpdateID: id, WorkflowID: workflow, UpdateName: name, Args: []any{in}, WaitForStage: client.WorkflowUpdateStageCompleted,
+		UpdateID: id, WorkflowID: workflow, UpdateName: name, Args: []any{api.Own{Message: in}}, WaitForStage: client.WorkflowUpdateStageCompleted,
 	})
 	if err != nil {
 		return err

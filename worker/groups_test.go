@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // leaseServer answers updates as a server does.
@@ -68,7 +69,7 @@ func TestLeases(t *testing.T) {
 				t.Fatalf("got %+v, %v; want kind %q", out, err, tc.want)
 			}
 			want := []client.UpdateWorkflowOptions{{
-				UpdateID: "r1", WorkflowID: "cluster/demo/group/worker", UpdateName: "lease", Args: []any{in},
+				UpdateID: "r1", WorkflowID: "cluster/demo/group/worker", UpdateName: "lease", Args: []any{api.Own{Message: in}},
 				WaitForStage: client.WorkflowUpdateStageCompleted,
 			}}
 			if diff := cmp.Diff(want, s.asked, cmpopts.IgnoreUnexported(client.UpdateWorkflowOptions{})); diff != "" {

@@ -93,7 +93,7 @@ func run(ctx context.Context, args []string) (err error) {
 		MaxConcurrentActivityExecutionSize: c.Activities,
 		WorkerStopTimeout:                  10 * time.Second,
 		StickyScheduleToStartTimeout:       2 * time.Second, // limits the pause after a worker is lost
-		Interceptors:                       []interceptor.WorkerInterceptor{&activities.Boundary{Observe: seen.ActivityDone}},
+		Interceptors:                       []interceptor.WorkerInterceptor{&activities.Boundary{Observe: seen.ActivityDone}, &ownSignals{}},
 	})
 	workflows.Register(w, newActivities(c, st, resolver, from, temporal, seen))
 	if err := w.Start(); err != nil {

@@ -83,13 +83,13 @@ func (q noticeQueue) Publish(ctx context.Context, u plan.NoticesUpdate) error {
 	const op = "publish notices"
 	id := cluster.NoticesID(u.Cluster)
 	if len(u.Notices) == 0 {
-		err := q.temporal.SignalWorkflow(ctx, id, "", api.SignalNotices, u)
+		err := q.temporal.SignalWorkflow(ctx, id, "", api.SignalNotices, api.Own{Message: u})
 		if _, absent := errors.AsType[*serviceerror.NotFound](err); absent {
 			return nil
 		}
 		return temporalFault(op, err)
 	}
-	_, err := q.temporal.SignalWithStartWorkflow(ctx, id, api.SignalNotices, u,
+	_, err := q.temporal.SignalWithStartWorkflow(ctx, id, api.SignalNotices, api.Own{Message: u},
 		client.StartWorkflowOptions{ID: id, TaskQueue: q.queue, StaticSummary: u.Cluster + ": messages to people"},
 		api.TypeSendNotices, api.SendNoticesInput{Cluster: u.Cluster})
 	return temporalFault(op, err)

@@ -296,6 +296,6 @@ func (f *objectFollower) delete(ctx context.Context, rec cluster.Record) error {
 			api.AttrCluster.ValueSet(name), api.AttrKind.ValueSet("lifecycle"),
 			api.AttrPhase.ValueSet(string(cluster.PhaseDeleting)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 		),
-	}, api.TypeDeleteCluster, api.DeleteInput{Name: name})
+	}, api.TypeDeleteCluster, api.DeleteInput{Name: name, UID: rec.Ref.UID})
 	return temporalFault("delete cluster "+name, err)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
@@ -56,8 +57,8 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 			}
 			return w.watchNodes(in), nil
 		}).Maybe()
-	env.OnWorkflow(api.TypeRepairNodes, mock.Anything, mock.Anything).Return(
-		func(workflow.Context, api.RepairNodesInput) (api.RepairNodesResult, error) {
+	env.OnWorkflow(api.TypeRepairNodes, mock.Anything, mock.Anything, mock.Anything).Return(
+		func(workflow.Context, converter.RawValue, converter.RawValue) (api.RepairNodesResult, error) {
 			w.change(func() { w.calls["repair nodes"]++ })
 			return api.RepairNodesResult{}, nil
 		}).Maybe()

@@ -47,31 +47,32 @@ type Activities struct {
 	Rotations *activities.Rotations
 }
 
-// Register registers every workflow under its public name and every activity. A
+// Register registers every workflow under its public name, with the signals that it takes, and every activity. A
 // name that is used twice panics.
 func Register(r Registry, a Activities) {
-	r.RegisterWorkflowWithOptions(runbook.Announcing(lifecycle.ProvisionCluster), workflow.RegisterOptions{Name: api.TypeProvisionCluster})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(lifecycle.DeleteCluster), workflow.RegisterOptions{Name: api.TypeDeleteCluster})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(lifecycle.RecoverCluster), workflow.RegisterOptions{Name: api.TypeRecoverCluster})
-	r.RegisterWorkflowWithOptions(runbook.AnnouncingGroup(nodegroup.ScaleNodeGroup), workflow.RegisterOptions{Name: api.TypeScaleNodeGroup})
-	r.RegisterWorkflowWithOptions(image.HoldImage, workflow.RegisterOptions{Name: api.TypeHoldImage})
-	r.RegisterWorkflowWithOptions(sweep.SweepOrphans, workflow.RegisterOptions{Name: api.TypeSweepOrphans})
-	r.RegisterWorkflowWithOptions(lifecycle.CheckAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(apply.ApplyCluster), workflow.RegisterOptions{Name: api.TypeApplyCluster})
-	r.RegisterWorkflowWithOptions(upgrade.PlanCluster, workflow.RegisterOptions{Name: api.TypePlanCluster})
-	r.RegisterWorkflowWithOptions(drift.CheckDrift, workflow.RegisterOptions{Name: api.TypeCheckDrift})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(upgrade.RollingUpgrade), workflow.RegisterOptions{Name: api.TypeRollingUpgrade})
-	r.RegisterWorkflowWithOptions(upgrade.UpgradeNode, workflow.RegisterOptions{Name: api.TypeUpgradeNode})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(repair.RollbackNode), workflow.RegisterOptions{Name: api.TypeRollbackNode})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(repair.ReplaceNode), workflow.RegisterOptions{Name: api.TypeReplaceNode})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(repair.RepairNodes), workflow.RegisterOptions{Name: api.TypeRepairNodes})
-	r.RegisterWorkflowWithOptions(snapshot.SnapshotCluster, workflow.RegisterOptions{Name: api.TypeSnapshotCluster})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(backup.BackupCluster), workflow.RegisterOptions{Name: api.TypeBackupCluster})
-	r.RegisterWorkflowWithOptions(backup.ExpireBackups, workflow.RegisterOptions{Name: api.TypeExpireBackups})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(repair.RestoreCluster), workflow.RegisterOptions{Name: api.TypeRestoreCluster})
-	r.RegisterWorkflowWithOptions(runbook.Announcing(rotate.RotateSecrets), workflow.RegisterOptions{Name: api.TypeRotateSecrets})
-	r.RegisterWorkflowWithOptions(source.FollowSource, workflow.RegisterOptions{Name: api.TypeFollowSource})
-	r.RegisterWorkflowWithOptions(notice.SendNotices, workflow.RegisterOptions{Name: api.TypeSendNotices})
+	register := func(name string, run any) { r.RegisterWorkflowWithOptions(run, workflow.RegisterOptions{Name: name}) }
+	register(api.TypeProvisionCluster, runbook.Receiving(runbook.Announcing(lifecycle.ProvisionCluster), runbook.Signals...))
+	register(api.TypeDeleteCluster, runbook.Receiving(runbook.Announcing(lifecycle.DeleteCluster), runbook.Signals...))
+	register(api.TypeRecoverCluster, runbook.Receiving(runbook.Announcing(lifecycle.RecoverCluster), runbook.Signals...))
+	register(api.TypeScaleNodeGroup, runbook.ReceivingGroup(runbook.AnnouncingGroup(nodegroup.ScaleNodeGroup), nodegroup.Signals...))
+	register(api.TypeHoldImage, runbook.Receiving(image.HoldImage, api.SignalResume))
+	register(api.TypeSweepOrphans, runbook.Receiving(sweep.SweepOrphans))
+	register(api.TypeCheckAccount, runbook.Receiving(lifecycle.CheckAccount))
+	register(api.TypeApplyCluster, runbook.Receiving(runbook.Announcing(apply.ApplyCluster), upgrade.Signals...))
+	register(api.TypePlanCluster, runbook.Receiving(upgrade.PlanCluster, runbook.Signals...))
+	register(api.TypeCheckDrift, runbook.Receiving(drift.CheckDrift))
+	register(api.TypeRollingUpgrade, runbook.Receiving(runbook.Announcing(upgrade.RollingUpgrade), upgrade.Signals...))
+	register(api.TypeUpgradeNode, runbook.Receiving(upgrade.UpgradeNode, api.SignalResume))
+	register(api.TypeRollbackNode, runbook.Receiving(runbook.Announcing(repair.RollbackNode), api.SignalResume, api.SignalReport, api.SignalNode))
+	register(api.TypeReplaceNode, runbook.Receiving(runbook.Announcing(repair.ReplaceNode), runbook.Signals...))
+	register(api.TypeRepairNodes, runbook.Receiving(runbook.Announcing(repair.RepairNodes)))
+	register(api.TypeSnapshotCluster, runbook.Receiving(snapshot.SnapshotCluster))
+	register(api.TypeBackupCluster, runbook.Receiving(runbook.Announcing(backup.BackupCluster)))
+	register(api.TypeExpireBackups, runbook.Receiving(backup.ExpireBackups))
+	register(api.TypeRestoreCluster, runbook.Receiving(runbook.Announcing(repair.RestoreCluster), runbook.Signals...))
+	register(api.TypeRotateSecrets, runbook.Receiving(runbook.Announcing(rotate.RotateSecrets), runbook.Signals...))
+	register(api.TypeFollowSource, runbook.Receiving(source.FollowSource))
+	register(api.TypeSendNotices, runbook.Receiving(notice.SendNotices, api.SignalNotices))
 	for _, s := range []any{
 		a.Records, a.Cloud, a.Watch, a.Talos, a.Etcd, a.Kube, a.Versions, a.Preflight, a.Groups, a.Sweeps, a.Locks, a.Sources,
 		a.Notices, a.Backups, a.Rotations,

@@ -138,6 +138,9 @@ func (v *groupState) apply(s signal) {
 	case api.SignalResume:
 		v.paused = ""
 	case api.SignalEnd:
+		if s.req.Cluster.UID != v.facts.Cluster.UID && !v.facts.Standalone {
+			return
+		}
 		v.ending = true
 	default:
 		return

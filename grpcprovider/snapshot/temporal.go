@@ -224,7 +224,7 @@ func (h history) ordered() history {
 	return h
 }
 
-// take adds one event. Signals that cannot be decoded are left out, as the workflow does.
+// take adds one event. Signals that the workflow does not understand are left out.
 func (t *temporal) take(h *history, e *historypb.HistoryEvent) {
 	switch e.GetEventType() {
 	case enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED:
@@ -233,10 +233,14 @@ func (t *temporal) take(h *history, e *historypb.HistoryEvent) {
 			return
 		}
 		s := signal{name: a.GetSignalName(), event: e.GetEventId(), at: e.GetEventTime().AsTime()}
-		if p := a.GetInput().GetPayloads(); len(p) > 0 && t.converter.FromPayload(p[0], &s.req) != nil {
+		var payload converter.RawValue
+		if p := a.GetInput().GetPayloads(); len(p) > 0 && t.converter.FromPayload(p[0], &payload) != nil {
 			return
 		}
-		h.signals = append(h.signals, s)
+		var problem string
+		if s.req, problem = requestOf(s.name, payload); problem == "" {
+			h.signals = append(h.signals, s)
+		}
 	case enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
 		a := e.GetWorkflowExecutionStartedEventAttributes()
 		h.previous, h.original = a.GetContinuedExecutionRunId(), a.GetOriginalExecutionRunId()
@@ -248,12 +252,21 @@ func (t *temporal) take(h *history, e *historypb.HistoryEvent) {
 	}
 }
 
+// requestOf decodes a signal as the group does.
+func requestOf(name string, payload converter.RawValue) (req api.ScaleRequest, problem string) {
+	if name != api.SignalEnd {
+		return api.Decode[api.ScaleRequest](payload, false)
+	}
+	end, problem := api.Decode[api.EndGroup](payload, false)
+	return api.ScaleRequest{RequestID: end.RequestID, Cluster: end.Cluster}, problem
+}
+
 // signalTimeout limits one attempt to send a signal. It is about a hundred times the usual time, and
 // short enough for another attempt after one over a dead connection.
 const signalTimeout = time.Second
 
 func (t *temporal) signal(ctx context.Context, id, name, requestID string, arg any) error {
-	payloads, err := t.converter.ToPayloads(arg)
+	payloads, err := t.converter.ToPayloads(api.Own{Message: arg})
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode signal "+name, err)
 	}

@@ -61,7 +61,8 @@ func (s *server) ExecuteWorkflow(_ context.Context, o client.StartWorkflowOption
 	if s.err != nil {
 		return nil, s.err
 	}
-	in, ok := args[0].(api.GroupInput)
+	own, _ := args[0].(api.Own)
+	in, ok := own.Message.(api.GroupInput)
 	if kind != api.TypeScaleNodeGroup || !ok || len(args) != 1 {
 		s.t.Fatalf("started %v with %v", kind, args)
 	}
@@ -118,7 +119,8 @@ func (e *events) Next() (*historypb.HistoryEvent, error) {
 }
 
 func (s *server) SignalWorkflow(_ context.Context, id, runID, name string, arg any) error {
-	req, ok := arg.(api.ConfigureRequest)
+	own, _ := arg.(api.Own)
+	req, ok := own.Message.(api.ConfigureRequest)
 	if runID != "" || name != api.SignalConfigure || !ok || req.RequestID == "" {
 		s.t.Fatalf("signal %s with %v to run %q", name, arg, runID)
 	}

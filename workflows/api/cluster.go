@@ -97,6 +97,8 @@ func (r ProvisionResult) Warnings() []plan.Refusal {
 // DeleteInput names a cluster to delete.
 type DeleteInput struct {
 	Name string `json:"name"`
+	// UID is that of the cluster that is meant; one with another uid is a Conflict. Empty means the one that has the name now.
+	UID string `json:"uid,omitempty"`
 }
 
 // DeleteResult says what was removed.
@@ -204,7 +206,7 @@ type GroupMessage struct {
 
 // EndGroup tells a group to delete its machines and to end.
 type EndGroup struct {
-	// Cluster may be empty, since the workflow id already names the group.
+	// Cluster must have the uid of the group's cluster. It may be empty for a stand-alone group.
 	Cluster   cluster.Ref `json:"cluster,omitzero"`
 	RequestID string      `json:"requestID"`
 	Reason    string      `json:"reason"`

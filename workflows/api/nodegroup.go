@@ -175,6 +175,8 @@ type GroupStatus struct {
 	Unknown []string `json:"unknown,omitempty"`
 	// Requests are the results of the last requests, newest last.
 	Requests []ScaleResult `json:"requests,omitempty"`
+	// Refused are the last signals that were not understood, or that could not end the group, newest last.
+	Refused []RefusedSignal `json:"refused,omitempty"`
 	// Inbox has acknowledged requests that wait until the group knows its machines. Target and Members
 	// do not include them yet.
 	Inbox  []QueuedRequest `json:"inbox,omitempty"`

@@ -1,9 +1,6 @@
 package api
 
 import (
-	"bytes"
-	"encoding/json"
-
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -104,16 +101,4 @@ type RestoreResult struct {
 	// ControlPlanes are the names of the new ones.
 	ControlPlanes []string `json:"controlPlanes"`
 	Message       string   `json:"message"`
-}
-
-// decodeStrict decodes into v and returns the error without values. After an error v has the fields
-// that can be decoded, such as the name that messages mention.
-func decodeStrict(b []byte, v any) string {
-	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(v); err != nil {
-		_ = json.Unmarshal(b, v)
-		return err.Error()
-	}
-	return ""
 }

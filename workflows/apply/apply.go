@@ -64,7 +64,7 @@ type application struct {
 
 // begin makes the run visible.
 func (a *application) begin(ctx workflow.Context) error {
-	a.Spec = a.in.Spec
+	a.Spec, a.Inbox = a.in.Spec, runbook.InboxOf(ctx)
 	a.Progress = api.Progress{Cluster: cluster.Ref{Name: a.in.Metadata.Name}, Kind: api.TypeApplyCluster}
 	a.Show = a.Details
 	if a.in.Origin != nil {
@@ -102,6 +102,7 @@ func (a *application) exists() bool {
 }
 
 func (a *application) create(ctx workflow.Context) (api.ApplyResult, error) {
+	a.Inbox.TakeOnly(runbook.Signals...) // a creation cannot be paused
 	a.Phase(ctx, cluster.PhaseCreating)
 	made, err := lifecycle.ProvisionCluster(ctx, api.ProvisionInput{Cluster: a.in.Cluster})
 	out := api.ApplyResult{Created: true, Endpoint: made.Endpoint, Machines: made.Nodes}

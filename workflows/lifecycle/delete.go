@@ -27,7 +27,7 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Name), api.TypeDeleteCluster); err != nil {
 		return api.DeleteResult{}, err
 	}
-	d := &deletion{atOnce: runbook.DeletesAtOnce(ctx)}
+	d := &deletion{uid: in.UID, atOnce: runbook.DeletesAtOnce(ctx)}
 	d.BlocksOnRefusal = true
 	steps := []runbook.Phase{
 		{Name: "find the cluster", Do: d.find},
@@ -62,6 +62,7 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 // deletion is a running DeleteCluster.
 type deletion struct {
 	runbook.Runbook
+	uid    string         // of the cluster that is meant; may be empty
 	record cluster.Record // as it was before the deletion
 	result api.DeleteResult
 	atOnce bool // see runbook.DeletesAtOnce
@@ -87,6 +88,10 @@ func (d *deletion) find(ctx workflow.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if d.uid != "" && d.uid != rec.Ref.UID && d.Inbox.Strict(ctx) {
+		return runbook.Fail(fault.Conflict, "the request is for another cluster of the name %q than the one with uid %s; nothing was deleted",
+			rec.Ref.Name, rec.Ref.UID)
 	}
 	d.record, d.Spec, d.Progress.Cluster = rec, rec.Spec, rec.Ref
 	d.result.Cluster = rec.Ref

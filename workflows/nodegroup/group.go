@@ -20,6 +20,8 @@ const changeEvidence = "judge-by-evidence"
 type group struct {
 	runbook.Caller
 	memberList
+	// inbox has the refused signals.
+	inbox *runbook.Inbox
 	// isNew says that no earlier run left a state, so the first members are still to be added.
 	isNew bool
 	// requestApplied says that a request was applied since the memo was last written.

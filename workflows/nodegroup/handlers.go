@@ -13,6 +13,9 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
+// Signals are all that a group takes.
+var Signals = append([]string{api.SignalEnd, api.SignalAsk, api.SignalAttach, api.SignalConfigure}, ScaleOps...)
+
 // registerHandlers registers the query, the signals and the updates of the group. The workflow's loop
 // receives the signals, because it must not yield between the last receive and the decision to continue
 // as new: a separate receiver would lose some.
@@ -20,7 +23,7 @@ func (r *run) registerHandlers(ctx workflow.Context) error {
 	if err := workflow.SetQueryHandler(ctx, api.QueryGroup, func() (api.GroupStatus, error) { return r.status(), nil }); err != nil {
 		return err
 	}
-	for _, name := range append([]string{api.SignalEnd, api.SignalAsk, api.SignalAttach, api.SignalConfigure}, ScaleOps...) {
+	for _, name := range Signals {
 		r.channels = append(r.channels, workflow.GetSignalChannel(ctx, name))
 	}
 	for _, op := range ScaleOps {
@@ -72,13 +75,13 @@ func (r *run) registerHandlers(ctx workflow.Context) error {
 func handleUpdate[In, Out any](ctx workflow.Context, r *run, name string, apply func(workflow.Context, In) (Out, error),
 	validate func(workflow.Context, In) error,
 ) error {
-	return workflow.SetUpdateHandlerWithOptions(ctx, name, func(ctx workflow.Context, in In) (out Out, err error) {
+	return runbook.OnUpdate(ctx, name, func(ctx workflow.Context, in In) (out Out, err error) {
 		if err := workflow.Await(ctx, func() bool { return r.initialized }); err != nil {
 			return out, err
 		}
 		r.receiveSignals(ctx)
 		return apply(ctx, in)
-	}, workflow.UpdateHandlerOptions{Validator: validate})
+	}, validate)
 }
 
 // withUpdateID uses the update's id as request id when the request has none.
@@ -93,6 +96,7 @@ func withUpdateID(ctx workflow.Context, req api.ScaleRequest) api.ScaleRequest {
 // a cancellation may arrive before the request that it cancels, and a deletion may name
 // machines that an increase of the same moment adds.
 func (r *run) receiveSignals(ctx workflow.Context) {
+	refusals := r.inbox.Refusals
 	for _, op := range ScaleOps {
 		runbook.ApplyReceived(ctx, op, func(req api.ScaleRequest) { r.handleScaleSignal(workflow.Now(ctx), op, req) })
 	}
@@ -110,13 +114,25 @@ func (r *run) receiveSignals(ctx workflow.Context) {
 			r.fullReportDue, r.dirty = true, true
 		})
 	}
-	runbook.ApplyReceived(ctx, api.SignalEnd, func(req api.EndGroup) {
-		r.requestApplied = true
-		if !r.isForAnotherCluster(req.Cluster) {
-			r.state.Ending, r.state.Reason, r.dirty = true, req.Reason, true
-			r.endsWithCluster = req.Whole
-		}
-	})
+	runbook.ApplyReceived(ctx, api.SignalEnd, func(req api.EndGroup) { r.handleEnd(ctx, req) })
+	if r.inbox.Refusals > refusals { // an older provider counts on a signal until the memo includes it
+		r.requestApplied, r.dirty = true, true
+	}
+}
+
+// handleEnd ends the group, if the request means this one. A stand-alone group needs no uid.
+func (r *run) handleEnd(ctx workflow.Context, req api.EndGroup) {
+	r.requestApplied = true
+	switch {
+	case r.isForAnotherCluster(req.Cluster):
+		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, "cluster.uid: is not that of this group's cluster")
+	case req.Cluster.UID != r.in.Cluster.UID && r.in.Standalone == nil && r.inbox.Strict(ctx):
+		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID,
+			"cluster.uid: is required for a group of a cluster; to remove a node group, take it out of the spec and run: ichor apply -f FILE")
+	default:
+		r.state.Ending, r.state.Reason, r.dirty = true, req.Reason, true
+		r.endsWithCluster = req.Whole
+	}
 }
 
 // handleScaleSignal applies one request that came as a signal, or queues it until the group

@@ -111,6 +111,7 @@ func newRun(ctx workflow.Context, in api.GroupInput) *run {
 	r := newParts(&group{
 		Caller:     runbook.Caller{CloudContext: in.CloudContext, BlocksOnRefusal: true},
 		memberList: newMemberList(in, workflow.GetInfo(ctx).OriginalRunID),
+		inbox:      runbook.InboxOf(ctx),
 		isNew:      in.State == nil,
 	})
 	for _, m := range r.state.Members {

@@ -65,16 +65,6 @@ func (d *Caller) Timing() activities.Timing {
 	return t
 }
 
-// HandleResume listens for resume; it is registered before the first wait.
-func (d *Caller) HandleResume(ctx workflow.Context) {
-	ch := workflow.GetSignalChannel(ctx, api.SignalResume)
-	workflow.GoNamed(ctx, "resume", func(ctx workflow.Context) {
-		for ch.Receive(ctx, nil) {
-			d.Resumed++
-		}
-	})
-}
-
 // BlockUntil blocks the workflow until it gets the signal resume, or until over is true.
 func (d *Caller) BlockUntil(ctx workflow.Context, what string, err error, over func() bool) error {
 	seen := d.Resumed

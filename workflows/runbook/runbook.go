@@ -24,11 +24,16 @@ type Runbook struct {
 	// ReadsOnly says that the workflow does not hold the cluster's lock. It reads the groups, which report
 	// to the workflow with the lock, and leaves the cluster's phase to that one.
 	ReadsOnly bool
+	// Inbox has the refused signals, which the progress shows as notes.
+	Inbox *Inbox
 }
+
+// Signals are those for which Begin listens.
+var Signals = []string{api.SignalResume, api.SignalReport}
 
 // Begin shows all steps as pending, and listens for resume and for reports of groups.
 func (l *Runbook) Begin(ctx workflow.Context, kind string, ref cluster.Ref, phase cluster.Phase, steps []Phase) error {
-	l.Groups = map[string]*GroupView{}
+	l.Groups, l.Inbox = map[string]*GroupView{}, InboxOf(ctx)
 	l.Progress = api.Progress{Cluster: ref, Kind: kind, Phase: phase}
 	for _, s := range steps {
 		l.Progress.Steps = append(l.Progress.Steps, api.StepStatus{Name: s.Name, State: api.StepPending})
@@ -50,6 +55,9 @@ func (l *Runbook) Begin(ctx workflow.Context, kind string, ref cluster.Ref, phas
 func (l *Runbook) CurrentProgress() api.Progress {
 	p := l.Progress
 	p.Blocked = l.Blocked
+	for _, r := range l.Inbox.Refused() {
+		p.Notes = append(slices.Clip(p.Notes), r.String())
+	}
 	for _, name := range l.GroupNames() {
 		v := l.Groups[name]
 		if p.Blocked == "" && v.Blocked != "" {

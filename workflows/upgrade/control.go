@@ -18,6 +18,9 @@ import (
 // controlSignals are the requests by which operators control an upgrade.
 var controlSignals = []string{api.SignalPause, api.SignalResume, api.SignalApprove, api.SignalSkipNode}
 
+// Signals are all that an upgrade takes.
+var Signals = append([]string{api.SignalReport, api.SignalNode}, controlSignals...)
+
 // control applies the requests of operators, waits for their decisions and shows them the state.
 type control struct {
 	*upgrade
@@ -42,16 +45,17 @@ func (c *control) handlers(ctx workflow.Context) error {
 		if op != api.SignalResume { // which HandleResume receives
 			runbook.OnSignal(ctx, op, func(ctx workflow.Context, req api.UpgradeRequest) {
 				if _, err := c.apply(ctx, op, req); err != nil {
-					c.Note(ctx, "%s: %s", op, runbook.MessageOf(err))
+					c.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
+					c.page(ctx)
 				}
 			})
 		}
-		err := workflow.SetUpdateHandlerWithOptions(ctx, op,
+		err := runbook.OnUpdate(ctx, op,
 			func(ctx workflow.Context, req api.UpgradeRequest) (api.UpgradeAnswer, error) {
 				text, err := c.apply(ctx, op, req)
 				return api.UpgradeAnswer{Message: text}, err
 			},
-			workflow.UpdateHandlerOptions{Validator: func(_ workflow.Context, req api.UpgradeRequest) error { return c.validate(op, req) }},
+			func(_ workflow.Context, req api.UpgradeRequest) error { return c.validate(op, req) },
 		)
 		if err != nil {
 			return err
@@ -88,7 +92,7 @@ func (c *control) applyPending(ctx workflow.Context) {
 			if op == api.SignalResume {
 				c.state.Paused, c.state.Pause = false, nil
 			} else if _, err := c.apply(ctx, op, req); err != nil {
-				workflow.GetLogger(ctx).Warn("a request was refused", "request", op, "reason", runbook.MessageOf(err))
+				c.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
 			}
 		})
 	}

@@ -1,0 +1,47 @@
+package snapshot
+
+import (
+	"encoding/json"
+	"testing"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	historypb "go.temporal.io/api/history/v1"
+	"go.temporal.io/sdk/converter"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// Without a worker the provider predicts the effects of the signals in a history. It must refuse what the group will.
+func TestRefusedSignalsHaveNoEffect(t *testing.T) {
+	for _, tc := range []struct {
+		name, payload       string
+		standalone, applied bool
+	}{
+		{name: api.SignalIncreaseSize, payload: `{"delta":1}`, applied: true},
+		{name: api.SignalIncreaseSize, payload: `{"delta":1,"planOnly":true}`},
+		{name: api.SignalIncreaseSize, payload: `{"delta":1,"newer":true,"fromIchor":true}`, applied: true},
+		{name: api.SignalPause, payload: `"kernel trouble"`},
+		{name: api.SignalEnd, payload: `{}`},
+		{name: api.SignalEnd, payload: `{}`, standalone: true, applied: true},
+		{name: api.SignalEnd, payload: `{"cluster":{"uid":"u1"},"whole":true}`, applied: true},
+	} {
+		payloads := converter.GetDefaultDataConverter()
+		input, err := payloads.ToPayloads(json.RawMessage(tc.payload))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var h history
+		(&temporal{converter: payloads}).take(&h, &historypb.HistoryEvent{
+			EventType: enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED,
+			Attributes: &historypb.HistoryEvent_WorkflowExecutionSignaledEventAttributes{
+				WorkflowExecutionSignaledEventAttributes: &historypb.WorkflowExecutionSignaledEventAttributes{SignalName: tc.name, Input: input},
+			},
+		})
+		v := &groupState{facts: api.GroupFacts{Cluster: cluster.Ref{Name: demo, UID: "u1"}, Max: 3, Standalone: tc.standalone}}
+		v.applyAll(h.signals, nil, nil)
+		if applied := v.generation > 0; applied != tc.applied {
+			t.Errorf("%+v: applied %t", tc, applied)
+		}
+	}
+}

@@ -1,0 +1,36 @@
+package worker
+
+import (
+	"go.temporal.io/sdk/interceptor"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// ownSignals sends the signals of all workflows as api.Own, since the receiver may run on a worker of another release.
+type ownSignals struct {
+	interceptor.WorkerInterceptorBase
+}
+
+func (*ownSignals) InterceptWorkflow(_ workflow.Context, next interceptor.WorkflowInboundInterceptor) interceptor.WorkflowInboundInterceptor {
+	return &ownSignalsInbound{interceptor.WorkflowInboundInterceptorBase{Next: next}}
+}
+
+type ownSignalsInbound struct {
+	interceptor.WorkflowInboundInterceptorBase
+}
+
+func (i *ownSignalsInbound) Init(next interceptor.WorkflowOutboundInterceptor) error {
+	return i.Next.Init(&ownSignalsOutbound{interceptor.WorkflowOutboundInterceptorBase{Next: next}})
+}
+
+type ownSignalsOutbound struct {
+	interceptor.WorkflowOutboundInterceptorBase
+}
+
+func (o *ownSignalsOutbound) SignalExternalWorkflow(ctx workflow.Context, id, runID, signal string, message any) workflow.Future {
+	if message != nil {
+		message = api.Own{Message: message}
+	}
+	return o.Next.SignalExternalWorkflow(ctx, id, runID, signal, message)
+}

@@ -1,0 +1,330 @@
+package workflows
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"go.temporal.io/sdk/testsuite"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// hidden is a value in every bad message. No refusal may show it.
+const hidden = "s3cret"
+
+// message is a JSON object that is understood, and one of its fields.
+type message struct{ good, field string }
+
+// plus adds fields to a JSON object, or replaces them.
+func plus(object string, more map[string]any) string {
+	fields := map[string]any{}
+	if err := json.Unmarshal([]byte(object), &fields); err != nil {
+		panic(err)
+	}
+	maps.Copy(fields, more)
+	return jsonText(fields)
+}
+
+func jsonText(v any) string {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return string(b)
+}
+
+// spoiled returns bad forms of the message, by a word that their cause must have.
+func (m message) spoiled() map[string]string {
+	bad := map[string]string{"dryRun": plus(m.good, map[string]any{"dryRun": hidden}), "": jsonText([]string{hidden})}
+	if m.field != "" {
+		bad[m.field] = plus(m.good, map[string]any{m.field: [][]string{{hidden}}})
+	}
+	return bad
+}
+
+func groupReceiver() receiver {
+	in := groupInput(0)
+	in.Max, in.Zone, in.State = 5, "z", &api.GroupState{Seed: "seed", Settled: true}
+	other := in
+	other.Max = 7
+	ofCluster := jsonText(api.GroupMessage{Cluster: demoRef})
+	both := map[string]message{
+		api.SignalIncreaseSize: {`{"delta":1}`, "reason"}, api.SignalSetTarget: {`{"target":2}`, "target"},
+		api.SignalDecreaseTargetSize: {`{"delta":1}`, "requestID"}, api.SignalDeleteNodes: {`{"nodes":["a"]}`, "force"},
+		api.SignalPause: {`{"reason":"r"}`, "by"}, api.SignalResume: {`{"reason":"r"}`, "at"}, api.SignalCancelRequest: {`{"cancel":"a"}`, "by"},
+		api.SignalConfigure: {jsonText(api.ConfigureRequest{Input: other}), "requestID"},
+	}
+	r := receiver{
+		kind: api.TypeScaleNodeGroup, id: cluster.GroupID("demo", in.Group), input: jsonText(in), field: "target",
+		signals: map[string]message{
+			api.SignalEnd: {ofCluster, "reason"}, api.SignalAsk: {ofCluster, "cluster"}, api.SignalAttach: {ofCluster, "cluster"},
+		},
+		updates: map[string]message{
+			api.UpdateLease: {`{"machine":"a","holder":"h"}`, "release"}, api.UpdateReplace: {`{"machine":"a"}`, "out"},
+			api.UpdateJoin: {`{"key":"a"}`, "zone"}, api.UpdateLeave: {`{"machine":"a"}`, "out"},
+		},
+	}
+	maps.Copy(r.signals, both)
+	maps.Copy(r.updates, both)
+	return r
+}
+
+// receivers has a row for each type of workflow, and for each way in which it runs.
+func receivers() []receiver {
+	union := func(a, b map[string]message) map[string]message {
+		a = maps.Clone(a)
+		maps.Copy(a, b)
+		return a
+	}
+	resume := map[string]message{api.SignalResume: {`{"reason":"r"}`, "by"}}
+	operation := union(resume, map[string]message{api.SignalReport: {`{"group":"w","members":[{"id":"a"}]}`, "full"}})
+	withNodes := union(operation, map[string]message{api.SignalNode: {`{"machine":"a","parked":true}`, "note"}})
+	control := union(resume, map[string]message{
+		api.SignalPause: {`{"reason":"r"}`, "by"}, api.SignalApprove: {`{"node":"a"}`, "requestID"}, api.SignalSkipNode: {`{"node":"a"}`, "requestID"},
+	})
+	lock, spec, named, node := cluster.LifecycleID("demo"), jsonText(demoSpec()), `{"cluster":"demo"}`, `{"cluster":"demo","node":"a"}`
+	ref := `{"cluster":` + jsonText(demoRef) + `}`
+	standing := api.SendNoticesInput{Cluster: "demo", State: &api.SendNoticesState{Notices: plan.Notices{All: []plan.StandingNotice{{Subject: "s"}}}}}
+	return []receiver{
+		groupReceiver(),
+		{kind: api.TypeProvisionCluster, id: lock, input: spec, field: "kind", signals: operation},
+		{kind: api.TypeApplyCluster, id: lock, input: spec, field: "prune", signals: operation, answers: map[string]any{"GetRecord": cluster.Record{}}},
+		{
+			kind: api.TypeApplyCluster, id: lock, input: spec, field: "prune", signals: union(withNodes, control), updates: control,
+			answers: map[string]any{"GetRecord": cluster.Record{Ref: demoRef, Phase: cluster.PhaseReady}, "CompareCloud": nil},
+		},
+		{kind: api.TypeRollingUpgrade, id: lock, input: named, field: "planOnly", signals: union(withNodes, control), updates: control},
+		{kind: api.TypeDeleteCluster, id: lock, input: `{"name":"demo"}`, field: "uid", signals: operation},
+		{kind: api.TypeRecoverCluster, id: lock, input: `{"cluster":"demo","key":"k"}`, field: "key", signals: operation},
+		{kind: api.TypeRollbackNode, id: lock, input: node, field: "node", signals: withNodes},
+		{kind: api.TypeReplaceNode, id: lock, input: node, field: "node", signals: operation},
+		{kind: api.TypeRestoreCluster, id: lock, input: `{"cluster":"demo","snapshot":{"key":"k"}}`, field: "snapshot", signals: operation},
+		{kind: api.TypeRotateSecrets, id: lock, input: named, field: "oldTokens", signals: operation},
+		{kind: api.TypePlanCluster, id: "any", input: named, field: "prune", signals: operation},
+		{
+			kind: api.TypeUpgradeNode, id: cluster.NodeWorkID("demo", "a"), field: "work", signals: resume,
+			input: `{"ref":{"name":"demo"},"target":{"node":{"name":"a"}}}`,
+		},
+		{kind: api.TypeHoldImage, id: cluster.ImageID("", "a", ""), input: `{"account":"a"}`, field: "release", signals: resume},
+		{
+			kind: api.TypeSendNotices, id: cluster.NoticesID("demo"), input: jsonText(standing), field: "test",
+			signals: map[string]message{api.SignalNotices: {`{"subject":"s","at":"2000-01-01T00:00:01Z"}`, "deleted"}},
+			answers: map[string]any{"FindReceivers": activities.FindReceiversResult{Receivers: []cluster.Receiver{{Kind: "webhook"}}}},
+		},
+		{kind: api.TypeRepairNodes, id: cluster.RepairID("demo"), input: ref, field: "timing"},
+		{kind: api.TypeSweepOrphans, id: cluster.SweepID("demo"), input: ref, field: "settings"},
+		{kind: api.TypeFollowSource, id: cluster.GitSourceID("s"), input: `{"source":"s"}`, field: "source"},
+		{kind: api.TypeCheckAccount, id: "any", input: `{"name":"demo"}`, field: "spec"},
+		{kind: api.TypeCheckDrift, id: "any", input: named, field: "cluster"},
+		{kind: api.TypeSnapshotCluster, id: "any", input: named, field: "cluster"},
+		{kind: api.TypeBackupCluster, id: "any", input: named, field: "cluster"},
+		{kind: api.TypeExpireBackups, id: "any", input: `{}`},
+	}
+}
+
+// workflowNames notes the registered types of workflows.
+type workflowNames struct {
+	registered
+	kinds []string
+}
+
+func (w *workflowNames) RegisterWorkflowWithOptions(_ any, o workflow.RegisterOptions) {
+	w.kinds = append(w.kinds, o.Name)
+}
+
+// TestEveryMessageIsUnderstoodOrRefused takes every input, signal and update of every workflow. One without a row fails it.
+func TestEveryMessageIsUnderstoodOrRefused(t *testing.T) {
+	var all workflowNames
+	Register(&all, Activities{})
+	for _, kind := range all.kinds {
+		if !slices.ContainsFunc(receivers(), func(r receiver) bool { return r.kind == kind }) {
+			t.Errorf("%s has no row", kind)
+		}
+	}
+	for _, r := range receivers() {
+		t.Run(r.kind, func(t *testing.T) {
+			quiet := r.run(t, payloadOf(r.input))
+			if quiet.err != nil || len(quiet.Effects) == 0 {
+				t.Fatalf("it does not begin: %v", quiet.err)
+			}
+			rows := [][]string{slices.Sorted(maps.Keys(r.signals)), slices.Sorted(maps.Keys(r.updates))}
+			if diff := cmp.Diff(rows, [][]string{quiet.signals, quiet.updates}); diff != "" {
+				t.Errorf("signals and updates (-rows +registered):\n%s", diff)
+			}
+			t.Run("input", r.checkInput)
+			t.Run("unknown signal", func(t *testing.T) { r.checkUnknown(t, quiet) })
+			for name, m := range r.signals {
+				t.Run("signal "+name, func(t *testing.T) { r.checkMessage(t, quiet, name, m, signalled) })
+			}
+			for name, m := range r.updates {
+				t.Run("update "+name, func(t *testing.T) { r.checkMessage(t, quiet, name, m, updated) })
+			}
+		})
+	}
+}
+
+func wantSame(t *testing.T, what string, want, got outcome) {
+	t.Helper()
+	diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(outcome{}), cmpopts.EquateEmpty())
+	if diff != "" || runbook.KindOf(got.err) != runbook.KindOf(want.err) {
+		t.Errorf("%s: %v (-want +got):\n%s", what, got.err, diff)
+	}
+}
+
+func (r receiver) checkInput(t *testing.T) {
+	inputs := map[string][]any{"several": append(payloadOf(r.input), hidden), "encoding": {[]byte(hidden)}}
+	for word, text := range (message{r.input, r.field}).spoiled() {
+		inputs[word] = payloadOf(text)
+	}
+	for word, input := range inputs {
+		got := r.run(t, input)
+		cause := runbook.MessageOf(got.err)
+		if runbook.KindOf(got.err) != fault.Invalid || !strings.Contains(cause, word) || strings.Contains(cause, hidden) || len(got.Effects) > 0 {
+			t.Errorf("%s: %q after %q", input, cause, got.Effects)
+		}
+	}
+	wantSame(t, "no input", r.run(t, payloadOf("{}")), r.run(t, nil))
+}
+
+func (r receiver) checkUnknown(t *testing.T, quiet outcome) {
+	got := r.run(t, payloadOf(r.input), signalled("Pause\x1b[2J\n", jsonText(hidden)))
+	if len(got.Refused) != 1 || got.Refused[0].Signal != `Pause\x1b[2J\n` {
+		t.Fatalf("refused: %q", got.Refused)
+	}
+	var taken []string
+	if _, list, ok := strings.Cut(got.Refused[0].Cause, "; it takes "); ok {
+		taken = slices.Sorted(strings.SplitSeq(list, ", "))
+	}
+	if !slices.Equal(taken, quiet.signals) {
+		t.Errorf("it is registered with %q, and listens for %q", taken, quiet.signals)
+	}
+	got.Refused = nil
+	wantSame(t, "after it", quiet, got)
+}
+
+// checkMessage requires that a bad message leaves its cause and nothing else, whatever follows it.
+func (r receiver) checkMessage(t *testing.T, quiet outcome, name string, m message, send func(name, text string) delivery) {
+	after := func(texts ...string) outcome {
+		var all []delivery
+		for _, text := range texts {
+			all = append(all, send(name, text))
+		}
+		return r.run(t, payloadOf(r.input), all...)
+	}
+	good, empty := after(m.good), after("{}")
+	wantSame(t, "no payload", empty, after(""))
+	wantSame(t, "a field of a newer release", good, after(jsonText(api.Own{Message: json.RawMessage(plus(m.good, map[string]any{"newer": 1}))})))
+	if text := fmt.Sprint(good.Refused, good.Answers); strings.Contains(text, "must be") || strings.Contains(text, "unknown field") {
+		t.Errorf("%s is not understood: %s", m.good, text)
+	}
+	for word, bad := range m.spoiled() {
+		for _, tc := range []struct {
+			texts []string
+			want  outcome
+		}{{[]string{bad}, quiet}, {[]string{bad, m.good}, good}, {[]string{bad, "{}"}, empty}} {
+			got, cause := after(tc.texts...), ""
+			if commandsAsk := got.State[api.QueryProgress] != nil || got.State[api.QueryGroup] != nil; commandsAsk && got.shown != len(got.Refused) {
+				t.Errorf("%s: commands would show %d of %q", tc.texts, got.shown, got.Refused)
+			}
+			switch {
+			case len(got.Refused) > 0 && got.Refused[0].Signal == name:
+				cause, got.Refused = got.Refused[0].Cause, got.Refused[1:]
+			case len(got.Answers) > 0 && strings.HasPrefix(got.Answers[0], string(fault.Invalid)):
+				cause, got.Answers = got.Answers[0], got.Answers[1:]
+			}
+			if cause == "" || !strings.Contains(cause, word) || strings.Contains(cause, hidden) {
+				t.Errorf("%s: the cause is %q", tc.texts, cause)
+			}
+			wantSame(t, strings.Join(tc.texts, ", then "), tc.want, got)
+		}
+	}
+}
+
+func TestRefusalsAreBoundedAndCarriedOn(t *testing.T) {
+	r := groupReceiver()
+	long := strings.Repeat("x", 5000)
+	var flood []delivery
+	for i := range 50 {
+		flood = append(flood, signalled(api.SignalPause, fmt.Sprintf(`{"requestID":"%d%s","%s":1}`, i, long, long)))
+	}
+	first := r.run(t, payloadOf(r.input), append(flood, signalled(long, ""), func(env *testsuite.TestWorkflowEnvironment, _ *outcome) {
+		env.SetContinueAsNewSuggested(true)
+	})...)
+	if size := len(jsonText(first.Refused)); len(first.Refused) != 20 || size > 15_000 || !strings.HasPrefix(first.Refused[18].RequestID, "49x") {
+		t.Fatalf("%d refusals in %d bytes", len(first.Refused), size)
+	}
+	next, ok := errors.AsType[*workflow.ContinueAsNewError](first.err)
+	if !ok {
+		t.Fatalf("it has not continued as new: %v", first.err)
+	}
+	r.prepare = func(env *testsuite.TestWorkflowEnvironment) { env.SetContinuedExecutionRunID("first") }
+	if diff := cmp.Diff(first.Refused, r.run(t, argumentsOf(next)).Refused); diff != "" {
+		t.Errorf("in the next run (-want +got):\n%s", diff)
+	}
+}
+
+func TestInputsOfNewerReleasesAreTaken(t *testing.T) {
+	r := groupReceiver()
+	newer := json.RawMessage(plus(r.input, map[string]any{"newer": 1}))
+	if got := r.run(t, []any{api.Own{Message: newer}}); got.err != nil {
+		t.Errorf("from a provider: %v", got.err)
+	}
+	r.prepare = func(env *testsuite.TestWorkflowEnvironment) { env.SetContinuedExecutionRunID("first") }
+	if got := r.run(t, []any{newer}); got.err != nil {
+		t.Errorf("from the run before: %v", got.err)
+	}
+	r.kind, r.id = api.TypeDeleteCluster, cluster.LifecycleID("demo")
+	if got := r.run(t, payloadOf(`{"name":"demo","planOnly":true}`)); runbook.KindOf(got.err) != fault.Invalid {
+		t.Errorf("a deletion that Temporal repeats: %v", got.err)
+	}
+}
+
+func TestGroupEndsOnlyForItsCluster(t *testing.T) {
+	for _, tc := range []struct {
+		payload          string
+		standalone, ends bool
+	}{
+		{payload: ""},
+		{payload: `{}`},
+		{payload: `{"cluster":{"name":"demo"}}`},
+		{payload: `{"cluster":{"name":"demo","uid":"u2"}}`},
+		{payload: `{"cluster":{"name":"demo","uid":"u1"}}`, ends: true},
+		{payload: `{}`, standalone: true, ends: true},
+		{payload: `{"cluster":{"name":"demo","uid":"u2"}}`, standalone: true},
+	} {
+		r := groupReceiver()
+		if tc.standalone {
+			r.input = plus(r.input, map[string]any{"standalone": api.Standalone{}})
+		}
+		got := r.run(t, payloadOf(r.input), signalled(api.SignalEnd, tc.payload))
+		if ends := got.State[api.QueryGroup]["ending"] == true; ends != tc.ends || (got.shown == 1) == ends {
+			t.Errorf("%+v: ends %t, refused %q", tc, ends, got.Refused)
+		}
+	}
+}
+
+func TestDeletionIsForOneUID(t *testing.T) {
+	r := receiver{
+		kind: api.TypeDeleteCluster, id: cluster.LifecycleID("demo"),
+		answers: map[string]any{"GetRecord": cluster.Record{Ref: demoRef, Phase: cluster.PhaseReady}},
+	}
+	for uid, want := range map[string]fault.Kind{"": "", demoRef.UID: "", "earlier": fault.Conflict} {
+		got := r.run(t, []any{api.DeleteInput{Name: "demo", UID: uid}})
+		if onlyRead := len(got.Effects) == 1; runbook.KindOf(got.err) != want || onlyRead != (want != "") {
+			t.Errorf("uid %q: %v after %q", uid, got.err, got.Effects)
+		}
+	}
+}

@@ -1,0 +1,162 @@
+package runbook
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.temporal.io/sdk/converter"
+	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// changeStrict is the version marker of runs that have refused a message which older workers take or drop.
+const changeStrict = "strict-messages"
+
+// maxRefused limits the list of refused signals, and maxName the name of a signal or request in it.
+const maxRefused, maxName = 20, 64
+
+// Inbox knows the signals that a workflow takes, and lists those that it has refused.
+type Inbox struct {
+	signals []string
+	refused []api.RefusedSignal
+	// Refusals counts those of this run.
+	Refusals int
+	// lenient counts the times that Strict was false.
+	lenient int
+}
+
+type inboxKey struct{}
+
+// InboxOf returns the inbox of a workflow. One that runs without Receiving gets a new one.
+func InboxOf(ctx workflow.Context) *Inbox {
+	if b, ok := ctx.Value(inboxKey{}).(*Inbox); ok {
+		return b
+	}
+	return &Inbox{}
+}
+
+// Receiving lets a workflow fail before its first step if its input is not understood, and refuses all signals but those
+// named. Every workflow is registered with it.
+//
+// The refused signals of an earlier run are a second argument. Older workers ignore that, but not a new field of the input.
+func Receiving[In, Out any](run func(workflow.Context, In) (Out, error), signals ...string,
+) func(workflow.Context, converter.RawValue, converter.RawValue) (Out, error) {
+	return func(ctx workflow.Context, input, earlier converter.RawValue) (out Out, err error) {
+		b := &Inbox{signals: signals}
+		ctx = workflow.WithValue(ctx, inboxKey{}, b)
+		info := workflow.GetInfo(ctx)
+		in, problem := api.Decode[In](input, startedByIchor(ctx))
+		if info.ContinuedExecutionRunID != "" {
+			b.refused, _ = api.Decode[[]api.RefusedSignal](earlier, true)
+		} else if earlier.Payload() != nil {
+			problem = "it must be one JSON object, not several"
+		}
+		if problem != "" && (b.Strict(ctx) || api.DecodeLoosely(input, &in) != nil) {
+			return out, Fail(fault.Invalid, "the input of %s is not valid: %s; nothing was changed", info.WorkflowType.Name, problem)
+		}
+		if err := workflow.SetQueryHandler(ctx, api.QueryRefused, func() ([]api.RefusedSignal, error) { return b.Refused(), nil }); err != nil {
+			return out, err
+		}
+		detached, _ := workflow.NewDisconnectedContext(ctx) // it ends with the run
+		workflow.GoNamed(detached, "unknown signals", func(ctx workflow.Context) {
+			// It never wakes, which would change the order in which the others run.
+			_ = workflow.Await(ctx, func() bool { b.refuseUnknown(ctx); return false })
+		})
+		out, err = run(ctx, in)
+		b.refuseUnknown(ctx)
+		b.carry(ctx, err)
+		return out, err
+	}
+}
+
+// ReceivingGroup is Receiving for workflows without a result.
+func ReceivingGroup[In any](run func(workflow.Context, In) error, signals ...string) func(workflow.Context, converter.RawValue, converter.RawValue) error {
+	receiving := Receiving(func(ctx workflow.Context, in In) (struct{}, error) { return struct{}{}, run(ctx, in) }, signals...)
+	return func(ctx workflow.Context, input, earlier converter.RawValue) error {
+		_, err := receiving(ctx, input, earlier)
+		return err
+	}
+}
+
+// startedByIchor reports whether a worker has written the input, which may be of another release: for a child, a schedule or
+// the next run. A deletion is started so only by other tools.
+func startedByIchor(ctx workflow.Context) bool {
+	info := workflow.GetInfo(ctx)
+	scheduled := workflow.GetTypedSearchAttributes(ctx).ContainsKey(temporal.NewSearchAttributeKeyKeyword("TemporalScheduledById"))
+	return info.WorkflowType.Name != api.TypeDeleteCluster && (scheduled || info.ParentWorkflowExecution != nil || info.ContinuedExecutionRunID != "")
+}
+
+// carry adds the refused signals to the arguments of the next run, if err starts one.
+func (b *Inbox) carry(ctx workflow.Context, err error) {
+	next, continues := errors.AsType[*workflow.ContinueAsNewError](err)
+	if !continues || len(b.refused) == 0 {
+		return
+	}
+	// Only such an error gives a workflow payloads that its codec has encoded.
+	if encoded, ok := errors.AsType[*workflow.ContinueAsNewError](workflow.NewContinueAsNewError(ctx, next.WorkflowType.Name, b.refused)); ok {
+		next.Input.Payloads = append(next.Input.Payloads, encoded.Input.Payloads...)
+	}
+}
+
+// Strict reports whether a message is refused that older workers did not refuse. It is false while the history of such a worker
+// is replayed. Call it only for such a message, so that other histories get no marker. The SDK keeps its answer for a marker, so
+// after a false one the next message gets another marker.
+func (b *Inbox) Strict(ctx workflow.Context) bool {
+	change := changeStrict
+	if b.lenient > 0 {
+		change = fmt.Sprint(changeStrict, "-", b.lenient)
+	}
+	if workflow.GetVersion(ctx, change, workflow.DefaultVersion, 1) >= 1 {
+		return true
+	}
+	b.lenient++
+	return false
+}
+
+// Refuse lists a signal that has changed nothing. It makes no command, so it needs no version marker.
+func (b *Inbox) Refuse(ctx workflow.Context, signal, requestID, cause string) {
+	r := api.RefusedSignal{
+		At: workflow.Now(ctx), Signal: api.Shown(signal, maxName), RequestID: api.Shown(requestID, maxName), Cause: api.Shown(cause, api.MaxCause),
+	}
+	workflow.GetLogger(ctx).Warn("a signal was refused", "signal", r.Signal, "request", r.RequestID, "cause", r.Cause)
+	b.Refusals++
+	b.refused = append(b.refused[max(0, len(b.refused)+1-maxRefused):], r)
+}
+
+// Refused returns the last refused signals, oldest first. The inbox may be nil.
+func (b *Inbox) Refused() []api.RefusedSignal {
+	if b == nil {
+		return nil
+	}
+	return b.refused
+}
+
+// TakeOnly refuses all other signals from now on, for a workflow that has found out what it does.
+func (b *Inbox) TakeOnly(signals ...string) { b.signals = signals }
+
+// refuseUnknown refuses the signals that have arrived and that the workflow does not take. It does not read their payloads.
+//
+//workflowcheck:ignore The names come in the order of a map, and are sorted.
+func (b *Inbox) refuseUnknown(ctx workflow.Context) {
+	names := workflow.GetUnhandledSignalNames(ctx)
+	slices.Sort(names)
+	for _, name := range names {
+		if slices.Contains(b.signals, name) || strings.HasPrefix(name, "__temporal_") { // the SDK panics for a channel with its own prefix
+			continue
+		}
+		cause := "this workflow takes no signals"
+		if len(b.signals) > 0 {
+			cause = "this workflow has no such signal; it takes " + strings.Join(b.signals, ", ")
+		}
+		// Temporal's tools list every channel that a workflow has asked for.
+		ch := workflow.GetSignalChannelWithOptions(ctx, name, workflow.SignalChannelOptions{Description: "refused: " + cause})
+		for ch.ReceiveAsync(nil) {
+			b.Refuse(ctx, name, "", cause)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package runbook
+
+import (
+	"go.temporal.io/sdk/converter"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// signalReader decodes the messages of one signal, each by itself.
+type signalReader[T any] struct {
+	signal string
+	// rest is what older workers had left of messages that they dropped. They decoded the next one into it.
+	rest *T
+}
+
+// read returns a message, or false if it is refused.
+func (r *signalReader[T]) read(ctx workflow.Context, payload converter.RawValue) (T, bool) {
+	inbox := InboxOf(ctx)
+	message, problem := api.Decode[T](payload, false)
+	if (problem != "" || r.rest != nil) && !inbox.Strict(ctx) {
+		return r.readAsBefore(payload)
+	}
+	r.rest = nil
+	if problem != "" {
+		inbox.Refuse(ctx, r.signal, api.EnvelopeOf(payload).RequestID, problem)
+	}
+	return message, problem == ""
+}
+
+// readAsBefore replays what an older worker has made of a message.
+func (r *signalReader[T]) readAsBefore(payload converter.RawValue) (message T, ok bool) {
+	if r.rest == nil {
+		r.rest = new(T)
+	}
+	if api.DecodeLoosely(payload, r.rest) != nil {
+		return message, false
+	}
+	message, r.rest = *r.rest, nil
+	return message, true
+}
+
+// OnSignal calls apply for every message of a signal that is understood, in a coroutine.
+func OnSignal[T any](ctx workflow.Context, signal string, apply func(workflow.Context, T)) {
+	r := signalReader[T]{signal: signal}
+	onPayload(ctx, signal, func(ctx workflow.Context, payload converter.RawValue) {
+		if message, ok := r.read(ctx, payload); ok {
+			apply(ctx, message)
+		}
+	})
+}
+
+func onPayload(ctx workflow.Context, signal string, read func(workflow.Context, converter.RawValue)) {
+	ch := workflow.GetSignalChannel(ctx, signal)
+	workflow.GoNamed(ctx, signal, func(ctx workflow.Context) {
+		for {
+			var payload converter.RawValue
+			if !ch.Receive(ctx, &payload) {
+				return
+			}
+			read(ctx, payload)
+		}
+	})
+}
+
+// ApplyReceived calls apply for the messages of a signal that have arrived and are understood. It does not yield.
+func ApplyReceived[T any](ctx workflow.Context, signal string, apply func(T)) {
+	r := signalReader[T]{signal: signal}
+	for ch := workflow.GetSignalChannel(ctx, signal); ; {
+		var payload converter.RawValue
+		if !ch.ReceiveAsync(&payload) {
+			return
+		}
+		if message, ok := r.read(ctx, payload); ok {
+			apply(message)
+		}
+	}
+}
+
+// HandleResume listens for resume; it is registered before the first wait. Older workers did not read its payload.
+func (d *Caller) HandleResume(ctx workflow.Context) {
+	inbox := InboxOf(ctx)
+	onPayload(ctx, api.SignalResume, func(ctx workflow.Context, payload converter.RawValue) {
+		_, problem := api.Decode[api.UpgradeRequest](payload, false)
+		if problem != "" && len(payload.Payload().GetData()) > 0 && inbox.Strict(ctx) {
+			inbox.Refuse(ctx, api.SignalResume, api.EnvelopeOf(payload).RequestID, problem)
+			return
+		}
+		d.Resumed++
+	})
+}
+
+// OnUpdate registers an update. If it is not understood, or validate returns an error, its sender gets the cause, and the
+// history has no trace of it.
+func OnUpdate[In, Out any](ctx workflow.Context, name string, apply func(workflow.Context, In) (Out, error), validate func(workflow.Context, In) error) error {
+	inbox := InboxOf(ctx)
+	return workflow.SetUpdateHandlerWithOptions(ctx, name, func(ctx workflow.Context, payload converter.RawValue) (Out, error) {
+		in, _ := api.Decode[In](payload, true) // it is accepted, perhaps by an older worker
+		return apply(workflow.WithValue(ctx, inboxKey{}, inbox), in)
+	}, workflow.UpdateHandlerOptions{Validator: func(ctx workflow.Context, payload converter.RawValue) error {
+		in, problem := api.Decode[In](payload, false)
+		if problem != "" {
+			return Fail(fault.Invalid, "%s; nothing was changed", problem)
+		}
+		return validate(ctx, in)
+	}})
+}
