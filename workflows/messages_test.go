@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,8 +17,10 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -326,5 +329,33 @@ func TestDeletionIsForOneUID(t *testing.T) {
 		if onlyRead := len(got.Effects) == 1; runbook.KindOf(got.err) != want || onlyRead != (want != "") {
 			t.Errorf("uid %q: %v after %q", uid, got.err, got.Effects)
 		}
+	}
+}
+
+// Messages are read after the codec, and the refusals reach the next run through it.
+func TestMessagesWithEncryptedPayloads(t *testing.T) {
+	key, err := codec.ParseKey(secrets.NewValue([]byte(base64.StdEncoding.EncodeToString(make([]byte, 32)))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	encrypted, err := codec.DataConverter([]codec.Key{key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := groupReceiver()
+	r.prepare = func(env *testsuite.TestWorkflowEnvironment) { env.SetDataConverter(encrypted) }
+	got := r.run(t, payloadOf(r.input), signalled(api.SignalPause, `{"dryRun":1}`), signalled(api.SignalResume, ""), updated(api.SignalPause, `{}`),
+		func(env *testsuite.TestWorkflowEnvironment, _ *outcome) { env.SetContinueAsNewSuggested(true) })
+	next, ok := errors.AsType[*workflow.ContinueAsNewError](got.err)
+	if !ok {
+		t.Fatalf("it has not continued as new: %v", got.err)
+	}
+	var in api.GroupInput
+	var refused []api.RefusedSignal
+	if err := encrypted.FromPayloads(next.Input, &in, &refused); err != nil || len(refused) != 1 || len(in.State.Requests) != 2 {
+		t.Errorf("refused %q, answers %q: %v", refused, got.Answers, err)
+	}
+	if strings.Contains(next.Input.String(), "dryRun") {
+		t.Error("the refusals are not encrypted")
 	}
 }

@@ -75,7 +75,8 @@ func run(ctx context.Context, what, out, prefix, keep, programs string) (err err
 	if programs != "" {
 		s.Use(filepath.Join(root, programs))
 	}
-	if _, err := s.StartWorker(ctx); err != nil {
+	worker, err := s.StartWorker(ctx)
+	if err != nil {
 		return err
 	}
 	c, err := s.Dial(ctx)
@@ -83,7 +84,7 @@ func run(ctx context.Context, what, out, prefix, keep, programs string) (err err
 		return err
 	}
 	defer c.Close()
-	r := &recorder{runner: &runner{Stack: s, temporal: c, home: home, reference: reference, root: root, dir: dir}}
+	r := &recorder{runner: &runner{Stack: s, temporal: c, home: home, reference: reference, root: root, dir: dir, worker: worker}}
 	for _, scenario := range r.scenarios(what) {
 		if err := scenario(ctx); err != nil {
 			return fmt.Errorf("%w\n%s", err, s.Tail(20))
@@ -119,6 +120,8 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 		return []func(context.Context) error{r.nodes}
 	case whatMax:
 		return []func(context.Context) error{r.beyondMax}
+	case whatTypos:
+		return []func(context.Context) error{r.typos}
 	case "repair":
 		return []func(context.Context) error{r.repair}
 	case "rotate":
@@ -134,7 +137,7 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax,
+	whatMax, whatTypos,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.

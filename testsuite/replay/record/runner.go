@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/replay"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -23,6 +24,8 @@ type runner struct {
 	reference string
 	root      string
 	dir       string // for files, removed in the end
+	// worker is the one that is started first.
+	worker *proc.Process
 }
 
 // spec is the smallest cluster, with a secret in each field that may hold one.

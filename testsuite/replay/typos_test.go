@@ -1,0 +1,45 @@
+package replay
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"go.temporal.io/sdk/converter"
+)
+
+// TestTyposAreRecorded requires that the same mistyped messages are recorded on both sides of their version gate, with the
+// decisions of each side. No other history has the marker: all that Ichor's programs send is understood.
+func TestTyposAreRecorded(t *testing.T) {
+	type decisions struct{ Marker, Fails, Creates, Deletes bool }
+	want := map[string]decisions{
+		"strict/group-typos":           {Marker: true, Creates: true},
+		"strict/delete-unknown-field":  {Marker: true, Fails: true},
+		"strict/delete-other-uid":      {Marker: true, Fails: true},
+		"lenient/group-typos":          {Creates: true, Deletes: true},
+		"lenient/delete-unknown-field": {Deletes: true},
+		"lenient/delete-other-uid":     {},
+	}
+	have := map[string]decisions{}
+	for _, h := range histories(t) {
+		var d decisions
+		for _, e := range h.GetEvents() {
+			var change string
+			if err := converter.GetDefaultDataConverter().FromPayloads(e.GetMarkerRecordedEventAttributes().GetDetails()["change-id"], &change); err != nil {
+				t.Fatal(err)
+			}
+			activity := e.GetActivityTaskScheduledEventAttributes().GetActivityType().GetName()
+			d.Marker = d.Marker || strings.HasPrefix(change, "strict-messages")
+			d.Fails = d.Fails || e.GetWorkflowExecutionFailedEventAttributes() != nil
+			d.Creates = d.Creates || activity == "EnsureMachine"
+			d.Deletes = d.Deletes || slices.Contains([]string{"DrainNode", "DeleteResources"}, activity)
+		}
+		if _, ok := want[h.name]; ok || d.Marker {
+			have[h.name] = d
+		}
+	}
+	if diff := cmp.Diff(want, have); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
