@@ -46,10 +46,8 @@ func (s state) problems(now time.Time) []problem {
 		out = append(out, problem{What: s.Workers})
 	}
 	switch l, p := s.Lifecycle, s.Progress; {
-	case l != nil && l.Failure != "" && l.Type == api.TypeDeleteCluster && s.Phase == cluster.PhaseReady: // it may have meant another cluster
-		out = append(out, problem{l.problem(name).What, "the cluster is unchanged; only if it is to be deleted, run: ichor delete " + name})
 	case l != nil && l.Failure != "":
-		out = append(out, l.problem(name))
+		out = append(out, s.failedRun())
 	case l != nil && l.Running && p != nil && p.Failure != nil:
 		out = append(out, problem{What: fmt.Sprintf("%s has failed and is ending: %s (%s)", l.Type, p.Failure.Message, p.Failure.Kind)})
 	case l == nil && s.Failure != "": // Temporal has forgotten the run, or cannot be asked
@@ -84,6 +82,15 @@ func (s state) problems(now time.Time) []problem {
 		out = append(out, groupProblems(g, now)...)
 	}
 	return out
+}
+
+// failedRun is the problem of a last run that has failed. A deletion that has not begun may have meant another cluster.
+func (s state) failedRun() problem {
+	p := s.Lifecycle.problem(s.Cluster.Name)
+	if s.Lifecycle.Type == api.TypeDeleteCluster && s.Phase == cluster.PhaseReady {
+		p.Do = "the cluster is unchanged; only if it is to be deleted, run: ichor delete " + s.Cluster.Name
+	}
+	return p
 }
 
 // lostGroups tells of node groups whose workflows do not run, for example after Temporal has lost its data.
