@@ -184,6 +184,7 @@ type isolationOutbound struct {
 	of *isolation
 }
 
+//workflowcheck:ignore The checker cannot see that encoding depends only on the arguments.
 func (o *isolationOutbound) note(what string, args any) {
 	text, _ := json.Marshal(args)
 	*o.of.effects = append(*o.of.effects, what+" "+string(text))
