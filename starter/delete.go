@@ -79,6 +79,9 @@ func (a *app) deletion(ctx context.Context, t client.Client, name string, meant 
 			fmt.Fprintf(a.err, "The cluster is already being deleted (run %s).\n", held.RunID)
 			return run, false, nil
 		}
+		if err := a.stillMeant(ctx, name, meant); err != nil {
+			return nil, false, err
+		}
 		fmt.Fprintf(a.err, "Canceling %s (run %s) and waiting until it has stopped.\n", held.Type, held.RunID)
 		if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), held.RunID); err != nil && !ended(err) {
 			return nil, false, temporalFault("cancel "+held.Type, err)
@@ -93,13 +96,33 @@ func (a *app) deletion(ctx context.Context, t client.Client, name string, meant 
 			return nil, false, err
 		}
 		undone = held.runsAs() == api.TypeProvisionCluster
-		if meant.Ref.UID == "" || meant.Phase == cluster.PhaseDeleted { // the operation may have written a record since
+		if !isLive(meant) { // the operation may have written a record since
 			meant = storeAccess{a}.meant(ctx, name)
 		}
 	}
 	run, err = a.start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))}, api.DeleteInput{Name: name, UID: meant.Ref.UID})
 	return run, undone, err
+}
+
+func isLive(rec cluster.Record) bool { return rec.Ref.UID != "" && rec.Phase != cluster.PhaseDeleted }
+
+// stillMeant fails if the cluster that was meant has been deleted since. The running operation is then that of a later cluster,
+// which may not have written its record yet.
+func (a *app) stillMeant(ctx context.Context, name string, meant cluster.Record) error {
+	if !isLive(meant) {
+		return nil
+	}
+	st, now, err := storeAccess{a}.openRecord(ctx, name)
+	if err != nil {
+		return err
+	}
+	_ = st.Close() // nothing is buffered
+	if isLive(now) && now.Ref.UID == meant.Ref.UID {
+		return nil
+	}
+	return fault.New(fault.Conflict, "delete cluster "+name,
+		"the cluster with uid %s has been deleted meanwhile; nothing was changed; see what has its name now: ichor status %s", meant.Ref.UID, name)
 }
 
 // confirm asks before a cluster is deleted.

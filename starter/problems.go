@@ -87,7 +87,7 @@ func (s state) problems(now time.Time) []problem {
 // failedRun is the problem of a last run that has failed. A deletion that has not begun may have meant another cluster.
 func (s state) failedRun() problem {
 	p := s.Lifecycle.problem(s.Cluster.Name)
-	if s.Lifecycle.Type == api.TypeDeleteCluster && s.Phase == cluster.PhaseReady {
+	if s.Lifecycle.Type == api.TypeDeleteCluster && s.Phase != cluster.PhaseDeleting && s.Phase != cluster.PhaseDeleted {
 		p.Do = "the cluster is unchanged; only if it is to be deleted, run: ichor delete " + s.Cluster.Name
 	}
 	return p

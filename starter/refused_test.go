@@ -34,11 +34,16 @@ func TestEachNoteIsReportedOnce(t *testing.T) {
 }
 
 func TestRefusedDeletionIsNotAdvisedAgain(t *testing.T) {
-	s := state{
-		Cluster: cluster.Ref{Name: "demo", UID: "u"}, Phase: cluster.PhaseReady,
-		Lifecycle: &lifecycle{Type: api.TypeDeleteCluster, Failure: "the request is for another cluster"},
-	}
-	if got := s.problems(t0); len(got) != 1 || !strings.HasPrefix(got[0].Do, "the cluster is unchanged") {
-		t.Errorf("problems: %q", got)
+	for phase, unchanged := range map[cluster.Phase]bool{
+		cluster.PhaseCreating: true, cluster.PhaseReady: true, cluster.PhaseFailed: true, cluster.PhaseUpgrading: true, cluster.PhaseRepairing: true,
+		cluster.PhaseDeleting: false, cluster.PhaseDeleted: false,
+	} {
+		s := state{
+			Cluster: cluster.Ref{Name: "demo", UID: "u"}, Phase: phase,
+			Lifecycle: &lifecycle{Type: api.TypeDeleteCluster, Failure: "the request is for another cluster"},
+		}
+		if got := s.problems(t0); len(got) != 1 || strings.HasPrefix(got[0].Do, "the cluster is unchanged") != unchanged {
+			t.Errorf("%s: problems: %q", phase, got)
+		}
 	}
 }

@@ -321,6 +321,25 @@ func TestConversationsWithTemporal(t *testing.T) {
 		s.ichor(t, "delete", "--yes", "known", "-o", "json").wants(t, exitOK, `"0123456789ab"`)
 	})
 
+	t.Run("a deletion does not cancel the operation of a later cluster", func(t *testing.T) {
+		recorded(t, specNamed(t, "later"))
+		options := client.StartWorkflowOptions{ID: cluster.LifecycleID("later"), TaskQueue: api.TaskQueue}
+		run, err := s.client.ExecuteWorkflow(t.Context(), options, api.TypeProvisionCluster)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := &app{getenv: os.Getenv, out: &buffer{}, err: &buffer{}}
+		a.cfg.Store, a.cfg.TaskQueue = os.Getenv("ICHOR_STORE"), api.TaskQueue
+		earlier := cluster.Record{Ref: cluster.Ref{Name: "later", UID: "earlier"}, Phase: cluster.PhaseReady}
+		if _, _, err := a.deletion(t.Context(), s.client, "later", earlier); !fault.Is(err, fault.Conflict) {
+			t.Fatalf("the deletion: %v", err)
+		}
+		s.signal(t, "later", "")
+		if err := run.Get(t.Context(), nil); err != nil {
+			t.Errorf("the creation: %v", err)
+		}
+	})
+
 	t.Run("status lists what other workflows have refused", func(t *testing.T) {
 		recorded(t, specNamed(t, "known"))
 		options := client.StartWorkflowOptions{ID: cluster.RepairID("known"), TaskQueue: api.TaskQueue}
