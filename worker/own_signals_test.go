@@ -34,7 +34,7 @@ func TestSignalsOfWorkflowsAreMarked(t *testing.T) {
 		}
 		return nil
 	})
-	if diff := cmp.Diff([]string{`{"fromIchor":true,"machine":"a"}`, `{"fromIchor":true}`, "null"}, sent); diff != "" {
+	if diff := cmp.Diff([]string{`{"fromIchor":"c28e8d6d","machine":"a"}`, `{"fromIchor":"00000000"}`, "null"}, sent); diff != "" {
 		t.Errorf("%v (-want +got):\n%s", env.GetWorkflowError(), diff)
 	}
 }

@@ -52,6 +52,8 @@ func jsonText(v any) string {
 // spoiled returns bad forms of the message, by a word that their cause must have.
 func (m message) spoiled() map[string]string {
 	bad := map[string]string{"dryRun": plus(m.good, map[string]any{"dryRun": hidden}), "": jsonText([]string{hidden})}
+	copied := jsonText(api.Own{Message: json.RawMessage(m.good)}) // from a history
+	bad["dryCopy"] = plus(copied, map[string]any{"dryCopy": hidden})
 	if m.field != "" {
 		bad[m.field] = plus(m.good, map[string]any{m.field: [][]string{{hidden}}})
 	}
@@ -293,6 +295,9 @@ func TestInputsOfNewerReleasesAreTaken(t *testing.T) {
 	if got := r.run(t, payloadOf(`{"name":"demo","planOnly":true}`)); runbook.KindOf(got.err) != fault.Invalid {
 		t.Errorf("a deletion that Temporal repeats: %v", got.err)
 	}
+	if got := r.run(t, []any{api.Own{Message: json.RawMessage(`{"name":"demo","planOnly":true}`)}}); runbook.KindOf(got.err) != fault.Invalid {
+		t.Errorf("a deletion with the mark: %v", got.err)
+	}
 }
 
 func TestGroupEndsOnlyForItsCluster(t *testing.T) {
@@ -307,6 +312,9 @@ func TestGroupEndsOnlyForItsCluster(t *testing.T) {
 		{payload: `{"cluster":{"name":"demo","uid":"u1"}}`, ends: true},
 		{payload: `{}`, standalone: true, ends: true},
 		{payload: `{"cluster":{"name":"demo","uid":"u2"}}`, standalone: true},
+		{payload: `{"cluster":{"name":"demo"}}`, standalone: true, ends: true},
+		{payload: `{"cluster":{"name":"other"}}`, standalone: true},
+		{payload: `{"cluster":{"name":"other","uid":"u1"}}`},
 	} {
 		r := groupReceiver()
 		if tc.standalone {
@@ -316,6 +324,28 @@ func TestGroupEndsOnlyForItsCluster(t *testing.T) {
 		if ends := got.State[api.QueryGroup]["ending"] == true; ends != tc.ends || (got.shown == 1) == ends {
 			t.Errorf("%+v: ends %t, refused %q", tc, ends, got.Refused)
 		}
+	}
+}
+
+func TestSignalsForAnotherUIDAreListed(t *testing.T) {
+	r := groupReceiver()
+	for _, name := range []string{api.SignalAsk, api.SignalAttach} {
+		if got := r.run(t, payloadOf(r.input), signalled(name, `{"cluster":{"name":"demo","uid":"u2"}}`)); got.shown != 1 {
+			t.Errorf("%s: refused %q", name, got.Refused)
+		}
+	}
+}
+
+func TestUpdateWithTwoPayloadsIsRefused(t *testing.T) {
+	r := groupReceiver()
+	var refusal error
+	r.run(t, payloadOf(r.input), func(env *testsuite.TestWorkflowEnvironment, _ *outcome) {
+		env.UpdateWorkflow(api.SignalPause, "a", &testsuite.TestUpdateCallback{
+			OnAccept: func() {}, OnReject: func(err error) { refusal = err }, OnComplete: func(any, error) {},
+		}, json.RawMessage(`{}`), json.RawMessage(`{"dryRun":true}`))
+	})
+	if runbook.KindOf(refusal) != fault.Invalid {
+		t.Errorf("the refusal is %v", refusal)
 	}
 }
 

@@ -138,7 +138,7 @@ func (v *groupState) apply(s signal) {
 	case api.SignalResume:
 		v.paused = ""
 	case api.SignalEnd:
-		if s.req.Cluster.UID != v.facts.Cluster.UID && !v.facts.Standalone {
+		if ref := s.req.Cluster; ref.UID != v.facts.Cluster.UID && !v.facts.Standalone || ref.Name != "" && ref.Name != v.facts.Cluster.Name {
 			return
 		}
 		v.ending = true

@@ -14,13 +14,19 @@ import (
 
 // Without a worker the provider predicts the effects of the signals in a history. It must refuse what the group will.
 func TestRefusedSignalsHaveNoEffect(t *testing.T) {
+	newer, err := json.Marshal(api.Own{Message: json.RawMessage(`{"delta":1,"newer":true}`)})
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, tc := range []struct {
 		name, payload       string
 		standalone, applied bool
 	}{
 		{name: api.SignalIncreaseSize, payload: `{"delta":1}`, applied: true},
 		{name: api.SignalIncreaseSize, payload: `{"delta":1,"planOnly":true}`},
-		{name: api.SignalIncreaseSize, payload: `{"delta":1,"newer":true,"fromIchor":true}`, applied: true},
+		{name: api.SignalIncreaseSize, payload: string(newer), applied: true},
+		{name: api.SignalIncreaseSize, payload: `{"delta":1,"newer":true,"fromIchor":true}`},
+		{name: api.SignalEnd, payload: `{"cluster":{"name":"other"}}`, standalone: true},
 		{name: api.SignalPause, payload: `"kernel trouble"`},
 		{name: api.SignalEnd, payload: `{}`},
 		{name: api.SignalEnd, payload: `{}`, standalone: true, applied: true},

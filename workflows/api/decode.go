@@ -35,27 +35,8 @@ func (r RefusedSignal) String() string {
 	return text + "the signal " + r.Signal + ": " + r.Cause
 }
 
-// Own is a message that a program of Ichor sends: a JSON object, which gets the field fromIchor. A worker takes it also if it has
-// fields of a newer release, since the sender relies on it and has made no typing error. All releases take the additional field
-// in signals, in updates and in GroupInput, but not in other inputs.
-type Own struct{ Message any }
-
-// MarshalJSON adds the field to the message. Anything but an object stays as it is.
-func (o Own) MarshalJSON() ([]byte, error) {
-	b, err := json.Marshal(o.Message)
-	fields, isObject := bytes.CutPrefix(b, []byte("{"))
-	switch {
-	case err != nil || !isObject:
-		return b, err
-	case string(fields) == "}":
-		return []byte(`{"fromIchor":true}`), nil
-	}
-	return append([]byte(`{"fromIchor":true,`), fields...), nil
-}
-
 // Envelope has the fields that any message may have.
 type Envelope struct {
-	FromIchor bool   `json:"fromIchor"`
 	RequestID string `json:"requestID"`
 }
 
@@ -68,12 +49,24 @@ func EnvelopeOf(payload converter.RawValue) Envelope {
 	return e
 }
 
-// Decode reads an input, a signal or an update into a new value; no payload is an empty message. With a problem it returns
+// Decode reads a signal or an update into a new value; no payload is an empty message. With a problem it returns
 // the empty message. The problem names a field, but no value. Unknown fields are a problem unless Ichor has sent the message,
-// as own or the message itself says.
+// as own or the mark of Own says.
 //
 //workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
 func Decode[T any](payload converter.RawValue, own bool) (message T, problem string) {
+	return decode[T](payload, own, true)
+}
+
+// DecodeInput is Decode for the input of a workflow. Only that of a group may have the mark of Own.
+//
+//workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
+func DecodeInput[T any](payload converter.RawValue, own bool) (input T, problem string) {
+	_, ofGroup := any(input).(GroupInput)
+	return decode[T](payload, own, ofGroup)
+}
+
+func decode[T any](payload converter.RawValue, own, mayBeMarked bool) (message T, problem string) {
 	p := payload.Payload()
 	switch encoding := string(p.GetMetadata()[converter.MetadataEncoding]); {
 	case p == nil || encoding == converter.MetadataEncodingNil:
@@ -81,8 +74,12 @@ func Decode[T any](payload converter.RawValue, own bool) (message T, problem str
 	case encoding != converter.MetadataEncodingJSON:
 		return message, "the payload must have the encoding " + converter.MetadataEncodingJSON
 	}
+	data := p.GetData()
+	if mayBeMarked && !own {
+		data, own = withoutMark(data)
+	}
 	var read T
-	if problem := decodeJSON(p.GetData(), &read, own || EnvelopeOf(payload).FromIchor); problem != "" {
+	if problem := decodeJSON(data, &read, own); problem != "" {
 		return message, problem
 	}
 	return read, ""

@@ -16,6 +16,9 @@ import (
 // Signals are all that a group takes.
 var Signals = append([]string{api.SignalEnd, api.SignalAsk, api.SignalAttach, api.SignalConfigure}, ScaleOps...)
 
+// otherUID is why a signal for an earlier or later cluster of the same name is refused.
+const otherUID = "cluster.uid: is not that of this group's cluster"
+
 // registerHandlers registers the query, the signals and the updates of the group. The workflow's loop
 // receives the signals, because it must not yield between the last receive and the decision to continue
 // as new: a separate receiver would lose some.
@@ -105,6 +108,7 @@ func (r *run) receiveSignals(ctx workflow.Context) {
 		runbook.ApplyReceived(ctx, name, func(m api.GroupMessage) {
 			r.requestApplied = true
 			if r.isForAnotherCluster(m.Cluster) {
+				r.inbox.Refuse(ctx, name, "", otherUID)
 				return
 			}
 			if name == api.SignalAttach {
@@ -125,7 +129,9 @@ func (r *run) handleEnd(ctx workflow.Context, req api.EndGroup) {
 	r.requestApplied = true
 	switch {
 	case r.isForAnotherCluster(req.Cluster):
-		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, "cluster.uid: is not that of this group's cluster")
+		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, otherUID)
+	case req.Cluster.Name != "" && req.Cluster.Name != r.in.Cluster.Name && r.inbox.Strict(ctx):
+		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, "cluster.name: is not that of this group's cluster")
 	case req.Cluster.UID != r.in.Cluster.UID && r.in.Standalone == nil && r.inbox.Strict(ctx):
 		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID,
 			"cluster.uid: is required for a group of a cluster; to remove a node group, take it out of the spec and run: ichor apply -f FILE")

@@ -50,7 +50,7 @@ func Receiving[In, Out any](run func(workflow.Context, In) (Out, error), signals
 		b := &Inbox{signals: signals}
 		ctx = workflow.WithValue(ctx, inboxKey{}, b)
 		info := workflow.GetInfo(ctx)
-		in, problem := api.Decode[In](input, startedByIchor(ctx))
+		in, problem := api.DecodeInput[In](input, startedByIchor(ctx))
 		if info.ContinuedExecutionRunID != "" {
 			b.refused, _ = api.Decode[[]api.RefusedSignal](earlier, true)
 		} else if earlier.Payload() != nil {

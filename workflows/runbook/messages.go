@@ -95,11 +95,14 @@ func (d *Caller) HandleResume(ctx workflow.Context) {
 // history has no trace of it.
 func OnUpdate[In, Out any](ctx workflow.Context, name string, apply func(workflow.Context, In) (Out, error), validate func(workflow.Context, In) error) error {
 	inbox := InboxOf(ctx)
-	return workflow.SetUpdateHandlerWithOptions(ctx, name, func(ctx workflow.Context, payload converter.RawValue) (Out, error) {
+	return workflow.SetUpdateHandlerWithOptions(ctx, name, func(ctx workflow.Context, payload, _ converter.RawValue) (Out, error) {
 		in, _ := api.Decode[In](payload, true) // it is accepted, perhaps by an older worker
 		return apply(workflow.WithValue(ctx, inboxKey{}, inbox), in)
-	}, workflow.UpdateHandlerOptions{Validator: func(ctx workflow.Context, payload converter.RawValue) error {
+	}, workflow.UpdateHandlerOptions{Validator: func(ctx workflow.Context, payload, second converter.RawValue) error {
 		in, problem := api.Decode[In](payload, false)
+		if second.Payload() != nil {
+			problem = "the payload must be one JSON object, not several"
+		}
 		if problem != "" {
 			return Fail(fault.Invalid, "%s; nothing was changed", problem)
 		}
