@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,18 +146,15 @@ func (k kubeOf) DeleteNode(_ context.Context, n cluster.NodeID) error {
 	return k.missing()
 }
 
-func (k kubeOf) EvictPods(context.Context, cluster.NodeID) ([]cluster.RemainingPod, error) {
-	if err := k.missing(); err != nil {
-		return nil, err
-	}
-	if len(k.pods) == 0 {
-		return nil, k.evictErr
+func (k kubeOf) DrainRound(context.Context, cluster.Drain) (cluster.DrainState, error) {
+	if err := k.missing(); err != nil || len(k.pods) == 0 {
+		return cluster.DrainState{}, cmp.Or(err, k.evictErr)
 	}
 	now := k.pods[0]
 	if len(k.pods) > 1 {
 		k.pods = k.pods[1:]
 	}
-	return now, k.evictErr
+	return cluster.DrainState{Pods: now}, k.evictErr
 }
 
 func (s *groupFixture) Resolve(_ context.Context, ref secrets.Ref) (secrets.Value, error) {

@@ -77,18 +77,18 @@ func (k fixtureKube) SetTaints(_ context.Context, name string, off, on []cluster
 	})
 }
 
-func (k fixtureKube) DrainRound(_ context.Context, _ string, opts cluster.DrainOptions) ([]cluster.RemainingPod, error) {
+func (k fixtureKube) DrainRound(_ context.Context, d cluster.Drain) (cluster.DrainState, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.options = append(k.options, opts)
+	k.options = append(k.options, d.Options)
 	if k.drainErr != nil || len(k.rounds) == 0 {
-		return nil, k.drainErr
+		return cluster.DrainState{}, k.drainErr
 	}
 	now := k.rounds[0]
 	if len(k.rounds) > 1 {
 		k.rounds = k.rounds[1:]
 	}
-	return now, nil
+	return cluster.DrainState{Pods: now}, nil
 }
 
 func (k fixtureKube) StuckBudgets(context.Context) ([]plan.Refusal, error) { return k.stuck, nil }

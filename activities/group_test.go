@@ -48,7 +48,8 @@ func TestDrainNode(t *testing.T) {
 			k := tc.s.kube()
 			tc.kube.Ref = testRef
 			err := tc.s.run(t, func(ctx context.Context) error {
-				return k.DrainNode(ctx, DrainNodeInput{Kube: tc.kube, Name: "n"})
+				_, err := k.DrainNode(ctx, DrainNodeInput{Kube: tc.kube, Name: "n"})
+				return err
 			})
 			wantType(t, err, tc.want, tc.words...)
 		})

@@ -215,9 +215,6 @@ type KubeAPI interface {
 	// CordonNode cordons a node that will be deleted: it also sets a taint, which no autoscaler
 	// removes. It returns the uid of the Node object. Errors: NotFound.
 	CordonNode(ctx context.Context, node cluster.NodeID) (uid string, err error)
-	// EvictPods requests the eviction of each pod of a node that will be deleted, once, and
-	// returns the pods that remain, sorted by namespace and name. Errors: NotFound.
-	EvictPods(ctx context.Context, node cluster.NodeID) ([]cluster.RemainingPod, error)
 	// HoldNode protects a node from the autoscaler during maintenance (annotation
 	// cluster-autoscaler.kubernetes.io/scale-down-disabled), and cordons it if asked to. An
 	// annotation records the holder and the previous settings, which ReleaseNode restores.
@@ -227,9 +224,9 @@ type KubeAPI interface {
 	// cordoned. If the node is absent or not held, that is success.
 	ReleaseNode(ctx context.Context, name, holder string) error
 	// DrainRound requests the eviction of each pod that kubectl drain would evict, once, and
-	// returns the pods that remain. Errors: NotFound; Invalid, naming the pods, when the options
-	// forbid to evict some.
-	DrainRound(ctx context.Context, node string, opts cluster.DrainOptions) ([]cluster.RemainingPod, error)
+	// returns the pods and volumes that remain. Errors: NotFound; Invalid, naming the pods, when the
+	// options forbid to evict some from a node that stays.
+	DrainRound(ctx context.Context, d cluster.Drain) (cluster.DrainState, error)
 	// StuckBudgets lists pod disruption budgets that never allow an eviction (minAvailable 100 %,
 	// maxUnavailable 0, one replica).
 	StuckBudgets(ctx context.Context) ([]plan.Refusal, error)

@@ -1,10 +1,13 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 	"time"
+
+	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -16,19 +19,36 @@ type DrainNodeInput struct {
 	Name string     `json:"name"`
 	// Machines are the provider IDs of its machine.
 	Machines []string `json:"machines,omitempty"`
+	// Group is the node's. Its settings in the recorded spec apply, unless Drain has others.
+	Group string                 `json:"group,omitempty"`
+	Drain *cluster.DrainSettings `json:"drain,omitempty"`
+	// ID identifies a drain that goes on in the next run of the workflow; default the id of the run.
+	ID string `json:"id,omitempty"`
 }
 
-// DrainNode evicts the pods of a node until only static pods and those of DaemonSets remain, and
-// respects disruption budgets. If the node is absent or belongs to another machine, that is success.
+// DrainResult says how a drain has ended.
+type DrainResult struct {
+	// Note names the volumes that were still attached when the wait for them was over.
+	Note string `json:"note,omitempty"`
+}
+
+// DrainNode evicts the pods of a node by the rules of kubectl drain, and then waits a while until their volumes
+// are detached. If the node is absent or belongs to another machine, that is success.
 // The machine must be deleted next: if the kubelet does not answer, pods count as ended after their
 // grace period. Safe to repeat; the node should be cordoned before. Errors: NotYet, naming the
 // remaining pods and what keeps them, when the time is over.
-func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) error {
+func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, error) {
 	if in.Kube.None {
-		return nil
+		return DrainResult{}, nil
 	}
-	return k.drain(ctx, in.Kube, in.Name, func(ctx context.Context, api KubeAPI) ([]cluster.RemainingPod, error) {
-		return api.EvictPods(ctx, cluster.NodeID{Name: in.Name, Machines: in.Machines})
+	d := cluster.Drain{
+		Node: cluster.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
+	}
+	return k.drain(ctx, in.Kube, d, func(recorded cluster.Spec) cluster.DrainOptions {
+		if in.Drain != nil {
+			return in.Drain.Options()
+		}
+		return recorded.Updates.DrainOf(in.Group).Options()
 	})
 }
 
@@ -38,51 +58,83 @@ type DrainForWorkInput struct {
 	Options cluster.DrainOptions `json:"options"`
 }
 
-// DrainForWork drains a node before maintenance, as DrainNode, by the rules of kubectl drain. If the
-// kubelet does not answer, pods count as running. Errors: NotYet as of DrainNode; Invalid, at once,
-// when the options forbid to evict some pods.
-func (k *Kube) DrainForWork(ctx context.Context, in DrainForWorkInput) error {
-	return k.drain(ctx, KubeTarget{Ref: in.Ref}, in.Target.Node.Name, func(ctx context.Context, api KubeAPI) ([]cluster.RemainingPod, error) {
-		return api.DrainRound(ctx, in.Target.Node.Name, in.Options)
-	})
+// DrainForWork is DrainNode before maintenance. If the kubelet does not answer, pods count as running.
+// Errors: NotYet as of DrainNode; Invalid, at once, when the options forbid to evict some pods.
+func (k *Kube) DrainForWork(ctx context.Context, in DrainForWorkInput) (DrainResult, error) {
+	d := cluster.Drain{Node: cluster.NodeID{Name: in.Target.Node.Name}, ID: activity.GetInfo(ctx).WorkflowExecution.RunID}
+	if len(in.Options.Taints) > 0 {
+		d.ID += "/taints" // the same run may drain the whole node later
+	}
+	return k.drain(ctx, KubeTarget{Ref: in.Ref}, d, func(cluster.Spec) cluster.DrainOptions { return in.Options })
 }
 
-// drain requests evictions until no pod remains or the node is absent.
-func (k *Kube) drain(ctx context.Context, t KubeTarget, node string, round func(context.Context, KubeAPI) ([]cluster.RemainingPod, error)) error {
-	return poll(ctx, "drain node "+node, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, err := k.open(ctx, t)
+// volumesTimeout limits the wait for the volumes of evicted pods. It is half the time after which Kubernetes detaches a volume by force.
+const volumesTimeout = 3 * time.Minute
+
+// drain requests evictions until no pod remains or the node is absent, and waits for volumes as long as volumesTimeout and the
+// activity's time allow. The options are chosen anew in each round.
+func (k *Kube) drain(ctx context.Context, t KubeTarget, d cluster.Drain, options func(recorded cluster.Spec) cluster.DrainOptions) (DrainResult, error) {
+	var attached []string
+	emptied := stable{need: volumesTimeout}
+	err := poll(ctx, "drain node "+d.Node.Name, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		api, recorded, err := k.openWithSpec(ctx, t)
 		if err != nil {
 			return false, "", err
 		}
 		ctx, cancel := within(ctx, drainTimeout)
 		defer cancel()
-		left, err := round(ctx, api)
+		d.Options = options(recorded)
+		left, err := api.DrainRound(ctx, d)
 		k.dropped(t, err)
-		if fault.Is(err, fault.NotFound) {
-			return true, "the node is gone", nil
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return false, "", err
 		}
-		return err == nil && len(left) == 0, leftText(left), err
+		if attached = left.Volumes; len(attached) == 0 {
+			emptied.broken()
+			return len(left.Pods) == 0, leftText(left.Pods), nil
+		}
+		over, _ := emptied.holds()
+		return over, "no pod is left; volumes are still attached: " + namedFew(attached, ", "), nil
 	})
+	if len(attached) == 0 || err != nil && !fault.Is(err, fault.NotYet) {
+		return DrainResult{}, err
+	}
+	activity.GetLogger(ctx).Warn("volumes are still attached after the drain", "node", d.Node.Name, "volumes", attached)
+	return DrainResult{Note: "volumes were still attached after the drain: " + namedFew(attached, ", ")}, nil
+}
+
+// openWithSpec returns a client and the recorded spec, which is empty for a cluster without a record.
+func (k *Kube) openWithSpec(ctx context.Context, t KubeTarget) (KubeAPI, cluster.Spec, error) {
+	if t.Kubeconfig != "" {
+		api, err := k.open(ctx, t)
+		return api, cluster.Spec{}, err
+	}
+	api, rec, err := k.api(ctx, t.Ref)
+	return api, rec.Spec, err
 }
 
 // drainTimeout limits the requests for eviction of all pods on a node, not the drain: a node has up to
 // 110 pods, and webhooks may delay each request. It is shorter than any sensible heartbeat timeout.
 const drainTimeout = 15 * time.Second
 
-// podsNamed limits how many pods a message names.
+// podsNamed limits how many pods or volumes a message names.
 const podsNamed = 5
 
 func leftText(left []cluster.RemainingPod) string {
 	if len(left) == 0 {
 		return ""
 	}
-	names := make([]string, 0, podsNamed)
-	for _, p := range left[:min(len(left), podsNamed)] {
+	names := make([]string, 0, len(left))
+	for _, p := range left {
 		names = append(names, fmt.Sprintf("%s/%s: %s", p.Namespace, p.Name, p.Why))
 	}
-	more := ""
-	if n := len(left) - len(names); n > 0 {
-		more = fmt.Sprintf("; and %d more", n)
+	return fmt.Sprintf("%d pods are left: %s", len(left), namedFew(names, "; "))
+}
+
+// namedFew joins the first names, and counts the others.
+func namedFew(names []string, separator string) string {
+	if len(names) <= podsNamed {
+		return strings.Join(names, separator)
 	}
-	return fmt.Sprintf("%d pods are left: %s%s", len(left), strings.Join(names, "; "), more)
+	return fmt.Sprintf("%s%sand %d more", strings.Join(names[:podsNamed], separator), separator, len(names)-podsNamed)
 }

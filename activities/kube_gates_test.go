@@ -48,7 +48,7 @@ func TestDrainForWork(t *testing.T) {
 			s := newFixture()
 			s.rounds, s.drainErr = tc.rounds, tc.err
 			opts := cluster.DrainOptions{Force: true, GraceSeconds: -1}
-			err := do(t, s.upgrades().DrainForWork, DrainForWorkInput{NodeWorkInput: workOn(workers[0]), Options: opts})
+			_, err := act(t, s.upgrades().DrainForWork, DrainForWorkInput{NodeWorkInput: workOn(workers[0]), Options: opts})
 			wantType(t, err, tc.want, tc.words...)
 			for _, got := range s.options {
 				if !cmp.Equal(got, opts) {

@@ -33,6 +33,8 @@ type ReplaceInput struct {
 	// Keep means that the machine of a control plane that is Out is kept until a request without
 	// Keep. It does not count for the group's size.
 	Keep bool `json:"keep,omitempty"`
+	// Drain says how a worker node is drained, instead of the group's settings in the recorded spec.
+	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// RequestID identifies the request; a repeated one counts once.
 	RequestID string `json:"requestID"`
 }

@@ -68,7 +68,7 @@ ON_AWS  := e2e/cloud
 
 PROGRAMS := $(RUNNER) $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/cluster-autoscaler
 suite_targets := systems systems-aws e2e matrix matrix-short demos chaos chaos-upgrade never-lost autoscaler e2e-long test-released test-presets \
-	test-peers test-peers-aws test-install test-tctl test-devcloud
+	test-peers test-peers-aws test-install test-tctl test-devcloud test-drain
 .PHONY: smoke $(suite_targets)
 $(suite_targets): $(PROGRAMS)
 
@@ -164,6 +164,10 @@ test-peers-aws: ## AWS' own command line checks a cluster on the simulated AWS (
 
 test-devcloud: ## devcloud's control planes and kubelets, with the real Kubernetes
 	$(call suite,./testsuite/devcloud/kube)
+
+test-drain: export ICHOR_TEST_DRAINS = all
+test-drain: ## The same pods and budgets, drained by Ichor and by kubectl with the real Kubernetes
+	$(call suite,-run 'TestRealAPI/like_kubectl' ./internal/kube)
 
 test-tctl: ## The documented commands for tctl work
 	$(call suite,-tags tctl -run Tctl ./starter)

@@ -59,6 +59,9 @@ type fakeFleet struct {
 	silent error
 	// again and checked are the addons that were last tried again, and whose health was last asked for.
 	again, checked []string
+	// drains are the options of all drains, drained is the result of each.
+	drains  []cluster.DrainOptions
+	drained activities.DrainResult
 	// more registers other activities.
 	more func(*testsuite.TestWorkflowEnvironment)
 }
@@ -133,7 +136,7 @@ func (f *fakeFleet) act(action string, t activities.UpgradeTarget, do func(n *fa
 func (f *fakeFleet) index(entry string) int { return slices.Index(f.log, entry) }
 
 func (f *fakeFleet) ResolveUpgrade(_ context.Context, in activities.ResolveUpgradeInput) (activities.ResolveUpgradeResult, error) {
-	if r := plan.CheckStrategy(in.Strategy, []string{"worker"}); len(r) > 0 {
+	if r := plan.CheckStrategy(in.Strategy, []string{"worker", "batch"}); len(r) > 0 {
 		return activities.ResolveUpgradeResult{}, fault.New(fault.Invalid, "check the strategy", "%s", upgrade.Refusals(r))
 	}
 	f.mu.Lock()
@@ -354,10 +357,6 @@ func (f *fakeFleet) HoldNode(_ context.Context, in activities.HoldNodeInput) err
 
 func (f *fakeFleet) ReleaseNode(_ context.Context, in activities.NodeWorkInput) error {
 	return f.act("release", in.Target, func(n *fakeNode) { n.held, n.Cordoned = false, false })
-}
-
-func (f *fakeFleet) DrainForWork(_ context.Context, in activities.DrainForWorkInput) error {
-	return f.act("drain", in.Target, nil)
 }
 
 func (f *fakeFleet) WaitEtcdGate(_ context.Context, in activities.EtcdGateInput) (activities.EtcdGateResult, error) {

@@ -62,6 +62,9 @@ func (f *fakeFleet) settles(env *testsuite.TestWorkflowEnvironment) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.setTarget(runbook.GroupOf(id), arg)
+			if req, ok := arg.(api.ScaleRequest); ok {
+				f.drainsWith(runbook.GroupOf(id), req.Drain)
+			}
 			return nil
 		}).Maybe()
 	answer(api.SignalPause, func(string) *api.GroupReport { return nil })
@@ -128,6 +131,7 @@ func (f *fakeFleet) ReplaceMember(_ context.Context, in activities.ReplaceInput)
 	for _, n := range f.nodes {
 		if n.Machine == in.Machine {
 			f.log = append(f.log, "replace "+n.Name)
+			f.drainsWith(in.Group, in.Drain)
 			n.Machine, n.Name, n.made, n.zone = n.Machine+"n", n.Name+"n", runbook.MachineSettings(f.told[n.Group]), ""
 			n.Talos, n.Schematic, n.Kubelet = f.record.Pinned.TalosVersion, f.record.Pinned.Schematic, f.record.Pinned.KubernetesVersion
 			return activities.ReplaceResult{By: n.Name}, nil
@@ -206,10 +210,6 @@ func (f *fakeFleet) DeleteMachine(_ context.Context, in activities.DeleteMachine
 
 func (f *fakeFleet) CordonNode(_ context.Context, in activities.CordonNodeInput) (activities.CordonNodeResult, error) {
 	return activities.CordonNodeResult{UID: in.Name}, f.act("cordon", activities.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
-}
-
-func (f *fakeFleet) DrainNode(_ context.Context, in activities.DrainNodeInput) error {
-	return f.act("drain", activities.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
 }
 
 func (f *fakeFleet) DeleteNode(_ context.Context, in activities.DeleteNodeInput) error {

@@ -48,6 +48,8 @@ type fakeWorld struct {
 	deaf func(address string) bool
 	// cordoned, drained and forgotten are names of nodes, in order.
 	cordoned, drained, forgotten []string
+	// drains are the options of drained.
+	drains []cluster.DrainOptions
 	// nameless are the nodes of forgotten that were deleted by name only, early those whose machine still
 	// existed.
 	nameless, early []string
@@ -248,9 +250,9 @@ func (k fakeKube) CordonNode(_ context.Context, n cluster.NodeID) (string, error
 	return "uid-" + n.Name, nil
 }
 
-func (k fakeKube) EvictPods(_ context.Context, n cluster.NodeID) ([]cluster.RemainingPod, error) {
-	k.w.change(func() { k.w.drained = append(k.w.drained, n.Name) })
-	return nil, nil
+func (k fakeKube) DrainRound(_ context.Context, d cluster.Drain) (cluster.DrainState, error) {
+	k.w.change(func() { k.w.drained, k.w.drains = append(k.w.drained, d.Node.Name), append(k.w.drains, d.Options) })
+	return cluster.DrainState{}, nil
 }
 
 func (k fakeKube) Ready(context.Context) error {

@@ -33,27 +33,6 @@ type NodeID struct {
 	Machines []string
 }
 
-// RemainingPod is a pod on a node that is being drained.
-type RemainingPod struct {
-	Namespace string `json:"namespace"`
-	Name      string `json:"name"`
-	// Why says why the pod is still there: the PodDisruptionBudget that blocks its eviction, its grace
-	// period, or the error.
-	Why string `json:"why"`
-}
-
-// DrainOptions are those of `kubectl drain`; pods of DaemonSets always stay.
-type DrainOptions struct {
-	// Force also evicts pods without a controller, which are not started again.
-	Force bool `json:"force,omitempty"`
-	// DeleteEmptyDir also evicts pods with an emptyDir, whose data is lost.
-	DeleteEmptyDir bool `json:"deleteEmptyDir,omitempty"`
-	// GraceSeconds overrides the pods' own grace period; negative leaves it.
-	GraceSeconds int `json:"graceSeconds"`
-	// Taints limits the drain to the pods that would not stay on a node with these taints; empty means all pods.
-	Taints []Taint `json:"taints,omitempty"`
-}
-
 // StaticPod is a static pod, by the mirror pod that its kubelet creates.
 type StaticPod struct {
 	Image         string `json:"image"`

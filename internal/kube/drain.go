@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -56,41 +57,74 @@ func (c *Client) CordonNode(ctx context.Context, id cluster.NodeID) (uid string,
 // takes seconds then even where a webhook looks at each.
 const evictionsAtOnce = 8
 
-// EvictPods asks for the eviction of each pod of a node once and returns those that
-// are still there, sorted: call it until none is left. It does what `kubectl
-// drain --ignore-daemonsets --delete-emptydir-data` does: pods of DaemonSets and
-// static pods stay, PodDisruptionBudgets are respected, and a running pod without a
-// controller is not evicted. It is for a node whose machine is deleted next. While the
-// kubelet does not report, an evicted pod counts as ended once its grace period is over; while it
-// reports that the node is not ready, some time later.
-// Errors: NotFound when there is no such node.
-func (c *Client) EvictPods(ctx context.Context, id cluster.NodeID) ([]cluster.RemainingPod, error) {
-	pods, ready, err := c.podsOf(ctx, id)
+// DrainRound requests the eviction of each pod that `kubectl drain --ignore-daemonsets` selects, once, and returns
+// what is left, with the reason. It does not wait: call it until nothing is left. Pods that pass the cordon are
+// evicted once for each drain, and their successors stay.
+//
+// Two things depend on whether the machine is deleted next. If it is, a pod that the options protect is left and the
+// others are evicted, and the pods of a kubelet that does not work count as ended some time after their grace period.
+// If it is not, such a pod is the error Invalid and none is evicted, and pods count until the kubelet has ended them.
+//
+// Errors: NotFound when there is no such node; Invalid, naming the pods.
+func (c *Client) DrainRound(ctx context.Context, d cluster.Drain) (cluster.DrainState, error) {
+	var out cluster.DrainState
+	n, all, err := c.podsOf(ctx, d.Node)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	now := c.now()
-	pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool {
-		return staysOnNode(&p) || p.DeletionTimestamp != nil && hasEnded(ready, now.Sub(p.DeletionTimestamp.Time))
+	ready := readiness(n)
+	pods, err := c.withoutReturned(ctx, d.ID, n, all)
+	if err != nil {
+		return out, err
+	}
+	var ending, running []corev1.Pod
+	for i := range pods {
+		switch p := &pods[i]; {
+		case len(d.Options.Taints) > 0 && toleratesAll(p, d.Options.Taints):
+		case p.DeletionTimestamp == nil:
+			running = append(running, *p)
+		case !staysOnNode(p) && !c.hasEnded(p, ready, d.Final):
+			ending = append(ending, *p)
+		}
+	}
+	chosen, protected, err := c.selectPods(ctx, d, running)
+	if err != nil {
+		return out, err
+	}
+	left, err := c.evictAll(ctx, append(chosen, ending...), d.Options)
+	if err != nil {
+		return out, err
+	}
+	out.Pods = slices.SortedFunc(slices.Values(append(left, protected...)), func(a, b cluster.RemainingPod) int {
+		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
 	})
-	return c.evictAll(ctx, pods, cluster.DrainOptions{GraceSeconds: -1})
+	silent := ready == corev1.ConditionUnknown
+	if silent && !d.Final {
+		for i := range out.Pods {
+			out.Pods[i].Why += "; its node is silent, so it may run on"
+		}
+	}
+	// A silent kubelet unmounts nothing, and a node that only gets taints runs on.
+	if len(out.Pods) == 0 && !silent && len(d.Options.Taints) == 0 {
+		out.Volumes, err = c.leftVolumes(ctx, n, all)
+	}
+	return out, err
 }
 
-// podsOf lists the pods of a node, and says whether that is ready. If its kubelet is silent, which is ConditionUnknown, they may
-// run on for as long as they like. Errors: NotFound when there is no such node.
-func (c *Client) podsOf(ctx context.Context, id cluster.NodeID) (pods []corev1.Pod, ready corev1.ConditionStatus, err error) {
+// podsOf reads a node and its pods. Errors: NotFound when there is no such node.
+func (c *Client) podsOf(ctx context.Context, id cluster.NodeID) (*corev1.Node, []corev1.Pod, error) {
 	op := "drain node " + id.Name
 	n, err := c.getNode(ctx, op, id)
 	if err != nil {
-		return nil, "", err
+		return nil, nil, err
 	}
 	list, err := c.core.Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", id.Name).String(),
 	})
 	if err != nil {
-		return nil, "", apiError(op, err)
+		return nil, nil, apiError(op, err)
 	}
-	return slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return p.Spec.NodeName != id.Name }), readiness(n), nil
+	return n, slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return p.Spec.NodeName != id.Name }), nil
 }
 
 // readiness returns whether a node is ready; ConditionUnknown if its kubelet does not report.
@@ -104,7 +138,7 @@ func readiness(n *corev1.Node) corev1.ConditionStatus {
 }
 
 // evictAll asks for the eviction of each pod once and returns those that are
-// still there, sorted.
+// still there.
 func (c *Client) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.DrainOptions) ([]cluster.RemainingPod, error) {
 	left := make([]cluster.RemainingPod, len(pods))
 	failed := make([]error, len(pods))
@@ -122,11 +156,7 @@ func (c *Client) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.D
 	if err := errors.Join(failed...); err != nil {
 		return nil, firstFault(failed)
 	}
-	left = slices.DeleteFunc(left, func(p cluster.RemainingPod) bool { return p.Why == "" })
-	slices.SortFunc(left, func(a, b cluster.RemainingPod) int {
-		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
-	})
-	return left, nil
+	return slices.DeleteFunc(left, func(p cluster.RemainingPod) bool { return p.Why == "" }), nil
 }
 
 const (
@@ -138,9 +168,31 @@ const (
 	unreadyPodTimeout = 10 * time.Minute
 )
 
-// hasEnded reports whether a pod counts as ended some time after its grace period. The kubelet of a ready node says so itself.
-func hasEnded(ready corev1.ConditionStatus, late time.Duration) bool {
-	return ready == corev1.ConditionUnknown && late > silentPodTimeout || ready == corev1.ConditionFalse && late > unreadyPodTimeout
+// hasEnded reports whether a pod that is being deleted counts as ended although its object is still there. The kubelet of a
+// ready node removes the object itself. final says that the machine is deleted next.
+func (c *Client) hasEnded(p *corev1.Pod, ready corev1.ConditionStatus, final bool) bool {
+	late := c.now().Sub(p.DeletionTimestamp.Time)
+	switch {
+	case ready == corev1.ConditionTrue:
+		return false
+	case hasFinished(p):
+		return true
+	case ready == corev1.ConditionFalse:
+		return final && late > unreadyPodTimeout
+	}
+	return final && late > silentPodTimeout
+}
+
+// hasFinished reports whether the containers of a pod have ended for good.
+func hasFinished(p *corev1.Pod) bool {
+	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+}
+
+// endsSooner reports whether another eviction changes anything for a pod that is being deleted. It shortens a longer grace
+// period. Without one, the API server marks and removes a pod in two writes, and only the next request makes up for the second.
+func endsSooner(p *corev1.Pod, opts cluster.DrainOptions) bool {
+	grace := p.DeletionGracePeriodSeconds
+	return grace != nil && (*grace == 0 && len(p.Finalizers) == 0 || opts.GraceSeconds >= 0 && int64(opts.GraceSeconds) < *grace)
 }
 
 // firstFault returns the first error: one is enough to know what to do.
@@ -156,18 +208,14 @@ func staysOnNode(p *corev1.Pod) bool {
 		return true
 	}
 	owner := metav1.GetControllerOf(p)
-	return owner != nil && owner.Kind == "DaemonSet"
+	return owner != nil && owner.Kind == "DaemonSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String()
 }
 
 // evict asks for the eviction of one pod and says why it is still there; "" when
 // it is not.
 func (c *Client) evict(ctx context.Context, p *corev1.Pod, opts cluster.DrainOptions) (why string, err error) {
-	finished := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-	switch {
-	case p.DeletionTimestamp != nil:
+	if p.DeletionTimestamp != nil && !endsSooner(p, opts) {
 		return "is ending", nil
-	case !opts.Force && !finished && metav1.GetControllerOf(p) == nil:
-		return "has no controller that would start it again elsewhere; delete it yourself", nil
 	}
 	uid := p.UID
 	how := &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}

@@ -19,61 +19,40 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// DrainRound requests the eviction of each pod that kubectl's rules select, once, and returns the pods that
-// are still on the node, sorted, with the reason. It does not wait: call it until no pod is left. Pods that
-// are being deleted already are not evicted. While the kubelet does not report, they may still run and use
-// their volumes, and the reason says so. Errors: NotFound when there is no such node; Invalid, naming the
-// pods, when the options do not allow to evict some of them: then none was evicted.
-func (c *Client) DrainRound(ctx context.Context, node string, opts cluster.DrainOptions) ([]cluster.RemainingPod, error) {
-	pods, ready, err := c.podsOf(ctx, cluster.NodeID{Name: node})
-	if err != nil {
-		return nil, err
-	}
-	var going, running []corev1.Pod
-	for i := range pods {
-		switch p := &pods[i]; {
-		case len(opts.Taints) > 0 && toleratesAll(p, opts.Taints):
-		case p.DeletionTimestamp == nil:
-			running = append(running, *p)
-		case !staysOnNode(p):
-			going = append(going, *p)
-		}
-	}
-	chosen, err := c.selectPods(ctx, node, running, opts)
-	if err != nil {
-		return nil, err
-	}
-	// Those that end need no call; evictAll says so of each.
-	left, err := c.evictAll(ctx, append(chosen, going...), opts)
-	for i := range left {
-		if ready == corev1.ConditionUnknown {
-			left[i].Why += "; its node is silent, so it may run on"
-		}
-	}
-	return left, err
-}
-
-// selectPods lets kubectl's filters judge pods.
-func (c *Client) selectPods(ctx context.Context, node string, pods []corev1.Pod, opts cluster.DrainOptions) ([]corev1.Pod, error) {
-	op := "drain node " + node
-	view := &podView{Interface: c.all, pods: pods}
+// selectPods lets kubectl's filters choose the pods to evict. Those that the options protect are returned if the machine is
+// deleted next, since a group has nobody to report a failure to and waits. Otherwise they are the error Invalid.
+func (c *Client) selectPods(ctx context.Context, d cluster.Drain, pods []corev1.Pod) (chosen []corev1.Pod, protected []cluster.RemainingPod, err error) {
+	op := "drain node " + d.Node.Name
+	view := &podView{Interface: c.all, pods: pods, trustsOwners: d.Final}
 	helper := &drain.Helper{
-		Ctx: ctx, Client: view, Force: opts.Force, GracePeriodSeconds: opts.GraceSeconds,
-		IgnoreAllDaemonSets: true, DeleteEmptyDirData: opts.DeleteEmptyDir, Out: io.Discard, ErrOut: io.Discard,
+		Ctx: ctx, Client: view, Force: d.Options.Force, GracePeriodSeconds: d.Options.GraceSeconds,
+		IgnoreAllDaemonSets: true, DeleteEmptyDirData: d.Options.DeleteEmptyDir, Out: io.Discard, ErrOut: io.Discard,
 	}
-	list, refusals := helper.GetPodsForDeletion(node)
+	list, refusals := helper.GetPodsForDeletion(d.Node.Name)
 	if view.failed != nil {
-		return nil, apiError(op, view.failed)
+		return nil, nil, apiError(op, view.failed)
 	}
-	if len(refusals) > 0 {
+	if len(refusals) > 0 && (!d.Final || list == nil) {
 		reasons := make([]string, 0, len(refusals))
 		for _, r := range refusals {
 			reasons = append(reasons, optionNames.Replace(r.Error()))
 		}
 		slices.Sort(reasons)
-		return nil, fault.New(fault.Invalid, op, "%s", strings.Join(reasons, "; "))
+		return nil, nil, fault.New(fault.Invalid, op, "%s", strings.Join(reasons, "; "))
 	}
-	return list.Pods(), nil
+	chosen = list.Pods()
+	for i := range pods {
+		p := &pods[i]
+		if staysOnNode(p) || slices.ContainsFunc(chosen, func(o corev1.Pod) bool { return o.Namespace == p.Namespace && o.Name == p.Name }) {
+			continue
+		}
+		why := "has an emptyDir, and the option deleteEmptyDir is false; delete it yourself"
+		if !d.Options.Force && metav1.GetControllerOf(p) == nil {
+			why = "has no controller that would start it again elsewhere; delete it yourself"
+		}
+		protected = append(protected, cluster.RemainingPod{Namespace: p.Namespace, Name: p.Name, Why: why})
+	}
+	return chosen, protected, nil
 }
 
 // optionNames replaces kubectl's flags in messages by the options of Ichor with the same meaning.
@@ -88,8 +67,11 @@ var optionNames = strings.NewReplacer(
 // answer must not look like a pod that may not be evicted.
 type podView struct {
 	kubernetes.Interface
-	pods   []corev1.Pod
-	failed error
+	pods []corev1.Pod
+	// trustsOwners takes every DaemonSet to exist. The service account of a stand-alone group need not be allowed to read them, and
+	// a pod that has lost its DaemonSet ends with the machine.
+	trustsOwners bool
+	failed       error
 }
 
 func (v *podView) CoreV1() coreclient.CoreV1Interface { return viewCore{v.Interface.CoreV1(), v} }
@@ -128,6 +110,9 @@ type viewDaemonSets struct {
 }
 
 func (d viewDaemonSets) Get(ctx context.Context, name string, opts metav1.GetOptions) (*appsv1.DaemonSet, error) {
+	if d.view.trustsOwners {
+		return &appsv1.DaemonSet{}, nil
+	}
 	out, err := d.DaemonSetInterface.Get(ctx, name, opts)
 	if err != nil && !apierrors.IsNotFound(err) && d.view.failed == nil {
 		d.view.failed = err

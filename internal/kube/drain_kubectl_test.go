@@ -37,6 +37,11 @@ func tolerating(list ...corev1.Toleration) func(*corev1.Pod) {
 	return func(p *corev1.Pod) { p.Spec.Tolerations = list }
 }
 
+// staying is the drain of the node n for maintenance.
+func staying(opts cluster.DrainOptions) cluster.Drain {
+	return cluster.Drain{Node: cluster.NodeID{Name: "n"}, Options: opts}
+}
+
 func TestDrainRound(t *testing.T) {
 	agent := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "agent"}}
 	keep := cluster.DrainOptions{GraceSeconds: -1}
@@ -126,7 +131,7 @@ func TestDrainRound(t *testing.T) {
 			})
 			c := holding(api)
 			c.now = func() time.Time { return drainStart }
-			left, err := c.DrainRound(t.Context(), "n", tc.opts)
+			left, err := c.DrainRound(t.Context(), staying(tc.opts))
 			if tc.refused != "" {
 				if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), tc.refused) || strings.Contains(err.Error(), "--") {
 					t.Errorf("refusal: %s: %v", fault.KindOf(err), err)
@@ -140,7 +145,7 @@ func TestDrainRound(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := map[string]string{}
-			for _, p := range left {
+			for _, p := range left.Pods {
 				got[p.Name] = p.Why
 			}
 			want := map[string]bool{}
@@ -167,8 +172,8 @@ func TestDrainOfASilentNode(t *testing.T) {
 		api := fake.NewClientset(nodeNamed("n", status), podOn("n", "p", "StatefulSet", ending(drainStart)))
 		c := holding(api)
 		c.now = func() time.Time { return drainStart.Add(24 * time.Hour) }
-		left, err := c.DrainRound(t.Context(), "n", cluster.DrainOptions{GraceSeconds: -1})
-		if err != nil || len(left) != 1 || left[0].Why != why {
+		left, err := c.DrainRound(t.Context(), staying(cluster.DrainOptions{GraceSeconds: -1}))
+		if err != nil || len(left.Pods) != 1 || left.Pods[0].Why != why {
 			t.Errorf("%s: left %+v, %v", status, left, err)
 		}
 	}
@@ -185,7 +190,7 @@ func TestDrainOverridesGrace(t *testing.T) {
 			got = a.(clienttesting.CreateAction).GetObject().(*policyv1.Eviction)
 			return true, nil, nil
 		})
-		if _, err := holding(api).DrainRound(t.Context(), "n", tc.opts); err != nil {
+		if _, err := holding(api).DrainRound(t.Context(), staying(tc.opts)); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(tc.want, got.DeleteOptions.GracePeriodSeconds); diff != "" {
@@ -205,11 +210,11 @@ func TestDrainTellsSilenceFromRefusal(t *testing.T) {
 	} {
 		api := fake.NewClientset(nodeNamed("n", corev1.ConditionTrue), podOn("n", "agent-1", "", daemon), podOn("n", "bare", ""))
 		api.PrependReactor("get", "daemonsets", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, answer })
-		if _, err := holding(api).DrainRound(t.Context(), "n", cluster.DrainOptions{}); fault.KindOf(err) != want {
+		if _, err := holding(api).DrainRound(t.Context(), staying(cluster.DrainOptions{})); fault.KindOf(err) != want {
 			t.Errorf("want %s: %v", want, err)
 		}
 	}
-	if _, err := holding(fake.NewClientset()).DrainRound(t.Context(), "n", cluster.DrainOptions{}); fault.KindOf(err) != fault.NotFound {
+	if _, err := holding(fake.NewClientset()).DrainRound(t.Context(), staying(cluster.DrainOptions{})); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("absent node: %v", err)
 	}
 }

@@ -76,10 +76,11 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 
 	remaining := func(want ...string) []cluster.RemainingPod {
 		t.Helper()
-		left, err := c.EvictPods(ctx, cluster.NodeID{Name: node})
+		state, err := c.DrainRound(ctx, cluster.Drain{Node: cluster.NodeID{Name: node}, Final: true, Options: cluster.DrainSettings{}.Options()})
 		if err != nil {
 			t.Fatal(err)
 		}
+		left := state.Pods
 		var names []string
 		for _, p := range left {
 			names = append(names, p.Name)
@@ -122,7 +123,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	end("guarded")
 	remaining()
 
-	if _, err := c.EvictPods(ctx, cluster.NodeID{Name: "nowhere"}); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.DrainRound(ctx, cluster.Drain{Node: cluster.NodeID{Name: "nowhere"}}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("draining an absent node: %v", err)
 	}
 	if _, err := c.CordonNode(ctx, cluster.NodeID{Name: "nowhere"}); fault.KindOf(err) != fault.NotFound {

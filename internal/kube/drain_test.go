@@ -74,7 +74,8 @@ func TestEvict(t *testing.T) {
 			p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
 		}), asked: true, why: "is ending"},
 		{name: "elsewhere", pod: podOn("other", "p", "ReplicaSet")},
-		{name: "of a DaemonSet", pod: podOn("n", "p", "DaemonSet")},
+		{name: "of a DaemonSet", pod: podOn("n", "p", "", daemon)},
+		{name: "of another kind of DaemonSet", pod: podOn("n", "p", "DaemonSet"), asked: true, why: "is ending"},
 		{name: "static", pod: podOn("n", "p", "Node", func(p *corev1.Pod) { p.Annotations = map[string]string{corev1.MirrorPodAnnotationKey: "x"} })},
 		{name: "without controller", pod: podOn("n", "p", ""), why: "has no controller that would start it again elsewhere; delete it yourself"},
 		{
@@ -137,8 +138,9 @@ func TestEvict(t *testing.T) {
 				asked = append(asked, e.Namespace+"/"+e.Name)
 				return true, nil, tc.answer
 			})
-			c := &Client{core: api.CoreV1(), policy: api.PolicyV1(), now: func() time.Time { return drainStart }}
-			left, err := c.EvictPods(t.Context(), cluster.NodeID{Name: "n"})
+			c := &Client{all: api, core: api.CoreV1(), policy: api.PolicyV1(), now: func() time.Time { return drainStart }}
+			state, err := c.DrainRound(t.Context(), drainOf(true))
+			left := state.Pods
 			if fault.KindOf(err) != tc.refused {
 				t.Fatalf("error %v", err)
 			}
@@ -162,19 +164,19 @@ func TestEvictNamesPodsInOrder(t *testing.T) {
 		objects = append(objects, podOn("n", name, "ReplicaSet"))
 	}
 	api := fake.NewClientset(objects...)
-	c := &Client{core: api.CoreV1(), policy: api.PolicyV1(), now: time.Now}
-	left, err := c.EvictPods(t.Context(), cluster.NodeID{Name: "n"})
+	c := holding(api)
+	left, err := c.DrainRound(t.Context(), drainOf(true))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var names []string
-	for _, p := range left {
+	for _, p := range left.Pods {
 		names = append(names, p.Name)
 	}
 	if !slices.Equal(names, []string{"a", "b", "c", "d"}) {
 		t.Errorf("left: %v", names)
 	}
-	if _, err := c.EvictPods(t.Context(), cluster.NodeID{Name: "gone"}); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.DrainRound(t.Context(), cluster.Drain{Node: cluster.NodeID{Name: "gone"}}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("draining an absent node: %v", err)
 	}
 }

@@ -92,6 +92,9 @@ func (c *Client) ReleaseNode(ctx context.Context, name, holder string) error {
 			return nil, err
 		}
 		change := &nodeChange{annotations: map[string]any{AnnotationHeld: nil}}
+		if _, drained := n.Annotations[AnnotationDrain]; drained {
+			change.annotations[AnnotationDrain] = nil
+		}
 		if n.Annotations[AnnotationNoScaleDown] == noScaleDown {
 			change.annotations[AnnotationNoScaleDown] = held.ScaleDown
 		}

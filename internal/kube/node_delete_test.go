@@ -47,7 +47,7 @@ func TestNodeOfAnotherMachine(t *testing.T) {
 			if !tc.mine {
 				want = fault.NotFound
 			}
-			if left, err := c.EvictPods(t.Context(), tc.id); fault.KindOf(err) != want || (len(left) == 1) != tc.mine {
+			if left, err := c.DrainRound(t.Context(), cluster.Drain{Node: tc.id, Final: true}); fault.KindOf(err) != want || (len(left.Pods) == 1) != tc.mine {
 				t.Errorf("evict: %v, %v", left, err)
 			}
 			if _, err := c.CordonNode(t.Context(), tc.id); fault.KindOf(err) != want {

@@ -308,6 +308,7 @@ func TestRealAPI(t *testing.T) {
 	t.Run("drain", func(t *testing.T) { drains(t, c, clientset) })
 	t.Run("rounds", func(t *testing.T) { rounds(t, c, clientset) })
 	t.Run("PDB deadlock", func(t *testing.T) { budgets(t, c, clientset) })
+	t.Run("like kubectl", func(t *testing.T) { likeKubectl(t, c, rest) })
 	t.Run("what an upgrade asks", func(t *testing.T) { asks(t, c, clientset) })
 	t.Run("bootstrap manifests pruned by surprise", func(t *testing.T) { bootstrap(t, c, clientset) })
 	t.Run("former manifests", func(t *testing.T) { prunes(t, c, clientset) })

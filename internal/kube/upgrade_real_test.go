@@ -215,11 +215,12 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		return err
 	}, fault.NotYet)
 
-	keep := cluster.DrainOptions{GraceSeconds: -1}
-	if left, err := c.DrainRound(ctx, "rounds-1", keep); fault.KindOf(err) != fault.Invalid || strings.Count(err.Error(), "rounds/web-") != 2 {
+	d := cluster.Drain{Node: cluster.NodeID{Name: "rounds-1"}, Options: cluster.DrainOptions{GraceSeconds: -1}}
+	if left, err := c.DrainRound(ctx, d); fault.KindOf(err) != fault.Invalid || strings.Count(err.Error(), "rounds/web-") != 2 {
 		t.Errorf("local data: %v, %v", left, err)
 	}
-	left, err := c.DrainRound(ctx, "rounds-1", cluster.DrainOptions{DeleteEmptyDir: true, GraceSeconds: 0})
+	d.Options = cluster.DrainOptions{DeleteEmptyDir: true, GraceSeconds: 0}
+	left, err := c.DrainRound(ctx, d)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +228,7 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	// ending; the other one waits for the budget. What the API says of that
 	// depends on whether the controller has counted again.
 	held := 0
-	for _, p := range left {
+	for _, p := range left.Pods {
 		if strings.HasPrefix(p.Why, "The disruption budget web ") {
 			held++
 		} else if !strings.HasPrefix(p.Why, "is ending") { // no kubelet runs here, so its node is silent

@@ -60,6 +60,8 @@ type ScaleRequest struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// Force deletes without draining.
 	Force bool `json:"force,omitempty"`
+	// Drain says how nodes are drained, instead of the group's settings in the recorded spec.
+	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// Cancel is the id of the request to cancel.
 	Cancel string `json:"cancel,omitempty"`
 	// Reason is shown to operators. By is the name that the sender gives.

@@ -176,6 +176,10 @@ type Member struct {
 	Admitted bool `json:"admitted,omitempty"`
 	// Drain says that pods are evicted before the machine is deleted.
 	Drain bool `json:"drain,omitempty"`
+	// DrainWith are the settings of the request that removes or replaces the member; nil means those of the recorded spec.
+	DrainWith *cluster.DrainSettings `json:"drainWith,omitempty"`
+	// ReplacesWith becomes the DrainWith of the member that a surge machine replaces, so that it ends with a replacement that fails.
+	ReplacesWith *cluster.DrainSettings `json:"replacesWith,omitempty"`
 	// Choice is the index of the combination of flavor and zone in use; 0 is the group's own.
 	Choice int `json:"choice,omitempty"`
 	// Attempt counts the creates whose machine was deleted again, according to the cloud.

@@ -151,13 +151,16 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 		return out, runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", r.in.Group, reasonOrNone(r.state.Paused.Reason))
 	}
 	if s := r.replacementOf(m.ID); s != nil {
+		s.ReplacesWith = cmp.Or(in.Drain, s.ReplacesWith)
 		return activities.ReplaceResult{By: s.Name, Message: "already requested"}, nil
 	}
 	if keepsMax(ctx) && !r.limits.admit(m) {
 		return out, runbook.Fail(fault.Invalid, "%s has no machine, because group %s has reached its max of %d; raise its max first",
 			m.Name, r.in.Group, r.in.Max)
 	}
-	return activities.ReplaceResult{By: r.addSurgeMachine(workflow.Now(ctx), m).Name, Message: "added"}, nil
+	s := r.addSurgeMachine(workflow.Now(ctx), m)
+	s.ReplacesWith = in.Drain
+	return activities.ReplaceResult{By: s.Name, Message: "added"}, nil
 }
 
 // addSurgeMachine adds a machine beyond the target, which replaces m once its node is ready.
@@ -182,6 +185,7 @@ func (r *replacer) finishReplacement(now time.Time, s *api.Member) {
 		s.Aliases = append(s.Aliases, old.ProviderID)
 	}
 	old.Instance, old.Aliases = "", nil
+	old.DrainWith, s.ReplacesWith = s.ReplacesWith, nil
 	r.removeMember(now, old, true)
 }
 

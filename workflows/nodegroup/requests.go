@@ -227,6 +227,7 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 	} else {
 		for _, id := range plan.MembersToRemove(q.deletionCandidates(), have-want) {
 			m := q.member(id)
+			m.DrainWith = req.Drain
 			q.removeMember(now, m, q.needsDrain(now, m, req))
 		}
 	}
@@ -250,6 +251,7 @@ func (q *requests) deleteNodes(now time.Time, req api.ScaleRequest) string {
 	for _, n := range req.Nodes {
 		switch m := q.memberByName(n); {
 		case m != nil && m.Counted():
+			m.DrainWith = req.Drain
 			q.removeMember(now, m, q.needsDrain(now, m, req))
 			deleted++
 		case m != nil || q.wasDeleted(n):

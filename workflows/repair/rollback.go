@@ -82,10 +82,14 @@ func (b *rollback) observe(ctx workflow.Context) (plan.UpgradeNode, error) {
 
 func (b *rollback) bootOther(ctx workflow.Context) error {
 	b.working = cluster.NodeWorkID(b.Ref().Name, b.target.Node.Name)
+	strategy := b.in.Strategy
+	if updates := b.recordedStage().Spec.Updates; updates != nil && len(strategy.Groups) == 0 {
+		strategy.Groups = updates.Groups // for the drain
+	}
 	out, err := upgrade.RunNode(ctx, &b.Caller, b.working, api.NodeUpgradeInput{
 		Ref: b.Ref(), Target: b.target, Work: api.WorkRollback, Stage: b.recordedStage(), Seen: b.result.From, OtherSlot: b.in.OtherSlot,
 		ControlPlanes: b.controlPlanes().Targets(),
-		Strategy:      b.in.Strategy, CloudContext: b.CloudContext, Roll: workflow.GetInfo(ctx).WorkflowExecution.ID,
+		Strategy:      strategy, CloudContext: b.CloudContext, Roll: workflow.GetInfo(ctx).WorkflowExecution.ID,
 	})
 	b.working, b.Blocked = "", ""
 	switch {

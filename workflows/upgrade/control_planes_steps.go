@@ -115,9 +115,7 @@ func (m *membership) relieve(ctx workflow.Context, member api.MemberStatus) erro
 		activities.CordonNodeInput{Kube: kube, Name: member.Name, Machines: machines}); err != nil {
 		return err
 	}
-	limit := cmp.Or(max(time.Duration(m.in.Strategy.DrainTimeout), 0), m.Timing().Drain)
-	if err := runbook.Do(ctx, &m.Caller, m.Waiting("drain "+member.Name, limit), runbook.AKube.DrainNode,
-		activities.DrainNodeInput{Kube: kube, Name: member.Name, Machines: machines}); err != nil {
+	if err := m.drainForGood(ctx, cluster.ControlPlaneGroup, member.Name, machines); err != nil {
 		return err
 	}
 	if !member.Ready() {

@@ -300,12 +300,27 @@ func (s *settings) drainGroup(ctx workflow.Context, group string) ([]activities.
 			return done, err
 		}
 		if err := runbook.ForEach(ctx, "drain", maxParallelDrains, nodes, func(ctx workflow.Context, n activities.DeleteNodeInput) error {
-			return runbook.Failed("drain "+n.Name, runbook.Do(ctx, &s.Caller, s.Waiting("drain "+n.Name, s.Timing().Drain), runbook.AKube.DrainNode,
-				activities.DrainNodeInput{Kube: activities.KubeTarget{Ref: n.Ref}, Name: n.Name, Machines: n.Machines}))
+			return runbook.Failed("drain "+n.Name, s.drainForGood(ctx, group, n.Name, n.Machines))
 		}); err != nil {
 			return nil, err
 		}
 		done = append(done, nodes...)
+	}
+}
+
+// drainForGood drains a node whose machine is deleted next.
+func (u *upgrade) drainForGood(ctx workflow.Context, group, node string, machines []string) error {
+	out, err := runbook.Call(ctx, &u.Caller, u.Waiting("drain "+node, drainLimit(u.in.Strategy, u.Timing())), runbook.AKube.DrainNode, activities.DrainNodeInput{
+		Kube: activities.KubeTarget{Ref: u.Ref()}, Name: node, Machines: machines, Group: group, Drain: u.in.Strategy.DrainOverride(u.Spec, group),
+	})
+	u.warnOfDrain(node, out.Note)
+	return err
+}
+
+// warnOfDrain puts the note of a drain, if it has one, into the report.
+func (u *upgrade) warnOfDrain(node, note string) {
+	if note != "" {
+		u.warnings = append(u.warnings, plan.Refusal{Field: node, Reason: note})
 	}
 }
 

@@ -130,6 +130,7 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 	in := activities.ReplaceInput{
 		Ref: n.in.Ref, Group: n.in.Target.Group, Machine: n.in.Target.Node.MachineID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group),
 	}
 	if err := n.step(ctx, "request a new machine", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &n.Caller, n.Short("replace "+n.name()), runbook.AGroups.ReplaceMember, in)
@@ -139,7 +140,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 		return err
 	}
 	n.note = "a new machine was requested; the group continues the replacement"
-	limit := n.Timing().Joined + n.Timing().Drain
+	limit := n.Timing().Joined + drainLimit(n.in.Strategy, n.Timing())
 	return n.steps(ctx, []nodeStep{
 		{"wait until the old machine is replaced", func(ctx workflow.Context) error {
 			return n.withRetries(ctx, "replacement", func(ctx workflow.Context) error {
@@ -216,7 +217,7 @@ func (n *leasedNode) controlPlane() bool { return n.in.Target.Role == cluster.Ro
 func (n *nodeUpgrade) result(err error) (api.NodeUpgradeResult, error) {
 	switch {
 	case err == nil:
-		return api.NodeUpgradeResult{Done: true, By: n.replacement}, nil
+		return api.NodeUpgradeResult{Done: true, By: n.replacement, Note: n.drainNote}, nil
 	case n.notMember:
 		return api.NodeUpgradeResult{Gone: true, Note: "its group has no such member any more"}, nil
 	case temporal.IsCanceledError(err):

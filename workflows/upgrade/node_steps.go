@@ -19,6 +19,8 @@ import (
 type nodeSteps struct {
 	leasedNode
 	cordoned bool
+	// drainNote is what people should know about a drain that has ended.
+	drainNote string
 	// booted is the node as waitBooted has last seen it.
 	booted plan.UpgradeNode
 }
@@ -108,11 +110,17 @@ func (n *nodeSteps) evict(ctx workflow.Context, opts cluster.DrainOptions) error
 	if err := n.cordon(ctx, true); err != nil {
 		return err
 	}
-	limit := cmp.Or(max(time.Duration(n.in.Strategy.DrainTimeout), 0), n.Timing().Drain)
 	return n.withRetries(ctx, "drain", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &n.Caller, n.Waiting("drain "+n.name(), limit), runbook.AKube.DrainForWork,
+		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("drain "+n.name(), drainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
 			activities.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts})
+		n.drainNote = out.Note
+		return err
 	})
+}
+
+// drainLimit is how long a drain may take before the upgrade waits for an operator.
+func drainLimit(s plan.UpgradeStrategy, t activities.Timing) time.Duration {
+	return cmp.Or(max(time.Duration(s.DrainTimeout), 0), t.Drain)
 }
 
 // changeTaints is the version marker of upgrades that evict pods before they taint a node.
@@ -130,20 +138,7 @@ func (n *nodeSteps) evictForTaints(ctx workflow.Context) error {
 }
 
 func (n *nodeSteps) drainOptions() cluster.DrainOptions {
-	o := cluster.DrainOptions{DeleteEmptyDir: true, GraceSeconds: -1}
-	for _, g := range n.in.Strategy.Groups {
-		if g.Group != n.in.Target.Group {
-			continue
-		}
-		o.Force = g.Force
-		if g.DeleteEmptyDir != nil {
-			o.DeleteEmptyDir = *g.DeleteEmptyDir
-		}
-		if g.Grace > 0 {
-			o.GraceSeconds = int(time.Duration(g.Grace) / time.Second)
-		}
-	}
-	return o
+	return n.in.Strategy.DrainOf(n.in.Target.Group).Options()
 }
 
 func (n *nodeSteps) reboot(ctx workflow.Context) error {

@@ -201,6 +201,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 			n.observed.Working = out.Working
 		default:
 			n.State, n.Note = plan.RolloutDone, out.Note
+			r.warnOfDrain(n.Name, out.Note)
 			r.upgraded(n, out.By)
 		}
 		r.changed = true

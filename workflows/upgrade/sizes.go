@@ -107,6 +107,7 @@ func (s *settings) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
 	err := workflow.SignalExternalWorkflow(ctx, cluster.GroupID(s.Ref().Name, g.Name), "", api.SignalSetTarget, api.ScaleRequest{
 		RequestID: fmt.Sprintf("%s-size-%s-%d", workflow.GetInfo(ctx).WorkflowExecution.RunID, g.Name, s.requests),
 		Cluster:   s.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", count(g.Max, "machine")),
+		Drain: s.in.Strategy.DrainOverride(s.Spec, g.Name),
 	}).Get(ctx, nil)
 	if runbook.IsNotRunning(err) {
 		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: ichor provision -f FILE", g.Name)
@@ -119,7 +120,8 @@ func (s *settings) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
 func (s *settings) waitGone(ctx workflow.Context, m api.MemberStatus) error {
 	in := activities.ReplaceInput{Ref: s.Ref(), Group: m.Group, Machine: m.ID}
 	return runbook.WithRetries(ctx, func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &s.Caller, s.Waiting("wait until "+m.Name+" is deleted", s.Timing().Drain+s.Timing().Delete), runbook.AGroups.WaitReplaced, in)
+		limit := drainLimit(s.in.Strategy, s.Timing()) + s.Timing().Delete
+		return runbook.Do(ctx, &s.Caller, s.Waiting("wait until "+m.Name+" is deleted", limit), runbook.AGroups.WaitReplaced, in)
 	}, func(ctx workflow.Context, why string) error {
 		return s.stages.control.waitForOperator(ctx, "reduce group "+m.Group+": "+why)
 	})

@@ -1,0 +1,85 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+)
+
+// DrainSettings are the fields of a GroupStrategy that say how the group's nodes are drained. The zero value has the defaults.
+type DrainSettings struct {
+	Force          bool     `json:"force,omitempty"`
+	DeleteEmptyDir *bool    `json:"deleteEmptyDir,omitempty"`
+	Grace          Duration `json:"grace,omitempty"`
+}
+
+// DrainOf returns the settings of a group. The strategy may be nil.
+func (s *UpgradeStrategy) DrainOf(group string) DrainSettings {
+	if s == nil {
+		return DrainSettings{}
+	}
+	i := slices.IndexFunc(s.Groups, func(g GroupStrategy) bool { return g.Group == group })
+	if i < 0 {
+		return DrainSettings{}
+	}
+	return DrainSettings{Force: s.Groups[i].Force, DeleteEmptyDir: s.Groups[i].DeleteEmptyDir, Grace: s.Groups[i].Grace}
+}
+
+// DrainOverride returns the settings of a group if they differ from those of the recorded spec, and else nil. A drain without
+// settings of its own follows the record, so that a change of the spec reaches it while it waits.
+func (s *UpgradeStrategy) DrainOverride(recorded Spec, group string) *DrainSettings {
+	own := s.DrainOf(group)
+	a, b := own.Options(), recorded.Updates.DrainOf(group).Options()
+	if a.Force == b.Force && a.DeleteEmptyDir == b.DeleteEmptyDir && a.GraceSeconds == b.GraceSeconds {
+		return nil
+	}
+	return &own
+}
+
+// Options returns the settings with their defaults. The grace period is rounded up, since Kubernetes takes 0 to mean that a pod is
+// removed before it has ended.
+func (s DrainSettings) Options() DrainOptions {
+	out := DrainOptions{Force: s.Force, DeleteEmptyDir: s.DeleteEmptyDir == nil || *s.DeleteEmptyDir, GraceSeconds: -1}
+	if s.Grace > 0 {
+		out.GraceSeconds = int((time.Duration(s.Grace)-1)/time.Second) + 1
+	}
+	return out
+}
+
+// DrainOptions are those of `kubectl drain`; pods of DaemonSets always stay.
+type DrainOptions struct {
+	// Force also evicts pods without a controller, which are not started again.
+	Force bool `json:"force,omitempty"`
+	// DeleteEmptyDir also evicts pods with an emptyDir, whose data is lost.
+	DeleteEmptyDir bool `json:"deleteEmptyDir,omitempty"`
+	// GraceSeconds overrides the pods' own grace period; negative leaves it.
+	GraceSeconds int `json:"graceSeconds"`
+	// Taints limits the drain to the pods that would not stay on a node with these taints; empty means all pods.
+	Taints []Taint `json:"taints,omitempty"`
+}
+
+// Drain is the drain of one node.
+type Drain struct {
+	Node NodeID
+	// ID is the same in all rounds and attempts of a drain, and another in the next drain of the node.
+	ID string
+	// Final says that the machine is deleted next, which ends whatever still runs on it.
+	Final   bool
+	Options DrainOptions
+}
+
+// DrainState is what a drain still waits for.
+type DrainState struct {
+	// Pods are sorted by namespace and name.
+	Pods []RemainingPod
+	// Volumes are attached to the node although their pods are gone, sorted. They are read only when no pod is left.
+	Volumes []string
+}
+
+// RemainingPod is a pod on a node that is being drained.
+type RemainingPod struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	// Why says why the pod is still there: the PodDisruptionBudget that blocks its eviction, its grace
+	// period, or the error.
+	Why string `json:"why"`
+}

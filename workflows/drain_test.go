@@ -1,0 +1,154 @@
+package workflows
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.temporal.io/sdk/testsuite"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// Settings of a group's drains, each with the options that they mean.
+var (
+	carefulDrain = cluster.DrainSettings{DeleteEmptyDir: new(false), Grace: cluster.Duration(1500 * time.Millisecond)}
+	carefulWant  = cluster.DrainOptions{GraceSeconds: 2}
+	forcedDrain  = cluster.DrainSettings{Force: true}
+	forcedWant   = cluster.DrainOptions{Force: true, DeleteEmptyDir: true, GraceSeconds: -1}
+)
+
+func strategyWith(group string, surge int, s cluster.DrainSettings) *cluster.UpgradeStrategy {
+	return &cluster.UpgradeStrategy{Groups: []cluster.GroupStrategy{
+		{Group: group, Surge: surge, Force: s.Force, DeleteEmptyDir: s.DeleteEmptyDir, Grace: s.Grace},
+	}}
+}
+
+// drainsWith notes the options of a drain that has these settings, as DrainNode chooses them. The caller has the lock.
+func (f *fakeFleet) drainsWith(group string, own *cluster.DrainSettings) {
+	if own == nil {
+		own = new(f.record.Spec.Updates.DrainOf(group))
+	}
+	f.drains = append(f.drains, own.Options())
+}
+
+func (f *fakeFleet) DrainForWork(_ context.Context, in activities.DrainForWorkInput) (activities.DrainResult, error) {
+	f.mu.Lock()
+	in.Options.Taints = nil
+	f.drains = append(f.drains, in.Options)
+	f.mu.Unlock()
+	return f.drained, f.act("drain", in.Target, nil)
+}
+
+func (f *fakeFleet) DrainNode(_ context.Context, in activities.DrainNodeInput) (activities.DrainResult, error) {
+	f.mu.Lock()
+	f.drainsWith(in.Group, in.Drain)
+	f.mu.Unlock()
+	return f.drained, f.act("drain", activities.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
+}
+
+func wantDrains(t *testing.T, got []cluster.DrainOptions, want cluster.DrainOptions) {
+	t.Helper()
+	if len(got) == 0 {
+		t.Error("no node was drained")
+	}
+	for _, o := range got {
+		if diff := cmp.Diff(want, o); diff != "" {
+			t.Errorf("options (-want +got):\n%s", diff)
+		}
+	}
+}
+
+// Whichever way an upgrade drains a node, it does so with the settings of the node's group: those of its strategy, or else of the spec.
+func TestUpgradesDrainWithTheGroupsOptions(t *testing.T) {
+	outdated := func(*testing.T) *fakeFleet {
+		f := newFleet(3, 1, v13, v13)
+		f.nodes[3].Talos = "v1.13.5"
+		f.tellAll()
+		return f
+	}
+	for name, tc := range map[string]struct {
+		group string
+		surge int
+		fleet func(*testing.T) *fakeFleet
+		// itself says that the upgrade drains the node, and not its group.
+		itself bool
+	}{
+		"in place":      {group: "worker", fleet: outdated, itself: true},
+		"surge":         {group: "worker", surge: 1, fleet: outdated},
+		"new taints":    {group: "worker", fleet: func(*testing.T) *fakeFleet { return tainted() }, itself: true},
+		"lower max":     {group: "worker", fleet: func(*testing.T) *fakeFleet { return halved() }},
+		"removed group": {group: "batch", fleet: changing, itself: true},
+		"new flavor": {group: "worker", fleet: func(*testing.T) *fakeFleet {
+			f := newFleet(3, 1, v13, v13)
+			f.tellAll()
+			f.wanted = largerWorkers
+			return f
+		}},
+		"fewer control planes": {group: cluster.ControlPlaneGroup, itself: true, fleet: func(t *testing.T) *fakeFleet {
+			return newPlanes(t, 3, func(cp *cluster.ControlPlane) { cp.Replicas = 1 }).fakeFleet
+		}},
+	} {
+		for given, want := range map[*cluster.UpgradeStrategy]cluster.DrainOptions{{}: carefulWant, strategyWith(tc.group, tc.surge, forcedDrain): forcedWant} {
+			t.Run(name, func(t *testing.T) {
+				f := tc.fleet(t)
+				f.record.Spec.Updates, f.drained.Note = strategyWith(tc.group, tc.surge, carefulDrain), "volumes were still attached"
+				in := api.UpgradeInput{Cluster: "demo", Strategy: *given, Shrink: true}
+				in.Spec = new(f.spec(f.to))
+				out, err := f.run(t, in, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				wantDrains(t, f.drains, want)
+				if warned := len(out.Warnings) > 0 && strings.Contains(out.Warnings[0].Reason, "volumes"); warned != tc.itself {
+					t.Errorf("warnings: %v", out.Warnings)
+				}
+			})
+		}
+	}
+}
+
+func TestRollbackDrainsWithTheGroupsOptions(t *testing.T) {
+	s := &slots{fakeFleet: newFleet(3, 1, v14, v14), other: v13before}
+	s.record.Spec.Updates = strategyWith("worker", 0, carefulDrain)
+	in := api.RollbackInput{Cluster: "demo", Node: "worker00", Strategy: cluster.UpgradeStrategy{DrainTimeout: cluster.Duration(time.Hour)}}
+	if _, err := s.run(t, in, nil); err != nil {
+		t.Fatal(err)
+	}
+	wantDrains(t, s.drains, carefulWant)
+}
+
+// A group drains with the settings of the request. Without any, as in requests of people, repairs and older releases, it takes those
+// of the record.
+func TestGroupsDrainWithTheirOptions(t *testing.T) {
+	for name, ask := range map[string]func(env *testsuite.TestWorkflowEnvironment, machine string, own *cluster.DrainSettings){
+		"replace": func(env *testsuite.TestWorkflowEnvironment, machine string, own *cluster.DrainSettings) {
+			update(env, t, api.UpdateReplace, "r", activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: machine, Drain: own},
+				func(activities.ReplaceResult, error) {})
+		},
+		"set-target": func(env *testsuite.TestWorkflowEnvironment, _ string, own *cluster.DrainSettings) {
+			env.SignalWorkflow(api.SignalSetTarget, api.ScaleRequest{RequestID: "r", Target: new(1), Drain: own})
+		},
+		"delete-nodes": func(env *testsuite.TestWorkflowEnvironment, machine string, own *cluster.DrainSettings) {
+			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "r", Nodes: []string{machine}, Drain: own})
+		},
+	} {
+		for own, want := range map[*cluster.DrainSettings]cluster.DrainOptions{nil: carefulWant, &forcedDrain: forcedWant} {
+			t.Run(name, func(t *testing.T) {
+				w := newFakeWorld()
+				runGroup(t, w, scalable(2, 0, 2), map[time.Duration]act{
+					1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+						w.change(func() { w.record.Spec.Updates = strategyWith("worker", 0, carefulDrain) })
+						ask(env, status(t, env).Members[0].ID, own)
+					},
+					2 * time.Hour: end(demoRef),
+				})
+				wantDrains(t, w.drains, want)
+			})
+		}
+	}
+}
