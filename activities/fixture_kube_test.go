@@ -91,7 +91,7 @@ func (k fixtureKube) DrainRound(_ context.Context, d cluster.Drain) (cluster.Dra
 	return cluster.DrainState{Pods: now}, nil
 }
 
-func (k fixtureKube) StuckBudgets(context.Context) ([]plan.Refusal, error) { return k.stuck, nil }
+func (k fixtureKube) StuckBudgets(context.Context) ([]plan.StuckBudget, error) { return k.stuck, nil }
 
 func (k fixtureKube) RemovedAPIs(_ context.Context, from, to string) ([]plan.Refusal, error) {
 	k.called("removed %s %s", from, to)

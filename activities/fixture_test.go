@@ -68,7 +68,7 @@ type clusterFixture struct {
 	set       map[string]string      // keys of Kubernetes Secrets
 	pruned    []string
 	left      []cluster.ObjectChange // of former manifests
-	stuck     []plan.Refusal
+	stuck     []plan.StuckBudget
 	removed   []plan.Refusal
 	scaler    string
 	registers []cluster.Taint // what configs have kubelets register with

@@ -227,9 +227,9 @@ type KubeAPI interface {
 	// returns the pods and volumes that remain. Errors: NotFound; Invalid, naming the pods, when the
 	// options forbid to evict some from a node that stays.
 	DrainRound(ctx context.Context, d cluster.Drain) (cluster.DrainState, error)
-	// StuckBudgets lists pod disruption budgets that never allow an eviction (minAvailable 100 %,
-	// maxUnavailable 0, one replica).
-	StuckBudgets(ctx context.Context) ([]plan.Refusal, error)
+	// StuckBudgets lists pod disruption budgets that allow no eviction even while their pods are healthy
+	// (minAvailable 100 %, maxUnavailable 0, one replica).
+	StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
 	// RemovedAPIs lists APIs in use that the target version does not serve.
 	RemovedAPIs(ctx context.Context, from, to string) ([]plan.Refusal, error)
 	// StaticPod returns the version and readiness of a component's mirror pod on a node. Errors:

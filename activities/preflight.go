@@ -49,6 +49,8 @@ type CheckUpgradeInput struct {
 	Stages   []plan.Stage         `json:"legs"`
 	Last     PinnedStage          `json:"last"` // the last of Stages
 	Strategy plan.UpgradeStrategy `json:"strategy"`
+	// Drained are the names of the nodes that the stages drain. Older releases send nil, which means all.
+	Drained []string `json:"drained,omitzero"`
 	// Grows means that the upgrade first adds control planes, so that there are at least three.
 	Grows bool `json:"grows,omitempty"`
 	// Groups are problems of node groups that the caller found.

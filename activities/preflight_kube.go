@@ -40,19 +40,27 @@ func (c *findings) removedAPIs(ctx context.Context, api KubeAPI) {
 	}
 }
 
-// budgets reports disruption budgets that allow no eviction: as problems if the upgrade drains nodes,
-// else as warnings.
+// budgets reports disruption budgets that allow no eviction: as problems if they certainly hold a node
+// that the upgrade drains, else as warnings.
 func (c *findings) budgets(ctx context.Context, api KubeAPI) {
 	found, err := api.StuckBudgets(ctx)
 	if err != nil {
 		c.problem("kubernetes", "the disruption budgets cannot be read: %v; try again", err)
 		return
 	}
-	if slices.ContainsFunc(c.in.Stages, func(s plan.Stage) bool { return s.Kind == plan.StageTalos || s.Kind == plan.StageMachines }) {
-		c.out.Problems = append(c.out.Problems, found...)
-		return
+	drains := func(node string) bool {
+		if c.in.Drained == nil {
+			return slices.ContainsFunc(c.in.Stages, plan.Stage.Drains)
+		}
+		return slices.Contains(c.in.Drained, node)
 	}
-	c.out.Warnings = append(c.out.Warnings, found...)
+	for _, b := range found {
+		if slices.ContainsFunc(b.Nodes, drains) {
+			c.out.Problems = append(c.out.Problems, b.Refusal)
+		} else {
+			c.out.Warnings = append(c.out.Warnings, b.Refusal)
+		}
+	}
 }
 
 // autoscaler checks that the Cluster Autoscaler has the minor version of the cluster: it simulates the

@@ -268,7 +268,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 			s.removed = []plan.Refusal{{Field: "Ingress apps/web", Reason: "extensions/v1beta1 is not served any more"}}
 		}, field: "Ingress apps/web", words: "not served any more"},
 		{name: "stuck budget", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
-			s.stuck = []plan.Refusal{{Field: "apps/web", Reason: "allows no eviction"}}
+			s.stuck = stuckOn("demo-worker-1")
 		}, field: "apps/web", words: "allows no eviction"},
 		{name: "autoscaler", set: func(s *clusterFixture, _ *CheckUpgradeInput) { s.scaler = "v1.34.2" }, field: "autoscaler", words: "v1.34", warning: true},
 		{name: "gate", set: func(s *clusterFixture, in *CheckUpgradeInput) {
@@ -353,14 +353,39 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 	}
 }
 
-func TestCheckUpgradeThatDrainsNothing(t *testing.T) {
-	s := newFixture()
-	s.stuck = []plan.Refusal{{Field: "apps/web", Reason: "allows no eviction"}}
-	in := checkInput(s)
-	in.Stages = in.Stages[2:]
-	out, err := act(t, s.upgrades().CheckUpgrade, in)
-	wantType(t, err, "")
-	if len(out.Problems) != 0 || out.Warnings[0].Field != "apps/web" {
-		t.Errorf("got %+v", out)
+func stuckOn(nodes ...string) []plan.StuckBudget {
+	return []plan.StuckBudget{{Refusal: plan.Refusal{Field: "apps/web", Reason: "allows no eviction"}, Nodes: nodes}}
+}
+
+// A budget refuses an upgrade only if it certainly holds a node that the upgrade drains.
+func TestCheckUpgradeWarnsOfOtherBudgets(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		holds   []string
+		stage   plan.StageKind
+		node    string // of the stage; none for a workflow of an older release
+		refused bool
+	}{
+		{name: "its node is drained", holds: []string{"a", "b"}, stage: plan.StageTalos, node: "b", refused: true},
+		{name: "its node is replaced", holds: []string{"a"}, stage: plan.StageMachines, node: "a", refused: true},
+		{name: "another node is drained", holds: []string{"a"}, stage: plan.StageTalos, node: "b"},
+		{name: "an operator may release it", stage: plan.StageTalos, node: "a"},
+		{name: "nothing is drained", holds: []string{"a"}, stage: plan.StageKubernetes, node: "a"},
+		{name: "older release", holds: []string{"a"}, stage: plan.StageTalos, refused: true},
+		{name: "older release, nothing is drained", holds: []string{"a"}, stage: plan.StageKubernetes},
+	} {
+		s := newFixture()
+		s.stuck = stuckOn(tc.holds...)
+		in := checkInput(s)
+		in.Stages = in.Stages[2:]
+		in.Stages[0].Kind = tc.stage
+		if tc.node != "" {
+			in.Drained = plan.UpgradePlan{Stages: []plan.StagePlan{{Stage: in.Stages[0], Nodes: []plan.RolloutNode{{Name: tc.node}}}}}.DrainedNodes()
+		}
+		out, err := act(t, s.upgrades().CheckUpgrade, in)
+		wantType(t, err, "")
+		if r := s.stuck[0].Refusal; slices.Contains(out.Problems, r) != tc.refused || slices.Contains(out.Warnings, r) == tc.refused {
+			t.Errorf("%s: %+v", tc.name, out)
+		}
 	}
 }

@@ -19,12 +19,12 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
-// StuckBudgets returns the pod disruption budgets that would hold up a drain for
+// StuckBudgets returns the pod disruption budgets that may hold up a drain for
 // ever, sorted: those that allow no eviction even while all their pods are
 // healthy, those that the controller cannot compute, and pairs that share a pod,
 // which the eviction API refuses. A budget that merely waits for pods to get
 // healthy is none, nor one without pods.
-func (c *Client) StuckBudgets(ctx context.Context) ([]plan.Refusal, error) {
+func (c *Client) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
 	const op = "list pod disruption budgets"
 	list, err := c.policy.PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -34,7 +34,7 @@ func (c *Client) StuckBudgets(ctx context.Context) ([]plan.Refusal, error) {
 	for _, b := range list.Items {
 		byNamespace[b.Namespace] = append(byNamespace[b.Namespace], b)
 	}
-	var out []plan.Refusal
+	var out []plan.StuckBudget
 	for namespace, budgets := range byNamespace {
 		pods, err := c.core.Pods(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
@@ -42,20 +42,41 @@ func (c *Client) StuckBudgets(ctx context.Context) ([]plan.Refusal, error) {
 		}
 		workloads := &workloads{client: c, namespace: namespace, seen: map[types.UID]workload{}}
 		for i := range budgets {
-			reason, err := whyStuck(ctx, &budgets[i], pods.Items, workloads)
+			b := &budgets[i]
+			reason, err := whyStuck(ctx, b, pods.Items, workloads)
 			if err != nil {
 				return nil, err
 			}
-			if reason != "" {
-				out = append(out, refuseBudget(&budgets[i], reason))
+			if reason == "" {
+				continue
 			}
+			nodes, err := workloads.heldNodes(ctx, slices.DeleteFunc(matching(b, pods.Items), func(p *corev1.Pod) bool { return exempts(b, p) }), b)
+			if err != nil {
+				return nil, err
+			}
+			if len(nodes) == 0 {
+				reason = "allows no eviction now (" + budgetRule(b) + "); a drain of its pods waits until that changes, for example when their operator sees the cordon"
+			}
+			out = append(out, plan.StuckBudget{Refusal: refuseBudget(b, reason), Nodes: nodes})
 		}
-		out = append(out, sharedPods(budgets, pods.Items)...)
+		shared, err := sharedPods(ctx, budgets, pods.Items, workloads)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, shared...)
 	}
-	slices.SortFunc(out, func(a, b plan.Refusal) int {
+	slices.SortFunc(out, func(a, b plan.StuckBudget) int {
 		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Reason, b.Reason))
 	})
 	return out, nil
+}
+
+// exempts reports whether a budget lets a pod be evicted whatever it allows.
+func exempts(b *policyv1.PodDisruptionBudget, p *corev1.Pod) bool {
+	policy := b.Spec.UnhealthyPodEvictionPolicy
+	return policy != nil && *policy == policyv1.AlwaysAllow && !slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
 }
 
 func refuseBudget(b *policyv1.PodDisruptionBudget, reason string) plan.Refusal {
@@ -112,8 +133,7 @@ func matching(b *policyv1.PodDisruptionBudget, pods []corev1.Pod) []*corev1.Pod 
 	}
 	var out []*corev1.Pod
 	for i := range pods {
-		finished := pods[i].Status.Phase == corev1.PodSucceeded || pods[i].Status.Phase == corev1.PodFailed
-		if !finished && pods[i].DeletionTimestamp == nil && selector.Matches(labels.Set(pods[i].Labels)) {
+		if !hasFinished(&pods[i]) && pods[i].DeletionTimestamp == nil && selector.Matches(labels.Set(pods[i].Labels)) {
 			out = append(out, &pods[i])
 		}
 	}
@@ -121,34 +141,36 @@ func matching(b *policyv1.PodDisruptionBudget, pods []corev1.Pod) []*corev1.Pod 
 }
 
 // sharedPods finds the budgets that have a pod in common.
-func sharedPods(budgets []policyv1.PodDisruptionBudget, pods []corev1.Pod) []plan.Refusal {
-	owners := map[string][]int{}
+func sharedPods(ctx context.Context, budgets []policyv1.PodDisruptionBudget, pods []corev1.Pod, w *workloads) ([]plan.StuckBudget, error) {
+	owners := map[*corev1.Pod][]int{}
 	for i := range budgets {
 		for _, p := range matching(&budgets[i], pods) {
-			owners[p.Name] = append(owners[p.Name], i)
+			owners[p] = append(owners[p], i)
 		}
 	}
 	type pair struct{ first, second int }
-	example := map[pair]string{}
+	shared := map[pair][]*corev1.Pod{}
 	for pod, of := range owners {
 		for i, first := range of {
 			for _, second := range of[i+1:] {
-				p := pair{first, second}
-				if known, ok := example[p]; !ok || pod < known {
-					example[p] = pod
-				}
+				shared[pair{first, second}] = append(shared[pair{first, second}], pod)
 			}
 		}
 	}
-	var out []plan.Refusal
-	for p, pod := range example {
-		out = append(out, refuseBudget(&budgets[p.first], fmt.Sprintf(
-			"covers pod %s together with budget %s; the eviction API refuses pods with several budgets", pod, budgets[p.second].Name)))
+	var out []plan.StuckBudget
+	for p, pods := range shared {
+		nodes, err := w.heldNodes(ctx, pods, &budgets[p.first], &budgets[p.second])
+		if err != nil {
+			return nil, err
+		}
+		example := slices.MinFunc(pods, func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) })
+		out = append(out, plan.StuckBudget{Nodes: nodes, Refusal: refuseBudget(&budgets[p.first], fmt.Sprintf(
+			"covers pod %s together with budget %s; the eviction API refuses pods with several budgets", example.Name, budgets[p.second].Name))})
 	}
-	return out
+	return out, nil
 }
 
-// workloads finds how many pods the controllers of one namespace want.
+// workloads reads the controllers of the pods of one namespace.
 type workloads struct {
 	client    *Client
 	namespace string
@@ -158,6 +180,34 @@ type workloads struct {
 type workload struct {
 	uid      types.UID
 	replicas int32
+	// plain says that it is a Deployment, ReplicaSet or StatefulSet that nothing owns. labels are those of its template.
+	plain  bool
+	labels labels.Set
+}
+
+// heldNodes returns the nodes of the pods that budgets which allow nothing hold for certain, sorted. That is not certain where an
+// operator may answer the cordon: if the budget, the pod or its workload has an owner that is not known, or if the pod has got a
+// label of the budget from elsewhere than its template. Pending pods need no permission, and some pods are not evicted at all.
+func (w *workloads) heldNodes(ctx context.Context, pods []*corev1.Pod, budgets ...*policyv1.PodDisruptionBudget) ([]string, error) {
+	var nodes []string
+	for _, p := range pods {
+		of := workload{plain: len(p.OwnerReferences) == 0, labels: p.Labels}
+		if owner := metav1.GetControllerOf(p); owner != nil {
+			var err error
+			if of, err = w.of(ctx, owner); err != nil {
+				return nil, err
+			}
+		}
+		mayRelease := func(b *policyv1.PodDisruptionBudget) bool {
+			selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+			return err != nil || len(b.OwnerReferences) > 0 || !selector.Matches(of.labels)
+		}
+		if of.plain && !slices.ContainsFunc(budgets, mayRelease) && p.Status.Phase != corev1.PodPending && !staysOnNode(p) {
+			nodes = append(nodes, p.Spec.NodeName)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes), nil
 }
 
 // intendedPods is how many pods of a budget there will be when all controllers have
@@ -194,19 +244,19 @@ func (w *workloads) of(ctx context.Context, owner *metav1.OwnerReference) (workl
 	case "StatefulSet":
 		set, e := apps.StatefulSets(w.namespace).Get(ctx, owner.Name, metav1.GetOptions{})
 		if err = e; err == nil {
-			out.replicas = replicasOf(set.Spec.Replicas)
+			out.replicas, out.plain, out.labels = replicasOf(set.Spec.Replicas), len(set.OwnerReferences) == 0, set.Spec.Template.Labels
 		}
 	case "ReplicaSet":
 		set, e := apps.ReplicaSets(w.namespace).Get(ctx, owner.Name, metav1.GetOptions{})
 		if err = e; err != nil {
 			break
 		}
-		out.replicas = replicasOf(set.Spec.Replicas)
+		out.replicas, out.plain, out.labels = replicasOf(set.Spec.Replicas), len(set.OwnerReferences) == 0, set.Spec.Template.Labels
 		// During a rollout a Deployment has several sets.
 		if above := metav1.GetControllerOf(set); above != nil && above.Kind == "Deployment" {
 			deployment, e := apps.Deployments(w.namespace).Get(ctx, above.Name, metav1.GetOptions{})
 			if err = e; err == nil {
-				out = workload{uid: above.UID, replicas: replicasOf(deployment.Spec.Replicas)}
+				out.uid, out.replicas, out.plain = above.UID, replicasOf(deployment.Spec.Replicas), len(deployment.OwnerReferences) == 0
 			}
 		}
 	}

@@ -43,6 +43,8 @@ func healthy(current, desired, expected, allowed int32) policyv1.PodDisruptionBu
 	return policyv1.PodDisruptionBudgetStatus{CurrentHealthy: current, DesiredHealthy: desired, ExpectedPods: expected, DisruptionsAllowed: allowed}
 }
 
+var webTemplate = corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "web"}}}
+
 func webPod(name, ownerKind, owner string) *corev1.Pod {
 	p := podOn("n", name, ownerKind)
 	p.Labels = map[string]string{"app": "web"}
@@ -59,10 +61,10 @@ func TestStuckBudgets(t *testing.T) {
 			Namespace: "apps", Name: "web-1",
 			OwnerReferences: []metav1.OwnerReference{{Kind: "Deployment", Name: "web", UID: "d", Controller: &yes}},
 		},
-		Spec: appsv1.ReplicaSetSpec{Replicas: new(int32)},
+		Spec: appsv1.ReplicaSetSpec{Replicas: new(int32), Template: webTemplate},
 	}
 	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "web"}, Spec: appsv1.DeploymentSpec{Replicas: &three}}
-	stateful := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "db"}}
+	stateful := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "db"}, Spec: appsv1.StatefulSetSpec{Template: webTemplate}}
 	failed := healthy(0, 0, 0, 0)
 	failed.Conditions = []metav1.Condition{{
 		Type: policyv1.DisruptionAllowedCondition, Status: metav1.ConditionFalse, Reason: policyv1.SyncFailedReason,
@@ -78,22 +80,22 @@ func TestStuckBudgets(t *testing.T) {
 	}{
 		{
 			"maxUnavailable 0",
-			[]runtime.Object{budget("b", "", "0", healthy(2, 2, 2, 0))},
+			[]runtime.Object{budget("b", "", "0", healthy(2, 2, 2, 0)), webPod("a", "", "")},
 			"needs 2 healthy pods of 2 (maxUnavailable: 0) and so never allows an eviction; relax it or add replicas",
 		},
 		{
 			"maxUnavailable 0%",
-			[]runtime.Object{budget("b", "", "0%", healthy(2, 2, 2, 0))},
+			[]runtime.Object{budget("b", "", "0%", healthy(2, 2, 2, 0)), webPod("a", "", "")},
 			"needs 2 healthy pods of 2 (maxUnavailable: 0%) and so never allows an eviction; relax it or add replicas",
 		},
 		{
 			"minAvailable 100%, not even healthy now",
-			[]runtime.Object{budget("b", "100%", "", healthy(1, 2, 2, 0))},
+			[]runtime.Object{budget("b", "100%", "", healthy(1, 2, 2, 0)), webPod("a", "", "")},
 			"needs 2 healthy pods of 2 (minAvailable: 100%) and so never allows an eviction; relax it or add replicas",
 		},
 		{
 			"the only replica, by the default",
-			[]runtime.Object{budget("b", "", "", healthy(1, 1, 1, 0))},
+			[]runtime.Object{budget("b", "", "", healthy(1, 1, 1, 0)), webPod("a", "", "")},
 			"needs 1 healthy pods of 1 (minAvailable: 1, the default) and so never allows an eviction; relax it or add replicas",
 		},
 		{
@@ -108,7 +110,7 @@ func TestStuckBudgets(t *testing.T) {
 		},
 		{
 			"not computable",
-			[]runtime.Object{budget("b", "", "1", failed)},
+			[]runtime.Object{budget("b", "", "1", failed), webPod("a", "", "")},
 			"allows no eviction because the disruption controller cannot compute it: widgets.example.com does not implement the scale subresource",
 		},
 		{"waits for a pod to get healthy", []runtime.Object{budget("b", "", "1", healthy(2, 2, 3, 0))}, ""},
@@ -133,14 +135,74 @@ func TestStuckBudgets(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var want []plan.Refusal
+			var want []plan.StuckBudget
 			if tc.reason != "" {
-				want = []plan.Refusal{{Field: "PodDisruptionBudget apps/b", Reason: tc.reason}}
+				want = []plan.StuckBudget{{Refusal: plan.Refusal{Field: "PodDisruptionBudget apps/b", Reason: tc.reason}, Nodes: []string{"n"}}}
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+// Whatever the reason why a budget allows nothing, it holds no node for certain if an operator may change that, or if its pod
+// needs no permission.
+func TestBudgetsThatMayNotHoldADrain(t *testing.T) {
+	type objects struct {
+		budget     *policyv1.PodDisruptionBudget
+		pod        *corev1.Pod
+		set        *appsv1.ReplicaSet
+		deployment *appsv1.Deployment
+		stateful   *appsv1.StatefulSet
+	}
+	owner := func(kind, name string) []metav1.OwnerReference {
+		return []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: kind, Name: name, UID: "o", Controller: new(true)}}
+	}
+	operator := owner("Database", "pg")
+	failed := healthy(0, 0, 0, 0)
+	failed.Conditions = []metav1.Condition{{Type: policyv1.DisruptionAllowedCondition, Reason: policyv1.SyncFailedReason}}
+	for name, change := range map[string]func(objects){
+		"":                         func(objects) {},
+		"an operator's pod":        func(o objects) { o.pod.OwnerReferences = operator },
+		"an operator's budget":     func(o objects) { o.budget.OwnerReferences = operator },
+		"an operator's ReplicaSet": func(o objects) { o.set.OwnerReferences = operator },
+		"an operator's Deployment": func(o objects) { o.deployment.OwnerReferences = operator },
+		"an operator's StatefulSet": func(o objects) {
+			o.pod.OwnerReferences, o.stateful.OwnerReferences = owner("StatefulSet", "web"), operator
+		},
+		"an owner, not a controller": func(o objects) { o.pod.OwnerReferences = []metav1.OwnerReference{{Kind: "Database"}} },
+		"a label that moves": func(o objects) {
+			o.pod.Labels["role"], o.budget.Spec.Selector.MatchLabels["role"] = "primary", "primary"
+		},
+		"a pod of a DaemonSet":    func(o objects) { daemon(o.pod) },
+		"a static pod":            func(o objects) { o.pod.OwnerReferences = nil; static(o.pod) },
+		"a pending pod":           func(o objects) { o.pod.Status.Phase = corev1.PodPending },
+		"an unhealthy pod may go": func(o objects) { o.budget.Spec.UnhealthyPodEvictionPolicy = new(policyv1.AlwaysAllow) },
+	} {
+		for why, b := range map[string]*policyv1.PodDisruptionBudget{
+			"the only pod": budget("b", "1", "", healthy(1, 1, 1, 0)), "none unavailable": budget("b", "", "0", healthy(1, 1, 1, 0)),
+			"not computable": budget("b", "", "1", failed), "shared": budget("b", "", "1", healthy(1, 0, 1, 1)),
+		} {
+			meta := metav1.ObjectMeta{Namespace: "apps", Name: "web"}
+			o := objects{
+				budget: b, pod: webPod("p", "ReplicaSet", "web"), deployment: &appsv1.Deployment{ObjectMeta: meta},
+				set:      &appsv1.ReplicaSet{ObjectMeta: meta, Spec: appsv1.ReplicaSetSpec{Template: webTemplate}},
+				stateful: &appsv1.StatefulSet{ObjectMeta: meta, Spec: appsv1.StatefulSetSpec{Template: webTemplate}},
+			}
+			o.set.OwnerReferences = owner("Deployment", "web")
+			change(o)
+			all := []runtime.Object{o.budget, o.pod, o.set, o.deployment, o.stateful}
+			if why == "shared" {
+				all = append(all, budget("c", "", "1", healthy(1, 0, 1, 1)))
+			}
+			// The API counts a pod's budgets before it reads their policies.
+			certain := name == "" || why == "shared" && b.Spec.UnhealthyPodEvictionPolicy != nil
+			got, err := holding(fake.NewSimpleClientset(all...)).StuckBudgets(t.Context())
+			if err != nil || len(got) != 1 || (len(got[0].Nodes) > 0) != certain {
+				t.Errorf("%s, %s: %+v, %v", name, why, got, err)
+			}
+		}
 	}
 }
 

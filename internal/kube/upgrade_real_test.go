@@ -155,9 +155,15 @@ func budgets(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		}
 		return nil
 	}, fault.NotYet)
-	got, err := c.StuckBudgets(t.Context())
+	stuck, err := c.StuckBudgets(t.Context())
 	if err != nil {
 		t.Fatal(err)
+	}
+	var got []plan.Refusal
+	for _, b := range stuck {
+		if got = append(got, b.Refusal); !cmp.Equal(b.Nodes, []string{"guarded-1"}) {
+			t.Errorf("%s holds %v", b.Field, b.Nodes)
+		}
 	}
 	pods, err := clientset.CoreV1().Pods("guarded").List(t.Context(), metav1.ListOptions{LabelSelector: "app=twice"})
 	if err != nil {

@@ -9,6 +9,13 @@ type Refusal struct {
 	Kind RefusalKind `json:"kind,omitempty"`
 }
 
+// StuckBudget is a disruption budget that allows no eviction even while all its pods are healthy.
+type StuckBudget struct {
+	Refusal
+	// Nodes are those whose drain it certainly holds until a person acts, sorted.
+	Nodes []string
+}
+
 // RefusalKind is a class of refusals.
 type RefusalKind string
 

@@ -151,7 +151,7 @@ func (p *planner) preflight(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &p.Caller, p.Waiting("pre-flight checks", p.Timing().Joined), runbook.APreflight.CheckUpgrade,
 		activities.CheckUpgradeInput{
 			Ref: p.Ref(), Nodes: nodes, Stages: stages, Last: p.finalStage, Strategy: strategy, Groups: p.groupProblems(),
-			Grows: p.lacksControlPlanes(ctx),
+			Grows: p.lacksControlPlanes(ctx), Drained: p.plan.DrainedNodes(),
 		})
 	if err != nil {
 		return err
