@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // HoldNodeInput names a node and the workflow that will work on it.
@@ -49,6 +50,8 @@ type DeleteNodeInput struct {
 	// machine.
 	UID      string   `json:"uid,omitempty"`
 	Machines []string `json:"machines,omitempty"`
+	// Replacement is that of CordonNodeInput. The autoscaler may remove it again.
+	Replacement string `json:"replacement,omitempty"`
 }
 
 // DeleteNode deletes a Node object. If it is absent or belongs to another machine, nothing is deleted,
@@ -58,6 +61,11 @@ func (k *Kube) DeleteNode(ctx context.Context, in DeleteNodeInput) error {
 	target := in.Kube
 	if target == (KubeTarget{}) {
 		target.Ref = in.Ref
+	}
+	if err := k.onReplacement(ctx, target, in.Replacement, func(ctx context.Context, api KubeAPI) error {
+		return api.ReleaseNode(ctx, in.Replacement, cluster.ReplacementHolder(in.Name))
+	}); err != nil {
+		return err
 	}
 	return k.node(ctx, target, func(ctx context.Context, api KubeAPI) error {
 		return api.DeleteNode(ctx, cluster.NodeID{Name: in.Name, UID: in.UID, Machines: in.Machines})
@@ -70,6 +78,8 @@ type CordonNodeInput struct {
 	Name string     `json:"name"`
 	// Machines are the provider IDs of its machine.
 	Machines []string `json:"machines,omitempty"`
+	// Replacement is the node that takes its pods. It may be empty for long, so it is protected from the autoscaler until DeleteNode.
+	Replacement string `json:"replacement,omitempty"`
 }
 
 // CordonNodeResult identifies the cordoned Node object.
@@ -82,9 +92,26 @@ type CordonNodeResult struct {
 func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeResult, error) {
 	defer heartbeat(ctx, "cordoning the node")()
 	var out CordonNodeResult
+	if err := k.onReplacement(ctx, in.Kube, in.Replacement, func(ctx context.Context, api KubeAPI) error {
+		return api.HoldNode(ctx, in.Replacement, cluster.ReplacementHolder(in.Name), false)
+	}); err != nil {
+		return out, err
+	}
 	err := k.node(ctx, in.Kube, func(ctx context.Context, api KubeAPI) (err error) {
 		out.UID, err = api.CordonNode(ctx, cluster.NodeID{Name: in.Name, Machines: in.Machines})
 		return err
 	})
 	return out, err
+}
+
+// onReplacement holds or releases a replacement, if there is one. A node that another workflow holds is protected already,
+// and no state of the new node may keep the old one from being deleted.
+func (k *Kube) onReplacement(ctx context.Context, t KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
+	if name == "" {
+		return nil
+	}
+	if err := k.node(ctx, t, do); !fault.Is(err, fault.Conflict, fault.Invalid) {
+		return err
+	}
+	return nil
 }

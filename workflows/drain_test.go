@@ -3,6 +3,7 @@ package workflows
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -150,5 +152,58 @@ func TestGroupsDrainWithTheirOptions(t *testing.T) {
 				wantDrains(t, w.drains, want)
 			})
 		}
+	}
+}
+
+// The new node is protected from the autoscaler for as long as the old one is there, however the drain ends. A new node that cannot
+// be held does not keep the old one.
+func TestReplacementIsKeptFromTheAutoscaler(t *testing.T) {
+	for name, tc := range map[string]struct {
+		forced  bool
+		holdErr error
+	}{
+		"drained": {}, "forced": {forced: true},
+		"held by another": {holdErr: fault.New(fault.Conflict, "hold", "held")}, "node gone": {holdErr: fault.New(fault.NotFound, "hold", "gone")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFakeWorld()
+			var old, holder string
+			var lifted atomic.Bool
+			w.holdErr, w.drainHeld = tc.holdErr, func() error {
+				if lifted.Load() {
+					return nil
+				}
+				return fault.New(fault.Invalid, "drain", "held")
+			}
+			wantHolder := func(node, want string) {
+				w.change(func() {
+					if got := w.objects["holder of "+node]; got != want {
+						t.Errorf("%s is held by %q, want %q", node, got, want)
+					}
+				})
+			}
+			runGroup(t, w, scalable(1, 0, 3), map[time.Duration]act{
+				1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+					if tc.holdErr == nil {
+						holder = cluster.ReplacementHolder(status(t, env).Members[0].Name)
+					}
+					replaceFirst(t, &old)(env)
+				},
+				2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+					for _, m := range expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberDraining: 1}).Members {
+						if m.ID != old {
+							wantHolder(m.Name, holder)
+						}
+					}
+					if lifted.Store(!tc.forced); tc.forced {
+						env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "f", Nodes: []string{old}, Force: true})
+					}
+				},
+				3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+					wantHolder(expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1}).Members[0].Name, "")
+				},
+				4 * time.Hour: end(demoRef),
+			})
+		})
 	}
 }

@@ -50,6 +50,9 @@ type fakeWorld struct {
 	cordoned, drained, forgotten []string
 	// drains are the options of drained.
 	drains []cluster.DrainOptions
+	// drainHeld returns the error of a drain. holdErr is that of holding a node.
+	drainHeld func() error
+	holdErr   error
 	// nameless are the nodes of forgotten that were deleted by name only, early those whose machine still
 	// existed.
 	nameless, early []string
@@ -252,7 +255,28 @@ func (k fakeKube) CordonNode(_ context.Context, n cluster.NodeID) (string, error
 
 func (k fakeKube) DrainRound(_ context.Context, d cluster.Drain) (cluster.DrainState, error) {
 	k.w.change(func() { k.w.drained, k.w.drains = append(k.w.drained, d.Node.Name), append(k.w.drains, d.Options) })
+	if k.w.drainHeld != nil {
+		return cluster.DrainState{}, k.w.drainHeld()
+	}
 	return cluster.DrainState{}, nil
+}
+
+func (k fakeKube) HoldNode(_ context.Context, name, holder string, cordon bool) (err error) {
+	k.w.change(func() {
+		if err = k.w.holdErr; err == nil && !cordon {
+			k.w.objects["holder of "+name] = holder
+		}
+	})
+	return err
+}
+
+func (k fakeKube) ReleaseNode(_ context.Context, name, holder string) error {
+	k.w.change(func() {
+		if k.w.objects["holder of "+name] == holder {
+			delete(k.w.objects, "holder of "+name)
+		}
+	})
+	return nil
 }
 
 func (k fakeKube) Ready(context.Context) error {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -83,3 +84,12 @@ type RemainingPod struct {
 	// period, or the error.
 	Why string `json:"why"`
 }
+
+// replacementHolder begins the name under which a new node is held while the one that it replaces is drained.
+const replacementHolder = "replaces/"
+
+// ReplacementHolder is the holder of the node that replaces an old one.
+func ReplacementHolder(old string) string { return replacementHolder + old }
+
+// HolderYields reports whether any other holder may take over a node from this one, which does no work on it.
+func HolderYields(holder string) bool { return strings.HasPrefix(holder, replacementHolder) }

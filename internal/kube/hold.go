@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -42,6 +43,7 @@ const holdAttempts = 8
 // HoldNode marks a node as being worked on: the autoscaler leaves it alone and,
 // with cordon, no new pod gets there. What was set before is remembered for
 // ReleaseNode. A hold without cordon can be made one with it, not the other way.
+// A holder that yields is replaced, and what it remembered stays.
 // Safe to repeat. Errors: NotFound; Conflict naming the other holder; Invalid
 // when the annotation is not readable.
 func (c *Client) HoldNode(ctx context.Context, name, holder string, cordon bool) error {
@@ -59,6 +61,8 @@ func (c *Client) HoldNode(ctx context.Context, name, holder string, cordon bool)
 			if before, set := n.Annotations[AnnotationNoScaleDown]; set {
 				held.ScaleDown = &before
 			}
+		case cluster.HolderYields(held.Holder):
+			held.Holder = holder
 		case held.Holder != holder:
 			return nil, fault.New(fault.Conflict, op, "it is held by %s", held.Holder)
 		}

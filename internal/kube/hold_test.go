@@ -16,6 +16,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"pgregory.net/rapid"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -236,4 +237,30 @@ func TestHoldsAndReleasesRestore(t *testing.T) {
 			rt.Errorf("(-before +after):\n%s", diff)
 		}
 	})
+}
+
+// The hold of a replacement keeps no work from its node, and leaves nothing behind in whichever order the two end.
+func TestHoldOfAReplacementYields(t *testing.T) {
+	group := cluster.ReplacementHolder("old")
+	for _, order := range [][]string{{group, "upgrade"}, {"upgrade", group}} {
+		api := fake.NewClientset(nodeNamed("n", corev1.ConditionTrue))
+		c, ctx := holding(api), t.Context()
+		if err := c.HoldNode(ctx, "n", group, false); err != nil || stateOf(t, api, "n").Annotations[AnnotationNoScaleDown] != "true" {
+			t.Fatalf("%+v, %v", stateOf(t, api, "n"), err)
+		}
+		if err := c.HoldNode(ctx, "n", "upgrade", true); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.HoldNode(ctx, "n", group, false); fault.KindOf(err) != fault.Conflict {
+			t.Errorf("taken back: %v", err)
+		}
+		for _, holder := range order {
+			if err := c.ReleaseNode(ctx, "n", holder); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if diff := cmp.Diff(nodeState{}, stateOf(t, api, "n")); diff != "" {
+			t.Errorf("released by %v (-want +got):\n%s", order, diff)
+		}
+	}
 }

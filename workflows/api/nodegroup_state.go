@@ -180,6 +180,8 @@ type Member struct {
 	DrainWith *cluster.DrainSettings `json:"drainWith,omitempty"`
 	// ReplacesWith becomes the DrainWith of the member that a surge machine replaces, so that it ends with a replacement that fails.
 	ReplacesWith *cluster.DrainSettings `json:"replacesWith,omitempty"`
+	// Replacement is the name of the node that has replaced the member. It is kept from the autoscaler until the member is gone.
+	Replacement string `json:"replacement,omitempty"`
 	// Choice is the index of the combination of flavor and zone in use; 0 is the group's own.
 	Choice int `json:"choice,omitempty"`
 	// Attempt counts the creates whose machine was deleted again, according to the cloud.

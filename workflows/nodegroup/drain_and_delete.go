@@ -65,7 +65,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 			opts.ScheduleToCloseTimeout = nodeCleanupTimeout
 		}
 		out, err := runbook.Call(ctx, &r.Caller, opts, runbook.AKube.CordonNode,
-			activities.CordonNodeInput{Kube: r.kubeTarget(), Name: m.Name, Machines: machines})
+			activities.CordonNodeInput{Kube: r.kubeTarget(), Name: m.Name, Machines: machines, Replacement: m.Replacement})
 		if err != nil && (m.Drain || ctx.Err() != nil) {
 			return err
 		}
@@ -97,7 +97,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 2}
 	}
 	err = runbook.Do(ctx, &r.Caller, opts, runbook.AKube.DeleteNode,
-		activities.DeleteNodeInput{Ref: r.in.Cluster, Kube: r.kubeTarget(), Name: m.Name, UID: uid, Machines: machines})
+		activities.DeleteNodeInput{Ref: r.in.Cluster, Kube: r.kubeTarget(), Name: m.Name, UID: uid, Machines: machines, Replacement: m.Replacement})
 	if err != nil && !m.Node && ctx.Err() == nil {
 		return nil
 	}

@@ -186,6 +186,9 @@ func (r *replacer) finishReplacement(now time.Time, s *api.Member) {
 	}
 	old.Instance, old.Aliases = "", nil
 	old.DrainWith, s.ReplacesWith = s.ReplacesWith, nil
+	if old.Node && old.CloudID != "" { // else it has no pods, or its deletion may end without DeleteNode
+		old.Replacement = s.Name
+	}
 	r.removeMember(now, old, true)
 }
 
