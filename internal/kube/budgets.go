@@ -55,7 +55,8 @@ func (c *Client) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
 				return nil, err
 			}
 			if len(nodes) == 0 {
-				reason = "allows no eviction now (" + budgetRule(b) + "); a drain of its pods waits until that changes, for example when their operator sees the cordon"
+				reason = "allows no eviction now (" + budgetRule(b) + "); a drain of its pods waits " +
+					"until that changes, for example when their operator sees the cordon"
 			}
 			out = append(out, plan.StuckBudget{Refusal: refuseBudget(b, reason), Nodes: nodes})
 		}

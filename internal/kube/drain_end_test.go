@@ -131,7 +131,10 @@ func TestDrainNamesAttachedVolumes(t *testing.T) {
 		{name: "all but that of a DaemonSet", want: []string{"data", own}},
 		{name: "a silent node", silent: true},
 		{name: "a node that only gets taints", taints: []cluster.Taint{{Key: "example.com/db", Effect: "NoExecute"}}},
-		{name: "no right to attachments", failing: "volumeattachments", answer: apierrors.NewForbidden(storagev1.Resource(""), "", errCannot), want: []string{own}},
+		{
+			name: "no right to attachments", failing: "volumeattachments", answer: apierrors.NewForbidden(storagev1.Resource(""), "", errCannot),
+			want: []string{own},
+		},
 		{
 			name: "no right to volumes", failing: "persistentvolumes", answer: apierrors.NewForbidden(corev1.Resource(""), "", errCannot),
 			want: []string{"data", own, shared},
@@ -154,9 +157,13 @@ func TestDrainNamesAttachedVolumes(t *testing.T) {
 					claim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "logs"}
 					p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: claim}}}
 				}),
-				&corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "logs"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "logs"}},
+				&corev1.PersistentVolumeClaim{
+					ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "logs"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "logs"},
+				},
 				&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "logs"}, Spec: corev1.PersistentVolumeSpec{
-					PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "csi.example.com", VolumeHandle: "vol-logs"}},
+					PersistentVolumeSource: corev1.PersistentVolumeSource{
+						CSI: &corev1.CSIPersistentVolumeSource{Driver: "csi.example.com", VolumeHandle: "vol-logs"},
+					},
 				}})
 			api.PrependReactor("*", tc.failing, func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, tc.answer })
 			d := drainOf(final)

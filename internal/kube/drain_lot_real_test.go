@@ -129,7 +129,8 @@ func (l *lot) mirror(p *corev1.Pod) {
 
 // ofOperator gives a pod a controller that is none of Kubernetes' own.
 func (l *lot) ofOperator(p *corev1.Pod) {
-	owner, err := l.api.CoreV1().ConfigMaps(l.name).Create(l.t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: p.Name}}, metav1.CreateOptions{})
+	owner, err := l.api.CoreV1().ConfigMaps(l.name).Create(l.t.Context(),
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: p.Name}}, metav1.CreateOptions{})
 	l.must(err)
 	p.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
 }

@@ -310,7 +310,8 @@ func (s *settings) drainGroup(ctx workflow.Context, group string) ([]activities.
 
 // drainForGood drains a node whose machine is deleted next.
 func (u *upgrade) drainForGood(ctx workflow.Context, group, node string, machines []string) error {
-	out, err := runbook.Call(ctx, &u.Caller, u.Waiting("drain "+node, drainLimit(u.in.Strategy, u.Timing())), runbook.AKube.DrainNode, activities.DrainNodeInput{
+	opts := u.Waiting("drain "+node, drainLimit(u.in.Strategy, u.Timing()))
+	out, err := runbook.Call(ctx, &u.Caller, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
 		Kube: activities.KubeTarget{Ref: u.Ref()}, Name: node, Machines: machines, Group: group, Drain: u.in.Strategy.DrainOverride(u.Spec, group),
 	})
 	u.warnOfDrain(node, out.Note)
