@@ -58,8 +58,8 @@ func (c *Client) CordonNode(ctx context.Context, id cluster.NodeID) (uid string,
 const evictionsAtOnce = 8
 
 // DrainRound requests the eviction of each pod that `kubectl drain --ignore-daemonsets` selects, once, and returns
-// what is left, with the reason. It does not wait: call it until nothing is left. Pods that pass the cordon are
-// evicted once for each drain, and their successors stay.
+// what is left, with the reason. It does not wait: call it until nothing is left. The successors of
+// evicted pods stay if they pass the cordon.
 //
 // Two things depend on whether the machine is deleted next. If it is, a pod that the options protect is left and the
 // others are evicted, and the pods of a kubelet that does not work count as ended some time after their grace period.
@@ -72,33 +72,19 @@ func (c *Client) DrainRound(ctx context.Context, d cluster.Drain) (cluster.Drain
 	if err != nil {
 		return out, err
 	}
-	ready := readiness(n)
-	pods, err := c.withoutReturned(ctx, d.ID, n, all)
-	if err != nil {
-		return out, err
-	}
-	var ending, running []corev1.Pod
-	for i := range pods {
-		switch p := &pods[i]; {
-		case len(d.Options.Taints) > 0 && toleratesAll(p, d.Options.Taints):
-		case p.DeletionTimestamp == nil:
-			running = append(running, *p)
-		case !staysOnNode(p) && !c.hasEnded(p, ready, d.Final):
-			ending = append(ending, *p)
-		}
-	}
+	running, ending := c.podsToLeave(d, n, all)
 	chosen, protected, err := c.selectPods(ctx, d, running)
 	if err != nil {
 		return out, err
 	}
-	left, err := c.evictAll(ctx, append(chosen, ending...), d.Options)
-	if err != nil {
+	left, evicted, err := c.evictAll(ctx, append(chosen, ending...), d.Options)
+	if err = cmp.Or(err, c.noteEvicted(ctx, d.ID, n, evicted, all)); err != nil {
 		return out, err
 	}
 	out.Pods = slices.SortedFunc(slices.Values(append(left, protected...)), func(a, b cluster.RemainingPod) int {
 		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
 	})
-	silent := ready == corev1.ConditionUnknown
+	silent := readiness(n) == corev1.ConditionUnknown
 	if silent && !d.Final {
 		for i := range out.Pods {
 			out.Pods[i].Why += "; its node is silent, so it may run on"
@@ -109,6 +95,23 @@ func (c *Client) DrainRound(ctx context.Context, d cluster.Drain) (cluster.Drain
 		out.Volumes, err = c.leftVolumes(ctx, n, all)
 	}
 	return out, err
+}
+
+// podsToLeave returns the pods that kubectl's filters decide on, and those that are being deleted and have not ended.
+func (c *Client) podsToLeave(d cluster.Drain, n *corev1.Node, all []corev1.Pod) (running, ending []corev1.Pod) {
+	note := noteOf(d.ID, n)
+	for i := range all {
+		switch p := &all[i]; {
+		case note.hasReturned(p):
+		case len(d.Options.Taints) > 0 && toleratesAll(p, d.Options.Taints):
+		case staysOnNode(p) && hasFinished(p): // kubectl would evict it, and a DaemonSet whose pods the kubelet rejects always has one
+		case p.DeletionTimestamp == nil:
+			running = append(running, *p)
+		case !staysOnNode(p) && !c.hasEnded(p, readiness(n), d.Final):
+			ending = append(ending, *p)
+		}
+	}
+	return running, ending
 }
 
 // podsOf reads a node and its pods. Errors: NotFound when there is no such node.
@@ -137,10 +140,13 @@ func readiness(n *corev1.Node) corev1.ConditionStatus {
 	return corev1.ConditionUnknown
 }
 
-// evictAll asks for the eviction of each pod once and returns those that are
-// still there.
-func (c *Client) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.DrainOptions) ([]cluster.RemainingPod, error) {
-	left := make([]cluster.RemainingPod, len(pods))
+// isEnding is why a pod is left whose deletion has begun.
+const isEnding = "is ending"
+
+// evictAll asks for the eviction of each pod once and returns those that are still there. evicted are those whose deletion it
+// has begun, also with an error.
+func (c *Client) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.DrainOptions) (left []cluster.RemainingPod, evicted []corev1.Pod, err error) {
+	left = make([]cluster.RemainingPod, len(pods))
 	failed := make([]error, len(pods))
 	slots := make(chan struct{}, evictionsAtOnce)
 	var calls sync.WaitGroup
@@ -153,10 +159,15 @@ func (c *Client) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.D
 		})
 	}
 	calls.Wait()
-	if err := errors.Join(failed...); err != nil {
-		return nil, firstFault(failed)
+	for i := range pods {
+		if pods[i].DeletionTimestamp == nil && left[i].Why == isEnding {
+			evicted = append(evicted, pods[i])
+		}
 	}
-	return slices.DeleteFunc(left, func(p cluster.RemainingPod) bool { return p.Why == "" }), nil
+	if errors.Join(failed...) != nil {
+		return nil, evicted, firstFault(failed)
+	}
+	return slices.DeleteFunc(left, func(p cluster.RemainingPod) bool { return p.Why == "" }), evicted, nil
 }
 
 const (
@@ -215,7 +226,7 @@ func staysOnNode(p *corev1.Pod) bool {
 // it is not.
 func (c *Client) evict(ctx context.Context, p *corev1.Pod, opts cluster.DrainOptions) (why string, err error) {
 	if p.DeletionTimestamp != nil && !endsSooner(p, opts) {
-		return "is ending", nil
+		return isEnding, nil
 	}
 	uid := p.UID
 	how := &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
@@ -228,7 +239,7 @@ func (c *Client) evict(ctx context.Context, p *corev1.Pod, opts cluster.DrainOpt
 	})
 	switch {
 	case err == nil:
-		return "is ending", nil
+		return isEnding, nil
 	case apierrors.IsNotFound(err):
 		return "", nil
 	case apierrors.IsConflict(err): // another pod of the same name, which is somewhere else

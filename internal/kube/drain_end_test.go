@@ -82,6 +82,57 @@ func TestDrainEvictsNoPodThatHasReturned(t *testing.T) {
 	}
 }
 
+// A pod that passes the cordon and comes late is left alone only if a pod of its controller was evicted before.
+func TestDrainLeavesOnlySuccessorsOfEvictedPods(t *testing.T) {
+	pod := func(name, controller string) *corev1.Pod {
+		return podOn("n", name, controller, tolerating(corev1.Toleration{Operator: corev1.TolerationOpExists}), func(p *corev1.Pod) {
+			p.UID = types.UID(name)
+			for i := range p.OwnerReferences {
+				p.OwnerReferences[i].UID = types.UID(controller)
+			}
+		})
+	}
+	api := fake.NewSimpleClientset(nodeNamed("n", corev1.ConditionTrue), pod("web-1", "Web"), pod("web-held", "Web"), pod("db-held", "DB"))
+	evicting(api)
+	api.PrependReactor("create", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		refusal := apierrors.NewTooManyRequests("budget", 0)
+		refusal.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: policyv1.DisruptionBudgetCause, Message: "budget"}}
+		return a.(clienttesting.CreateAction).GetObject().(*policyv1.Eviction).Name != "web-1", nil, refusal
+	})
+	round := func(want ...string) {
+		t.Helper()
+		left, err := holding(api).DrainRound(t.Context(), drainOf(true))
+		var got []string
+		for _, p := range left.Pods {
+			got = append(got, p.Name)
+		}
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Errorf("%v (-want +got):\n%s", err, diff)
+		}
+	}
+	round("db-held", "web-1", "web-held")
+	if err := api.Tracker().Delete(corev1.SchemeGroupVersion.WithResource("pods"), "apps", "db-held"); err != nil {
+		t.Fatal(err)
+	}
+	for name, controller := range map[string]string{"web-2": "Web", "db-again": "DB", "bare": "", "new": "Other"} {
+		if err := api.Tracker().Add(pod(name, controller)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	round("bare", "db-again", "new", "web-held")
+}
+
+func TestDrainLeavesFinishedPodsOfDaemonSets(t *testing.T) {
+	for _, final := range []bool{false, true} {
+		api := fake.NewSimpleClientset(nodeNamed("n", corev1.ConditionTrue),
+			podOn("n", "rejected", "", daemon, func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }))
+		evicted := evicting(api)
+		if left, err := holding(api).DrainRound(t.Context(), drainOf(final)); err != nil || len(left.Pods)+len(*evicted) > 0 {
+			t.Errorf("final %t: left %+v, evicted %v, %v", final, left, *evicted, err)
+		}
+	}
+}
+
 func TestDrainOfPodsThatAreBeingDeleted(t *testing.T) {
 	grace := func(seconds int64) func(*corev1.Pod) {
 		return func(p *corev1.Pod) { p.DeletionGracePeriodSeconds, p.Finalizers = &seconds, nil }

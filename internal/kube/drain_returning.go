@@ -13,56 +13,73 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// AnnotationDrain says which pods a drain has found on a node that a cordon does not keep away, as JSON.
+// AnnotationDrain says of which controllers a drain has evicted a pod that a cordon does not keep away, as JSON.
 // It is on the node so that it outlives the worker.
 const AnnotationDrain = "ichor.dev/drain"
 
-// foundPods is what AnnotationDrain carries.
-type foundPods struct {
-	Drain string      `json:"drain"`
-	Pods  []types.UID `json:"pods"`
+// drainNote is what AnnotationDrain carries.
+type drainNote struct {
+	Drain string `json:"drain"`
+	// Controllers has the pods that each controller had on the node when the first of them was evicted.
+	Controllers map[types.UID][]types.UID `json:"controllers"`
 }
 
-// foundBy returns the pods that a drain has noted on a node; nil if it has noted none.
-func foundBy(drain string, n *corev1.Node) []types.UID {
-	var found foundPods
-	if json.Unmarshal([]byte(n.Annotations[AnnotationDrain]), &found) != nil || found.Drain != drain {
+// noteOf returns what a drain has noted on a node, which may be nothing.
+func noteOf(drain string, n *corev1.Node) drainNote {
+	var note drainNote
+	if json.Unmarshal([]byte(n.Annotations[AnnotationDrain]), &note) != nil || note.Drain != drain || note.Controllers == nil {
+		return drainNote{Drain: drain, Controllers: map[types.UID][]types.UID{}}
+	}
+	return note
+}
+
+// hasReturned reports whether a pod came in spite of the cordon after a pod of its controller was evicted. Evicting it would only
+// bring its successor.
+func (d drainNote) hasReturned(p *corev1.Pod) bool {
+	owner := metav1.GetControllerOf(p)
+	if owner == nil {
+		return false
+	}
+	had, evicted := d.Controllers[owner.UID]
+	return evicted && !slices.Contains(had, p.UID) && passesCordon(p)
+}
+
+// add notes the controllers of the evicted pods that may come back, and reports whether one is new. all are the pods of the node
+// before the evictions.
+func (d drainNote) add(evicted, all []corev1.Pod) (changed bool) {
+	for i := range evicted {
+		owner := metav1.GetControllerOf(&evicted[i])
+		if owner == nil || d.Controllers[owner.UID] != nil || !passesCordon(&evicted[i]) {
+			continue
+		}
+		changed = true
+		for j := range all {
+			if other := metav1.GetControllerOf(&all[j]); other != nil && other.UID == owner.UID {
+				d.Controllers[owner.UID] = append(d.Controllers[owner.UID], all[j].UID)
+			}
+		}
+	}
+	return changed
+}
+
+// noteEvicted adds to the note of a drain. It follows the evictions, so a worker that is killed in between costs a successor its
+// place, and no pod its eviction.
+func (c *Client) noteEvicted(ctx context.Context, drain string, n *corev1.Node, evicted, all []corev1.Pod) error {
+	if !noteOf(drain, n).add(evicted, all) {
 		return nil
 	}
-	return found.Pods
-}
-
-// withoutReturned leaves out the pods that came to the node in spite of its cordon after the drain had found the first such pods.
-// Evicting them would only bring their successors. Other pods that come late are kept: the scheduler had chosen the node before
-// the cordon.
-func (c *Client) withoutReturned(ctx context.Context, drain string, n *corev1.Node, pods []corev1.Pod) ([]corev1.Pod, error) {
-	var passing []types.UID
-	for i := range pods {
-		if !staysOnNode(&pods[i]) && passesCordon(&pods[i]) {
-			passing = append(passing, pods[i].UID)
+	op := "note the evicted pods of node " + n.Name
+	return c.changeNode(ctx, op, n.Name, func(n *corev1.Node) (*nodeChange, error) {
+		note := noteOf(drain, n)
+		if !note.add(evicted, all) {
+			return nil, nil // by another attempt
 		}
-	}
-	found := foundBy(drain, n)
-	if len(found) == 0 && len(passing) > 0 {
-		op := "note the pods of node " + n.Name
-		err := c.changeNode(ctx, op, n.Name, func(n *corev1.Node) (*nodeChange, error) {
-			if found = foundBy(drain, n); len(found) > 0 {
-				return nil, nil // by another attempt
-			}
-			found = passing
-			text, err := json.Marshal(foundPods{Drain: drain, Pods: found})
-			if err != nil {
-				return nil, fault.Wrap(fault.Internal, op, err)
-			}
-			return &nodeChange{annotations: map[string]any{AnnotationDrain: string(text)}}, nil
-		})
+		text, err := json.Marshal(note)
 		if err != nil {
-			return nil, err
+			return nil, fault.Wrap(fault.Internal, op, err)
 		}
-	}
-	return slices.DeleteFunc(slices.Clone(pods), func(p corev1.Pod) bool {
-		return slices.Contains(passing, p.UID) && !slices.Contains(found, p.UID)
-	}), nil
+		return &nodeChange{annotations: map[string]any{AnnotationDrain: string(text)}}, nil
+	})
 }
 
 // passesCordon reports whether a pod like this one gets to a cordoned node: it tolerates the cordon, or no scheduler has placed it.
