@@ -54,7 +54,7 @@ func (c *Client) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
 			if err != nil {
 				return nil, err
 			}
-			if len(nodes) == 0 {
+			if len(nodes) == 0 && syncFailure(b) == nil {
 				reason = "allows no eviction now (" + budgetRule(b) + "); a drain of its pods waits " +
 					"until that changes, for example when their operator sees the cordon"
 			}
@@ -91,7 +91,7 @@ func whyStuck(ctx context.Context, b *policyv1.PodDisruptionBudget, pods []corev
 	if s.ObservedGeneration != b.Generation || s.DisruptionsAllowed > 0 {
 		return "", nil // not judged yet, or allows one now
 	}
-	if failed := meta.FindStatusCondition(s.Conditions, policyv1.DisruptionAllowedCondition); failed != nil && failed.Reason == policyv1.SyncFailedReason {
+	if failed := syncFailure(b); failed != nil {
 		return "allows no eviction because the disruption controller cannot compute it: " + failed.Message, nil
 	}
 	if s.ExpectedPods == 0 {
@@ -112,6 +112,14 @@ func whyStuck(ctx context.Context, b *policyv1.PodDisruptionBudget, pods []corev
 	}
 	return fmt.Sprintf("needs %d healthy pods of %d (%s) and so never allows an eviction; relax it or add replicas",
 		s.DesiredHealthy, expected, budgetRule(b)), nil
+}
+
+// syncFailure returns the condition that says why the controller cannot compute a budget; nil if it can.
+func syncFailure(b *policyv1.PodDisruptionBudget) *metav1.Condition {
+	if c := meta.FindStatusCondition(b.Status.Conditions, policyv1.DisruptionAllowedCondition); c != nil && c.Reason == policyv1.SyncFailedReason {
+		return c
+	}
+	return nil
 }
 
 // budgetRule is what a budget demands, as it is written there.

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -161,7 +162,7 @@ func TestBudgetsThatMayNotHoldADrain(t *testing.T) {
 	}
 	operator := owner("Database", "pg")
 	failed := healthy(0, 0, 0, 0)
-	failed.Conditions = []metav1.Condition{{Type: policyv1.DisruptionAllowedCondition, Reason: policyv1.SyncFailedReason}}
+	failed.Conditions = []metav1.Condition{{Type: policyv1.DisruptionAllowedCondition, Reason: policyv1.SyncFailedReason, Message: "no scale"}}
 	for name, change := range map[string]func(objects){
 		"":                         func(objects) {},
 		"an operator's pod":        func(o objects) { o.pod.OwnerReferences = operator },
@@ -199,7 +200,7 @@ func TestBudgetsThatMayNotHoldADrain(t *testing.T) {
 			// The API counts a pod's budgets before it reads their policies.
 			certain := name == "" || why == "shared" && b.Spec.UnhealthyPodEvictionPolicy != nil
 			got, err := holding(fake.NewSimpleClientset(all...)).StuckBudgets(t.Context())
-			if err != nil || len(got) != 1 || (len(got[0].Nodes) > 0) != certain {
+			if err != nil || len(got) != 1 || (len(got[0].Nodes) > 0) != certain || strings.Contains(got[0].Reason, "no scale") != (why == "not computable") {
 				t.Errorf("%s, %s: %+v, %v", name, why, got, err)
 			}
 		}
