@@ -24,6 +24,8 @@ type DrainNodeInput struct {
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// ID identifies a drain that goes on in the next run of the workflow; default the id of the run.
 	ID string `json:"id,omitempty"`
+	// Replacement is that of CordonNodeInput. It is held again while the drain lasts, since another holder may have released it.
+	Replacement string `json:"replacement,omitempty"`
 }
 
 // DrainResult says how a drain has ended.
@@ -44,7 +46,7 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	d := cluster.Drain{
 		Node: cluster.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
 	}
-	return k.drain(ctx, in.Kube, d, func(recorded cluster.Spec) cluster.DrainOptions {
+	return k.drain(ctx, in.Kube, d, in.Replacement, func(recorded cluster.Spec) cluster.DrainOptions {
 		if in.Drain != nil {
 			return in.Drain.Options()
 		}
@@ -65,7 +67,7 @@ func (k *Kube) DrainForWork(ctx context.Context, in DrainForWorkInput) (DrainRes
 	if len(in.Options.Taints) > 0 {
 		d.ID += "/taints" // the same run may drain the whole node later
 	}
-	return k.drain(ctx, KubeTarget{Ref: in.Ref}, d, func(cluster.Spec) cluster.DrainOptions { return in.Options })
+	return k.drain(ctx, KubeTarget{Ref: in.Ref}, d, "", func(cluster.Spec) cluster.DrainOptions { return in.Options })
 }
 
 // volumesTimeout limits the wait for the volumes of evicted pods. It is half the time after which Kubernetes detaches a volume by force.
@@ -73,7 +75,9 @@ const volumesTimeout = 3 * time.Minute
 
 // drain requests evictions until no pod remains or the node is absent, and waits for volumes as long as volumesTimeout and the
 // activity's time allow. The options are chosen anew in each round.
-func (k *Kube) drain(ctx context.Context, t KubeTarget, d cluster.Drain, options func(recorded cluster.Spec) cluster.DrainOptions) (DrainResult, error) {
+func (k *Kube) drain(
+	ctx context.Context, t KubeTarget, d cluster.Drain, replacement string, options func(recorded cluster.Spec) cluster.DrainOptions,
+) (DrainResult, error) {
 	var attached []string
 	emptied := stable{need: volumesTimeout}
 	err := poll(ctx, "drain node "+d.Node.Name, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
@@ -88,6 +92,12 @@ func (k *Kube) drain(ctx context.Context, t KubeTarget, d cluster.Drain, options
 		k.dropped(t, err)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return false, "", err
+		}
+		if replacement != "" && len(left.Pods)+len(left.Volumes) > 0 {
+			// No state of the new node may hold up the drain, and the next round tries again.
+			if err := api.HoldNode(ctx, replacement, cluster.ReplacementHolder(d.Node.Name), false); err != nil {
+				activity.GetLogger(ctx).Debug("the replacement was not held", "node", replacement, "error", err)
+			}
 		}
 		if attached = left.Volumes; len(attached) == 0 {
 			emptied.broken()

@@ -102,3 +102,41 @@ func TestDrainsHaveTheirOwnIDs(t *testing.T) {
 		t.Errorf("ids: %v", ids)
 	}
 }
+
+// replacingKube lets a test answer the holds during a drain.
+type replacingKube struct {
+	drainingKube
+	hold func(name, holder string) error
+}
+
+func (k replacingKube) Open(context.Context, cluster.Record, secrets.Value, string) (KubeAPI, error) {
+	return k, nil
+}
+
+func (k replacingKube) HoldNode(_ context.Context, name, holder string, _ bool) error {
+	return k.hold(name, holder)
+}
+
+// Another workflow holds the replacement in the first round, and has released it in the second.
+func TestDrainHoldsTheReplacementAgain(t *testing.T) {
+	k, rounds, held := (&groupFixture{}).kube(), 0, ""
+	k.Kube = replacingKube{
+		drainingKube: drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
+			if rounds++; rounds > 2 {
+				return cluster.DrainState{}, nil
+			}
+			return cluster.DrainState{Pods: []cluster.RemainingPod{{Name: "db"}}}, nil
+		}},
+		hold: func(name, holder string) error {
+			if rounds == 1 {
+				return fault.New(fault.Conflict, "hold", "held")
+			}
+			held += name + " by " + holder
+			return nil
+		},
+	}
+	_, err := act(t, k.DrainNode, DrainNodeInput{Kube: KubeTarget{Ref: testRef}, Name: "old", Replacement: "new"})
+	if want := "new by " + cluster.ReplacementHolder("old"); err != nil || held != want {
+		t.Errorf("held %q, want %q; %v", held, want, err)
+	}
+}

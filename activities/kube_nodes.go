@@ -62,13 +62,14 @@ func (k *Kube) DeleteNode(ctx context.Context, in DeleteNodeInput) error {
 	if target == (KubeTarget{}) {
 		target.Ref = in.Ref
 	}
-	if err := k.onReplacement(ctx, target, in.Replacement, func(ctx context.Context, api KubeAPI) error {
-		return api.ReleaseNode(ctx, in.Replacement, cluster.ReplacementHolder(in.Name))
+	if err := k.node(ctx, target, func(ctx context.Context, api KubeAPI) error {
+		return api.DeleteNode(ctx, cluster.NodeID{Name: in.Name, UID: in.UID, Machines: in.Machines})
 	}); err != nil {
 		return err
 	}
-	return k.node(ctx, target, func(ctx context.Context, api KubeAPI) error {
-		return api.DeleteNode(ctx, cluster.NodeID{Name: in.Name, UID: in.UID, Machines: in.Machines})
+	// Last, since a drain that has not noticed its cancellation holds the replacement while the old node exists.
+	return k.onReplacement(ctx, target, in.Replacement, func(ctx context.Context, api KubeAPI) error {
+		return api.ReleaseNode(ctx, in.Replacement, cluster.ReplacementHolder(in.Name))
 	})
 }
 

@@ -113,8 +113,9 @@ func (r *remover) drainNode(ctx workflow.Context, m *api.Member) error {
 		done := false
 		workflow.GoNamed(drainCtx, "drain "+m.ID, func(ctx workflow.Context) {
 			// The activity logs its note: the member is about to be forgotten.
-			_, err = runbook.Call(ctx, &r.Caller, r.Waiting("drain "+m.Name, r.Timing().Drain), runbook.AKube.DrainNode,
-				activities.DrainNodeInput{Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Group: r.in.Group, Drain: m.DrainWith, ID: m.ID})
+			_, err = runbook.Call(ctx, &r.Caller, r.Waiting("drain "+m.Name, r.Timing().Drain), runbook.AKube.DrainNode, activities.DrainNodeInput{
+				Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Group: r.in.Group, Drain: m.DrainWith, ID: m.ID, Replacement: m.Replacement,
+			})
 			done = true
 		})
 		werr := workflow.Await(ctx, func() bool { return done || !m.Drain })
