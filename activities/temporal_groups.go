@@ -35,6 +35,8 @@ type ReplaceInput struct {
 	Keep bool `json:"keep,omitempty"`
 	// Drain says how a worker node is drained, instead of the group's settings in the recorded spec.
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
+	// ResetsDrain means that a nil Drain, too, replaces the settings of an earlier request for the member.
+	ResetsDrain bool `json:"resetsDrain,omitempty"`
 	// RequestID identifies the request; a repeated one counts once.
 	RequestID string `json:"requestID"`
 }

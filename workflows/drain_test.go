@@ -80,11 +80,16 @@ func TestUpgradesDrainWithTheGroupsOptions(t *testing.T) {
 		// itself says that the upgrade drains the node, and not its group.
 		itself bool
 	}{
-		"in place":      {group: "worker", fleet: outdated, itself: true},
-		"surge":         {group: "worker", surge: 1, fleet: outdated},
-		"new taints":    {group: "worker", fleet: func(*testing.T) *fakeFleet { return tainted() }, itself: true},
-		"lower max":     {group: "worker", fleet: func(*testing.T) *fakeFleet { return halved() }},
-		"removed group": {group: "batch", fleet: changing, itself: true},
+		"in place":   {group: "worker", fleet: outdated, itself: true},
+		"surge":      {group: "worker", surge: 1, fleet: outdated},
+		"new taints": {group: "worker", fleet: func(*testing.T) *fakeFleet { return tainted() }, itself: true},
+		"lower max":  {group: "worker", fleet: func(*testing.T) *fakeFleet { return halved() }},
+		"removed group": {group: "batch", itself: true, fleet: func(t *testing.T) *fakeFleet {
+			f := changing(t)
+			groups := f.wanted
+			f.wanted = func(s *cluster.Spec) { groups(s); s.Updates = nil } // a spec may not name a group that it lacks
+			return f
+		}},
 		"new flavor": {group: "worker", fleet: func(*testing.T) *fakeFleet {
 			f := newFleet(3, 1, v13, v13)
 			f.tellAll()
@@ -152,6 +157,47 @@ func TestGroupsDrainWithTheirOptions(t *testing.T) {
 				wantDrains(t, w.drains, want)
 			})
 		}
+	}
+}
+
+// The request of an upgrade replaces the settings of an earlier one, also by those of the spec. That of a repair keeps them.
+func TestLaterRequestsForAReplacement(t *testing.T) {
+	for name, tc := range map[string]struct {
+		after  time.Duration
+		resets bool
+		want   cluster.DrainOptions
+	}{
+		"upgrade": {resets: true, want: carefulWant}, "upgrade during the drain": {after: time.Hour, resets: true, want: carefulWant},
+		"repair": {want: forcedWant}, "repair during the drain": {after: time.Hour, want: forcedWant},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFakeWorld()
+			var lifted atomic.Bool
+			w.drainHeld = func() error {
+				if lifted.Load() {
+					return nil
+				}
+				return fault.New(fault.Invalid, "drain", "held")
+			}
+			runGroup(t, w, scalable(1, 0, 3), map[time.Duration]act{
+				1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+					w.change(func() { w.record.Spec.Updates = strategyWith("worker", 0, carefulDrain) })
+					first := activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: status(t, env).Members[0].ID, Drain: &forcedDrain}
+					second := first
+					second.Drain, second.ResetsDrain = nil, tc.resets
+					update(env, t, api.UpdateReplace, "first", first, func(activities.ReplaceResult, error) {})
+					again := func() { update(env, t, api.UpdateReplace, "second", second, func(activities.ReplaceResult, error) {}) }
+					if tc.after == 0 {
+						again()
+					} else {
+						env.RegisterDelayedCallback(again, tc.after)
+					}
+				},
+				3 * time.Hour: func(*testsuite.TestWorkflowEnvironment) { w.change(func() { w.drains = nil }); lifted.Store(true) },
+				5 * time.Hour: end(demoRef),
+			})
+			wantDrains(t, w.drains, tc.want)
+		})
 	}
 }
 

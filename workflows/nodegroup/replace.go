@@ -139,7 +139,10 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 			in.Ref.UID)
 	case r.in.Role != cluster.RoleWorker:
 		return r.replaceControlPlane(ctx, in)
-	case m == nil && r.wasDeleted(in.Machine), m != nil && m.Leaving():
+	case m != nil && m.Leaving():
+		m.DrainWith = drainAfter(in, m.DrainWith) // for the next attempt of its drain
+		fallthrough
+	case m == nil && r.wasDeleted(in.Machine):
 		return activities.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
@@ -151,7 +154,7 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 		return out, runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", r.in.Group, reasonOrNone(r.state.Paused.Reason))
 	}
 	if s := r.replacementOf(m.ID); s != nil {
-		s.ReplacesWith = cmp.Or(in.Drain, s.ReplacesWith)
+		s.ReplacesWith = drainAfter(in, s.ReplacesWith)
 		return activities.ReplaceResult{By: s.Name, Message: "already requested"}, nil
 	}
 	if keepsMax(ctx) && !r.limits.admit(m) {
@@ -161,6 +164,14 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 	s := r.addSurgeMachine(workflow.Now(ctx), m)
 	s.ReplacesWith = in.Drain
 	return activities.ReplaceResult{By: s.Name, Message: "added"}, nil
+}
+
+// drainAfter returns the settings of a member's drain after another request for its replacement.
+func drainAfter(in activities.ReplaceInput, before *cluster.DrainSettings) *cluster.DrainSettings {
+	if in.Drain != nil || in.ResetsDrain {
+		return in.Drain
+	}
+	return before
 }
 
 // addSurgeMachine adds a machine beyond the target, which replaces m once its node is ready.

@@ -311,8 +311,12 @@ func (s *settings) drainGroup(ctx workflow.Context, group string) ([]activities.
 // drainForGood drains a node whose machine is deleted next.
 func (u *upgrade) drainForGood(ctx workflow.Context, group, node string, machines []string) error {
 	opts := u.Waiting("drain "+node, drainLimit(u.in.Strategy, u.Timing()))
+	settings := u.in.Strategy.DrainOverride(u.Spec, group)
+	if recorded, removed := u.state.RemovedDrains[group]; removed {
+		settings = &recorded
+	}
 	out, err := runbook.Call(ctx, &u.Caller, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
-		Kube: activities.KubeTarget{Ref: u.Ref()}, Name: node, Machines: machines, Group: group, Drain: u.in.Strategy.DrainOverride(u.Spec, group),
+		Kube: activities.KubeTarget{Ref: u.Ref()}, Name: node, Machines: machines, Group: group, Drain: settings,
 	})
 	u.warnOfDrain(node, out.Note)
 	return err

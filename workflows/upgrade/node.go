@@ -130,7 +130,7 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 	in := activities.ReplaceInput{
 		Ref: n.in.Ref, Group: n.in.Target.Group, Machine: n.in.Target.Node.MachineID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
-		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group),
+		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group), ResetsDrain: true,
 	}
 	if err := n.step(ctx, "request a new machine", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &n.Caller, n.Short("replace "+n.name()), runbook.AGroups.ReplaceMember, in)
