@@ -120,9 +120,9 @@ var comparisons = []comparison{
 // likeKubectl drains the same pods and budgets with kubectl's package and with Ichor, each on a node of its own, with the real
 // controllers and the real scheduler. Only make test-drain runs more than the first comparison.
 func likeKubectl(t *testing.T, c *kube.Client, config *rest.Config) {
-	comparisons, drainers := comparisons, drainers
+	comparisons := comparisons
 	if os.Getenv("ICHOR_TEST_DRAINS") != "all" {
-		comparisons, drainers = comparisons[:1], drainers[:2]
+		comparisons = comparisons[:1]
 	}
 	config = rest.CopyConfig(config)
 	config.QPS, config.WarningHandler = -1, rest.NoWarnings{}
