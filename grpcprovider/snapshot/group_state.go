@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/grpcprovider/provider"
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -138,7 +139,7 @@ func (v *groupState) apply(s signal) {
 	case api.SignalResume:
 		v.paused = ""
 	case api.SignalEnd:
-		if ref := s.req.Cluster; ref.UID != v.facts.Cluster.UID && !v.facts.Standalone || ref.Name != "" && ref.Name != v.facts.Cluster.Name {
+		if !v.endsFor(s.req.Cluster) {
 			return
 		}
 		v.ending = true
@@ -146,6 +147,11 @@ func (v *groupState) apply(s signal) {
 		return
 	}
 	v.generation++
+}
+
+// endsFor reports whether a request to end means this group. A stand-alone group needs no uid.
+func (v *groupState) endsFor(ref cluster.Ref) bool {
+	return (ref.UID == v.facts.Cluster.UID || v.facts.Standalone) && (ref.Name == "" || ref.Name == v.facts.Cluster.Name)
 }
 
 // placeholderCause is the part of placeholder ids that follows from a signal.
