@@ -116,6 +116,33 @@ func TestDeleteAfterTheEndOfAllGroupsProvesAbsenceOnce(t *testing.T) {
 	}
 }
 
+// A report that arrives before the record is read is not that of another cluster's group, for which nothing would wait.
+func TestDeleteWaitsForAGroupThatReportedEarly(t *testing.T) {
+	w := newFakeWorld()
+	provisionDemo(t, w, nil)
+	ref := w.record.Ref
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.LifecycleID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
+			env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, api.SignalEnd, mock.Anything).Return(
+				func(_, id, _, _ string, _ any) error {
+					report := api.GroupReport{Cluster: ref, Group: runbook.GroupOf(id), Full: true, Ended: true, Removed: 10}
+					if report.Group == "worker" {
+						env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, report) }, time.Minute)
+						return nil
+					}
+					return &temporal.UnknownExternalWorkflowExecutionError{}
+				})
+		})
+		env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, api.GroupReport{Cluster: ref, Group: "worker"}) }, 0)
+		env.ExecuteWorkflow(lifecycle.DeleteCluster, api.DeleteInput{Name: "demo"})
+		return env
+	})
+	var out api.DeleteResult
+	if err := env.GetWorkflowResult(&out); err != nil || out.Machines != 15 {
+		t.Errorf("%d machines, want the ten of the group's last report and the five that were left: %v", out.Machines, err)
+	}
+}
+
 // stepTime is how long a step of a finished run took.
 func stepTime(t *testing.T, env *testsuite.TestWorkflowEnvironment, step string) time.Duration {
 	t.Helper()

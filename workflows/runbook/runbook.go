@@ -28,6 +28,10 @@ type Runbook struct {
 	Inbox *Inbox
 }
 
+// changeEarlyReports is the version marker of runs that got a group's report before they knew the cluster's uid. Older workers took
+// that group for another cluster's.
+const changeEarlyReports = "ignore-early-reports"
+
 // Signals are those for which Begin listens.
 var Signals = []string{api.SignalResume, api.SignalReport}
 
@@ -43,6 +47,9 @@ func (l *Runbook) Begin(ctx workflow.Context, kind string, ref cluster.Ref, phas
 	// A report that arrives after the end of the workflow may be lost: groups send a full one to the next
 	// workflow.
 	OnSignal(ctx, api.SignalReport, func(ctx workflow.Context, r api.GroupReport) {
+		if l.Ref().UID == "" && r.Cluster.UID != "" && workflow.GetVersion(ctx, changeEarlyReports, workflow.DefaultVersion, 1) >= 1 {
+			return // whose group it is cannot be told yet; it is asked when its report is needed
+		}
 		l.merge(r)
 		l.Details(ctx)
 	})
