@@ -153,6 +153,34 @@ func TestMissingControlPlaneFollowsTheRecord(t *testing.T) {
 	}
 }
 
+// The same holds for the control planes that a cancelled change of the flavor has left.
+func TestFormerControlPlanesFollowTheRecord(t *testing.T) {
+	p := newPlanes(t, 3, func(cp *cluster.ControlPlane) { cp.Flavor = "flex-8-4" })
+	_, err := p.run(t, api.UpgradeInput{Cluster: "demo"}, map[time.Duration]act{time.Minute: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
+	if err == nil {
+		t.Fatal("it was not cancelled")
+	}
+	p.log, p.record.Pinned.TalosVersion, p.record.Spec.Talos.Version = nil, "v1.12.8", "v1.12.8"
+	p.record.SpecDigest = fakeDigest(p.record.Spec)
+	_, err = p.fakeFleet.run(t, api.UpgradeInput{Cluster: "demo"}, nil)
+	join := slices.IndexFunc(p.log, func(line string) bool { return strings.HasPrefix(line, "join ") })
+	if commit := slices.Index(p.log, "commit "+v13.Talos+" "+v13.Kubernetes); err != nil || commit < 0 || commit > join {
+		t.Errorf("%v after %v", err, p.log)
+	}
+}
+
+// Pre-flight refuses every stage with two members of etcd, so the third one does not wait for the record.
+func TestThirdControlPlaneDoesNotWaitForAStage(t *testing.T) {
+	p := newPlanes(t, 2, nil)
+	p.wanted, p.record.Pinned.TalosVersion, p.record.Spec.Talos.Version = nil, "v1.12.8", "v1.12.8"
+	p.record.Spec.ControlPlane.Replicas, p.missing, p.nodes[2].Talos = 3, 1, "v1.12.8"
+	p.record.SpecDigest = fakeDigest(p.record.Spec)
+	_, err := p.run(t, api.UpgradeInput{Cluster: "demo"}, nil)
+	if join := slices.Index(p.log, "join demo-cp-10"); err != nil || join < 0 || join > slices.Index(p.log, "commit "+v13.Talos+" "+v13.Kubernetes) {
+		t.Errorf("%v after %v", err, p.log)
+	}
+}
+
 func TestStageOfAnOlderWorkerIsNotRecorded(t *testing.T) {
 	f := newFleet(3, 1, v14, v14)
 	f.nodes[3].Talos, f.nodes[3].Kubelet, f.olderPins = v13.Talos, "v1.34.1", true

@@ -77,12 +77,13 @@ func (u *upgrade) wantedControlPlanes(all []plan.ControlPlane) int {
 }
 
 // lacksControlPlanes reports whether control planes have to be added before nodes are changed. They wait while the record has
-// the wrong Talos.
+// the wrong Talos, except for a third one, without which no stage can begin.
 func (u *upgrade) lacksControlPlanes(ctx workflow.Context) bool {
 	all := u.controlPlaneStates()
 	have, want := len(all), u.wantedControlPlanes(all)
 	some := have > 0 && want > 0 && (have < want || u.Spec.ControlPlane.Replicas < u.resolved.Spec.ControlPlane.Replicas)
-	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1 && (u.talosToRecord() == "" || !neverDown(ctx))
+	urgent := have == 2 && len(u.plan.Stages) > 0
+	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1 && (urgent || !u.awaitsTalos(ctx))
 }
 
 // changesControlPlanes reports whether there are more or fewer control planes than wanted, or one with former
@@ -134,7 +135,7 @@ func (m *membership) pending(ctx workflow.Context) bool {
 func (m *membership) replacesFirst(ctx workflow.Context) bool {
 	some := m.changesControlPlanes() && slices.ContainsFunc(m.controlPlaneStates(), func(c plan.ControlPlane) bool { return c.Former })
 	// The order counts: a run of an older worker asks for the marker of pending later. Asked for in its replay, it would be off for good.
-	return some && workflow.GetVersion(ctx, replaceFirst, workflow.DefaultVersion, 1) >= 1 && m.pending(ctx)
+	return some && workflow.GetVersion(ctx, replaceFirst, workflow.DefaultVersion, 1) >= 1 && m.pending(ctx) && !m.awaitsTalos(ctx)
 }
 
 // grow adds the missing control planes. It comes before the stages: with three control planes they cause no outage.

@@ -55,6 +55,11 @@ func (u *upgrade) talosToRecord() string {
 	return out
 }
 
+// awaitsTalos reports whether new control planes have to wait until the record has the right Talos.
+func (u *upgrade) awaitsTalos(ctx workflow.Context) bool {
+	return u.talosToRecord() != "" && neverDown(ctx)
+}
+
 // talosRefusals refuses a file that asks for new control planes while the record has the wrong Talos. An upgrade without a file is
 // the remedy, so it is not refused: it adds missing ones after its stages.
 func (u *upgrade) talosRefusals(ctx workflow.Context) []plan.Refusal {
