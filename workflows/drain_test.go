@@ -160,15 +160,18 @@ func TestGroupsDrainWithTheirOptions(t *testing.T) {
 	}
 }
 
-// The request of an upgrade replaces the settings of an earlier one, also by those of the spec. That of a repair keeps them.
+// The request of an upgrade replaces the settings of an earlier one, also by those of the spec. That of a repair keeps them,
+// and a deletion keeps its own.
 func TestLaterRequestsForAReplacement(t *testing.T) {
 	for name, tc := range map[string]struct {
-		after  time.Duration
-		resets bool
-		want   cluster.DrainOptions
+		after   time.Duration
+		resets  bool
+		deletes bool
+		want    cluster.DrainOptions
 	}{
 		"upgrade": {resets: true, want: carefulWant}, "upgrade during the drain": {after: time.Hour, resets: true, want: carefulWant},
 		"repair": {want: forcedWant}, "repair during the drain": {after: time.Hour, want: forcedWant},
+		"upgrade during a deletion": {after: time.Hour, resets: true, deletes: true, want: forcedWant},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFakeWorld()
@@ -185,7 +188,11 @@ func TestLaterRequestsForAReplacement(t *testing.T) {
 					first := activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: status(t, env).Members[0].ID, Drain: &forcedDrain}
 					second := first
 					second.Drain, second.ResetsDrain = nil, tc.resets
-					update(env, t, api.UpdateReplace, "first", first, func(activities.ReplaceResult, error) {})
+					if tc.deletes {
+						env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "first", Nodes: []string{first.Machine}, Drain: first.Drain})
+					} else {
+						update(env, t, api.UpdateReplace, "first", first, func(activities.ReplaceResult, error) {})
+					}
 					again := func() { update(env, t, api.UpdateReplace, "second", second, func(activities.ReplaceResult, error) {}) }
 					if tc.after == 0 {
 						again()

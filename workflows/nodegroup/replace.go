@@ -139,10 +139,10 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 			in.Ref.UID)
 	case r.in.Role != cluster.RoleWorker:
 		return r.replaceControlPlane(ctx, in)
-	case m != nil && m.Leaving():
+	case m != nil && m.Leaving() && m.Replacement != "": // else its options are those of another request
 		m.DrainWith = drainAfter(in, m.DrainWith) // for the next attempt of its drain
 		fallthrough
-	case m == nil && r.wasDeleted(in.Machine):
+	case m == nil && r.wasDeleted(in.Machine), m != nil && m.Leaving():
 		return activities.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
