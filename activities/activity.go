@@ -69,7 +69,7 @@ func pollAt(ctx context.Context, op string, pauseAfter func(n int) time.Duration
 		}
 		last.LastError = ""
 		if err != nil {
-			if !fault.KindOf(err).Retryable() {
+			if !fault.Retryable(err) {
 				return err
 			}
 			last.LastError = err.Error()

@@ -61,7 +61,7 @@ func (r rolePolicies) attachOne(ctx context.Context, roles cloud.Roles, ref clus
 		return err
 	}
 	err = roles.AttachPolicy(ctx, p.Role, p.Policy)
-	if err != nil && !fault.KindOf(err).Retryable() {
+	if err != nil && !fault.Retryable(err) {
 		// A person may attach it now, and what is in the record would be detached.
 		if err := r.note(ctx, ref, p, false); err != nil {
 			return err
@@ -126,7 +126,7 @@ func (r rolePolicies) detach(ctx context.Context, rec cluster.Record, of func(ad
 		}
 		switch {
 		case err == nil:
-		case fault.KindOf(err).Retryable() && !last:
+		case fault.Retryable(err) && !last:
 			return kept, err
 		default:
 			kept = append(kept, fmt.Sprintf("policy %s of role %s: %v", p.Policy, p.Role, err))

@@ -123,7 +123,7 @@ func (i *installation) pass(ctx context.Context) error {
 			why, err = i.api.ApplyAddon(ctx, name, i.addon(name).Namespace, rendering, body.Reveal())
 		}
 		if err == nil && why == "" && lacks != nil {
-			if why = lacks.Error(); !fault.KindOf(lacks).Retryable() { // its end is what a person has to do, so it is not cut
+			if why = lacks.Error(); !fault.Retryable(lacks) { // its end is what a person has to do, so it is not cut
 				i.failed = append(i.failed, AddonProblem{Addon: name, ObjectProblem: cluster.ObjectProblem{Problem: why}})
 				continue
 			}
@@ -135,7 +135,7 @@ func (i *installation) pass(ctx context.Context) error {
 				err = ctx.Err()
 			}
 			return err
-		case err != nil && fault.KindOf(err).Retryable():
+		case err != nil && fault.Retryable(err):
 			why = err.Error()
 		case err != nil:
 			i.failed = append(i.failed, AddonProblem{Addon: name, ObjectProblem: cluster.ObjectProblem{Problem: cut(err.Error())}})
@@ -162,7 +162,7 @@ func (i *installation) grant(ctx context.Context, name string) error {
 		return err
 	}
 	err := rolePolicies{i.Clouds, i.Store}.attach(ctx, i.rec, i.addon(name))
-	if err == nil || !fault.KindOf(err).Retryable() {
+	if err == nil || !fault.Retryable(err) {
 		i.rights[name] = err
 	}
 	return err

@@ -127,7 +127,7 @@ func (g *backupSources) store(ctx context.Context, backups BackupStore, ref clus
 			*of, node = (*of)[1:], t.Node.Name
 			return g.machines.Snapshot(ctx, g.bundle, t.Node.Address, &countingWriter{w: w, report: g.report})
 		})
-		if err == nil || node == "" || ctx.Err() != nil || !fault.KindOf(err).Retryable() {
+		if err == nil || node == "" || ctx.Err() != nil || !fault.Retryable(err) {
 			return TakeBackupResult{Backup: stored, Node: node}, err
 		}
 		g.why = append(g.why, node+": "+err.Error())

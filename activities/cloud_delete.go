@@ -60,7 +60,7 @@ func (c *Cloud) DeleteMachines(ctx context.Context, in DeleteMachinesInput) erro
 			for i, ref := range rest {
 				seen = seen || errs[i] == nil && !gone[i]
 				switch {
-				case errs[i] != nil && !fault.KindOf(errs[i]).Retryable():
+				case errs[i] != nil && !fault.Retryable(errs[i]):
 					failed = firstError(failed, errs[i])
 				case errs[i] != nil:
 					retry = firstError(retry, errs[i])
@@ -103,8 +103,15 @@ type DeleteResourcesResult struct {
 }
 
 // DeleteResources deletes all infrastructure of a cluster and returns when it is gone. Each resource is
-// deleted as soon as the cloud permits.
+// deleted as soon as the cloud permits. Errors: Unsafe while the cluster is ready.
 func (c *Cloud) DeleteResources(ctx context.Context, in DeleteResourcesInput) (DeleteResourcesResult, error) {
+	rec, _, err := c.Store.Record(ctx, in.Owner.Cluster.Name)
+	if err == nil {
+		err = notReady(rec, in.Owner.Cluster)
+	}
+	if err != nil {
+		return DeleteResourcesResult{}, err
+	}
 	p, _, err := c.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
 		return DeleteResourcesResult{}, err

@@ -84,6 +84,9 @@ func (c *Cloud) EnsureImage(ctx context.Context, in EnsureImageInput) (cloud.Ima
 		return cloud.ImageResult{}, err
 	}
 	defer heartbeat(ctx, "ensuring image "+in.Spec.Name)()
+	if err := mayCreate(ctx, c.Store, in.User); err != nil { // a search tags the image, too
+		return cloud.ImageResult{}, err
+	}
 	return im.EnsureImage(ctx, in.EnsureImageRequest)
 }
 

@@ -97,6 +97,9 @@ func (c *Cloud) userData(ctx context.Context, p cloud.Provider, account string, 
 	if err != nil {
 		return secrets.Value{}, "", err
 	}
+	if err := stillWanted(rec, owner); err != nil {
+		return secrets.Value{}, "", err
+	}
 	if err := recorded(ctx, p, account, rec, in); err != nil {
 		return secrets.Value{}, "", err
 	}

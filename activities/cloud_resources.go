@@ -130,6 +130,11 @@ func (c *Cloud) EnsureResource(ctx context.Context, in EnsureResourceInput) (clo
 		return cloud.ResourceResult{}, err
 	}
 	defer heartbeat(ctx, "ensuring "+in.Step.Title)()
+	if in.Create {
+		if err := mayCreate(ctx, c.Store, in.Owner); err != nil {
+			return cloud.ResourceResult{}, err
+		}
+	}
 	return infra.EnsureResource(ctx, in.EnsureResourceRequest)
 }
 

@@ -60,7 +60,7 @@ func ApplicationError(err error) error {
 	}
 	kind := fault.KindOf(err)
 	opts := temporal.ApplicationErrorOptions{
-		NonRetryable:   !kind.Retryable(),
+		NonRetryable:   !fault.Retryable(err),
 		NextRetryDelay: fault.RetryAfter(err),
 	}
 	if reason := fault.ReasonOf(err); reason != "" {

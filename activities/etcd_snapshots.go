@@ -142,7 +142,7 @@ func (g *snapshotSources) store(ctx context.Context, name string, of *[]UpgradeT
 			return g.etcd.Machines.Snapshot(ctx, g.bundle, p.Node.Address, &countingWriter{w: w, report: g.report})
 		})
 		out.Snapshot, out.Node = kept, node
-		if err == nil || node == "" || ctx.Err() != nil || !fault.KindOf(err).Retryable() {
+		if err == nil || node == "" || ctx.Err() != nil || !fault.Retryable(err) {
 			return err
 		}
 		g.why = append(g.why, node+": "+err.Error())

@@ -75,7 +75,7 @@ func (k *Kube) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeManifests
 
 // note adds an error to the notes, and returns it instead if a repetition may succeed.
 func (r *DiffUpgradeManifestsResult) note(err error, what string) error {
-	if err == nil || fault.KindOf(err).Retryable() && !fault.Is(err, fault.NotYet) {
+	if err == nil || fault.Retryable(err) && !fault.Is(err, fault.NotYet) {
 		return err
 	}
 	r.Notes = append(r.Notes, cut(what+": "+err.Error()))

@@ -122,6 +122,8 @@ type RecordChange struct {
 	Failure          string                `json:"failure,omitempty"`
 	Account          string                `json:"account,omitempty"` // added
 	Due              []string              `json:"due,omitempty"`     // added
+	// UnlessReady refuses the change if the cluster is ready.
+	UnlessReady bool `json:"unlessReady,omitempty"`
 	// Ahead are versions that a control plane has. Older ones than the record knows are ignored.
 	Ahead cluster.Components `json:"ahead,omitzero"`
 	// Restored is the latest time of the data to which etcd returns. Versions that are ahead only since then are forgotten.
@@ -135,7 +137,7 @@ type RecordChange struct {
 
 // UpdateRecord applies a change and returns the new record. Safe to repeat. Errors: NotFound; Conflict
 // when the name belongs to another uid or the phase cannot follow; Unsafe when the record has another
-// bootstrap machine.
+// bootstrap machine, or against UnlessReady.
 func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Record, error) {
 	defer heartbeat(ctx, "updating the record")()
 	return r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) { return true, apply(rec, in) })
@@ -162,6 +164,9 @@ func (r *Records) swap(ctx context.Context, ref cluster.Ref, change func(*cluste
 }
 
 func apply(rec *cluster.Record, in RecordChange) error {
+	if err := notReady(*rec, in.Ref); err != nil && in.UnlessReady {
+		return err
+	}
 	if in.BootstrapMachine != "" {
 		if rec.BootstrapMachine != "" && rec.BootstrapMachine != in.BootstrapMachine {
 			return fault.New(fault.Unsafe, "choose the bootstrap machine",
@@ -349,12 +354,16 @@ type ForgetClusterResult struct {
 }
 
 // ForgetCluster detaches the policies that were attached for the addons of a cluster, deletes its PKI bundle, configs and files,
-// and sets the record's phase to deleted. Its backups stay for the time that the spec says. Safe to repeat.
+// and sets the record's phase to deleted. Its backups stay for the time that the spec says. Safe to repeat. Errors: Unsafe
+// while the cluster is ready.
 func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (ForgetClusterResult, error) {
 	defer heartbeat(ctx, "forgetting secrets")()
 	var out ForgetClusterResult
 	rec, _, err := r.record(ctx, in.Ref)
 	if err != nil {
+		return out, err
+	}
+	if err := notReady(rec, in.Ref); err != nil {
 		return out, err
 	}
 	out.Kept, err = rolePolicies{r.Clouds, r.Store}.detach(ctx, rec, func(string) bool { return true }, lastTry(ctx))
@@ -377,8 +386,9 @@ func (r *Records) record(ctx context.Context, ref cluster.Ref) (cluster.Record, 
 		return rec, rev, err
 	}
 	if rec.Ref.UID != ref.UID {
-		return rec, rev, fault.New(fault.Conflict, "read cluster record",
-			"the name %q belongs to the cluster with uid %s now, not to %s", ref.Name, rec.Ref.UID, ref.UID)
+		other := fault.New(fault.Conflict, "read cluster record", "the name %q belongs to the cluster with uid %s now, not to %s", ref.Name, rec.Ref.UID, ref.UID)
+		other.Reason = fault.OtherCluster
+		return rec, rev, other
 	}
 	return rec, rev, nil
 }

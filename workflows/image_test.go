@@ -31,7 +31,7 @@ func TestImagesAreBuiltBeforeTheyAreImported(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFakeWorld()
-			w.images = tc.have
+			w.images, w.rev, w.record = tc.have, 1, cluster.Record{Ref: demoRef, Phase: cluster.PhaseCreating}
 			spec := cloud.ImageSpec{Name: "talos", URL: "https://factory.example/image"}
 			var calls []string
 			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {

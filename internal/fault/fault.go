@@ -66,6 +66,9 @@ func (k Kind) Retryable() bool {
 	return false
 }
 
+// Retryable is Kind.Retryable for an error, whose reason may rule a retry out.
+func Retryable(err error) bool { return KindOf(err).Retryable() && ReasonOf(err) != OtherCluster }
+
 // Reason tells errors of one kind apart where a program decides by them, since nothing decides by messages.
 // Most errors have none.
 type Reason string
@@ -76,6 +79,10 @@ const (
 	ImageMissing Reason = "ImageMissing"
 	// BeyondMax says that a machine would be one more than its group's max.
 	BeyondMax Reason = "BeyondMax"
+	// WasReady says that a creation which has failed deletes nothing, since its cluster is ready.
+	WasReady Reason = "WasReady"
+	// OtherCluster says that the name of a cluster belongs to another one now. No retry can change that.
+	OtherCluster Reason = "OtherCluster"
 	// OtherReason is for failures without a reason of their own.
 	OtherReason Reason = "Other"
 )

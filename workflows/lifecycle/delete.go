@@ -310,6 +310,9 @@ func proveEmpty(ctx workflow.Context, l *runbook.Runbook, releaseOthers func(wor
 		if err := releaseOthers(ctx); err != nil {
 			return err
 		}
+		if err := releaseTagged(ctx, l, owned.Images); err != nil {
+			return err
+		}
 		if _, err := removeMachines(ctx, l); err != nil {
 			return err
 		}
@@ -317,6 +320,25 @@ func proveEmpty(ctx workflow.Context, l *runbook.Runbook, releaseOthers func(wor
 			return err
 		}
 	}
+}
+
+// changeTaggedImages is the version marker of deletions that release images which the record does not name.
+const changeTaggedImages = "release-tagged-images"
+
+// releaseTagged releases images that carry the cluster's uid.
+func releaseTagged(ctx workflow.Context, l *runbook.Runbook, images []cloud.Image) error {
+	if len(images) == 0 || workflow.GetVersion(ctx, changeTaggedImages, workflow.DefaultVersion, 1) < 1 {
+		return nil
+	}
+	for _, i := range images {
+		in := api.ImageInput{
+			Cloud: l.Spec.Cloud, Account: l.CloudContext.Account, User: l.Ref(), CloudContext: l.CloudContext, Image: cloud.ImageSpec{Name: i.Name}, Release: true,
+		}
+		if _, err := runbook.HoldImage(ctx, &l.Caller, in); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // remaining waits until the machines that are being deleted are gone, and returns what the cluster has

@@ -255,18 +255,19 @@ func (p *provision) recover(ctx workflow.Context, err error) error {
 	if !p.recorded {
 		return err // nothing was created
 	}
+	end := p.rollback
 	if p.Spec.OnFailure == cluster.OnFailureKeep {
-		p.awaitCreates(detached)
-		p.listRemaining(detached)
-		p.recordFailure(detached, cluster.PhaseFailed, err)
-		p.Phase(detached, cluster.PhaseFailed)
-	} else {
-		p.rollback(detached, err)
+		end = p.keep
+	}
+	refusal := end(detached, err)
+	outcome := p.outcome()
+	if refusal != nil {
+		outcome = p.leave(detached, refusal)
 	}
 	if temporal.IsCanceledError(err) {
-		return temporal.NewCanceledError(p.outcome(), p.Progress.Remaining)
+		return temporal.NewCanceledError(outcome, p.Progress.Remaining)
 	}
-	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), p.outcome())
+	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), outcome)
 }
 
 // accountCheckTimeout is short because a person waits for the result.

@@ -235,7 +235,7 @@ func (r *recovery) failed(ctx workflow.Context, err error) error {
 	}
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
-	r.recordFailure(detached, cluster.PhaseFailed, err)
+	_ = r.recordFailure(detached, cluster.PhaseFailed, err) // it is noted
 	r.Phase(detached, cluster.PhaseFailed)
 	if temporal.IsCanceledError(err) {
 		return temporal.NewCanceledError("what was created stays; run the same command to continue")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -31,10 +32,12 @@ func (p *provision) releaseImage(ctx workflow.Context) error { return p.ReleaseI
 
 // rollback removes the created resources, newest first, and then everything else with the cluster's
 // tags. When a step fails, it is noted and the others continue; the remaining resources are listed
-// at the end.
-func (p *provision) rollback(ctx workflow.Context, cause error) {
+// at the end. It deletes nothing unless the record has accepted the deletion, and returns the record's error then.
+func (p *provision) rollback(ctx workflow.Context, cause error) error {
 	p.Phase(ctx, cluster.PhaseDeleting)
-	p.recordFailure(ctx, cluster.PhaseDeleting, cause)
+	if err := p.recordFailure(ctx, cluster.PhaseDeleting, cause); err != nil && asksRecord(ctx) {
+		return err
+	}
 	clean := true
 	for _, u := range slices.Backward(p.undo) {
 		clean = p.attempt(ctx, u.what, u.do) && clean
@@ -46,9 +49,9 @@ func (p *provision) rollback(ctx workflow.Context, cause error) {
 	}
 	if clean = p.listRemaining(ctx) && clean; !clean {
 		// The deletion has not finished; ichor delete continues it.
-		p.recordFailure(ctx, cluster.PhaseDeleting, cause)
+		_ = p.recordFailure(ctx, cluster.PhaseDeleting, cause) // it is noted
 		p.Phase(ctx, cluster.PhaseFailed)
-		return
+		return nil
 	}
 	p.attempt(ctx, "close the record", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &p.Caller, p.Short("close the record"), runbook.ARecords.ForgetCluster, activities.ForgetClusterInput{Ref: p.Ref()})
@@ -58,12 +61,45 @@ func (p *provision) rollback(ctx workflow.Context, cause error) {
 		return err
 	})
 	p.Phase(ctx, cluster.PhaseDeleted)
+	return nil
 }
 
-func (p *provision) recordFailure(ctx workflow.Context, phase cluster.Phase, cause error) {
-	p.attempt(ctx, "update the record", func(ctx workflow.Context) error {
-		return p.save(ctx, activities.RecordChange{Phase: phase, Failure: runbook.MessageOf(cause)})
-	})
+// keep lists the created resources, and records the failure. It returns the record's error if the cluster is ready.
+func (p *provision) keep(ctx workflow.Context, cause error) error {
+	p.awaitCreates(ctx)
+	p.listRemaining(ctx)
+	if err := p.recordFailure(ctx, cluster.PhaseFailed, cause); runbook.ReasonOf(err) == fault.WasReady {
+		return err
+	}
+	p.Phase(ctx, cluster.PhaseFailed)
+	return nil
+}
+
+// changeAsksRecord is the version marker of runs that have left their cluster as it is, since the record did not take their failure.
+const changeAsksRecord = "rollback-asks-record"
+
+func asksRecord(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, changeAsksRecord, workflow.DefaultVersion, 1) >= 1
+}
+
+// recordFailure changes the phase of a cluster that is not ready. An error is noted, too.
+func (p *provision) recordFailure(ctx workflow.Context, phase cluster.Phase, cause error) error {
+	err := p.save(ctx, activities.RecordChange{Phase: phase, Failure: runbook.MessageOf(cause), UnlessReady: true})
+	if err != nil {
+		p.Note(ctx, "update the record failed: %s", runbook.MessageOf(err))
+	}
+	return err
+}
+
+// leave ends a run whose failure the record did not take, and says what that means.
+func (p *provision) leave(ctx workflow.Context, refusal error) string {
+	if runbook.ReasonOf(refusal) == fault.WasReady {
+		p.Phase(ctx, cluster.PhaseReady)
+		return "the cluster is ready, so nothing was deleted; to delete it, run: ichor delete " + p.Ref().Name
+	}
+	p.Phase(ctx, cluster.PhaseFailed)
+	return fmt.Sprintf("nothing was deleted, since the record could not be changed (%s); see what is left with: ichor status %s",
+		runbook.MessageOf(refusal), p.Ref().Name)
 }
 
 // awaitCreates waits until the groups have created their machines, which the end of this run does not

@@ -1,0 +1,47 @@
+package activities
+
+import (
+	"context"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// The input of an activity may be old. Those that create for a cluster, or delete all of it, ask its record first.
+
+// mayCreate refuses a resource that no deletion would remove. One that is under way waits for creates and finds their results by
+// their tags. Errors: Unsafe when the cluster is deleted, or has lost its name to another.
+func mayCreate(ctx context.Context, s Store, owner cloud.Owner) error {
+	rec, _, err := s.Record(ctx, owner.Cluster.Name)
+	// A stand-alone group has no record, or that of a deleted cluster which had the name.
+	if owner.Group != "" && (fault.Is(err, fault.NotFound) || err == nil && rec.Phase == cluster.PhaseDeleted && rec.Ref.UID != owner.Cluster.UID) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return stillWanted(rec, owner.Cluster)
+}
+
+// stillWanted is mayCreate for a record that was read.
+func stillWanted(rec cluster.Record, ref cluster.Ref) error {
+	const op = "ask the record"
+	switch {
+	case rec.Ref.UID != ref.UID:
+		return fault.New(fault.Unsafe, op, "the name %q belongs to another cluster now, with uid %s; nothing was created", ref.Name, rec.Ref.UID)
+	case rec.Phase == cluster.PhaseDeleted:
+		return fault.New(fault.Unsafe, op, "cluster %q is deleted; nothing was created", ref.Name)
+	}
+	return nil
+}
+
+// notReady refuses the deletion of a ready cluster: DeleteCluster changes its phase first. Errors: Unsafe, with the reason WasReady.
+func notReady(rec cluster.Record, ref cluster.Ref) error {
+	if rec.Ref.UID != ref.UID || rec.Phase != cluster.PhaseReady {
+		return nil
+	}
+	err := fault.New(fault.Unsafe, "ask the record", "cluster %q is ready; nothing was deleted", ref.Name)
+	err.Reason = fault.WasReady
+	return err
+}
