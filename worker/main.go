@@ -93,7 +93,9 @@ func run(ctx context.Context, args []string) (err error) {
 		MaxConcurrentActivityExecutionSize: c.Activities,
 		WorkerStopTimeout:                  10 * time.Second,
 		StickyScheduleToStartTimeout:       2 * time.Second, // limits the pause after a worker is lost
-		Interceptors:                       []interceptor.WorkerInterceptor{&activities.Boundary{Observe: seen.ActivityDone}, &ownSignals{}},
+		Interceptors: []interceptor.WorkerInterceptor{
+			&activities.Boundary{Observe: seen.ActivityDone}, newResetRuns(temporal.WorkflowService()), &ownSignals{},
+		},
 	})
 	workflows.Register(w, newActivities(c, st, resolver, from, temporal, seen))
 	if err := w.Start(); err != nil {

@@ -19,11 +19,15 @@ func (w *fakeWorld) Open(context.Context, cluster.Cloud) (cloud.Provider, string
 
 type fakeProvider struct{ w *fakeWorld }
 
-func (fakeProvider) Capabilities() cloud.Capabilities {
-	return cloud.Capabilities{
+func (p fakeProvider) Capabilities() cloud.Capabilities {
+	c := cloud.Capabilities{
 		Idempotency: cloud.TagScan, Settle: 30 * time.Second, AbsenceWindow: time.Minute, CreateTimeout: 2 * time.Minute,
 		PostWindow: 20 * time.Second, Poll: 10 * time.Millisecond, SpreadLimit: 4,
 	}
+	if p.w != nil && p.w.brief {
+		c.Settle, c.AbsenceWindow = time.Millisecond, time.Millisecond
+	}
+	return c
 }
 
 func (p fakeProvider) Flavors(context.Context) ([]cloud.Flavor, error) {
@@ -184,10 +188,10 @@ func (p fakeProvider) GetImage(context.Context, string) (cloud.Image, error) {
 	return p.w.images[0], nil
 }
 
-func (p fakeProvider) ReleaseImage(context.Context, cloud.ImageSpec, cloud.Owner) (bool, error) {
+func (p fakeProvider) ReleaseImage(_ context.Context, spec cloud.ImageSpec, _ cloud.Owner) (bool, error) {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	p.w.images = nil
+	p.w.images = slices.DeleteFunc(p.w.images, func(i cloud.Image) bool { return i.Name == spec.Name })
 	return true, nil
 }
 

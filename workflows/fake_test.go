@@ -60,6 +60,8 @@ type fakeWorld struct {
 	// madeOf are the images of the created machines, asked the create requests, in order.
 	madeOf []string
 	asked  []cloud.MachineSpec
+	// brief says that the cloud shows a created machine at once, for tests without simulated time.
+	brief bool
 	// hides says that searches for one machine do not find it.
 	hides bool
 	// sweeps is the worker's setting for sweeps.

@@ -98,6 +98,7 @@ func (r receiver) run(t *testing.T, input []any, messages ...delivery) outcome {
 		if r.prepare != nil {
 			r.prepare(env)
 		}
+		believeInput(env)
 		env.RegisterDelayedCallback(func() {
 			for _, send := range messages {
 				send(env, &o)

@@ -49,6 +49,7 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 	for _, r := range register { // before the first mock
 		r(env)
 	}
+	believeInput(env)
 	// WatchNodes is repeated until a node changes, and the skipped time would wait for that.
 	env.OnActivity("WatchNodes", mock.Anything, mock.Anything).After(time.Hour).Return(
 		func(_ context.Context, in activities.WatchNodesInput) (activities.NodesSeen, error) {
@@ -65,6 +66,11 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 	env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, mock.Anything, mock.Anything).
 		Return(&temporal.UnknownExternalWorkflowExecutionError{}).Maybe() // no other workflow runs here
 	return env
+}
+
+// believeInput lets a workflow take its input as if a parent had started it, which the test environment cannot say.
+func believeInput(env *testsuite.TestWorkflowEnvironment) {
+	env.OnGetVersion("started-by-hand", workflow.DefaultVersion, 1).Return(workflow.DefaultVersion).Maybe()
 }
 
 // run executes one workflow in the test environment under its proper id.

@@ -22,10 +22,11 @@ import (
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/nodegroup"
 )
 
 // historyLimit makes a group continue as new every few requests.
@@ -70,11 +71,11 @@ func newSoak(ctx context.Context, t *testing.T) *soak {
 	in.CloudContext.Timing.HistoryLimit = historyLimit
 	in.CloudContext.Timing.Backoff, in.CloudContext.Timing.Heartbeat = 20*time.Millisecond, 2*time.Second
 	in.CloudContext.Capabilities.Settle, in.CloudContext.Capabilities.AbsenceWindow = 200*time.Millisecond, 200*time.Millisecond
-	_, err := s.c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: s.id, TaskQueue: api.TaskQueue,
+	err := devserver.StartChild(ctx, s.c, workflow.ChildWorkflowOptions{
+		WorkflowID: s.id, TaskQueue: api.TaskQueue,
 		// Signals wait for the task of a stopped worker until this timeout.
 		WorkflowTaskTimeout: 2 * time.Second,
-	}, nodegroup.ScaleNodeGroup, in)
+	}, api.TypeScaleNodeGroup, in)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,12 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -73,12 +74,11 @@ func (s *system) startGroups(ctx context.Context, groups []api.GroupInput) error
 func (s *system) startWorkflows(ctx context.Context, groups []api.GroupInput) error {
 	err := parallel(len(groups), func(g int) error {
 		in := groups[g]
-		_, err := s.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-			ID: cluster.GroupID(in.Cluster.Name, in.Group), TaskQueue: api.TaskQueue,
+		return devserver.StartChild(ctx, s.temporal, workflow.ChildWorkflowOptions{
+			WorkflowID: cluster.GroupID(in.Cluster.Name, in.Group), TaskQueue: api.TaskQueue,
 			TypedSearchAttributes: temporal.NewSearchAttributes(
 				api.AttrCluster.ValueSet(in.Cluster.Name), api.AttrKind.ValueSet("group"), api.AttrCloud.ValueSet(in.Cloud.Provider)),
 		}, api.TypeScaleNodeGroup, in)
-		return err
 	})
 	if err != nil {
 		return fmt.Errorf("start the groups: %w", err)

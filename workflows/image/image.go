@@ -19,6 +19,9 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	if err := runbook.CheckID(ctx, cluster.ImageID(in.Cloud.Provider, in.Account, in.Image.Name), api.TypeHoldImage); err != nil {
 		return api.ImageResult{}, err
 	}
+	if err := runbook.RefuseByHand(ctx, "ichor apply imports images, and ichor delete releases them"); err != nil {
+		return api.ImageResult{}, err
+	}
 	d := &runbook.Caller{CloudContext: in.CloudContext, BlocksOnRefusal: true}
 	d.HandleResume(ctx)
 	user := cloud.Owner{Cluster: in.User}

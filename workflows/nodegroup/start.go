@@ -34,19 +34,26 @@ func (r *run) waitAfterStartFailure(ctx workflow.Context, err error) {
 	r.receiveSignals(ctx)
 }
 
+// changeAdoptFirst is the version marker of groups that were told to end before they had adopted their machines.
+const changeAdoptFirst = "adopt-before-end"
+
 // adoptMachines adds the machines that already carry the group's tags. An earlier workflow
 // made them that was terminated or lost its history. The group creates nothing before the
 // cloud has listed its machines.
 func (r *run) adoptMachines(ctx workflow.Context) {
+	// Only the deletion of the whole cluster would find machines that the group has not adopted.
+	needless := func() bool {
+		return r.state.Ending && (r.endsWithCluster || !r.in.Resumed || workflow.GetVersion(ctx, changeAdoptFirst, workflow.DefaultVersion, 1) < 1)
+	}
 	if r.in.Resumed {
 		// Machines of the last creates may still appear.
 		c := r.CloudContext.Capabilities
 		_, _ = runbook.Await(ctx, c.Settle+c.AbsenceWindow, "wait for earlier creates", func() bool {
 			r.receiveSignals(ctx)
-			return r.state.Ending
+			return needless()
 		})
 	}
-	for !r.state.Ending {
+	for !needless() {
 		list, err := r.listMachines(ctx)
 		if err == nil {
 			r.state.Failure = nil

@@ -31,6 +31,11 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	// Lists of workflows can be filtered by cluster and cloud.
 	_ = workflow.UpsertTypedSearchAttributes(ctx,
 		api.AttrCluster.ValueSet(in.Cluster.Name), api.AttrCloud.ValueSet(in.Cloud.Provider), api.AttrKind.ValueSet("group"))
+	if in.State == nil {
+		if err := r.restart(ctx); err != nil {
+			return err
+		}
+	}
 	r.openAccount(ctx)
 	if in.State == nil {
 		r.adoptMachines(ctx)

@@ -25,6 +25,9 @@ func RepairNodes(ctx workflow.Context, in api.RepairNodesInput) (api.RepairNodes
 	if err := runbook.CheckID(ctx, cluster.RepairID(in.Cluster.Name), api.TypeRepairNodes); err != nil {
 		return out, err
 	}
+	if err := runbook.RefuseByHand(ctx, "A node group starts it while one of its nodes is not ready"); err != nil {
+		return out, err
+	}
 	r := &nodeRepairs{in: in, status: api.RepairStatus{Cluster: in.Cluster}}
 	r.CloudContext.Timing = in.Timing
 	if in.State != nil {

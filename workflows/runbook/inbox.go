@@ -28,6 +28,8 @@ type Inbox struct {
 	Refusals int
 	// lenient counts the times that Strict was false.
 	lenient int
+	// byClient says that no workflow has started this run.
+	byClient bool
 }
 
 type inboxKey struct{}
@@ -41,15 +43,22 @@ func InboxOf(ctx workflow.Context) *Inbox {
 }
 
 // Receiving lets a workflow fail before its first step if its input is not understood, and refuses all signals but those
-// named. Every workflow is registered with it.
+// named. A run that comes from a reset fails. Every workflow is registered with it.
 //
 // The refused signals of an earlier run are a second argument. Older workers ignore that, but not a new field of the input.
 func Receiving[In, Out any](run func(workflow.Context, In) (Out, error), signals ...string,
 ) func(workflow.Context, converter.RawValue, converter.RawValue) (Out, error) {
-	return func(ctx workflow.Context, input, earlier converter.RawValue) (out Out, err error) {
-		b := &Inbox{signals: signals}
-		ctx = workflow.WithValue(ctx, inboxKey{}, b)
+	return receiving(run, func(ctx workflow.Context, _ In) error { return endOfReset(ctx) }, signals)
+}
+
+// receiving is Receiving with the end of a run that comes from a reset.
+func receiving[In, Out any](run func(workflow.Context, In) (Out, error), onReset func(workflow.Context, In) error, signals []string,
+) func(workflow.Context, converter.RawValue, converter.RawValue) (Out, error) {
+	return func(ctx workflow.Context, input, earlier converter.RawValue) (Out, error) {
+		var none Out
 		info := workflow.GetInfo(ctx)
+		b := &Inbox{signals: signals, byClient: info.ParentWorkflowExecution == nil && info.ContinuedExecutionRunID == ""}
+		ctx = workflow.WithValue(ctx, inboxKey{}, b)
 		in, problem := api.DecodeInput[In](input, startedByIchor(ctx))
 		if info.ContinuedExecutionRunID != "" {
 			b.refused, _ = api.Decode[[]api.RefusedSignal](earlier, true)
@@ -57,28 +66,38 @@ func Receiving[In, Out any](run func(workflow.Context, In) (Out, error), signals
 			problem = "it must be one JSON object, not several"
 		}
 		if problem != "" && (b.Strict(ctx) || api.DecodeLoosely(input, &in) != nil) {
-			return out, Fail(fault.Invalid, "the input of %s is not valid: %s; nothing was changed", info.WorkflowType.Name, problem)
+			return none, Fail(fault.Invalid, "the input of %s is not valid: %s; nothing was changed", info.WorkflowType.Name, problem)
 		}
 		if err := workflow.SetQueryHandler(ctx, api.QueryRefused, func() ([]api.RefusedSignal, error) { return b.Refused(), nil }); err != nil {
-			return out, err
+			return none, err
 		}
-		detached, _ := workflow.NewDisconnectedContext(ctx) // it ends with the run
-		workflow.GoNamed(detached, "unknown signals", func(ctx workflow.Context) {
+		dropState(ctx, &in)
+		var out Out
+		var err error
+		ended := unlessReset(ctx, func(ctx workflow.Context) {
+			out, err = run(ctx, in)
+			b.refuseUnknown(ctx)
+			b.carry(ctx, err)
+		}, func(ctx workflow.Context) {
 			// It never wakes, which would change the order in which the others run.
 			_ = workflow.Await(ctx, func() bool { b.refuseUnknown(ctx); return false })
 		})
-		out, err = run(ctx, in)
-		b.refuseUnknown(ctx)
-		b.carry(ctx, err)
+		if !ended {
+			return none, onReset(ctx, in)
+		}
 		return out, err
 	}
 }
 
-// ReceivingGroup is Receiving for workflows without a result.
-func ReceivingGroup[In any](run func(workflow.Context, In) error, signals ...string) func(workflow.Context, converter.RawValue, converter.RawValue) error {
-	receiving := Receiving(func(ctx workflow.Context, in In) (struct{}, error) { return struct{}{}, run(ctx, in) }, signals...)
+// ReceivingGroup is Receiving for a node group, which has no result. After a reset it continues as new without its state.
+func ReceivingGroup(run func(workflow.Context, api.GroupInput) error, signals ...string) func(workflow.Context, converter.RawValue, converter.RawValue) error {
+	anew := func(ctx workflow.Context, in api.GroupInput) error {
+		in.State, in.Target, in.Resumed = nil, 0, true
+		return workflow.NewContinueAsNewError(ctx, api.TypeScaleNodeGroup, in)
+	}
+	receive := receiving(func(ctx workflow.Context, in api.GroupInput) (struct{}, error) { return struct{}{}, run(ctx, in) }, anew, signals)
 	return func(ctx workflow.Context, input, earlier converter.RawValue) error {
-		_, err := receiving(ctx, input, earlier)
+		_, err := receive(ctx, input, earlier)
 		return err
 	}
 }

@@ -99,6 +99,9 @@ func OnUpdate[In, Out any](ctx workflow.Context, name string, apply func(workflo
 		in, _ := api.Decode[In](payload, true) // it is accepted, perhaps by an older worker
 		return apply(workflow.WithValue(ctx, inboxKey{}, inbox), in)
 	}, workflow.UpdateHandlerOptions{Validator: func(ctx workflow.Context, payload, second converter.RawValue) error {
+		if comesFromReset(ctx) { // this run ends now, and no validator runs in a replay
+			return Fail(fault.Conflict, "the workflow was reset; nothing was changed, so send the request again if it is still wanted")
+		}
 		in, problem := api.Decode[In](payload, false)
 		if second.Payload() != nil {
 			problem = "the payload must be one JSON object, not several"

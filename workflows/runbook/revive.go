@@ -8,22 +8,18 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // Revive starts the workflows of groups that do not run, because Temporal lost its database or they were
 // terminated. They adopt the existing machines and create none beyond the group's minimum. The cloud
 // account is open and the groups belong to the spec.
 func (l *Runbook) Revive(ctx workflow.Context, pinned cluster.Pinned, groups []string) error {
-	owned, err := l.Owned(ctx)
+	all, err := ExistingGroups(ctx, &l.Caller, l.Ref(), l.Spec, pinned)
 	if err != nil {
 		return err
 	}
-	have := owned.Resources
-	if existing := l.Spec.Network.Existing; existing != nil {
-		have = append(have, cloud.Resource{Kind: cloud.KindSubnet, ID: existing.Subnet, Foreign: true})
-	}
-	inputs := GroupInputs{Ref: l.Ref(), Spec: l.Spec, CloudContext: l.CloudContext, Pinned: pinned, Resources: have, Resumed: true}
-	for _, in := range inputs.All() {
+	for _, in := range all {
 		if !slices.Contains(groups, in.Group) {
 			continue
 		}
@@ -33,4 +29,18 @@ func (l *Runbook) Revive(ctx workflow.Context, pinned cluster.Pinned, groups []s
 		}
 	}
 	return Do(ctx, &l.Caller, l.Short("schedule sweeps for orphaned machines"), ASweeps.EnsureSweep, activities.EnsureSweepInput{Ref: l.Ref()})
+}
+
+// ExistingGroups returns the inputs of a cluster's groups, with the networks that the cloud has. The cloud account is open.
+func ExistingGroups(ctx workflow.Context, d *Caller, ref cluster.Ref, spec cluster.Spec, pinned cluster.Pinned) ([]api.GroupInput, error) {
+	owned, err := Call(ctx, d, d.Short("list what the cluster owns"), ACloud.ListOwned,
+		activities.ListOwnedInput{Cloud: spec.Cloud, Owner: cloud.Owner{Cluster: ref}})
+	if err != nil {
+		return nil, err
+	}
+	have := owned.Resources
+	if existing := spec.Network.Existing; existing != nil {
+		have = append(have, cloud.Resource{Kind: cloud.KindSubnet, ID: existing.Subnet, Foreign: true})
+	}
+	return GroupInputs{Ref: ref, Spec: spec, CloudContext: d.CloudContext, Pinned: pinned, Resources: have, Resumed: true}.All(), nil
 }

@@ -23,6 +23,9 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	if err := runbook.CheckID(ctx, cluster.NodeWorkID(in.Ref.Name, in.Target.Node.Name), api.TypeUpgradeNode); err != nil {
 		return api.NodeUpgradeResult{}, err
 	}
+	if err := runbook.RefuseByHand(ctx, "To upgrade nodes, run: ichor apply -f FILE"); err != nil {
+		return api.NodeUpgradeResult{}, err
+	}
 	n := &nodeUpgrade{nodeSteps: nodeSteps{leasedNode: leasedNode{in: in, note: "nothing was changed", stopped: ctx.Err}}}
 	n.CloudContext, n.BlocksOnRefusal = in.CloudContext, true
 	n.Show = n.reportBlocked

@@ -1,0 +1,56 @@
+package worker
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	commonpb "go.temporal.io/api/common/v1"
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/interceptor"
+	"go.temporal.io/sdk/worker"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/devserver"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// The workflow of this test does not end at a reset, so it stands for an activity that Temporal schedules again before that.
+func TestActivityOfAResetRunIsRefused(t *testing.T) {
+	c := devserver.Test(t, "../bin/tools/temporal").Client
+	w := worker.New(c, "reset", worker.Options{
+		DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}, newResetRuns(c.WorkflowService())},
+	})
+	var calls atomic.Int32
+	w.RegisterActivityWithOptions(func(context.Context) error { calls.Add(1); return nil }, activity.RegisterOptions{Name: "Wipe"})
+	w.RegisterWorkflowWithOptions(func(ctx workflow.Context) error {
+		return workflow.ExecuteActivity(workflow.WithStartToCloseTimeout(ctx, time.Hour), "Wipe").Get(ctx, nil)
+	}, workflow.RegisterOptions{Name: "Wiping"})
+	if err := w.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer w.Stop()
+	run, err := c.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: "wiping", TaskQueue: "reset"}, "Wiping")
+	if err == nil {
+		err = run.Get(t.Context(), nil)
+	}
+	if err != nil || calls.Load() != 1 {
+		t.Fatalf("%v after %d calls", err, calls.Load())
+	}
+	const task = 4 // the end of the first workflow task
+	again, err := c.ResetWorkflowExecution(t.Context(), &workflowservice.ResetWorkflowExecutionRequest{
+		Namespace: client.DefaultNamespace, WorkflowExecution: &commonpb.WorkflowExecution{WorkflowId: "wiping", RunId: run.GetRunID()},
+		WorkflowTaskFinishEventId: task, RequestId: "once", Reason: "test",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.GetWorkflow(t.Context(), "wiping", again.GetRunId()).Get(t.Context(), nil); runbook.KindOf(err) != fault.Unsafe || calls.Load() != 1 {
+		t.Errorf("%v after %d calls", err, calls.Load())
+	}
+}

@@ -1,0 +1,85 @@
+package nodegroup
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// opRestart stands among a group's requests for a reset, or a start by hand.
+const opRestart = "restart"
+
+// restart replaces the input of a group that was reset, or started by hand, which may be out of date. A group of a cluster
+// takes its settings from the record, and ends if that does not have the group. Its machines are adopted afterwards.
+func (r *run) restart(ctx workflow.Context) error {
+	reset := workflow.GetInfo(ctx).ContinuedExecutionRunID != ""
+	if !reset && (r.in.Standalone != nil || !runbook.StartedByHand(ctx)) {
+		return nil
+	}
+	how, settings := "started by hand", "the cluster's record"
+	if reset {
+		how = "reset"
+		_ = workflow.UpsertMemo(ctx, map[string]any{api.MemoState: nil, api.MemoFacts: nil}) // they are those of the point of the reset
+	}
+	if r.in.Standalone != nil {
+		settings = "the input of the run that was reset"
+	}
+	for r.in.Standalone == nil && !r.endsWithCluster {
+		gone, err := r.readRecord(ctx)
+		if gone != "" {
+			return runbook.Fail(fault.Conflict, "the workflow of group %s was %s, but %s; nothing was changed", r.in.Group, how, gone)
+		}
+		if err == nil {
+			r.state.Failure = nil
+			break
+		}
+		r.waitAfterStartFailure(ctx, err)
+	}
+	r.applyOnce(workflow.Now(ctx), opRestart, workflow.GetInfo(ctx).OriginalRunID, func(string) (string, error) {
+		return "the workflow was " + how + ": its settings are those of " + settings + ", its machines those that exist; earlier requests are dropped", nil
+	})
+	return nil
+}
+
+// readRecord gives the group the recorded settings. gone says why the group must not run.
+func (r *run) readRecord(ctx workflow.Context) (gone string, err error) {
+	ref := r.in.Cluster
+	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: ref.Name})
+	switch {
+	case runbook.KindOf(err) == fault.NotFound:
+		return "the store has no record of a cluster " + ref.Name, nil
+	case err != nil:
+		return "", err
+	case rec.Ref.UID != ref.UID:
+		return "the name " + ref.Name + " belongs to another cluster now, with uid " + rec.Ref.UID, nil
+	case rec.Phase == cluster.PhaseDeleted:
+		return "its cluster is deleted", nil
+	case rec.Phase == cluster.PhaseDeleting: // the deletion waits for the group's report, and finds machines by their tags
+		r.state.Ending, r.state.Reason, r.endsWithCluster = true, "the cluster is being deleted", true
+		return "", nil
+	case !slices.Contains(rec.GroupWorkflows, cluster.GroupID(ref.Name, r.in.Group)),
+		r.in.Group != cluster.ControlPlaneGroup && !runbook.HasGroup(rec.Spec, r.in.Group):
+		return "its cluster has no such group", nil
+	}
+	r.in.Cloud = rec.Spec.Cloud
+	if err := r.OpenAccount(ctx, r.in.Cloud); err != nil {
+		return "", err
+	}
+	all, err := runbook.ExistingGroups(ctx, &r.Caller, ref, rec.Spec, rec.Pinned)
+	if err != nil {
+		return "", err
+	}
+	r.in = all[slices.IndexFunc(all, func(in api.GroupInput) bool { return in.Group == r.in.Group })]
+	if rec.Phase == cluster.PhaseReady {
+		r.in.Target = 0
+	} else { // a creation or recovery waits for the first machines
+		r.in.BeforeAPI = true
+	}
+	return "", nil
+}

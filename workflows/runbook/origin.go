@@ -1,0 +1,83 @@
+package runbook
+
+import (
+	"fmt"
+	"reflect"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+const (
+	// changeReset begins the version marker of a run that has ended since it comes from a reset.
+	changeReset = "end-after-reset-"
+	// changeByHand is the version marker of runs that a client has started, and that distrust an input which older workers took.
+	changeByHand = "started-by-hand"
+)
+
+// comesFromReset reports whether a reset has made this run. That is true also while the events from before the reset are
+// replayed, so no command may depend on it alone.
+func comesFromReset(ctx workflow.Context) bool {
+	info := workflow.GetInfo(ctx)
+	return info.OriginalRunID != "" && info.OriginalRunID != info.WorkflowExecution.RunID
+}
+
+// afterReset reports whether this is the first workflow task after a reset. The SDK keeps its answer for a marker, so each task
+// asks for another one.
+func afterReset(ctx workflow.Context) bool {
+	return comesFromReset(ctx) &&
+		workflow.GetVersion(ctx, fmt.Sprint(changeReset, workflow.GetInfo(ctx).GetCurrentHistoryLength()), workflow.DefaultVersion, 1) >= 1
+}
+
+// unlessReset runs f and reports true, or returns false in the first workflow task after a reset. What f knows then is out of
+// date. The caller must end the run without yielding: Temporal does not carry out the commands of a run's last task, and the
+// worker refuses the activities that the reset has scheduled again.
+func unlessReset(ctx workflow.Context, f func(workflow.Context), beside func(workflow.Context)) bool {
+	done, reset := false, false
+	detached, _ := workflow.NewDisconnectedContext(ctx) // it ends with the run
+	workflow.GoNamed(ctx, workflow.GetInfo(ctx).WorkflowType.Name, func(ctx workflow.Context) {
+		f(ctx)
+		done = true
+	})
+	workflow.GoNamed(detached, "unknown signals", beside)
+	_ = workflow.Await(detached, func() bool { reset = afterReset(ctx); return reset || done }) // it is never cancelled
+	return !reset
+}
+
+// endOfReset is the error with which a run ends that comes from a reset.
+func endOfReset(ctx workflow.Context) error {
+	info := workflow.GetInfo(ctx)
+	advice := "start it anew if it is needed"
+	if name := clusterOf(info.WorkflowExecution.ID); name != "" {
+		advice = "see what is left to do with: ichor status " + name
+	}
+	return Fail(fault.Conflict, "this run of %s comes from a reset, so its history is out of date; it has changed nothing since. "+
+		"A reset terminates the run that is open under the same id; %s", info.WorkflowType.Name, advice)
+}
+
+// StartedByHand reports whether a client has started this run, whose input may thus be a copy of an old one. It is false while
+// the history of an older worker is replayed. Call it last in a condition, so that other histories get no marker.
+func StartedByHand(ctx workflow.Context) bool {
+	return InboxOf(ctx).byClient && workflow.GetVersion(ctx, changeByHand, workflow.DefaultVersion, 1) >= 1
+}
+
+// RefuseByHand fails a workflow that is one step of another, unless that one has started it.
+func RefuseByHand(ctx workflow.Context, instead string) error {
+	if !StartedByHand(ctx) {
+		return nil
+	}
+	return Fail(fault.Invalid, "only other workflows start %s, with an input that is true at that moment; nothing was changed. %s",
+		workflow.GetInfo(ctx).WorkflowType.Name, instead)
+}
+
+// dropState takes the state of an earlier run out of an input that was copied from a run which continued it. What is left is the request.
+//
+//workflowcheck:ignore The checker cannot see that reflection only clears a field.
+func dropState[In any](ctx workflow.Context, in *In) {
+	if v := reflect.ValueOf(in).Elem(); v.Kind() == reflect.Struct {
+		if state := v.FieldByName("State"); state.IsValid() && !state.IsZero() && StartedByHand(ctx) {
+			state.SetZero()
+		}
+	}
+}
