@@ -33,6 +33,8 @@ type ReplaceInput struct {
 	// Keep means that the machine of a control plane that is Out is kept until a request without
 	// Keep. It does not count for the group's size.
 	Keep bool `json:"keep,omitempty"`
+	// Replaced means that a control plane has its replacement, which a group that has restarted does not know. None is added.
+	Replaced bool `json:"replaced,omitempty"`
 	// Drain says how a worker node is drained, instead of the group's settings in the recorded spec.
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// ResetsDrain means that a nil Drain, too, replaces the settings of an earlier request for the member.

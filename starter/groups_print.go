@@ -73,6 +73,9 @@ func groupConditions(s api.GroupStatus, now time.Time) []string {
 	if s.Ending {
 		out = append(out, "being deleted")
 	}
+	if s.Adopting {
+		out = append(out, "restarted, and looks for its machines")
+	}
 	if p := s.Paused; p != nil {
 		out = append(out, "paused"+p.String())
 	}

@@ -82,6 +82,9 @@ func groupFault(op string, err error) error {
 	if _, ok := errors.AsType[*serviceerror.NotFound](err); ok {
 		return fault.New(fault.NotFound, op, "the workflow of the node group does not run")
 	}
+	if fault.Is(err, fault.NotYet) {
+		return err
+	}
 	return temporalFault(op, err)
 }
 
@@ -91,7 +94,10 @@ func (g groups) status(ctx context.Context, id string) (api.GroupStatus, error) 
 	if err != nil {
 		return s, err
 	}
-	return s, v.Get(&s)
+	if err := v.Get(&s); err != nil || !s.Adopting {
+		return s, err
+	}
+	return s, fault.New(fault.NotYet, "read "+id, "it does not know its machines yet")
 }
 
 // Progress implements activities.GroupReplacements.

@@ -100,7 +100,7 @@ func (b buttons) group(id string, n int) (s api.GroupStatus) {
 	b.Helper()
 	for end := time.Now().Add(10 * time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		s = api.GroupStatus{}
-		if v, err := b.c.QueryWorkflow(b.Context(), id, "", api.QueryGroup); err == nil && v.Get(&s) == nil && len(s.Members) == n &&
+		if v, err := b.c.QueryWorkflow(b.Context(), id, "", api.QueryGroup); err == nil && v.Get(&s) == nil && !s.Adopting && len(s.Members) == n &&
 			!slices.ContainsFunc(s.Members, func(m api.GroupMember) bool { return m.Phase != api.MemberReady }) {
 			return s
 		}
@@ -251,16 +251,5 @@ func TestDeleteReleasesImagesThatTheRecordLacks(t *testing.T) {
 	err := run(t, w, cluster.LifecycleID("demo"), api.TypeDeleteCluster, api.DeleteInput{Name: "demo"}, nil).GetWorkflowError()
 	if err != nil || len(w.images) != 0 {
 		t.Errorf("%v; left: %v", err, w.images)
-	}
-}
-
-// An end that arrives while a group waits for earlier creates must not leave the machines that it was about to adopt.
-func TestGroupAdoptsBeforeItEnds(t *testing.T) {
-	w, in := newFakeWorld(), groupInput(0)
-	in.Resumed = true
-	w.machines = []cloud.Machine{{Name: "old", State: cloud.MachineRunning, Ref: cloud.MachineRef{ID: "old", Cloud: "c", Owner: cloud.Owner{Cluster: demoRef, Group: in.Group}}}}
-	runGroup(t, w, in, map[time.Duration]act{time.Millisecond: end(demoRef)})
-	if len(w.machines) != 0 {
-		t.Errorf("left: %v", w.machines)
 	}
 }

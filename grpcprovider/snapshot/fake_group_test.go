@@ -23,15 +23,16 @@ type fakeGroup struct {
 	fresh   bool // has not run since it started
 	reset   bool // its second run repeats the first
 
-	members []api.GroupMember
-	gone    []api.GoneInstance
-	ring    []api.ScaleResult
-	inbox   []api.QueuedRequest
-	dead    map[string]bool // cancelled ids
-	paused  *api.PauseStatus
-	ending  bool
-	made    int
-	gen     int64
+	members  []api.GroupMember
+	gone     []api.GoneInstance
+	ring     []api.ScaleResult
+	inbox    []api.QueuedRequest
+	dead     map[string]bool // cancelled ids
+	paused   *api.PauseStatus
+	ending   bool
+	adopting bool
+	made     int
+	gen      int64
 }
 
 func (e *fakeGroup) runID() string { return fmt.Sprintf("run-%d", e.run) }

@@ -145,7 +145,8 @@ func (w *world) query(ctx context.Context, id string) (api.GroupStatus, error) {
 	e.work(w.now)
 	return api.GroupStatus{
 		GroupFacts: e.facts, Target: e.counted(), Generation: e.gen, Members: slices.Clone(e.members), Gone: slices.Clone(e.gone),
-		Paused: e.paused, Ending: e.ending, Inbox: slices.Clone(e.inbox), Requests: slices.Clone(e.ring[max(0, len(e.ring)-20):]),
+		Adopting: e.adopting,
+		Paused:   e.paused, Ending: e.ending, Inbox: slices.Clone(e.inbox), Requests: slices.Clone(e.ring[max(0, len(e.ring)-20):]),
 	}, nil
 }
 

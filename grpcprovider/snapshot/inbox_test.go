@@ -3,6 +3,7 @@ package snapshot
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -33,4 +34,23 @@ func testRequestsInTheInboxCount(t *testing.T) {
 			t.Errorf("%s has no time of acceptance", m.Instance)
 		}
 	}
+}
+
+// A group that has restarted answers with no members until it has listed its machines. The autoscaler must not take that for its size.
+func TestAdoptingGroupIsLeftOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		e := w.add(worker, 0, 2, 0)
+		w.lock(func() { e.adopting = true })
+		s := w.start(t)
+		wantKind(t, s.IncreaseSize(t.Context(), group, 1), fault.NotFound)
+		w.lock(func() { e.adopting = false })
+		time.Sleep(time.Hour)
+		if err := s.Refresh(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.IncreaseSize(t.Context(), group, 1); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -140,6 +140,10 @@ func (s reader) query(ctx context.Context, r *observation) bool {
 		s.cfg.Log.Debug("a group does not answer", "group", r.id, "error", err)
 		return false
 	}
+	if status.Adopting { // its size is not known, so it is left out like one that does not run
+		r.closed = true
+		return true
+	}
 	r.fromAnswer(status, s.cfg.now())
 	return true
 }

@@ -192,6 +192,8 @@ type GroupReport struct {
 	Blocked string         `json:"parked,omitempty"`
 	// Paused is why the group creates and deletes no machines; empty while it does.
 	Paused string `json:"paused,omitempty"`
+	// Restarted says that the group was reset or started by hand, and has dropped its first target.
+	Restarted bool `json:"restarted,omitempty"`
 	// Ended says that all machines are deleted and the group has ended. No report follows.
 	Ended bool `json:"ended,omitempty"`
 	// Removed counts the machines that were deleted; only with Ended.
@@ -213,6 +215,8 @@ type EndGroup struct {
 	// Whole says that the whole cluster is being deleted. The sender deletes the placement groups and
 	// confirms that the machines are gone.
 	Whole bool `json:"whole,omitempty"`
+	// Removed says that the recorded spec lacks the group. With it or with Whole, the group ends only if the record agrees.
+	Removed bool `json:"removed,omitempty"`
 }
 
 // StepState is the state of a step of a runbook.

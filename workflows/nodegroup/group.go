@@ -24,6 +24,9 @@ type group struct {
 	inbox *runbook.Inbox
 	// isNew says that no earlier run left a state, so the first members are still to be added.
 	isNew bool
+	// adopting says that the group has restarted, and has not seen the nodes of its machines yet. It reports nothing until then: an
+	// operation would leave out members that seem to boot. lostTarget says that it has dropped its first target.
+	adopting, lostTarget bool
 	// requestApplied says that a request was applied since the memo was last written.
 	requestApplied bool
 	// requiresEvidence is false in runs that began before changeEvidence.

@@ -137,7 +137,7 @@ func (r *run) handleEnd(ctx workflow.Context, req api.EndGroup) {
 			"cluster.uid: is required for a group of a cluster; to remove a node group, take it out of the spec and run: ichor apply -f FILE")
 	default:
 		r.state.Ending, r.state.Reason, r.dirty = true, req.Reason, true
-		r.endsWithCluster = req.Whole
+		r.endsWithCluster, r.endedBy = req.Whole, req
 	}
 }
 

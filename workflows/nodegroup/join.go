@@ -57,7 +57,7 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 		}
 		return
 	}
-	w.joinWatchFailures, w.nodesUnreadable = 0, out.Unseen != ""
+	w.joinWatchFailures, w.nodesUnreadable, w.adopting = 0, out.Unseen != "", false
 	for _, f := range out.Members {
 		w.recordProgress(ctx, f, began, spent, opts.StartToCloseTimeout)
 	}

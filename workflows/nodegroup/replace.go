@@ -236,7 +236,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 		return activities.ReplaceResult{By: replacement.Name, Message: "already requested"}, nil
 	}
 	switch {
-	case m == nil && r.wasDeleted(in.Machine), m != nil && m.Leaving():
+	case m == nil && (in.Replaced || r.wasDeleted(in.Machine)), m != nil && m.Leaving():
 		return activities.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil && !in.Lost:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
@@ -249,6 +249,11 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 		return out, runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", r.in.Group, reasonOrNone(r.state.Paused.Reason))
 	case m != nil && r.isLeased(m, workflow.Now(ctx)):
 		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, reasonOrNone(m.Lease.Reason))
+	}
+	if in.Replaced {
+		r.removeMember(workflow.Now(ctx), m, false)
+		r.dirty, r.fullReportDue = true, true
+		return activities.ReplaceResult{Message: "its machine is being deleted"}, nil
 	}
 	replacement := r.addMember(workflow.Now(ctx), api.GroupMember{For: id, Accepted: workflow.Now(ctx)})
 	replacement.Note = "replaces " + in.Machine

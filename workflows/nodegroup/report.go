@@ -24,11 +24,12 @@ type reporter struct {
 // upgrades the cluster. If none runs, it sends nothing until one attaches. Changes are
 // collected for two polls, unless all members have reached the same phase.
 func (p *reporter) report(ctx workflow.Context) {
-	if p.state.Detached && p.state.Settled {
+	if p.state.Detached && p.state.Settled || p.adopting {
 		p.updateDetails(ctx)
 		return
 	}
 	r := api.GroupReport{Cluster: p.in.Cluster, Group: p.in.Group, Target: p.state.Target, Full: p.fullReportDue, Failure: p.state.Failure, Blocked: p.Blocked}
+	r.Restarted = p.lostTarget
 	if p.state.Paused != nil {
 		r.Paused = reasonOrNone(p.state.Paused.Reason)
 	}

@@ -22,6 +22,7 @@ func (r *run) restart(ctx workflow.Context) error {
 	if !reset && (r.in.Standalone != nil || !runbook.StartedByHand(ctx)) {
 		return nil
 	}
+	r.adopting = true
 	how, settings := "started by hand", "the cluster's record"
 	if reset {
 		how = "reset"
@@ -33,7 +34,8 @@ func (r *run) restart(ctx workflow.Context) error {
 	for r.in.Standalone == nil && !r.endsWithCluster {
 		gone, err := r.readRecord(ctx)
 		if gone != "" {
-			return runbook.Fail(fault.Conflict, "the workflow of group %s was %s, but %s; nothing was changed", r.in.Group, how, gone)
+			return runbook.Fail(fault.Conflict, "the workflow of group %s was %s, but %s; no machine was changed. "+
+				"A reset terminates the run that is open under the same id; see what is left to do with: ichor status %s", r.in.Group, how, gone, r.in.Cluster.Name)
 		}
 		if err == nil {
 			r.state.Failure = nil
@@ -63,8 +65,7 @@ func (r *run) readRecord(ctx workflow.Context) (gone string, err error) {
 	case rec.Phase == cluster.PhaseDeleting: // the deletion waits for the group's report, and finds machines by their tags
 		r.state.Ending, r.state.Reason, r.endsWithCluster = true, "the cluster is being deleted", true
 		return "", nil
-	case !slices.Contains(rec.GroupWorkflows, cluster.GroupID(ref.Name, r.in.Group)),
-		r.in.Group != cluster.ControlPlaneGroup && !runbook.HasGroup(rec.Spec, r.in.Group):
+	case !slices.Contains(rec.GroupWorkflows, cluster.GroupID(ref.Name, r.in.Group)), !hasGroup(rec.Spec, r.in.Group):
 		return "its cluster has no such group", nil
 	}
 	r.in.Cloud = rec.Spec.Cloud
@@ -77,7 +78,7 @@ func (r *run) readRecord(ctx workflow.Context) (gone string, err error) {
 	}
 	r.in = all[slices.IndexFunc(all, func(in api.GroupInput) bool { return in.Group == r.in.Group })]
 	if rec.Phase == cluster.PhaseReady {
-		r.in.Target = 0
+		r.in.Target, r.lostTarget, r.state.Settled = 0, true, true
 	} else { // a creation or recovery waits for the first machines
 		r.in.BeforeAPI = true
 	}

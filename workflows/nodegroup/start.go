@@ -56,7 +56,7 @@ func (r *run) adoptMachines(ctx workflow.Context) {
 	for !needless() {
 		list, err := r.listMachines(ctx)
 		if err == nil {
-			r.state.Failure = nil
+			r.state.Failure, r.adopted = nil, true
 			r.addExistingMachines(workflow.Now(ctx), list)
 			return
 		}
@@ -84,10 +84,14 @@ func (g *group) addExistingMachines(now time.Time, list []cloud.Machine) {
 		if g.member(m.Ref.ID) != nil || m.State == cloud.MachineDeleting {
 			continue
 		}
+		var origin api.Origin
+		if g.state.Settled {
+			origin = api.OriginPerson
+		}
 		g.state.Members = append(g.state.Members, &api.Member{
 			Slot: g.freeSlot(), Begun: now, Adopted: true,
 			GroupMember: api.GroupMember{
-				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now,
+				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now, Origin: origin,
 				MemberStatus: api.MemberStatus{
 					ID: m.Ref.ID, Name: m.Name, Group: g.in.Group, Role: g.in.Role, Phase: api.MemberBooting, Since: now,
 					CloudID: m.Ref.Cloud, CloudState: m.State, Address: m.Public, Private: m.Private, ProviderID: m.ProviderID,

@@ -41,7 +41,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 		r.adoptMachines(ctx)
 	}
 	r.applyQueuedRequests(ctx)
-	for !r.state.Ending {
+	for !r.ends(ctx) {
 		// Nothing yields between receiving signals and writing the memo, so the memo tells
 		// exactly which signals it includes.
 		r.reconcile(ctx)
@@ -100,6 +100,10 @@ type run struct {
 	startFailures int
 	// deletingAtStart is how many members had left the target when the run began.
 	deletingAtStart int
+	// adopted says that the group has listed its machines, in this run or an earlier one.
+	adopted bool
+	// endedBy is the request to end the group.
+	endedBy api.EndGroup
 	// endsWithCluster says that the whole cluster is being deleted.
 	endsWithCluster bool
 }
@@ -119,6 +123,7 @@ func newRun(ctx workflow.Context, in api.GroupInput) *run {
 		inbox:      runbook.InboxOf(ctx),
 		isNew:      in.State == nil,
 	})
+	r.adopted = in.State != nil
 	for _, m := range r.state.Members {
 		if m.Leaving() {
 			r.deletingAtStart++
@@ -164,6 +169,7 @@ func newParts(g *group) *run {
 // their deadline, and enforces min and max. startWork then acts on the result.
 func (r *run) reconcile(ctx workflow.Context) {
 	now := workflow.Now(ctx)
+	r.adopting = r.adopting && len(r.joins.joiningMembers(now)) > 0
 	r.initMembers(now)
 	r.leases.checkExpiredLeases(now)
 	r.timeouts.failOverdueMembers(now)

@@ -176,7 +176,7 @@ func (s *restoration) machines(ctx workflow.Context) error {
 // again without keep, the group deletes the machine.
 func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster.NodeAddress, keep bool) (activities.ReplaceResult, error) {
 	return runbook.Call(ctx, &s.Caller, s.Short(summary), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
-		Ref: s.Ref(), Group: cluster.ControlPlaneGroup, Machine: n.MachineID, Out: true, Lost: true, Keep: keep,
+		Ref: s.Ref(), Group: cluster.ControlPlaneGroup, Machine: n.MachineID, Out: true, Lost: true, Keep: keep, Replaced: s.oldKept && !keep,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 	})
 }

@@ -31,6 +31,7 @@ func (l *Runbook) EndGroup(ctx workflow.Context, name, reason string) error {
 	id := cluster.GroupID(l.Ref().Name, name)
 	req := api.EndGroup{Cluster: l.Ref(), RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Reason: reason}
 	req.Whole = l.Progress.Phase == cluster.PhaseDeleting
+	req.Removed = !req.Whole
 	l.Group(name).ended = false
 	for {
 		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalEnd, req).Get(ctx, nil)
@@ -115,7 +116,7 @@ func (l *Runbook) merge(r api.GroupReport) {
 		return
 	}
 	v.Blocked, v.Paused, v.otherUID = r.Blocked, r.Paused, ""
-	v.Failure, v.ended, v.Removed = r.Failure, r.Ended, r.Removed
+	v.Failure, v.ended, v.Removed, v.restarted = r.Failure, r.Ended, r.Removed, r.Restarted
 	if r.Full {
 		v.Full, v.Members = true, nil
 	}
@@ -135,9 +136,11 @@ type GroupView struct {
 	Members []api.MemberStatus // sorted by name
 	Failure *api.Failure
 	ended   bool
-	Removed int
-	Blocked string
-	Paused  string // the reason, empty while the group is not paused
+	// restarted says that the group may have fewer members than it was started for.
+	restarted bool
+	Removed   int
+	Blocked   string
+	Paused    string // the reason, empty while the group is not paused
 	// Full is true once the group has reported all members since the last request.
 	Full bool
 	// otherUID is the uid of another cluster that the running group belongs to.
@@ -192,7 +195,8 @@ func (l *Runbook) WaitGroups(ctx workflow.Context, step string, names []string, 
 				failure = v.Failure
 				return true
 			}
-			all = all && len(v.Members) >= l.wanted(name) && !slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return !ok(m) })
+			enough := len(v.Members) >= l.wanted(name) || v.Full && v.restarted
+			all = all && enough && !slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return !ok(m) })
 		}
 		return all
 	}

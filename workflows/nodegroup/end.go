@@ -1,0 +1,50 @@
+package nodegroup
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// changeEndAsks is the version marker of groups that ask the record before they end with their cluster, or are removed from it.
+const changeEndAsks = "end-asks-record"
+
+// ends reports whether the group is to delete its machines. A request that refers to the record counts only if the record agrees:
+// the reset of an old workflow sends the signals again that were pending at that point.
+func (r *run) ends(ctx workflow.Context) bool {
+	asks := r.state.Ending && r.in.Standalone == nil && (r.endedBy.Whole || r.endedBy.Removed)
+	if !asks || workflow.GetVersion(ctx, changeEndAsks, workflow.DefaultVersion, 1) < 1 {
+		return r.state.Ending
+	}
+	for failure := r.state.Failure; ; {
+		rec, err := runbook.Call(ctx, &r.Caller, r.Short("ask the record whether the group ends"), runbook.ARecords.GetRecord,
+			activities.GetRecordInput{Name: r.in.Cluster.Name})
+		switch {
+		case err != nil && runbook.KindOf(err) != fault.NotFound:
+			r.waitAfterStartFailure(ctx, err)
+			continue
+		case !stillWanted(rec, r.in, r.endedBy):
+			return true
+		}
+		r.inbox.Refuse(ctx, api.SignalEnd, r.endedBy.RequestID, "the cluster is ready and its record has this group, so the request is out of date")
+		r.state.Ending, r.state.Reason, r.endsWithCluster, r.endedBy = false, "", false, api.EndGroup{}
+		r.state.Failure = failure
+		if !r.adopted {
+			r.adoptMachines(ctx)
+		}
+		return r.ends(ctx)
+	}
+}
+
+// stillWanted reports whether the record contradicts a request to end a group.
+func stillWanted(rec cluster.Record, in api.GroupInput, req api.EndGroup) bool {
+	return rec.Ref == in.Cluster && rec.Phase == cluster.PhaseReady && (req.Whole || hasGroup(rec.Spec, in.Group))
+}
+
+func hasGroup(spec cluster.Spec, name string) bool {
+	return name == cluster.ControlPlaneGroup || runbook.HasGroup(spec, name)
+}
