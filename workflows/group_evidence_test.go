@@ -389,3 +389,26 @@ func TestRenewedLeaseLasts(t *testing.T) {
 		7 * time.Hour: end(demoRef),
 	})
 }
+
+// A comparison may list a machine, and answer after the group has deleted it.
+func TestLateComparisonDeletesNothingAgain(t *testing.T) {
+	w := newFakeWorld()
+	var listed []cloud.Machine
+	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
+		env.OnActivity("InspectGroup", mock.Anything, mock.Anything).After(5 * time.Minute).Return(
+			func(context.Context, activities.InspectGroupInput) (out activities.InspectGroupResult, _ error) {
+				w.change(func() { out.Unknown, listed = listed, nil })
+				return out, nil
+			})
+	}
+	runGroup(t, w, scalable(1, 0, 3), map[time.Duration]act{
+		activities.DefaultTiming().Reconcile + 2*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
+			w.change(func() { listed = slices.Clone(w.machines) })
+			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{Nodes: []string{status(t, env).Members[0].ID}})
+		},
+		time.Hour: end(demoRef),
+	})
+	if len(listed) != 0 || len(w.drained) != 1 {
+		t.Errorf("never answered: %v; drained: %v", listed, w.drained)
+	}
+}

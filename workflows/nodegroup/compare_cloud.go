@@ -43,15 +43,27 @@ func (c *comparison) compareWithCloud(now time.Time) {
 		known := c.memberFacts(func(m *api.Member) activities.MemberFact {
 			return activities.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true}
 		}, api.MemberReady)
+		members := slices.Clone(c.state.Members)
 		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup,
 			activities.InspectGroupInput{Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account})
 		if err == nil {
 			if !c.requiresEvidence {
 				now = workflow.Now(ctx)
 			}
+			out.Unknown = slices.DeleteFunc(out.Unknown, func(machine cloud.Machine) bool { return c.deletedSince(ctx, members, machine) })
 			c.handleComparison(ctx, out, now)
 		}
 	})
+}
+
+// changeLateComparison is the version marker of comparisons that have seen a machine which was deleted before they answered.
+const changeLateComparison = "late-comparison"
+
+// deletedSince reports whether a machine was one of these members, and has been deleted since. It has not appeared again then.
+func (c *comparison) deletedSince(ctx workflow.Context, members []*api.Member, machine cloud.Machine) bool {
+	id := machine.Ref.ID
+	return c.member(id) == nil && slices.ContainsFunc(members, func(m *api.Member) bool { return m.ID == id }) &&
+		workflow.GetVersion(ctx, changeLateComparison, workflow.DefaultVersion, 1) >= 1
 }
 
 // handleComparison replaces machines that were deleted outside of Ichor, deletes
