@@ -19,7 +19,7 @@ type DrainNodeInput struct {
 	Name string     `json:"name"`
 	// Machines are the provider IDs of its machine.
 	Machines []string `json:"machines,omitempty"`
-	// Group is the node's. Its settings in the recorded spec apply, unless Drain has others.
+	// Group is the node's. Its settings in the record apply, unless Drain has others.
 	Group string                 `json:"group,omitempty"`
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// ID identifies a drain that goes on in the next run of the workflow; default the id of the run.
@@ -46,11 +46,11 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	d := cluster.Drain{
 		Node: cluster.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
 	}
-	return k.drain(ctx, in.Kube, d, in.Replacement, func(recorded cluster.Spec) cluster.DrainOptions {
+	return k.drain(ctx, in.Kube, d, in.Replacement, func(recorded cluster.Record) cluster.DrainOptions {
 		if in.Drain != nil {
 			return in.Drain.Options()
 		}
-		return recorded.Updates.DrainOf(in.Group).Options()
+		return recorded.DrainOf(in.Group).Options()
 	})
 }
 
@@ -67,7 +67,7 @@ func (k *Kube) DrainForWork(ctx context.Context, in DrainForWorkInput) (DrainRes
 	if len(in.Options.Taints) > 0 {
 		d.ID += "/taints" // the same run may drain the whole node later
 	}
-	return k.drain(ctx, KubeTarget{Ref: in.Ref}, d, "", func(cluster.Spec) cluster.DrainOptions { return in.Options })
+	return k.drain(ctx, KubeTarget{Ref: in.Ref}, d, "", func(cluster.Record) cluster.DrainOptions { return in.Options })
 }
 
 // volumesTimeout limits the wait for the volumes of evicted pods. It is half the time after which Kubernetes detaches a volume by force.
@@ -76,12 +76,12 @@ const volumesTimeout = 3 * time.Minute
 // drain requests evictions until no pod remains or the node is absent, and waits for volumes as long as volumesTimeout and the
 // activity's time allow. The options are chosen anew in each round.
 func (k *Kube) drain(
-	ctx context.Context, t KubeTarget, d cluster.Drain, replacement string, options func(recorded cluster.Spec) cluster.DrainOptions,
+	ctx context.Context, t KubeTarget, d cluster.Drain, replacement string, options func(recorded cluster.Record) cluster.DrainOptions,
 ) (DrainResult, error) {
 	var attached []string
 	emptied := stable{need: volumesTimeout}
 	err := poll(ctx, "drain node "+d.Node.Name, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, recorded, err := k.openWithSpec(ctx, t)
+		api, recorded, err := k.openWithRecord(ctx, t)
 		if err != nil {
 			return false, "", err
 		}
@@ -113,14 +113,13 @@ func (k *Kube) drain(
 	return DrainResult{Note: "volumes were still attached after the drain: " + namedFew(attached, ", ")}, nil
 }
 
-// openWithSpec returns a client and the recorded spec, which is empty for a cluster without a record.
-func (k *Kube) openWithSpec(ctx context.Context, t KubeTarget) (KubeAPI, cluster.Spec, error) {
+// openWithRecord returns a client and the record, which is empty for a cluster without one.
+func (k *Kube) openWithRecord(ctx context.Context, t KubeTarget) (KubeAPI, cluster.Record, error) {
 	if t.Kubeconfig != "" {
 		api, err := k.open(ctx, t)
-		return api, cluster.Spec{}, err
+		return api, cluster.Record{}, err
 	}
-	api, rec, err := k.api(ctx, t.Ref)
-	return api, rec.Spec, err
+	return k.api(ctx, t.Ref)
 }
 
 // drainTimeout limits the requests for eviction of all pods on a node, not the drain: a node has up to

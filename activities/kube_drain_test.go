@@ -2,6 +2,7 @@ package activities
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -138,5 +139,36 @@ func TestDrainHoldsTheReplacementAgain(t *testing.T) {
 	_, err := act(t, k.DrainNode, DrainNodeInput{Kube: KubeTarget{Ref: testRef}, Name: "old", Replacement: "new"})
 	if want := "new by " + cluster.ReplacementHolder("old"); err != nil || held != want {
 		t.Errorf("held %q, want %q; %v", held, want, err)
+	}
+}
+
+// The record keeps the options of a group that its spec loses, through further stages and until the group is deleted.
+func TestRecordKeepsTheDrainOfARemovedGroup(t *testing.T) {
+	s := newFixture()
+	u := s.upgrades()
+	stages := []CommitStageInput{pinnedStage(t, s, "v1.13.9", "v1.35.1"), pinnedStage(t, s, "v1.13.9", "v1.35.2")}
+	s.rec.Spec.NodeGroups = append(slices.Clone(s.rec.Spec.NodeGroups), cluster.NodeGroup{Name: "old"})
+	s.rec.Spec.Updates = &cluster.UpgradeStrategy{Groups: []cluster.GroupStrategy{{Group: "old", Force: true}, {Group: "worker", Force: true}}}
+	s.rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
+	forced := func(group string) (force bool) {
+		k := &Kube{Store: u.Records.Store, Timing: quick, Kube: drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) {
+			force = d.Options.Force
+			return cluster.DrainState{}, nil
+		}}}
+		_, err := act(t, k.DrainNode, DrainNodeInput{Kube: KubeTarget{Ref: testRef}, Name: "n", Group: group})
+		wantType(t, err, "")
+		return force
+	}
+	for _, stage := range stages {
+		stage.From = ""
+		_, err := act(t, u.CommitLeg, stage)
+		wantType(t, err, "")
+		if !forced("old") || forced("worker") {
+			t.Errorf("the record has %+v and %+v", s.rec.FormerDrains, s.rec.Spec.Updates)
+		}
+	}
+	rec, err := act(t, u.SettleRecord, SettleRecordInput{Ref: testRef, Groups: []string{"old"}})
+	if err != nil || rec.FormerDrains != nil {
+		t.Errorf("after the group's deletion the record has %+v; %v", rec.FormerDrains, err)
 	}
 }

@@ -57,6 +57,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
 		rec.FormerBackups = cluster.FormerBackups(*rec, in.Spec)
+		rec.FormerDrains = cluster.FormerDrains(*rec, in.Spec)
 		rec.Spec, rec.SpecDigest, rec.Pinned = in.Spec, in.SpecDigest, in.Pinned
 		sawAhead(rec, cluster.Components{})
 		for _, had := range was.Images() {
@@ -238,6 +239,7 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.FormerAdmins) || len(due) != len(rec.Due) ||
 			len(manifests) != len(rec.FormerManifests) || len(addons) != len(rec.FormerAddons)
 		rec.GroupWorkflows, rec.FormerAdmins, rec.Due, rec.FormerManifests, rec.FormerAddons = groups, admins, due, manifests, addons
+		rec.FormerDrains = cluster.FormerDrains(*rec, rec.Spec)
 		return changed, nil
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // Settings of a group's drains, each with the options that they mean.
@@ -33,7 +34,7 @@ func strategyWith(group string, surge int, s cluster.DrainSettings) *cluster.Upg
 // drainsWith notes the options of a drain that has these settings, as DrainNode chooses them. The caller has the lock.
 func (f *fakeFleet) drainsWith(group string, own *cluster.DrainSettings) {
 	if own == nil {
-		own = new(f.record.Spec.Updates.DrainOf(group))
+		own = new(f.record.DrainOf(group))
 	}
 	f.drains = append(f.drains, own.Options())
 }
@@ -114,6 +115,49 @@ func TestUpgradesDrainWithTheGroupsOptions(t *testing.T) {
 				if warned := len(out.Warnings) > 0 && strings.Contains(out.Warnings[0].Reason, "volumes"); warned != tc.itself {
 					t.Errorf("warnings: %v", out.Warnings)
 				}
+			})
+		}
+	}
+}
+
+// An upgrade that removes a group fails after each of its changes of the record. The next one drains the group with the options that
+// it had, unless its strategy names the group.
+func TestRemovedGroupKeepsItsOptions(t *testing.T) {
+	type next struct {
+		strategy cluster.UpgradeStrategy
+		want     cluster.DrainOptions
+	}
+	for _, failing := range []string{"install", "drain"} {
+		for name, then := range map[string]next{
+			"no strategy": {want: carefulWant},
+			"forced":      {*strategyWith("batch", 0, forcedDrain), forcedWant},
+			"defaults":    {*strategyWith("batch", 0, cluster.DrainSettings{}), cluster.DrainSettings{}.Options()},
+		} {
+			t.Run(failing+"/"+name, func(t *testing.T) {
+				f := changing(t)
+				groups := f.wanted
+				f.wanted = func(s *cluster.Spec) { groups(s); s.Updates = nil }
+				f.record.Spec.Updates = strategyWith("batch", 0, carefulDrain)
+				if failing == "install" { // a stage is recorded first, whose spec still has the group
+					f.nodes[3].Talos = "v1.13.5"
+				}
+				f.refuse = func(action, _ string, _ int) error {
+					if action == failing {
+						return fault.New(fault.Invalid, action, "refused")
+					}
+					return nil
+				}
+				in := api.UpgradeInput{Cluster: "demo"}
+				in.Spec = new(f.spec(f.to))
+				_, err := f.run(t, in, map[time.Duration]act{time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
+				if lost := !runbook.HasGroup(f.record.Spec, "batch"); err == nil || lost != (failing == "drain") {
+					t.Fatalf("%v after %v", err, f.log)
+				}
+				f.refuse, f.drains, in.Strategy = nil, nil, then.strategy
+				if _, err := f.run(t, in, nil); err != nil {
+					t.Fatal(err)
+				}
+				wantDrains(t, f.drains[len(f.drains)-2:], then.want)
 			})
 		}
 	}

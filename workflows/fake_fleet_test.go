@@ -232,6 +232,7 @@ func (f *fakeFleet) CommitLeg(_ context.Context, in activities.CommitStageInput)
 		f.record.Due = append(f.record.Due, "replace/"+what)
 	}
 	f.record.FormerManifests = cluster.FormerManifests(f.record, in.Spec)
+	f.record.FormerDrains = cluster.FormerDrains(f.record, in.Spec)
 	f.noteAddons(in.Spec)
 	f.record.Spec, f.record.SpecDigest, f.record.Pinned = in.Spec, in.SpecDigest, in.Pinned
 	f.log = append(f.log, "commit "+in.Pinned.TalosVersion+" "+in.Pinned.KubernetesVersion)

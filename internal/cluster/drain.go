@@ -13,16 +13,46 @@ type DrainSettings struct {
 	Grace          Duration `json:"grace,omitempty"`
 }
 
-// DrainOf returns the settings of a group. The strategy may be nil.
-func (s *UpgradeStrategy) DrainOf(group string) DrainSettings {
+// Of returns the entry of a group, and whether it has one. The strategy may be nil.
+func (s *UpgradeStrategy) Of(group string) (GroupStrategy, bool) {
 	if s == nil {
-		return DrainSettings{}
+		return GroupStrategy{}, false
 	}
 	i := slices.IndexFunc(s.Groups, func(g GroupStrategy) bool { return g.Group == group })
 	if i < 0 {
-		return DrainSettings{}
+		return GroupStrategy{}, false
 	}
-	return DrainSettings{Force: s.Groups[i].Force, DeleteEmptyDir: s.Groups[i].DeleteEmptyDir, Grace: s.Groups[i].Grace}
+	return s.Groups[i], true
+}
+
+// DrainOf returns the settings of a group. The strategy may be nil.
+func (s *UpgradeStrategy) DrainOf(group string) DrainSettings {
+	g, _ := s.Of(group)
+	return DrainSettings{Force: g.Force, DeleteEmptyDir: g.DeleteEmptyDir, Grace: g.Grace}
+}
+
+// DrainOf returns the recorded settings of a group, also of one that is being removed.
+func (r Record) DrainOf(group string) DrainSettings {
+	if former, removed := r.FormerDrains[group]; removed {
+		return former
+	}
+	return r.Spec.Updates.DrainOf(group)
+}
+
+// FormerDrains returns the field of a record for when its spec is replaced.
+func FormerDrains(rec Record, next Spec) map[string]DrainSettings {
+	var out map[string]DrainSettings
+	for _, id := range rec.GroupWorkflows {
+		name := strings.TrimPrefix(id, GroupID(rec.Ref.Name, ""))
+		stays := name == ControlPlaneGroup || slices.ContainsFunc(next.NodeGroups, func(g NodeGroup) bool { return g.Name == name })
+		if settings := rec.DrainOf(name); !stays && settings != (DrainSettings{}) {
+			if out == nil {
+				out = map[string]DrainSettings{}
+			}
+			out[name] = settings
+		}
+	}
+	return out
 }
 
 // DrainOverride returns the settings of a group if they differ from those of the recorded spec, and else nil. A drain without

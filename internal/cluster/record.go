@@ -64,6 +64,8 @@ type Record struct {
 	// FormerBackups are the URLs of stores that earlier specs named for the backups, and which may still have some; empty for the
 	// worker's store.
 	FormerBackups []string `json:"formerBackups,omitempty"`
+	// FormerDrains are the settings of the groups that the spec has lost and that are not deleted yet, by name.
+	FormerDrains map[string]DrainSettings `json:"formerDrains,omitempty"`
 	// Policies are those that Ichor has attached to roles for addons, or is about to, and has not detached.
 	Policies []RolePolicy `json:"policies,omitempty"`
 	// Due is what the recorded spec demands and no upgrade has confirmed: "groups" have to be told their

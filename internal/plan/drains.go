@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -20,15 +21,16 @@ func (p UpgradePlan) DrainedNodes() []string {
 	return out
 }
 
-// RemovedDrains returns the recorded settings of the groups that a wanted spec lacks, and so cannot have settings for. It leaves out
-// groups that have none, or that the strategy names.
-func RemovedDrains(recorded, wanted cluster.Spec, s UpgradeStrategy) map[string]cluster.DrainSettings {
-	out := map[string]cluster.DrainSettings{}
+// WithRemovedGroups returns a wanted spec with the recorded groups that it lacks, and with their entries in updates. It is recorded
+// until these groups are deleted.
+func WithRemovedGroups(recorded, wanted cluster.Spec) cluster.Spec {
 	for _, g := range RemovedGroups(recorded, wanted) {
-		named := slices.ContainsFunc(s.Groups, func(o GroupStrategy) bool { return o.Group == g.Name })
-		if settings := recorded.Updates.DrainOf(g.Name); !named && settings != (cluster.DrainSettings{}) {
-			out[g.Name] = settings
+		wanted.NodeGroups = append(slices.Clip(wanted.NodeGroups), g)
+		if own, named := recorded.Updates.Of(g.Name); named {
+			updates := *cmp.Or(wanted.Updates, &UpgradeStrategy{})
+			updates.Groups = append(slices.Clip(updates.Groups), own)
+			wanted.Updates = &updates
 		}
 	}
-	return out
+	return wanted
 }

@@ -89,8 +89,6 @@ type UpgradeState struct {
 	Again []string `json:"again,omitempty"`
 	// Joins are new groups whose nodes are not ready yet.
 	Joins []string `json:"joins,omitempty"`
-	// RemovedDrains are the settings of the groups that the upgrade removes. The record loses them before their nodes are drained.
-	RemovedDrains map[string]cluster.DrainSettings `json:"removedDrains,omitempty"`
 }
 
 // UpgradeResult is the report of an upgrade.

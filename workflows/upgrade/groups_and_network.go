@@ -121,9 +121,7 @@ func (s *settings) createsFirst(ctx workflow.Context) bool {
 
 // createFirst creates new groups, and keeps those in the record that are removed later.
 func (s *settings) createFirst(ctx workflow.Context) error {
-	spec := s.resolved.Spec
-	spec.NodeGroups = slices.Concat(spec.NodeGroups, plan.RemovedGroups(s.Spec, spec))
-	return s.createGroups(ctx, stepGroups, spec)
+	return s.createGroups(ctx, stepGroups, plan.WithRemovedGroups(s.Spec, s.resolved.Spec))
 }
 
 // createGroups records a spec, and creates the groups that are new in it.
@@ -312,8 +310,8 @@ func (s *settings) drainGroup(ctx workflow.Context, group string) ([]activities.
 func (u *upgrade) drainForGood(ctx workflow.Context, group, node string, machines []string) error {
 	opts := u.Waiting("drain "+node, drainLimit(u.in.Strategy, u.Timing()))
 	settings := u.in.Strategy.DrainOverride(u.Spec, group)
-	if recorded, removed := u.state.RemovedDrains[group]; removed {
-		settings = &recorded
+	if _, named := u.in.Strategy.Of(group); named && !u.isWanted(group) {
+		settings = new(u.in.Strategy.DrainOf(group)) // also the defaults, which the spec has for a group that it lacks
 	}
 	out, err := runbook.Call(ctx, &u.Caller, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
 		Kube: activities.KubeTarget{Ref: u.Ref()}, Name: node, Machines: machines, Group: group, Drain: settings,

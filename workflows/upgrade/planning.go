@@ -40,7 +40,6 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	p.Spec.Cloud = out.Spec.Cloud // it may have other credentials
 	if !p.state.Begun {           // later the record already has some of the changes
 		p.state.Changes, p.state.Again = out.Changes, activities.LeftAddons(out.Record, out.Spec)
-		p.state.RemovedDrains = plan.RemovedDrains(out.Record.Spec, out.Spec, p.in.Strategy)
 	}
 	p.CloudContext, p.BlocksOnRefusal = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}, true
 	p.Phase(ctx, cluster.PhaseUpgrading)

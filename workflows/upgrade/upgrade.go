@@ -158,8 +158,7 @@ func (u *upgrade) withCurrentGroups(s cluster.Spec) cluster.Spec {
 	s.NodeGroups = slices.DeleteFunc(slices.Clone(s.NodeGroups), func(g cluster.NodeGroup) bool {
 		return !runbook.HasGroup(u.Spec, g.Name) && !u.groupExists(g)
 	})
-	s.NodeGroups = append(s.NodeGroups, plan.RemovedGroups(u.Spec, s)...)
-	return s
+	return plan.WithRemovedGroups(u.Spec, s)
 }
 
 // uncommitted reports whether the record lacks the wanted spec.
