@@ -39,6 +39,8 @@ type ReplaceInput struct {
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// ResetsDrain means that a nil Drain, too, replaces the settings of an earlier request for the member.
 	ResetsDrain bool `json:"resetsDrain,omitempty"`
+	// By is the name of the new machine, for a wait that must fail if the group loses that one, too.
+	By string `json:"by,omitempty"`
 	// RequestID identifies the request; a repeated one counts once.
 	RequestID string `json:"requestID"`
 }
@@ -54,6 +56,8 @@ type ReplaceResult struct {
 type ReplaceProgress struct {
 	// Done means that the member is gone.
 	Done bool `json:"done,omitempty"`
+	// Unreplaced means that the machine By is gone as well, or is being deleted.
+	Unreplaced bool `json:"unreplaced,omitempty"`
 	// Failed is the reason why the new machine failed; the member is kept then.
 	Failed string `json:"failed,omitempty"`
 	// Draining means that the member is being drained or deleted.
@@ -103,14 +107,18 @@ func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceRes
 }
 
 // WaitReplaced returns when the member is gone and, if it is replaced, the new machine has joined. It reads only.
-// Errors: Capacity when the new machine failed; NotYet, with what it waits for, when the time is
-// over.
+// Errors: Capacity when the new machine failed; NotFound when the machine By is deleted, too; NotYet,
+// with what it waits for, when the time is over.
 func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 	const op = "wait for the replacement"
 	return poll(ctx, op, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		p, err := g.Replacements.Progress(ctx, in)
 		if err == nil && p.Failed != "" {
 			err = fault.New(fault.Capacity, op, "the new machine failed: %s", p.Failed)
+		}
+		if err == nil && p.Unreplaced {
+			err = fault.New(fault.NotFound, op, "the old machine is deleted, and so is its replacement %s: the autoscaler or another request has "+
+				"changed the group meanwhile; check its size with: ichor group %s/%s", in.By, in.Ref.Name, in.Group)
 		}
 		return err == nil && p.Done, p.Note, err
 	})

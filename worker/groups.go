@@ -106,11 +106,11 @@ func (g groups) Progress(ctx context.Context, in activities.ReplaceInput) (activ
 	if err != nil {
 		return activities.ReplaceProgress{}, groupFault("read the progress of a replacement", err)
 	}
-	return replaced(s, in.Machine), nil
+	return replaced(s, in.Machine, in.By), nil
 }
 
-// replaced finds the state of a replacement in a group's status.
-func replaced(s api.GroupStatus, machine string) activities.ReplaceProgress {
+// replaced finds the state of a replacement in a group's status. by may be empty.
+func replaced(s api.GroupStatus, machine, by string) activities.ReplaceProgress {
 	find := func(f func(api.GroupMember) bool) *api.GroupMember {
 		if i := slices.IndexFunc(s.Members, f); i >= 0 {
 			return &s.Members[i]
@@ -121,7 +121,8 @@ func replaced(s api.GroupStatus, machine string) activities.ReplaceProgress {
 	replacement := find(func(m api.GroupMember) bool { return m.Surge && m.For == machine && !m.Leaving() })
 	switch {
 	case old == nil:
-		return activities.ReplaceProgress{Done: true}
+		successor := find(func(m api.GroupMember) bool { return m.Name == by && m.Counted() })
+		return activities.ReplaceProgress{Done: true, Unreplaced: by != "" && successor == nil}
 	case old.Leaving():
 		return activities.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is %s: %s", old.Name, old.Phase, old.Note)}
 	case replacement != nil:

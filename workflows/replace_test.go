@@ -162,6 +162,27 @@ func (r *replacing) run(t *testing.T, node string) (api.ReplaceNodeResult, error
 	return out, err
 }
 
+// The wait for the replacement of a worker node is one for its new machine, too.
+func TestReplacementOfAWorkerAwaitsItsNewMachine(t *testing.T) {
+	f := newFleet(3, 1, v14, v14)
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env, s := repairEnv(t, f, repair.ReplaceNode), &slots{fakeFleet: f}
+		for name, fn := range map[string]any{
+			"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "ReplaceMember": f.ReplaceMember,
+			"WaitReplaced": func(_ context.Context, in activities.ReplaceInput) error {
+				return fault.New(fault.NotFound, "wait", "[%s] is deleted", in.By)
+			},
+		} {
+			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name, DisableAlreadyRegisteredCheck: true})
+		}
+		env.ExecuteWorkflow(repair.ReplaceNode, api.ReplaceNodeInput{Cluster: "demo", Node: "demo-worker-00"})
+		return env
+	})
+	if err := env.GetWorkflowError(); runbook.KindOf(err) != fault.NotFound || !strings.Contains(err.Error(), "[demo-worker-00n]") {
+		t.Errorf("error: %v", err)
+	}
+}
+
 // want checks the state after a replacement of demo-cp-01 in a cluster of three.
 func (r *replacing) want(t *testing.T) {
 	t.Helper()

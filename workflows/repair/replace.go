@@ -124,7 +124,7 @@ func (p *replacement) replaceWorker(ctx workflow.Context) error {
 	err := p.Step(ctx, "wait until the old machine is replaced", func(ctx workflow.Context) error {
 		return p.RetryWhenResumed(ctx, "replacement of "+p.old.Name, func(ctx workflow.Context) error {
 			return runbook.Do(ctx, &p.Caller, p.Waiting("replacement of "+p.old.Name, limit), runbook.AGroups.WaitReplaced,
-				activities.ReplaceInput{Ref: p.Ref(), Group: p.group, Machine: p.old.MachineID})
+				activities.ReplaceInput{Ref: p.Ref(), Group: p.group, Machine: p.old.MachineID, By: p.result.By})
 		})
 	})
 	p.result.Message = fmt.Sprintf("worker %s replaces %s", p.result.By, p.old.Name)
