@@ -320,6 +320,25 @@ func TestConfigureWithoutMax(t *testing.T) {
 	})
 }
 
+// No request lets a group with max 0 grow. Runs of older workers have taken the signal.
+func TestMaxZeroIsALimit(t *testing.T) {
+	for marker, want := range map[workflow.Version]int{1: 1, workflow.DefaultVersion: 4} {
+		w := newFakeWorld()
+		w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
+			env.OnGetVersion("no-replacement-beyond-max", workflow.DefaultVersion, workflow.Version(1)).Return(marker)
+		}
+		runGroup(t, w, bounded(0, 0), map[time.Duration]act{
+			1 * time.Hour: more("a", 3),
+			2 * time.Hour: sends(api.SignalSetTarget, api.ScaleRequest{RequestID: "b", Target: new(5)}),
+			3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+				update(env, t, api.SignalIncreaseSize, "c", api.ScaleRequest{Delta: 1}, func(api.ScaleResult, error) {})
+			},
+			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) { expect(t, env, map[api.MemberPhase]int{api.MemberReady: want}) },
+			5 * time.Hour: end(demoRef),
+		})
+	}
+}
+
 // A member beyond max whose replacement is under way counts towards max, and gets no second machine.
 func TestReplacementCountsTowardsMax(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -2,7 +2,6 @@ package nodegroup
 
 import (
 	"slices"
-	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -101,7 +100,7 @@ func withUpdateID(ctx workflow.Context, req api.ScaleRequest) api.ScaleRequest {
 func (r *run) receiveSignals(ctx workflow.Context) {
 	refusals := r.inbox.Refusals
 	for _, op := range ScaleOps {
-		runbook.ApplyReceived(ctx, op, func(req api.ScaleRequest) { r.handleScaleSignal(workflow.Now(ctx), op, req) })
+		runbook.ApplyReceived(ctx, op, func(req api.ScaleRequest) { r.handleScaleSignal(ctx, op, req) })
 	}
 	runbook.ApplyReceived(ctx, api.SignalConfigure, func(req api.ConfigureRequest) { r.configuration.configure(ctx, req) })
 	for _, name := range []string{api.SignalAsk, api.SignalAttach} {
@@ -143,11 +142,11 @@ func (r *run) handleEnd(ctx workflow.Context, req api.EndGroup) {
 
 // handleScaleSignal applies one request that came as a signal, or queues it until the group
 // knows its machines.
-func (r *run) handleScaleSignal(now time.Time, op string, req api.ScaleRequest) {
+func (r *run) handleScaleSignal(ctx workflow.Context, op string, req api.ScaleRequest) {
 	r.requestApplied, r.dirty = true, true
 	switch {
 	case r.initialized:
-		r.requests.handleRequest(now, op, req, false)
+		r.requests.handleSignal(ctx, op, req)
 	case op == api.SignalResume:
 		r.Resumed++
 	default:
@@ -162,7 +161,7 @@ func (r *run) applyQueuedRequests(ctx workflow.Context) {
 	inbox := r.state.Inbox
 	r.state.Inbox = nil
 	for _, q := range inbox {
-		r.requests.handleRequest(workflow.Now(ctx), q.Op, q.Request, false)
+		r.requests.handleSignal(ctx, q.Op, q.Request)
 	}
 	r.receiveSignals(ctx)
 }

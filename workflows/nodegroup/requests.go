@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"go.temporal.io/sdk/workflow"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -47,6 +49,12 @@ func (q *requests) handleRequest(now time.Time, op string, req api.ScaleRequest,
 		}
 		return message, err
 	})
+}
+
+// handleSignal applies a request that came as a signal. A group with max 0 does not scale, and enforceMax leaves it alone, so there
+// an increase is refused as an update would be.
+func (q *requests) handleSignal(ctx workflow.Context, op string, req api.ScaleRequest) {
+	q.handleRequest(workflow.Now(ctx), op, req, op == api.SignalIncreaseSize && q.in.Max == 0 && keepsMax(ctx))
 }
 
 // applyOnce applies a request and stores the result for repetitions, which get it without an effect. A
