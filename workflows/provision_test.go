@@ -294,6 +294,40 @@ func TestResumedRunKeepsTheRecordWithoutAnAccount(t *testing.T) {
 	}
 }
 
+// A group reports before the record is read, and the run fails before it has attached the group. The rollback waits for its end.
+func TestResumedRollbackWaitsForAGroupThatReportedEarly(t *testing.T) {
+	w := newFakeWorld()
+	provisionDemo(t, w, nil)
+	w.change(func() {
+		w.record.Phase, w.record.Ref.UID = cluster.PhaseCreating, "earlier"
+		w.inject = func(op string, _ int) (error, error) {
+			if op == "flavors" {
+				return fault.New(fault.Invalid, op, "flavor withdrawn"), nil
+			}
+			return nil, nil
+		}
+	})
+	report, ended := api.GroupReport{Cluster: w.record.Ref, Group: "worker"}, false
+	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
+		env := newEnv(t, w, cluster.LifecycleID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
+			env.OnSignalExternalWorkflow(mock.Anything, cluster.GroupID("demo", "worker"), mock.Anything, api.SignalEnd, mock.Anything).Return(
+				func(_, _, _, _ string, _ any) error {
+					env.RegisterDelayedCallback(func() {
+						ended, report.Ended = true, true
+						env.SignalWorkflow(api.SignalReport, report)
+					}, 4*time.Minute)
+					return nil
+				})
+		})
+		env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, report) }, 0)
+		env.ExecuteWorkflow(lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: demoSpec()})
+		return env
+	})
+	if err := env.GetWorkflowError(); err == nil || !ended {
+		t.Errorf("the group has ended: %v; error: %v", ended, err)
+	}
+}
+
 // If the groups of a ready cluster cannot be started again, the cluster is not rolled back.
 func TestFailedRestartOfGroupsDeletesNothing(t *testing.T) {
 	w := newFakeWorld()

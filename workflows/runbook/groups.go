@@ -33,6 +33,9 @@ func (l *Runbook) EndGroup(ctx workflow.Context, name, reason string) error {
 	req.Whole = l.Progress.Phase == cluster.PhaseDeleting
 	req.Removed = !req.Whole
 	l.Group(name).ended = false
+	if v := l.Group(name); v.otherUID != "" && v.otherUID == l.Ref().UID && ignoresEarlyReports(ctx) {
+		*v = GroupView{} // it has reported before a creation found the uid of the one that it continues
+	}
 	for {
 		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalEnd, req).Get(ctx, nil)
 		if IsNotRunning(err) {

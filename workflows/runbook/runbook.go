@@ -32,6 +32,10 @@ type Runbook struct {
 // that group for another cluster's.
 const changeEarlyReports = "ignore-early-reports"
 
+func ignoresEarlyReports(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, changeEarlyReports, workflow.DefaultVersion, 1) >= 1
+}
+
 // Signals are those for which Begin listens.
 var Signals = []string{api.SignalResume, api.SignalReport}
 
@@ -47,7 +51,7 @@ func (l *Runbook) Begin(ctx workflow.Context, kind string, ref cluster.Ref, phas
 	// A report that arrives after the end of the workflow may be lost: groups send a full one to the next
 	// workflow.
 	OnSignal(ctx, api.SignalReport, func(ctx workflow.Context, r api.GroupReport) {
-		if l.Ref().UID == "" && r.Cluster.UID != "" && workflow.GetVersion(ctx, changeEarlyReports, workflow.DefaultVersion, 1) >= 1 {
+		if l.Ref().UID == "" && r.Cluster.UID != "" && ignoresEarlyReports(ctx) {
 			return // whose group it is cannot be told yet; it is asked when its report is needed
 		}
 		l.merge(r)
