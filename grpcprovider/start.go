@@ -50,7 +50,7 @@ func openStore(ctx context.Context, c config, l *slog.Logger) (*store.Store, err
 	if c.File == "" {
 		return store.Open(ctx, o)
 	}
-	st, made, err := installation.OpenStore(ctx, o, installation.FindWithRetries(installation.Query{TaskQueue: c.TaskQueue, Groups: api.RunningGroups}, l))
+	st, made, err := installation.OpenStore(ctx, o, installation.FindWithRetries(installation.Query{TaskQueue: c.TaskQueue, Groups: api.ListedGroups}, l))
 	if made {
 		l.InfoContext(ctx, "made a new store; back up its key", "store", st.Location())
 	}

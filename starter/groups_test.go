@@ -15,6 +15,7 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -64,6 +65,17 @@ func (betweenRuns) ListWorkflow(_ context.Context, r *workflowservice.ListWorkfl
 		out.Executions = append(out.Executions, run, run)
 	}
 	return &out, nil
+}
+
+func (betweenRuns) DescribeTaskQueue(context.Context, string, enumspb.TaskQueueType) (*workflowservice.DescribeTaskQueueResponse, error) {
+	return &workflowservice.DescribeTaskQueueResponse{}, nil
+}
+
+func TestAGroupBetweenRunsShowsAnInstallation(t *testing.T) {
+	found, err := installation.Find(t.Context(), betweenRuns{}, installation.Query{Groups: api.ListedGroups})
+	if err != nil || found.Group != "cluster/demo/group/worker" {
+		t.Errorf("found %+v, error %v", found, err)
+	}
 }
 
 func TestAGroupBetweenRunsIsListedOnce(t *testing.T) {

@@ -64,7 +64,7 @@ func (a storeAccess) openStoreToWrite(ctx context.Context) (*store.Store, error)
 				return installation.Installation{}, err
 			}
 			defer t.Close()
-			return installation.Find(ctx, t, installation.Query{TaskQueue: a.cfg.TaskQueue, Groups: api.RunningGroups})
+			return installation.Find(ctx, t, installation.Query{TaskQueue: a.cfg.TaskQueue, Groups: api.ListedGroups})
 		})
 	if made {
 		fmt.Fprintln(a.err, "Created a new store, "+st.Location()+"; back up its key.")

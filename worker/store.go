@@ -14,7 +14,7 @@ func (c config) store() store.Options { return store.Options{URL: c.Store, Key: 
 // openStore opens the worker's store, or creates it if Temporal shows no installation that has
 // another one.
 func openStore(ctx context.Context, c config, logger *slog.Logger) (*store.Store, error) {
-	find := installation.FindWithRetries(installation.Query{TaskQueue: c.TaskQueue, Groups: api.RunningGroups}, logger)
+	find := installation.FindWithRetries(installation.Query{TaskQueue: c.TaskQueue, Groups: api.ListedGroups}, logger)
 	st, made, err := installation.OpenStore(ctx, c.store(), find)
 	if made {
 		logger.InfoContext(ctx, "made a new store; back up its key", "store", st.Location())

@@ -36,14 +36,14 @@ type Installation struct {
 // cluster's record, or their user data, is stored.
 type Query struct {
 	TaskQueue string
-	// Groups selects running node groups, in Temporal's query language.
-	Groups string
+	// Groups selects the node groups that run at a time, also those between two runs, in Temporal's query language.
+	Groups func(now time.Time) string
 }
 
 // Find asks Temporal for a running Ichor. Error: Unavailable.
 func Find(ctx context.Context, c client.Client, k Query) (Installation, error) {
 	var out Installation
-	query := fmt.Sprintf("%s AND TaskQueue = '%s'", k.Groups, strings.ReplaceAll(k.TaskQueue, "'", "''"))
+	query := fmt.Sprintf("%s AND TaskQueue = '%s'", k.Groups(time.Now()), strings.ReplaceAll(k.TaskQueue, "'", "''"))
 	page, err := c.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{PageSize: 1, Query: query})
 	var (
 		unsupported *serviceerror.InvalidArgument // by a server without lists by type

@@ -106,7 +106,7 @@ func (s *system) begin() {
 	s.must(p.Process.Kill())
 	// The next provider finds the group only in Temporal's list, which is written later.
 	stack.Eventually(s.t, "Temporal lists the group", func(ctx context.Context) error {
-		r, err := s.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: api.RunningGroups})
+		r, err := s.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: api.ListedGroups(time.Now())})
 		if err == nil && len(r.GetExecutions()) == 0 {
 			err = errors.New("the list is empty")
 		}

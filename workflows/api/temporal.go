@@ -20,13 +20,10 @@ func Running(s enumspb.WorkflowExecutionStatus) bool {
 // which older servers refuse.
 const StillRuns = "ExecutionStatus NOT IN ('Completed', 'Failed', 'Canceled', 'Terminated', 'TimedOut', 'ContinuedAsNew')"
 
-// RunningGroups selects the node groups that run.
-const RunningGroups = "WorkflowType = '" + TypeScaleNodeGroup + "' AND " + StillRuns
-
 // indexed is how long the server may take to index a run, hundreds of times the usual time.
 const indexed = 2 * time.Minute
 
-// ListedGroups selects what RunningGroups does, and runs that have just continued as new: they stand for the next run
+// ListedGroups selects the node groups that run, and runs that have just continued as new: they stand for the next run
 // until that is indexed. A group may thus be listed twice, or after its end.
 func ListedGroups(now time.Time) string {
 	return "WorkflowType = '" + TypeScaleNodeGroup + "' AND (" + StillRuns +
