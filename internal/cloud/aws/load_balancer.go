@@ -148,7 +148,7 @@ func (e *endpoint) targetGroups() kind {
 		}
 		return first(out.TargetGroups, convert, tags), nil
 	}
-	k.Reconcile = e.reconcileTargetGroup
+	k.Reconcile, k.Compare = e.reconcileTargetGroup, e.compareTargetGroup
 	k.Remove = func(ctx context.Context, i *item) error {
 		return remove(ctx, e.calls, kindTargetGroup, e.elb.DeleteTargetGroup, &elb.DeleteTargetGroupInput{TargetGroupArn: sdk.String(i.ID)})
 	}
@@ -169,10 +169,30 @@ func (e *endpoint) explainValidationError(ctx context.Context, vpc string, err e
 }
 
 func (e *endpoint) reconcileTargetGroup(ctx context.Context, _ cloud.EnsureResourceRequest, i *item) error {
+	set, err := e.attributesToSet(ctx, i)
+	if err != nil || len(set) == 0 {
+		return err
+	}
+	return change(ctx, e.calls, "configure target-group", e.elb.ModifyTargetGroupAttributes, &elb.ModifyTargetGroupAttributesInput{
+		TargetGroupArn: sdk.String(i.ID), Attributes: set,
+	})
+}
+
+func (e *endpoint) compareTargetGroup(ctx context.Context, _ cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error) {
+	set, err := e.attributesToSet(ctx, i)
+	var out []cloud.Deviation
+	for _, a := range set {
+		out = append(out, cloud.Deviation{Text: "lacks the attribute " + *a.Key + "=" + *a.Value})
+	}
+	return out, err
+}
+
+// attributesToSet returns those of groupAttributes that a target group lacks.
+func (e *endpoint) attributesToSet(ctx context.Context, i *item) ([]types.TargetGroupAttribute, error) {
 	now, err := read(ctx, e.calls, "read target-group", e.elb.DescribeTargetGroupAttributes,
 		&elb.DescribeTargetGroupAttributesInput{TargetGroupArn: sdk.String(i.ID)})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	have := map[string]string{}
 	for _, a := range now.Attributes {
@@ -184,12 +204,7 @@ func (e *endpoint) reconcileTargetGroup(ctx context.Context, _ cloud.EnsureResou
 			set = append(set, types.TargetGroupAttribute{Key: t.Key, Value: t.Value})
 		}
 	}
-	if len(set) == 0 {
-		return nil
-	}
-	return change(ctx, e.calls, "configure target-group", e.elb.ModifyTargetGroupAttributes, &elb.ModifyTargetGroupAttributesInput{
-		TargetGroupArn: sdk.String(i.ID), Attributes: set,
-	})
+	return set, nil
 }
 
 // first converts the answer to a create. It has no tags, so those of the request are added.

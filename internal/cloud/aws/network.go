@@ -52,6 +52,7 @@ func (n *network) vpcs() kind {
 			VpcId: sdk.String(i.ID), EnableDnsHostnames: &types.AttributeBooleanValue{Value: sdk.Bool(true)},
 		})
 	}
+	k.Compare = n.compareVPC
 	k.Remove = func(ctx context.Context, i *item) error {
 		return remove(ctx, n.calls, kindVPC, n.ec2.DeleteVpc, &ec2.DeleteVpcInput{VpcId: sdk.String(i.ID)})
 	}
@@ -107,14 +108,14 @@ func (n *network) gateways() kind {
 			InternetGatewayId: sdk.String(i.ID), VpcId: sdk.String(vpc),
 		})
 		if codeOf(err) == "InvalidParameterValue" {
-			// The VPC has a gateway. A duplicate that is not visible yet is deleted by a later call.
-			return fault.New(fault.Conflict, "", "%v; if the other gateway is not Ichor's, detach it and attach %s", err, i.ID)
+			return n.explainOtherGateway(ctx, req, vpc, i.ID, err)
 		}
 		if err == nil {
 			i.Parent, i.Ready, i.State = vpc, true, string(types.AttachmentStatusAttached)
 		}
 		return err
 	}
+	k.Compare = n.compareGateway
 	k.Remove = func(ctx context.Context, i *item) error {
 		if i.Parent != "" {
 			err := remove(ctx, n.calls, kindGateway, n.ec2.DetachInternetGateway, &ec2.DetachInternetGatewayInput{
@@ -176,6 +177,7 @@ func (n *network) routeTables() kind {
 		}
 		return err
 	}
+	k.Compare = compareRouteTable
 	k.Remove = func(ctx context.Context, i *item) error {
 		for _, a := range i.Detail.associations {
 			if sdk.ToBool(a.Main) {
@@ -213,11 +215,7 @@ func (n *network) defaultRouteOf(ctx context.Context, subnet cloud.Resource) (st
 		{filter("association.subnet-id", subnet.ID)},
 		{filter("vpc-id", subnet.Parent), filter("association.main", "true")},
 	} {
-		in := &ec2.DescribeRouteTablesInput{Filters: filters}
-		tables, err := pages(ctx, n.calls, op, n.ec2.DescribeRouteTables, in, &in.NextToken,
-			func(out *ec2.DescribeRouteTablesOutput) ([]types.RouteTable, *string) {
-				return out.RouteTables, out.NextToken
-			})
+		tables, err := n.tablesWith(ctx, op, filters...)
 		if err != nil {
 			return "", err
 		}
@@ -226,6 +224,14 @@ func (n *network) defaultRouteOf(ctx context.Context, subnet cloud.Resource) (st
 		}
 	}
 	return "", fault.New(fault.NotYet, op, "no route table of %s is visible", subnet.ID)
+}
+
+// tablesWith reads the route tables that match filters, whoever owns them.
+func (n *network) tablesWith(ctx context.Context, op string, filters ...types.Filter) ([]types.RouteTable, error) {
+	in := &ec2.DescribeRouteTablesInput{Filters: filters}
+	return pages(ctx, n.calls, op, n.ec2.DescribeRouteTables, in, &in.NextToken, func(out *ec2.DescribeRouteTablesOutput) ([]types.RouteTable, *string) {
+		return out.RouteTables, out.NextToken
+	})
 }
 
 // subnets give public addresses to the instances that are launched in them.
@@ -269,6 +275,7 @@ func (n *network) subnets() kind {
 		}
 		return n.associate(ctx, req, i)
 	}
+	k.Compare = n.compareSubnet
 	k.Remove = func(ctx context.Context, i *item) error {
 		return remove(ctx, n.calls, kindSubnet, n.ec2.DeleteSubnet, &ec2.DeleteSubnetInput{SubnetId: sdk.String(i.ID)})
 	}
