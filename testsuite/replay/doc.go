@@ -23,6 +23,8 @@
 //	unbounded      the same requests, answered by the released commit 7630e8e9
 //	strict         mistyped signals and inputs, and requests to delete without the right uid, which are refused
 //	lenient        the same messages, taken by the released commit 7630e8e9
+//	ahead          a recorded Talos and a newer API server that are given up, and a deletion with an early report
+//	behind         the same requests, answered by the released commit 7630e8e9
 //	checking       a check of an account before a cluster is created
 //	running        waiting runs of the released commit f8892d5; see released
 //
@@ -32,7 +34,7 @@
 //
 // fills. The other folders do not change as long as such runs may exist. The flag -what
 // chooses the scenario: apply, drift, upgrade, phases (in the folder of upgrade), repair,
-// rotate, nodes, max, typos, elsewhere, running, backups, recover, notices, or life. Each replaces only its own histories:
+// rotate, nodes, max, typos, ahead, elsewhere, running, backups, recover, notices, or life. Each replaces only its own histories:
 //
 //	go run ./testsuite/replay/record -what phases
 //	ICHOR_TEST_CLOUD=aws go run ./testsuite/replay/record -what elsewhere -out testsuite/replay/histories/elsewhere

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -28,16 +29,9 @@ func TestMaxIsRecorded(t *testing.T) {
 		if _, ok := want[h.name]; !ok {
 			continue
 		}
-		var d decisions
+		d := decisions{Marker: slices.Contains(h.markers(t), "no-replacement-beyond-max")}
 		machines := map[string]bool{}
 		for _, e := range h.GetEvents() {
-			if marker := e.GetMarkerRecordedEventAttributes(); marker.GetMarkerName() == "Version" {
-				var change string
-				if err := payloads.FromPayloads(marker.GetDetails()["change-id"], &change); err != nil {
-					t.Fatal(err)
-				}
-				d.Marker = d.Marker || change == "no-replacement-beyond-max"
-			}
 			if update := e.GetWorkflowExecutionUpdateCompletedEventAttributes(); update != nil {
 				d.Refused = append(d.Refused, update.GetOutcome().GetFailure() != nil)
 			}

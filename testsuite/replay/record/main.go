@@ -122,6 +122,8 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 		return []func(context.Context) error{r.beyondMax}
 	case whatTypos:
 		return []func(context.Context) error{r.typos}
+	case whatAhead:
+		return []func(context.Context) error{r.ahead}
 	case "repair":
 		return []func(context.Context) error{r.repair}
 	case "rotate":
@@ -137,7 +139,7 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax, whatTypos,
+	whatMax, whatTypos, whatAhead,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.
