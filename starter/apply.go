@@ -83,7 +83,11 @@ spec has changed since ichor plan -o json wrote that file.`,
 		if err := a.agree(ctx, t, l, reviewed, u.yes, &in); err != nil {
 			return err
 		}
-		if a.workerHas(ctx, t, api.TypeApplyCluster) {
+		has, err := a.workerHas(ctx, t, api.TypeApplyCluster)
+		if err != nil {
+			return err
+		}
+		if has {
 			in.From = rec.SpecDigest // the agreement is to a change of this record; earlier workers refuse the field
 			return u.applyCluster(ctx, a, t, st, rec, l, in)
 		}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
@@ -16,27 +14,6 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// workerAnswerTimeout is how long a worker may take to say which workflow types it has. Those of the first release
-// never answer.
-const workerAnswerTimeout = 10 * time.Second
-
-// workerHas reports whether a worker has one of api.LaterTypes. Without an answer it has none.
-func (a *app) workerHas(ctx context.Context, t client.Client, kind string) bool {
-	ctx, cancel := context.WithTimeout(ctx, workerAnswerTimeout)
-	defer cancel()
-	answer, err := a.askAccount(ctx, t, "", cluster.Spec{})
-	return err == nil && slices.Contains(answer.Workflows, kind)
-}
-
-// served returns an error if workers run and none has one of api.LaterTypes. Its run would never begin, and hold the lock of the
-// cluster. Without workers it waits for them, and the command says so.
-func (a *app) served(ctx context.Context, t client.Client, kind string) error {
-	if !slices.Contains(api.LaterTypes, kind) || noWorkers(ctx, t, a.cfg.TaskQueue) != "" || a.workerHas(ctx, t, kind) {
-		return nil
-	}
-	return fault.New(fault.Unavailable, "start "+kind, "the workers are of an older release, which has no such workflow; start ichor-worker of this one")
-}
 
 // applyCluster starts ApplyCluster, after it has asked for the necessary consent, and shows it until it ends.
 func (u *upgradeFlags) applyCluster(

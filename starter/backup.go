@@ -44,7 +44,11 @@ func (a *app) backUp(ctx context.Context, name string) error {
 	}
 	defer t.Close()
 	kind, in := api.TypeBackupCluster, any(api.BackupInput{Cluster: name})
-	if a.served(ctx, t, kind) != nil { // older workers store a snapshot beside the cluster's keys
+	older, err := a.workersLack(ctx, t, kind)
+	if err != nil {
+		return err
+	}
+	if older { // older workers store a snapshot beside the cluster's keys
 		kind, in = api.TypeSnapshotCluster, api.SnapshotClusterInput{Cluster: name}
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{

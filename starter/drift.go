@@ -51,7 +51,11 @@ func (a upgradeCommands) drift(ctx context.Context, name string) error {
 	}
 	defer t.Close()
 	var d drift
-	if a.workerHas(ctx, t, api.TypeCheckDrift) {
+	has, err := a.workerHas(ctx, t, api.TypeCheckDrift)
+	if err != nil {
+		return err
+	}
+	if has {
 		r, err := a.checkDrift(ctx, t, name)
 		if err != nil {
 			return err

@@ -36,7 +36,7 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 		return err
 	}
 	defer t.Close()
-	if !a.workerHas(ctx, t, api.TypeSendNotices) {
+	if has, err := a.workerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
 		return fault.New(fault.Unavailable, "send a test message", "no worker answers that can send messages; start ichor-worker of this version")
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{

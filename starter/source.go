@@ -129,7 +129,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if err := a.ensureSchedule(ctx, t, src.Name, every); err != nil {
 		return err
 	}
-	if !a.workerHas(ctx, t, api.TypeFollowSource) {
+	if has, err := a.workerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
 		fmt.Fprintln(a.err, "No worker that can follow sources has answered; the source is followed as soon as an ichor-worker of this release runs.")
 	}
 	if a.cfg.Output == outputJSON {

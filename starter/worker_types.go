@@ -1,0 +1,67 @@
+package starter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/taskqueue/v1"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// workerAnswerTimeout is how long workers that name no store may take to say which workflow types they have. Those of the first
+// release never answer.
+const workerAnswerTimeout = 10 * time.Second
+
+// workerHas reports whether a worker runs and has one of api.LaterTypes. All that name their store can say so, and their silence is
+// an error: it does not mean that they are of an older release.
+func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool, error) {
+	limit, canAnswer := workerAnswerTimeout, a.workerNamesStore(ctx, t)
+	if canAnswer {
+		limit = accountCheckTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	answer, err := a.askAccount(ctx, t, "", cluster.Spec{})
+	switch {
+	case err == nil || !canAnswer:
+		return slices.Contains(answer.Workflows, kind), nil
+	case !errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return false, fmt.Errorf("ask the workers for their workflows: %w", err)
+	}
+	return false, fault.New(fault.Unavailable, "ask the workers for their workflows",
+		"none has answered within %s; check that ichor-worker runs, then run the command again", limit)
+}
+
+func (a *app) workerNamesStore(ctx context.Context, t client.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	q, err := t.DescribeTaskQueue(ctx, a.cfg.TaskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
+	return err == nil && slices.ContainsFunc(activeWorkers(q), func(p *taskqueue.PollerInfo) bool { return installation.NamesStore(p.GetIdentity()) })
+}
+
+// workersLack reports whether workers run and none has one of api.LaterTypes.
+func (a *app) workersLack(ctx context.Context, t client.Client, kind string) (bool, error) {
+	if !slices.Contains(api.LaterTypes, kind) || noWorkers(ctx, t, a.cfg.TaskQueue) != "" {
+		return false, nil
+	}
+	has, err := a.workerHas(ctx, t, kind)
+	return !has && err == nil, err
+}
+
+// served returns an error if the workers lack a type. Its run would never begin, and hold the lock of the cluster. Without workers it
+// waits for them, and the command says so.
+func (a *app) served(ctx context.Context, t client.Client, kind string) error {
+	if lack, err := a.workersLack(ctx, t, kind); !lack {
+		return err
+	}
+	return fault.New(fault.Unavailable, "start "+kind, "the workers are of an older release, which has no such workflow; start ichor-worker of this one")
+}

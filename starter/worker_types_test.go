@@ -1,0 +1,68 @@
+package starter
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/taskqueue/v1"
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/client"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// lateWorker is a Temporal with a worker that names its workflow types after a delay.
+type lateWorker struct {
+	client.Client
+	client.WorkflowRun
+	identity string
+	delay    time.Duration
+	types    []string
+}
+
+func (w lateWorker) DescribeTaskQueue(context.Context, string, enumspb.TaskQueueType) (*workflowservice.DescribeTaskQueueResponse, error) {
+	return &workflowservice.DescribeTaskQueueResponse{Pollers: []*taskqueue.PollerInfo{{Identity: w.identity, LastAccessTime: timestamppb.Now()}}}, nil
+}
+
+func (w lateWorker) ExecuteWorkflow(context.Context, client.StartWorkflowOptions, any, ...any) (client.WorkflowRun, error) {
+	return w, nil
+}
+
+func (w lateWorker) Get(ctx context.Context, out any) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(w.delay):
+		*out.(*api.CheckAccountResult) = api.CheckAccountResult{Workflows: w.types}
+		return nil
+	}
+}
+
+// Commands take the way of older workers only after an answer, or for workers of the first release.
+func TestSilenceChoosesNoWorkflow(t *testing.T) {
+	later := installation.Identity("ichor-worker", "s3://clusters")
+	for name, tc := range map[string]struct {
+		worker lateWorker
+		lack   bool
+		want   fault.Kind
+	}{
+		"busy":          {worker: lateWorker{identity: later, delay: 3 * workerAnswerTimeout, types: api.LaterTypes}},
+		"silent":        {worker: lateWorker{identity: later, delay: time.Hour}, want: fault.Unavailable},
+		"older":         {worker: lateWorker{identity: later}, lack: true},
+		"first release": {worker: lateWorker{identity: "ichor-worker@host/1", delay: time.Hour}, lack: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				if lack, err := new(app).workersLack(t.Context(), tc.worker, api.TypeApplyCluster); lack != tc.lack || fault.KindOf(err) != tc.want {
+					t.Errorf("lack %v, error %v", lack, err)
+				}
+			})
+		})
+	}
+}
