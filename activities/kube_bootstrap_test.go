@@ -1,14 +1,19 @@
 package activities
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"go.temporal.io/sdk/log"
+	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -304,6 +309,38 @@ func TestWaitRolloutTouchesTheEndpointsOfTheAPI(t *testing.T) {
 		err := do(t, s.upgrades().WaitRollout, WaitRolloutInput{Ref: testRef, Workloads: []cluster.WorkloadRef{proxy}})
 		wantType(t, err, fault.NotYet, "a webhook denies it")
 	})
+}
+
+// The worker's log says when the last annotation has not arrived, since kube-proxy may then lack its rules.
+func TestWaitRolloutWarnsOfALostAnnotation(t *testing.T) {
+	for name, tc := range map[string]struct {
+		answer error
+		poll   time.Duration
+		warns  bool
+	}{
+		"arrived":      {},
+		"no answer":    {answer: fault.New(fault.Unavailable, "annotate", "no answer"), warns: true},
+		"refused":      {answer: fault.New(fault.Invalid, "annotate", "a webhook denies it"), warns: true},
+		"time is over": {poll: 24 * time.Hour, warns: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newBootFixture()
+				s.touchErr = tc.answer
+				k := s.upgrades().Kube
+				k.Timing.Poll = tc.poll
+				var warnings bytes.Buffer
+				var suite testsuite.WorkflowTestSuite
+				suite.SetLogger(log.NewStructuredLogger(slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))))
+				env := suite.NewTestActivityEnvironment()
+				env.RegisterActivity(k.WaitRollout)
+				_, err := env.ExecuteActivity(k.WaitRollout, WaitRolloutInput{Ref: testRef, Workloads: []cluster.WorkloadRef{proxy}})
+				if err != nil || (warnings.Len() > 0) != tc.warns {
+					t.Errorf("%v, with the warnings %q", err, &warnings)
+				}
+			})
+		})
+	}
 }
 
 // stage is the fixture's cluster after an upgrade.
