@@ -333,7 +333,9 @@ func TestMaxZeroIsALimit(t *testing.T) {
 			3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 				update(env, t, api.SignalIncreaseSize, "c", api.ScaleRequest{Delta: 1}, func(api.ScaleResult, error) {})
 			},
-			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) { expect(t, env, map[api.MemberPhase]int{api.MemberReady: want}) },
+			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+				expect(t, env, map[api.MemberPhase]int{api.MemberReady: want})
+			},
 			5 * time.Hour: end(demoRef),
 		})
 	}

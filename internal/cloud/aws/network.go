@@ -226,7 +226,7 @@ func (n *network) defaultRouteOf(ctx context.Context, subnet cloud.Resource) (st
 	return "", fault.New(fault.NotYet, op, "no route table of %s is visible", subnet.ID)
 }
 
-// tablesWith reads the route tables that match filters, whoever owns them.
+// tablesWith reads the route tables that match filters, also foreign ones.
 func (n *network) tablesWith(ctx context.Context, op string, filters ...types.Filter) ([]types.RouteTable, error) {
 	in := &ec2.DescribeRouteTablesInput{Filters: filters}
 	return pages(ctx, n.calls, op, n.ec2.DescribeRouteTables, in, &in.NextToken, func(out *ec2.DescribeRouteTablesOutput) ([]types.RouteTable, *string) {

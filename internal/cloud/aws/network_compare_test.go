@@ -53,7 +53,9 @@ func (d *drifting) deviating() (cloud.Step, []cloud.Deviation) {
 	return cloud.Step{}, nil
 }
 
-func (d *drifting) detach() { d.must(d.hand.DetachInternetGateway(d.id("internet-gateway"), d.id("vpc"))) }
+func (d *drifting) detach() {
+	d.must(d.hand.DetachInternetGateway(d.id("internet-gateway"), d.id("vpc")))
+}
 
 // disassociate takes all subnets out of the cluster's route table.
 func (d *drifting) disassociate() {

@@ -38,7 +38,9 @@ func (r *recorder) ahead(ctx context.Context) error {
 		before := last.Asks
 		return r.rollIs(func(s api.UpgradeStatus) bool { last = s; return s.Asks != "" && s.Asks != before })(ctx)
 	}
-	cancel := func(ctx context.Context) error { return r.temporal.CancelWorkflow(ctx, cluster.LifecycleID(rolled), "") }
+	cancel := func(ctx context.Context) error {
+		return r.temporal.CancelWorkflow(ctx, cluster.LifecycleID(rolled), "")
+	}
 	anyhow := func(error) bool { return true }
 	return all(ctx,
 		func(ctx context.Context) error { return r.provision(ctx, codeOK, c) },
@@ -48,7 +50,9 @@ func (r *recorder) ahead(ctx context.Context) error {
 		r.rolling("kubernetes-ahead", to("v1.13.9", "v1.36.3", plan.ApproveNode), cancelled, asksAnew, r.tell(api.SignalApprove), asksAnew, cancel),
 		func(ctx context.Context) error { return r.restoreBefore(ctx, last) },
 		r.saving("restore-older", cluster.LifecycleID(rolled)),
-		func(ctx context.Context) error { return r.deleteWithReport(ctx, last.Cluster, c.Spec.NodeGroups[0].Name) },
+		func(ctx context.Context) error {
+			return r.deleteWithReport(ctx, last.Cluster, c.Spec.NodeGroups[0].Name)
+		},
 		r.saving("delete-early-report", cluster.LifecycleID(rolled)),
 	)
 }
