@@ -20,7 +20,8 @@ type RestoreNodesResult struct {
 }
 
 // RestoreNodes gives Node objects the labels and taints of their groups that they lack, as far as plan.IsRestored
-// allows. Safe to repeat.
+// allows, and releases those that ended workflows have left held. It needs the lock of the cluster, so that no
+// holder starts again meanwhile. Safe to repeat.
 func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreNodesResult, error) {
 	defer heartbeat(ctx, "restoring labels and taints")()
 	var out RestoreNodesResult
@@ -39,10 +40,19 @@ func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreN
 		}
 		labels, taints := plan.MissingNodeSettings(rec.Spec, group, n.Labels, n.Taints)
 		taints = slices.DeleteFunc(taints, func(t cluster.Taint) bool { return !plan.IsRestored(t) })
-		if len(labels)+len(taints) == 0 {
+		left, err := k.holdIsLeft(ctx, n, nodes)
+		if err != nil {
+			return out, err
+		}
+		if len(labels)+len(taints) == 0 && !left {
 			continue
 		}
-		err := k.node(ctx, KubeTarget{Ref: in.Ref}, func(ctx context.Context, api KubeAPI) error {
+		err = k.node(ctx, KubeTarget{Ref: in.Ref}, func(ctx context.Context, api KubeAPI) error {
+			if left {
+				if err := api.ReleaseNode(ctx, n.Name, n.Holder); err != nil {
+					return err
+				}
+			}
 			if len(labels) > 0 {
 				if err := api.SetLabels(ctx, n.Name, labels); err != nil {
 					return err

@@ -43,11 +43,13 @@ type NodesSeen struct {
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Ending are the nodes whose spot machine the cloud is about to end, sorted.
 	Ending []string `json:"ending,omitempty"`
+	// Holds are the first of the nodes that ended workflows have left held, sorted.
+	Holds []cluster.LeftHold `json:"holds,omitempty"`
 }
 
 func (s NodesSeen) same(o NodesSeen) bool {
 	return s.Silent == o.Silent && (s.Backups == nil) == (o.Backups == nil) &&
-		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd))
+		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds))
 }
 
 // WatchNodes returns the state of nodes when it differs from the known one. Until then each attempt
@@ -105,7 +107,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 	for _, n := range nodes {
 		ready[n.Name] = n.Ready
 	}
-	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending}
+	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes)}
 	for _, name := range in.Nodes {
 		if !ready[in.Prefix+name] {
 			out.Down = append(out.Down, name)

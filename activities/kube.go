@@ -23,6 +23,8 @@ type Kube struct {
 	Configs  MachineConfigs
 	// Clouds have the roles of machines, which need policies for some addons. It may be nil in tests of other activities.
 	Clouds Clouds
+	// Runs says whether the holders of nodes still run. Without it no hold counts as left.
+	Runs   Runs
 	Timing Timing
 
 	mu   sync.Mutex

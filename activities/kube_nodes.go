@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -14,11 +15,27 @@ type HoldNodeInput struct {
 }
 
 // HoldNode protects a node from the autoscaler during maintenance, cordons it if asked to, and records
-// its previous settings. Safe to repeat. Errors: NotFound; Conflict when another workflow holds it.
+// its previous settings. It ends the hold of a workflow that does not run any more. Safe to repeat. Errors: NotFound; Conflict
+// when another workflow holds it.
 func (k *Kube) HoldNode(ctx context.Context, in HoldNodeInput) error {
 	defer heartbeat(ctx, "holding the node")()
 	return k.onNode(ctx, in.NodeWorkInput, func(ctx context.Context, api KubeAPI) error {
-		return api.HoldNode(ctx, in.Target.Node.Name, in.Holder, in.Cordon)
+		name := in.Target.Node.Name
+		conflict := api.HoldNode(ctx, name, in.Holder, in.Cordon)
+		if !fault.Is(conflict, fault.Conflict) || k.Runs == nil {
+			return conflict
+		}
+		n, err := api.GetNode(ctx, name)
+		if err != nil {
+			return err
+		}
+		if left, err := k.holdIsLeft(ctx, n, nil); !left {
+			return cmp.Or(err, conflict)
+		}
+		if err := api.ReleaseNode(ctx, name, n.Holder); err != nil {
+			return err
+		}
+		return api.HoldNode(ctx, name, in.Holder, in.Cordon)
 	})
 }
 

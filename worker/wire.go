@@ -57,7 +57,9 @@ func newActivities(
 	files := etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}
 	factory := factoryAdapter{talos.Factory{URL: c.FactoryURL}}
 	machines, configs := adapter.Machines{}, adapter.Configs{}
-	kube := &activities.Kube{Store: kept, Kube: kubeAdapter{}, Secrets: resolver, Machines: machines, Configs: configs, Clouds: accounts, Timing: c.Timing}
+	kube := &activities.Kube{
+		Store: kept, Kube: kubeAdapter{}, Secrets: resolver, Machines: machines, Configs: configs, Clouds: accounts, Runs: runs{temporal}, Timing: c.Timing,
+	}
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &activities.Backups{
 		Store: kept, Stores: stores, Files: files, Machines: machines, Settings: c.Backups, Schedules: backups{schedules{temporal, c.TaskQueue}}, Now: time.Now,

@@ -23,6 +23,9 @@ import (
 // fakeWorld is a cloud, a store and a cluster in memory, which is enough to run complete workflows with
 // time skipping. It tests their decisions; devcloud tests the protocols.
 type fakeWorld struct {
+	// leftHolds are what a watch of nodes sees.
+	leftHolds []cluster.LeftHold
+
 	mu        sync.Mutex
 	record    cluster.Record
 	rev       int64
@@ -110,6 +113,7 @@ func (w *fakeWorld) watchNodes(in activities.WatchNodesInput) activities.NodesSe
 			out.Down = append(out.Down, name)
 		}
 	}
+	out.Holds = w.leftHolds
 	return out
 }
 

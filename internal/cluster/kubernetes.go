@@ -21,6 +21,17 @@ type KubeNode struct {
 	BootID string            `json:"-"`
 	Labels map[string]string `json:"-"`
 	Taints []Taint           `json:"-"`
+	// Holder is who keeps the node from the autoscaler for some work; empty if it is not held. Deleting says that Ichor has cordoned it for good.
+	Holder   string `json:"-"`
+	Deleting bool   `json:"-"`
+}
+
+// LeftHold is a node that a workflow has not released before its end.
+type LeftHold struct {
+	Node string `json:"node"`
+	// Holder is that of the KubeNode. It is empty for a node that was cordoned to be deleted.
+	Holder   string `json:"holder,omitempty"`
+	Cordoned bool   `json:"cordoned,omitempty"`
 }
 
 // NodeID identifies the Node object of a machine: a later machine may have the same name. Empty fields

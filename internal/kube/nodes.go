@@ -48,6 +48,10 @@ func nodeOf(n *corev1.Node) cluster.KubeNode {
 		Reason:   "the kubelet has reported nothing yet",
 		Capacity: resourcesOf(n.Status.Capacity), Allocatable: resourcesOf(n.Status.Allocatable), Labels: n.Labels,
 	}
+	out.Deleting = isBeingDeleted(n)
+	if held, err := heldBy("read node "+n.Name, n); err == nil && held != nil {
+		out.Holder = held.Holder
+	}
 	for _, taint := range n.Spec.Taints {
 		out.Taints = append(out.Taints, taintOf(taint))
 		out.Uninitialized = out.Uninitialized || taint.Key == uninitializedTaint

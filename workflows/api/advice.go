@@ -66,3 +66,12 @@ func GrowthAdvice(s GroupStatus) string {
 	}
 	return do
 }
+
+// NoControlPlane is the problem of a cluster whose group of control planes has no machine, or only failed ones.
+const NoControlPlane = "the cluster has no control plane: their machines are gone or have failed"
+
+// NoControlPlaneAdvice is the remedy for NoControlPlane. RecoverCluster refuses while node groups run.
+func NoControlPlaneAdvice(clusterName string) string {
+	return fmt.Sprintf("make new ones from a backup: ichor restore %[1]s --snapshot latest; "+
+		"if the network is gone, too, terminate the node groups and run: ichor recover %[1]s", clusterName)
+}

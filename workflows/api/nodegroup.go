@@ -190,6 +190,9 @@ type GroupStatus struct {
 	Silent time.Time `json:"silent,omitzero"`
 	// Etcd are the problems of etcd; only in the group of the control planes.
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
+	// Holds are the first of the nodes that ended workflows have left held, as they were at the time HoldsSeen and at each read since.
+	Holds     []cluster.LeftHold `json:"holds,omitempty"`
+	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`
 }
 
 // LacksMachines reports whether the group has fewer machines than it should. One whose node is not ready any more is not missing.

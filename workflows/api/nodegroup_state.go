@@ -119,6 +119,9 @@ type GroupState struct {
 	// Silent is GroupStatus.Silent, and Etcd GroupStatus.Etcd.
 	Silent time.Time             `json:"silent,omitzero"`
 	Etcd   []cluster.EtcdProblem `json:"etcd,omitempty"`
+	// Holds and HoldsSeen are those of GroupStatus.
+	Holds     []cluster.LeftHold `json:"holds,omitempty"`
+	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`
 	// Backups says that the cluster is not backed up any more; only the control planes' group knows it.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Notices are the ids of the notices that people got, or will get. ToldOfBackups says that one about Backups is among them.

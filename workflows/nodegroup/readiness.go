@@ -96,7 +96,7 @@ func (w *readiness) readyNodesChanged(nodes []string) bool {
 // a run is derived from the members.
 func (w *readiness) lastNodeStatus(nodes []string) activities.NodesSeen {
 	if w.nodeStatus == nil {
-		w.nodeStatus = &activities.NodesSeen{Silent: !w.state.Silent.IsZero(), Etcd: w.state.Etcd, Backups: w.state.Backups}
+		w.nodeStatus = &activities.NodesSeen{Silent: !w.state.Silent.IsZero(), Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds}
 		for _, m := range w.state.Members {
 			if !m.NotReady.IsZero() {
 				w.nodeStatus.Down = append(w.nodeStatus.Down, strings.TrimPrefix(m.Name, w.nodeNamePrefix()))
@@ -126,6 +126,10 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in activities.WatchNo
 	}
 	if out.Silent {
 		return // unknown which nodes are ready
+	}
+	w.state.Holds, w.state.HoldsSeen = out.Holds, time.Time{}
+	if len(out.Holds) > 0 {
+		w.state.HoldsSeen = now
 	}
 	for _, m := range w.state.Members {
 		name := strings.TrimPrefix(m.Name, w.nodeNamePrefix())

@@ -13,7 +13,8 @@ func (g *group) status() api.GroupStatus {
 		GroupFacts: g.currentFacts(), Target: g.targetSize(), Generation: g.state.Generation, Gone: g.state.Gone,
 		Failure: g.state.Failure, Blocked: g.Blocked, Paused: g.state.Paused, Backoff: g.state.Backoff, Unknown: g.state.Unknown,
 		Requests: g.state.Requests[max(0, len(g.state.Requests)-maxShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
-		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Adopting: g.adopting,
+		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
+		Adopting: g.adopting,
 	}
 	for _, m := range g.state.Members {
 		s.Members = append(s.Members, m.GroupMember)

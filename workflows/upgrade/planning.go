@@ -57,6 +57,9 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 	if err := p.AskGroups(ctx, p.reportingGroups()); err != nil {
 		return err
 	}
+	if p.hasNoControlPlane(ctx) {
+		return runbook.Fail(fault.Unsafe, "%s; %s", api.NoControlPlane, api.NoControlPlaneAdvice(p.Ref().Name))
+	}
 	var err error
 	if p.finalStage, err = p.stages.resolveStage(ctx, plan.Stage{Kind: plan.StageConfig, To: activities.VersionsOf(p.resolved.Pinned)}); err != nil {
 		return err
@@ -85,6 +88,20 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 	}
 	p.SetDetail(ctx, stepObserve, "%s", count(len(p.observed), "node"))
 	return nil
+}
+
+// changeNoControlPlane is the version marker of upgrades that refuse a cluster without a control plane.
+const changeNoControlPlane = "no-control-plane"
+
+// hasNoControlPlane reports whether all control planes have failed, or their group has none. A group that does not know its machines
+// yet reports only with a failure, or while it is blocked.
+func (p *planner) hasNoControlPlane(ctx workflow.Context) bool {
+	v := p.Groups[cluster.ControlPlaneGroup]
+	if v == nil || !v.Full || len(v.Members) == 0 && (v.Failure != nil || v.Blocked != "") ||
+		slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return m.Phase != api.MemberFailed }) {
+		return false
+	}
+	return workflow.GetVersion(ctx, changeNoControlPlane, workflow.DefaultVersion, 1) >= 1
 }
 
 // unreachableNodes names the nodes that did not answer.
