@@ -77,7 +77,7 @@ spec has changed since ichor plan -o json wrote that file.`,
 			return err
 		}
 		defer t.Close()
-		if err := checkUnlocked(ctx, t, in.Cluster); err != nil {
+		if err := a.checkUnlocked(ctx, t, in.Cluster); err != nil {
 			return err
 		}
 		if err := a.agree(ctx, t, l, reviewed, u.yes, &in); err != nil {

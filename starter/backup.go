@@ -65,7 +65,7 @@ func (a *app) backUp(ctx context.Context, name string) error {
 		}
 		return api.Progress{}, nil
 	}
-	err = watchRun(ctx, working, run, &out, &quietView{out: a.err}, a.explainNoAnswer(t))
+	err = watchRun(ctx, working, run, &out, &quietView{out: a.err}, watched{a, t, run.GetID()})
 	switch {
 	case err != nil && ctx.Err() != nil:
 		fmt.Fprintf(a.err, "\nStopped waiting; the backup is still being stored.\n")

@@ -74,28 +74,16 @@ func (a *app) deletion(ctx context.Context, t client.Client, name string, meant 
 		return nil, false, err
 	}
 	if held != nil && held.Running {
-		run := t.GetWorkflow(ctx, cluster.LifecycleID(name), held.RunID)
-		if held.Type == api.TypeDeleteCluster {
+		if held.Type == api.TypeDeleteCluster && !a.strandedRun(ctx, t, cluster.LifecycleID(name)).mistaken() {
 			fmt.Fprintf(a.err, "The cluster is already being deleted (run %s).\n", held.RunID)
-			return run, false, nil
+			return t.GetWorkflow(ctx, cluster.LifecycleID(name), held.RunID), false, nil
 		}
 		if err := a.stillMeant(ctx, name, meant); err != nil {
 			return nil, false, err
 		}
-		fmt.Fprintf(a.err, "Canceling %s (run %s) and waiting until it has stopped.\n", held.Type, held.RunID)
-		if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), held.RunID); err != nil && !ended(err) {
-			return nil, false, temporalFault("cancel "+held.Type, err)
-		}
-		var discarded any
-		err := a.follow(ctx, t, name, held.Type, run, &discarded)
-		var failed *runError
-		switch {
-		case errors.As(err, &failed):
-			fmt.Fprintf(a.err, "%s has ended: %v\n", held.Type, failed)
-		case err != nil:
+		if undone, err = a.stopForDeletion(ctx, t, name, held); err != nil {
 			return nil, false, err
 		}
-		undone = held.runsAs() == api.TypeProvisionCluster
 		if !isLive(meant) { // the operation may have written a record since
 			meant = storeAccess{a}.meant(ctx, name)
 		}
@@ -103,6 +91,28 @@ func (a *app) deletion(ctx context.Context, t client.Client, name string, meant 
 	run, err = a.start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))}, api.DeleteInput{Name: name, UID: meant.Ref.UID})
 	return run, undone, err
+}
+
+// stopForDeletion cancels the operation with the lock and waits for its end. It reports whether that was a creation that had begun.
+func (a *app) stopForDeletion(ctx context.Context, t client.Client, name string, held *lifecycle) (undone bool, err error) {
+	fmt.Fprintf(a.err, "Canceling %s (run %s) and waiting until it has stopped.\n", held.Type, held.RunID)
+	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), held.RunID); err != nil && !ended(err) {
+		return false, temporalFault("cancel "+held.Type, err)
+	}
+	switch text, err := a.endUnbegun(ctx, t, name, held.RunID); {
+	case err != nil:
+		return false, err
+	case text != "":
+		fmt.Fprintln(a.err, text+".")
+		return false, nil
+	}
+	var discarded any
+	err = a.follow(ctx, t, name, held.Type, t.GetWorkflow(ctx, cluster.LifecycleID(name), held.RunID), &discarded)
+	if failed, ok := errors.AsType[*runError](err); ok {
+		fmt.Fprintf(a.err, "%s has ended: %v\n", held.Type, failed)
+		err = nil
+	}
+	return held.runsAs() == api.TypeProvisionCluster, err
 }
 
 func isLive(rec cluster.Record) bool { return rec.Ref.UID != "" && rec.Phase != cluster.PhaseDeleted }

@@ -124,6 +124,10 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 	}
 	defer t.Close()
 	e.temporal(ctx, t)
+	for _, s := range e.app.misplacedRuns(ctx, t, []string{"cluster/", "image/", cluster.GitSourceID("")}) {
+		p := s.problem()
+		e.problem("task queue", p.What, p.Do)
+	}
 	if !e.worker(ctx, t, st) {
 		e.unknown("cloud credentials", "not checked: no worker answered")
 		e.unknown("clocks", "not checked: no worker answered")

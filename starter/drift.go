@@ -50,6 +50,9 @@ func (a upgradeCommands) drift(ctx context.Context, name string) error {
 		return err
 	}
 	defer t.Close()
+	if err := a.refuseMistaken(ctx, t, name); err != nil {
+		return err
+	}
 	var d drift
 	has, err := a.workerHas(ctx, t, api.TypeCheckDrift)
 	if err != nil {

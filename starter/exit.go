@@ -67,16 +67,15 @@ func runFailure(err error) error {
 		}
 		return e
 	}
-	var terminated *temporal.TerminatedError
-	if errors.As(err, &terminated) {
-		return &runError{Message: "the run was terminated, so nothing was rolled back; `ichor delete` removes its resources"}
+	if temporal.IsTerminatedError(err) {
+		return &runError{Message: "the run was terminated, so nothing was rolled back"}
 	}
 	var app *temporal.ApplicationError
 	if errors.As(err, &app) {
 		return &runError{Kind: fault.Kind(app.Type()), Message: app.Message()}
 	}
 	if temporal.IsTimeoutError(err) {
-		return &runError{Message: "the run timed out, so nothing was rolled back; `ichor delete` removes its resources"}
+		return &runError{Message: "the run timed out, so nothing was rolled back"}
 	}
 	return err
 }

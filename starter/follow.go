@@ -3,6 +3,8 @@ package starter
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -34,7 +36,7 @@ type view interface {
 // continues, and the error only says that watching has stopped.
 func (a *app) follow(ctx context.Context, c client.Client, name, kind string, run client.WorkflowRun, result any) error {
 	v := a.newView(name, kind)
-	err := watchRun(ctx, question(c, name, kind, run.GetRunID()), run, result, v, a.explainNoAnswer(c))
+	err := watchRun(ctx, question(c, name, kind, run.GetRunID()), run, result, v, watched{a, c, run.GetID()})
 	v.end()
 	if err != nil && ctx.Err() != nil {
 		end := "ichor cancel " + name
@@ -49,7 +51,7 @@ func (a *app) follow(ctx context.Context, c client.Client, name, kind string, ru
 
 // followQuietly waits for a run that only plans. It shows nothing but why the run is blocked.
 func (a upgradeCommands) followQuietly(ctx context.Context, c client.Client, name string, run client.WorkflowRun, result any) error {
-	err := watchRun(ctx, question(c, name, api.TypeRollingUpgrade, run.GetRunID()), run, result, &quietView{out: a.err}, a.explainNoAnswer(c))
+	err := watchRun(ctx, question(c, name, api.TypeRollingUpgrade, run.GetRunID()), run, result, &quietView{out: a.err}, watched{a.app, c, run.GetID()})
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(a.err, "\nStopped waiting; the run continues, and changes nothing.\n  watch it:  ichor watch %s\n", name)
 		return interrupted{}
@@ -75,17 +77,19 @@ func question(c client.Client, name, kind, runID string) func(context.Context) (
 
 // watchRun shows a run until it ends, and reads its result.
 func watchRun(
-	ctx context.Context, progress func(context.Context) (api.Progress, error), run client.WorkflowRun, result any, v view, why noAnswerFunc,
+	ctx context.Context, progress func(context.Context) (api.Progress, error), run client.WorkflowRun, result any, v view, w watched,
 ) error {
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- run.Get(ctx, result) }()
+	go func() { done <- run.Get(waiting, result) }()
 	return runFailure(watch(ctx, func(ctx context.Context) answer {
 		p, err := progress(ctx)
 		if err != nil {
 			return answer{err: err}
 		}
 		return answer{progress: &p}
-	}, done, v, why))
+	}, done, v, w))
 }
 
 // answer is the progress of a run or a node group, or the error of the query for it.
@@ -97,7 +101,7 @@ type answer struct {
 }
 
 // watch asks for the progress and shows it, until done has the outcome or an answer is the last one.
-func watch(ctx context.Context, ask func(context.Context) answer, done <-chan error, v view, why noAnswerFunc) error {
+func watch(ctx context.Context, ask func(context.Context) answer, done <-chan error, v view, w watched) error {
 	polling, stop := context.WithCancel(ctx)
 	defer stop()
 	answers := make(chan answer)
@@ -105,8 +109,21 @@ func watch(ctx context.Context, ask func(context.Context) answer, done <-chan er
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	answered, warned := time.Now(), false
+	check := time.NewTimer(0)
+	defer check.Stop()
+	var told []string
 	for {
 		select {
+		case <-check.C:
+			now, err := w.obstacles(ctx)
+			if err != nil {
+				return err
+			}
+			if !slices.Equal(now, told) && len(now) > 0 {
+				v.notice(strings.Join(now, "; "))
+			}
+			told = now
+			check.Reset(noAnswerAfter)
 		case <-ctx.Done():
 			return ctx.Err()
 		case err := <-done:
@@ -125,7 +142,7 @@ func watch(ctx context.Context, ask func(context.Context) answer, done <-chan er
 			}
 			if ans.err != nil && time.Since(answered) > noAnswerAfter && !warned {
 				warned = true
-				v.notice(why(ctx, ans.err))
+				v.notice(w.silence(ctx, ans.err))
 			}
 		case <-tick.C:
 			v.tick()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -53,6 +54,7 @@ shows the last saved state of the groups, marked as not current.`,
 			if err != nil {
 				return err
 			}
+			names = groupCommands{a}.withMisplaced(ctx, t, only, names)
 			views := groupCommands{a}.queryGroups(ctx, t, names)
 			if a.cfg.Output == outputJSON {
 				return a.printJSON(views)
@@ -119,6 +121,20 @@ func runningGroups(ctx context.Context, t client.Client, only string) ([]groupNa
 	return out, nil
 }
 
+// withMisplaced adds the groups that wait on another task queue. One that has not begun lacks the attributes by which groups are listed.
+func (a groupCommands) withMisplaced(ctx context.Context, t client.Client, only string, names []groupName) []groupName {
+	prefix := "cluster/"
+	if only != "" {
+		prefix = cluster.GroupID(only, "")
+	}
+	for _, s := range a.misplacedRuns(ctx, t, []string{prefix}) {
+		if g := (groupName{clusterOfID(s.id), path.Base(s.id)}); g.workflowID() == s.id && !slices.Contains(names, g) {
+			names = append(names, g)
+		}
+	}
+	return names
+}
+
 // queriesAtOnce limits concurrent queries. Each takes about 2 ms of a worker.
 const queriesAtOnce = 16
 
@@ -153,6 +169,14 @@ func (a groupCommands) queryGroups(ctx context.Context, t client.Client, names [
 // queryGroup queries a group, and reads its memo if it does not answer.
 func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupName) (groupView, error) {
 	v := groupView{Name: g.String()}
+	if s := a.strandedRun(ctx, t, g.workflowID()); s.misplaced() {
+		saved, err := a.groupFromMemo(ctx, t, g)
+		if err != nil {
+			return v, s.err(fault.Unavailable, "ask group "+g.String())
+		}
+		saved.Stale = s.problem().String()
+		return saved, nil
+	}
 	s, err := groupOf(ctx, t, g.workflowID())
 	if err == nil {
 		v.GroupStatus, v.Counts = s, countMembers(s)
@@ -168,7 +192,7 @@ func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupN
 	if merr != nil {
 		return v, temporalFault("ask group "+g.String(), err)
 	}
-	v.Stale = "the group does not answer: " + a.noAnswerReason(ctx, t, err)
+	v.Stale = "the group does not answer: " + a.noAnswerReason(ctx, t, g.workflowID(), err)
 	return v, nil
 }
 

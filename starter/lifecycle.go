@@ -28,10 +28,14 @@ type lifecycle struct {
 	Running bool      `json:"running"`
 	// Failure is why it ended without success.
 	Failure string `json:"failure,omitempty"`
+	// ChangedNothing says that it has ended before it began, or was refused since it comes from a reset.
+	ChangedNothing bool `json:"changedNothing,omitempty"`
 	// Origin is where the spec of a run of ApplyCluster comes from.
 	Origin *api.SpecOrigin `json:"origin,omitempty"`
 	// phase is the cluster's, as the run has it in its search attributes; empty if that is not known.
 	phase cluster.Phase
+	// queue is its task queue.
+	queue string
 	// children are the workflows that it has started and that still run.
 	children []*workflowpb.PendingChildExecutionInfo
 }
@@ -44,7 +48,7 @@ func lifecycleOf(info *workflowpb.WorkflowExecutionInfo) lifecycle {
 	l := lifecycle{
 		Type: info.GetType().GetName(), RunID: info.GetExecution().GetRunId(),
 		Status:  strings.ToLower(info.GetStatus().String()),
-		Started: info.GetStartTime().AsTime(), Running: api.Running(info.GetStatus()),
+		Started: info.GetStartTime().AsTime(), Running: api.Running(info.GetStatus()), queue: info.GetTaskQueue(),
 	}
 	if p := info.GetSearchAttributes().GetIndexedFields()[api.AttrPhase.GetName()]; p != nil {
 		_ = converter.GetDefaultDataConverter().FromPayload(p, &l.phase) // another tool may have set a value of another type
@@ -52,8 +56,15 @@ func lifecycleOf(info *workflowpb.WorkflowExecutionInfo) lifecycle {
 	return l
 }
 
-// canceled is the status of a run that a person ended.
-const canceled = "canceled"
+// Statuses of runs that have ended.
+const (
+	completed  = "completed"
+	canceled   = "canceled"
+	terminated = "terminated"
+)
+
+// failed reports whether the run has ended without success, and may have changed something.
+func (l lifecycle) failed() bool { return l.Failure != "" && !l.ChangedNothing }
 
 // describe returns the latest lifecycle run of a cluster. It is nil if there was none, or if its retention is
 // over.
@@ -71,19 +82,22 @@ func describe(ctx context.Context, c client.Client, name string) (*lifecycle, er
 	return &l, nil
 }
 
-// outcome returns why a run has failed, or nothing if it succeeded. It needs no worker.
-func outcome(ctx context.Context, c client.Client, name, runID string) (string, error) {
+// readEnd adds why a run has failed, unless it succeeded. It needs no worker.
+func (l *lifecycle) readEnd(ctx context.Context, c client.Client, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	err := runFailure(c.GetWorkflow(ctx, cluster.LifecycleID(name), runID).Get(ctx, nil))
-	var ended *runError
-	switch {
-	case err == nil:
-		return "", nil
-	case errors.As(err, &ended):
-		return ended.Error(), nil
+	id := cluster.LifecycleID(name)
+	err := runFailure(c.GetWorkflow(ctx, id, l.RunID).Get(ctx, nil))
+	failure, failed := errors.AsType[*runError](err)
+	if !failed {
+		return temporalFault("ask how the last run ended", err)
 	}
-	return "", temporalFault("ask how the last run ended", err)
+	began := beginningOf(ctx, c, id, l.RunID)
+	l.Failure, l.ChangedNothing = failure.Error(), began.never || began.reset && failure.Kind == fault.Conflict
+	if began.never {
+		l.Failure = "no worker began it on task queue " + l.queue
+	}
+	return nil
 }
 
 // dialRun connects to Temporal and describes the latest lifecycle run of a cluster.
@@ -105,6 +119,9 @@ func (a *app) dialRun(ctx context.Context, name string) (client.Client, *lifecyc
 func (a *app) start(ctx context.Context, c client.Client, name, kind, summary, details string, attributes []temporal.SearchAttributeUpdate,
 	in any,
 ) (client.WorkflowRun, error) {
+	if err := a.refuseMistaken(ctx, c, name); err != nil {
+		return nil, err
+	}
 	attributes = append(attributes, api.AttrCluster.ValueSet(name), api.AttrKind.ValueSet("lifecycle"))
 	run, err := c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: cluster.LifecycleID(name), TaskQueue: a.cfg.TaskQueue,
@@ -120,13 +137,16 @@ func (a *app) start(ctx context.Context, c client.Client, name, kind, summary, d
 	case err == nil:
 		return run, nil
 	case errors.As(err, &started):
-		return nil, locked(ctx, c, name, started.RunId)
+		return nil, a.locked(ctx, c, name, started.RunId)
 	}
 	return nil, temporalFault("start "+kind, err)
 }
 
 // locked returns the error for a held lock. It names the run that holds it, if that is known.
-func locked(ctx context.Context, c client.Client, name, runID string) error {
+func (a *app) locked(ctx context.Context, c client.Client, name, runID string) error {
+	if s := a.strandedRun(ctx, c, cluster.LifecycleID(name)); s != nil {
+		return fault.New(fault.Conflict, "lock cluster "+name, "run %s holds the lock: %s", s.runID, printable(s.problem().String()))
+	}
 	who := "another run"
 	if l, err := describe(ctx, c, name); err == nil && l != nil && l.RunID == runID {
 		who = fmt.Sprintf("%s, running since %s,", l.Type, l.Started.Local().Format(time.DateTime))

@@ -22,6 +22,9 @@ const planTimeout = 30 * time.Minute
 // error.
 func (a upgradeCommands) planCluster(ctx context.Context, t client.Client, in api.UpgradeInput) (api.UpgradeResult, error) {
 	var r api.UpgradeResult
+	if err := a.refuseMistaken(ctx, t, in.Cluster); err != nil {
+		return r, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
 	defer cancel()
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
@@ -35,7 +38,7 @@ func (a upgradeCommands) planCluster(ctx context.Context, t client.Client, in ap
 	ask := func(ctx context.Context) (api.Progress, error) {
 		return answerOf[api.Progress](ctx, t, run.GetID(), run.GetRunID(), api.QueryProgress)
 	}
-	err = watchRun(ctx, ask, run, &r, &quietView{out: a.err}, a.explainNoAnswer(t))
+	err = watchRun(ctx, ask, run, &r, &quietView{out: a.err}, watched{a.app, t, run.GetID()})
 	if err != nil && ctx.Err() != nil {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
 		defer cancel()

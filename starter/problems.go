@@ -3,6 +3,7 @@ package starter
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,21 +39,17 @@ func printProblems(out io.Writer, all []problem) {
 	}
 }
 
-// problems returns the problems of a cluster: first missing workers, then the last run, then the groups.
+// problems returns the problems of a cluster: first missing workers, then the last run and what is left, then the groups.
 func (s state) problems(now time.Time) []problem {
 	name := s.Cluster.Name
 	var out []problem
 	if s.Workers != "" {
 		out = append(out, problem{What: s.Workers})
 	}
-	switch l, p := s.Lifecycle, s.Progress; {
-	case l != nil && l.Failure != "":
-		out = append(out, s.failedRun())
-	case l != nil && l.Running && p != nil && p.Failure != nil:
-		out = append(out, problem{What: fmt.Sprintf("%s has failed and is ending: %s (%s)", l.Type, p.Failure.Message, p.Failure.Kind)})
-	case l == nil && s.Failure != "": // Temporal has forgotten the run, or cannot be asked
-		out = append(out, lifecycle{Type: api.TypeProvisionCluster, Failure: s.Failure}.problem(name))
+	for _, m := range s.misplaced {
+		out = append(out, m.problem())
 	}
+	out = append(out, s.lastRun()...)
 	switch {
 	case s.Upgrade != nil:
 		if s.Upgrade.Blocked != "" {
@@ -68,8 +65,11 @@ func (s state) problems(now time.Time) []problem {
 	case s.Progress != nil && s.Progress.Blocked != "":
 		out = append(out, problem{"Blocked: " + s.Progress.Blocked, "resume it with: ichor resume " + name})
 	}
-	out = append(append(out, s.lostGroups()...), s.backupProblem(now)...)
+	out = slices.Concat(out, s.lostGroups(), s.leftWork(), s.backupProblem(now))
 	silent := false // for all groups alike
+	if s.lacksControlPlanes() {
+		return out // no group can work
+	}
 	for _, g := range s.Groups {
 		if !g.Silent.IsZero() && !silent {
 			silent = true
@@ -84,11 +84,27 @@ func (s state) problems(now time.Time) []problem {
 	return out
 }
 
+// lastRun tells of the failure of the last run.
+func (s state) lastRun() []problem {
+	switch l, p := s.Lifecycle, s.Progress; {
+	case l != nil && l.failed():
+		return []problem{s.failedRun()}
+	case l != nil && l.Running && p != nil && p.Failure != nil:
+		return []problem{{What: fmt.Sprintf("%s has failed and is ending: %s (%s)", l.Type, p.Failure.Message, p.Failure.Kind)}}
+	case l == nil && s.Failure != "" && s.record.Recovery == nil: // Temporal has forgotten the run, or cannot be asked
+		return []problem{lifecycle{Type: api.TypeProvisionCluster, Failure: s.Failure}.problem(s.Cluster.Name)}
+	}
+	return nil
+}
+
 // failedRun is the problem of a last run that has failed. A deletion that has not begun may have meant another cluster.
 func (s state) failedRun() problem {
 	p := s.Lifecycle.problem(s.Cluster.Name)
 	if s.Lifecycle.Type == api.TypeDeleteCluster && s.Phase != cluster.PhaseDeleting && s.Phase != cluster.PhaseDeleted {
 		p.Do = "the cluster is unchanged; only if it is to be deleted, run: ichor delete " + s.Cluster.Name
+	}
+	if s.Lifecycle.Type == api.TypeRotateSecrets && s.Lifecycle.Status == terminated { // no error names a command
+		p.Do = "run the same command again"
 	}
 	return p
 }
@@ -112,7 +128,7 @@ func apiUnreadable(s api.GroupStatus) string {
 // problem is a run that has ended without success.
 func (l lifecycle) problem(name string) problem {
 	verdict := " has failed: "
-	if l.Status == canceled {
+	if l.Status == canceled || l.Status == terminated {
 		verdict = " has ended: "
 	}
 	return problem{l.Type + verdict + l.Failure, api.FailureAdvice(l.Type, name)}

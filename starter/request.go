@@ -127,6 +127,12 @@ type updateRequest struct {
 // sendUpdate sends an update until it is answered. Every attempt has the same id, so that the request
 // counts once: an attempt without an answer may have been applied.
 func (a *app) sendUpdate(ctx context.Context, t client.Client, u updateRequest, wait time.Duration) error {
+	switch s := a.strandedOn(ctx, t, u.workflowID, false); {
+	case s.mistaken():
+		return s.err(fault.Unavailable, u.op+" "+u.receiver)
+	case s.misplaced():
+		fmt.Fprintln(a.err, printable(s.problem().String()))
+	}
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
@@ -152,7 +158,7 @@ func (a *app) sendUpdate(ctx context.Context, t client.Client, u updateRequest, 
 			fmt.Fprintf(a.err, "\nStopped waiting for an answer. Request %s may still be applied;\n%s\n", u.id, u.afterInterrupt)
 			return interrupted{}
 		}
-		return unanswered{receiver: u.receiver, requestID: u.id, waited: wait, why: a.noAnswerReason(context.WithoutCancel(ctx), t, err)}
+		return unanswered{receiver: u.receiver, requestID: u.id, waited: wait, why: a.noAnswerReason(context.WithoutCancel(ctx), t, u.workflowID, err)}
 	}
 }
 
@@ -207,12 +213,4 @@ func isRetryable(err error) bool {
 func isRunning(ctx context.Context, t client.Client, g groupName) bool {
 	d, err := t.DescribeWorkflow(ctx, g.workflowID(), "")
 	return err != nil && !ended(err) || err == nil && api.Running(d.Status)
-}
-
-// noAnswerReason returns why there is no answer, as far as that is known.
-func (a *app) noAnswerReason(ctx context.Context, t client.Client, err error) string {
-	if why := noWorkers(ctx, t, a.cfg.TaskQueue); why != "" {
-		return why
-	}
-	return fmt.Sprintf("a worker runs on task queue %s, but there was no answer (%s)", a.cfg.TaskQueue, temporalMessage(err))
 }

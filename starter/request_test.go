@@ -47,6 +47,10 @@ func (f *flaky) DescribeWorkflow(context.Context, string, string) (*client.Workf
 	return d, nil
 }
 
+func (*flaky) DescribeWorkflowExecution(context.Context, string, string) (*workflowservice.DescribeWorkflowExecutionResponse, error) {
+	return nil, serviceerror.NewUnavailable("gone")
+}
+
 func TestEveryAttemptHasTheSameID(t *testing.T) {
 	for _, err := range []error{
 		serviceerror.NewWorkflowNotReady("Unable to perform workflow execution update due to unexpected workflow task failure."),
@@ -89,6 +93,10 @@ func (m mute) UpdateWorkflow(ctx context.Context, _ client.UpdateWorkflowOptions
 }
 
 func (mute) DescribeTaskQueue(context.Context, string, enumspb.TaskQueueType) (*workflowservice.DescribeTaskQueueResponse, error) {
+	return nil, serviceerror.NewUnavailable("gone")
+}
+
+func (mute) DescribeWorkflowExecution(context.Context, string, string) (*workflowservice.DescribeWorkflowExecutionResponse, error) {
 	return nil, serviceerror.NewUnavailable("gone")
 }
 

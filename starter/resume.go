@@ -65,6 +65,9 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 		return err
 	}
 	defer t.Close()
+	if err := a.tellMisplaced(ctx, t, name, rec); err != nil {
+		return err
+	}
 	upgrading := l != nil && l.Running && l.runsAs() == api.TypeRollingUpgrade
 	if given != "" && !upgrading {
 		return usageError{fmt.Errorf("--%s goes with CLUSTER/GROUP or a running upgrade only", given)}
@@ -96,6 +99,17 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 	}
 	for _, g := range paused {
 		fmt.Fprintf(a.out, "%s stays paused; resume it with: ichor resume %s\n", g, g)
+	}
+	return nil
+}
+
+// tellMisplaced names the runs that no signal makes continue. It fails if the operation of the cluster is a mistaken run.
+func (a *app) tellMisplaced(ctx context.Context, t client.Client, name string, rec cluster.Record) error {
+	for _, s := range a.misplacedRuns(ctx, t, idsOf(name), append([]string{cluster.LifecycleID(name)}, rec.GroupWorkflows...)...) {
+		if s.mistaken() && s.id == cluster.LifecycleID(name) {
+			return s.err(fault.Unavailable, "resume cluster "+name)
+		}
+		fmt.Fprintln(a.err, printable(s.problem().String()))
 	}
 	return nil
 }

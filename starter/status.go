@@ -3,11 +3,8 @@ package starter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"path"
-	"sync"
 	"text/tabwriter"
 	"time"
 
@@ -62,6 +59,13 @@ type state struct {
 
 	// lost are the node groups of the record that Temporal does not have.
 	lost []string
+	// record is the cluster's. unlocked says that Temporal has answered, and no operation runs.
+	record   cluster.Record
+	unlocked bool
+	// listed says that the group of the control planes has the cloud's list of its machines; only set while it has no member.
+	listed bool
+	// misplaced are the cluster's runs that wait on a task queue without a worker for them.
+	misplaced []*stranded
 }
 
 func newStatus(a *app) *cobra.Command {
@@ -109,13 +113,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 	if missing != nil && !fault.Is(missing, fault.NotFound) {
 		return state{}, missing
 	}
-	s := state{
-		Cluster: rec.Ref, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion, Contract: rec.Pinned.Contract,
-		Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint, SpecDigest: rec.SpecDigest,
-		Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
-		Ahead: rec.Ahead, AheadSince: rec.AheadSince,
-	}
-	s.Cluster.Name = name
+	s := stateOf(name, rec)
 	s.readBackups(ctx, a, st, rec)
 	t, err := a.dial(ctx)
 	if err != nil {
@@ -127,97 +125,34 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 		return s, nil
 	}
 	defer t.Close()
-	entities := rec.GroupWorkflows
-	if rec.Phase == cluster.PhaseDeleted {
-		entities = nil // they have ended
+	s.query(ctx, a, t, st, a.foreignRuns(ctx, t, idsOf(name)))
+	if s.Workers == "" {
+		s.addRefused(ctx, t)
 	}
-	s.query(ctx, a, t, entities)
+	if l := s.Lifecycle; l != nil {
+		if l.Type == api.TypeApplyCluster {
+			l.Origin = a.originOf(ctx, t, name, l.RunID)
+		}
+		if l.runsAs() == api.TypeRollingUpgrade && !l.Running && !l.ChangedNothing {
+			s.LastUpgrade = lastUpgrade(ctx, t, name, l.RunID)
+		}
+	}
 	s.queryWork(ctx, t, a.payloads)
 	s.queryBackups(ctx, t)
 	s.Problems = s.problems(time.Now())
-	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) {
+	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {
 		return s, missing
 	}
 	return s, nil
 }
 
-// query adds the running operations.
-func (s *state) query(ctx context.Context, a *app, t client.Client, entities []string) {
-	l, err := describe(ctx, t, s.Cluster.Name)
-	if err != nil {
-		s.Unknown = append(s.Unknown, err.Error())
-		return
-	}
-	s.Lifecycle = l
-	if l != nil && l.Type == api.TypeApplyCluster {
-		l.Origin = a.originOf(ctx, t, s.Cluster.Name, l.RunID)
-	}
-	if l != nil && !l.Running {
-		if l.Failure, err = outcome(ctx, t, s.Cluster.Name, l.RunID); err != nil {
-			s.Unknown = append(s.Unknown, err.Error())
-		}
-	}
-	if s.Workers = noWorkers(ctx, t, a.cfg.TaskQueue); s.Workers != "" {
-		s.addMemos(ctx, a, t, entities)
-		return
-	}
-	if l != nil {
-		p, err := progressOf(ctx, t, s.Cluster.Name, l.RunID)
-		if err == nil {
-			s.Progress = &p
-			if s.Phase == "" { // the run has not written its record yet
-				s.Cluster, s.Phase = p.Cluster, p.Phase
-			}
-		} else {
-			s.Unknown = append(s.Unknown, err.Error())
-		}
-		s.queryUpgrade(ctx, t, *l)
-	}
-	groups := make([]api.GroupStatus, len(entities))
-	errs := make([]error, len(entities))
-	var wg sync.WaitGroup
-	for i, id := range entities {
-		wg.Go(func() { groups[i], errs[i] = groupOf(ctx, t, id) })
-	}
-	wg.Wait()
-	for i, err := range errs {
-		var gone *serviceerror.NotFound
-		switch {
-		case err == nil:
-			s.Groups = append(s.Groups, groups[i])
-		case !errors.As(err, &gone):
-			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: %v", entities[i], temporalMessage(err)))
-		default:
-			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: Temporal has no such workflow", entities[i]))
-			s.lost = append(s.lost, path.Base(entities[i]))
-		}
-	}
-	s.addRepairs(ctx, t)
-	s.addRefused(ctx, t)
-}
-
-// addMemos adds the saved states of the groups, for times without a worker.
-func (s *state) addMemos(ctx context.Context, a *app, t client.Client, entities []string) {
-	for _, g := range groupsOf(s.Cluster.Name, cluster.Record{GroupWorkflows: entities}) {
-		if v, err := (groupCommands{a}).groupFromMemo(ctx, t, g); err == nil {
-			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: %s in its last saved state", g.group, v.Counts.describe(v.Target)))
-		}
-	}
-}
-
-// queryUpgrade adds the upgrade, if that is the last run.
-func (s *state) queryUpgrade(ctx context.Context, t client.Client, l lifecycle) {
-	switch {
-	case l.runsAs() != api.TypeRollingUpgrade:
-	case !l.Running:
-		s.LastUpgrade = lastUpgrade(ctx, t, s.Cluster.Name, l.RunID)
-	default:
-		u, err := upgradeOf(ctx, t, s.Cluster.Name, "")
-		if err != nil {
-			s.Unknown = append(s.Unknown, err.Error())
-			return
-		}
-		s.Upgrade = &u
+// stateOf returns what the record says.
+func stateOf(name string, rec cluster.Record) state {
+	return state{
+		Cluster: cluster.Ref{Name: name, UID: rec.Ref.UID}, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion,
+		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
+		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
+		Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec,
 	}
 }
 
@@ -292,6 +227,9 @@ func (s state) print(out io.Writer, now time.Time) error {
 			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
 		}
 	}
+	if l := s.Lifecycle; l != nil && l.ChangedNothing {
+		fmt.Fprintf(out, "\nNote: the last run has changed nothing: %s\n", printable(l.Failure))
+	}
 	for _, g := range s.Groups {
 		printRefused(out, "group "+g.Group+": ", g.Refused)
 	}
@@ -362,53 +300,6 @@ func (s state) printRecord(out io.Writer) error {
 		}
 	}
 	return w.Flush()
-}
-
-func newList(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "list", Short: "List the clusters of the store", Args: cobra.NoArgs}
-	all := c.Flags().Bool("all", false, "deleted clusters too")
-	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		st, err := storeAccess{a}.openStore(cmd.Context())
-		if err != nil {
-			return err
-		}
-		defer func() { _ = st.Close() }() // nothing is buffered
-		records, err := st.Records(cmd.Context())
-		if err != nil {
-			return err
-		}
-		type item struct {
-			cluster.Ref
-			Phase   cluster.Phase `json:"phase,omitempty"`
-			Updated time.Time     `json:"updated,omitzero"`
-			Problem string        `json:"problem,omitempty"`
-		}
-		items := []item{}
-		for _, r := range records {
-			if r.Phase == cluster.PhaseDeleted && !*all {
-				continue
-			}
-			i := item{Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt}
-			if r.Err != nil {
-				i.Problem = r.Err.Error()
-			}
-			items = append(items, i)
-		}
-		if a.cfg.Output == outputJSON {
-			return a.printJSON(items)
-		}
-		if len(items) == 0 {
-			fmt.Fprintln(a.out, "No clusters in the store "+st.Location()+".")
-			return nil
-		}
-		w := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
-		fmt.Fprintln(w, "NAME\tPHASE\tUPDATED\tUID\tPROBLEM")
-		for _, i := range items {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", i.Name, i.Phase, i.Updated.Local().Format(time.DateTime), i.UID, i.Problem)
-		}
-		return w.Flush()
-	}
-	return c
 }
 
 func isTerminal(f interface{ Fd() uintptr }) bool { return term.IsTerminal(int(f.Fd())) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	enumspb "go.temporal.io/api/enums/v1"
@@ -30,6 +31,7 @@ func (s *state) addRefused(ctx context.Context, t client.Client) {
 			}
 		}
 	}
+	all = slices.DeleteFunc(all, func(r refusals) bool { return s.isMisplaced(r.Workflow) })
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var wg sync.WaitGroup

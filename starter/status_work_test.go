@@ -74,8 +74,8 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 		queue string
 		want  []work
 	}{
-		"with a worker":    {api.TaskQueue, []work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
-		"without a worker": {"deserted", []work{drain}},
+		"with a worker": {api.TaskQueue, []work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
+		"with a worker on the run's task queue only": {"deserted", []work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
 	} {
 		c := s.ichor(t, "status", "demo", "-o", "json", "--task-queue", tc.queue)
 		c.wants(t, exitOK)

@@ -71,7 +71,7 @@ func (s *server) runWorker(t *testing.T, w worker.Worker) {
 
 // work runs a worker. Its ProvisionCluster waits for the signal go, which has the outcome: "" for success, "cancel"
 // for a run that ends only when it is cancelled, else the kind of a failure.
-func (s *server) work(t *testing.T) {
+func (s *server) work(t *testing.T, more ...func(worker.Worker)) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.ProvisionInput) (api.ProvisionResult, error) {
@@ -113,6 +113,9 @@ func (s *server) work(t *testing.T) {
 		}
 		return workflow.Await(ctx, func() bool { return false })
 	}, workflow.RegisterOptions{Name: api.TypeRepairNodes})
+	for _, register := range more {
+		register(w)
+	}
 	s.runWorker(t, w)
 }
 

@@ -79,7 +79,7 @@ Control it with ichor pause, resume, approve, skip-node and cancel.`,
 		}
 		defer t.Close()
 		if !u.plan {
-			if err := checkUnlocked(ctx, t, name); err != nil {
+			if err := a.checkUnlocked(ctx, t, name); err != nil {
 				return err
 			}
 		}
@@ -254,12 +254,12 @@ func (u *upgradeFlags) publish(ctx context.Context, st *store.Store, l *loaded, 
 
 // checkUnlocked refuses early when another run holds the cluster's lock; the start would
 // refuse it, too.
-func checkUnlocked(ctx context.Context, t client.Client, name string) error {
+func (a *app) checkUnlocked(ctx context.Context, t client.Client, name string) error {
 	l, err := describe(ctx, t, name)
 	if err != nil || l == nil || !l.Running {
 		return err
 	}
-	return locked(ctx, t, name, l.RunID)
+	return a.locked(ctx, t, name, l.RunID)
 }
 
 func (a upgradeCommands) startUpgrade(ctx context.Context, t client.Client, rec cluster.Record, in api.UpgradeInput) (client.WorkflowRun, error) {
@@ -333,7 +333,7 @@ func (a upgradeCommands) planOnly(ctx context.Context, t client.Client, rec clus
 		return a.planCluster(ctx, t, in)
 	}
 	// Workers of earlier releases plan under the cluster's lock.
-	if err := checkUnlocked(ctx, t, in.Cluster); err != nil {
+	if err := a.checkUnlocked(ctx, t, in.Cluster); err != nil {
 		return api.UpgradeResult{}, fmt.Errorf("%w; how far it is: ichor status %s", err, in.Cluster)
 	}
 	run, err := a.startUpgrade(ctx, t, rec, in)

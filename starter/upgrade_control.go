@@ -75,9 +75,11 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 			return err
 		}
 	}
-	switch {
+	switch s := a.strandedRun(ctx, t, cluster.LifecycleID(name)); {
 	case l == nil || !l.Running:
 		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade of it runs")
+	case s.mistaken():
+		return s.err(fault.Unavailable, op+" cluster "+name)
 	case l.runsAs() != api.TypeRollingUpgrade:
 		return fault.New(fault.Conflict, op+" cluster "+name, "%s runs (run %s), and only upgrades accept this request; watch it with: ichor watch %s", l.Type,
 			l.RunID, name)
@@ -173,6 +175,9 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 		}
 		return temporalFault("cancel "+l.Type, err)
 	}
+	if text, err := a.endUnbegun(ctx, t, name, l.RunID); err != nil || text != "" {
+		return a.printCanceled(text, err)
+	}
 	fmt.Fprintf(a.err, "Canceling %s (run %s): %s.\n", l.Type, l.RunID, cancelEffects[l.runsAs()])
 	if detach {
 		if a.cfg.Output == outputJSON {
@@ -188,6 +193,11 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 	if failed, ok := errors.AsType[*runError](err); ok && failed.Canceled {
 		text, err = "canceled: "+failed.Message, nil
 	}
+	return a.printCanceled(text, err)
+}
+
+// printCanceled prints how a canceled run has ended, unless there is an error.
+func (a upgradeCommands) printCanceled(text string, err error) error {
 	if err != nil {
 		return err
 	}

@@ -1,13 +1,18 @@
 package starter
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/taskqueue/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // A worker that waits for tasks asks at least once a minute.
@@ -38,9 +43,57 @@ func activeWorkers(q *workflowservice.DescribeTaskQueueResponse) []*taskqueue.Po
 	return out
 }
 
-// noAnswerFunc returns why a query got no answer.
-type noAnswerFunc func(ctx context.Context, err error) string
+// isIdle reports whether Temporal says that no worker runs on a task queue.
+func isIdle(ctx context.Context, t client.Client, taskQueue string) bool {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	q, err := t.DescribeTaskQueue(ctx, taskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
+	return err == nil && len(activeWorkers(q)) == 0
+}
 
-func (a *app) explainNoAnswer(t client.Client) noAnswerFunc {
-	return func(ctx context.Context, err error) string { return a.noAnswerReason(ctx, t, err) }
+// noAnswerReason returns why a workflow gives no answer, as far as that is known.
+func (a *app) noAnswerReason(ctx context.Context, t client.Client, id string, err error) string {
+	if s := a.strandedRun(ctx, t, id); s.misplaced() {
+		return s.problem().String()
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	d, _ := t.DescribeWorkflowExecution(ctx, id, "")
+	queue := cmp.Or(d.GetWorkflowExecutionInfo().GetTaskQueue(), a.cfg.TaskQueue)
+	if why := noWorkers(ctx, t, queue); why != "" {
+		return why
+	}
+	return fmt.Sprintf("a worker runs on task queue %s, but there was no answer (%s)", queue, temporalMessage(err))
+}
+
+// watched is the workflow for which a command waits.
+type watched struct {
+	a  *app
+	t  client.Client
+	id string
+}
+
+// silence returns why a query got no answer.
+func (w watched) silence(ctx context.Context, err error) string {
+	return w.a.noAnswerReason(ctx, w.t, w.id, err)
+}
+
+// obstacles returns the runs without a worker: the watched one, and others of its cluster, for which it may wait. The error says
+// that waiting is useless.
+func (w watched) obstacles(ctx context.Context) ([]string, error) {
+	var out []string
+	switch s := w.a.strandedRun(ctx, w.t, w.id); {
+	case s.mistaken():
+		return nil, s.err(fault.Unavailable, "wait for "+w.id)
+	case s.misplaced():
+		out = append(out, s.problem().String())
+	case s != nil && s.unbegun && s.id == cluster.LifecycleID(clusterOfID(s.id)): // the task queue of this command may be the wrong one
+		out = append(out, "no worker runs on task queue "+s.queue+"; the run has changed nothing; "+s.problem().Do)
+	}
+	for _, s := range w.a.misplacedRuns(ctx, w.t, idsOf(clusterOfID(w.id))) {
+		if s.id != w.id {
+			out = append(out, s.problem().String())
+		}
+	}
+	return out, nil
 }

@@ -1,0 +1,159 @@
+package starter
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// leftWork returns what operations have begun and not finished, each with the command that finishes it. The evidence is the record and
+// what the groups see, since the run may have been deleted with its history. While an operation runs, all of it may be its work.
+func (s state) leftWork() []problem {
+	switch {
+	case !s.unlocked:
+		return nil
+	case s.Phase != cluster.PhaseReady:
+		return s.leftPhase()
+	}
+	out := s.leftControlPlanes()
+	if r := s.record.Rotation; r != nil {
+		out = append(out, problem{
+			fmt.Sprintf("the replacement of the %s has not finished, and no operation runs", r.Secret),
+			fmt.Sprintf("continue it with: ichor rotate %s %s", s.Cluster.Name, r.Secret),
+		})
+	}
+	return slices.Concat(out, s.leftChange(), s.leftNodes())
+}
+
+// leftPhase tells of a creation, a recovery or a deletion, unless the failure of the last run does.
+func (s state) leftPhase() []problem {
+	name, failed := s.Cluster.Name, ""
+	if l := s.Lifecycle; l != nil && l.failed() {
+		failed = l.runsAs()
+	} else if l == nil && s.Failure != "" {
+		failed = api.TypeProvisionCluster
+	}
+	switch creating := s.Phase == cluster.PhaseCreating || s.Phase == cluster.PhaseFailed; {
+	case s.Phase == cluster.PhaseDeleting && failed != api.TypeDeleteCluster:
+		return []problem{{"the deletion has not finished, and no operation runs", "continue it with: ichor delete " + name}}
+	case creating && s.record.Recovery != nil:
+		return []problem{{"the recovery has not finished, and no operation runs", "continue it with: ichor recover " + name}}
+	case creating && failed != api.TypeProvisionCluster:
+		return []problem{{
+			"the creation has not finished, and no operation runs", "continue it with: ichor provision -f FILE; or remove the cluster: ichor delete " + name,
+		}}
+	}
+	return nil
+}
+
+// leftChange tells of an upgrade. Each of its stages leaves something due in the record until the last node has it.
+func (s state) leftChange() []problem {
+	rec := s.record
+	var left []string
+	do := "continue it with: ichor upgrade " + s.Cluster.Name
+	if v := rec.Ahead.APIServer; v != "" {
+		left, do = append(left, "control planes may already run Kubernetes "+v), do+" --kubernetes "+v
+	}
+	// An addon stays due after an operation that has ended well, which has warned of it.
+	if slices.ContainsFunc(rec.Due, func(due string) bool { return !strings.HasPrefix(due, "addon/") }) {
+		left = append(left, "nodes, groups and objects may lack what the record has")
+	}
+	if len(rec.FormerAdmins) > 0 {
+		left = append(left, strings.Join(rec.FormerAdmins, ", ")+" may still have access")
+	}
+	for _, id := range rec.GroupWorkflows {
+		group := path.Base(id)
+		if group != cluster.ControlPlaneGroup && !slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == group }) {
+			left = append(left, "group "+group+" is not removed yet")
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	if rec.Spec.ControlPlane.Replicas == 1 {
+		do += " --single-control-plane"
+	}
+	return []problem{{"a change has not finished, and no operation runs: " + strings.Join(left, "; "), do}}
+}
+
+// controlPlanes returns the members of the control planes' group that are not being deleted. It reports whether the group has
+// answered, after the cloud has listed its machines.
+func (s state) controlPlanes() (members []api.GroupMember, known bool) {
+	for _, g := range s.Groups {
+		if g.Group == cluster.ControlPlaneGroup && g.Cluster.UID == s.Cluster.UID {
+			return slices.DeleteFunc(slices.Clone(g.Members), func(m api.GroupMember) bool { return m.Leaving() }), len(g.Members) > 0 || s.listed
+		}
+	}
+	return nil, false
+}
+
+// lacksControlPlanes reports whether a ready cluster has no control plane, or only failed ones, and nothing makes new ones.
+func (s state) lacksControlPlanes() bool {
+	members, known := s.controlPlanes()
+	return known && s.unlocked && s.Phase == cluster.PhaseReady &&
+		!slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.Phase != api.MemberFailed })
+}
+
+// leftControlPlanes compares the control planes with the record, which a replacement and a restoration change last.
+func (s state) leftControlPlanes() []problem {
+	name := s.Cluster.Name
+	members, known := s.controlPlanes()
+	if !known {
+		return nil
+	}
+	if s.lacksControlPlanes() {
+		return []problem{{api.NoControlPlane, api.NoControlPlaneAdvice(name)}}
+	}
+	var out []problem
+	for _, n := range s.record.ControlPlanes {
+		if !slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.ID == n.MachineID }) {
+			out = append(out, problem{
+				"the record and the endpoint still have control plane " + n.Name + ", whose machine is gone", "finish its replacement: ichor replace " + name + " " + n.Name,
+			})
+		}
+	}
+	switch want := s.record.Spec.ControlPlane.Replicas; {
+	case slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.Kept }), len(out) > 0 && len(out) == len(s.record.ControlPlanes):
+		return []problem{{
+			"a restoration has not finished, and no operation runs",
+			"continue it, with the key of its snapshot if that was not the latest: ichor restore " + name + " --snapshot latest",
+		}}
+	case len(out) == 0 && len(members) != want:
+		return []problem{{
+			fmt.Sprintf("the cluster has %s, and its spec has %d", count(len(members), "control plane"), want), "finish the change with: ichor apply -f FILE",
+		}}
+	}
+	return out
+}
+
+// leftNodes tells of nodes that an ended workflow has cordoned, or keeps from the autoscaler.
+func (s state) leftNodes() []problem {
+	var out []problem
+	for _, g := range s.Groups {
+		// A group sees only with its next read that an apply has released them.
+		l := s.Lifecycle
+		released := l != nil && l.Type == api.TypeApplyCluster && l.Status == completed && l.Started.After(g.HoldsSeen)
+		for _, h := range g.Holds {
+			switch {
+			case !slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Name == h.Node && m.Phase == api.MemberReady }):
+			case h.Holder == "":
+				out = append(out, problem{
+					"node " + h.Node + " is cordoned for a deletion that does not continue", "replace it: ichor replace " + s.Cluster.Name + " " + h.Node,
+				})
+			case !released:
+				what := "kept from the autoscaler"
+				if h.Cordoned {
+					what = "cordoned and " + what
+				}
+				out = append(out, problem{
+					fmt.Sprintf("node %s is %s by work that has ended (%s)", h.Node, what, h.Holder), "release it with the cluster's file: ichor apply -f FILE",
+				})
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,135 @@
+package starter
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// query adds the last operation and the groups. foreign are workflow ids of runs on other task queues, of any cluster.
+func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.Store, foreign []string) {
+	name := s.Cluster.Name
+	l, err := describe(ctx, t, name)
+	if err != nil {
+		s.Unknown = append(s.Unknown, err.Error())
+		return
+	}
+	unlocked := l == nil || !l.Running
+	if unlocked && l != nil { // it may have changed the record and ended since that was read
+		if rec, _, err := st.Record(ctx, name); err == nil {
+			now := stateOf(name, rec)
+			now.Backup, now.Unknown = s.Backup, s.Unknown
+			*s = now
+		}
+		if err := l.readEnd(ctx, t, name); err != nil {
+			s.Unknown = append(s.Unknown, err.Error())
+		}
+	}
+	s.Lifecycle, s.unlocked = l, unlocked
+	groups := s.record.GroupWorkflows
+	if s.Phase == cluster.PhaseDeleted {
+		groups = nil // they have ended
+	}
+	foreign = slices.DeleteFunc(slices.Clone(foreign), func(id string) bool {
+		return clusterOfID(id) != name && (unlocked || !strings.HasPrefix(id, "image/"))
+	})
+	s.misplaced = a.misplacedOf(ctx, t, slices.Concat(foreign, groups, []string{cluster.LifecycleID(name)}))
+	groups = slices.DeleteFunc(slices.Clone(groups), s.isMisplaced)
+	// The cluster may have its workers on another task queue than that of this command.
+	servedThere := l != nil && l.queue != a.cfg.TaskQueue && !isIdle(ctx, t, l.queue)
+	if !servedThere {
+		s.Workers = noWorkers(ctx, t, a.cfg.TaskQueue)
+	}
+	if s.Workers != "" {
+		s.addMemos(ctx, a, t, groups)
+		return
+	}
+	if l != nil && (servedThere || l.queue == a.cfg.TaskQueue) && !l.ChangedNothing && !s.isMisplaced(cluster.LifecycleID(name)) {
+		s.queryRun(ctx, t, *l)
+	}
+	s.queryGroups(ctx, a, t, groups)
+	s.addRepairs(ctx, t)
+}
+
+// isMisplaced reports whether a workflow would answer no query.
+func (s *state) isMisplaced(id string) bool {
+	return slices.ContainsFunc(s.misplaced, func(m *stranded) bool { return m.id == id })
+}
+
+// queryRun adds the progress of the last run, and the status of a running upgrade.
+func (s *state) queryRun(ctx context.Context, t client.Client, l lifecycle) {
+	p, err := progressOf(ctx, t, s.Cluster.Name, l.RunID)
+	if err == nil {
+		s.Progress = &p
+		if s.Phase == "" { // the run has not written its record yet
+			s.Cluster, s.Phase, s.unlocked = p.Cluster, p.Phase, false
+		}
+	} else {
+		s.Unknown = append(s.Unknown, err.Error())
+	}
+	if l.runsAs() != api.TypeRollingUpgrade || !l.Running {
+		return
+	}
+	u, err := upgradeOf(ctx, t, s.Cluster.Name, "")
+	if err != nil {
+		s.Unknown = append(s.Unknown, err.Error())
+		return
+	}
+	s.Upgrade = &u
+}
+
+// queryGroups adds the groups with these workflow ids.
+func (s *state) queryGroups(ctx context.Context, a *app, t client.Client, ids []string) {
+	groups := make([]api.GroupStatus, len(ids))
+	errs := make([]error, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() {
+			groups[i], errs[i] = groupOf(ctx, t, id)
+			if g := groups[i]; errs[i] != nil || g.Group != cluster.ControlPlaneGroup || len(g.Members) > 0 {
+				return
+			}
+			// A group writes its memo once the cloud has listed its machines. Only an answer after that counts.
+			if _, _, err := (groupCommands{a}).memo(ctx, t, groupName{s.Cluster.Name, cluster.ControlPlaneGroup}); err == nil {
+				groups[i], errs[i] = groupOf(ctx, t, id)
+				s.listed = true
+			}
+		})
+	}
+	wg.Wait()
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			s.Groups = append(s.Groups, groups[i])
+		case ended(err):
+			s.addLost(ids[i])
+		default:
+			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: %v", ids[i], temporalMessage(err)))
+		}
+	}
+}
+
+func (s *state) addLost(id string) {
+	s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: Temporal has no such workflow", id))
+	s.lost = append(s.lost, path.Base(id))
+}
+
+// addMemos adds the saved states of the groups, for times without a worker.
+func (s *state) addMemos(ctx context.Context, a *app, t client.Client, ids []string) {
+	for _, g := range groupsOf(s.Cluster.Name, cluster.Record{GroupWorkflows: ids}) {
+		if !isRunning(ctx, t, g) {
+			s.addLost(g.workflowID())
+		} else if v, err := (groupCommands{a}).groupFromMemo(ctx, t, g); err == nil {
+			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: %s in its last saved state", g.group, v.Counts.describe(v.Target)))
+		}
+	}
+}
