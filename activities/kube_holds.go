@@ -30,7 +30,8 @@ const mostHolds = 20
 func (w *Watch) seeHolds(ctx context.Context, in WatchNodesInput, all []cluster.KubeNode) []cluster.LeftHold {
 	var out []cluster.LeftHold
 	for _, n := range all {
-		if n.Holder == "" && !n.Deleting || len(out) == mostHolds || !slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == n.Name }) {
+		if n.Holder == "" && !n.Deleting || len(out) == mostHolds ||
+			!slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == n.Name }) {
 			continue
 		}
 		if n.Deleting {

@@ -81,7 +81,7 @@ func watchedHolds(t *testing.T, nodes []cluster.KubeNode) []cluster.LeftHold {
 	w.Kube.Runs = holders{}
 	var got NodesSeen
 	err := s.run(t, func(ctx context.Context) (err error) {
-		got, err = w.WatchNodes(ctx, WatchNodesInput{Cluster: testRef, Group: "worker", Kube: KubeTarget{Ref: testRef}, Prefix: "demo-worker-", Nodes: []string{"a"}})
+		got, err = w.WatchNodes(ctx, WatchNodesInput{Cluster: testRef, Kube: KubeTarget{Ref: testRef}, Prefix: "demo-worker-", Nodes: []string{"a"}})
 		return err
 	})
 	if len(got.Holds) == 0 {

@@ -112,7 +112,8 @@ func (s state) leftControlPlanes() []problem {
 	for _, n := range s.record.ControlPlanes {
 		if !slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.ID == n.MachineID }) {
 			out = append(out, problem{
-				"the record and the endpoint still have control plane " + n.Name + ", whose machine is gone", "finish its replacement: ichor replace " + name + " " + n.Name,
+				"the record and the endpoint still have control plane " + n.Name + ", whose machine is gone",
+				"finish its replacement: ichor replace " + name + " " + n.Name,
 			})
 		}
 	}
