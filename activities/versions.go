@@ -2,6 +2,7 @@ package activities
 
 import (
 	"context"
+	"path"
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -125,6 +126,11 @@ func (v *Versions) resolveSpec(ctx context.Context, rec cluster.Record, in Resol
 	groups := make([]string, 0, len(rec.Spec.NodeGroups))
 	for _, g := range slices.Concat(rec.Spec.NodeGroups, want.Spec.NodeGroups) {
 		groups = append(groups, g.Name)
+	}
+	for _, id := range rec.GroupWorkflows { // a group that is being removed has a workflow until it is drained
+		if name := path.Base(id); name != cluster.ControlPlaneGroup {
+			groups = append(groups, name)
+		}
 	}
 	for _, r := range plan.CheckStrategy(in.Strategy, groups) {
 		problems.add(r.Field, "%s", r.Reason)

@@ -47,7 +47,8 @@ spec has changed since ichor plan -o json wrote that file.`,
 			return err
 		}
 		in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Prune: *prune}
-		if in.Strategy, err = u.strategy(a, l.Cluster.Spec); err != nil {
+		recorded := func() []string { return storeAccess{a}.groupWorkflows(ctx, in.Cluster) }
+		if in.Strategy, err = u.strategy(a, l.Cluster.Spec, recorded); err != nil {
 			return err
 		}
 		a.specFile, a.isStrategy = *file, false
@@ -83,11 +84,11 @@ spec has changed since ichor plan -o json wrote that file.`,
 		if err := a.agree(ctx, t, l, reviewed, u.yes, &in); err != nil {
 			return err
 		}
-		has, err := a.workerHas(ctx, t, api.TypeApplyCluster)
+		older, err := a.workersLack(ctx, t, api.TypeApplyCluster)
 		if err != nil {
 			return err
 		}
-		if has {
+		if !older {
 			in.From = rec.SpecDigest // the agreement is to a change of this record; earlier workers refuse the field
 			return u.applyCluster(ctx, a, t, st, rec, l, in)
 		}

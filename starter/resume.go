@@ -145,8 +145,8 @@ func (a *app) resumeBlocked(ctx context.Context, t client.Client, name string, r
 	return told, paused, nil
 }
 
-// blockingWorkflows are the workflow ids for which the lifecycle run of a cluster waits: nodes of
-// its upgrade, running image imports and releases, and those of other clusters with the same image.
+// blockingWorkflows are the workflow ids for which the lifecycle run of a cluster waits: nodes of its upgrade, running
+// image imports and releases, and those of other clusters with the same image. Work on a node may outlive an upgrade that was reset.
 func blockingWorkflows(ctx context.Context, t client.Client, name string, rec cluster.Record) ([]string, error) {
 	var out []string
 	d, err := t.DescribeWorkflowExecution(ctx, cluster.LifecycleID(name), "")
@@ -158,23 +158,22 @@ func blockingWorkflows(ctx context.Context, t client.Client, name string, rec cl
 			out = append(out, child.GetWorkflowId())
 		}
 	}
-	if rec.Pinned.Image == "" || !api.Running(d.GetWorkflowExecutionInfo().GetStatus()) {
-		return out, nil
-	}
+	imports := rec.Pinned.Image != "" && api.Running(d.GetWorkflowExecutionInfo().GetStatus())
 	image := "/" + rec.Pinned.Image + "-" + rec.Spec.Cloud.Zone
 	for page := []byte(nil); ; {
 		r, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
-			Query: "WorkflowType = '" + api.TypeHoldImage + "' AND " + api.StillRuns, NextPageToken: page,
+			Query: "WorkflowType IN ('" + api.TypeHoldImage + "', '" + api.TypeUpgradeNode + "') AND " + api.StillRuns, NextPageToken: page,
 		})
 		var unsupported *serviceerror.InvalidArgument
 		if errors.As(err, &unsupported) {
 			return out, nil // standard visibility without lists by type; the children are known anyhow
 		}
 		if err != nil {
-			return nil, temporalFault("look for imports of the image", err)
+			return nil, temporalFault("look for imports of the image, and work on nodes", err)
 		}
 		for _, e := range r.GetExecutions() {
-			if id := e.GetExecution().GetWorkflowId(); strings.HasSuffix(id, image) && !slices.Contains(out, id) {
+			id := e.GetExecution().GetWorkflowId()
+			if (imports && strings.HasSuffix(id, image) || strings.HasPrefix(id, cluster.NodeWorkID(name, ""))) && !slices.Contains(out, id) {
 				out = append(out, id)
 			}
 		}

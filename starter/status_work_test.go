@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	commonpb "go.temporal.io/api/common/v1"
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
@@ -103,6 +105,41 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 			t.Errorf("a group with a %s member, unknown %v (-want +got):\n%s", phase, got.Unknown, diff)
 		}
 	}
+}
+
+// The ids of steps are used again. The reset of an earlier run terminates the current one, whose parent is not told.
+func TestStatusNamesAStepThatAResetHasEnded(t *testing.T) {
+	s := startServer(t)
+	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
+	s.ichor(t, "store", "create").wants(t, exitOK)
+	id := cluster.NodeWorkID("demo", "node-1")
+	earlier, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: "earlier"}, api.TypeUpgradeNode)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := worker.New(s.client, "earlier", worker.Options{DeadlockDetectionTimeout: time.Minute})
+	w.RegisterWorkflowWithOptions(func(workflow.Context) error { return nil }, workflow.RegisterOptions{Name: api.TypeUpgradeNode})
+	if err := w.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer w.Stop()
+	if err := earlier.Get(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	first := earlier.GetRunID()
+	s.holdsDrain(t, "demo")
+	const remedy = "temporal workflow terminate --workflow-id cluster/demo/lifecycle"
+	if c := s.ichor(t, "status", "demo"); strings.Contains(c.out.String(), remedy) {
+		t.Fatalf("before the reset: %s", c.out.String())
+	}
+	_, err = s.client.ResetWorkflowExecution(t.Context(), &workflowservice.ResetWorkflowExecutionRequest{
+		Namespace: client.DefaultNamespace, WorkflowExecution: &commonpb.WorkflowExecution{WorkflowId: id, RunId: first},
+		WorkflowTaskFinishEventId: 4, RequestId: "once", Reason: "test",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.ichor(t, "status", "demo").wants(t, exitOK, "waits for ever", remedy)
 }
 
 func TestPrintWork(t *testing.T) {

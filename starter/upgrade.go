@@ -70,7 +70,7 @@ Control it with ichor pause, resume, approve, skip-node and cancel.`,
 			spec = l.Cluster.Spec
 			printWithoutEffect(a.err, rec, *l)
 		}
-		if in.Strategy, err = u.strategy(a, spec); err != nil {
+		if in.Strategy, err = u.strategy(a, spec, func() []string { return rec.GroupWorkflows }); err != nil {
 			return err
 		}
 		t, err := a.dial(ctx)

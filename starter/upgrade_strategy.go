@@ -3,6 +3,8 @@ package starter
 import (
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,7 +40,7 @@ func (s *strategyFlags) add(c *cobra.Command) {
 
 // strategy returns the strategy of file and flags, checked for a cluster with this spec. Without a file it begins with
 // that of the spec. All problems are returned at once, as cluster.Problems.
-func (s *strategyFlags) strategy(a *app, spec cluster.Spec) (plan.UpgradeStrategy, error) {
+func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() []string) (plan.UpgradeStrategy, error) {
 	out, pos, err := s.read(a)
 	if s.strategyFile == "" {
 		out = plan.StrategyOf(out, spec)
@@ -56,6 +58,13 @@ func (s *strategyFlags) strategy(a *app, spec cluster.Spec) (plan.UpgradeStrateg
 	names := make([]string, 0, len(spec.NodeGroups))
 	for _, g := range spec.NodeGroups {
 		names = append(names, g.Name)
+	}
+	if len(out.Groups) > 0 { // a group that is being removed has a workflow until it is drained
+		for _, id := range recorded() {
+			if name := path.Base(id); name != cluster.ControlPlaneGroup && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
 	}
 	var found cluster.Problems
 	plan.AcceptStage(&out)

@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -194,14 +195,11 @@ func (n *network) routeTables() kind {
 	return k
 }
 
-// defaultRoute returns the gateway of the default route, "" if there is no such route.
+// defaultRoute returns the target of the default route, "" if there is no such route.
 func defaultRoute(routes []types.Route) string {
 	for _, r := range routes {
 		if sdk.ToString(r.DestinationCidrBlock) == defaultDestination {
-			if g := sdk.ToString(r.GatewayId); g != "" {
-				return g
-			}
-			return "something else"
+			return cmp.Or(sdk.ToString(cmp.Or(r.GatewayId, r.NatGatewayId, r.TransitGatewayId, r.NetworkInterfaceId, r.VpcPeeringConnectionId)), "something else")
 		}
 	}
 	return ""
