@@ -42,7 +42,7 @@ func (w *Watch) seeHolds(ctx context.Context, in WatchNodesInput, all []cluster.
 		case err != nil:
 			return in.Known.Holds
 		case left:
-			out = append(out, cluster.LeftHold{Node: n.Name, Holder: n.Holder, Cordoned: n.Cordoned})
+			out = append(out, cluster.LeftHold{Node: n.Name, Holder: n.Holder, Cordoned: n.Cordoned && n.HolderCordoned})
 		}
 	}
 	return out

@@ -43,7 +43,7 @@ func TestLeftHolds(t *testing.T) {
 		{holder: cluster.ReplacementHolder(old), left: true},
 	} {
 		t.Run(tc.holder, func(t *testing.T) {
-			nodes := append([]cluster.KubeNode{{Name: name, Ready: true, Cordoned: true, Holder: tc.holder}}, tc.others...)
+			nodes := append([]cluster.KubeNode{{Name: name, Ready: true, Cordoned: true, Holder: tc.holder, HolderCordoned: true}}, tc.others...)
 			var seen []cluster.LeftHold
 			var released []string
 			if tc.left {

@@ -109,6 +109,7 @@ func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedC
 				return
 			}
 			s := stateOf(i.Name, rec)
+			s.brief = true
 			s.query(ctx, a, t, st, foreign)
 			i.setProblems(s.problems(time.Now()))
 			unknown[at] = s.Unknown

@@ -62,7 +62,7 @@ func (s state) problems(now time.Time) []problem {
 		for _, t := range awaitsOperator(*s.Upgrade, name) {
 			out = append(out, problem{"upgrade: " + t.What, t.Do})
 		}
-	case s.Progress != nil && s.Progress.Blocked != "":
+	case s.Progress != nil && s.Progress.Blocked != "" && (s.Lifecycle == nil || s.Lifecycle.Running):
 		out = append(out, problem{"Blocked: " + s.Progress.Blocked, "resume it with: ichor resume " + name})
 	}
 	out = slices.Concat(out, s.lostGroups(), s.leftWork(), s.lostWork(), s.backupProblem(now))

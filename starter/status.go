@@ -64,6 +64,8 @@ type state struct {
 	unlocked bool
 	// listed says that the group of the control planes has the cloud's list of its machines; only set while it has no member.
 	listed bool
+	// brief says that a run which has ended is not queried: a worker would have to replay it.
+	brief bool
 	// lostChildren are the ids of workflows that have ended without a word to the operation that waits for them.
 	lostChildren []string
 	// misplaced are the cluster's runs that wait on a task queue without a worker for them.

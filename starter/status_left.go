@@ -91,11 +91,11 @@ func (s state) controlPlanes() (members []api.GroupMember, known bool) {
 	return nil, false
 }
 
-// lacksControlPlanes reports whether a ready cluster has no control plane, or only failed ones, and nothing makes new ones.
+// lacksControlPlanes reports whether a ready cluster has no control plane, or only ones without a machine, and nothing makes new ones.
 func (s state) lacksControlPlanes() bool {
 	members, known := s.controlPlanes()
 	return known && s.unlocked && s.Phase == cluster.PhaseReady &&
-		!slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.Phase != api.MemberFailed })
+		!slices.ContainsFunc(members, func(m api.GroupMember) bool { return !m.HasNoMachine() })
 }
 
 // leftControlPlanes compares the control planes with the record, which a replacement and a restoration change last.
@@ -141,6 +141,7 @@ func (s state) leftNodes() []problem {
 		for _, h := range g.Holds {
 			switch {
 			case !slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Name == h.Node && m.Phase == api.MemberReady }):
+			case slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Leaving() && cluster.ReplacementHolder(m.Name) == h.Holder }):
 			case h.Holder == "":
 				out = append(out, problem{
 					"node " + h.Node + " is cordoned for a deletion that does not continue", "replace it: ichor replace " + s.Cluster.Name + " " + h.Node,

@@ -86,7 +86,13 @@ func TestLeftWorkIsNamed(t *testing.T) {
 func TestAllControlPlanesHaveFailed(t *testing.T) {
 	s := settled()
 	for i := range s.Groups[0].Members {
-		s.Groups[0].Members[i].Phase = api.MemberFailed
+		s.Groups[0].Members[i].Phase, s.Groups[0].Members[i].CloudID = api.MemberFailed, "runs"
+	}
+	if s.lacksControlPlanes() {
+		t.Error("machines that exist count as lost")
+	}
+	for i := range s.Groups[0].Members {
+		s.Groups[0].Members[i].Lost = true
 	}
 	if got := s.problems(t0); len(got) != 1 || got[0].What != api.NoControlPlane {
 		t.Errorf("problems: %q", got)

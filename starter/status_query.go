@@ -27,7 +27,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 	if unlocked && l != nil { // it may have changed the record and ended since that was read
 		if rec, _, err := st.Record(ctx, name); err == nil {
 			now := stateOf(name, rec)
-			now.Backup, now.Unknown = s.Backup, s.Unknown
+			now.Backup, now.Unknown, now.brief = s.Backup, s.Unknown, s.brief
 			*s = now
 		}
 		if err := l.readEnd(ctx, t, name); err != nil {
@@ -53,7 +53,8 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 		s.addMemos(ctx, a, t, groups)
 		return
 	}
-	if l != nil && (servedThere || l.queue == a.cfg.TaskQueue) && !l.ChangedNothing && !s.isMisplaced(cluster.LifecycleID(name)) {
+	if l != nil && (servedThere || l.queue == a.cfg.TaskQueue) && !l.ChangedNothing && (l.Running || !s.brief) &&
+		!s.isMisplaced(cluster.LifecycleID(name)) {
 		s.queryRun(ctx, t, *l)
 	}
 	s.queryGroups(ctx, a, t, groups)

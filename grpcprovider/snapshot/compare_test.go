@@ -18,7 +18,7 @@ func TestSameMemberSeesEveryField(t *testing.T) {
 	// The autoscaler is not shown these fields.
 	unseen := map[string]bool{
 		"For": true, "ReplaceFailed": true, "Origin": true, "Replaces": true, "Lease": true, "Group": true, "Role": true,
-		"Since": true, "CloudState": true, "NotReady": true, "Address": true, "Private": true, "MadeOf": true,
+		"Since": true, "CloudState": true, "NotReady": true, "Address": true, "Private": true, "MadeOf": true, "Lost": true,
 	}
 	var try func(v reflect.Value, of api.GroupMember, changed func() api.GroupMember)
 	try = func(v reflect.Value, of api.GroupMember, changed func() api.GroupMember) {

@@ -24,6 +24,8 @@ type KubeNode struct {
 	// Holder is who keeps the node from the autoscaler for some work; empty if it is not held. Deleting says that Ichor has cordoned it for good.
 	Holder   string `json:"-"`
 	Deleting bool   `json:"-"`
+	// HolderCordoned says that the cordon is the holder's, which ends with the hold.
+	HolderCordoned bool `json:"-"`
 }
 
 // LeftHold is a node that a workflow has not released before its end.

@@ -50,7 +50,7 @@ func nodeOf(n *corev1.Node) cluster.KubeNode {
 	}
 	out.Deleting = isBeingDeleted(n)
 	if held, err := heldBy("read node "+n.Name, n); err == nil && held != nil {
-		out.Holder = held.Holder
+		out.Holder, out.HolderCordoned = held.Holder, held.Cordoned
 	}
 	for _, taint := range n.Spec.Taints {
 		out.Taints = append(out.Taints, taintOf(taint))

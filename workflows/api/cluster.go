@@ -151,6 +151,13 @@ type MemberStatus struct {
 	Kept bool `json:"kept,omitempty"`
 	// MadeOf are the settings of which the machine was made, if its group has others by now.
 	MadeOf string `json:"madeOf,omitempty"`
+	// Lost says that the cloud does not have the machine of a control plane any more.
+	Lost bool `json:"lost,omitempty"`
+}
+
+// HasNoMachine reports whether a member has failed without a machine. One that only its node has failed may still work.
+func (m MemberStatus) HasNoMachine() bool {
+	return m.Phase == MemberFailed && (m.CloudID == "" || m.Lost)
 }
 
 // Ready reports whether the member's node is ready now.

@@ -193,7 +193,7 @@ func (l *growthLimits) retryFailedMembers(now time.Time, request string) {
 // retry gives a failed member its full time again. Its machine is watched again if it exists, and
 // created otherwise.
 func (l *growthLimits) retry(now time.Time, m *api.Member) {
-	m.Failure, m.Replaces, m.Accepted, m.Begun, m.Choice = nil, 0, now, time.Time{}, 0
+	m.Failure, m.Replaces, m.Accepted, m.Begun, m.Choice, m.Lost = nil, 0, now, time.Time{}, 0, false
 	phase := api.MemberWanted
 	if m.CloudID != "" {
 		phase = api.MemberBooting

@@ -107,6 +107,7 @@ func (r *replacer) replaceMissing(now time.Time, ids []string, looked time.Time)
 			continue
 		}
 		if !r.autoRepairs(m) || m.Surge {
+			m.Lost = m.Role == cluster.RoleControlPlane
 			r.failMember(now, id, runbook.Fail(fault.NotFound, "the machine was deleted outside of Ichor"))
 			continue
 		}

@@ -93,12 +93,12 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 // changeNoControlPlane is the version marker of upgrades that refuse a cluster without a control plane.
 const changeNoControlPlane = "no-control-plane"
 
-// hasNoControlPlane reports whether all control planes have failed, or their group has none. A group that does not know its machines
+// hasNoControlPlane reports whether all control planes have lost their machines, or their group has none. A group that does not know its machines
 // yet reports only with a failure, or while it is blocked.
 func (p *planner) hasNoControlPlane(ctx workflow.Context) bool {
 	v := p.Groups[cluster.ControlPlaneGroup]
 	if v == nil || !v.Full || len(v.Members) == 0 && (v.Failure != nil || v.Blocked != "") ||
-		slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return m.Phase != api.MemberFailed }) {
+		slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return !m.HasNoMachine() }) {
 		return false
 	}
 	return workflow.GetVersion(ctx, changeNoControlPlane, workflow.DefaultVersion, 1) >= 1
