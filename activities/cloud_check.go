@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -57,7 +58,7 @@ func (c *Cloud) lacks(ctx context.Context, in CheckAccountInput) (CheckAccountRe
 	}
 	spec := in.Spec
 	sizes := unknownFlavors(spec, flavors)
-	for _, problem := range sizes {
+	for _, problem := range slices.Concat(sizes, c.newSmallerAlternatives(ctx, in, flavors)) {
 		out.Lacks = append(out.Lacks, cloud.AccountProblem{Field: problem.Field, Problem: problem.Reason})
 	}
 	if asker, ok := p.(cloud.AccountChecker); ok && len(sizes) == 0 { // the needs of an unknown flavor are not known
@@ -77,6 +78,22 @@ func (c *Cloud) lacks(ctx context.Context, in CheckAccountInput) (CheckAccountRe
 	}
 	out.Lacks = append(out.Lacks, unreadableReceivers(ctx, c.Secrets, spec.Notify)...)
 	return out, nil
+}
+
+// newSmallerAlternatives are the smaller alternatives of a spec, unless its cluster has them or the store cannot tell.
+func (c *Cloud) newSmallerAlternatives(ctx context.Context, in CheckAccountInput, flavors []cloud.Flavor) problemList {
+	all := smallerAlternatives(cluster.Spec{}, in.Spec, flavors)
+	if len(all) == 0 {
+		return nil
+	}
+	rec, _, err := c.Store.Record(ctx, in.Name)
+	if fault.Is(err, fault.NotFound) || err == nil && (rec.Phase == cluster.PhaseDeleted || rec.Pinned.TalosVersion == "") {
+		return all
+	}
+	if err == nil {
+		return smallerAlternatives(rec.Spec, in.Spec, flavors)
+	}
+	return nil
 }
 
 // clockLack reports that the worker's clock is wrong: certificates get their dates from it.

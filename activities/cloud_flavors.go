@@ -76,6 +76,32 @@ func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) problemList {
 	return out
 }
 
+// smallerAlternatives lists the alternatives of groups that scale which have less of anything than the group's flavor. Those
+// that the cluster has already, by its spec had, stay allowed: older releases accepted them.
+func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problemList {
+	named := map[string]cloud.Flavor{}
+	for _, f := range flavors {
+		named[f.Name] = f
+	}
+	size := func(f cloud.Flavor) string {
+		return fmt.Sprintf("%d CPUs, %d MiB, %d GPUs", f.VCPUs, f.MemoryMiB, f.GPUs)
+	}
+	var out problemList
+	for i, g := range spec.NodeGroups {
+		was, _ := nodeGroup(had, g.Name)
+		for j, a := range g.Alternatives {
+			own := named[g.Flavor]
+			other, known := named[a.Flavor]
+			kept := was.Flavor == g.Flavor && slices.ContainsFunc(was.Alternatives, func(b cluster.Alternative) bool { return b.Flavor == a.Flavor })
+			if known && !kept && g.Min < g.Max && (other.VCPUs < own.VCPUs || other.MemoryMiB < own.MemoryMiB || other.GPUs < own.GPUs) {
+				out.add(fmt.Sprintf("spec.nodeGroups[%d].alternatives[%d].flavor", i, j), "%s (%s) is smaller than the group's %s (%s), so the autoscaler "+
+					"would get machines that its pods do not fit; name a flavor of the same size, or give this one a group of its own", a.Flavor, size(other), g.Flavor, size(own))
+			}
+		}
+	}
+	return out
+}
+
 // lacksDriver reports a group whose machines have GPUs and whose image has no driver for
 // them. Images with a schematic are not checked: only the Image Factory knows its contents.
 func lacksDriver(i int, g cluster.NodeGroup, spec cluster.Spec, flavors []cloud.Flavor) problemList {

@@ -24,6 +24,10 @@ func (c *Cloud) FreezeVersions(ctx context.Context, in PinVersionsInput) (cluste
 	if err != nil {
 		return cluster.Pinned{}, err
 	}
+	// Only a new cluster gets here, not one that continues or returns from a backup.
+	if problems := smallerAlternatives(cluster.Spec{}, in.Spec, flavors); len(problems) > 0 {
+		return cluster.Pinned{}, fault.Wrap(fault.Invalid, "check flavors", problems)
+	}
 	return resolveVersions(ctx, c.Factory, in.Spec, in.Capabilities, flavors)
 }
 

@@ -2,6 +2,9 @@ package activities
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -21,11 +24,16 @@ type GetNodeTemplateInput struct {
 	Zone    string        `json:"zone"`
 	Flavor  string        `json:"flavor"`
 	DiskGiB int           `json:"diskGiB"`
-	// Standalone groups have no record: their labels and taints are given here, and the
+	// Mixed says that the group has several zones, or alternatives.
+	Mixed bool `json:"mixed,omitempty"`
+	// Standalone groups have no record: their labels, taints and further resources are given here, and the
 	// kubelet is assumed to have Talos' defaults.
-	Standalone bool            `json:"standalone,omitempty"`
-	Labels     []cluster.Tag   `json:"labels,omitempty"`
-	Taints     []cluster.Taint `json:"taints,omitempty"`
+	Standalone bool             `json:"standalone,omitempty"`
+	Labels     []cluster.Tag    `json:"labels,omitempty"`
+	Taints     []cluster.Taint  `json:"taints,omitempty"`
+	Resources  []cluster.Amount `json:"resources,omitempty"`
+	// System names the image and the user data of a standalone group.
+	System string `json:"system,omitempty"`
 }
 
 // GetNodeTemplate returns the resources, labels and taints that the next node of a group
@@ -61,12 +69,24 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 		if settings, err = c.Configs.NodeSettings(data); err != nil {
 			return out, err
 		}
+		g, _ := nodeGroup(r.rec.Spec, in.Group)
+		os := r.rec.Spec.TalosOf(in.Group)
+		in.Resources, in.System = g.Amounts(), fmt.Sprint(g.Image, os.Schematic, os.Extensions)
 	}
+	var own []cluster.Tag
+	if l, ok := p.(cloud.AccountLabels); ok {
+		if own, err = l.AccountLabels(ctx, in.Zone); err != nil {
+			return out, err
+		}
+	}
+	settings.Kubelet.Further = plan.FurtherResources(f.Arch, settings.Kubelet.Further, in.Resources)
 	known, _ := catalog.Named(in.Cloud.Provider)
 	guest := plan.MachineSize{VCPUs: f.VCPUs, MemoryMiB: known.GuestMemoryMiB(f.MemoryMiB), DiskGiB: in.DiskGiB, GPUs: f.GPUs, GPUResource: gpuResource(f)}
 	out.Capacity, out.Allocatable = plan.EstimateNodeResources(guest, settings.Kubelet)
-	out.Labels = templateLabels(p, in, f, settings.Labels)
-	out.Taints = slices.Clone(settings.Taints)
+	out.Labels = templateLabels(p, in, f, append(own, settings.Labels...))
+	out.Taints, out.Further, out.Mixed = slices.Clone(settings.Taints), settings.Kubelet.Further, in.Mixed
+	basis := sha256.Sum256(fmt.Append(nil, in.Cloud.Provider, f.Name, in.System, out.Capacity, out.Allocatable, out.Further))
+	out.Basis = hex.EncodeToString(basis[:8])
 	return out, nil
 }
 
@@ -82,10 +102,10 @@ func gpuResource(f cloud.Flavor) string {
 // controllers and from its config, sorted by key.
 func templateLabels(p cloud.Provider, in GetNodeTemplateInput, f cloud.Flavor, own []cluster.Tag) []cluster.Tag {
 	labels := map[string]string{
-		"kubernetes.io/os":                 "linux",
-		"kubernetes.io/arch":               f.Arch,
-		"node.kubernetes.io/instance-type": f.Name,
-		"topology.kubernetes.io/zone":      in.Zone,
+		"kubernetes.io/os":            "linux",
+		"kubernetes.io/arch":          f.Arch,
+		flavorLabel:                   f.Name,
+		"topology.kubernetes.io/zone": in.Zone,
 	}
 	if l, ok := p.(cloud.NodeLabels); ok {
 		for _, t := range l.NodeLabels(in.Zone) {
@@ -110,12 +130,15 @@ func templateLabels(p cloud.Provider, in GetNodeTemplateInput, f cloud.Flavor, o
 	return out
 }
 
+// flavorLabel is where cloud controllers write the flavor of a node.
+const flavorLabel = "node.kubernetes.io/instance-type"
+
 // oldLabels maps deprecated labels that nodes still get to the current ones (kubelet,
 // initialNode; cloud-provider, node controller).
 var oldLabels = map[string]string{
 	"beta.kubernetes.io/os":                    "kubernetes.io/os",
 	"beta.kubernetes.io/arch":                  "kubernetes.io/arch",
-	"beta.kubernetes.io/instance-type":         "node.kubernetes.io/instance-type",
+	"beta.kubernetes.io/instance-type":         flavorLabel,
 	"failure-domain.beta.kubernetes.io/zone":   "topology.kubernetes.io/zone",
 	"failure-domain.beta.kubernetes.io/region": "topology.kubernetes.io/region",
 }

@@ -68,7 +68,8 @@ func TestGetNodeTemplate(t *testing.T) {
 	wantType(t, err, "")
 	capacity, allocatable := plan.EstimateNodeResources(plan.MachineSize{VCPUs: 2, MemoryMiB: 4096, DiskGiB: 50}, kubelet)
 	want := cluster.NodeTemplate{
-		Capacity: capacity, Allocatable: allocatable, Taints: s.settings.Taints,
+		Capacity: capacity, Allocatable: allocatable, Taints: s.settings.Taints, Basis: got.Basis,
+		Further: []cluster.Amount{{Name: "hugepages-1Gi"}, {Name: "hugepages-2Mi"}},
 		Labels: []cluster.Tag{
 			{Key: "beta.kubernetes.io/arch", Value: "amd64"},
 			{Key: "beta.kubernetes.io/instance-type", Value: "flex-4-2"},
@@ -152,6 +153,88 @@ func TestMemoryOnAWSErrsLow(t *testing.T) {
 		wantType(t, err, "")
 		if promised := int(got.Capacity.MemoryBytes >> 20); promised >= tc.reported || promised < tc.reported*9/10 {
 			t.Errorf("%s: %d MiB are promised, and it has %d", name, promised, tc.reported)
+		}
+	}
+}
+
+// The basis changes with all that decides the size of a node, and with nothing else.
+func TestBasisOfATemplate(t *testing.T) {
+	s := &groupFixture{flavors: []cloud.Flavor{{Name: "a", VCPUs: 2, MemoryMiB: 4096}, {Name: "b", VCPUs: 2, MemoryMiB: 4096}}}
+	get := func(change func(*GetNodeTemplateInput)) cluster.NodeTemplate {
+		in := GetNodeTemplateInput{Flavor: "a", DiskGiB: 50, Standalone: true}
+		change(&in)
+		got, err := act(t, s.cloud().GetNodeTemplate, in)
+		wantType(t, err, "")
+		return got
+	}
+	plain := get(func(*GetNodeTemplateInput) {})
+	pages := func(in *GetNodeTemplateInput) {
+		in.Resources = []cluster.Amount{{Name: "hugepages-1Gi", Value: 1 << 30}}
+	}
+	for name, change := range map[string]func(*GetNodeTemplateInput){
+		"flavor": func(in *GetNodeTemplateInput) { in.Flavor = "b" },
+		"disk":   func(in *GetNodeTemplateInput) { in.DiskGiB++ },
+		"system": func(in *GetNodeTemplateInput) { in.System = "other" },
+		"device": func(in *GetNodeTemplateInput) { in.Resources = []cluster.Amount{{Name: "a.b/c", Value: 1}} },
+		"pages":  pages,
+	} {
+		if get(change).Basis == plain.Basis {
+			t.Errorf("%s: the basis is the same", name)
+		}
+	}
+	if get(func(in *GetNodeTemplateInput) { in.Zone, in.Labels = "other", []cluster.Tag{{Key: "a"}} }).Basis != plain.Basis {
+		t.Error("zone and labels change the basis")
+	}
+	if less := plain.Allocatable.MemoryBytes - get(pages).Allocatable.MemoryBytes; less != 1<<30 {
+		t.Errorf("1 GiB of huge pages take %d bytes", less)
+	}
+}
+
+func TestOnlyModelsAreObserved(t *testing.T) {
+	models := Models{Basis: "b", Flavor: "own", Except: []string{"former"}}
+	var got *Observed
+	for _, n := range []struct {
+		member, flavor string
+		memory         int64
+	}{{"former", "own", 100}, {"adopted", "other", 200}, {"unlabelled", "", 400}, {"new", "own", 300}} {
+		seen := node(n.member, "1", true, n.memory)
+		seen.Labels = map[string]string{flavorLabel: n.flavor}
+		got = models.least(got, n.member, seen)
+	}
+	if got.Capacity.MemoryBytes != 300 || got.Basis != "b" {
+		t.Errorf("observed %+v", got)
+	}
+}
+
+func TestSmallerAlternatives(t *testing.T) {
+	flavors := []cloud.Flavor{
+		{Name: "own", VCPUs: 4, MemoryMiB: 8, GPUs: 1},
+		{Name: "equal", VCPUs: 4, MemoryMiB: 8, GPUs: 1},
+		{Name: "larger", VCPUs: 8, MemoryMiB: 16, GPUs: 1},
+		{Name: "cpus", VCPUs: 2, MemoryMiB: 16, GPUs: 1},
+		{Name: "memory", VCPUs: 8, MemoryMiB: 4, GPUs: 1},
+		{Name: "gpus", VCPUs: 4, MemoryMiB: 8},
+	}
+	spec := func(own, other string, least int) cluster.Spec {
+		return cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "g", Flavor: own, Min: least, Max: 2, Alternatives: []cluster.Alternative{{Flavor: other}}}}}
+	}
+	for name, tc := range map[string]struct {
+		had, want cluster.Spec
+		refused   int
+	}{
+		"equal":                  {want: spec("own", "equal", 0)},
+		"larger":                 {want: spec("own", "larger", 0)},
+		"only another zone":      {want: spec("own", "", 0)},
+		"fewer CPUs":             {want: spec("own", "cpus", 0), refused: 1},
+		"less memory":            {want: spec("own", "memory", 0), refused: 1},
+		"no GPU":                 {want: spec("own", "gpus", 0), refused: 1},
+		"a fixed size":           {want: spec("own", "cpus", 2)},
+		"the cluster has it":     {had: spec("own", "cpus", 0), want: spec("own", "cpus", 1)},
+		"it has another":         {had: spec("own", "cpus", 0), want: spec("own", "memory", 0), refused: 1},
+		"the own flavor is more": {had: spec("own", "equal", 0), want: spec("larger", "equal", 0), refused: 1},
+	} {
+		if got := smallerAlternatives(tc.had, tc.want, flavors); len(got) != tc.refused {
+			t.Errorf("%s: %v", name, got)
 		}
 	}
 }

@@ -19,6 +19,7 @@ type InspectGroupInput struct {
 	Known []MemberFact `json:"known"`
 	// Account is the first account of an owner without a record, if known.
 	Account string `json:"account,omitempty"`
+	Models  Models `json:"models,omitzero"`
 }
 
 // InspectGroupResult lists the differences from the known state.
@@ -40,6 +41,8 @@ type InspectGroupResult struct {
 	Unknown []cloud.Machine `json:"unknown,omitempty"`
 	// Observed are the smallest resources of the group's ready nodes.
 	Observed *Observed `json:"observed,omitempty"`
+	// Flavor is that of the Models. Workers of older releases leave it empty.
+	Flavor string `json:"flavor,omitempty"`
 }
 
 // InspectGroup compares the known members of a node group with the cloud and with Kubernetes,
@@ -48,7 +51,7 @@ type InspectGroupResult struct {
 // missing and the account may be another one than the cluster's.
 func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (InspectGroupResult, error) {
 	defer heartbeat(ctx, "comparing the group with the cloud")()
-	var out InspectGroupResult
+	out := InspectGroupResult{Flavor: in.Models.Flavor}
 	p, account, err := w.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
 		return out, err
@@ -85,7 +88,7 @@ func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (Inspect
 		}
 	}
 	out.Duplicates, out.Unknown = unmatched(machines, in.Known, out.Missing)
-	if out.NotReady, out.Observed, err = w.Kube.checkNodes(ctx, in.Kube, running); err != nil {
+	if out.NotReady, out.Observed, err = w.Kube.checkNodes(ctx, in.Kube, running, in.Models); err != nil {
 		out.Unseen = err.Error()
 	}
 	return out, nil
@@ -110,7 +113,7 @@ func unmatched(machines []cloud.Machine, known []MemberFact, missing []string) (
 
 // checkNodes returns which members were ready and are not, and the smallest resources of the nodes
 // that are.
-func (k *Kube) checkNodes(ctx context.Context, target KubeTarget, facts []MemberFact) (notReady []string, observed *Observed, err error) {
+func (k *Kube) checkNodes(ctx context.Context, target KubeTarget, facts []MemberFact, models Models) (notReady []string, observed *Observed, err error) {
 	if target.None || len(facts) == 0 {
 		return nil, nil, nil
 	}
@@ -129,7 +132,7 @@ func (k *Kube) checkNodes(ctx context.Context, target KubeTarget, facts []Member
 			ready, _ = joined(nodes[at], f.ProviderID)
 		}
 		if ready {
-			observed = observed.least(nodes[at])
+			observed = models.least(observed, f.ID, nodes[at])
 		} else if f.NodeReady {
 			notReady = append(notReady, f.ID)
 		}
@@ -137,17 +140,19 @@ func (k *Kube) checkNodes(ctx context.Context, target KubeTarget, facts []Member
 	return notReady, observed, nil
 }
 
-// least returns the smaller of o and the resources of n, for each resource. A node that has not
-// reported its resources is ignored. GPUs are left out, since their device plugin reports them
+// least returns the smaller of o and the resources of a member's node, for each resource. A node that is no model,
+// or has not reported its resources, is ignored. GPUs are left out, since their device plugin reports them
 // late.
-func (o *Observed) least(n cluster.KubeNode) *Observed {
-	if n.Capacity.MemoryBytes == 0 || n.Allocatable.MemoryBytes == 0 {
+func (m Models) least(o *Observed, member string, n cluster.KubeNode) *Observed {
+	flavor := n.Labels[flavorLabel] // the group does not know that of an adopted or resized machine
+	other := slices.Contains(m.Except, member) || m.Flavor != "" && flavor != "" && flavor != m.Flavor
+	if other || n.Capacity.MemoryBytes == 0 || n.Allocatable.MemoryBytes == 0 {
 		return o
 	}
 	if o == nil {
 		o = &Observed{Capacity: n.Capacity, Allocatable: n.Allocatable}
 	}
-	return &Observed{Capacity: leastOf(o.Capacity, n.Capacity), Allocatable: leastOf(o.Allocatable, n.Allocatable)}
+	return &Observed{Capacity: leastOf(o.Capacity, n.Capacity), Allocatable: leastOf(o.Allocatable, n.Allocatable), Basis: m.Basis}
 }
 
 func leastOf(a, b cluster.NodeResources) cluster.NodeResources {

@@ -38,6 +38,16 @@ type WatchGroupInput struct {
 	Kube KubeTarget `json:"kube,omitzero"`
 	// Account is the first account of an owner without a record, if known.
 	Account string `json:"account,omitempty"`
+	Models  Models `json:"models,omitzero"`
+}
+
+// Models says which nodes of a group are like its next one. The zero value means all.
+type Models struct {
+	// Basis is that of the group's template, and Flavor the group's own.
+	Basis  string `json:"basis,omitempty"`
+	Flavor string `json:"flavor,omitempty"`
+	// Except are the ids of members that were made of something else.
+	Except []string `json:"except,omitempty"`
 }
 
 // MemberFact is the state of one member.
@@ -89,6 +99,8 @@ type WatchGroupResult struct {
 type Observed struct {
 	Capacity    cluster.NodeResources `json:"capacity"`
 	Allocatable cluster.NodeResources `json:"allocatable"`
+	// Basis is that of the Models. Workers of older releases count all nodes, and leave it empty.
+	Basis string `json:"basis,omitempty"`
 }
 
 // WatchGroup polls the cloud and, when machines run, the Kubernetes API, and returns when a known
@@ -202,7 +214,7 @@ func (g *groupWatch) readNodes(ctx context.Context) error {
 	}
 	asks := slices.ContainsFunc(now, waitsForNode)
 	var ok bool
-	ok, g.out.Observed, err = g.Kube.updateNodes(ctx, g.target, caps.NodesByProviderID, now)
+	ok, g.out.Observed, err = g.Kube.updateNodes(ctx, g.target, caps.NodesByProviderID, now, g.in.Models)
 	if ok || ctx.Err() == nil {
 		g.seen = ok
 		g.out.Answered = g.out.Answered || ok && asks && !g.target.None

@@ -171,7 +171,7 @@ func (k *Kube) WaitKubernetesAPI(ctx context.Context, in WaitAPIInput) error {
 // updateNodes updates running members with the state of their nodes, and returns the smallest
 // resources of the ready ones. An API that does not answer is no error but the reason why nodes are
 // not ready. With setID, nodes without a provider ID get that of their machine.
-func (k *Kube) updateNodes(ctx context.Context, target KubeTarget, setID bool, facts []MemberFact) (seen bool, least *Observed, err error) {
+func (k *Kube) updateNodes(ctx context.Context, target KubeTarget, setID bool, facts []MemberFact, models Models) (seen bool, least *Observed, err error) {
 	if target.None {
 		for i := range facts {
 			if waitsForNode(facts[i]) {
@@ -216,7 +216,7 @@ func (k *Kube) updateNodes(ctx context.Context, target KubeTarget, setID bool, f
 			}
 		}
 		if facts[i].NodeReady {
-			least = least.least(nodes[at])
+			least = models.least(least, facts[i].ID, nodes[at])
 		}
 	}
 	return true, least, nil

@@ -34,6 +34,18 @@ extraArgs:
   # apart has to be ignored.
   balance-similar-node-groups: true
   balancing-ignore-label_1: example.com/pool
+  # The zone, as the drivers for volumes and the cloud controller of AWS write it.
+  balancing-ignore-label_2: csi.cloudscale.ch/zone
+  balancing-ignore-label_3: topology.ebs.csi.aws.com/zone
+  balancing-ignore-label_4: topology.k8s.aws/zone-id
+  # The place of a machine in the network of AWS, for instance types that tell it.
+  balancing-ignore-label_5: topology.k8s.aws/network-node-layer-1
+  balancing-ignore-label_6: topology.k8s.aws/network-node-layer-2
+  balancing-ignore-label_7: topology.k8s.aws/network-node-layer-3
+  balancing-ignore-label_8: topology.k8s.aws/network-node-layer-4
+  # Talos labels nodes with the versions of their extensions, which an empty group
+  # does not know. Add a line for each of yours.
+  balancing-ignore-label_9: extensions.talos.dev/ecr-credential-provider
 
   scale-down-delay-after-add: 10m
   scale-down-unneeded-time: 10m

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/catalog"
+	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -57,6 +58,8 @@ type planAnswer struct {
 	// of its machines are not known.
 	Lacks    []cloud.AccountProblem `json:"lacks,omitempty"`
 	NotAsked string                 `json:"notAsked,omitempty"`
+	// Warnings are about the spec itself, as ichor validate has them.
+	Warnings []plan.Refusal `json:"warnings,omitempty"`
 
 	wanted cluster.Cluster
 	// unread is why the size of a group is not known although Temporal was reached. Changes may lack its deletions.
@@ -100,7 +103,7 @@ nothing and takes no lock, so it also works during an upgrade.`,
 
 // planSpec returns what a spec would create or change.
 func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAnswer, error) {
-	p := planAnswer{Cluster: l.Cluster.Metadata.Name}
+	p := planAnswer{Cluster: l.Cluster.Metadata.Name, Warnings: check.Warnings(l.Cluster.Spec)}
 	rec, recorded, err := storeAccess{a}.recorded(ctx, p.Cluster)
 	if err != nil {
 		return p, err
@@ -271,6 +274,7 @@ func (p planAnswer) printContent(out io.Writer) error {
 	printAddonObjects(out, p.Addons)
 	printNeeds(out, p)
 	printRemoved(out, p.Removed)
+	printRefusals(out, "Warnings", p.Warnings)
 	switch {
 	case p.NotAsked != "" && p.Exists == cluster.PhaseReady:
 		fmt.Fprintf(out, "\nThe numbers of machines are not known: %s\n", printable(p.NotAsked))

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/docs/reference"
+	"github.com/ichor-project/ichor/internal/check"
 )
 
 func newValidate(a *app) *cobra.Command {
@@ -21,10 +22,16 @@ func newValidate(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		warnings := check.Warnings(l.Cluster.Spec)
 		if a.cfg.Output == outputJSON {
-			return a.printJSON(map[string]any{"valid": true, "name": l.Cluster.Metadata.Name})
+			answer := map[string]any{"valid": true, "name": l.Cluster.Metadata.Name}
+			if len(warnings) > 0 {
+				answer["warnings"] = warnings
+			}
+			return a.printJSON(answer)
 		}
 		fmt.Fprintf(a.out, "%s is valid: cluster %q\n", a.specName(), l.Cluster.Metadata.Name)
+		printRefusals(a.out, "Warnings", warnings)
 		return nil
 	}
 	return c

@@ -29,7 +29,9 @@ spec:
   nodeGroups:
     - name: worker
       flavor: m7g.xlarge
-      zones: [eu-central-1a, eu-central-1b, eu-central-1c]
+      # The group is in the cluster's zone, and uses others only while that has no capacity.
+      # Pods with volumes need a group for each zone instead: docs/guides/autoscaler.md.
+      alternatives: [{zone: eu-central-1b}, {zone: eu-central-1c}]
       min: 0
       max: 6
       labels:

@@ -34,20 +34,18 @@ spec:
   nodeGroups:
     - name: general
       flavor: m6i.xlarge
-      zones: [eu-central-1a, eu-central-1b]
       min: 1
       max: 6
       count: 2
     - name: arm
       flavor: m7g.large
       # A machine that its zone has no capacity for is made in the next one.
-      zones: [eu-central-1a, eu-central-1b, eu-central-1c]
+      alternatives: [{zone: eu-central-1b}, {zone: eu-central-1c}]
       min: 1
       max: 6
       count: 2
     - name: gpu
       flavor: g4dn.xlarge
-      zones: [eu-central-1a, eu-central-1b]
       min: 0
       max: 2
       count: 1

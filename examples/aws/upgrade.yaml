@@ -31,7 +31,7 @@ spec:
   nodeGroups:
     - name: worker
       flavor: m6i.xlarge
-      zones: [eu-central-1a, eu-central-1b]
+      alternatives: [{zone: eu-central-1b}] # while the cluster's zone has no capacity
       min: 3
       max: 5 # room for what the autoscaler adds while the upgrade goes on
       count: 3

@@ -36,14 +36,14 @@ spec:
   nodeGroups:
     - name: general
       flavor: m6i.xlarge
-      zones: [eu-central-1a, eu-central-1b, eu-central-1c]
+      zone: eu-central-1b
       min: 3
       max: 20
       labels:
         example.com/tier: general
     - name: batch
       flavor: m6i.large
-      zones: [eu-central-1a, eu-central-1b, eu-central-1c]
+      zone: eu-central-1c
       min: 0
       max: 10
       labels:
@@ -53,7 +53,7 @@ spec:
           effect: NoSchedule
     - name: gpu
       flavor: g4dn.xlarge
-      zones: [eu-central-1a, eu-central-1b, eu-central-1c]
+      zone: eu-central-1b
       min: 0
       max: 2
       extensions:

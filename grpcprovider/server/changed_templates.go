@@ -5,11 +5,12 @@ import (
 	"sync"
 
 	"github.com/ichor-project/ichor/grpcprovider/provider"
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // changedTemplates finds empty groups whose next node differs from what the autoscaler expects. The
 // autoscaler expects another node like the last one that the group had, for ten years by default
-// (--node-info-cache-expire-time). After a change of labels, taints or flavor it would add machines on
+// (--node-info-cache-expire-time). After a change of the template it would add machines on
 // which the pods do not fit, or none although they would. It forgets the last node when the group is
 // missing in one of its loops, which begin with a Refresh. A provider that has just started does not
 // know what the autoscaler expects, so it leaves each empty group out of the first loop.
@@ -31,10 +32,13 @@ func (r *changedTemplates) beginLoop(groups []*provider.Group) {
 	for _, g := range groups {
 		before, seen := r.known[g.ID]
 		now := before
-		if t := g.Facts.Template; t != nil {
-			now = fmt.Sprint(g.Facts.Flavor, t.Labels, t.Taints)
+		t := g.Facts.Template
+		if t != nil {
+			now = fingerprint(g.Facts.Flavor, *t)
 		}
 		switch {
+		case len(g.Instances) > 0 && (started || t != nil && t.Mixed):
+			now = anyNode
 		case len(g.Instances) > 0 && seen:
 			now = before // it expects a node like those that exist
 		case len(g.Instances) == 0 && (started || seen && now != before):
@@ -45,6 +49,20 @@ func (r *changedTemplates) beginLoop(groups []*provider.Group) {
 		}
 	}
 	r.known = known
+}
+
+// anyNode is expected of a group whose nodes may differ from its template: they may be older than this provider's
+// knowledge, in another zone or of an alternative.
+const anyNode = "any"
+
+// fingerprint returns a text that changes with all that the scheduler reads of a template. The basis stands for the resources,
+// since what real nodes have corrected in them is no news to the autoscaler.
+func fingerprint(flavor string, t cluster.NodeTemplate) string {
+	if t.Basis != "" {
+		t.Capacity, t.Allocatable = cluster.NodeResources{}, cluster.NodeResources{}
+	}
+	t.Observed, t.Real = false, nil
+	return fmt.Sprint(flavor, t)
 }
 
 func (r *changedTemplates) leavesOut(id string) bool {

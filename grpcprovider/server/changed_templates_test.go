@@ -1,9 +1,11 @@
 package server_test
 
 import (
+	"errors"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ichor-project/ichor/grpcprovider/provider"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -27,7 +29,10 @@ func TestARenewedEmptyGroupIsMissingOnce(t *testing.T) {
 	taint := func(key string) func(*provider.Group) {
 		return func(g *provider.Group) { g.Facts.Template.Taints = []cluster.Taint{{Key: key, Effect: "NoSchedule"}} }
 	}
-	template := source.groups[1].Facts.Template
+	template, instances := source.groups[1].Facts.Template, source.groups[1].Instances
+	template.Basis = "first"
+	fill := func(g *provider.Group) { g.Instances = instances }
+	empty := func(g *provider.Group) { g.Instances = nil }
 	if _, err := f.call(t, "Refresh", nil); err != nil { // the first loop is another test's
 		t.Fatal(err)
 	}
@@ -47,6 +52,17 @@ func TestARenewedEmptyGroupIsMissingOnce(t *testing.T) {
 		{"the template is learned anew", func(g *provider.Group) { g.Facts.Template = nil }, true},
 		{"and is another one", func(g *provider.Group) { g.Facts.Template = template }, false},
 		{"the loop after", func(*provider.Group) {}, true},
+		{"another disk", func(g *provider.Group) { g.Facts.Template.Basis = "second" }, false},
+		{"a resource", func(g *provider.Group) { g.Facts.Template.Further = []cluster.Amount{{Name: "a.b/c", Value: 1}} }, false},
+		{"without it", func(g *provider.Group) { g.Facts.Template.Further = nil }, false},
+		{"without labels", func(g *provider.Group) { g.Facts.Template.Labels = nil }, false},
+		{"a node like the template", fill, true},
+		{"it has gone", empty, true},
+		{"alternatives", func(g *provider.Group) { g.Facts.Template.Mixed = true }, false},
+		{"a node that may be of one", fill, true},
+		{"it has gone", empty, false},
+		{"an older worker's", func(g *provider.Group) { g.Facts.Template.Basis = "" }, false},
+		{"with another disk", func(g *provider.Group) { g.Facts.Template.Allocatable.StorageBytes++ }, false},
 	} {
 		change(step.edit)
 		if _, err := f.call(t, "Refresh", nil); err != nil {
@@ -92,6 +108,34 @@ func TestEmptyGroupsAreMissingInTheFirstLoop(t *testing.T) {
 		}
 		if have := len(groups.GetNodeGroups()); have != want {
 			t.Errorf("loop %d: %d groups, want %d", loop+1, have, want)
+		}
+	}
+}
+
+// An empty group has the size of the real nodes of any group with its basis, so that the autoscaler balances the two.
+func TestTemplateHasTheSizeOfRealNodes(t *testing.T) {
+	source := newFake()
+	f := serve(t, source, nil)
+	empty, other := source.groups[1], *source.groups[1]
+	empty.Facts.Template.Basis = "same"
+	empty.Facts.Template.Further = []cluster.Amount{{Name: "hugepages-2Mi", Value: 1 << 30}}
+	real := cluster.NodeResources{StorageBytes: 12345}
+	for _, basis := range []string{"other", "same"} {
+		sibling := other
+		sibling.ID, sibling.Facts.Template = "demo/sibling", &cluster.NodeTemplate{Basis: basis, Real: &cluster.NodeSize{Capacity: real, Allocatable: real}}
+		source.groups = []*provider.Group{empty, &sibling}
+		_, refreshErr := f.call(t, "Refresh", nil)
+		out, err := f.call(t, "NodeGroupTemplateNodeInfo", msg{}.text(1, empty.ID))
+		var answer pb.NodeGroupTemplateNodeInfoResponse
+		var node corev1.Node
+		if err := errors.Join(refreshErr, err, proto.Unmarshal(out, &answer), node.Unmarshal(answer.GetNodeBytes())); err != nil {
+			t.Fatal(err)
+		}
+		for _, list := range []corev1.ResourceList{node.Status.Capacity, node.Status.Allocatable} {
+			pages := list["hugepages-2Mi"]
+			if (list.StorageEphemeral().Value() == 12345) != (basis == "same") || list.Cpu().IsZero() || pages.String() != "1Gi" {
+				t.Errorf("beside a group of the %s basis: %v", basis, list)
+			}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ichor-project/ichor/grpcprovider/provider"
+	"github.com/ichor-project/ichor/internal/cluster"
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 )
 
@@ -19,10 +20,11 @@ type encoded []byte
 // template once per node. A group that changes is another *provider.Group, with new answers.
 type groupAnswers struct {
 	group           *provider.Group
+	real            cluster.NodeSize
 	nodes, template func() (encoded, error)
 }
 
-func encodeLater(g *provider.Group) *groupAnswers {
+func encodeLater(g *provider.Group, real cluster.NodeSize) *groupAnswers {
 	bytes := func(m proto.Message, err error) (encoded, error) {
 		if err != nil {
 			return nil, err
@@ -31,8 +33,9 @@ func encodeLater(g *provider.Group) *groupAnswers {
 	}
 	return &groupAnswers{
 		group:    g,
+		real:     real,
 		nodes:    sync.OnceValues(func() (encoded, error) { return bytes(nodes(g), nil) }),
-		template: sync.OnceValues(func() (encoded, error) { return bytes(template(g)) }),
+		template: sync.OnceValues(func() (encoded, error) { return bytes(template(g, real)) }),
 	}
 }
 
@@ -40,13 +43,13 @@ func encodeLater(g *provider.Group) *groupAnswers {
 type answerCache struct{ groups sync.Map }
 
 // of finds the answers of a group as it is now.
-func (s *answerCache) of(g *provider.Group) *groupAnswers {
+func (s *answerCache) of(g *provider.Group, real cluster.NodeSize) *groupAnswers {
 	if k, ok := s.groups.Load(g.ID); ok {
-		if k := k.(*groupAnswers); k.group == g {
+		if k := k.(*groupAnswers); k.group == g && k.real == real {
 			return k
 		}
 	}
-	k := encodeLater(g)
+	k := encodeLater(g, real)
 	s.groups.Store(g.ID, k)
 	return k
 }
@@ -96,7 +99,7 @@ func answer(method string, newRequest func() groupRequest, answerOf func(*groupA
 			if err != nil {
 				return nil, err
 			}
-			out, err := answerOf(s.answers.of(g))
+			out, err := answerOf(s.answers.of(g, s.sizes.of(g)))
 			if err != nil {
 				return nil, err
 			}

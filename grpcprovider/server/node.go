@@ -1,8 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -18,16 +20,40 @@ import (
 // a template it would exclude every pod.
 const uninitialized = "node.cloudprovider.kubernetes.io/uninitialized"
 
+// realSizes has the smallest real node for each basis of a template. The autoscaler balances an empty group with
+// another only if its template has the capacity of the other's nodes, in storage to the byte, which no estimate has.
+type realSizes struct {
+	byBasis atomic.Pointer[map[string]*cluster.NodeSize]
+}
+
+func (s *realSizes) learn(groups []*provider.Group) {
+	all := map[string]*cluster.NodeSize{}
+	for _, g := range groups {
+		if t := g.Facts.Template; t != nil {
+			all[t.Basis] = all[t.Basis].Least(t.Real)
+		}
+	}
+	s.byBasis.Store(&all)
+}
+
+// of returns the size of the next node of a group; zero if no group has had such a node.
+func (s *realSizes) of(g *provider.Group) cluster.NodeSize {
+	if all, t := s.byBasis.Load(), g.Facts.Template; all != nil && t != nil && (*all)[t.Basis] != nil {
+		return *(*all)[t.Basis]
+	}
+	return cluster.NodeSize{}
+}
+
 // templateNode returns the Node with which the autoscaler simulates scheduling. The autoscaler replaces
-// its name and its host name label.
-func templateNode(g *provider.Group) *corev1.Node {
+// its name and its host name label. real is the size of such nodes, or zero if none was seen.
+func templateNode(g *provider.Group, real cluster.NodeSize) *corev1.Node {
 	t := g.Facts.Template
 	name := "template-" + strings.ReplaceAll(g.ID, "/", "-")
 	node := &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels(g.Facts)},
 		Status: corev1.NodeStatus{
-			Capacity:    resources(t.Capacity),
-			Allocatable: resources(t.Allocatable),
+			Capacity:    resources(t.Capacity, real.Capacity, t.Further),
+			Allocatable: resources(t.Allocatable, real.Allocatable, t.Further),
 			Conditions: []corev1.NodeCondition{{
 				Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "Template",
 			}},
@@ -57,15 +83,22 @@ func labels(f api.GroupFacts) map[string]string {
 	return out
 }
 
-func resources(r cluster.NodeResources) corev1.ResourceList {
+func resources(r, real cluster.NodeResources, further []cluster.Amount) corev1.ResourceList {
 	out := corev1.ResourceList{
-		corev1.ResourceCPU:              *resource.NewMilliQuantity(r.MilliCPU, resource.DecimalSI),
-		corev1.ResourceMemory:           *resource.NewQuantity(r.MemoryBytes, resource.BinarySI),
-		corev1.ResourceEphemeralStorage: *resource.NewQuantity(r.StorageBytes, resource.BinarySI),
-		corev1.ResourcePods:             *resource.NewQuantity(r.Pods, resource.DecimalSI),
+		corev1.ResourceCPU:              *resource.NewMilliQuantity(cmp.Or(real.MilliCPU, r.MilliCPU), resource.DecimalSI),
+		corev1.ResourceMemory:           *resource.NewQuantity(cmp.Or(real.MemoryBytes, r.MemoryBytes), resource.BinarySI),
+		corev1.ResourceEphemeralStorage: *resource.NewQuantity(cmp.Or(real.StorageBytes, r.StorageBytes), resource.BinarySI),
+		corev1.ResourcePods:             *resource.NewQuantity(cmp.Or(real.Pods, r.Pods), resource.DecimalSI),
 	}
 	if r.GPUs > 0 && r.GPUResource != "" {
 		out[corev1.ResourceName(r.GPUResource)] = *resource.NewQuantity(r.GPUs, resource.DecimalSI)
+	}
+	for _, a := range further {
+		format := resource.DecimalSI
+		if a.IsHugePages() {
+			format = resource.BinarySI
+		}
+		out[corev1.ResourceName(a.Name)] = *resource.NewQuantity(a.Value, format)
 	}
 	return out
 }

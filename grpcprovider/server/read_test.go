@@ -251,7 +251,7 @@ func TestTemplate(t *testing.T) {
 		"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64", "kubernetes.io/hostname": "template-demo-worker",
 		"beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": "amd64",
 		"node.kubernetes.io/instance-type": "flex-8-4", "topology.kubernetes.io/zone": "lpg1", "topology.kubernetes.io/region": "lpg",
-		"example.com/pool": "w", "ichor.dev/gpu": "l40s",
+		"csi.cloudscale.ch/zone": "lpg1", "example.com/pool": "w", "ichor.dev/gpu": "l40s",
 	}
 	if diff := cmp.Diff(wantLabels, node.Labels); diff != "" {
 		t.Errorf("labels (-want +got):\n%s", diff)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/ichor-project/ichor/grpcprovider/provider"
+	"github.com/ichor-project/ichor/internal/cluster"
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -46,6 +47,7 @@ type Server struct {
 	warn    notices
 	answers answerCache
 	changed changedTemplates
+	sizes   realSizes
 }
 
 // New makes a server.
@@ -62,7 +64,9 @@ func (s *Server) Refresh(ctx context.Context, _ *pb.RefreshRequest) (*pb.Refresh
 		return nil, refreshStatus(err)
 	}
 	s.answers.forget(s.o.Source)
-	s.changed.beginLoop(s.o.Source.Groups())
+	groups := s.o.Source.Groups()
+	s.sizes.learn(groups)
+	s.changed.beginLoop(groups)
 	return &pb.RefreshResponse{}, nil
 }
 
@@ -244,14 +248,14 @@ func (s *Server) NodeGroupTemplateNodeInfo(_ context.Context, in *pb.NodeGroupTe
 	if err != nil {
 		return nil, err
 	}
-	return template(g)
+	return template(g, s.sizes.of(g))
 }
 
-func template(g *provider.Group) (*pb.NodeGroupTemplateNodeInfoResponse, error) {
+func template(g *provider.Group, real cluster.NodeSize) (*pb.NodeGroupTemplateNodeInfoResponse, error) {
 	if g.Facts.Template == nil {
 		return nil, status.Errorf(codes.Unimplemented, "the size of the nodes of %s is not known yet", g.ID)
 	}
-	b, err := templateNode(g).Marshal()
+	b, err := templateNode(g, real).Marshal()
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "template of %s: %v", g.ID, err)
 	}

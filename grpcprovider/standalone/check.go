@@ -144,7 +144,7 @@ func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p
 	r := group{field: field, userData: g.UserData, NodeGroup: cluster.NodeGroup{
 		Name: g.Name, Flavor: g.Flavor, Zone: cmp.Or(g.Zone, f.Zone), Image: g.Image, Networks: slices.Clone(g.Networks),
 		AntiAffinity: g.AntiAffinity, Labels: g.Labels, Taints: g.Taints, Tags: maps.Clone(g.Tags),
-		Alternatives: g.Alternatives, Autoscaling: g.Autoscaling,
+		Alternatives: g.Alternatives, Autoscaling: g.Autoscaling, Resources: g.Resources,
 	}}
 	var minAt, maxAt, diskAt string
 	r.Min, minAt = either(field, "min", "minSize", g.Min, g.MinSize, p)

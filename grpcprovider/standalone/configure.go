@@ -198,6 +198,7 @@ func differences(have, want api.GroupInput) []string {
 		{"tag", []any{have.Standalone.AdoptTag, have.Standalone.AdoptAlso}, []any{want.Standalone.AdoptTag, want.Standalone.AdoptAlso}},
 		{"labels", have.Standalone.Labels, want.Standalone.Labels},
 		{"taints", have.Standalone.Taints, want.Standalone.Taints},
+		{"resources", have.Standalone.Resources, want.Standalone.Resources},
 	} {
 		if !same(f.have, f.want) {
 			out = append(out, f.field)

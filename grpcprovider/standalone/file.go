@@ -69,6 +69,8 @@ type Group struct {
 	// autoscaler is told of them before there is a node.
 	Labels map[string]string `json:"labels"`
 	Taints []cluster.Taint   `json:"taints"`
+	// Resources are what the nodes offer beside those of their flavor, such as huge pages and devices.
+	Resources map[string]string `json:"resources"`
 	// DiskGiB is the root volume; default 50.
 	DiskGiB *int `json:"diskGiB"`
 	// Networks and Subnets are ids of private networks that servers get an

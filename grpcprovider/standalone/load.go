@@ -190,6 +190,7 @@ func (s settings) setup(uid string, userData []activities.UserData) Setup {
 			Alternatives: g.Alternatives, Autoscaling: g.Autoscaling,
 			Standalone: &api.Standalone{
 				Kube: kube, UserData: &userData[i], AdoptTag: g.adopt, AdoptAlso: g.also, Labels: sorted(g.Labels), Taints: g.Taints,
+				Resources: g.Amounts(),
 			},
 		})
 	}

@@ -1,6 +1,9 @@
 package catalog
 
-import "regexp"
+import (
+	"regexp"
+	"strconv"
+)
 
 // Parameters of machines on AWS.
 const (
@@ -16,10 +19,11 @@ const (
 // which five addresses are reserved (VPC, CIDR blocks) and one is the load balancer's;
 // MinDiskGiB, the size of the published images; Unbootable, Talos on AWS, prerequisites;
 // the hypervisor's memory, measurements of Karpenter's provider for AWS (memoryOverheadBytes), of
-// which only the family vt1 keeps more.
+// which only the family vt1 keeps more; VolumeZoneLabel, NodeGetInfo of the EBS driver.
 func AWS() Cloud {
 	return Cloud{
 		Name: "aws", Zone: "eu-central-1a", ZoneForm: awsZone, RegionOf: awsRegion.FindString, Regional: true,
+		VolumeZoneLabel: "topology.ebs.csi.aws.com/zone", SizeOf: awsSize,
 		UserDataMax: 16 << 10, UserDataGzip: true, MinDiskGiB: 10, SpreadLimit: 7, HypervisorMiB: 128, HypervisorPercent: 3,
 		NetworkBits: [2]int{16, 25}, ZoneBits: 3, ZoneTaken: 6, OpenEndpoint: true, Spot: true,
 		Unbootable: []string{"t2."}, Chain: true, NeedsController: true,
@@ -40,6 +44,26 @@ var (
 	awsRegion = regexp.MustCompile(`^[a-z]{2,}(-[a-z]+)+-[0-9]{1,2}`)
 	awsZone   = regexp.MustCompile(awsRegion.String() + `[a-z]$`)
 )
+
+// awsType matches the name of an instance type: its series, its generation and options, and its size.
+var awsType = regexp.MustCompile(`^([a-z]+)[0-9][-a-z0-9]*\.(?:(nano|micro|small|medium|large)|([0-9]{0,3})xlarge)$`)
+
+// awsSize reads the name of an instance type. Each size is twice the one before, and the series C, M and R have 2, 4 and 8 GiB
+// for a vCPU (EC2, instance type specifications).
+func awsSize(flavor string) (Size, bool) {
+	m := awsType.FindStringSubmatch(flavor)
+	if m == nil {
+		return Size{}, false
+	}
+	units := map[string]int{"nano": 1, "micro": 2, "small": 4, "medium": 8, "large": 16, "": 32}[m[2]]
+	if times, err := strconv.Atoi(m[3]); err == nil {
+		units *= times
+	}
+	if memory, ok := map[string]int{"c": 2, "m": 4, "r": 8}[m[1]]; ok {
+		return Size{CPUs: units, Memory: units * memory}, true
+	}
+	return Size{Class: m[1], CPUs: units, Memory: units}, true
+}
 
 // Ids of schematics at the Image Factory. AWSPublished is that of the images that Talos
 // publishes on AWS since v1.12; its only extension is siderolabs/ecr-credential-provider (Talos,

@@ -27,6 +27,10 @@ type Cloud struct {
 	// topology.kubernetes.io/region, or "" for a name that has none. It is nil where the
 	// controller writes no regions.
 	RegionOf func(zone string) string
+	// VolumeZoneLabel is the label in which the cloud's driver for volumes writes the zone of a node, or empty.
+	VolumeZoneLabel string
+	// SizeOf returns what the name of a flavor says of its size. It is nil where names say nothing.
+	SizeOf func(flavor string) (Size, bool)
 	// Regional says that accounts are separate in each region, so that all zones of a cluster
 	// are in one region.
 	Regional bool
@@ -122,11 +126,22 @@ func (k Cloud) Boots(flavor string) bool {
 	return !slices.ContainsFunc(k.Unbootable, func(prefix string) bool { return strings.HasPrefix(flavor, prefix) })
 }
 
-// NodeLabels returns the labels that the cloud's controller gives to every node in a zone,
-// sorted by key.
+// NodeLabels returns the labels that the cloud's controller and its driver for volumes give to every node in a zone,
+// sorted by key. The driver may be installed by any means, and without it no volume asks for its label.
 func (k Cloud) NodeLabels(zone string) []cluster.Tag {
 	if k.RegionOf == nil || k.RegionOf(zone) == "" {
 		return nil
 	}
-	return []cluster.Tag{{Key: "topology.kubernetes.io/region", Value: k.RegionOf(zone)}}
+	out := []cluster.Tag{{Key: "topology.kubernetes.io/region", Value: k.RegionOf(zone)}}
+	if k.VolumeZoneLabel != "" {
+		out = append(out, cluster.Tag{Key: k.VolumeZoneLabel, Value: zone})
+	}
+	slices.SortFunc(out, func(a, b cluster.Tag) int { return strings.Compare(a.Key, b.Key) })
+	return out
+}
+
+// Size is the size of a flavor by its name, in units that are the same for all flavors of one Class.
+type Size struct {
+	Class        string
+	CPUs, Memory int
 }

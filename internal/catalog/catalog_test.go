@@ -73,6 +73,11 @@ func TestZones(t *testing.T) {
 		var labels []cluster.Tag
 		if tc.region != "" {
 			labels = []cluster.Tag{{Key: "topology.kubernetes.io/region", Value: tc.region}}
+			if tc.cloud == "aws" {
+				labels = slices.Insert(labels, 0, cluster.Tag{Key: "topology.ebs.csi.aws.com/zone", Value: tc.zone})
+			} else {
+				labels = slices.Insert(labels, 0, cluster.Tag{Key: "csi.cloudscale.ch/zone", Value: tc.zone})
+			}
 		}
 		if diff := cmp.Diff(labels, k.NodeLabels(tc.zone)); diff != "" {
 			t.Errorf("labels of zone %q of %s (-want +got):\n%s", tc.zone, tc.cloud, diff)

@@ -30,3 +30,9 @@ type NodeLabels interface {
 	// requests.
 	NodeLabels(zone string) []cluster.Tag
 }
+
+// AccountLabels is implemented by clouds whose controllers add labels that differ between accounts.
+type AccountLabels interface {
+	// AccountLabels returns those that every node in a zone gets. It only reads, and leaves out what the account does not tell.
+	AccountLabels(ctx context.Context, zone string) ([]cluster.Tag, error)
+}

@@ -37,7 +37,7 @@ func TestDecodeReportsEveryProblemWithPathAndLine(t *testing.T) {
 			{
 				Field: "spec.nodeGroups[0].size", Line: 5,
 				Reason: "unknown field; known are alternatives, antiAffinity, autoscaling, count, diskGiB, extensions, flavor, image, labels, max, min, " +
-					"name, networks, patches, repair, schematic, spot, tags, taints, zone, zones",
+					"name, networks, patches, repair, resources, schematic, spot, tags, taints, zone, zones",
 			},
 			{Field: "spec.nodeGroups[1].name", Line: 6, Reason: "must be text, not a list"},
 			{Field: "spec.nodeGroups[1].min", Line: 7, Reason: "must be a whole number, not text"},

@@ -1,6 +1,9 @@
 package cluster
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // NodeResources are the resources of a node in Kubernetes' units.
 type NodeResources struct {
@@ -22,6 +25,44 @@ type NodeTemplate struct {
 	Taints      []Taint       `json:"taints,omitempty"`
 	// Observed is true when the resources were corrected by those of real nodes.
 	Observed bool `json:"observed,omitempty"`
+	// Further are huge pages of each size and the resources that the group names, sorted by name. All of each is
+	// allocatable. One with the name of the GPUs replaces their number.
+	Further []Amount `json:"further,omitempty"`
+	// Basis is a digest of all that decides the resources, so nodes of templates with the same one are of one size.
+	// Workers of older releases leave it empty.
+	Basis string `json:"basis,omitempty"`
+	// Real is the size of the smallest node that the group has had with this Basis.
+	Real *NodeSize `json:"real,omitempty"`
+	// Mixed says that the group's nodes may be in other zones, or of other flavors, than the template.
+	Mixed bool `json:"mixed,omitempty"`
+}
+
+// NodeSize are the resources that a node has reported.
+type NodeSize struct {
+	Capacity    NodeResources `json:"capacity"`
+	Allocatable NodeResources `json:"allocatable"`
+}
+
+// Least returns the lower of each resource. Either size may be nil.
+func (s *NodeSize) Least(o *NodeSize) *NodeSize {
+	if s == nil || o == nil {
+		return cmp.Or(s, o)
+	}
+	return &NodeSize{Capacity: s.Capacity.AtMost(o.Capacity), Allocatable: s.Allocatable.AtMost(o.Allocatable)}
+}
+
+// AtMost lowers CPU, memory, storage and pods to those of a limit, in which zero means unknown.
+func (r NodeResources) AtMost(limit NodeResources) NodeResources {
+	lower := func(x *int64, y int64) {
+		if y > 0 && y < *x {
+			*x = y
+		}
+	}
+	lower(&r.MilliCPU, limit.MilliCPU)
+	lower(&r.MemoryBytes, limit.MemoryBytes)
+	lower(&r.StorageBytes, limit.StorageBytes)
+	lower(&r.Pods, limit.Pods)
+	return r
 }
 
 // Autoscaling overrides defaults of the Cluster Autoscaler for one group. All fields are required, since

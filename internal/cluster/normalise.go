@@ -103,6 +103,7 @@ func (g NodeGroup) normalise(zone string) NodeGroup {
 	g.AntiAffinity = orTrue(g.AntiAffinity)
 	g.Networks = copyList(g.Networks)
 	g.Labels = copyMap(g.Labels)
+	g.Resources = copyMap(g.Resources)
 	g.Tags = copyMap(g.Tags)
 	g.Taints = copyList(g.Taints)
 	slices.SortFunc(g.Taints, func(a, b Taint) int {

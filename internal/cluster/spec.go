@@ -206,6 +206,9 @@ type NodeGroup struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Taints of the Kubernetes nodes.
 	Taints []Taint `json:"taints,omitempty"`
+	// Resources tell the Cluster Autoscaler what else each node will offer, such as
+	// the devices of a plugin: example.com/fpga: "2". They change no node.
+	Resources map[string]string `json:"resources,omitempty"`
 	// Tags of the machines in the cloud, beside those that Ichor sets.
 	Tags map[string]string `json:"tags,omitempty" text:"free"`
 	// Patches are strategic-merge config patches for this group, applied after

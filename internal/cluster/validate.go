@@ -203,6 +203,7 @@ func (g NodeGroup) validateScaling(field string, p *Problems) {
 	validateZones(field, g.Zone, g.Zones, p)
 	validateList(field+".networks", g.Networks, "the cloud's id of a network", p)
 	validateTags(field+".tags", g.Tags, p)
+	validateResources(field+".resources", g.Resources, p)
 	g.validateAlternatives(field+".alternatives", p)
 	if g.Autoscaling != nil {
 		g.Autoscaling.validate(field+".autoscaling", p)

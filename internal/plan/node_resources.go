@@ -1,6 +1,9 @@
 package plan
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -60,8 +63,9 @@ type Kubelet struct {
 	KubeReserved    ReservedResources
 	EvictionMemory  Threshold
 	EvictionStorage Threshold
-	// HugePagesBytes is memory that counts for the capacity, and is not allocatable.
-	HugePagesBytes int64
+	// Further are resources beside CPU, memory, storage and pods. Huge pages count for the capacity of memory, too,
+	// and are not allocatable as such.
+	Further []cluster.Amount
 	// Ephemeral limits the volume EPHEMERAL.
 	Ephemeral VolumeLimit
 }
@@ -106,10 +110,37 @@ func EstimateNodeResources(g MachineSize, k Kubelet) (capacity, allocatable clus
 	allocatable = capacity
 	allocatable.MilliCPU = subtract(capacity.MilliCPU, k.SystemReserved.MilliCPU, k.KubeReserved.MilliCPU)
 	allocatable.MemoryBytes = subtract(capacity.MemoryBytes, k.SystemReserved.MemoryBytes, k.KubeReserved.MemoryBytes,
-		k.EvictionMemory.bytesOf(capacity.MemoryBytes), k.HugePagesBytes)
+		k.EvictionMemory.bytesOf(capacity.MemoryBytes), hugePagesBytes(k.Further))
 	allocatable.StorageBytes = subtract(capacity.StorageBytes, k.SystemReserved.StorageBytes, k.KubeReserved.StorageBytes,
 		k.EvictionStorage.bytesOf(capacity.StorageBytes))
 	return capacity, allocatable
+}
+
+func hugePagesBytes(further []cluster.Amount) (sum int64) {
+	for _, a := range further {
+		if a.IsHugePages() {
+			sum += a.Value
+		}
+	}
+	return sum
+}
+
+// FurtherResources joins lists of resources, of which later ones win, and sorts them by name. A kubelet reports each size
+// of huge pages that its kernel has, also with none reserved, and the autoscaler balances only nodes with the same
+// resources. The sizes are those of Linux with pages of 4 KiB (admin-guide/mm/hugetlbpage, arch/arm64/hugetlbpage).
+func FurtherResources(arch string, lists ...[]cluster.Amount) []cluster.Amount {
+	all := map[string]int64{cluster.HugePages(2 * mib): 0, cluster.HugePages(gib): 0}
+	if arch == "arm64" {
+		all[cluster.HugePages(64<<10)], all[cluster.HugePages(32*mib)] = 0, 0
+	}
+	for _, a := range slices.Concat(lists...) {
+		all[a.Name] = a.Value
+	}
+	var out []cluster.Amount
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		out = append(out, cluster.Amount{Name: name, Value: all[name]})
+	}
+	return out
 }
 
 // subtract returns amount without less, at least 0.

@@ -92,6 +92,7 @@ var fieldRules = map[string]fieldRule{
 	"nodeGroups[].antiAffinity": {effect: EffectReplace},
 	"nodeGroups[].labels":       {effect: EffectConfig},
 	"nodeGroups[].taints":       {effect: EffectConfig},
+	"nodeGroups[].resources":    {effect: EffectNow},
 	"nodeGroups[].tags":         {effect: EffectNewMachines},
 	"nodeGroups[].patches":      {effect: EffectConfig, note: mayReboot, staged: true},
 	"nodeGroups[].alternatives": {effect: EffectNow},

@@ -66,14 +66,9 @@ func ReadNode(userData secrets.Value) (plan.NodeSettings, error) {
 // settings are those of a node while its config is read.
 type settings struct{ plan.NodeSettings }
 
-// hugePage is the default size of a huge page in Talos' kernels, in bytes.
-const hugePage = 2 << 20
-
 // hardware reads what the config takes away of memory and disk.
 func (n *settings) hardware(cfg coreconfig.Provider) {
-	if pages, err := strconv.ParseInt(cfg.SysctlConfig()["vm.nr_hugepages"], 10, 32); err == nil {
-		n.Kubelet.HugePagesBytes = pages * hugePage
-	}
+	n.Kubelet.Further = hugePages(cfg)
 	volume, _ := cfg.Volumes().ByName(constants.EphemeralPartitionLabel)
 	p := volume.Provisioning()
 	n.Kubelet.Ephemeral = plan.VolumeLimit{

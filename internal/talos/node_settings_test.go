@@ -67,7 +67,17 @@ func TestReadNode(t *testing.T) {
 		{name: "huge pages", patch: patches{
 			`machine: {sysctls: {vm.nr_hugepages: "1024"}}`,
 			"apiVersion: v1alpha1\nkind: SysctlConfig\nparams: {vm.nr_hugepages: \"1024\"}",
-		}, change: func(n *plan.NodeSettings) { n.Kubelet.HugePagesBytes = 2048 * settingsMiB }},
+		}, change: func(n *plan.NodeSettings) {
+			n.Kubelet.Further = []cluster.Amount{{Name: "hugepages-2Mi", Value: 2048 * settingsMiB}}
+		}},
+		{name: "huge pages by other names", patch: patches{
+			`machine: {sysctls: {vm/nr_hugepages: "8", vm.nr_overcommit_hugepages: "99"}, sysfs: ` + hugeSysfs + `}`,
+			"apiVersion: v1alpha1\nkind: SysctlConfig\nparams: {vm/nr_hugepages: \"8\"}\n---\napiVersion: v1alpha1\nkind: SysfsConfig\nparams: " + hugeSysfs,
+		}, change: func(n *plan.NodeSettings) {
+			n.Kubelet.Further = []cluster.Amount{
+				{Name: "hugepages-2Mi", Value: 16 * settingsMiB}, {Name: "hugepages-32Mi", Value: 96 * settingsMiB}, {Name: "hugepages-1Gi", Value: 2048 * settingsMiB},
+			}
+		}},
 		{name: "a smaller volume", patch: ephemeral("20GiB"), change: func(n *plan.NodeSettings) { n.Kubelet.Ephemeral.Bytes = 20 << 30 }},
 		{name: "a volume that leaves room", patch: ephemeral("-25%"), change: func(n *plan.NodeSettings) {
 			n.Kubelet.Ephemeral = plan.VolumeLimit{Percent: 25, Spare: true}
@@ -113,7 +123,7 @@ func TestReadNodeOfAControlPlane(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.Kubelet != plan.DefaultKubelet(cluster.RoleControlPlane) {
+		if !cmp.Equal(got.Kubelet, plan.DefaultKubelet(cluster.RoleControlPlane)) {
 			t.Errorf("%s: %+v", v.contract, got.Kubelet)
 		}
 	}
@@ -155,3 +165,7 @@ func TestDefaultsAreTalosOwn(t *testing.T) {
 		}
 	}
 }
+
+// hugeSysfs reserves pages of one size for the machine, and of another on each of two NUMA nodes.
+const hugeSysfs = `{kernel.mm.hugepages.hugepages-1048576kB.nr_hugepages: "2", ` +
+	`devices.system.node.node0.hugepages.hugepages-32768kB.nr_hugepages: "1", devices/system/node/node1/hugepages/hugepages-32768kB/nr_hugepages: "2"}`

@@ -157,7 +157,7 @@ func (s *system) wantTrue(template *corev1.Node, node corev1.Node) {
 	s.t.Helper()
 	for key, value := range template.Labels {
 		// Labels of the CSI driver come with it, and none runs here.
-		if have, ok := node.Labels[key]; key != corev1.LabelHostname && !strings.HasPrefix(key, "csi.") && (!ok || have != value) {
+		if have, ok := node.Labels[key]; key != corev1.LabelHostname && !strings.Contains(key, "csi.") && (!ok || have != value) {
 			s.t.Errorf("the template has label %s=%s, the node %q", key, value, have)
 		}
 	}

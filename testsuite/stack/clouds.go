@@ -125,8 +125,14 @@ func Named(name string) (Cloud, error) {
 	return Cloud{}, fmt.Errorf("ICHOR_TEST_CLOUD: no cloud is called %q; there are %s", name, strings.Join(known, ", "))
 }
 
-// Spec returns the cloud's demo under another name.
-func (c Cloud) Spec(root, name string) (cluster.Cluster, error) { return Example(root, c.Demo, name) }
+// Spec returns the cloud's demo under another name, with its first group spread over Zones.
+func (c Cloud) Spec(root, name string) (cluster.Cluster, error) {
+	spec, err := Example(root, c.Demo, name)
+	if err == nil && len(c.Zones) > 1 {
+		spec.Spec.NodeGroups[0].Zones = slices.Clone(c.Zones)
+	}
+	return spec, err
+}
 
 // Small is Small for a spec of this cloud: in Zones, and with an image that must be imported, so that the
 // import is tested, too.

@@ -76,6 +76,17 @@ type Standalone struct {
 
 	Labels []cluster.Tag   `json:"labels,omitempty"`
 	Taints []cluster.Taint `json:"taints,omitempty"`
+	// Resources are further resources of the nodes, sorted by name.
+	Resources []cluster.Amount `json:"resources,omitempty"`
+}
+
+// NodeModel is what a group knows of the real size of its next node.
+type NodeModel struct {
+	// Basis is that of the last template. Machines from before Since were made of another.
+	Basis string    `json:"basis"`
+	Since time.Time `json:"since,omitzero"`
+	// Real is nil until such a node was seen.
+	Real *cluster.NodeSize `json:"real,omitempty"`
 }
 
 // GroupState is the state that a group carries through continue-as-new.
@@ -108,6 +119,8 @@ type GroupState struct {
 	// Detached says that no lifecycle workflow receives reports.
 	Detached bool                  `json:"detached,omitempty"`
 	Template *cluster.NodeTemplate `json:"template,omitempty"`
+	// Model outlasts the template.
+	Model NodeModel `json:"model,omitzero"`
 	// Learned is when the template was fetched; zero if an older worker did.
 	Learned time.Time `json:"learned,omitzero"`
 	// Inspected is one Reconcile interval before the next comparison with the cloud is due. Looked is

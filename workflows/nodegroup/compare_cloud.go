@@ -45,7 +45,9 @@ func (c *comparison) compareWithCloud(now time.Time) {
 		}, api.MemberReady)
 		members := slices.Clone(c.state.Members)
 		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup,
-			activities.InspectGroupInput{Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account})
+			activities.InspectGroupInput{
+				Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account, Models: c.template.models(),
+			})
 		if err == nil {
 			if !c.requiresEvidence {
 				now = workflow.Now(ctx)
@@ -89,6 +91,7 @@ func (c *comparison) handleComparison(ctx workflow.Context, out activities.Inspe
 		}
 	}
 	c.template.correctTemplate(out.Observed)
+	c.template.renewOldTemplate(out)
 	for _, ref := range out.Duplicates {
 		c.removeDuplicate(ctx, ref)
 	}

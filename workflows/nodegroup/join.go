@@ -49,7 +49,9 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 	opts.ScheduleToCloseTimeout = 3 * opts.StartToCloseTimeout
 	began := workflow.Now(ctx)
 	out, err := runbook.Call(ctx, &w.Caller, opts, runbook.AWatch.WatchGroup,
-		activities.WatchGroupInput{Cloud: w.in.Cloud, Owner: w.owner(), Known: known, Kube: w.kubeTarget(), Account: w.CloudContext.Account})
+		activities.WatchGroupInput{
+			Cloud: w.in.Cloud, Owner: w.owner(), Known: known, Kube: w.kubeTarget(), Account: w.CloudContext.Account, Models: w.template.models(),
+		})
 	spent := workflow.Now(ctx).Sub(began)
 	if err != nil {
 		if ctx.Err() == nil {

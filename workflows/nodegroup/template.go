@@ -51,13 +51,7 @@ func (n *nodeTemplate) fetchTemplate(now time.Time) {
 	version := n.templateVersion
 	workflow.GoNamed(n.tasks.untilNewRun, "template", func(ctx workflow.Context) {
 		defer func() { n.fetchingTemplate, n.dirty = false, true }()
-		in := activities.GetNodeTemplateInput{
-			Ref: n.in.Cluster, Cloud: n.in.Cloud, Group: n.in.Group, Role: n.in.Role, Zone: n.in.Zone, Flavor: n.in.Flavor, DiskGiB: n.in.DiskGiB,
-		}
-		if s := n.in.Standalone; s != nil {
-			in.Standalone, in.Labels, in.Taints = true, s.Labels, s.Taints
-		}
-		out, err := runbook.Call(ctx, &n.Caller, n.Short("read the resources of "+n.in.Flavor), runbook.ACloud.GetNodeTemplate, in)
+		out, err := runbook.Call(ctx, &n.Caller, n.Short("read the resources of "+n.in.Flavor), runbook.ACloud.GetNodeTemplate, n.templateInput())
 		if err != nil {
 			n.templateFailures++
 			// the loop fetches it again even after an error
@@ -67,20 +61,76 @@ func (n *nodeTemplate) fetchTemplate(now time.Time) {
 		if version != n.templateVersion {
 			return // fetched before the latest change
 		}
-		if old := n.state.Template; old != nil && old.Observed {
-			out = lowerTemplate(out, old.Capacity, old.Allocatable)
-		}
 		n.state.Learned = workflow.Now(ctx)
-		n.setTemplate(out)
+		n.adoptTemplate(out)
 	})
 }
 
-// correctTemplate lowers the template to the resources that real nodes have, so that it
-// never promises more than the smallest of them. Machines that an upgrade is about to replace do not count.
+func (n *nodeTemplate) templateInput() activities.GetNodeTemplateInput {
+	_, zone := n.flavorAndZone(&api.Member{})
+	in := activities.GetNodeTemplateInput{
+		Ref: n.in.Cluster, Cloud: n.in.Cloud, Group: n.in.Group, Role: n.in.Role, Zone: zone, Flavor: n.in.Flavor, DiskGiB: n.in.DiskGiB,
+		Mixed: n.countPlacementOptions() > 1,
+	}
+	if s := n.in.Standalone; s != nil {
+		in.Standalone, in.Labels, in.Taints, in.Resources, in.System = true, s.Labels, s.Taints, s.Resources, n.in.ImageID
+		if s.UserData != nil {
+			in.System += " " + s.UserData.SHA256
+		}
+	}
+	return in
+}
+
+// adoptTemplate sets a template that was just fetched. What real nodes have shown holds as long as its basis is the same.
+//
+// A template without a basis is from a worker of an older release. The histories of those releases have no others, so
+// what they replay needs no version gate.
+func (n *nodeTemplate) adoptTemplate(t cluster.NodeTemplate) {
+	switch old, model := n.state.Template, &n.state.Model; {
+	case t.Basis == "":
+		if old != nil && old.Observed {
+			t = lowerTemplate(t, old.Capacity, old.Allocatable)
+		}
+	case model.Basis == "":
+		model.Basis = t.Basis
+	case model.Basis != t.Basis:
+		*model = api.NodeModel{Basis: t.Basis, Since: n.state.Learned}
+	case model.Real != nil:
+		t = lowerTemplate(t, model.Real.Capacity, model.Real.Allocatable)
+		t.Real = model.Real
+	}
+	n.setTemplate(t)
+}
+
+// models says which nodes are like the next one: not those of an alternative, and not those from before a change.
+func (n *nodeTemplate) models() activities.Models {
+	out := activities.Models{Basis: n.state.Model.Basis, Flavor: n.in.Flavor}
+	for _, m := range n.state.Members {
+		if flavor, _ := n.flavorAndZone(m); flavor != n.in.Flavor || m.MadeOf != "" || m.Begun.Before(n.state.Model.Since) {
+			out.Except = append(out.Except, m.ID)
+		}
+	}
+	return out
+}
+
+// correctTemplate lowers the template to the resources that its models have, so that it
+// never promises more than the smallest of them.
 func (n *nodeTemplate) correctTemplate(real *activities.Observed) {
-	replaces := n.in.Standalone == nil && n.hasFormerMachines()
-	if real != nil && n.state.Template != nil && !replaces {
-		n.setTemplate(lowerTemplate(*n.state.Template, real.Capacity, real.Allocatable))
+	switch t := n.state.Template; {
+	case real == nil || t == nil || real.Basis != t.Basis:
+	case t.Basis != "":
+		n.state.Model.Real = n.state.Model.Real.Least(&cluster.NodeSize{Capacity: real.Capacity, Allocatable: real.Allocatable})
+		n.adoptTemplate(*t)
+	case n.in.Standalone != nil || !n.hasFormerMachines():
+		n.setTemplate(lowerTemplate(*t, real.Capacity, real.Allocatable))
+	}
+}
+
+// renewOldTemplate lets a template expire that a worker of an older release has made, once a newer one has answered. Any
+// node may have lowered it.
+func (n *nodeTemplate) renewOldTemplate(out activities.InspectGroupResult) {
+	if t := n.state.Template; t != nil && t.Basis == "" && out.Flavor != "" {
+		n.state.Learned = time.Time{}
 	}
 }
 
@@ -93,20 +143,6 @@ func (n *nodeTemplate) setTemplate(t cluster.NodeTemplate) {
 
 // lowerTemplate lowers a template to the resources that were observed.
 func lowerTemplate(t cluster.NodeTemplate, capacity, allocatable cluster.NodeResources) cluster.NodeTemplate {
-	t.Capacity, t.Allocatable, t.Observed = lowerResources(t.Capacity, capacity), lowerResources(t.Allocatable, allocatable), true
+	t.Capacity, t.Allocatable, t.Observed = t.Capacity.AtMost(capacity), t.Allocatable.AtMost(allocatable), true
 	return t
-}
-
-// lowerResources returns the lower of each resource. Zero means unknown.
-func lowerResources(a, b cluster.NodeResources) cluster.NodeResources {
-	lower := func(x *int64, y int64) {
-		if y > 0 && y < *x {
-			*x = y
-		}
-	}
-	lower(&a.MilliCPU, b.MilliCPU)
-	lower(&a.MemoryBytes, b.MemoryBytes)
-	lower(&a.StorageBytes, b.StorageBytes)
-	lower(&a.Pods, b.Pods)
-	return a
 }

@@ -124,6 +124,9 @@ func testPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	group := c.ensure(t, cloud.EnsureResourceRequest{Owner: testOwner, Step: step})
+	if got, err := p.AccountLabels(t.Context(), zone); err != nil || len(got) != 1 || got[0].Value != account.ZoneID(zone) {
+		t.Errorf("labels of the zone: %v, %v", got, err)
+	}
 	m := c.Machine(testOwner, "m1")
 	m.Spot = true // spot machines need more rights
 	m.PlacementGroup, m.Subnets, m.Params = group.ID, nil, []cluster.Tag{{Key: "instanceProfile", Value: "ichor-nodes"}}

@@ -95,6 +95,7 @@ var (
 	_ cloud.Infrastructure = (*Provider)(nil)
 	_ cloud.Comparer       = (*Provider)(nil)
 	_ cloud.NodeLabels     = (*Provider)(nil)
+	_ cloud.AccountLabels  = (*Provider)(nil)
 	_ cloud.Interrupter    = (*Provider)(nil)
 )
 

@@ -126,7 +126,5 @@ func adoptedID(uuid string) string {
 	return strings.ToLower(base32.StdEncoding.EncodeToString(sum[:5]))
 }
 
-// NodeLabels implements cloud.NodeLabels. It leaves out the topology label of the CSI driver. Only
-// nodes on which the driver runs have it, and the autoscaler would add nodes again and again for a
-// pod that selects it.
+// NodeLabels implements cloud.NodeLabels.
 func (p *Provider) NodeLabels(zone string) []cluster.Tag { return facts.NodeLabels(zone) }

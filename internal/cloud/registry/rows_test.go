@@ -146,7 +146,10 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "the nodes: Talos ingress rules"
 	}},
-	{"", "Labels by zone", "in the autoscaler's template of an empty group", func(_ *testing.T, c column) string {
+	{"SizeOf", "Names of flavors tell their size", "so that `ichor validate` compares alternatives", func(_ *testing.T, c column) string {
+		return yes(c.limits.SizeOf != nil)
+	}},
+	{"VolumeZoneLabel", "Labels by zone", "in the autoscaler's template of an empty group", func(_ *testing.T, c column) string {
 		labels, ok := c.provider.(cloud.NodeLabels)
 		if !ok {
 			return "none"

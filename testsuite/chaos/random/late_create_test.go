@@ -17,6 +17,7 @@ func TestLateCreateWithOtherFlavor(t *testing.T) {
 	h := harness.Start(t, harness.Options{SharedAPIServers: true, Settings: harness.LateSettings()})
 	g := &h.Spec.Spec.NodeGroups[0]
 	*g.Count, g.Flavor, g.Alternatives = 1, h.Flavors()[0], []cluster.Alternative{{Flavor: h.Flavors()[1]}}
+	g.Min, g.Max = 1, 1 // the alternative may be smaller
 	for _, f := range []faults.Fault{
 		{Nth: 1, Effect: faults.DelayThenCommit, Delay: faults.Duration(float64(harness.Late) * harness.Speed)},
 		{Nth: 2, Effect: faults.OutOfStock, Count: 1},

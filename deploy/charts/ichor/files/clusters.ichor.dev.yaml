@@ -688,6 +688,13 @@ spec:
                         another time than 10 minutes, or "never".
                       pattern: ^(auto|never|([0-9]+[hms])+)$
                       type: string
+                    resources:
+                      additionalProperties:
+                        type: string
+                      description: 'Resources tell the Cluster Autoscaler what else
+                        each node will offer, such as the devices of a plugin: example.com/fpga:
+                        "2". They change no node.'
+                      type: object
                     schematic:
                       description: Schematic is the id of a schematic of the Image
                         Factory for this group. Give it or Extensions.
