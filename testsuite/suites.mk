@@ -68,7 +68,7 @@ ON_AWS  := e2e/cloud
 
 PROGRAMS := $(RUNNER) $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/cluster-autoscaler
 suite_targets := systems systems-aws e2e matrix matrix-short demos chaos chaos-upgrade never-lost autoscaler e2e-long test-released test-presets \
-	test-peers test-peers-aws test-install test-tctl test-devcloud test-drain
+	autoscaler-templates test-peers test-peers-aws test-install test-tctl test-devcloud test-drain
 .PHONY: smoke $(suite_targets)
 $(suite_targets): $(PROGRAMS)
 
@@ -126,7 +126,11 @@ never-lost: ## Kill provider, worker and Temporal while a group is scaled; OPERA
 # The autoscaler decides by time, so fewer systems run at once, and no other suite should.
 autoscaler: export ICHOR_TEST_SYSTEMS ?= 3
 autoscaler: $(AUTOSCALERS) ## The real Cluster Autoscaler drives the provider
-	$(call suite,./testsuite/autoscaler)
+	$(call suite,-skip '^TestTemplates$$' ./testsuite/autoscaler)
+
+autoscaler-templates: $(AUTOSCALERS) ## Templates equal their nodes, and the real autoscaler decides by them; on both clouds
+	$(call suite,-run '^TestTemplates$$' ./testsuite/autoscaler,ICHOR_TEST_CLOUD=cloudscale)
+	$(call suite,-run '^TestTemplates$$' ./testsuite/autoscaler,ICHOR_TEST_CLOUD=aws)
 
 e2e-long: export ICHOR_OUTAGE = 10m
 e2e-long: $(AUTOSCALERS) ## Outages of ten minutes, under the real autoscaler and of a Git server

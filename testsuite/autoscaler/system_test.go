@@ -101,6 +101,20 @@ func start(t *testing.T, groups []cluster.NodeGroup, override map[string]string)
 // startCluster provisions a cluster without provider and autoscaler.
 func startCluster(t *testing.T, groups []cluster.NodeGroup, override map[string]string) *system {
 	t.Helper()
+	s := startSystem(t, override)
+	spec := s.smallSpec()
+	flavor := spec.Spec.NodeGroups[0].Flavor // of four CPUs
+	spec.Spec.NodeGroups = slices.Clone(groups)
+	for i := range spec.Spec.NodeGroups {
+		spec.Spec.NodeGroups[i].Flavor = flavor
+	}
+	s.provision(spec)
+	return s
+}
+
+// startSystem starts a system with a worker, and no cluster.
+func startSystem(t *testing.T, override map[string]string) *system {
+	t.Helper()
 	t.Parallel()
 	all := settings()
 	maps.Copy(all, override)
@@ -119,15 +133,19 @@ func startCluster(t *testing.T, groups []cluster.NodeGroup, override map[string]
 	t.Cleanup(s.temporal.Close)
 	t.Cleanup(s.wantNoneTwice)
 	s.startWorker()
+	return s
+}
 
+func (s *system) smallSpec() cluster.Cluster {
+	s.t.Helper()
 	spec, err := chosen.Spec(root, s.name)
 	s.must(err)
-	spec = chosen.Small(spec)
-	flavor := spec.Spec.NodeGroups[0].Flavor // of four CPUs
-	spec.Spec.NodeGroups = slices.Clone(groups)
-	for i := range spec.Spec.NodeGroups {
-		spec.Spec.NodeGroups[i].Flavor = flavor
-	}
+	return chosen.Small(spec)
+}
+
+// provision creates the cluster, and the certificates of its provider.
+func (s *system) provision(spec cluster.Cluster) {
+	s.t.Helper()
 	s.spec = spec
 	file, err := s.WriteSpec(spec)
 	s.must(err)
@@ -144,7 +162,6 @@ func startCluster(t *testing.T, groups []cluster.NodeGroup, override map[string]
 	s.must(err)
 	s.tls = s.issue("provider", "provider", "127.0.0.1", "localhost")
 	s.listen = s.address()
-	return s
 }
 
 // on makes the helpers report to a subtest.

@@ -202,6 +202,8 @@ type Kubelet struct {
 	DiskGiB               int
 	GPUs                  int    // that containers can use
 	Arch                  string // of the image; empty means "amd64"
+	// HugePages are the numbers of reserved pages, by the size of one in KiB.
+	HugePages map[int64]int64
 	// Source is the node's own address, from which the kubelet connects.
 	Source netip.Addr
 	// BootID is the kernel's, new with each boot.

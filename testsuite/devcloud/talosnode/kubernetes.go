@@ -184,6 +184,7 @@ func (svc *kubernetesService) kubeletSpec(config *nodeConfig) (guest.Kubelet, bo
 		DiskGiB:               svc.s.node.server.DiskGiB,
 		GPUs:                  svc.drivenGPUs(),
 		Arch:                  svc.s.node.server.Image.Arch,
+		HugePages:             hugePages(config),
 		Source:                svc.s.node.server.Loopback,
 		ServerUUID:            svc.s.node.server.UUID,
 		BootID:                svc.s.bootID,

@@ -1,6 +1,8 @@
 package kubelet
 
 import (
+	"maps"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
@@ -28,6 +30,26 @@ type Resources struct {
 	DiskGiB      int
 	GPUs         int
 	ControlPlane bool
+	// Arch is that of the machine; empty means amd64.
+	Arch string
+	// HugePages are the numbers of reserved pages, by the size of one in KiB.
+	HugePages map[int64]int64
+}
+
+// hugePages has the memory in pages of each size that the kernel knows, and its sum. A kubelet reports all sizes, and
+// takes their memory from what is allocatable (pkg/kubelet/nodestatus, MachineInfo).
+func (r Resources) hugePages() (list corev1.ResourceList, bytes int64) {
+	sizes := []int64{2 << 10, 1 << 20}
+	if r.Arch == "arm64" {
+		sizes = append(sizes, 64, 32<<10)
+	}
+	list = corev1.ResourceList{}
+	for _, size := range sizes {
+		name := corev1.ResourceHugePagesPrefix + resource.NewQuantity(size<<10, resource.BinarySI).String()
+		list[corev1.ResourceName(name)] = *resource.NewQuantity(r.HugePages[size]*size<<10, resource.BinarySI)
+		bytes += r.HugePages[size] * size << 10
+	}
+	return list, bytes
 }
 
 // Capacity is what a kubelet on Talos reports: the memory is what Linux leaves
@@ -43,8 +65,9 @@ func (r Resources) Allocatable() corev1.ResourceList {
 		reserved = reservedMemoryPlaneMiB
 	}
 	disk := guest.EphemeralBytes(r.DiskGiB)
+	_, huge := r.hugePages()
 	return r.list(int64(r.VCPUs)*1000-reservedMilliCPU,
-		guest.MemoryBytes(r.MemoryMiB)-(reserved+evictionMemoryMiB)<<20,
+		guest.MemoryBytes(r.MemoryMiB)-(reserved+evictionMemoryMiB)<<20-huge,
 		disk-disk*evictionDiskPercent/100-reservedDiskMiB<<20)
 }
 
@@ -54,9 +77,9 @@ func (r Resources) list(milliCPU, memory, disk int64) corev1.ResourceList {
 		corev1.ResourceMemory:           *resource.NewQuantity(max(0, memory), resource.BinarySI),
 		corev1.ResourceEphemeralStorage: *resource.NewQuantity(max(0, disk), resource.BinarySI),
 		corev1.ResourcePods:             *resource.NewQuantity(maxPods, resource.DecimalSI),
-		"hugepages-1Gi":                 *resource.NewQuantity(0, resource.BinarySI),
-		"hugepages-2Mi":                 *resource.NewQuantity(0, resource.BinarySI),
 	}
+	pages, _ := r.hugePages()
+	maps.Copy(out, pages)
 	if r.GPUs > 0 {
 		out[gpu] = *resource.NewQuantity(int64(r.GPUs), resource.DecimalSI)
 	}

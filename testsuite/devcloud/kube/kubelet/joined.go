@@ -225,7 +225,7 @@ func (j *joined) heartbeat(ctx context.Context) error {
 		return err
 	}
 	j.k.set(true, j.network)
-	return nil
+	return patchLabels(ctx, j.api, node, j.pods.driverLabels(node))
 }
 
 // renew says that the node is alive. It keeps the lease as last written, so that

@@ -89,6 +89,7 @@ func addresses(spec guest.Kubelet) []corev1.NodeAddress {
 func newStatus(spec guest.Kubelet, bootID string, network bool) corev1.NodeStatus {
 	resources := Resources{
 		VCPUs: spec.VCPUs, MemoryMiB: spec.MemoryMiB, DiskGiB: spec.DiskGiB, ControlPlane: spec.ControlPlane,
+		Arch: spec.Arch, HugePages: spec.HugePages,
 	}
 	if network {
 		resources.GPUs = spec.GPUs
