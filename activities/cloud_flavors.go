@@ -95,7 +95,8 @@ func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problem
 			kept := was.Flavor == g.Flavor && slices.ContainsFunc(was.Alternatives, func(b cluster.Alternative) bool { return b.Flavor == a.Flavor })
 			if known && !kept && g.Min < g.Max && (other.VCPUs < own.VCPUs || other.MemoryMiB < own.MemoryMiB || other.GPUs < own.GPUs) {
 				out.add(fmt.Sprintf("spec.nodeGroups[%d].alternatives[%d].flavor", i, j), "%s (%s) is smaller than the group's %s (%s), so the autoscaler "+
-					"would get machines that its pods do not fit; name a flavor of the same size, or give this one a group of its own", a.Flavor, size(other), g.Flavor, size(own))
+					"would get machines that its pods do not fit; name a flavor of the same size, or give this one a group of its own",
+					a.Flavor, size(other), g.Flavor, size(own))
 			}
 		}
 	}

@@ -75,7 +75,9 @@ func TestReadNode(t *testing.T) {
 			"apiVersion: v1alpha1\nkind: SysctlConfig\nparams: {vm/nr_hugepages: \"8\"}\n---\napiVersion: v1alpha1\nkind: SysfsConfig\nparams: " + hugeSysfs,
 		}, change: func(n *plan.NodeSettings) {
 			n.Kubelet.Further = []cluster.Amount{
-				{Name: "hugepages-2Mi", Value: 16 * settingsMiB}, {Name: "hugepages-32Mi", Value: 96 * settingsMiB}, {Name: "hugepages-1Gi", Value: 2048 * settingsMiB},
+				{Name: "hugepages-2Mi", Value: 16 * settingsMiB},
+				{Name: "hugepages-32Mi", Value: 96 * settingsMiB},
+				{Name: "hugepages-1Gi", Value: 2048 * settingsMiB},
 			}
 		}},
 		{name: "a smaller volume", patch: ephemeral("20GiB"), change: func(n *plan.NodeSettings) { n.Kubelet.Ephemeral.Bytes = 20 << 30 }},

@@ -198,10 +198,11 @@ func smallerAlternative(s *system) {
 	s.modelled("smaller")
 	refused := s.edited("idle", func(g *cluster.NodeGroup) { g.Alternatives = []cluster.Alternative{{Flavor: flavors().two}} })
 	s.edited("idle", func(g *cluster.NodeGroup) { g.Alternatives = nil })
-	if r, err := s.Ichor(s.t.Context(), "apply", "--yes", "-f", refused); err != nil || r.Code == 0 || !strings.Contains(r.String(), "smaller than the group's") {
+	r, err := s.Ichor(s.t.Context(), "apply", "--yes", "-f", refused)
+	if err != nil || r.Code == 0 || !strings.Contains(r.String(), "smaller than the group's") {
 		s.t.Errorf("a new smaller alternative: %s, %v", r, err)
 	}
-	r := s.ichor("apply", "--yes", "-f", s.edited("smaller", func(g *cluster.NodeGroup) { g.Min, g.Max = 0, 4 }))
+	r = s.ichor("apply", "--yes", "-f", s.edited("smaller", func(g *cluster.NodeGroup) { g.Min, g.Max = 0, 4 }))
 	for _, warning := range []string{" is smaller than ", " is larger than "} {
 		if !strings.Contains(r.Stdout, warning) {
 			s.t.Errorf("no warning with %q: %s", warning, r)

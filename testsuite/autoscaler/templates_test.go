@@ -182,7 +182,7 @@ func equalsNodes(s *system, groups []cluster.NodeGroup) {
 		s.ichor("scale", s.id(g.Name), "--to", "0")
 	}
 	for _, g := range groups {
-		s.until(g.Name+" is empty", func() bool { return len(s.group(g.Name).Members) == 0 })
+		s.until(g.Name+" is empty", func() bool { return len(s.servers(g.Name))+len(s.nodes(g.Name)) == 0 })
 	}
 }
 
