@@ -84,7 +84,10 @@ func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problem
 		named[f.Name] = f
 	}
 	size := func(f cloud.Flavor) string {
-		return fmt.Sprintf("%d CPUs, %d MiB, %d GPUs", f.VCPUs, f.MemoryMiB, f.GPUs)
+		return fmt.Sprintf("%d CPUs, %d MiB, %d %s", f.VCPUs, f.MemoryMiB, f.GPUs, gpuResource(f))
+	}
+	less := func(f, own cloud.Flavor) bool {
+		return f.VCPUs < own.VCPUs || f.MemoryMiB < own.MemoryMiB || f.GPUs < own.GPUs || own.GPUs > 0 && gpuResource(f) != gpuResource(own)
 	}
 	var out problemList
 	for i, g := range spec.NodeGroups {
@@ -93,7 +96,7 @@ func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problem
 			own := named[g.Flavor]
 			other, known := named[a.Flavor]
 			kept := was.Flavor == g.Flavor && slices.ContainsFunc(was.Alternatives, func(b cluster.Alternative) bool { return b.Flavor == a.Flavor })
-			if known && !kept && g.Min < g.Max && (other.VCPUs < own.VCPUs || other.MemoryMiB < own.MemoryMiB || other.GPUs < own.GPUs) {
+			if known && !kept && g.Min < g.Max && less(other, own) {
 				out.add(fmt.Sprintf("spec.nodeGroups[%d].alternatives[%d].flavor", i, j), "%s (%s) is smaller than the group's %s (%s), so the autoscaler "+
 					"would get machines that its pods do not fit; name a flavor of the same size, or give this one a group of its own",
 					a.Flavor, size(other), g.Flavor, size(own))

@@ -57,6 +57,7 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 	}
 	f := flavors[at]
 	settings := plan.NodeSettings{Kubelet: plan.DefaultKubelet(in.Role), Labels: in.Labels, Taints: in.Taints}
+	var extensions []string
 	if !in.Standalone {
 		r, _, err := openRenderer(ctx, c.Store, c.Configs, in.Ref, nil)
 		if err != nil {
@@ -71,7 +72,7 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 		}
 		g, _ := nodeGroup(r.rec.Spec, in.Group)
 		os := r.rec.Spec.TalosOf(in.Group)
-		in.Resources, in.System = g.Amounts(), fmt.Sprint(g.Image, os.Schematic, os.Extensions)
+		in.Resources, in.System, extensions = g.Amounts(), g.Image+" "+os.Schematic, os.Extensions
 	}
 	var own []cluster.Tag
 	if l, ok := p.(cloud.AccountLabels); ok {
@@ -85,9 +86,15 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 	out.Capacity, out.Allocatable = plan.EstimateNodeResources(guest, settings.Kubelet)
 	out.Labels = templateLabels(p, in, f, append(own, settings.Labels...))
 	out.Taints, out.Further, out.Mixed = slices.Clone(settings.Taints), settings.Kubelet.Further, in.Mixed
-	basis := sha256.Sum256(fmt.Append(nil, in.Cloud.Provider, f.Name, in.System, out.Capacity, out.Allocatable, out.Further))
-	out.Basis = hex.EncodeToString(basis[:8])
+	pages := slices.DeleteFunc(slices.Clone(out.Further), func(a cluster.Amount) bool { return !a.IsHugePages() })
+	out.Hardware = shortDigest(in.Cloud.Provider, f.Name, in.System, out.Capacity.MemoryBytes, out.Capacity.StorageBytes, settings.VolumesDigest)
+	out.Basis = shortDigest(out.Hardware, extensions, out.Capacity, out.Allocatable, pages, settings.KubeletDigest)
 	return out, nil
+}
+
+func shortDigest(parts ...any) string {
+	sum := sha256.Sum256(fmt.Appendln(nil, parts...))
+	return hex.EncodeToString(sum[:8])
 }
 
 // gpuResource returns the name of the resource under which Kubernetes counts a flavor's GPUs.

@@ -68,7 +68,7 @@ func TestGetNodeTemplate(t *testing.T) {
 	wantType(t, err, "")
 	capacity, allocatable := plan.EstimateNodeResources(plan.MachineSize{VCPUs: 2, MemoryMiB: 4096, DiskGiB: 50}, kubelet)
 	want := cluster.NodeTemplate{
-		Capacity: capacity, Allocatable: allocatable, Taints: s.settings.Taints, Basis: got.Basis,
+		Capacity: capacity, Allocatable: allocatable, Taints: s.settings.Taints, Basis: got.Basis, Hardware: got.Hardware,
 		Further: []cluster.Amount{{Name: "hugepages-1Gi"}, {Name: "hugepages-2Mi"}},
 		Labels: []cluster.Tag{
 			{Key: "beta.kubernetes.io/arch", Value: "amd64"},
@@ -175,12 +175,25 @@ func TestBasisOfATemplate(t *testing.T) {
 		"flavor": func(in *GetNodeTemplateInput) { in.Flavor = "b" },
 		"disk":   func(in *GetNodeTemplateInput) { in.DiskGiB++ },
 		"system": func(in *GetNodeTemplateInput) { in.System = "other" },
-		"device": func(in *GetNodeTemplateInput) { in.Resources = []cluster.Amount{{Name: "a.b/c", Value: 1}} },
 		"pages":  pages,
 	} {
-		if get(change).Basis == plain.Basis {
-			t.Errorf("%s: the basis is the same", name)
+		if got := get(change); got.Basis == plain.Basis || (got.Hardware == plain.Hardware) != (name == "pages") {
+			t.Errorf("%s: %+v, before %+v", name, got, plain)
 		}
+	}
+	if get(func(in *GetNodeTemplateInput) { in.Resources = []cluster.Amount{{Name: "a.b/c", Value: 1}} }).Basis != plain.Basis {
+		t.Error("a device changes the basis")
+	}
+	configured := func(settings plan.NodeSettings) cluster.NodeTemplate {
+		s.settings = settings
+		return get(func(in *GetNodeTemplateInput) {
+			in.Standalone, in.Ref, in.Group, in.Role = false, testRef, "worker", cluster.RoleWorker
+		})
+	}
+	before := configured(plan.NodeSettings{})
+	kubelet, volumes := configured(plan.NodeSettings{KubeletDigest: "x"}), configured(plan.NodeSettings{VolumesDigest: "x"})
+	if kubelet.Basis == before.Basis || kubelet.Hardware != before.Hardware || volumes.Basis == before.Basis || volumes.Hardware == before.Hardware {
+		t.Errorf("before %+v, with another kubelet %+v, with other volumes %+v", before, kubelet, volumes)
 	}
 	if get(func(in *GetNodeTemplateInput) { in.Zone, in.Labels = "other", []cluster.Tag{{Key: "a"}} }).Basis != plain.Basis {
 		t.Error("zone and labels change the basis")
@@ -214,6 +227,7 @@ func TestSmallerAlternatives(t *testing.T) {
 		{Name: "cpus", VCPUs: 2, MemoryMiB: 16, GPUs: 1},
 		{Name: "memory", VCPUs: 8, MemoryMiB: 4, GPUs: 1},
 		{Name: "gpus", VCPUs: 4, MemoryMiB: 8},
+		{Name: "radeon", VCPUs: 4, MemoryMiB: 8, GPUs: 1, GPUName: "AMD Radeon Pro V520"},
 	}
 	spec := func(own, other string, least int) cluster.Spec {
 		return cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "g", Flavor: own, Min: least, Max: 2, Alternatives: []cluster.Alternative{{Flavor: other}}}}}
@@ -228,6 +242,8 @@ func TestSmallerAlternatives(t *testing.T) {
 		"fewer CPUs":             {want: spec("own", "cpus", 0), refused: 1},
 		"less memory":            {want: spec("own", "memory", 0), refused: 1},
 		"no GPU":                 {want: spec("own", "gpus", 0), refused: 1},
+		"another kind of GPU":    {want: spec("own", "radeon", 0), refused: 1},
+		"a GPU more":             {want: spec("gpus", "radeon", 0)},
 		"a fixed size":           {want: spec("own", "cpus", 2)},
 		"the cluster has it":     {had: spec("own", "cpus", 0), want: spec("own", "cpus", 1)},
 		"it has another":         {had: spec("own", "cpus", 0), want: spec("own", "memory", 0), refused: 1},

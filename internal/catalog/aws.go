@@ -45,22 +45,25 @@ var (
 	awsZone   = regexp.MustCompile(awsRegion.String() + `[a-z]$`)
 )
 
-// awsType matches the name of an instance type: its series, its generation and options, and its size.
-var awsType = regexp.MustCompile(`^([a-z]+)[0-9][-a-z0-9]*\.(?:(nano|micro|small|medium|large)|([0-9]{0,3})xlarge)$`)
+// awsType matches the name of an instance type: its family, which begins with its series, and its size.
+var awsType = regexp.MustCompile(`^(([a-z]+)[0-9][-a-z0-9]*)\.(?:(nano|micro|small|medium|large)|([0-9]{0,3})xlarge)$`)
 
 // awsSize reads the name of an instance type. Each size is twice the one before, and the series C, M and R have 2, 4 and 8 GiB
-// for a vCPU (EC2, instance type specifications).
+// for a vCPU (EC2, instance type specifications). The families of T have the same sizes; others differ, also in their GPUs.
 func awsSize(flavor string) (Size, bool) {
 	m := awsType.FindStringSubmatch(flavor)
 	if m == nil {
 		return Size{}, false
 	}
-	units := map[string]int{"nano": 1, "micro": 2, "small": 4, "medium": 8, "large": 16, "": 32}[m[2]]
-	if times, err := strconv.Atoi(m[3]); err == nil {
+	units := map[string]int{"nano": 1, "micro": 2, "small": 4, "medium": 8, "large": 16, "": 32}[m[3]]
+	if times, err := strconv.Atoi(m[4]); err == nil {
 		units *= times
 	}
-	if memory, ok := map[string]int{"c": 2, "m": 4, "r": 8}[m[1]]; ok {
+	if memory, ok := map[string]int{"c": 2, "m": 4, "r": 8}[m[2]]; ok {
 		return Size{CPUs: units, Memory: units * memory}, true
+	}
+	if m[2] == "t" {
+		m[1] = m[2]
 	}
 	return Size{Class: m[1], CPUs: units, Memory: units}, true
 }

@@ -32,6 +32,8 @@ func TestWarnings(t *testing.T) {
 		{cloud: "aws", group: instead("m6i.12xlarge", "r6i.8xlarge"), want: "is smaller"},
 		{cloud: "aws", group: instead("m7g.large", "m7g.xlarge"), want: "is larger"},
 		{cloud: "aws", group: instead("g4dn.xlarge", "m6i.xlarge"), want: "check that"},
+		{cloud: "aws", group: instead("g6e.xlarge", "g4dn.xlarge"), want: "check that"},
+		{cloud: "aws", group: instead("g4dn.2xlarge", "g4dn.xlarge"), want: "is smaller"},
 		{cloud: "aws", group: instead("m6i.xlarge", "m6i.metal"), want: "check that"},
 		{cloud: "cloudscale", group: instead("flex-8-4", "plus-8-4")},
 		{cloud: "cloudscale", group: instead("flex-8-4", "flex-16-2"), want: "is smaller"},

@@ -31,7 +31,10 @@ type NodeTemplate struct {
 	// Basis is a digest of all that decides the resources, so nodes of templates with the same one are of one size.
 	// Workers of older releases leave it empty.
 	Basis string `json:"basis,omitempty"`
-	// Real is the size of the smallest node that the group has had with this Basis.
+	// Hardware is a digest of the part of the Basis that decides the capacity of memory and storage.
+	Hardware string `json:"hardware,omitempty"`
+	// Real is the size of the smallest node that the group has had with this Basis. Until there is one, it follows from a
+	// node of the same Hardware.
 	Real *NodeSize `json:"real,omitempty"`
 	// Mixed says that the group's nodes may be in other zones, or of other flavors, than the template.
 	Mixed bool `json:"mixed,omitempty"`
@@ -49,6 +52,23 @@ func (s *NodeSize) Least(o *NodeSize) *NodeSize {
 		return cmp.Or(s, o)
 	}
 	return &NodeSize{Capacity: s.Capacity.AtMost(o.Capacity), Allocatable: s.Allocatable.AtMost(o.Allocatable)}
+}
+
+// Under returns the size of such a node under the settings of an estimate: it keeps its capacity of memory and storage, and
+// offers the estimate's share of them. It is nil for nil.
+func (s *NodeSize) Under(estimate NodeTemplate) *NodeSize {
+	if s == nil {
+		return nil
+	}
+	out := NodeSize{Capacity: estimate.Capacity, Allocatable: estimate.Allocatable}
+	keep := func(capacity, allocatable *int64, real int64) {
+		if real > 0 && *capacity > 0 {
+			*capacity, *allocatable = real, int64(float64(*allocatable)*float64(real)/float64(*capacity))
+		}
+	}
+	keep(&out.Capacity.MemoryBytes, &out.Allocatable.MemoryBytes, s.Capacity.MemoryBytes)
+	keep(&out.Capacity.StorageBytes, &out.Allocatable.StorageBytes, s.Capacity.StorageBytes)
+	return &out
 }
 
 // AtMost lowers CPU, memory, storage and pods to those of a limit, in which zero means unknown.

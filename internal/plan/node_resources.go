@@ -68,6 +68,8 @@ type Kubelet struct {
 	Further []cluster.Amount
 	// Ephemeral limits the volume EPHEMERAL.
 	Ephemeral VolumeLimit
+	// PodsPerCore lowers MaxPods, and ReservedCPUs replace the CPU of both reservations, unless they are 0.
+	PodsPerCore, ReservedCPUs int64
 }
 
 // DefaultKubelet returns the defaults: the reservations of Talos (constants KubeletSystemReserved…), and
@@ -106,6 +108,12 @@ func EstimateNodeResources(g MachineSize, k Kubelet) (capacity, allocatable clus
 	}
 	if g.GPUs > 0 {
 		capacity.GPUResource = g.GPUResource
+	}
+	if k.PodsPerCore > 0 {
+		capacity.Pods = min(capacity.Pods, k.PodsPerCore*int64(g.VCPUs))
+	}
+	if k.ReservedCPUs > 0 {
+		k.SystemReserved.MilliCPU, k.KubeReserved.MilliCPU = 1000*k.ReservedCPUs, 0
 	}
 	allocatable = capacity
 	allocatable.MilliCPU = subtract(capacity.MilliCPU, k.SystemReserved.MilliCPU, k.KubeReserved.MilliCPU)
@@ -174,4 +182,7 @@ type NodeSettings struct {
 	Kubelet Kubelet
 	Labels  []cluster.Tag   // sorted by key
 	Taints  []cluster.Taint // in the order of the config
+	// KubeletDigest and VolumesDigest cover all settings of the kubelet but labels and taints, and all of volumes. So they
+	// also change with those whose effect on the size of a node is not estimated.
+	KubeletDigest, VolumesDigest string
 }

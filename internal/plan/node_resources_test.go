@@ -137,3 +137,14 @@ func TestResourcesNeverPromiseTooMuch(t *testing.T) {
 		}
 	})
 }
+
+func TestSettingsByCores(t *testing.T) {
+	k := DefaultKubelet(cluster.RoleWorker)
+	k.PodsPerCore, k.ReservedCPUs, k.KubeReserved.MilliCPU = 10, 2, 500
+	for cpus, pods := range map[int]int64{4: 40, 16: 110} {
+		capacity, allocatable := EstimateNodeResources(MachineSize{VCPUs: cpus}, k)
+		if capacity.Pods != pods || allocatable.Pods != pods || allocatable.MilliCPU != capacity.MilliCPU-2000 {
+			t.Errorf("%d CPUs: %+v, %+v", cpus, capacity, allocatable)
+		}
+	}
+}

@@ -2,7 +2,9 @@ package talos
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +16,7 @@ import (
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"go.yaml.in/yaml/v4"
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -57,6 +60,9 @@ func ReadNode(userData secrets.Value) (plan.NodeSettings, error) {
 	if err := out.kubelet(cfg, labels); err != nil {
 		return out.NodeSettings, fault.New(fault.Invalid, op, "%v", err)
 	}
+	if err := out.digests(cfg); err != nil {
+		return out.NodeSettings, fault.New(fault.Internal, op, "the machine config cannot be encoded")
+	}
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		out.Labels = append(out.Labels, cluster.Tag{Key: key, Value: labels[key]})
 	}
@@ -74,6 +80,30 @@ func (n *settings) hardware(cfg coreconfig.Provider) {
 	n.Kubelet.Ephemeral = plan.VolumeLimit{
 		Bytes: int64(min(p.MaxSize().ValueOrZero(), 1<<62)), Percent: int64(min(p.RelativeMaxSize().ValueOrZero(), 100)), Spare: p.MaxSizeNegative(),
 	}
+}
+
+// digests sums up the settings of the kubelet and of volumes.
+func (n *settings) digests(cfg coreconfig.Provider) error {
+	var kubelet, volumes []any
+	if k := cfg.K8sKubeletConfig(); k != nil {
+		extra, args := maps.Clone(k.ExtraConfig()), maps.Clone(k.ExtraArgs())
+		delete(extra, "registerWithTaints")
+		delete(args, "register-with-taints")
+		delete(args, "node-labels")
+		kubelet = []any{extra, args}
+	}
+	if m := cfg.Machine(); m != nil {
+		volumes = append(volumes, m.SystemDiskEncryption())
+	}
+	for _, d := range cfg.Documents() {
+		if strings.Contains(d.Kind(), "Volume") {
+			volumes = append(volumes, d)
+		}
+	}
+	a, kubeletErr := yaml.Marshal(kubelet)
+	b, volumesErr := yaml.Marshal(volumes)
+	n.KubeletDigest, n.VolumesDigest = fmt.Sprintf("%x", sha256.Sum256(a)), fmt.Sprintf("%x", sha256.Sum256(b))
+	return errors.Join(kubeletErr, volumesErr)
 }
 
 func plainConfig(data []byte) ([]byte, error) {
@@ -98,9 +128,14 @@ func (n *settings) kubelet(cfg coreconfig.Provider, labels map[string]string) er
 		return nil
 	}
 	extra := k.ExtraConfig()
-	if v, ok := extra["maxPods"]; ok {
-		if err := n.maxPods(fmt.Sprint(v)); err != nil {
-			return err
+	for _, s := range []struct {
+		field string
+		apply func(string) error
+	}{{"maxPods", n.maxPods}, {"podsPerCore", n.podsPerCore}, {"reservedSystemCPUs", n.reservedCPUs}} {
+		if v := extra[s.field]; v != nil {
+			if err := s.apply(fmt.Sprint(v)); err != nil {
+				return err
+			}
 		}
 	}
 	for _, m := range []struct {
@@ -145,6 +180,10 @@ func (n *settings) flags(args map[string][]string, labels map[string]string) err
 		switch name {
 		case "max-pods":
 			err = n.maxPods(last)
+		case "pods-per-core":
+			err = n.podsPerCore(last)
+		case "reserved-cpus":
+			err = n.reservedCPUs(last)
 		case "system-reserved":
 			err = reserve("systemReserved", &n.Kubelet.SystemReserved, pairs(last, "="))
 		case "kube-reserved":
@@ -175,6 +214,27 @@ func (n *settings) maxPods(text string) error {
 	}
 	if v > 0 { // 0 is the default
 		n.Kubelet.MaxPods = int64(v)
+	}
+	return nil
+}
+
+func (n *settings) podsPerCore(text string) (err error) {
+	if n.Kubelet.PodsPerCore, err = strconv.ParseInt(text, 10, 32); err != nil {
+		return errors.New("the kubelet's podsPerCore is no number")
+	}
+	return nil
+}
+
+func (n *settings) reservedCPUs(text string) error {
+	n.Kubelet.ReservedCPUs = 0
+	for _, span := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
+		from, to, _ := strings.Cut(span, "-")
+		first, firstErr := strconv.ParseInt(from, 10, 32)
+		last, lastErr := strconv.ParseInt(cmp.Or(to, from), 10, 32)
+		if firstErr != nil || lastErr != nil || last < first {
+			return errors.New(`the kubelet's reservedSystemCPUs is no list such as "0-1,4"`)
+		}
+		n.Kubelet.ReservedCPUs += last - first + 1
 	}
 	return nil
 }

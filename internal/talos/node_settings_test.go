@@ -33,6 +33,7 @@ func TestReadNode(t *testing.T) {
 		body := "apiVersion: v1alpha1\nkind: VolumeConfig\nname: EPHEMERAL\nprovisioning: {maxSize: " + size + "}"
 		return patches{body, body}
 	}
+	byCores := func(n *plan.NodeSettings) { n.Kubelet.PodsPerCore, n.Kubelet.ReservedCPUs = 10, 3 }
 	worker := plan.DefaultKubelet(cluster.RoleWorker)
 	for _, tc := range []struct {
 		name   string
@@ -43,6 +44,8 @@ func TestReadNode(t *testing.T) {
 		{name: "as rendered", change: func(*plan.NodeSettings) {}},
 		{name: "compressed", gzip: true, change: func(*plan.NodeSettings) {}},
 		{name: "fewer pods", patch: kubelet("maxPods: 40"), change: func(n *plan.NodeSettings) { n.Kubelet.MaxPods = 40 }},
+		{name: "by cores", patch: kubelet(`podsPerCore: 10, reservedSystemCPUs: "0-1,4"`), change: byCores},
+		{name: "by cores and flags", patch: flag(`pods-per-core: "10", reserved-cpus: "0-2"`), change: byCores},
 		{name: "pods by flag", patch: flag(`max-pods: "60"`), change: func(n *plan.NodeSettings) { n.Kubelet.MaxPods = 60 }},
 		{
 			name: "reserves more", patch: kubelet("systemReserved: {memory: 1Gi, cpu: 200m}, kubeReserved: {memory: 512Mi, ephemeral-storage: 1Gi}"),
@@ -111,10 +114,35 @@ func TestReadNode(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+				want.KubeletDigest, want.VolumesDigest = got.KubeletDigest, got.VolumesDigest
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("settings (-want +got):\n%s", diff)
 				}
 			})
+		}
+	}
+}
+
+func TestReadNodeDigests(t *testing.T) {
+	read := func(patch string) plan.NodeSettings {
+		req := testRequest(t, versions[0], cluster.RoleWorker)
+		req.Patches = []cluster.Patch{{Field: "spec.talos.patches[0]", Body: []byte(patch)}}
+		got, err := ReadNode(mustRender(t, req).UserData)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got
+	}
+	plain := read("machine: {nodeLabels: {example.com/zone: a}}")
+	for patch, changes := range map[string]string{
+		"machine: {nodeLabels: {example.com/zone: b}, kubelet: {extraArgs: {node-labels: example.com/a=1}}}":                                      "",
+		"machine: {kubelet: {extraConfig: {cpuManagerPolicy: static}}}":                                                                           "kubelet",
+		"machine: {systemDiskEncryption: {ephemeral: {provider: luks2, keys: [{nodeID: {}, slot: 0}]}}}":                                          "volumes",
+		"apiVersion: v1alpha1\nkind: SwapVolumeConfig\nname: a\nprovisioning: {diskSelector: {match: system_disk}, minSize: 1GiB, maxSize: 1GiB}": "volumes",
+	} {
+		got := read(patch)
+		if (got.KubeletDigest != plain.KubeletDigest) != (changes == "kubelet") || (got.VolumesDigest != plain.VolumesDigest) != (changes == "volumes") {
+			t.Errorf("%s: %+v, before %+v", patch, got, plain)
 		}
 	}
 }

@@ -87,6 +87,9 @@ type NodeModel struct {
 	Since time.Time `json:"since,omitzero"`
 	// Real is nil until such a node was seen.
 	Real *cluster.NodeSize `json:"real,omitempty"`
+	// Former is the last real size of an earlier Basis with the same Hardware.
+	Hardware string            `json:"hardware,omitempty"`
+	Former   *cluster.NodeSize `json:"former,omitempty"`
 }
 
 // GroupState is the state that a group carries through continue-as-new.
@@ -186,6 +189,8 @@ type Member struct {
 	// Adopted says that the group did not create the machine, and that its node has not been ready
 	// yet. It has no deadline.
 	Adopted bool `json:"adopted,omitempty"`
+	// Found says that the machine was adopted, so that the group does not know what it is made of.
+	Found bool `json:"found,omitempty"`
 	// Beyond says that the member exceeds the group's max.
 	Beyond bool `json:"beyond,omitempty"`
 	// Admitted says that max had room for the last replacement that was requested for the member.

@@ -91,7 +91,7 @@ func (c *comparison) handleComparison(ctx workflow.Context, out activities.Inspe
 		}
 	}
 	c.template.correctTemplate(out.Observed)
-	c.template.renewOldTemplate(out)
+	c.template.renewOldTemplate(ctx, out)
 	for _, ref := range out.Duplicates {
 		c.removeDuplicate(ctx, ref)
 	}

@@ -1,6 +1,7 @@
 package nodegroup
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -11,6 +12,14 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
+
+// changeTemplateBasis is the version marker of groups that read what only newer workers answer about templates. The workflow
+// code of an older release may have got such an answer, too.
+const changeTemplateBasis = "template-basis"
+
+func readsBasis(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, changeTemplateBasis, workflow.DefaultVersion, 1) >= 1
+}
 
 // nodeTemplate keeps the description of the group's next node, which the autoscaler needs.
 type nodeTemplate struct {
@@ -24,6 +33,14 @@ type nodeTemplate struct {
 	templateChanges int
 	// templateFailures counts failures in a row to fetch it.
 	templateFailures int
+}
+
+// matchVersion takes out of a template that was fetched or carried over what a run of an older release does not see.
+func (n *nodeTemplate) matchVersion(ctx workflow.Context, t *cluster.NodeTemplate) {
+	if t != nil && t.Basis != "" && !readsBasis(ctx) {
+		*t = cluster.NodeTemplate{Capacity: t.Capacity, Allocatable: t.Allocatable, Labels: t.Labels, Taints: t.Taints, Observed: t.Observed}
+		n.state.Model = api.NodeModel{}
+	}
 }
 
 // invalidateTemplate discards the template after a change of the configuration or of the
@@ -61,6 +78,7 @@ func (n *nodeTemplate) fetchTemplate(now time.Time) {
 		if version != n.templateVersion {
 			return // fetched before the latest change
 		}
+		n.matchVersion(ctx, &out)
 		n.state.Learned = workflow.Now(ctx)
 		n.adoptTemplate(out)
 	})
@@ -81,32 +99,34 @@ func (n *nodeTemplate) templateInput() activities.GetNodeTemplateInput {
 	return in
 }
 
-// adoptTemplate sets a template that was just fetched. What real nodes have shown holds as long as its basis is the same.
-//
-// A template without a basis is from a worker of an older release. The histories of those releases have no others, so
-// what they replay needs no version gate.
+// adoptTemplate sets a template that was just fetched. What real nodes have shown holds as long as its basis is the same, and
+// their capacity as long as its hardware is. A template without a basis is from a worker of an older release.
 func (n *nodeTemplate) adoptTemplate(t cluster.NodeTemplate) {
-	switch old, model := n.state.Template, &n.state.Model; {
+	old, model := n.state.Template, &n.state.Model
+	switch {
 	case t.Basis == "":
 		if old != nil && old.Observed {
 			t = lowerTemplate(t, old.Capacity, old.Allocatable)
 		}
 	case model.Basis == "":
-		model.Basis = t.Basis
+		model.Basis, model.Hardware = t.Basis, t.Hardware
+	case model.Hardware != t.Hardware:
+		*model = api.NodeModel{Basis: t.Basis, Hardware: t.Hardware, Since: n.state.Learned}
 	case model.Basis != t.Basis:
-		*model = api.NodeModel{Basis: t.Basis, Since: n.state.Learned}
-	case model.Real != nil:
-		t = lowerTemplate(t, model.Real.Capacity, model.Real.Allocatable)
-		t.Real = model.Real
+		*model = api.NodeModel{Basis: t.Basis, Hardware: t.Hardware, Since: n.state.Learned, Former: cmp.Or(model.Real, model.Former)}
+	}
+	if real := cmp.Or(model.Real, model.Former.Under(t)); real != nil && t.Basis != "" {
+		t = lowerTemplate(t, real.Capacity, real.Allocatable)
+		t.Real = real
 	}
 	n.setTemplate(t)
 }
 
-// models says which nodes are like the next one: not those of an alternative, and not those from before a change.
+// models says which nodes are like the next one: not those of an alternative, adopted ones, or those from before a change.
 func (n *nodeTemplate) models() activities.Models {
 	out := activities.Models{Basis: n.state.Model.Basis, Flavor: n.in.Flavor}
 	for _, m := range n.state.Members {
-		if flavor, _ := n.flavorAndZone(m); flavor != n.in.Flavor || m.MadeOf != "" || m.Begun.Before(n.state.Model.Since) {
+		if flavor, _ := n.flavorAndZone(m); flavor != n.in.Flavor || m.MadeOf != "" || m.Found || m.Begun.Before(n.state.Model.Since) {
 			out.Except = append(out.Except, m.ID)
 		}
 	}
@@ -128,8 +148,8 @@ func (n *nodeTemplate) correctTemplate(real *activities.Observed) {
 
 // renewOldTemplate lets a template expire that a worker of an older release has made, once a newer one has answered. Any
 // node may have lowered it.
-func (n *nodeTemplate) renewOldTemplate(out activities.InspectGroupResult) {
-	if t := n.state.Template; t != nil && t.Basis == "" && out.Flavor != "" {
+func (n *nodeTemplate) renewOldTemplate(ctx workflow.Context, out activities.InspectGroupResult) {
+	if t := n.state.Template; t != nil && t.Basis == "" && out.Flavor != "" && readsBasis(ctx) {
 		n.state.Learned = time.Time{}
 	}
 }

@@ -5,9 +5,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/mock"
+	"go.temporal.io/sdk/testsuite"
+	"go.temporal.io/sdk/workflow"
+
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // The template has the lowest resources of all real nodes.
@@ -34,7 +40,7 @@ func TestTemplateFollowsItsModels(t *testing.T) {
 	n.in = api.GroupInput{Flavor: "own", Zone: "home", Zones: []string{"b", "c"}, Alternatives: []cluster.Alternative{{Flavor: "other"}}}
 	fetch := func(basis string, at int) {
 		n.state.Learned = hour(at)
-		n.adoptTemplate(cluster.NodeTemplate{Basis: basis, Allocatable: size(8000)})
+		n.adoptTemplate(cluster.NodeTemplate{Basis: basis, Hardware: basis, Allocatable: size(8000)})
 	}
 	want := func(step string, memory int64, real bool) {
 		t.Helper()
@@ -43,13 +49,7 @@ func TestTemplateFollowsItsModels(t *testing.T) {
 		}
 	}
 
-	n.state.Template, n.state.Learned = &cluster.NodeTemplate{Allocatable: size(2000), Observed: true}, hour(1)
-	if n.renewOldTemplate(activities.InspectGroupResult{}); n.state.Learned.IsZero() {
-		t.Error("the answer of an older worker renews the template, so its histories do not replay")
-	}
-	if n.renewOldTemplate(activities.InspectGroupResult{Flavor: "own"}); !n.state.Learned.IsZero() {
-		t.Error("the template of an older worker stays")
-	}
+	n.state.Template = &cluster.NodeTemplate{Allocatable: size(2000), Observed: true}
 	fetch("a", 2)
 	want("after an older worker has lowered it", 8000, false)
 	n.correctTemplate(&activities.Observed{Allocatable: size(2000)})
@@ -69,10 +69,70 @@ func TestTemplateFollowsItsModels(t *testing.T) {
 		m.ID = id
 		n.state.Members = append(n.state.Members, &m)
 	}
-	if got := slices.Sorted(slices.Values(n.models().Except)); !slices.Equal(got, []string{"alternative", "before"}) {
+	n.addExistingMachines(hour(6), []cloud.Machine{{Ref: cloud.MachineRef{ID: "adopted"}}})
+	n.member("adopted").Adopted = false // its node is ready
+	if got := slices.Sorted(slices.Values(n.models().Except)); !slices.Equal(got, []string{"adopted", "alternative", "before"}) {
 		t.Errorf("no models are %q", got)
 	}
 	if in := n.templateInput(); in.Zone != "b" || !in.Mixed {
 		t.Errorf("input %+v", in)
+	}
+}
+
+// The real capacity outlasts changes that leave the hardware as it is, so that an empty group is still balanced with others.
+func TestCapacityOutlastsOtherSettings(t *testing.T) {
+	size := func(bytes, pods int64) cluster.NodeResources {
+		return cluster.NodeResources{MemoryBytes: bytes, StorageBytes: 2 * bytes, Pods: pods}
+	}
+	n := &nodeTemplate{group: &group{}}
+	fetch := func(basis, hardware string, allocatable, pods int64) *cluster.NodeSize {
+		n.adoptTemplate(cluster.NodeTemplate{Basis: basis, Hardware: hardware, Capacity: size(1000, pods), Allocatable: size(allocatable, pods)})
+		return n.state.Template.Real
+	}
+	want := func(step string, got *cluster.NodeSize, allocatable, pods int64) {
+		t.Helper()
+		if got == nil || *got != (cluster.NodeSize{Capacity: size(1100, pods), Allocatable: size(allocatable, pods)}) {
+			t.Errorf("%s: %+v", step, got)
+		}
+	}
+	fetch("a", "same", 900, 50)
+	n.correctTemplate(&activities.Observed{Capacity: size(1100, 50), Allocatable: size(1000, 50), Basis: "a"})
+	want("more pods", fetch("b", "same", 900, 110), 990, 110)
+	want("a larger reservation", fetch("c", "same", 500, 110), 550, 110)
+	n.correctTemplate(&activities.Observed{Capacity: size(1100, 110), Allocatable: size(600, 110), Basis: "c"})
+	want("a new node", n.state.Template.Real, 600, 110)
+	if got := fetch("d", "other", 500, 110); got != nil {
+		t.Errorf("other hardware: %+v", got)
+	}
+}
+
+// A run in which an older worker has handled the answers of a newer one goes on as the older one did.
+func TestTemplateBasisNeedsItsVersion(t *testing.T) {
+	for _, version := range []workflow.Version{workflow.DefaultVersion, 1} {
+		env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
+		env.RegisterActivity(runbook.ACloud.GetNodeTemplate)
+		env.OnGetVersion(changeTemplateBasis, workflow.DefaultVersion, 1).Return(version)
+		env.OnActivity("GetNodeTemplate", mock.Anything, mock.Anything).Return(
+			cluster.NodeTemplate{Basis: "a", Hardware: "a", Mixed: true, Further: []cluster.Amount{{Name: "a.b/c"}}}, nil)
+		env.ExecuteWorkflow(func(ctx workflow.Context) error {
+			n := &nodeTemplate{group: &group{}, tasks: &tasks{untilNewRun: ctx}}
+			n.in.Role = cluster.RoleWorker
+			n.fetchTemplate(workflow.Now(ctx))
+			err := workflow.Await(ctx, func() bool { return !n.fetchingTemplate })
+			if api.Equal(n.state.Template, &cluster.NodeTemplate{}) == (version == 1) {
+				t.Errorf("version %d: %+v", version, n.state.Template)
+			}
+			n.state.Template = &cluster.NodeTemplate{}
+			for _, flavor := range []string{"", "own"} { // of an older and a newer worker
+				n.renewOldTemplate(ctx, activities.InspectGroupResult{Flavor: flavor})
+				if renewed := n.state.Learned.IsZero(); renewed != (version == 1 && flavor != "") {
+					t.Errorf("version %d, flavor %q: renewed is %t", version, flavor, renewed)
+				}
+			}
+			return err
+		})
+		if err := env.GetWorkflowError(); err != nil {
+			t.Error(err)
+		}
 	}
 }

@@ -25,6 +25,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	runbook.KeepMarker(ctx, "shared-looks")
 	r.requiresEvidence = workflow.GetVersion(ctx, changeEvidence, workflow.DefaultVersion, 1) >= 1
 	r.limits.checkAdmissions(ctx)
+	r.template.matchVersion(ctx, r.state.Template)
 	if err := r.registerHandlers(ctx); err != nil {
 		return err
 	}
