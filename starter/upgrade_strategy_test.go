@@ -11,7 +11,7 @@ import (
 // The spec lacks a group while it is being removed, so only a strategy can change the options of its drain.
 func TestStrategyNamesAGroupThatIsBeingRemoved(t *testing.T) {
 	flags := strategyFlags{strategyFile: filepath.Join(t.TempDir(), "strategy.yaml"), changed: func(string) bool { return false }}
-	if err := os.WriteFile(flags.strategyFile, []byte("groups:\n  - name: batch\n    drain: {force: true}\n"), 0o600); err != nil {
+	if err := os.WriteFile(flags.strategyFile, []byte("groups:\n  - group: batch\n    force: true\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for group, taken := range map[string]bool{"batch": true, "other": false} {
