@@ -77,6 +77,17 @@ func TestUpgradeFinishesTheLastChange(t *testing.T) {
 	}
 }
 
+// An upgrade that was stopped during its last node leaves the former image. The next one has no stage, and releases it.
+func TestUpgradeReleasesImagesThatWereLeft(t *testing.T) {
+	for planOnly, left := range map[bool]int{true: 1, false: 0} {
+		f := newFleet(3, 1, v13, v13)
+		f.record.Former = []cluster.FormerImage{{Image: "former"}}
+		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", PlanOnly: planOnly}, nil); err != nil || len(f.record.Former) != left {
+			t.Errorf("plan only %t: the former images are %v, want %d: %v", planOnly, f.record.Former, left, err)
+		}
+	}
+}
+
 // A manifest that the cluster refused is still due. The next upgrade applies its correction, or drops it, and does
 // not try the old one again.
 func TestUpgradeCorrectsAManifestThatWasRefused(t *testing.T) {

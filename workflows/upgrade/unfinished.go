@@ -13,6 +13,9 @@ import (
 // changeDue is the version marker of upgrades that finish what the record says is due.
 const changeDue = "upgrade-due"
 
+// changeLeftImages is the version marker of upgrades that release the images which an earlier one has left.
+const changeLeftImages = "release-left-images"
+
 // stepEarlier finishes what an upgrade has left that was stopped after it had changed the record.
 const stepEarlier = "finish the last change"
 
@@ -30,6 +33,12 @@ func (s *settings) conclude(ctx workflow.Context) error {
 			done = activities.DueBeforeNodes(s.resolved.Record)
 		}
 		if err := s.finishDue(ctx, done); err != nil {
+			return err
+		}
+	}
+	// An upgrade that was stopped during its last node leaves no stage that would do this.
+	if !s.in.PlanOnly && len(s.resolved.Record.Former) > 0 && workflow.GetVersion(ctx, changeLeftImages, workflow.DefaultVersion, 1) >= 1 {
+		if err := s.stages.releaseFormer(ctx); err != nil {
 			return err
 		}
 	}
