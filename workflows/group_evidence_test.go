@@ -342,6 +342,11 @@ func TestLeaseOfARunningHolderStays(t *testing.T) {
 				}
 				return nil, nil
 			}
+			check := func(env *testsuite.TestWorkflowEnvironment) {
+				if m := status(t, env).Members[0]; (m.Lease != nil) != lasts || (m.Note != "") != lasts {
+					t.Errorf("lease %+v, note %q", m.Lease, m.Note)
+				}
+			}
 			in := scalable(1, 0, 5)
 			runGroup(t, w, in, map[time.Duration]act{
 				1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
@@ -352,12 +357,9 @@ func TestLeaseOfARunningHolderStays(t *testing.T) {
 						}
 					})
 				},
-				6 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					if m := status(t, env).Members[0]; (m.Lease != nil) != lasts {
-						t.Errorf("lease %+v", m.Lease)
-					}
-				},
-				7 * time.Hour: end(demoRef),
+				66 * time.Minute: check,
+				6 * time.Hour:    check,
+				7 * time.Hour:    end(demoRef),
 			})
 		})
 	}
@@ -379,9 +381,9 @@ func TestRenewedLeaseLasts(t *testing.T) {
 		}
 	}
 	runGroup(t, w, scalable(1, 0, 5), map[time.Duration]act{
-		1 * time.Hour:                take("l1"),
-		3*time.Hour + 20*time.Second: take("l2"),
-		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+		1 * time.Hour:                   take("l1"),
+		65*time.Minute + 20*time.Second: take("l2"),
+		68 * time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
 			if m := status(t, env).Members[0]; m.Lease == nil {
 				t.Error("it has ended")
 			}

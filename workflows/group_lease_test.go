@@ -30,6 +30,9 @@ func update[T any](env *testsuite.TestWorkflowEnvironment, t *testing.T, name, i
 	}, in)
 }
 
+// runningHolder is a workflow that the fake Temporal knows. Others have ended.
+const runningHolder = "cluster/demo/node/a"
+
 func leaseOf(machine, holder string, release bool) activities.LeaseInput {
 	return activities.LeaseInput{Ref: demoRef, Group: "worker", Machine: machine, Holder: holder, Release: release, Reason: "upgrade"}
 }
@@ -43,7 +46,7 @@ func TestLeasedMemberStays(t *testing.T) {
 	runGroup(t, w, scalable(2, 0, 5), map[time.Duration]act{
 		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			id, name = status(t, env).Members[0].ID, status(t, env).Members[0].Name
-			update(env, t, api.UpdateLease, "l1", leaseOf(id, "a", false), func(r activities.LeaseResult, err error) {
+			update(env, t, api.UpdateLease, "l1", leaseOf(id, runningHolder, false), func(r activities.LeaseResult, err error) {
 				if err != nil || !r.Held {
 					t.Errorf("lease: %+v, %v", r, err)
 				}
@@ -64,7 +67,7 @@ func TestLeasedMemberStays(t *testing.T) {
 			if w.calls["delete machine"] != 0 {
 				t.Error("the machine was deleted under its holder")
 			}
-			update(env, t, api.UpdateLease, "l3", leaseOf(id, "a", true), func(_ activities.LeaseResult, err error) {
+			update(env, t, api.UpdateLease, "l3", leaseOf(id, runningHolder, true), func(_ activities.LeaseResult, err error) {
 				if err != nil {
 					t.Errorf("release: %v", err)
 				}
@@ -82,7 +85,7 @@ func TestLeasedMemberStays(t *testing.T) {
 }
 
 // A machine that is deleted in the cloud during a lease is replaced after the lease. A
-// lease that is not renewed expires.
+// lease whose holder has ended expires.
 func TestLeaseExpires(t *testing.T) {
 	w := newFakeWorld()
 	runGroup(t, w, scalable(1, 1, 5), map[time.Duration]act{
@@ -95,7 +98,7 @@ func TestLeaseExpires(t *testing.T) {
 			})
 			w.change(func() { w.machines = nil })
 		},
-		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+		64 * time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
 			if w.calls["create machine"] != 1 {
 				t.Error("replaced although it is leased")
 			}
@@ -134,7 +137,7 @@ func TestReleasesShareComparisons(t *testing.T) {
 	acts := map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			for i, m := range status(t, env).Members {
-				update(env, t, api.UpdateLease, fmt.Sprintf("take-%d", i), leaseOf(m.ID, "a", false), func(_ activities.LeaseResult, err error) {
+				update(env, t, api.UpdateLease, fmt.Sprintf("take-%d", i), leaseOf(m.ID, runningHolder, false), func(_ activities.LeaseResult, err error) {
 					if err != nil {
 						t.Errorf("lease: %v", err)
 					}
@@ -159,7 +162,7 @@ func TestReleasesShareComparisons(t *testing.T) {
 					w.machines = slices.DeleteFunc(w.machines, func(m cloud.Machine) bool { return m.Ref.ID == id })
 				})
 			}
-			update(env, t, api.UpdateLease, fmt.Sprintf("give-%d", i), leaseOf(id, "a", true), func(_ activities.LeaseResult, err error) {
+			update(env, t, api.UpdateLease, fmt.Sprintf("give-%d", i), leaseOf(id, runningHolder, true), func(_ activities.LeaseResult, err error) {
 				if err != nil {
 					t.Errorf("release: %v", err)
 				}

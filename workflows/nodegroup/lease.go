@@ -56,12 +56,30 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 	if mine {
 		since = m.Lease.Since
 	}
-	m.Lease = &api.Lease{Holder: in.Holder, Reason: in.Reason, Since: since, Until: now.Add(api.LeaseTime)}
+	m.Lease = &api.Lease{Holder: in.Holder, Reason: in.Reason, Since: since, Until: now.Add(l.trusted(ctx))}
 	if in.Reason != "" && m.Phase == api.MemberReady {
 		l.setPhase(now, m.ID, m.Phase, in.Reason)
 	}
 	l.state.Generation++
 	return activities.LeaseResult{Held: true, Message: "until " + m.Lease.Until.UTC().Format(time.RFC3339)}, nil
+}
+
+// changeHolderChecks is the version marker of groups that ask every few minutes whether the holder of a lease still runs.
+const changeHolderChecks = "check-lease-holders"
+
+// intervalsPerHolderCheck is the time between two such checks, in node intervals. Most leases are returned before the first.
+const intervalsPerHolderCheck = 5
+
+func (l *leases) checksHolders(ctx workflow.Context) bool {
+	return l.requiresEvidence && workflow.GetVersion(ctx, changeHolderChecks, workflow.DefaultVersion, 1) >= 1
+}
+
+// trusted is how long a lease lasts before its holder is checked. One that was terminated, reset or deleted returns nothing.
+func (l *leases) trusted(ctx workflow.Context) time.Duration {
+	if l.checksHolders(ctx) {
+		return min(intervalsPerHolderCheck*l.Timing().Nodes, api.LeaseTime)
+	}
+	return api.LeaseTime
 }
 
 // isLeased reports whether a workflow holds the lease of a member. A lease that was not
@@ -73,9 +91,8 @@ func (g *group) isLeased(m *api.Member, now time.Time) bool {
 	return m.Leased(now)
 }
 
-// checkExpiredLeases asks Temporal about the holders of leases that were not renewed in
-// time. If the holder runs, the lease is extended: an outage or a pause may have delayed
-// the renewal.
+// checkExpiredLeases asks Temporal about the holders of leases whose time has passed. If the holder runs,
+// the lease is extended.
 func (l *leases) checkExpiredLeases(now time.Time) {
 	for _, m := range l.state.Members {
 		if !l.requiresEvidence || m.Lease == nil || m.Leased(now) {
@@ -91,10 +108,14 @@ func (l *leases) checkExpiredLeases(now time.Time) {
 				return // unknown, or the lease was renewed or returned in the meantime
 			}
 			if out.RunID != "" {
-				m.Lease.Until = workflow.Now(ctx).Add(api.LeaseTime)
+				m.Lease.Until = workflow.Now(ctx).Add(l.trusted(ctx))
+				l.dirty = l.dirty || l.checksHolders(ctx) // for the timer
 				return
 			}
 			m.Lease = nil
+			if m.Phase == api.MemberReady && l.checksHolders(ctx) {
+				l.setPhase(workflow.Now(ctx), m.ID, m.Phase, "")
+			}
 			l.state.Generation++
 			l.dirty = true
 			l.compareSoon(workflow.Now(ctx))
