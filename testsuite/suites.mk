@@ -61,14 +61,14 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 
 # The packages below testsuite that CI runs in one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
-E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup addons gitops backup alerts lifecycle cloud)
+E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup addons gitops backup alerts lifecycle buttons cloud)
 SYSTEMS := peers-aws install peers $(E2E) e2e/released peers-talos standalone provider devcloud/machines
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
 
 PROGRAMS := $(RUNNER) $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/cluster-autoscaler
 suite_targets := systems systems-aws e2e matrix matrix-short demos chaos chaos-upgrade never-lost autoscaler e2e-long test-released test-presets \
-	autoscaler-templates test-peers test-peers-aws test-install test-tctl test-devcloud test-drain
+	autoscaler-templates test-peers test-peers-aws test-install test-tctl test-devcloud test-drain buttons
 .PHONY: smoke $(suite_targets)
 $(suite_targets): $(PROGRAMS)
 
@@ -119,6 +119,10 @@ chaos: ## Random faults and kills while clusters are created and deleted: SEEDS=
 
 chaos-upgrade: ## The same while a cluster is upgraded or follows edited specs
 	$(call suite,./testsuite/chaos/upgrade)
+
+buttons: export ICHOR_TEST_BUTTONS = all
+buttons: ## Every button of the Temporal UI on every type of workflow; RUN=TestButtons/SYSTEM/TYPE for one
+	$(call suite,./testsuite/e2e/buttons)
 
 never-lost: ## Kill provider, worker and Temporal while a group is scaled; OPERATIONS=n requests
 	$(call suite,./testsuite/chaos/scale)

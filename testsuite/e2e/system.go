@@ -49,6 +49,8 @@ type Options struct {
 	// OwnAPIServers gives each control plane a kube-apiserver, which stops and starts with it. Otherwise those with
 	// the same version and secrets share one, since each start takes seconds of processor time.
 	OwnAPIServers bool
+	// TemporalArgs are further arguments of the Temporal server.
+	TemporalArgs []string
 }
 
 // System is a running system. Its methods fail the test instead of returning errors.
@@ -88,6 +90,7 @@ func StartWithoutWorker(t *testing.T, o Options) *System {
 	maps.Copy(settings, o.Settings)
 	s := &System{T: t, Provider: provider, Stack: stack.Test(t, stack.Options{
 		Bin: Bin, Speed: Speed, UIPort: -1, Settings: settings, CloudArgs: []string{"--shared-apiservers=" + strconv.FormatBool(!o.OwnAPIServers)},
+		TemporalArgs: o.TemporalArgs,
 	})}
 	s.Connect()
 	return s

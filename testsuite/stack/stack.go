@@ -45,6 +45,8 @@ type Options struct {
 	Settings map[string]string
 	// CloudArgs are further arguments of devcloud.
 	CloudArgs []string
+	// TemporalArgs are further arguments of the Temporal server.
+	TemporalArgs []string
 	// serverEnv is further environment of Temporal, devcloud and its Kubernetes.
 	serverEnv []string
 }
@@ -115,6 +117,7 @@ func (s *Stack) startTemporal(ctx context.Context, frontendOnly bool) error {
 		"--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", "synchronous=1",
 		"--dynamic-config-value", "system.enableActivityEagerExecution=true",
 	}
+	args = append(args, s.opts.TemporalArgs...)
 	if s.opts.UIPort < 0 {
 		args = append(args, "--headless")
 	} else {
