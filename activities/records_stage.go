@@ -117,6 +117,11 @@ func DueBeforeNodes(rec cluster.Record) []string {
 	return slices.DeleteFunc(slices.Clone(rec.Due), func(due string) bool { return strings.HasPrefix(due, dueReplace) })
 }
 
+// DueWithoutGroups returns the entries of a record's Due without the one that every recorded stage adds.
+func DueWithoutGroups(due []string) []string {
+	return slices.DeleteFunc(slices.Clone(due), func(due string) bool { return due == dueGroups })
+}
+
 // AppliedManifests returns the manifests of a record that are not due.
 func AppliedManifests(rec cluster.Record) []cluster.Manifest {
 	return slices.DeleteFunc(slices.Clone(rec.Spec.Manifests), func(m cluster.Manifest) bool { return slices.Contains(rec.Due, dueManifest+m.Name) })

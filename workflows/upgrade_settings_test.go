@@ -77,6 +77,24 @@ func TestUpgradeFinishesTheLastChange(t *testing.T) {
 	}
 }
 
+// An upgrade that continues another leaves something due until its last node, since ichor status has no other evidence without a history.
+func TestContinuedUpgradeStaysDue(t *testing.T) {
+	f := newFleet(3, 1, v13, v13)
+	f.record.Due, f.nodes[3].ConfigSHA256 = []string{"groups"}, "other"
+	var meanwhile []string
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage}}, map[time.Duration]act{
+		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			f.mu.Lock()
+			meanwhile = f.record.Due
+			f.mu.Unlock()
+			env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
+		},
+	})
+	if err != nil || len(meanwhile) != 1 || len(f.record.Due) != 0 {
+		t.Errorf("due before the node %v, afterwards %v: %v", meanwhile, f.record.Due, err)
+	}
+}
+
 // An upgrade that was stopped during its last node leaves the former image. The next one has no stage, and releases it.
 func TestUpgradeReleasesImagesThatWereLeft(t *testing.T) {
 	for planOnly, left := range map[bool]int{true: 1, false: 0} {

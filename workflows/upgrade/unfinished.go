@@ -70,7 +70,11 @@ func (s *settings) finishEarlier(ctx workflow.Context) error {
 	if err := s.stages.configureGroups(ctx, s.resolved.Record.SpecDigest); err != nil {
 		return err
 	}
-	return s.finishDue(ctx, activities.DueBeforeNodes(s.resolved.Record))
+	done := activities.DueBeforeNodes(s.resolved.Record)
+	if len(s.plan.Stages) > 0 { // if this run is stopped, too, only the record tells that nodes are left
+		done = activities.DueWithoutGroups(done)
+	}
+	return s.finishDue(ctx, done)
 }
 
 // finishDue sets the Secrets and applies the manifests that no stage has applied, and the addons, and removes what is done from
