@@ -66,8 +66,8 @@ type state struct {
 	listed bool
 	// brief says that a run which has ended is not queried: a worker would have to replay it.
 	brief bool
-	// lostChildren are the ids of workflows that have ended without a word to the operation that waits for them.
-	lostChildren []string
+	// cutOff are the problems of querySteps.
+	cutOff []problem
 	// misplaced are the cluster's runs that wait on a task queue without a worker for them.
 	misplaced []*stranded
 }

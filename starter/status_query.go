@@ -59,6 +59,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 	}
 	s.queryGroups(ctx, a, t, groups)
 	s.addRepairs(ctx, t)
+	s.querySteps(ctx, t)
 }
 
 // isMisplaced reports whether a workflow would answer no query.

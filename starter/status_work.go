@@ -67,20 +67,10 @@ func (s *state) queryWork(ctx context.Context, t client.Client, payloads convert
 				owners = append(owners, owner{id, work{Node: path.Base(id)}})
 			case api.TypeHoldImage:
 				owners = append(owners, owner{id: id})
-			default:
-				continue
-			}
-			if lostChild(ctx, t, child) {
-				s.lostChildren = append(s.lostChildren, child.GetWorkflowId())
 			}
 		}
 	}
 	for _, g := range s.Groups {
-		for _, m := range g.Members { // work on a node may outlive its operation
-			if id := cluster.NodeWorkID(s.Cluster.Name, m.Name); s.unlocked && m.Lease != nil && m.Lease.Holder == id {
-				owners = append(owners, owner{id, work{Node: m.Name}})
-			}
-		}
 		if slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Phase != api.MemberReady && m.Phase != api.MemberFailed }) {
 			owners = append(owners, owner{groupName{s.Cluster.Name, g.Group}.workflowID(), work{Group: g.Group}})
 		}
@@ -97,27 +87,6 @@ func (s *state) queryWork(ctx context.Context, t client.Client, payloads convert
 			s.Unknown = append(s.Unknown, temporalFault("ask what "+owners[i].id+" does", err).Error())
 		}
 	}
-}
-
-// lostChild reports whether the reset of an earlier run under a child's id has terminated the child. Temporal does not tell its parent.
-func lostChild(ctx context.Context, t client.Client, child *workflowpb.PendingChildExecutionInfo) bool {
-	own, err := t.DescribeWorkflowExecution(ctx, child.GetWorkflowId(), child.GetRunId())
-	if err != nil || own.GetWorkflowExecutionInfo().GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_TERMINATED {
-		return false
-	}
-	last, err := t.DescribeWorkflowExecution(ctx, child.GetWorkflowId(), "")
-	return err == nil && last.GetWorkflowExecutionInfo().GetFirstRunId() != child.GetRunId()
-}
-
-// lostWork names the children for which the operation waits in vain.
-func (s state) lostWork() (out []problem) {
-	for _, id := range s.lostChildren {
-		out = append(out, problem{
-			"the operation waits for ever: the reset of an earlier run has terminated its step " + id,
-			"end it with: temporal workflow terminate --workflow-id " + cluster.LifecycleID(s.Cluster.Name) + "; then run its command again",
-		})
-	}
-	return out
 }
 
 // workReader reads the activities of workflows from Temporal.

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	commonpb "go.temporal.io/api/common/v1"
+	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
@@ -140,6 +141,33 @@ func TestStatusNamesAStepThatAResetHasEnded(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.ichor(t, "status", "demo").wants(t, exitOK, "waits for ever", remedy)
+}
+
+// The reset of an upgrade lets the work on a node go on. Once that is blocked, nothing else would show it.
+func TestStatusNamesWorkOnANodeWithoutItsOperation(t *testing.T) {
+	s := startServer(t)
+	w := worker.New(s.client, api.TaskQueue, worker.Options{DeadlockDetectionTimeout: time.Minute})
+	w.RegisterWorkflowWithOptions(func(ctx workflow.Context) error {
+		return workflow.Await(ctx, func() bool { return false })
+	}, workflow.RegisterOptions{Name: api.TypeUpgradeNode})
+	s.runWorker(t, w)
+	id := cluster.NodeWorkID("demo", "a")
+	_, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue}, api.TypeUpgradeNode)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for events := s.client.GetWorkflowHistory(t.Context(), id, "", true, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT); events.HasNext(); {
+		if e, err := events.Next(); err != nil || e.GetEventType() == enumspb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED {
+			break
+		}
+	}
+	for name, want := range map[string]int{"a": 1, "ended": 0} {
+		member := api.GroupMember{MemberStatus: api.MemberStatus{Name: name}, Lease: &api.Lease{Holder: cluster.NodeWorkID("demo", name)}}
+		got := state{Cluster: cluster.Ref{Name: "demo"}, unlocked: true, Groups: []api.GroupStatus{{Members: []api.GroupMember{member}}}}
+		if got.querySteps(t.Context(), s.client); len(got.cutOff) != want {
+			t.Errorf("node %s: %q", name, got.cutOff)
+		}
+	}
 }
 
 func TestPrintWork(t *testing.T) {

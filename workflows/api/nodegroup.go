@@ -183,7 +183,7 @@ type GroupStatus struct {
 	// do not include them yet.
 	Inbox  []QueuedRequest `json:"inbox,omitempty"`
 	Ending bool            `json:"ending,omitempty"`
-	// Adopting says that the group was reset or started by hand, and does not know its machines and their nodes yet.
+	// Adopting says that the group was reset or started again, and does not know its machines and their nodes yet.
 	Adopting bool `json:"adopting,omitempty"`
 	// Silent is since when the Kubernetes API does not answer, so that the state of the nodes is
 	// unknown; zero while it does.

@@ -30,7 +30,7 @@ func (r *run) ends(ctx workflow.Context) bool {
 		case !stillWanted(rec, r.in, r.endedBy):
 			return true
 		}
-		r.inbox.Refuse(ctx, api.SignalEnd, r.endedBy.RequestID, "the cluster is ready and its record has this group, so the request is out of date")
+		r.inbox.Refuse(ctx, api.SignalEnd, r.endedBy.RequestID, "the record has this group and its cluster is not being deleted, so the request is out of date")
 		r.state.Ending, r.state.Reason, r.endsWithCluster, r.endedBy = false, "", false, api.EndGroup{}
 		r.state.Failure = failure
 		if !r.adopted {
@@ -42,7 +42,7 @@ func (r *run) ends(ctx workflow.Context) bool {
 
 // stillWanted reports whether the record contradicts a request to end a group.
 func stillWanted(rec cluster.Record, in api.GroupInput, req api.EndGroup) bool {
-	return rec.Ref == in.Cluster && rec.Phase == cluster.PhaseReady && (req.Whole || hasGroup(rec.Spec, in.Group))
+	return rec.Ref == in.Cluster && rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted && (req.Whole || hasGroup(rec.Spec, in.Group))
 }
 
 func hasGroup(spec cluster.Spec, name string) bool {

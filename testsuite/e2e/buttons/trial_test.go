@@ -141,7 +141,9 @@ func (x *trial) running(press func(*trial, run), goesOn bool) {
 	finished := x.op.finished == nil || x.op.finished()
 	all := x.wantTrue(finished, x.apiDown)
 	if x.long && !finished {
-		x.next = x.advice(all, x.op.command)
+		if x.next = x.advice(all, x.op.command); x.next == nil {
+			x.T.Fatalf("the operation is not finished, and ichor status advises no command: %v", all)
+		}
 		return
 	}
 	x.correct(all, x.op.command)

@@ -1,0 +1,57 @@
+package starter
+
+import (
+	"context"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	workflowpb "go.temporal.io/api/workflow/v1"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// querySteps finds child workflows that a reset has cut off from their operation. Temporal tells neither of the other's end.
+func (s *state) querySteps(ctx context.Context, t client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	name := s.Cluster.Name
+	if l := s.Lifecycle; l != nil && l.Running {
+		for _, child := range l.children {
+			if kind := child.GetWorkflowTypeName(); (kind == api.TypeUpgradeNode || kind == api.TypeHoldImage) && lostChild(ctx, t, child) {
+				s.cutOff = append(s.cutOff, problem{
+					"the operation waits for ever: the reset of an earlier run has terminated its step " + child.GetWorkflowId(),
+					"end it with: temporal workflow terminate --workflow-id " + cluster.LifecycleID(name) + "; then run its command again",
+				})
+			}
+		}
+		return
+	}
+	for _, g := range s.Groups {
+		for _, m := range g.Members {
+			if id := cluster.NodeWorkID(name, m.Name); s.unlocked && m.Lease != nil && m.Lease.Holder == id && waitsForAPerson(ctx, t, id) {
+				s.cutOff = append(s.cutOff, problem{
+					"the work on node " + m.Name + " waits, and its operation has ended", "let it try again: ichor resume " + name +
+						"; or release the node: temporal workflow cancel --workflow-id " + id,
+				})
+			}
+		}
+	}
+}
+
+// lostChild reports whether the reset of an earlier run under a child's id has terminated the child.
+func lostChild(ctx context.Context, t client.Client, child *workflowpb.PendingChildExecutionInfo) bool {
+	own, err := t.DescribeWorkflowExecution(ctx, child.GetWorkflowId(), child.GetRunId())
+	if err != nil || own.GetWorkflowExecutionInfo().GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_TERMINATED {
+		return false
+	}
+	last, err := t.DescribeWorkflowExecution(ctx, child.GetWorkflowId(), "")
+	return err == nil && last.GetWorkflowExecutionInfo().GetFirstRunId() != child.GetRunId()
+}
+
+// waitsForAPerson reports whether the work on a node runs with nothing to do, and without a cancellation that would end it.
+func waitsForAPerson(ctx context.Context, t client.Client, id string) bool {
+	d, err := t.DescribeWorkflowExecution(ctx, id, "")
+	return err == nil && api.Running(d.GetWorkflowExecutionInfo().GetStatus()) && len(d.GetPendingActivities()) == 0 &&
+		d.GetPendingWorkflowTask() == nil && !d.GetWorkflowExtendedInfo().GetCancelRequested()
+}
