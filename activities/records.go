@@ -140,7 +140,12 @@ type RecordChange struct {
 // bootstrap machine, or against UnlessReady.
 func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Record, error) {
 	defer heartbeat(ctx, "updating the record")()
-	return r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) { return true, apply(rec, in) })
+	return r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+		if err := notReady(*rec, in.Ref); err != nil && in.UnlessReady {
+			return false, err
+		}
+		return true, apply(rec, in)
+	})
 }
 
 // swap reads a record, calls change, and writes the record if change returns true. When the record was
@@ -164,9 +169,6 @@ func (r *Records) swap(ctx context.Context, ref cluster.Ref, change func(*cluste
 }
 
 func apply(rec *cluster.Record, in RecordChange) error {
-	if err := notReady(*rec, in.Ref); err != nil && in.UnlessReady {
-		return err
-	}
 	if in.BootstrapMachine != "" {
 		if rec.BootstrapMachine != "" && rec.BootstrapMachine != in.BootstrapMachine {
 			return fault.New(fault.Unsafe, "choose the bootstrap machine",
@@ -386,7 +388,8 @@ func (r *Records) record(ctx context.Context, ref cluster.Ref) (cluster.Record, 
 		return rec, rev, err
 	}
 	if rec.Ref.UID != ref.UID {
-		other := fault.New(fault.Conflict, "read cluster record", "the name %q belongs to the cluster with uid %s now, not to %s", ref.Name, rec.Ref.UID, ref.UID)
+		other := fault.New(fault.Conflict, "read cluster record",
+			"the name %q belongs to the cluster with uid %s now, not to %s", ref.Name, rec.Ref.UID, ref.UID)
 		other.Reason = fault.OtherCluster
 		return rec, rev, other
 	}

@@ -71,7 +71,7 @@ func (o *restartingOutbound) SignalExternalWorkflow(ctx workflow.Context, id, ru
 
 // An upgrade leaves out members that boot, so the first report has the nodes as they are. One that is not ready does not keep the
 // group below its min.
-func TestRestartedGroupLooksBeforeItReports(t *testing.T) {
+func TestRestartedGroupReadsNodesBeforeItReports(t *testing.T) {
 	in := groupInput(0)
 	in.Resumed = true
 	w, r := withMachines(in, "well", "down"), &restarting{}

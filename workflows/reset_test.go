@@ -42,7 +42,8 @@ func (b buttons) must(err error) {
 
 func (b buttons) start(id, kind string, in any) client.WorkflowRun {
 	b.Helper()
-	run, err := b.c.ExecuteWorkflow(b.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue, WorkflowExecutionErrorWhenAlreadyStarted: true}, kind, in)
+	options := client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue, WorkflowExecutionErrorWhenAlreadyStarted: true}
+	run, err := b.c.ExecuteWorkflow(b.Context(), options, kind, in)
 	b.must(err)
 	return run
 }
@@ -183,7 +184,8 @@ func TestResetsAndCopiesOfOldRuns(t *testing.T) {
 	restarted("was reset")
 
 	b.must(b.c.TerminateWorkflow(t.Context(), group, "", "test"))
-	input.State = &api.GroupState{Target: 1, Members: []*api.Member{{GroupMember: api.GroupMember{MemberStatus: api.MemberStatus{ID: "old", Phase: api.MemberWanted}}}}}
+	old := api.GroupMember{MemberStatus: api.MemberStatus{ID: "old", Phase: api.MemberWanted}}
+	input.State = &api.GroupState{Target: 1, Members: []*api.Member{{GroupMember: old}}}
 	b.start(group, api.TypeScaleNodeGroup, input)
 	restarted("was started by hand")
 	b.scale(group, 2)
