@@ -47,8 +47,7 @@ spec has changed since ichor plan -o json wrote that file.`,
 			return err
 		}
 		in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Prune: *prune}
-		recorded := func() []string { return storeAccess{a}.groupWorkflows(ctx, in.Cluster) }
-		if in.Strategy, err = u.strategy(a, l.Cluster.Spec, recorded); err != nil {
+		if in.Strategy, err = u.strategy(a, l.Cluster.Spec, storeAccess{a}.groupWorkflows(ctx, in.Cluster)); err != nil {
 			return err
 		}
 		a.specFile, a.isStrategy = *file, false
@@ -84,17 +83,22 @@ spec has changed since ichor plan -o json wrote that file.`,
 		if err := a.agree(ctx, t, l, reviewed, u.yes, &in); err != nil {
 			return err
 		}
-		older, err := a.workersLack(ctx, t, api.TypeApplyCluster)
-		if err != nil {
-			return err
-		}
-		if !older {
-			in.From = rec.SpecDigest // the agreement is to a change of this record; earlier workers refuse the field
-			return u.applyCluster(ctx, a, t, st, rec, l, in)
-		}
-		return u.applyByOlder(ctx, a, t, st, rec, &l, in)
+		return u.apply(ctx, a, t, st, rec, l, in)
 	}
 	return c
+}
+
+// apply starts what the workers have for a spec. Without any worker it starts ApplyCluster, which waits for one.
+func (u *upgradeFlags) apply(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, in api.UpgradeInput) error {
+	older, err := a.workersLack(ctx, t, api.TypeApplyCluster)
+	switch {
+	case err != nil:
+		return err
+	case older:
+		return u.applyByOlder(ctx, a, t, st, rec, &l, in)
+	}
+	in.From = rec.SpecDigest // the agreement is to a change of this record; earlier workers refuse the field
+	return u.applyCluster(ctx, a, t, st, rec, l, in)
 }
 
 // applyByOlder starts the workflows that workers without ApplyCluster have.

@@ -56,15 +56,17 @@ func (a storeAccess) openRecord(ctx context.Context, name string) (*store.Store,
 	return st, rec, nil
 }
 
-// groupWorkflows returns the ids of a cluster's groups; none if its record cannot be read, which the command reports later.
-func (a storeAccess) groupWorkflows(ctx context.Context, name string) []string {
-	st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
-	if err != nil {
-		return nil
+// groupWorkflows returns a reader of the ids of a cluster's groups. It finds none if the record cannot be read, which the command reports later.
+func (a storeAccess) groupWorkflows(ctx context.Context, name string) func() []string {
+	return func() []string {
+		st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
+		if err != nil {
+			return nil
+		}
+		defer func() { _ = st.Close() }() // nothing is buffered
+		rec, _, _ := st.Record(ctx, name) // it is empty after an error
+		return rec.GroupWorkflows
 	}
-	defer func() { _ = st.Close() }() // nothing is buffered
-	rec, _, _ := st.Record(ctx, name) // it is empty after an error
-	return rec.GroupWorkflows
 }
 
 // meant returns the record of the cluster that a request means. It is empty if there is none, and if the store cannot be read,

@@ -70,7 +70,9 @@ func TestGroupState(t *testing.T) {
 		"no workflow":         {server: stateServer{missing: true}, kind: fault.NotFound},
 		"terminated":          {server: stateServer{status: enumspb.WORKFLOW_EXECUTION_STATUS_TERMINATED, memo: true}, kind: fault.NotFound},
 		"before its machines": {server: stateServer{status: runs}, kind: fault.NotYet},
-		"restarted":           {server: stateServer{status: runs, memo: true, answer: status(func(s *api.GroupStatus) { s.Adopting = true })}, kind: fault.NotYet},
+		"restarted": {
+			server: stateServer{status: runs, memo: true, answer: status(func(s *api.GroupStatus) { s.Adopting = true })}, kind: fault.NotYet,
+		},
 		"runs": {
 			server: stateServer{status: runs, memo: true, answer: status(func(*api.GroupStatus) {})}, want: activities.GroupState{Members: members},
 		},

@@ -332,7 +332,8 @@ func releaseTagged(ctx workflow.Context, l *runbook.Runbook, images []cloud.Imag
 	}
 	for _, i := range images {
 		in := api.ImageInput{
-			Cloud: l.Spec.Cloud, Account: l.CloudContext.Account, User: l.Ref(), CloudContext: l.CloudContext, Image: cloud.ImageSpec{Name: i.Name}, Release: true,
+			Cloud: l.Spec.Cloud, Account: l.CloudContext.Account, User: l.Ref(), CloudContext: l.CloudContext,
+			Image: cloud.ImageSpec{Name: i.Name}, Release: true,
 		}
 		if _, err := runbook.HoldImage(ctx, &l.Caller, in); err != nil {
 			return err

@@ -61,7 +61,8 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 	}
 	w.joinWatchFailures, w.nodesUnreadable = 0, out.Unseen != ""
 	// A change in the cloud is returned before the nodes are read.
-	w.adopting = w.adopting && (len(out.Missing) > 0 || !slices.EqualFunc(known, out.Members, func(a, b activities.MemberFact) bool { return a.State == b.State }))
+	same := slices.EqualFunc(known, out.Members, func(a, b activities.MemberFact) bool { return a.State == b.State })
+	w.adopting = w.adopting && (len(out.Missing) > 0 || !same)
 	for _, f := range out.Members {
 		w.recordProgress(ctx, f, began, spent, opts.StartToCloseTimeout)
 	}

@@ -199,7 +199,8 @@ func (n *network) routeTables() kind {
 func defaultRoute(routes []types.Route) string {
 	for _, r := range routes {
 		if sdk.ToString(r.DestinationCidrBlock) == defaultDestination {
-			return cmp.Or(sdk.ToString(cmp.Or(r.GatewayId, r.NatGatewayId, r.TransitGatewayId, r.NetworkInterfaceId, r.VpcPeeringConnectionId)), "something else")
+			target := cmp.Or(r.GatewayId, r.NatGatewayId, r.TransitGatewayId, r.NetworkInterfaceId, r.VpcPeeringConnectionId)
+			return cmp.Or(sdk.ToString(target), "something else")
 		}
 	}
 	return ""
