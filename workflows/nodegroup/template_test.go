@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
+	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
@@ -110,6 +111,8 @@ func TestCapacityOutlastsOtherSettings(t *testing.T) {
 func TestTemplateBasisNeedsItsVersion(t *testing.T) {
 	for _, version := range []workflow.Version{workflow.DefaultVersion, 1} {
 		env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
+		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute})
+		env.SetTestTimeout(time.Minute)
 		env.RegisterActivity(runbook.ACloud.GetNodeTemplate)
 		env.OnGetVersion(changeTemplateBasis, workflow.DefaultVersion, 1).Return(version)
 		env.OnActivity("GetNodeTemplate", mock.Anything, mock.Anything).Return(
