@@ -29,6 +29,10 @@ func (f namingFactory) Pin(_ context.Context, spec cluster.Spec, os cluster.Talo
 func (namingFactory) CheckInstaller(context.Context, string) error { return nil }
 func (namingFactory) BuildImage(context.Context, string) error     { return nil }
 
+func (namingFactory) ExtensionLabels(context.Context, string, []string) ([]cluster.Tag, error) {
+	return nil, nil
+}
+
 var mixedFlavors = []cloud.Flavor{
 	{Name: "x86", Arch: "amd64", Zones: []string{"a", "b"}},
 	{Name: "x86-large", Arch: "amd64", Zones: []string{"a"}},

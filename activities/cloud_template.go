@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -34,6 +37,8 @@ type GetNodeTemplateInput struct {
 	Resources  []cluster.Amount `json:"resources,omitempty"`
 	// System names the image and the user data of a standalone group.
 	System string `json:"system,omitempty"`
+	// Renew says that the group has a template, which it keeps after an error.
+	Renew bool `json:"renew,omitempty"`
 }
 
 // GetNodeTemplate returns the resources, labels and taints that the next node of a group
@@ -58,6 +63,7 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 	f := flavors[at]
 	settings := plan.NodeSettings{Kubelet: plan.DefaultKubelet(in.Role), Labels: in.Labels, Taints: in.Taints}
 	var extensions []string
+	var own []cluster.Tag
 	if !in.Standalone {
 		r, _, err := openRenderer(ctx, c.Store, c.Configs, in.Ref, nil)
 		if err != nil {
@@ -73,12 +79,18 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 		g, _ := nodeGroup(r.rec.Spec, in.Group)
 		os := r.rec.Spec.TalosOf(in.Group)
 		in.Resources, in.System, extensions = g.Amounts(), g.Image+" "+os.Schematic, os.Extensions
+		if g.Image == "" && len(extensions) > 0 {
+			if own, err = c.extensionLabels(ctx, r.rec.Pinned.TalosVersion, extensions, in.Renew); err != nil {
+				return out, err
+			}
+		}
 	}
-	var own []cluster.Tag
 	if l, ok := p.(cloud.AccountLabels); ok {
-		if own, err = l.AccountLabels(ctx, in.Zone); err != nil {
+		account, err := l.AccountLabels(ctx, in.Zone)
+		if err != nil {
 			return out, err
 		}
+		own = append(own, account...)
 	}
 	settings.Kubelet.Further = plan.FurtherResources(f.Arch, settings.Kubelet.Further, in.Resources)
 	known, _ := catalog.Named(in.Cloud.Provider)
@@ -90,6 +102,22 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 	out.Hardware = shortDigest(in.Cloud.Provider, f.Name, in.System, out.Capacity.MemoryBytes, out.Capacity.StorageBytes, settings.VolumesDigest)
 	out.Basis = shortDigest(out.Hardware, extensions, out.Capacity, out.Allocatable, pages, settings.KubeletDigest)
 	return out, nil
+}
+
+// extensionsTimeout limits the question to the Image Factory, for which a group without a template waits.
+const extensionsTimeout = 10 * time.Second
+
+// extensionLabels asks the Image Factory. A group needs no factory to grow, so its first template does without these labels
+// if there is no answer. A renewal fails instead, so that they are not lost.
+func (c *Cloud) extensionLabels(ctx context.Context, version string, names []string, renew bool) ([]cluster.Tag, error) {
+	asking, cancel := within(ctx, extensionsTimeout)
+	defer cancel()
+	labels, err := c.Factory.ExtensionLabels(asking, version, names)
+	if err != nil && (!renew || !fault.Is(err, fault.Unavailable, fault.RateLimited)) {
+		activity.GetLogger(ctx).Warn("the node template lacks the labels of Talos' extensions", "error", err)
+		return nil, nil
+	}
+	return labels, err
 }
 
 func shortDigest(parts ...any) string {

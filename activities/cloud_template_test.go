@@ -107,6 +107,50 @@ func TestGetNodeTemplate(t *testing.T) {
 	wantType(t, err, fault.Invalid, "flex-1-1")
 }
 
+// labellingFactory knows the version of each extension, or answers with an error.
+type labellingFactory struct {
+	Factory
+	err error
+}
+
+func (f labellingFactory) ExtensionLabels(_ context.Context, _ string, names []string) ([]cluster.Tag, error) {
+	if f.err != nil {
+		return nil, f.err
+	}
+	return []cluster.Tag{{Key: names[0], Value: "1"}}, nil
+}
+
+func TestTemplateHasTheLabelsOfExtensions(t *testing.T) {
+	silent, refused := fault.New(fault.Unavailable, "ask", "no answer"), fault.New(fault.Unauthorized, "ask", "403")
+	for name, tc := range map[string]struct {
+		group      string
+		answer     error
+		renew, has bool
+		want       fault.Kind
+	}{
+		"the factory answers":             {group: "worker", has: true},
+		"an image of the group's own":     {group: "own"},
+		"a first template does not wait":  {group: "worker", answer: silent},
+		"silence takes no label away":     {group: "worker", answer: silent, renew: true, want: fault.Unavailable},
+		"a refusal does not stop renewal": {group: "worker", answer: refused, renew: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := &groupFixture{flavors: []cloud.Flavor{{Name: "flex"}}, talos: cluster.Talos{Extensions: []string{"gvisor"}}}
+			c := s.cloud()
+			c.Factory = labellingFactory{err: tc.answer}
+			var got cluster.NodeTemplate
+			err := s.run(t, func(ctx context.Context) (err error) {
+				got, err = c.GetNodeTemplate(ctx, GetNodeTemplateInput{Ref: testRef, Group: tc.group, Role: cluster.RoleWorker, Flavor: "flex", Renew: tc.renew})
+				return err
+			})
+			wantType(t, err, tc.want)
+			if has := slices.Contains(got.Labels, cluster.Tag{Key: "gvisor", Value: "1"}); has != tc.has {
+				t.Errorf("labels %v", got.Labels)
+			}
+		})
+	}
+}
+
 func TestAdoptMachinesNeedsACloudThatCan(t *testing.T) {
 	s := &groupFixture{}
 	err := s.run(t, func(ctx context.Context) error {

@@ -46,6 +46,10 @@ func (f fixtureFactory) Pin(_ context.Context, spec cluster.Spec, os cluster.Tal
 
 func (fixtureFactory) BuildImage(context.Context, string) error { return nil }
 
+func (fixtureFactory) ExtensionLabels(context.Context, string, []string) ([]cluster.Tag, error) {
+	return nil, nil
+}
+
 func (f fixtureFactory) CheckInstaller(_ context.Context, image string) error {
 	f.called("installer %s", image)
 	if f.installers != nil && !slices.Contains(f.installers, image) {

@@ -23,6 +23,7 @@ import (
 
 // groupFixture is a node group with all outside systems, in memory.
 type groupFixture struct {
+	talos          cluster.Talos
 	cloud.Provider // panics where a test expects no call
 	machines       []cloud.Machine
 	hidden         []string // cloud ids that lists do not show though they exist
@@ -182,7 +183,9 @@ func (s storeOf) Record(context.Context, string) (cluster.Record, int64, error) 
 	}
 	return cluster.Record{
 		Ref: testRef, Accounts: slices.Clone(s.accounts), Endpoint: "https://192.0.2.1:6443",
-		Spec:   cluster.Spec{Cloud: testCloud, NodeGroups: []cluster.NodeGroup{{Name: testOwner.Group}, {Name: "own", Image: "image-own"}}},
+		Spec: cluster.Spec{
+			Cloud: testCloud, Talos: s.talos, NodeGroups: []cluster.NodeGroup{{Name: testOwner.Group}, {Name: "own", Image: "image-own"}},
+		},
 		Former: []cluster.FormerImage{{Image: "former"}},
 		Pinned: cluster.Pinned{Image: "now", ImageID: "image-now", Bundle: "bundle", BaseConfig: []cluster.BaseConfig{{Role: cluster.RoleWorker, Ref: "base"}}},
 	}, 1, nil

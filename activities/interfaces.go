@@ -79,6 +79,8 @@ type Factory interface {
 	// BuildImage returns when the factory has built an image of Pin, so that downloads begin
 	// at once. It ignores images of other sources. Errors: Invalid when it does not exist.
 	BuildImage(ctx context.Context, url string) error
+	// ExtensionLabels returns the labels of a node that runs a Talos version with these official extensions.
+	ExtensionLabels(ctx context.Context, version string, names []string) ([]cluster.Tag, error)
 }
 
 // MachineConfigs renders Talos machine configs.

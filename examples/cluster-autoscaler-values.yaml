@@ -43,15 +43,9 @@ extraArgs:
   balancing-ignore-label_6: topology.k8s.aws/network-node-layer-2
   balancing-ignore-label_7: topology.k8s.aws/network-node-layer-3
   balancing-ignore-label_8: topology.k8s.aws/network-node-layer-4
-  # Talos labels nodes with the versions of their extensions, which an empty group
-  # does not know. Add a line for each of yours.
-  balancing-ignore-label_9: extensions.talos.dev/ecr-credential-provider
-  balancing-ignore-label_10: extensions.talos.dev/intel-ucode
-  balancing-ignore-label_11: extensions.talos.dev/qemu-guest-agent
-  balancing-ignore-label_12: extensions.talos.dev/nvidia-container-toolkit-production
-  balancing-ignore-label_13: extensions.talos.dev/nvidia-open-gpu-kernel-modules-production
-  # Images with kernel modules have this one, too.
-  balancing-ignore-label_14: extensions.talos.dev/modules.dep
+  # The kernel's release, on nodes with an extension that has kernel modules. An empty
+  # group does not know it.
+  balancing-ignore-label_9: extensions.talos.dev/modules.dep
 
   scale-down-delay-after-add: 10m
   scale-down-unneeded-time: 10m

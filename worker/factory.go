@@ -32,6 +32,10 @@ func (f factoryAdapter) BuildImage(ctx context.Context, url string) error {
 	return f.factory.BuildImage(ctx, url)
 }
 
+func (f factoryAdapter) ExtensionLabels(ctx context.Context, version string, names []string) ([]cluster.Tag, error) {
+	return f.factory.ExtensionLabels(ctx, version, names)
+}
+
 // Rules returns the upgrade rules of this version of Ichor for the releases that the factory builds.
 func (f factoryAdapter) Rules(ctx context.Context) (plan.VersionRules, error) {
 	releases, err := f.factory.Releases(ctx)

@@ -89,6 +89,10 @@ func (twoSchematics) Pin(_ context.Context, spec cluster.Spec, _ cluster.Talos, 
 func (twoSchematics) CheckInstaller(context.Context, string) error { return nil }
 func (twoSchematics) BuildImage(context.Context, string) error     { return nil }
 
+func (twoSchematics) ExtensionLabels(context.Context, string, []string) ([]cluster.Tag, error) {
+	return nil, nil
+}
+
 // fleet is a cluster of emulated control planes, and the worker's own adapters.
 type fleet struct {
 	t       *testing.T

@@ -450,6 +450,10 @@ func (w *fakeWorld) CheckInstaller(context.Context, string) error { return nil }
 
 func (w *fakeWorld) BuildImage(context.Context, string) error { return nil }
 
+func (w *fakeWorld) ExtensionLabels(context.Context, string, []string) ([]cluster.Tag, error) {
+	return nil, nil
+}
+
 func (w *fakeWorld) Rebase(_ cluster.Record, base secrets.Value, _ cluster.Role) (secrets.Value, error) {
 	return base, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +16,8 @@ import (
 	"github.com/blang/semver/v4"
 	"github.com/siderolabs/image-factory/pkg/client"
 	"github.com/siderolabs/image-factory/pkg/schematic"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/labels"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -134,13 +137,9 @@ func (f Factory) CheckExtensions(ctx context.Context, version string, names []st
 	if len(names) == 0 {
 		return nil
 	}
-	c, err := f.client(op)
+	known, err := f.extensions(ctx, op, version)
 	if err != nil {
 		return err
-	}
-	known, err := c.ExtensionsVersions(ctx, version)
-	if err != nil {
-		return factoryError(op, err)
 	}
 	var missing []string
 	for i, name := range names {
@@ -152,6 +151,34 @@ func (f Factory) CheckExtensions(ctx context.Context, version string, names []st
 		return fault.New(fault.Invalid, op, "%s", strings.Join(missing, "; "))
 	}
 	return nil
+}
+
+// ExtensionLabels returns the labels that Talos gives a node for these official extensions. The value is an extension's
+// version, with which its image is tagged. A version that is no valid value becomes an annotation, and is left out.
+// Errors: Unavailable and RateLimited when the factory does not serve.
+//
+// Source: NodeLabelSpecController of Talos, and the Makefile of siderolabs/extensions.
+func (f Factory) ExtensionLabels(ctx context.Context, version string, names []string) (out []cluster.Tag, err error) {
+	known, err := f.extensions(ctx, "read the versions of extensions", version)
+	for _, e := range known {
+		name, tag, _ := strings.Cut(path.Base(e.Ref), ":")
+		if slices.Contains(names, e.Name) && tag != "" && labels.ValidateLabelValue(tag) == nil {
+			out = append(out, cluster.Tag{Key: constants.K8sExtensionPrefix + name, Value: tag})
+		}
+	}
+	return out, err
+}
+
+func (f Factory) extensions(ctx context.Context, op, version string) ([]client.ExtensionInfo, error) {
+	c, err := f.client(op)
+	if err != nil {
+		return nil, err
+	}
+	known, err := c.ExtensionsVersions(ctx, version)
+	if err != nil {
+		return nil, factoryError(op, err)
+	}
+	return known, nil
 }
 
 // Releases returns the released Talos versions that the factory builds, without

@@ -93,6 +93,26 @@ func TestPinRefuses(t *testing.T) {
 	}
 }
 
+func TestExtensionLabels(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/version/v1.13.5/extensions/official" {
+			http.NotFound(w, r)
+			return
+		}
+		_, _ = w.Write([]byte(`[{"name":"siderolabs/gvisor","ref":"registry.example.com:5000/siderolabs/gvisor:20260427.0"},
+			{"name":"siderolabs/zfs","ref":"registry.example.com/siderolabs/zfs:2.4.1-v1.13.5"},
+			{"name":"siderolabs/odd","ref":"registry.example.com/siderolabs/odd:1.0-"},
+			{"name":"siderolabs/other","ref":"registry.example.com/siderolabs/other:1"}]`))
+	}))
+	defer s.Close()
+	f := talos.Factory{URL: s.URL, HTTP: s.Client()}
+	got, err := f.ExtensionLabels(t.Context(), "v1.13.5", []string{"siderolabs/zfs", "siderolabs/gvisor", "siderolabs/odd"})
+	want := []cluster.Tag{{Key: "extensions.talos.dev/gvisor", Value: "20260427.0"}, {Key: "extensions.talos.dev/zfs", Value: "2.4.1-v1.13.5"}}
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		t.Error(diff, err)
+	}
+}
+
 func TestReleases(t *testing.T) {
 	got, err := startFactory(t).Releases(t.Context())
 	if err != nil {

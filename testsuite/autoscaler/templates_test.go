@@ -202,7 +202,7 @@ func (s *system) equipped(g string) (node corev1.Node) {
 }
 
 // differences compares all that the scheduler reads. By machine differ only the host name, and memory and storage, of which
-// a template promises up to a tenth less.
+// a template promises up to a tenth less. The kernel's release in modules.dep is known only to the machine.
 func differences(node, template corev1.Node) string {
 	type view struct {
 		Labels                map[string]string
@@ -223,6 +223,7 @@ func differences(node, template corev1.Node) string {
 	read := func(n corev1.Node) view {
 		labels := maps.Clone(n.Labels)
 		delete(labels, corev1.LabelHostname)
+		delete(labels, "extensions.talos.dev/modules.dep")
 		return view{labels, n.Spec.Taints, amounts(n.Status.Capacity, node.Status.Capacity), amounts(n.Status.Allocatable, node.Status.Allocatable)}
 	}
 	return cmp.Diff(read(node), read(template), cmpopts.SortSlices(func(a, b corev1.Taint) bool { return a.ToString() < b.ToString() }))

@@ -88,7 +88,7 @@ func (n *nodeTemplate) templateInput() activities.GetNodeTemplateInput {
 	_, zone := n.flavorAndZone(&api.Member{})
 	in := activities.GetNodeTemplateInput{
 		Ref: n.in.Cluster, Cloud: n.in.Cloud, Group: n.in.Group, Role: n.in.Role, Zone: zone, Flavor: n.in.Flavor, DiskGiB: n.in.DiskGiB,
-		Mixed: n.countPlacementOptions() > 1,
+		Mixed: n.countPlacementOptions() > 1, Renew: n.state.Template != nil,
 	}
 	if s := n.in.Standalone; s != nil {
 		in.Standalone, in.Labels, in.Taints, in.Resources, in.System = true, s.Labels, s.Taints, s.Resources, n.in.ImageID

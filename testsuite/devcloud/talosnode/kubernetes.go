@@ -174,7 +174,7 @@ func (svc *kubernetesService) kubeletSpec(config *nodeConfig) (guest.Kubelet, bo
 		Version:               imageTag(k.kubeletImage),
 		TalosVersion:          svc.s.slot.version,
 		ControlPlane:          config.controlPlane,
-		Labels:                k.labels,
+		Labels:                svc.s.nodeLabels(k.labels),
 		Taints:                k.taints,
 		ExternalCloudProvider: k.externalCloud,
 		ProviderID:            k.providerID,

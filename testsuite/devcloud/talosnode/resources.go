@@ -153,20 +153,9 @@ func (p *resourcePublisher) publishBoot() {
 		r.TypedSpec().ProviderID = cmp.Or(p.s.node.server.ProviderID, "openstack:///"+p.s.node.server.UUID)
 	})
 
-	publish(p.s, runtime.NewExtensionStatus(runtime.NamespaceName, "0"), func(r *runtime.ExtensionStatus) {
-		r.TypedSpec().Metadata.Name = "schematic"
-		r.TypedSpec().Metadata.Version = p.s.slot.schematic
-	})
-
-	for i, name := range p.s.extensions() {
-		publish(p.s, runtime.NewExtensionStatus(runtime.NamespaceName, fmt.Sprint(i+1)), func(r *runtime.ExtensionStatus) {
-			_, short, found := strings.Cut(name, "/")
-			if !found {
-				short = name
-			}
-
-			r.TypedSpec().Metadata.Name = short
-			r.TypedSpec().Metadata.Version = p.s.slot.version
+	for i, e := range p.s.extensionVersions() {
+		publish(p.s, runtime.NewExtensionStatus(runtime.NamespaceName, fmt.Sprint(i)), func(r *runtime.ExtensionStatus) {
+			r.TypedSpec().Metadata.Name, r.TypedSpec().Metadata.Version = e.name, e.version
 		})
 	}
 
@@ -202,21 +191,6 @@ func (p *resourcePublisher) publishVolumes() {
 			spec.Size = size
 		})
 	}
-}
-
-// extensions are those of the slot that runs.
-func (s *session) extensions() []string {
-	if extensions := s.fleet.opts.Extensions; extensions != nil {
-		if names, ok := extensions(s.slot.schematic, s.slot.version); ok {
-			return names
-		}
-	}
-
-	if s.slot.schematic == s.node.server.Image.Schematic {
-		return s.node.server.Image.Extensions
-	}
-
-	return nil
 }
 
 func (p *resourcePublisher) setAddresses(r *network.NodeAddress) {

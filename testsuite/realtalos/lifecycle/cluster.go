@@ -278,6 +278,10 @@ func (images) CheckInstaller(context.Context, string) error { return nil }
 
 func (images) BuildImage(context.Context, string) error { return nil }
 
+func (images) ExtensionLabels(context.Context, string, []string) ([]cluster.Tag, error) {
+	return nil, nil
+}
+
 // noKube is a Kubernetes API without objects.
 type noKube struct {
 	activities.KubeAPI
