@@ -481,7 +481,11 @@ func (f *fakeFleet) SyncBootstrapManifests(_ context.Context, in activities.Sync
 }
 
 func (f *fakeFleet) WaitRollout(_ context.Context, in activities.WaitRolloutInput) error {
-	return f.act(fmt.Sprint("rollout ", in.Workloads), activities.UpgradeTarget{}, nil)
+	what := fmt.Sprint("rollout ", in.Workloads)
+	for _, g := range in.Gates {
+		what += " and gate " + g.Name
+	}
+	return f.act(what, activities.UpgradeTarget{}, nil)
 }
 
 func (f *fakeFleet) LeaseMember(_ context.Context, in activities.LeaseInput) (activities.LeaseResult, error) {

@@ -78,6 +78,17 @@ func TestUpgradeAgainSyncsBootstrapManifests(t *testing.T) {
 	}
 }
 
+// A new kube-proxy comes after the gates of the last node, so they are checked again.
+func TestUpgradeChecksGatesAfterTheRollout(t *testing.T) {
+	f := newFleet(3, 1, v13, plan.Versions{Talos: v13.Talos, Schematic: v13.Schematic, Kubernetes: v14.Kubernetes})
+	f.synced = someObjects
+	strategy := plan.UpgradeStrategy{Gates: []plan.Gate{{Name: "shop", URL: "https://shop.example.com"}}}
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: strategy}, nil)
+	if err != nil || f.index(rollout+"and gate shop ") < f.index("wait kubelet demo-worker-00") {
+		t.Errorf("%v, %v", err, f.log)
+	}
+}
+
 // If the rollout of the bootstrap manifests does not end, the run is blocked with the reason, and waits for
 // the rollout again after resume.
 func TestUpgradeBlocksAtARollout(t *testing.T) {

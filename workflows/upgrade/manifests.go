@@ -124,7 +124,7 @@ func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 	m.noteBootstrap(ctx, out)
 	if len(out.Workloads) > 0 && m.state.Begun { // otherwise no workload has changed
 		err = runbook.Do(ctx, &m.Caller, m.Waiting("rollout of Talos' bootstrap manifests", m.Timing().Joined), runbook.AKube.WaitRollout,
-			activities.WaitRolloutInput{Ref: m.Ref(), Workloads: out.Workloads})
+			activities.WaitRolloutInput{Ref: m.Ref(), Workloads: out.Workloads, Gates: m.in.Strategy.Gates, Stable: stableTime(m.in.Strategy)})
 	}
 	m.bootstrapSynced = err == nil
 	return runbook.Failed(stepRendered, err)

@@ -79,8 +79,10 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 	})
 }
 
-func (n *nodeSteps) stableTime() time.Duration {
-	return cmp.Or(max(time.Duration(n.in.Strategy.Stable), 0), DefaultStable)
+func (n *nodeSteps) stableTime() time.Duration { return stableTime(n.in.Strategy) }
+
+func stableTime(s plan.UpgradeStrategy) time.Duration {
+	return cmp.Or(max(time.Duration(s.Stable), 0), DefaultStable)
 }
 
 // DefaultStable is how long a node must be healthy before the next one is changed: long enough to
