@@ -124,6 +124,7 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 			pulled = err == nil
 			return false, "pulling the image again", err
 		case fault.Is(err, fault.Ambiguous):
+			pulled = false // the image may have been removed as damaged
 			if calls++; calls < installCalls {
 				return false, "the installer's result is not known: " + reasonOf(err), nil
 			}

@@ -13,7 +13,7 @@ import (
 )
 
 func TestInstallTalos(t *testing.T) {
-	lost := fault.New(fault.Ambiguous, "install", "the stream broke")
+	lost, absent := fault.New(fault.Ambiguous, "install", "the stream broke"), fault.New(fault.NotFound, "install", "pull it first")
 	for _, tc := range []struct {
 		name  string
 		errs  []error
@@ -32,6 +32,7 @@ func TestInstallTalos(t *testing.T) {
 		}, want: fault.Invalid, calls: 1},
 		{name: "no answer at first", errs: []error{fault.New(fault.Unavailable, "dial", "refused")}, calls: 2},
 		{name: "asks again after a lost answer", errs: []error{lost, lost}, calls: 3},
+		{name: "a damaged image, twice", errs: []error{lost, absent, nil, lost, absent, nil}, calls: 5},
 		{name: "never an exit code", errs: []error{lost, lost, lost}, want: fault.Unsafe, calls: 3},
 		{name: "refused for its version", errs: []error{fault.New(fault.Unsafe, "install", "exit code 4")}, want: fault.Unsafe, calls: 1},
 		{name: "no such image", errs: []error{fault.New(fault.Invalid, "install", "exit code 2")}, want: fault.Invalid, calls: 1},

@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -78,6 +79,40 @@ func (n *system) Pull(ctx context.Context, image string, space cluster.ImageSpac
 			return nil
 		})
 	return pullError(image, err)
+}
+
+// removeImage removes an image from a node of Talos 1.13 or later. Its files go with the last of its names, and a pull adds two
+// that contain its digest. The given name goes last, so that a repetition finds the others.
+//
+// Source: manageAliases of Talos.
+func (n *system) removeImage(ctx context.Context, image string, namespace common.ContainerdNamespace) error {
+	digests := map[string]string{}
+	err := receive(ctx, n, "list images", repeatable, readTimeout,
+		func(ctx context.Context) (grpc.ServerStreamingClient[machine.ImageServiceListResponse], error) {
+			return n.api.ImageClient.List(ctx, &machine.ImageServiceListRequest{Containerd: containerd(namespace)})
+		},
+		func(m *machine.ImageServiceListResponse) error {
+			digests[m.GetName()] = m.GetDigest()
+			return nil
+		})
+	if err != nil {
+		return err
+	}
+	var names []string
+	for name, digest := range digests {
+		if name != image && digest == digests[image] {
+			names = append(names, name)
+		}
+	}
+	for _, name := range append(names, image) {
+		_, err := call(ctx, n, "remove image", repeatable, writeTimeout, func(ctx context.Context) (*emptypb.Empty, error) {
+			return n.api.ImageClient.Remove(ctx, &machine.ImageServiceRemoveRequest{Containerd: containerd(namespace), ImageRef: name})
+		})
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+	}
+	return nil
 }
 
 // containerd names the runtime that Kubernetes uses as well; the other instance

@@ -30,6 +30,9 @@ const wholeTimeout = 10 * time.Minute
 // node has shown that it is in the boot bootID (any, if empty), runs no installer, and has installed nothing in
 // this boot. Otherwise the result says Earlier. That makes Install safe to repeat.
 //
+// The image of an installer that has failed, or that the node could not start, is removed. A power loss after a pull can leave
+// its files empty, and Talos never pulls an image that it has.
+//
 // Errors: Conflict while an installer runs, NotFound when the image has not been pulled, Invalid before
 // Talos 1.13, those of exitError, and Ambiguous when the call ended without an exit code. The installer
 // continues when its client goes away.
@@ -53,9 +56,16 @@ func (n *system) Install(ctx context.Context, image, bootID string, progress fun
 	}
 	code, last, err := n.runInstaller(ctx, image, once, stallTimeout, progress)
 	if err != nil {
-		return found, installError(image, err)
+		err = installError(image, err)
+	} else {
+		err = exitError("install of "+n.address, code, last)
 	}
-	return found, exitError("install of "+n.address, code, last)
+	if f, ok := errors.AsType[*fault.Error](err); ok && (f.Kind == fault.Unsafe || f.Kind == fault.Ambiguous && f.Code == codes.Internal.String()) {
+		if kept := n.removeImage(ctx, image, common.ContainerdNamespace_NS_SYSTEM); kept != nil {
+			f.Message += "; its image was not removed, and may be damaged: " + kept.Error()
+		}
+	}
+	return found, err
 }
 
 // runInstaller returns the exit code of an installer, -1 for none, and its last line.

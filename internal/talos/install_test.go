@@ -110,5 +110,21 @@ func TestInstallOnAFullPartition(t *testing.T) {
 			func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", nil); return err })
 	}
 	m.nodes[0].Inject(talosnode.Faults{})
-	m.installs(installer(newSchematic, "v1.13.9"), "", cluster.Installation{})
+	image := installer(newSchematic, "v1.13.9")
+	m.must(0, "pull", func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) })
+	m.installs(image, "", cluster.Installation{})
+}
+
+// An image whose files were lost must not fail each further attempt.
+func TestInstallAfterADamagedPull(t *testing.T) {
+	m := newMachines(t, "v1.13.5", 1)
+	m.nodes[0].Inject(talosnode.Faults{DamagePull: true})
+	image := installer(newSchematic, "v1.13.9")
+	pull := func(n *talos.Node) error { return n.Pull(t.Context(), image, cluster.SystemImage, nil) }
+	m.must(0, "pull", pull)
+	m.refused(0, "install", fault.Ambiguous, "exec format error", func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", nil); return err })
+	m.must(0, "pull", pull)
+	if err := m.on(0, func(n *talos.Node) error { _, err := n.Install(t.Context(), image, "", nil); return err }); err != nil {
+		t.Error(err)
+	}
 }

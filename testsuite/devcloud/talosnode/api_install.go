@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -75,13 +76,37 @@ func (i *imageStore) pull(ctx context.Context, ref string) error {
 		return status.Errorf(codes.NotFound, "error pulling image: %s: %s", ref, reason)
 	}
 
+	damage := i.s.node.takeFault(func(f *Faults) *bool { return &f.DamagePull })
+
 	i.s.node.write(func(d *disk) {
-		if !slices.Contains(d.images, ref) {
-			d.images = append(d.images, ref)
+		for _, name := range []string{ref, digest(ref)} { // manageAliases of Talos
+			if !slices.Contains(d.images, name) {
+				d.images = append(d.images, name)
+			}
+		}
+
+		if damage {
+			d.damaged = digest(ref)
 		}
 	})
 
 	return nil
+}
+
+// Remove implements the image service: it removes one name.
+func (a *imageAPI) Remove(_ context.Context, in *machine.ImageServiceRemoveRequest) (*emptypb.Empty, error) {
+	if !a.s.images.pulled(in.GetImageRef()) {
+		return nil, status.Errorf(codes.NotFound, "image %s not found", in.GetImageRef())
+	}
+
+	a.s.node.write(func(d *disk) {
+		d.images = slices.DeleteFunc(slices.Clone(d.images), func(name string) bool { return name == in.GetImageRef() })
+		if !slices.ContainsFunc(d.images, func(name string) bool { return digest(name) == d.damaged }) {
+			d.damaged = ""
+		}
+	})
+
+	return &emptypb.Empty{}, nil
 }
 
 // unavailable says why the registry does not have an image; empty when it does.
@@ -139,6 +164,10 @@ func (i *imageStore) fetch(ref string) bool {
 }
 
 func digest(ref string) string {
+	if strings.HasPrefix(ref, "sha256:") {
+		return ref
+	}
+
 	sum := sha256.Sum256([]byte(ref))
 
 	return "sha256:" + hex.EncodeToString(sum[:])
@@ -219,6 +248,8 @@ func (a *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, out g
 		return status.Errorf(codes.Internal, "upgrade failed: installer image %q not found in containerd store", image)
 	case s.node.Faults().DiskFull:
 		return status.Error(codes.Internal, "upgrade failed: failed to create container: mkdir /var/lib/containerd: no space left on device")
+	case s.node.read().damaged == digest(image):
+		return status.Error(codes.Internal, "upgrade failed: failed to start task: exec /bin/installer: exec format error")
 	case err != nil:
 		return status.Error(codes.Internal, "upgrade failed: failed to create task: stat /bin/installer: no such file or directory")
 	}

@@ -127,7 +127,7 @@ func (q *sequencer) wipe(in *machine.ResetRequest, labels []string) error {
 
 		q.s.node.write(func(d *disk) {
 			lost = d.etcd
-			d.etcd, d.recovery, d.images, d.kubelet = etcdData{}, nil, nil, nil
+			d.etcd, d.recovery, d.images, d.damaged, d.kubelet = etcdData{}, nil, nil, "", nil
 		})
 		q.s.fleet.etcdDataLost(lost)
 	}

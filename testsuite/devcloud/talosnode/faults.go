@@ -50,6 +50,8 @@ type Faults struct {
 	BreakInstallStream bool `json:"breakInstallStream,omitempty"`
 	// ImagePullFails makes every pull of an image fail that is not on the disk.
 	ImagePullFails bool `json:"imagePullFails,omitempty"`
+	// DamagePull leaves the files of the next pulled image empty, as a power loss soon after a pull does. Once.
+	DamagePull bool `json:"damagePull,omitempty"`
 	// LoseRebootResponse breaks the connection after the next Reboot, Rollback
 	// or MachineService.Upgrade has been accepted. Once.
 	LoseRebootResponse bool `json:"loseRebootResponse,omitempty"`

@@ -52,6 +52,8 @@ type disk struct {
 	recovery []byte
 	// images are the pulled image references.
 	images []string
+	// damaged is the digest of an image whose files are empty, for as long as it has a name.
+	damaged string
 	// kubelet is the certificate of the node's kubelet, with its key.
 	kubelet []byte
 }
