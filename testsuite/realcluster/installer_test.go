@@ -1,0 +1,77 @@
+package realcluster
+
+import (
+	"errors"
+	"io"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/client"
+
+	ichor "github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/testsuite/stack"
+)
+
+// TestBrokenInstaller installs from an image whose installer cannot be started. No name of it may stay on the node.
+func TestBrokenInstaller(t *testing.T) {
+	const image = "docker.io/library/busybox:1"
+	c := ready(t)
+	worker := c.server(workers)
+	node, before := c.dial(worker), c.systemImages(worker)
+	c.must(node.Pull(t.Context(), image, ichor.SystemImage, nil))
+	if pulled := c.systemImages(worker); len(pulled) != len(before)+3 {
+		t.Errorf("a pull has not added three names to %v: %v", before, pulled)
+	}
+	for _, want := range []fault.Kind{fault.Ambiguous, fault.NotFound} {
+		_, err := node.Install(t.Context(), image, "", nil)
+		if c.logf("%v", err); !fault.Is(err, want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+	if diff := cmp.Diff(before, c.systemImages(worker)); diff != "" {
+		t.Errorf("images (-before +after):\n%s", diff)
+	}
+}
+
+// dial connects to a node as Ichor's worker does.
+func (c *cluster) dial(server stack.Resource) *talos.Node {
+	ctx := c.t.Context()
+	st, err := store.Open(ctx, store.Options{URL: "file://" + filepath.Join(c.stack.Dir(), "store")})
+	c.must(err)
+	rec, _, err := st.Record(ctx, name)
+	c.must(err)
+	bundle, err := st.GetObject(ctx, rec.Pinned.Bundle)
+	c.must(errors.Join(err, st.Close()))
+	node, err := talos.Dial(ctx, talos.DialOptions{Bundle: bundle, Address: server.Address})
+	c.must(err)
+	c.t.Cleanup(func() { c.must(node.Close()) })
+	return node
+}
+
+// systemImages returns the sorted names of the images that Talos itself runs on a node.
+func (c *cluster) systemImages(server stack.Resource) (names []string) {
+	ctx := c.t.Context()
+	api, err := client.New(ctx, client.WithConfigFromFile(c.talosconfig("talosconfig")), client.WithEndpoints(server.Address))
+	c.must(err)
+	defer func() { c.must(api.Close()) }()
+	list, err := api.ImageClient.List(ctx, &machine.ImageServiceListRequest{
+		Containerd: &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM},
+	})
+	c.must(err)
+	for {
+		image, err := list.Recv()
+		if errors.Is(err, io.EOF) {
+			slices.Sort(names)
+			return names
+		}
+		c.must(err)
+		names = append(names, image.GetName())
+	}
+}
