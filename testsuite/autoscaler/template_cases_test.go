@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/autoscaler/proxy"
+	"github.com/ichor-project/ichor/testsuite/autoscaler/wire"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -51,8 +53,8 @@ func templateCases() []scenario {
 		{name: "a larger alternative", run: largerAlternative, groups: with("larger", func(g *cluster.NodeGroup) {
 			g.Flavor, g.Alternatives = two, []cluster.Alternative{{Flavor: four}}
 		})},
-		{name: "zones are balanced", groups: pair("zoned", 1), run: func(s *system) { balanced(s, "zoned", 3) }},
-		{name: "an empty zone is balanced", groups: pair("half", 0), run: func(s *system) { balanced(s, "half", 2) }},
+		{name: "zones are balanced", alone: true, groups: pair("zoned", 1), run: func(s *system) { balanced(s, "zoned", 3) }},
+		{name: "an empty zone is balanced", alone: true, groups: pair("half", 0), run: func(s *system) { balanced(s, "half", 2) }},
 		{name: "a volume", run: growsForAVolume, groups: with("db", func(g *cluster.NodeGroup) { g.Zone = far })},
 		{name: "huge pages", run: growsForHugePages, groups: with("huge", func(g *cluster.NodeGroup) {
 			g.Patches = []cluster.Source{{Inline: `machine: {sysctls: {vm.nr_hugepages: "1024"}}`}}
@@ -229,9 +231,21 @@ func largerAlternative(s *system) {
 	s.turnedDown("big")
 }
 
-// balanced requires that two groups with the same labels grow to the same size.
+// balanced requires that two groups with the same labels grow to the same size. A group that the provider has not read in
+// time is shown as full, and the other gets its share. So the autoscaler has only loops in which both were read.
 func balanced(s *system, pool string, each int) {
 	s.modelled(pool)
+	provider := s.dial()
+	s.proxy.LoseAnswers(func(c proxy.Call) bool {
+		if c.Method != "Refresh" {
+			return false
+		}
+		r, err := provider.NodeGroups(s.t.Context(), &wire.NodeGroupsRequest{})
+		return err != nil || slices.ContainsFunc(r.GetNodeGroups(), func(g *wire.NodeGroup) bool {
+			return strings.HasPrefix(g.GetId(), s.id(pool+"-")) && g.GetMinSize() == g.GetMaxSize()
+		})
+	})
+	defer s.proxy.LoseAnswers(nil)
 	s.pods(pool, int32(2*each)).running(2 * each)
 	if a, b := len(s.servers(pool+"-a")), len(s.servers(pool+"-b")); a != each || b != each {
 		s.t.Errorf("the groups have %d and %d machines, want %d each", a, b, each)

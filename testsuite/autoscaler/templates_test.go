@@ -43,7 +43,7 @@ func TestTemplates(t *testing.T) {
 		sc.run(s.on(t))
 	}
 	for _, sc := range cases {
-		if sc.alone { // it applies a spec
+		if sc.alone { // it applies a spec, or lets loops fail
 			t.Run(sc.name, func(t *testing.T) { run(t, sc) })
 		}
 	}

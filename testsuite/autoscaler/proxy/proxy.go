@@ -91,6 +91,7 @@ type Proxy struct {
 	mu    sync.Mutex
 	calls []Call
 	bends []func(Call) Effect
+	loses func(Call) bool
 }
 
 // Start listens on loopback and connects to the backend when the first call
@@ -130,6 +131,20 @@ func (p *Proxy) Intercept(f func(Call) Effect) {
 	p.bends = append(p.bends, f)
 }
 
+// LoseAnswers has f choose, after the provider has answered, which calls are treated as with LoseAnswer. nil ends that.
+func (p *Proxy) LoseAnswers(f func(Call) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.loses = f
+}
+
+func (p *Proxy) losesAnswer(c Call) bool {
+	p.mu.Lock()
+	f := p.loses
+	p.mu.Unlock()
+	return f != nil && f(c)
+}
+
 // Calls returns all answered calls in the order of the answers.
 func (p *Proxy) Calls() []Call {
 	p.mu.Lock()
@@ -158,6 +173,9 @@ func (p *Proxy) handle(_ any, stream grpc.ServerStream) error {
 	err := lost
 	if effect != LoseRequest {
 		err = p.backend.Invoke(stream.Context(), full, &in, &out, grpc.ForceCodec(rawCodec{}))
+	}
+	if effect == Pass && p.losesAnswer(c) {
+		effect = LoseAnswer
 	}
 	c.Took, c.Code, c.Message, c.Lost = time.Since(c.Start), status.Code(err), status.Convert(err).Message(), effect != Pass
 	c.Response = decode(full, out.body, true)
