@@ -37,8 +37,6 @@ type GetNodeTemplateInput struct {
 	Resources  []cluster.Amount `json:"resources,omitempty"`
 	// System names the image and the user data of a standalone group.
 	System string `json:"system,omitempty"`
-	// Renew says that the group has a template, which it keeps after an error.
-	Renew bool `json:"renew,omitempty"`
 }
 
 // GetNodeTemplate returns the resources, labels and taints that the next node of a group
@@ -80,9 +78,7 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 		os := r.rec.Spec.TalosOf(in.Group)
 		in.Resources, in.System, extensions = g.Amounts(), g.Image+" "+os.Schematic, os.Extensions
 		if g.Image == "" && len(extensions) > 0 {
-			if own, err = c.extensionLabels(ctx, r.rec.Pinned.TalosVersion, extensions, in.Renew); err != nil {
-				return out, err
-			}
+			own, out.Incomplete = c.extensionLabels(ctx, r.rec.Pinned.TalosVersion, extensions)
 		}
 	}
 	if l, ok := p.(cloud.AccountLabels); ok {
@@ -107,17 +103,16 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 // extensionsTimeout limits the question to the Image Factory, for which a group without a template waits.
 const extensionsTimeout = 10 * time.Second
 
-// extensionLabels asks the Image Factory. A group needs no factory to grow, so its first template does without these labels
-// if there is no answer. A renewal fails instead, so that they are not lost.
-func (c *Cloud) extensionLabels(ctx context.Context, version string, names []string, renew bool) ([]cluster.Tag, error) {
+// extensionLabels asks the Image Factory. A group needs no factory to grow, so an error only leaves these labels out. again says
+// that another attempt may get them.
+func (c *Cloud) extensionLabels(ctx context.Context, version string, names []string) (labels []cluster.Tag, again bool) {
 	asking, cancel := within(ctx, extensionsTimeout)
 	defer cancel()
 	labels, err := c.Factory.ExtensionLabels(asking, version, names)
-	if err != nil && (!renew || !fault.Is(err, fault.Unavailable, fault.RateLimited)) {
+	if err != nil {
 		activity.GetLogger(ctx).Warn("the node template lacks the labels of Talos' extensions", "error", err)
-		return nil, nil
 	}
-	return labels, err
+	return labels, fault.Is(err, fault.Unavailable, fault.RateLimited)
 }
 
 func shortDigest(parts ...any) string {

@@ -123,16 +123,14 @@ func (f labellingFactory) ExtensionLabels(_ context.Context, _ string, names []s
 func TestTemplateHasTheLabelsOfExtensions(t *testing.T) {
 	silent, refused := fault.New(fault.Unavailable, "ask", "no answer"), fault.New(fault.Unauthorized, "ask", "403")
 	for name, tc := range map[string]struct {
-		group      string
-		answer     error
-		renew, has bool
-		want       fault.Kind
+		group           string
+		answer          error
+		has, incomplete bool
 	}{
-		"the factory answers":             {group: "worker", has: true},
-		"an image of the group's own":     {group: "own"},
-		"a first template does not wait":  {group: "worker", answer: silent},
-		"silence takes no label away":     {group: "worker", answer: silent, renew: true, want: fault.Unavailable},
-		"a refusal does not stop renewal": {group: "worker", answer: refused, renew: true},
+		"the factory answers":         {group: "worker", has: true},
+		"an image of the group's own": {group: "own"},
+		"the factory is silent":       {group: "worker", answer: silent, incomplete: true},
+		"the factory refuses":         {group: "worker", answer: refused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &groupFixture{flavors: []cloud.Flavor{{Name: "flex"}}, talos: cluster.Talos{Extensions: []string{"gvisor"}}}
@@ -140,12 +138,12 @@ func TestTemplateHasTheLabelsOfExtensions(t *testing.T) {
 			c.Factory = labellingFactory{err: tc.answer}
 			var got cluster.NodeTemplate
 			err := s.run(t, func(ctx context.Context) (err error) {
-				got, err = c.GetNodeTemplate(ctx, GetNodeTemplateInput{Ref: testRef, Group: tc.group, Role: cluster.RoleWorker, Flavor: "flex", Renew: tc.renew})
+				got, err = c.GetNodeTemplate(ctx, GetNodeTemplateInput{Ref: testRef, Group: tc.group, Role: cluster.RoleWorker, Flavor: "flex"})
 				return err
 			})
-			wantType(t, err, tc.want)
-			if has := slices.Contains(got.Labels, cluster.Tag{Key: "gvisor", Value: "1"}); has != tc.has {
-				t.Errorf("labels %v", got.Labels)
+			wantType(t, err, "")
+			if has := slices.Contains(got.Labels, cluster.Tag{Key: "gvisor", Value: "1"}); has != tc.has || got.Incomplete != tc.incomplete {
+				t.Errorf("%+v", got)
 			}
 		})
 	}

@@ -38,6 +38,8 @@ type NodeTemplate struct {
 	Real *NodeSize `json:"real,omitempty"`
 	// Mixed says that the group's nodes may be in other zones, or of other flavors, than the template.
 	Mixed bool `json:"mixed,omitempty"`
+	// Incomplete says that the labels of Talos' extensions are missing, because the Image Factory did not answer.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // NodeSize are the resources that a node has reported.

@@ -60,8 +60,7 @@ func (n *nodeTemplate) invalidateTemplate(ctx workflow.Context) {
 // they are known. It fetches them again after maxRunAge: clouds change their flavors, and an
 // earlier run may have missed a change.
 func (n *nodeTemplate) fetchTemplate(now time.Time) {
-	expired := n.requiresEvidence && now.Sub(n.state.Learned) > maxRunAge
-	if n.fetchingTemplate || n.state.Template != nil && !expired || n.in.Role != cluster.RoleWorker {
+	if n.fetchingTemplate || !n.needsTemplate(now) || n.in.Role != cluster.RoleWorker {
 		return
 	}
 	n.fetchingTemplate = true
@@ -84,11 +83,16 @@ func (n *nodeTemplate) fetchTemplate(now time.Time) {
 	})
 }
 
+func (n *nodeTemplate) needsTemplate(now time.Time) bool {
+	t, age := n.state.Template, now.Sub(n.state.Learned)
+	return t == nil || n.requiresEvidence && (age > maxRunAge || t.Incomplete && age > maxRetryDelay)
+}
+
 func (n *nodeTemplate) templateInput() activities.GetNodeTemplateInput {
 	_, zone := n.flavorAndZone(&api.Member{})
 	in := activities.GetNodeTemplateInput{
 		Ref: n.in.Cluster, Cloud: n.in.Cloud, Group: n.in.Group, Role: n.in.Role, Zone: zone, Flavor: n.in.Flavor, DiskGiB: n.in.DiskGiB,
-		Mixed: n.countPlacementOptions() > 1, Renew: n.state.Template != nil,
+		Mixed: n.countPlacementOptions() > 1,
 	}
 	if s := n.in.Standalone; s != nil {
 		in.Standalone, in.Labels, in.Taints, in.Resources, in.System = true, s.Labels, s.Taints, s.Resources, n.in.ImageID

@@ -139,3 +139,18 @@ func TestTemplateBasisNeedsItsVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestIncompleteTemplateIsFetchedAgain(t *testing.T) {
+	n := &nodeTemplate{group: &group{}}
+	n.requiresEvidence, n.state.Learned = true, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for _, tc := range []struct {
+		incomplete bool
+		age        time.Duration
+		want       bool
+	}{{false, time.Hour, false}, {true, time.Minute, false}, {true, time.Hour, true}, {false, 2 * maxRunAge, true}} {
+		n.state.Template = &cluster.NodeTemplate{Incomplete: tc.incomplete}
+		if got := n.needsTemplate(n.state.Learned.Add(tc.age)); got != tc.want {
+			t.Errorf("%+v: %t", tc, got)
+		}
+	}
+}
