@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -48,9 +46,6 @@ type SyncBootstrapResult struct {
 type WaitRolloutInput struct {
 	Ref       cluster.Ref           `json:"ref"`
 	Workloads []cluster.WorkloadRef `json:"workloads"`
-	// Gates must hold for the time Stable after the rollout.
-	Gates  []plan.Gate   `json:"gates,omitempty"`
-	Stable time.Duration `json:"stable,omitempty"`
 }
 
 // mostNames limits each list of names in a result.
@@ -159,8 +154,7 @@ func rendered(ctx context.Context, m Machines, bundle secrets.Value, t UpgradeTa
 
 // WaitRollout returns when all pods of the workloads have the latest version and are available,
 // except pods of DaemonSets on nodes that are not Ready. Workloads that do not exist are ignored.
-// Then it waits for the gates: kube-proxy is available as soon as it runs, whether Services work or not.
-// Errors: NotYet, naming each workload and what it lacks, when the time is over; those of WaitGates.
+// Errors: NotYet, naming each workload and what it lacks, when the time is over.
 func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
 	late, finished := 0, false
 	var untouched error // why the last change of the endpoints is missing
@@ -199,10 +193,7 @@ func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
 	if untouched != nil {
 		activity.GetLogger(ctx).Warn("the EndpointSlice kubernetes lacks an annotation, so kube-proxy may lack its rules", "error", untouched)
 	}
-	if err != nil || len(in.Gates) == 0 {
-		return err
-	}
-	return k.WaitGates(ctx, GatesInput{Ref: in.Ref, Gates: in.Gates, Stable: in.Stable})
+	return err
 }
 
 var kubeProxy = cluster.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}

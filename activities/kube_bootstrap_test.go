@@ -17,7 +17,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -252,12 +251,10 @@ func TestWaitRollout(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		checks []error
-		gate   error
 		want   fault.Kind
 		words  []string
 	}{
 		{name: "at once"},
-		{name: "it breaks Services", gate: fault.New(fault.NotYet, "gate shop", "answers 503"), want: fault.NotYet, words: []string{"gate shop", "answers 503"}},
 		{name: "after a while", checks: []error{short, away, nil}},
 		{
 			name: "never", checks: []error{short}, want: fault.NotYet,
@@ -269,9 +266,8 @@ func TestWaitRollout(t *testing.T) {
 			t.Parallel()
 			s := newBootFixture()
 			s.rollouts = map[cluster.WorkloadRef][]error{proxy: tc.checks}
-			s.gates["shop"] = tc.gate
-			in := WaitRolloutInput{Ref: testRef, Workloads: []cluster.WorkloadRef{coreDNS, proxy}, Gates: []plan.Gate{{Name: "shop"}}}
-			wantType(t, do(t, s.upgrades().WaitRollout, in), tc.want, tc.words...)
+			err := do(t, s.upgrades().WaitRollout, WaitRolloutInput{Ref: testRef, Workloads: []cluster.WorkloadRef{coreDNS, proxy}})
+			wantType(t, err, tc.want, tc.words...)
 		})
 	}
 }

@@ -400,6 +400,9 @@ func (f *fakeFleet) WaitComponent(_ context.Context, in activities.WaitComponent
 }
 
 func (f *fakeFleet) WaitGates(_ context.Context, in activities.GatesInput) error {
+	if in.Node == "" && len(in.Gates) > 0 {
+		return f.act("gates", activities.UpgradeTarget{}, nil)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if n := f.node(in.Target); n != nil {
@@ -481,11 +484,7 @@ func (f *fakeFleet) SyncBootstrapManifests(_ context.Context, in activities.Sync
 }
 
 func (f *fakeFleet) WaitRollout(_ context.Context, in activities.WaitRolloutInput) error {
-	what := fmt.Sprint("rollout ", in.Workloads)
-	for _, g := range in.Gates {
-		what += " and gate " + g.Name
-	}
-	return f.act(what, activities.UpgradeTarget{}, nil)
+	return f.act(fmt.Sprint("rollout ", in.Workloads), activities.UpgradeTarget{}, nil)
 }
 
 func (f *fakeFleet) LeaseMember(_ context.Context, in activities.LeaseInput) (activities.LeaseResult, error) {

@@ -78,13 +78,27 @@ func TestUpgradeAgainSyncsBootstrapManifests(t *testing.T) {
 	}
 }
 
-// A new kube-proxy comes after the gates of the last node, so they are checked again.
+// A new kube-proxy comes after the gates of the last node, so they are checked again. While they fail, no resume begins the next stage.
 func TestUpgradeChecksGatesAfterTheRollout(t *testing.T) {
-	f := newFleet(3, 1, v13, plan.Versions{Talos: v13.Talos, Schematic: v13.Schematic, Kubernetes: v14.Kubernetes})
+	f := newFleet(3, 1, v13, v14)
 	f.synced = someObjects
+	f.refuse = func(action, _ string, n int) error {
+		if action == "gates" && n <= 2 {
+			return temporal.NewNonRetryableApplicationError("gate shop: answers 503", string(fault.NotYet), nil)
+		}
+		return nil
+	}
+	resume := func(id string) act {
+		return func(env *testsuite.TestWorkflowEnvironment) {
+			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "answers 503") || f.index("wait kube-apiserver demo-cp-01") >= 0 {
+				t.Errorf("%s: blocked by %q after %v", id, s.Blocked, f.log)
+			}
+			env.SignalWorkflow(api.SignalResume, api.UpgradeRequest{})
+		}
+	}
 	strategy := plan.UpgradeStrategy{Gates: []plan.Gate{{Name: "shop", URL: "https://shop.example.com"}}}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: strategy}, nil)
-	if err != nil || f.index(rollout+"and gate shop ") < f.index("wait kubelet demo-worker-00") {
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: strategy}, map[time.Duration]act{2 * time.Hour: resume("first"), 4 * time.Hour: resume("second")})
+	if err != nil || f.counts["gates "] != 4 {
 		t.Errorf("%v, %v", err, f.log)
 	}
 }

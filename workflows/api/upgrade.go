@@ -89,6 +89,8 @@ type UpgradeState struct {
 	Again []string `json:"again,omitempty"`
 	// Joins are new groups whose nodes are not ready yet.
 	Joins []string `json:"joins,omitempty"`
+	// RolloutDue says that the bootstrap manifests of a stage are not rolled out and checked yet.
+	RolloutDue bool `json:"rolloutDue,omitempty"`
 }
 
 // UpgradeResult is the report of an upgrade.

@@ -116,6 +116,7 @@ func (m *manifests) prune(ctx workflow.Context) error {
 // waits for their rollout. It runs after each stage, and once more without any stage, in case an
 // earlier upgrade was stopped before it.
 func (m *manifests) syncBootstrap(ctx workflow.Context) error {
+	m.state.RolloutDue = true
 	out, err := runbook.Call(ctx, &m.Caller, m.Waiting("apply Talos' bootstrap manifests", m.Timing().Joined), runbook.AKube.SyncBootstrapManifests,
 		activities.SyncBootstrapInput{Ref: m.Ref(), Nodes: m.controlPlanes()})
 	if err != nil {
@@ -124,10 +125,35 @@ func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 	m.noteBootstrap(ctx, out)
 	if len(out.Workloads) > 0 && m.state.Begun { // otherwise no workload has changed
 		err = runbook.Do(ctx, &m.Caller, m.Waiting("rollout of Talos' bootstrap manifests", m.Timing().Joined), runbook.AKube.WaitRollout,
-			activities.WaitRolloutInput{Ref: m.Ref(), Workloads: out.Workloads, Gates: m.in.Strategy.Gates, Stable: stableTime(m.in.Strategy)})
+			activities.WaitRolloutInput{Ref: m.Ref(), Workloads: out.Workloads})
+		if err == nil {
+			err = m.awaitGates(ctx)
+		}
 	}
-	m.bootstrapSynced = err == nil
+	m.bootstrapSynced, m.state.RolloutDue = err == nil, err != nil
 	return runbook.Failed(stepRendered, err)
+}
+
+// checksRollout is the version gate of upgrades that go on only after a rollout of bootstrap manifests has passed the health gates.
+func checksRollout(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, "check-rollout", workflow.DefaultVersion, 1) >= 1
+}
+
+// awaitGates follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.
+func (m *manifests) awaitGates(ctx workflow.Context) error {
+	if len(m.in.Strategy.Gates) == 0 || !checksRollout(ctx) {
+		return nil
+	}
+	return runbook.Do(ctx, &m.Caller, m.Waiting("health gates", m.Timing().Joined), runbook.AKube.WaitGates,
+		activities.GatesInput{Ref: m.Ref(), Gates: m.in.Strategy.Gates, Stable: stableTime(m.in.Strategy)})
+}
+
+// finishRollout repeats a syncBootstrap that has failed, before the next change.
+func (m *manifests) finishRollout(ctx workflow.Context) error {
+	if !m.state.RolloutDue || !checksRollout(ctx) {
+		return nil
+	}
+	return m.syncBootstrapOnce(ctx)
 }
 
 // syncBootstrapOnce runs syncBootstrap when no stage is left, unless a stage has done so.

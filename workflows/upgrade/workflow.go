@@ -124,6 +124,9 @@ func (r *run) iterate(ctx workflow.Context) (bool, error) {
 	if len(r.plan.Stages) == 0 && !r.members.pending(ctx) && !r.hasSettings(ctx) {
 		return false, r.manifests.syncBootstrapOnce(ctx)
 	}
+	if err := r.manifests.finishRollout(ctx); err != nil {
+		return false, err
+	}
 	if r.state.Rounds >= maxIterations {
 		return false, runbook.Fail(fault.Conflict, "still outdated after %d attempts: %s", maxIterations, r.reporter.outdatedText())
 	}
