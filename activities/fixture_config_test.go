@@ -103,6 +103,20 @@ func (c fixtureConfigs) Digest(config secrets.Value) (string, error) {
 	return digestOf(string(config.Reveal())), nil
 }
 
+func (fixtureConfigs) Patches(context.Context, cluster.Record, cluster.Spec, ExistingCluster) ([]cluster.GroupConfig, error) {
+	return nil, nil
+}
+
+func (fixtureConfigs) NeedsReboot(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
+
+// WithFirewall has another firewall while access of administrators is removed, until a node has tried it.
+func (c fixtureConfigs) WithFirewall(config, _ secrets.Value) (secrets.Value, bool, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	const alone = "the new firewall"
+	return secrets.NewValue([]byte(alone)), len(c.rec.FormerAdmins) > 0 && string(config.Reveal()) != digestOf(alone), nil
+}
+
 func (c fixtureConfigs) Images(config secrets.Value) (cluster.Images, error) {
 	fields := strings.Fields(strings.SplitN(string(config.Reveal()), "|", 2)[0])
 	v := fields[3]

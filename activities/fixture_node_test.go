@@ -53,6 +53,13 @@ func (s *clusterFixture) Facts(_ context.Context, bundle secrets.Value, address 
 	return out, err
 }
 
+// Config returns the digest of a node's config for the config.
+func (s *clusterFixture) Config(_ context.Context, _ secrets.Value, address string) (secrets.Value, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return secrets.NewValue([]byte(s.nodes[address].facts.ConfigSHA256)), nil
+}
+
 // bootedAt is when all nodes have booted.
 var bootedAt = time.Date(2026, 11, 1, 11, 0, 0, 0, time.UTC)
 

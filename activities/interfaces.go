@@ -100,11 +100,28 @@ type MachineConfigs interface {
 	Rebase(rec cluster.Record, base secrets.Value, role cluster.Role) (secrets.Value, error)
 	// Digest returns the digest of a complete, uncompressed config, as nodes report it.
 	Digest(config secrets.Value) (string, error)
+	// Patches returns what the patches of a wanted spec change in the configs of a cluster, and which of these changes are refused.
+	// Errors: Invalid when a patch cannot be applied.
+	Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from ExistingCluster) ([]cluster.GroupConfig, error)
+	// NeedsReboot reports whether a node with a version of Talos needs a reboot to get from one config to another.
+	NeedsReboot(from, to secrets.Value, talos string) (bool, error)
+	// WithFirewall returns a config with the firewall of another one, and whether that differs from its own.
+	WithFirewall(config, of secrets.Value) (out secrets.Value, differs bool, err error)
 	// Images reads the images of Kubernetes from a complete config.
 	Images(config secrets.Value) (cluster.Images, error)
 	// BootstrapImages returns the images in the manifests that a control plane with this config
 	// renders under a version of Talos, as far as they are known.
 	BootstrapImages(config secrets.Value, talos string) (cluster.BootstrapImages, error)
+}
+
+// ExistingCluster reads what MachineConfigs.Patches needs of a cluster.
+type ExistingCluster interface {
+	// Object reads the bundle or a base config by its key.
+	Object(ctx context.Context, key string) (secrets.Value, error)
+	// Document reads a patch.
+	Document(ctx context.Context, src cluster.Source) (secrets.Value, error)
+	// Running returns the configs of those nodes of a group that answer.
+	Running(ctx context.Context, group string) []secrets.Value
 }
 
 // UserDataRequest describes the config of one machine.
@@ -134,6 +151,8 @@ type Machines interface {
 	Bootstrap(ctx context.Context, bundle secrets.Value, address string) error
 	// Facts reads the versions and the state of a node. Errors as of Probe.
 	Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error)
+	// Config reads the machine config that a node runs. Errors as of Probe; NotYet while it has none.
+	Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
 	// Boot reads what is needed to tell the pods of a node's current boot and config from older ones. Errors as of
 	// Probe; NotYet early in a boot.
 	Boot(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeBoot, error)

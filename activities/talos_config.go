@@ -22,6 +22,8 @@ type ApplyConfigInput struct {
 	Components cluster.Components `json:"components,omitzero"`
 	// KeepVersions leaves the node the versions of Kubernetes that it runs, whatever the record says: an upgrade may not be finished.
 	KeepVersions bool `json:"keepVersions,omitempty"`
+	// Undrained leaves out a config that needs a reboot, so that none is staged on a node whose drain may never end.
+	Undrained bool `json:"undrained,omitempty"`
 }
 
 // ApplyConfigResult is the config that the node has or will have.
@@ -31,37 +33,47 @@ type ApplyConfigResult struct {
 	// Staged means that the config takes effect at the next boot. BootID is the id of the current one.
 	Staged bool   `json:"staged,omitempty"`
 	BootID string `json:"bootID,omitempty"`
+	// NeedsReboot means that the config was left out because of Undrained. The node has its firewall, and nothing is staged.
+	NeedsReboot bool `json:"needsReboot,omitempty"`
 }
 
-// ApplyMachineConfig renders the config of a node and applies it unless the node runs it and has
-// no other one staged: at once if the node accepts it without a reboot, else staged for the next
-// boot. It updates the taints of the Node object, too. Unless the config is staged, it returns when
-// the node reports it. While the access of administrators is being removed, the node first tries a
-// config that needs no reboot, and keeps it only if this worker can still connect. A component that is newer
+// ApplyMachineConfig renders the config of a node and applies it unless the node runs it and has no other one staged. It does so
+// at once, unless Talos or the changed paths demand a reboot: then the config is staged, so that the node differs from it until
+// it has booted. It updates the taints of the Node object, too, and returns when the node reports a config that it got at once.
+// Another firewall is tried alone first, and kept only if this worker can still connect. A component that is newer
 // on the node keeps its version, and the record learns the versions of a control plane before that does. Safe to repeat.
 // Errors: Invalid, naming the field, when the config cannot be rendered or the node refuses it;
 // Unsafe when the worker could not connect and the node restored its previous config.
 func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (ApplyConfigResult, error) {
-	var out ApplyConfigResult
 	r, bundle, err := openRenderer(ctx, a.Store, a.Configs, in.Ref, in.Stage)
 	if err != nil {
-		return out, err
+		return ApplyConfigResult{}, err
 	}
 	t := in.Target
 	if in.KeepVersions {
 		if in.Components, err = a.configuredVersions(ctx, bundle, t); err != nil {
-			return out, err
+			return ApplyConfigResult{}, err
 		}
 	}
-	apply := configChange{control: a.Machines, bundle: bundle, node: t.Node, tries: len(r.rec.FormerAdmins) > 0}
-	if err := apply.render(ctx, r, t, in.Components); err != nil {
-		return out, err
+	g := configChange{
+		control: a.Machines, configs: a.Configs, bundle: bundle, node: t.Node, undrained: in.Undrained,
+		onTrial: len(r.rec.FormerAdmins) > 0 || !calledBefore(ctx).IsZero(),
 	}
-	settings, err := a.Configs.NodeSettings(apply.config)
+	if err := g.render(ctx, r, t, in.Components); err != nil {
+		return ApplyConfigResult{}, err
+	}
+	settings, err := a.Configs.NodeSettings(g.config)
 	if err != nil {
-		return out, err
+		return ApplyConfigResult{}, err
 	}
-	sent, tainted := false, false
+	tainted := false
+	g.taint = func(ctx context.Context, f cluster.NodeFacts) (err error) {
+		if !tainted {
+			err = a.taint(ctx, in, r.rec.Spec, f.Taints, settings.Taints)
+			tainted = err == nil
+		}
+		return err
+	}
 	err = poll(ctx, "apply the config of "+t.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		f, err := facts(ctx, a.Machines, bundle, t)
 		switch {
@@ -71,40 +83,15 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 			return false, "", fault.New(fault.Unsafe, "apply the config of "+t.Node.Name,
 				"the node waits for a config (maintenance mode): it has lost its state and must be replaced")
 		}
-		if err := apply.keepNewer(ctx, r, t, f); err != nil {
+		if err := g.keepNewer(ctx, r, t, f); err != nil {
 			return false, "its versions cannot be kept", err
 		}
-		out.SHA256 = apply.sha256
-		if !tainted {
-			if err := a.taint(ctx, in, r.rec.Spec, f.Taints, settings.Taints); err != nil {
-				return false, "the taints of its Node object cannot be set", err
-			}
-			tainted = true
-		}
-		call, cancel := within(ctx, factsTimeout)
+		ctx, cancel := within(ctx, 2*factsTimeout)
 		defer cancel()
-		if f.ConfigSHA256 == out.SHA256 {
-			apply.undo = nil
-			out.Changed = sent || f.NextConfigSHA256 != ""
-			return true, "has it", apply.keep(call, f)
-		}
-		out.BootID = f.BootID
-		staged, err := apply.send(call)
-		if !fault.Is(err, fault.Invalid) {
-			apply.undo = nil
-		}
-		if staged {
-			out.Changed, out.Staged = true, true
-			return true, "staged", nil
-		}
-		sent = sent || err == nil || fault.Is(err, fault.Ambiguous, fault.Unavailable)
-		if fault.Is(err, fault.Ambiguous) {
-			return false, "sent; the answer was lost", nil
-		}
-		return false, "sent; the node does not report it yet", err
+		return g.advance(ctx, f)
 	})
-	apply.takeBack(ctx, r, err)
-	return out, err
+	g.takeBack(ctx, r, err)
+	return g.out, err
 }
 
 // configuredVersions returns the versions of Kubernetes in the machine config that a node has.
@@ -121,7 +108,7 @@ func (a *Talos) configuredVersions(ctx context.Context, bundle secrets.Value, t 
 	return out, err
 }
 
-// A config that may remove the access of this worker is tried for a limited time. The node restores
+// Another firewall may remove the access of this worker, so it is tried for a limited time. The node restores
 // the previous one unless the worker connects again and confirms it. All trials together are
 // shorter than the attempt.
 const (
@@ -132,15 +119,20 @@ const (
 // configChange is a config that is being applied to a node.
 type configChange struct {
 	control Machines
+	configs MachineConfigs
 	bundle  secrets.Value
 	node    cluster.NodeAddress
 	config  secrets.Value
-	sha256  string
+	out     ApplyConfigResult
+	// taint gives the Node object the taints of the config, once.
+	taint func(context.Context, cluster.NodeFacts) error
+	// undrained is that of the input. refusedAtOnce means that Talos has asked for a reboot.
+	undrained, refusedAtOnce bool
 	// versions are those of the config that differ from the renderer's.
 	versions cluster.Components
-	// tries means that the node restores the previous config unless keep follows.
-	tries  bool
-	trials int
+	// onTrial means that the node may restore its previous config unless keep follows.
+	onTrial bool
+	trials  int
 	// undo takes back what this attempt has added to the record's Ahead; nil once the node may have the config.
 	undo func(*cluster.Record) (bool, error)
 }
@@ -153,7 +145,7 @@ func (g *configChange) render(ctx context.Context, r *renderer, t UpgradeTarget,
 	}
 	sum, err := r.configs.Digest(config)
 	if err == nil {
-		g.config, g.sha256, g.versions = config, sum, versions
+		g.config, g.out.SHA256, g.versions = config, sum, versions
 	}
 	return err
 }
@@ -194,10 +186,10 @@ func (g *configChange) keepNewer(ctx context.Context, r *renderer, t UpgradeTarg
 	return err
 }
 
-// takeBack removes the versions that this attempt has added to the record, if it has ended with a refusal. Those that an earlier
+// takeBack removes the versions that this attempt has added to the record, if the node has not got the config. Those that an earlier
 // attempt has added stay, since its config may have arrived.
 func (g *configChange) takeBack(ctx context.Context, r *renderer, result error) {
-	if g.undo == nil || !fault.Is(result, fault.Invalid) {
+	if g.undo == nil || !fault.Is(result, fault.Invalid, fault.Unsafe) && !g.out.NeedsReboot {
 		return
 	}
 	if _, err := (&Records{Store: r.store, Now: time.Now}).swap(ctx, r.rec.Ref, g.undo); err != nil {
@@ -205,34 +197,79 @@ func (g *configChange) takeBack(ctx context.Context, r *renderer, result error) 
 	}
 }
 
-// send sends the node the config, staged if it needs a reboot.
-func (g *configChange) send(ctx context.Context) (staged bool, err error) {
-	switch {
-	case !g.tries:
-		err = g.control.Apply(ctx, g.bundle, g.node.Address, g.config, false)
-	case g.trials == mostTrials:
-		return false, fault.New(fault.Unsafe, "apply the config of "+g.node.Name,
-			"with the new administrators this worker did not reach the node, which has restored the former ones: spec.network.adminCIDRs must contain the "+
-				"worker's address as nodes see it")
-	default:
-		g.trials++
-		err = g.control.Try(ctx, g.bundle, g.node.Address, g.config, trial)
+// advance does the next step for a node that has just answered. Each call has a new connection, so that answer proves that the
+// running firewall lets this worker in.
+func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts) (done bool, saw string, err error) {
+	if f.ConfigSHA256 == g.out.SHA256 {
+		g.undo, g.out.Changed = nil, g.out.Changed || f.NextConfigSHA256 != ""
+		if err := g.taint(ctx, f); err != nil {
+			return false, "the taints of its Node object cannot be set", err
+		}
+		return true, "has it", g.keep(ctx, f, g.config)
 	}
-	if needsReboot(err) {
-		err = g.control.Apply(ctx, g.bundle, g.node.Address, g.config, true)
-		return err == nil, err
+	g.out.BootID = f.BootID
+	running, err := g.control.Config(ctx, g.bundle, g.node.Address)
+	if err != nil {
+		return false, "does not tell its config", err
 	}
-	return false, err
+	if firewall, differs, err := g.configs.WithFirewall(running, g.config); err != nil {
+		return false, "", err
+	} else if differs {
+		return false, "tries its new firewall", g.try(ctx, firewall)
+	}
+	reboot, err := g.configs.NeedsReboot(running, g.config, f.Version)
+	if err != nil {
+		return false, "", err
+	}
+	if reboot = reboot || g.refusedAtOnce; reboot && g.undrained {
+		g.out.NeedsReboot = true
+		return true, "needs a reboot", g.keep(ctx, f, running)
+	}
+	if err := g.taint(ctx, f); err != nil {
+		return false, "the taints of its Node object cannot be set", err
+	}
+	return g.send(ctx, reboot)
 }
 
-// keep makes the running config that of the next boot, too: it confirms a trial, and replaces what a
-// cancelled change has staged. Each call has a new connection, so its success proves that the worker
-// has access.
-func (g *configChange) keep(ctx context.Context, f cluster.NodeFacts) error {
-	if !g.tries && f.NextConfigSHA256 == "" {
+// try gives the node its running config with another firewall, for a limited time.
+func (g *configChange) try(ctx context.Context, config secrets.Value) error {
+	if g.trials == mostTrials {
+		return fault.New(fault.Unsafe, "apply the config of "+g.node.Name,
+			"with the new firewall rules this worker did not reach the node, which has restored the former ones: spec.network.adminCIDRs must "+
+				"contain the worker's address as nodes see it, and no patch may close port 50000 to it")
+	}
+	g.trials++
+	g.onTrial, g.out.Changed = true, true
+	if err := g.control.Try(ctx, g.bundle, g.node.Address, config, trial); !fault.Is(err, fault.Ambiguous) {
+		return err
+	}
+	return nil // the next look shows it
+}
+
+// send sends the node the config, which also ends a trial.
+func (g *configChange) send(ctx context.Context, staged bool) (done bool, saw string, err error) {
+	err = g.control.Apply(ctx, g.bundle, g.node.Address, g.config, staged)
+	if needsReboot(err) && !staged {
+		g.refusedAtOnce = true
+		return false, "takes it only with a reboot", nil
+	}
+	if !fault.Is(err, fault.Invalid) {
+		g.undo = nil
+	}
+	g.out.Changed = g.out.Changed || err == nil || fault.Is(err, fault.Ambiguous, fault.Unavailable)
+	g.out.Staged = staged && err == nil
+	if fault.Is(err, fault.Ambiguous) {
+		return false, "sent; the answer was lost", nil
+	}
+	return g.out.Staged, "sent; the node does not report it yet", err
+}
+
+// keep makes the running config that of the next boot, too: it confirms a trial, and replaces what a cancelled change has staged.
+func (g *configChange) keep(ctx context.Context, f cluster.NodeFacts, running secrets.Value) error {
+	if !g.onTrial && f.NextConfigSHA256 == "" {
 		return nil
 	}
-	return g.control.Apply(ctx, g.bundle, g.node.Address, g.config, false)
+	return g.control.Apply(ctx, g.bundle, g.node.Address, running, false)
 }
 
 // needsReboot reports whether a node accepts a config only staged.

@@ -98,18 +98,19 @@ func TestApplyMachineConfigProvesThatTheWorkerGetsIn(t *testing.T) {
 	s.rec.FormerAdmins = []string{"192.0.2.0/24"}
 	out, err := act(t, s.upgrades().ApplyMachineConfig, in)
 	wantType(t, err, "")
-	if !out.Changed || s.count("try") != 1 || s.count("apply staged=false") != 1 {
+	if !out.Changed || s.count("try") != 1 || s.count("apply staged=false") != 2 {
 		t.Errorf("%+v after %v", out, s.calls)
 	}
 	// An attempt that was killed in between may have left the config on trial.
 	out, err = act(t, s.upgrades().ApplyMachineConfig, in)
 	wantType(t, err, "")
-	if out.Changed || s.count("try") != 1 || s.count("apply staged=false") != 2 {
+	if out.Changed || s.count("try") != 1 || s.count("apply staged=false") != 3 {
 		t.Errorf("again: %+v after %v", out, s.calls)
 	}
 
 	s = newFixture()
 	s.rec.FormerAdmins, s.shutOut = []string{"192.0.2.0/24"}, true
+	s.nodes[workers[0].Node.Address].needsReboot = true // for the rest of the config
 	_, err = act(t, s.upgrades().ApplyMachineConfig, in)
 	wantType(t, err, fault.Unsafe, "spec.network.adminCIDRs", "restored the former ones")
 	if s.count("apply") != 0 {

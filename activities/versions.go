@@ -88,6 +88,9 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if err != nil {
 		return out, err
 	}
+	if err := v.checkPatches(ctx, rec, spec, machines); err != nil {
+		return out, err
+	}
 	if err := checkCloud(ctx, p, rec, spec, moreMachines(rec.Spec, spec, machines, plan.StrategyOf(in.Strategy, spec))); err != nil {
 		return out, err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // planned is one thing that provisioning would create.
@@ -46,6 +47,8 @@ type planAnswer struct {
 	Unchangeable []string `json:"unchangeable,omitempty"`
 	// Changes are the same differences by field, with what each of them does to a ready cluster.
 	Changes []plan.FieldChange `json:"changes,omitempty"`
+	// Configs are the paths of machine configs that changed patches change, by group.
+	Configs []cluster.GroupConfig `json:"configs,omitempty"`
 	// Removed are objects that only former manifests have. ichor apply --prune deletes them.
 	Removed []string `json:"removed,omitempty"`
 	// Addons are the objects that a change of the addons of a ready cluster creates, changes and deletes.
@@ -62,6 +65,8 @@ type planAnswer struct {
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 
 	wanted cluster.Cluster
+	// addresses are those of the nodes of each group that has answered.
+	addresses map[string][]string
 	// unread is why the size of a group is not known although Temporal was reached. Changes may lack its deletions.
 	unread error
 }
@@ -76,8 +81,9 @@ it says that the account was not checked. The exit code is 3 when something is m
 without which provisioning would fail.
 
 If the cluster exists, plan lists the changed fields, and what each of them does to its
-machines. The exit code is 3 when the cluster cannot change one of them. plan changes
-nothing and takes no lock, so it also works during an upgrade.`,
+machines; for patches, the changed paths of machine configs and whether nodes reboot. The
+exit code is 3 when the cluster cannot change one of them. plan changes nothing and takes
+no lock, so it also works during an upgrade.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
@@ -109,9 +115,9 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 		return p, err
 	}
 	advice := ""
+	var st *store.Store
 	if recorded {
-		st, err := storeAccess{a}.openStore(ctx)
-		if err != nil {
+		if st, err = (storeAccess{a}).openStore(ctx); err != nil {
 			return p, err
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
@@ -133,6 +139,9 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	case p.Exists == cluster.PhaseReady:
 		p.compare(ctx, a, rec, l, via)
 		p.Changes = slices.DeleteFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == "spec.onFailure" }) // only for creations
+		if err := p.compareConfigs(ctx, rec, l, st); err != nil {
+			return p, err
+		}
 	}
 	p.PlanDigest = p.contentDigest(rec)
 	return p, nil
@@ -268,7 +277,7 @@ func (p planAnswer) printContent(out io.Writer) error {
 			fmt.Fprintf(out, "  differs: %s\n", d)
 		}
 	}
-	if err := cmp.Or(printFieldChanges(out, p.Changes), printLacks(out, p.Lacks)); err != nil {
+	if err := cmp.Or(printFieldChanges(out, p.Changes), printConfigs(out, p.Configs, s.Updates), printLacks(out, p.Lacks)); err != nil {
 		return err
 	}
 	printAddonObjects(out, p.Addons)

@@ -68,7 +68,7 @@ func printWithoutEffect(out io.Writer, rec cluster.Record, l loaded) {
 
 // refusal is the error for a plan with changes that the cluster cannot make; nil if there are none.
 func (p planAnswer) refusal() error {
-	refused := 0
+	refused := len(cluster.RefusedConfigs(p.Configs))
 	for _, c := range p.Changes {
 		if c.Effect == plan.EffectRefused {
 			refused++
@@ -93,6 +93,7 @@ func (p *planAnswer) askGroups(
 	}
 	defer done()
 	sizes, madeOf, machines = map[string]int{}, map[string][]string{}, map[string][]string{}
+	p.addresses = map[string][]string{}
 	groups := groupsOf(rec.Ref.Name, rec)
 	for _, g := range groups {
 		_, memo, err := (groupCommands{a}).memo(ctx, t, g)
@@ -116,6 +117,9 @@ func (p *planAnswer) askGroups(
 		for _, m := range v.Members {
 			if m.Name != "" {
 				machines[group] = append(machines[group], m.Name)
+			}
+			if m.Address != "" {
+				p.addresses[group] = append(p.addresses[group], m.Address)
 			}
 		}
 		slices.Sort(machines[group])

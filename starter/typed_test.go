@@ -65,7 +65,8 @@ func TestPatchesAreComparedByMeaning(t *testing.T) {
 	wantText(t, out, "Provision changes nothing")
 	edit(t, file, "a: '1'", "a: '3'")
 	out, _ = ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "spec.nodeGroups[general].patches is ", "changes nodes: a node reboots if Talos needs that for the change")
+	wantText(t, out, "spec.nodeGroups[general].patches is ", "Machine config of node group general: no reboot",
+		"at once  machine.sysctls.a is 3, it was 1")
 }
 
 // TestFileAfterAnUpgradeOfTalos: the cluster keeps its config contract. A file that does not name it still has the

@@ -42,6 +42,8 @@ type fakeFleet struct {
 	olderPins bool
 	// configured says whether the record has the wanted machine configs; nil if they stay the same.
 	configured func() bool
+	// configsReboot says that each new config needs a reboot.
+	configsReboot bool
 	// asksConsent makes the pre-flight refuse an outage of the API without consent.
 	asksConsent bool
 	// lost is a group whose workflow does not run. The first late lists of machines contain one machine of a
@@ -167,7 +169,7 @@ func fakeDigest(s cluster.Spec) string {
 		out += fmt.Sprint("+", s.ControlPlane.Replicas, s.ControlPlane.Flavor, s.ControlPlane.Zones)
 	}
 	for _, g := range s.NodeGroups {
-		out += fmt.Sprint("+", g.Name, g.Flavor, g.Zones)
+		out += fmt.Sprint("+", g.Name, g.Flavor, g.Zones) + strings.Join(g.Extensions, "")
 	}
 	return out
 }
@@ -194,9 +196,17 @@ var fleetRules = plan.VersionRules{
 func (f *fakeFleet) FreezeLeg(_ context.Context, in activities.PinStageInput) (activities.PinnedStage, error) {
 	pin := func(to plan.Versions) *activities.PinnedStage {
 		in.Spec.Talos.Version, in.Spec.Kubernetes.Version = to.Talos, to.Kubernetes
+		var variants []cluster.Variant
+		for _, g := range in.Spec.NodeGroups {
+			if len(g.Extensions) > 0 {
+				variants = append(variants, cluster.Variant{
+					Groups: []string{g.Name}, Schematic: to.Schematic, Image: "img-" + g.Name, InstallerImage: "installer:" + to.Talos,
+				})
+			}
+		}
 		return &activities.PinnedStage{Spec: in.Spec, SpecDigest: fakeDigest(in.Spec), Pinned: cluster.Pinned{
 			TalosVersion: to.Talos, Schematic: to.Schematic, KubernetesVersion: to.Kubernetes, Image: "img-" + to.Talos,
-			InstallerImage: "installer:" + to.Talos,
+			InstallerImage: "installer:" + to.Talos, Variants: variants,
 		}}
 	}
 	out := pin(in.To)
@@ -376,7 +386,12 @@ func (f *fakeFleet) ForfeitLeadership(context.Context, activities.EtcdGateInput)
 }
 
 func (f *fakeFleet) ApplyMachineConfig(_ context.Context, in activities.ApplyConfigInput) (activities.ApplyConfigResult, error) {
-	return activities.ApplyConfigResult{Changed: true}, f.act("apply", in.Target, func(n *fakeNode) {
+	out := activities.ApplyConfigResult{Changed: true}
+	if f.configsReboot && in.Undrained {
+		return activities.ApplyConfigResult{NeedsReboot: true}, nil
+	}
+	err := f.act("apply", in.Target, func(n *fakeNode) {
+		out.Staged, out.BootID = f.configsReboot, n.BootID
 		want := func(v string) string {
 			if v == "" {
 				return in.Stage.Pinned.KubernetesVersion
@@ -393,6 +408,7 @@ func (f *fakeFleet) ApplyMachineConfig(_ context.Context, in activities.ApplyCon
 			}
 		}
 	})
+	return out, err
 }
 
 func (f *fakeFleet) WaitComponent(_ context.Context, in activities.WaitComponentInput) error {

@@ -458,6 +458,16 @@ func (w *fakeWorld) Rebase(_ cluster.Record, base secrets.Value, _ cluster.Role)
 	return base, nil
 }
 
+func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activities.ExistingCluster) ([]cluster.GroupConfig, error) {
+	return nil, nil
+}
+
+func (w *fakeWorld) NeedsReboot(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
+
+func (w *fakeWorld) WithFirewall(config, _ secrets.Value) (secrets.Value, bool, error) {
+	return config, false, nil
+}
+
 func (w *fakeWorld) Digest(secrets.Value) (string, error) { return "sum", nil }
 
 func (w *fakeWorld) BootstrapImages(secrets.Value, string) (cluster.BootstrapImages, error) {

@@ -2,7 +2,8 @@
 // clouds, or because their specs ask for different things. It renders machine
 // configs with the code of the worker, and needs neither a cloud nor a store: what
 // only exists once a cluster does is stood in for, alike on both sides unless the
-// clouds force a difference.
+// clouds force a difference. Patches compares the configs of a cluster that exists
+// with those of a changed spec.
 package compare
 
 import (

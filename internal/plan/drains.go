@@ -7,7 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// Drains reports whether a stage drains each of its nodes. A machine config needs a drain only if Talos says so.
+// Drains reports whether a stage drains each of its nodes. A machine config needs a drain only for some changes.
 func (s Stage) Drains() bool { return s.Kind == StageTalos || s.Kind == StageMachines }
 
 // DrainedNodes returns the names of the nodes that a plan certainly drains; never nil.

@@ -51,7 +51,7 @@ var fieldRules = map[string]fieldRule{
 	"talos.contract":   {effect: EffectRefused, note: setAtCreation},
 	"talos.schematic":  {effect: EffectReboot, staged: true},
 	"talos.extensions": {effect: EffectReboot, staged: true},
-	"talos.patches":    {effect: EffectConfig, note: mayReboot, staged: true},
+	"talos.patches":    {effect: EffectConfig, staged: true},
 
 	"kubernetes.version": {effect: EffectConfig, staged: true},
 
@@ -72,7 +72,7 @@ var fieldRules = map[string]fieldRule{
 	"controlPlane.zones":        {effect: EffectReplace},
 	"controlPlane.labels":       {effect: EffectConfig},
 	"controlPlane.tags":         {effect: EffectNewMachines},
-	"controlPlane.patches":      {effect: EffectConfig, note: mayReboot, staged: true},
+	"controlPlane.patches":      {effect: EffectConfig, staged: true},
 	"controlPlane.antiAffinity": {effect: EffectReplace},
 	"controlPlane.repair":       {effect: EffectNow},
 
@@ -94,7 +94,7 @@ var fieldRules = map[string]fieldRule{
 	"nodeGroups[].taints":       {effect: EffectConfig},
 	"nodeGroups[].resources":    {effect: EffectNow},
 	"nodeGroups[].tags":         {effect: EffectNewMachines},
-	"nodeGroups[].patches":      {effect: EffectConfig, note: mayReboot, staged: true},
+	"nodeGroups[].patches":      {effect: EffectConfig, staged: true},
 	"nodeGroups[].alternatives": {effect: EffectNow},
 	"nodeGroups[].autoscaling":  {effect: EffectNow},
 	"nodeGroups[].repair":       {effect: EffectNow},
@@ -105,8 +105,6 @@ var fieldRules = map[string]fieldRule{
 	"notify":    {effect: EffectNow},
 	"backup":    {effect: EffectNow},
 }
-
-const mayReboot = "a node reboots if Talos needs that for the change"
 
 // Rules for whole elements of lists.
 var (

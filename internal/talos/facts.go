@@ -17,6 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // MaintenanceStage is the stage of a node that waits for a config.
@@ -33,6 +34,26 @@ func ProbeFacts(ctx context.Context, opts DialOptions) (cluster.NodeFacts, error
 	}
 	out, err := n.Facts(ctx)
 	return out, closeAfter(n, err)
+}
+
+// ProbeConfig reads the machine config that a node runs. Errors as of ProbeNode; NotYet while it has none.
+func ProbeConfig(ctx context.Context, opts DialOptions) (secrets.Value, error) {
+	const op = "read machine config"
+	n, err := Dial(ctx, opts)
+	if err != nil {
+		return secrets.Value{}, err
+	}
+	res, err := call(ctx, n.system, op, repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
+		return getResource[*config.MachineConfig](ctx, n.system, config.ActiveID)
+	})
+	if err = closeAfter(n, err); err != nil {
+		return secrets.Value{}, err
+	}
+	if res == nil {
+		return secrets.Value{}, fault.New(fault.NotYet, op, "%s has no config yet", opts.Address)
+	}
+	raw, err := encode(res.Provider())
+	return secrets.NewValue(raw), err
 }
 
 // Facts reads what the node runs. What it does not know yet, because it has just

@@ -100,6 +100,21 @@ func Preview(rec cluster.Record, bundle secrets.Value, sets []PatchSet) ([]Sampl
 	return out, nil
 }
 
+// Texts returns a config as this release writes it, whole and without the secrets that Talos knows as such. Error: Internal,
+// without content, when it cannot be read.
+func Texts(config secrets.Value) (whole secrets.Value, shown []byte, err error) {
+	cfg, err := readConfig(config.Reveal())
+	if err != nil {
+		return whole, nil, err
+	}
+	raw, err := encode(cfg.Clone()) // a clone does not have the bytes that were read
+	if err != nil {
+		return whole, nil, err
+	}
+	shown, err = redacted(config)
+	return secrets.NewValue(raw), shown, err
+}
+
 // redacted is a config with every secret that Talos knows as one taken out.
 func redacted(config secrets.Value) ([]byte, error) {
 	cfg, err := readConfig(config.Reveal())

@@ -1,10 +1,12 @@
 package adapter
 
 import (
+	"context"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
@@ -55,6 +57,21 @@ func (Configs) Rebase(rec cluster.Record, base secrets.Value, role cluster.Role)
 
 // Digest implements activities.MachineConfigs.
 func (Configs) Digest(config secrets.Value) (string, error) { return talos.Digest(config) }
+
+// Patches implements activities.MachineConfigs.
+func (Configs) Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from activities.ExistingCluster) ([]cluster.GroupConfig, error) {
+	return compare.Patches(ctx, rec, want, from)
+}
+
+// NeedsReboot implements activities.MachineConfigs.
+func (Configs) NeedsReboot(from, to secrets.Value, version string) (bool, error) {
+	return compare.NeedsReboot(from, to, version)
+}
+
+// WithFirewall implements activities.MachineConfigs.
+func (Configs) WithFirewall(config, of secrets.Value) (secrets.Value, bool, error) {
+	return talos.WithFirewall(config, of)
+}
 
 // Images implements activities.MachineConfigs.
 func (Configs) Images(config secrets.Value) (cluster.Images, error) {

@@ -54,6 +54,11 @@ func (Machines) Facts(ctx context.Context, bundle secrets.Value, address string)
 	return talos.ProbeFacts(ctx, talos.DialOptions{Bundle: bundle, Address: address})
 }
 
+// Config implements activities.Machines.
+func (Machines) Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
+	return talos.ProbeConfig(ctx, talos.DialOptions{Bundle: bundle, Address: address})
+}
+
 // Boot implements activities.Machines.
 func (Machines) Boot(ctx context.Context, bundle secrets.Value, address string) (out cluster.NodeBoot, err error) {
 	err = onNode(ctx, bundle, address, func(n *talos.Node) error {

@@ -80,8 +80,16 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	n.note = "its config was applied"
+	out, err := n.applyStep(detached, true)
+	if err != nil {
+		return err
+	}
+	if out.NeedsReboot { // for an earlier change that the node has missed
+		if err := n.activate(ctx, out, plan.Versions{}); err != nil {
+			return err
+		}
+	}
 	return n.steps(detached, []nodeStep{
-		{"apply the config", func(ctx workflow.Context) error { _, err := n.apply(ctx); return err }},
 		{fmt.Sprintf("%s %s", n.in.Work, version), func(ctx workflow.Context) error {
 			return runbook.Do(ctx, &n.Caller, n.Waiting(fmt.Sprintf("%s %s on %s", n.in.Work, version, n.name()), n.Timing().Joined),
 				runbook.AKube.WaitComponent,
@@ -91,7 +99,7 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 	})
 }
 
-// config applies a machine config, and reboots the node where Talos needs it.
+// config applies a machine config, and reboots the node if the change needs that.
 func (n *nodeUpgrade) config(ctx workflow.Context) error {
 	if err := n.step(ctx, "etcd has quorum without it", n.waitQuorumWithout); err != nil {
 		return err
@@ -99,20 +107,41 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 	if err := n.evictForTaints(ctx); err != nil {
 		return err
 	}
-	var out activities.ApplyConfigResult
-	if err := n.step(ctx, "apply the config", func(ctx workflow.Context) (err error) { out, err = n.apply(ctx); return err }); err != nil {
+	out, err := n.applyStep(ctx, true)
+	if err != nil {
 		return err
 	}
+	if err := n.activate(ctx, out, activities.VersionsOf(n.in.Stage.Pinned.ForGroup(n.in.Target.Group))); err != nil {
+		return err
+	}
+	detached, cancel := workflow.NewDisconnectedContext(ctx)
+	defer cancel()
+	return n.step(detached, "health gates", n.healthGates)
+}
+
+// activate waits until the node works with the config of out. If that needs a reboot, the node is drained first and the config
+// staged afterwards, so that a cancelled drain leaves none behind. Workers of older releases have staged it already.
+func (n *nodeUpgrade) activate(ctx workflow.Context, out activities.ApplyConfigResult, want plan.Versions) (err error) {
 	n.note = "its config was applied"
-	if out.Staged {
-		n.note = "its config takes effect with its next reboot"
+	if out.Staged || out.NeedsReboot {
+		n.note = "it keeps its former config"
+		if out.Staged {
+			n.note = "its config takes effect with its next reboot"
+		}
 		if err := n.steps(ctx,
 			[]nodeStep{{"drain", n.drain}, {"move etcd leadership", n.moveLeadership}, {"etcd still has quorum without it", n.waitQuorumWithout}}); err != nil {
 			return err
 		}
 	}
+	// From here on a cancellation does not stop the work on the node.
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
+	if out.NeedsReboot {
+		if out, err = n.applyStep(detached, false); err != nil {
+			return err
+		}
+		n.note = "its config was applied"
+	}
 	if out.Staged {
 		n.note = "the reboot was sent"
 		n.in.Seen.BootID = out.BootID
@@ -121,11 +150,8 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 		}
 	}
 	return n.steps(detached, []nodeStep{
-		{"wait for the node", func(ctx workflow.Context) error {
-			return n.waitBooted(ctx, !out.Staged, activities.VersionsOf(n.in.Stage.Pinned.ForGroup(n.in.Target.Group)))
-		}},
+		{"wait for the node", func(ctx workflow.Context) error { return n.waitBooted(ctx, !out.Staged, want) }},
 		{"all etcd members are healthy again", n.waitEtcdHealthy},
-		{"health gates", n.healthGates},
 	})
 }
 

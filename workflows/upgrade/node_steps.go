@@ -164,9 +164,18 @@ func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Ver
 	return err
 }
 
-func (n *nodeSteps) apply(ctx workflow.Context) (activities.ApplyConfigResult, error) {
-	return runbook.Call(ctx, &n.Caller, n.Waiting("apply the config of "+n.name(), n.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
-		activities.ApplyConfigInput{NodeWorkInput: n.work(), Stage: &n.in.Stage, Components: n.in.Components})
+// applyStep gives the node its config; if it is undrained, only one that needs no reboot.
+func (n *nodeSteps) applyStep(ctx workflow.Context, undrained bool) (out activities.ApplyConfigResult, err error) {
+	name := "stage the config"
+	if undrained {
+		name = "apply the config"
+	}
+	err = n.step(ctx, name, func(ctx workflow.Context) (err error) {
+		out, err = runbook.Call(ctx, &n.Caller, n.Waiting(name+" of "+n.name(), n.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
+			activities.ApplyConfigInput{NodeWorkInput: n.work(), Stage: &n.in.Stage, Components: n.in.Components, Undrained: undrained})
+		return err
+	})
+	return out, err
 }
 
 // healthGates waits for the gates of the strategy and, unless the node was replaced, until all that it has

@@ -1,0 +1,52 @@
+package activities
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// checkPatches returns an error (Invalid) if the patches of a spec change what the cluster or its machines have to keep.
+func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cluster.Spec, machines []cloud.Machine) error {
+	groups, err := v.Configs.Patches(ctx, rec, want, existing{Versions: v, rec: rec, machines: machines})
+	if refused := cluster.RefusedConfigs(groups); len(refused) > 0 {
+		return fault.Wrap(fault.Invalid, "check the patches", problemList(refused))
+	}
+	return err
+}
+
+// existing implements ExistingCluster.
+type existing struct {
+	*Versions
+	rec      cluster.Record
+	machines []cloud.Machine
+}
+
+func (e existing) Object(ctx context.Context, key string) (secrets.Value, error) {
+	return e.Store.Object(ctx, e.rec.Ref, key)
+}
+
+func (e existing) Document(ctx context.Context, src cluster.Source) (secrets.Value, error) {
+	return e.Store.Body(ctx, e.rec.Ref, src.Ref, src.SHA256)
+}
+
+func (e existing) Running(ctx context.Context, group string) []secrets.Value {
+	bundle, err := e.Object(ctx, e.rec.Pinned.Bundle)
+	if err != nil {
+		return nil // no node can be asked
+	}
+	ctx, cancel := within(ctx, factsTimeout)
+	defer cancel()
+	configs := make([]secrets.Value, len(e.machines))
+	_ = each(e.machines, func(i int, m cloud.Machine) (err error) { // a node that does not answer is left out
+		if m.Ref.Owner.Group == group && m.Public != "" {
+			configs[i], err = e.Machines.Config(ctx, bundle, m.Public)
+		}
+		return err
+	})
+	return slices.DeleteFunc(configs, secrets.Value.Empty)
+}

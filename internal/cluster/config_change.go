@@ -1,0 +1,49 @@
+package cluster
+
+// ConfigEffect says what a change of a machine config needs to take effect.
+type ConfigEffect string
+
+// Effects of changes of machine configs.
+const (
+	ConfigAtOnce     ConfigEffect = "now"
+	ConfigReboot     ConfigEffect = "reboot"
+	ConfigNewMachine ConfigEffect = "new-machine"
+	// ConfigFixed is for what a patch cannot change in a cluster that exists.
+	ConfigFixed ConfigEffect = "fixed"
+)
+
+// ConfigChange is a path in which two machine configs differ. It has no secret.
+type ConfigChange struct {
+	// Path begins with the kind and the name of its document, unless that is the main one: "VolumeConfig[STATE].encryption.provider".
+	Path string `json:"path"`
+	// From and To are the values as people may see them; empty when there is none.
+	From   string       `json:"from,omitempty"`
+	To     string       `json:"to,omitempty"`
+	Effect ConfigEffect `json:"effect"`
+	// Patch is the field of the spec that causes a refused change, and Refusal says why it is refused and what to do instead.
+	Patch   string `json:"patch,omitempty"`
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// GroupConfig is how the machine config of the control planes or of a node group changes.
+type GroupConfig struct {
+	Group   string         `json:"group"`
+	Changes []ConfigChange `json:"changes"`
+	// Reboots says that its nodes are drained and rebooted.
+	Reboots bool `json:"reboots,omitempty"`
+}
+
+// RefusedConfigs returns the refused changes of all groups, each once.
+func RefusedConfigs(groups []GroupConfig) Problems {
+	var out Problems
+	seen := map[string]bool{}
+	for _, g := range groups {
+		for _, c := range g.Changes {
+			if key := c.Patch + c.Refusal; c.Refusal != "" && !seen[key] {
+				seen[key] = true
+				out = append(out, Problem{Field: c.Patch, Reason: c.Refusal})
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,113 @@
+package compare
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
+)
+
+// NeedsReboot reports whether a node with a version of Talos needs a reboot to get from one machine config to another. Error:
+// Internal when one cannot be read.
+func NeedsReboot(from, to secrets.Value, talosVersion string) (bool, error) {
+	was, err := configFields(from)
+	if err != nil {
+		return false, err
+	}
+	will, err := configFields(to)
+	if err != nil {
+		return false, err
+	}
+	return reboots(configChanges(was, will, talosVersion)), nil
+}
+
+func reboots(changes []cluster.ConfigChange) bool {
+	return slices.ContainsFunc(changes, func(c cluster.ConfigChange) bool { return c.Effect == cluster.ConfigReboot })
+}
+
+// configFields reads a machine config, without the fields that say nothing: those that are null, and empty sections.
+func configFields(config secrets.Value) (fields, error) {
+	whole, shown, err := talos.Texts(config)
+	if err != nil {
+		return nil, err
+	}
+	out, err := readConfig(whole.Reveal(), shown)
+	for path, v := range out {
+		isDocument := documentOf(path) == path
+		if v.text == "<nil>" || !isDocument && (v.text == "{}" || v.list && len(v.items) == 0) {
+			delete(out, path)
+		}
+	}
+	return out, err
+}
+
+// documentOf returns the first part of a path, with its name.
+func documentOf(path string) string {
+	i := strings.IndexAny(path, ".[")
+	switch {
+	case i < 0:
+		return path
+	case path[i] == '[':
+		return path[:i+strings.IndexByte(path[i:], ']')+1]
+	}
+	return path[:i]
+}
+
+// within reports whether a path is another one or below it.
+func within(path, above string) bool {
+	rest, ok := strings.CutPrefix(path, above)
+	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
+}
+
+// has reports whether there is a field at a path or below it.
+func (f fields) has(above string) bool {
+	for path := range f {
+		if within(path, above) {
+			return true
+		}
+	}
+	return false
+}
+
+// configChanges returns the paths in which two configs differ, sorted, with their effects on a version of Talos.
+func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange {
+	var out []cluster.ConfigChange
+	for _, path := range keys(was, will) {
+		doc := documentOf(path)
+		// Of a document that was or becomes empty, the fields say what changes.
+		emptied := (was[path].text == "{}" || will[path].text == "{}") && was.has(doc) && will.has(doc)
+		if emptied || !differ(was, will, path) {
+			continue
+		}
+		a, b := was.at(path), will.at(path)
+		rule := talos.RuleOf(path, talosVersion)
+		c := cluster.ConfigChange{Path: path, Effect: rule.Effect}
+		switch {
+		case rule.Existing && (!was.has(doc) || !will.has(doc)):
+			c.Effect = cluster.ConfigAtOnce
+		case rule.KeepOne && (a == nil || b == nil || len(without(a.items, b.items)) == len(a.items)):
+			c.Effect = cluster.ConfigNewMachine
+		}
+		hidden := a.mayBeSecret() || b.mayBeSecret()
+		c.From, c.To = a.inPlan(hidden), b.inPlan(hidden)
+		out = append(out, c)
+	}
+	return out
+}
+
+// mayBeSecret also suspects elements of lists such as arguments, since plans are posted where many read them.
+func (v *value) mayBeSecret() bool {
+	return v != nil && (v.secret || slices.ContainsFunc(v.items, secretName.MatchString))
+}
+
+func (v *value) inPlan(hidden bool) string {
+	switch {
+	case v == nil:
+		return ""
+	case hidden:
+		return "(not shown)"
+	}
+	return *v.shown()
+}

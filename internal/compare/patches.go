@@ -1,0 +1,249 @@
+package compare
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
+)
+
+// Existing reads from a cluster that exists.
+type Existing interface {
+	// Object reads the bundle or a base config by its key.
+	Object(ctx context.Context, key string) (secrets.Value, error)
+	// Document reads a patch of the recorded or of the wanted spec.
+	Document(ctx context.Context, src cluster.Source) (secrets.Value, error)
+	// Running returns the machine configs of those nodes of a group that answer.
+	Running(ctx context.Context, group string) []secrets.Value
+}
+
+// Patches returns what the patches of a wanted spec change in the machine configs of a cluster, for each group in which they change
+// something, the control planes first. Both sides are rendered from the recorded base configs, so what Ichor itself changes is
+// not among it. A change that is fixed or needs a new machine is refused, unless it goes back to what a node runs; only then are
+// nodes asked. Of a new group only refused changes are listed. Errors: Invalid when a patch cannot be applied; those of from.
+func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Existing) ([]cluster.GroupConfig, error) {
+	k := patchCheck{rec: rec, want: want, from: from, isRun: map[string]bool{}}
+	var all []groupChange
+	for _, set := range talos.PatchSets(want, nil) {
+		g, err := k.compare(ctx, set.Role, set.Group)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, g)
+	}
+	for _, g := range all {
+		if err := k.ask(ctx, g); err != nil {
+			return nil, err
+		}
+	}
+	var out []cluster.GroupConfig
+	for _, g := range all {
+		var changes []cluster.ConfigChange
+		for _, c := range g.changes {
+			if g.refuses(c) && !k.isRun[g.wish(c)] {
+				c.Patch, c.Refusal = k.refusal(g, c)
+			}
+			if !g.isNew || c.Refusal != "" {
+				changes = append(changes, c)
+			}
+		}
+		if len(changes) > 0 {
+			out = append(out, cluster.GroupConfig{Group: g.group, Changes: changes, Reboots: reboots(changes)})
+		}
+	}
+	return out, nil
+}
+
+// patchCheck compares the machine configs of a recorded and a wanted spec.
+type patchCheck struct {
+	rec  cluster.Record
+	want cluster.Spec
+	from Existing
+	// isRun has the wanted values that nodes were seen to run.
+	isRun map[string]bool
+}
+
+// groupChange is the difference for one group.
+type groupChange struct {
+	group   string
+	isNew   bool
+	before  []cluster.Patch
+	after   []cluster.Patch
+	will    fields
+	changes []cluster.ConfigChange
+}
+
+func (g groupChange) refuses(c cluster.ConfigChange) bool {
+	return c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine && !g.isNew
+}
+
+// wish identifies a path with its wanted value. What is fixed belongs to the whole cluster, the rest to the group.
+func (g groupChange) wish(c cluster.ConfigChange) string {
+	v := g.will[c.Path]
+	if c.Effect == cluster.ConfigFixed {
+		return fmt.Sprintf("%q %q %q", c.Path, v.text, v.items)
+	}
+	return g.group + " " + c.Path
+}
+
+// compare renders both configs of a group, unless its patches stay the same. A new group is compared with what the recorded
+// patches for all nodes give.
+func (k *patchCheck) compare(ctx context.Context, role cluster.Role, group string) (g groupChange, err error) {
+	g.group = group
+	// A group whose removal was stopped has machines, although the recorded spec lacks it.
+	g.isNew = role == cluster.RoleWorker && !slices.Contains(k.rec.GroupWorkflows, cluster.GroupID(k.rec.Ref.Name, group)) &&
+		!slices.ContainsFunc(k.rec.Spec.NodeGroups, func(o cluster.NodeGroup) bool { return o.Name == group })
+	had, gets := k.rec.Spec.PatchesOf(role, group), k.want.PatchesOf(role, group)
+	if slices.EqualFunc(had, gets, func(a, b cluster.NamedSource) bool { return a.Source.SHA256 == b.Source.SHA256 }) {
+		return g, nil
+	}
+	// Labels and taints are those of one spec on both sides.
+	was, before, err := k.render(ctx, role, group, had)
+	if err != nil {
+		return g, err
+	}
+	if g.will, g.after, err = k.render(ctx, role, group, gets); err != nil {
+		return g, err
+	}
+	g.before, g.changes = before, configChanges(was, g.will, k.want.Talos.Version)
+	return g, nil
+}
+
+// render makes the config of a group with some patches.
+func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string, sources []cluster.NamedSource) (fields, []cluster.Patch, error) {
+	bundle, err := k.from.Object(ctx, k.rec.Pinned.Bundle)
+	if err != nil {
+		return nil, nil, err
+	}
+	req, err := talos.RequestOf(k.rec, bundle, role)
+	if err != nil {
+		return nil, nil, err
+	}
+	req.Spec.NodeGroups, req.Spec.ControlPlane = k.want.NodeGroups, k.want.ControlPlane
+	has, _ := cluster.ParseVersion(req.Pinned.TalosVersion)
+	if gets, _ := cluster.ParseVersion(k.want.Talos.Version); gets.Minor > has.Minor { // it knows more kinds of documents
+		req.Pinned.TalosVersion = k.want.Talos.Version
+	}
+	req.Group, req.NodeName = group, "check"
+	for _, b := range k.rec.Pinned.BaseConfig {
+		if b.Role != role {
+			continue
+		}
+		if req.Base, err = k.from.Object(ctx, b.Ref); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, s := range sources {
+		body, err := k.from.Document(ctx, *s.Source)
+		if err != nil {
+			return nil, nil, err
+		}
+		req.Patches = append(req.Patches, cluster.Patch{Field: s.Field, Body: body.Reveal()})
+	}
+	config, err := talos.Render(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	out, err := configFields(config.UserData)
+	return out, req.Patches, err
+}
+
+// ask finds out which of the refused values of a group its nodes run. For a new group it asks those of the other node groups.
+func (k *patchCheck) ask(ctx context.Context, g groupChange) error {
+	if !slices.ContainsFunc(g.changes, g.refuses) {
+		return nil
+	}
+	running := k.from.Running(ctx, g.group)
+	for i := 0; g.isNew && i < len(k.rec.Spec.NodeGroups); i++ {
+		running = append(running, k.from.Running(ctx, k.rec.Spec.NodeGroups[i].Name)...)
+	}
+	for _, config := range running {
+		runs, err := configFields(config)
+		if err != nil {
+			return err
+		}
+		for _, c := range g.changes {
+			if !differ(runs, g.will, c.Path) {
+				k.isRun[g.wish(c)] = true
+			}
+		}
+	}
+	return nil
+}
+
+// refusal returns the patch that causes a change, and why the change is refused.
+func (k *patchCheck) refusal(g groupChange, c cluster.ConfigChange) (patch, reason string) {
+	does, undo := "changes", "set it back"
+	if field, line := setBy(g.after, g.before, c.Path); field != "" {
+		patch, does = field, fmt.Sprintf("its line %d changes", line)
+	} else if field, line := setBy(g.before, g.after, c.Path); field != "" {
+		patch, does, undo = field, fmt.Sprintf("line %d of the recorded patch is gone, which changes", line), "put it back"
+	}
+	patch = cmp.Or(patch, "spec.talos.patches")
+	why := talos.RuleOf(c.Path, k.want.Talos.Version).Why
+	if c.Effect == cluster.ConfigFixed {
+		return patch, fmt.Sprintf("%s %s, which is fixed for the life of the cluster: %s; %s, or create a second cluster", does, c.Path, why, undo)
+	}
+	return patch, fmt.Sprintf("%s %s, which needs new machines: %s; %s, then add a node group with this setting in its own patches and remove "+
+		"the former group; for control planes, create a second cluster", does, c.Path, why, undo)
+}
+
+// setBy returns the last patch, and the line in it, that sets or deletes a path. Patches that others has, too, are left out.
+func setBy(patches, others []cluster.Patch, path string) (field string, line int) {
+	for _, p := range slices.Backward(patches) {
+		if slices.ContainsFunc(others, func(o cluster.Patch) bool { return bytes.Equal(o.Body, p.Body) }) {
+			continue
+		}
+		d := yaml.NewDecoder(bytes.NewReader(p.Body))
+		// It has been applied, so the only error is its end.
+		for doc := new(yaml.Node); d.Decode(doc) == nil && len(doc.Content) > 0; doc = new(yaml.Node) {
+			root := doc.Content[0]
+			at := scalarAt(root, "kind")
+			if name := scalarAt(root, "name"); name != "" {
+				at = element(at, name)
+			}
+			if line := lineOf(root, at, path); line > 0 {
+				return p.Field, line
+			}
+		}
+	}
+	return "", 0
+}
+
+// lineOf returns the line in which a mapping at some path sets or deletes another path; 0 if it does not.
+func lineOf(node *yaml.Node, at, path string) int {
+	if at != "" && !within(path, at) {
+		return 0
+	}
+	if scalarAt(node, "$patch") != "" {
+		return node.Line
+	}
+	for i := 0; node.Kind == yaml.MappingNode && i+1 < len(node.Content); i += 2 {
+		key, value := node.Content[i], node.Content[i+1]
+		below := cluster.JoinField(at, key.Value)
+		if within(path, below) && (value.Kind != yaml.MappingNode || below == path) {
+			return key.Line
+		}
+		if line := lineOf(value, below, path); line > 0 {
+			return line
+		}
+	}
+	return 0
+}
+
+// scalarAt returns the value of a key of a mapping; empty if there is none.
+func scalarAt(node *yaml.Node, key string) string {
+	for i := 0; node.Kind == yaml.MappingNode && i+1 < len(node.Content); i += 2 {
+		if node.Content[i].Value == key {
+			return node.Content[i+1].Value
+		}
+	}
+	return ""
+}

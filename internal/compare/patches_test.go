@@ -1,0 +1,166 @@
+package compare
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
+)
+
+// patched is a cluster whose patches have their text as their digest.
+type patched struct {
+	bundle  secrets.Value
+	running map[string][]secrets.Value
+}
+
+func (p patched) Object(context.Context, string) (secrets.Value, error) { return p.bundle, nil }
+
+func (patched) Document(_ context.Context, src cluster.Source) (secrets.Value, error) {
+	return secrets.NewValue([]byte(src.SHA256)), nil
+}
+
+func (p patched) Running(_ context.Context, group string) []secrets.Value { return p.running[group] }
+
+func sourcesOf(patch string) []cluster.Source {
+	if patch == "" {
+		return nil
+	}
+	return []cluster.Source{{SHA256: patch}}
+}
+
+// patchedCluster returns a cluster with a patch for all nodes, whose control plane runs another one.
+func patchedCluster(t *testing.T, version, recorded, runs string) (cluster.Record, patched) {
+	t.Helper()
+	contract := cluster.MinorOf(version)
+	bundle, err := talos.NewBundle(contract, time.Unix(0, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rec := cluster.Record{
+		Ref: cluster.Ref{Name: "demo"}, Endpoint: "https://192.0.2.1:6443", Pinned: cluster.Pinned{Contract: contract, TalosVersion: version},
+		Spec: cluster.Spec{
+			Talos: cluster.Talos{Version: version, Patches: sourcesOf(recorded)}, Kubernetes: cluster.Kubernetes{Version: "v1.35.2"},
+			Network: cluster.Network{CIDR: "10.0.0.0/24"}, NodeGroups: []cluster.NodeGroup{{Name: "web"}},
+		},
+	}
+	set := talos.PatchSet{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup}
+	if runs != "" {
+		set.Patches = []cluster.Patch{{Body: []byte(runs)}}
+	}
+	samples, err := talos.Preview(rec, bundle, []talos.PatchSet{set})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rec, patched{bundle, map[string][]secrets.Value{cluster.ControlPlaneGroup: {samples[0].Config}}}
+}
+
+const (
+	v13, v14    = "v1.13.5", "v1.14.1"
+	otherDomain = "cluster:\n  network:\n    dnsDomain: example.test\n"
+	kindIs      = "apiVersion: v1alpha1\nkind: "
+	ephemeral   = kindIs + "VolumeConfig\nname: EPHEMERAL\n"
+	userVolume  = kindIs + "UserVolumeConfig\nname: a\nprovisioning: {diskSelector: {match: system_disk}, minSize: 1GB}\n"
+	oneKey      = "encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}\n"
+)
+
+func TestEffectsOfPatches(t *testing.T) {
+	for _, tc := range []struct{ version, was, want, effects string }{
+		{v13, "", "machine: {sysctls: {vm.swappiness: '1'}, kubelet: {extraConfig: {maxPods: 9}}}", "now now"},
+		{v13, "", "cluster: {network: {dnsDomain: cluster.local}}", ""},
+		{v13, "", "cluster: {etcd: {extraArgs: {a: b}}}", "reboot"},
+		{v14, "", "machine: {files: [{op: create, path: /var/a, permissions: 0o644, content: x}]}", "reboot"},
+		{v13, "", "machine: {udev: {rules: [a]}}", "reboot"},
+		{v14, "", "machine: {udev: {rules: [a]}}", "now"},
+		{v14, "", kindIs + "KubeletConfig\nconfig: {maxPods: 9}", "now"},
+		{v14, "", kindIs + "SecurityProfileConfig\nworkloadIsolation: false", "reboot"},
+		{v14, "", kindIs + "RegistryAuthConfig\nname: docker.io\nusername: a\npassword: b", "reboot reboot"},
+		{v13, "", "cluster: {network: {podSubnets: [10.50.0.0/16], serviceSubnets: [10.51.0.0/16]}}", "fixed fixed"},
+		{v13, "", "cluster: {controlPlane: {endpoint: 'https://192.0.2.9:6443'}}", "fixed"},
+		{v14, "", kindIs + "KubeNetworkConfig\ndnsDomain: example.test", "fixed"},
+		{v14, "", kindIs + "KubeEtcdEncryptionConfig\nconfig: {resources: [{resources: [secrets], providers: [{identity: {}}]}]}", "fixed"},
+		{v13, "", "machine: {install: {disk: /dev/sdb}}", "new-machine"},
+		{v13, "", ephemeral + oneKey, "new-machine new-machine"},
+		{v13, ephemeral + oneKey, ephemeral + strings.Replace(oneKey, "}]", "}, {slot: 1, static: {passphrase: a}}]", 1), "reboot"},
+		{v13, ephemeral + oneKey, ephemeral + strings.Replace(oneKey, "nodeID: {}", "static: {passphrase: a}", 1), "new-machine"},
+		{v13, "", userVolume + oneKey, "now now now now"},
+		{v13, userVolume, userVolume + oneKey, "new-machine new-machine"},
+	} {
+		t.Run(tc.want, func(t *testing.T) {
+			t.Parallel()
+			rec, from := patchedCluster(t, tc.version, "", tc.was)
+			rec.Spec.ControlPlane.Patches = sourcesOf(tc.was)
+			want := rec.Spec
+			want.ControlPlane.Patches = sourcesOf(tc.want)
+			groups, err := Patches(t.Context(), rec, want, from)
+			var got []string
+			for _, g := range groups {
+				for _, c := range g.Changes {
+					got = append(got, string(c.Effect))
+					refused := c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine
+					if refused != strings.HasPrefix(c.Refusal, "its line ") {
+						t.Errorf("%+v", c)
+					}
+				}
+			}
+			if err != nil || strings.Join(got, " ") != tc.effects {
+				t.Errorf("%+v, %v, want %s", groups, err, tc.effects)
+			}
+		})
+	}
+	if rule := talos.RuleOf("LaterConfig[a].b", v14); rule.Effect != cluster.ConfigReboot {
+		t.Errorf("an unknown path: %+v", rule)
+	}
+}
+
+func TestRefusedPatches(t *testing.T) {
+	const (
+		changes = "spec.talos.patches[0]: its line 3 changes cluster.network.dnsDomain"
+		gone    = "spec.talos.patches[0]: line 3 of the recorded patch is gone"
+	)
+	for _, tc := range []struct {
+		name, recorded, runs, want, newGroup string
+		silent, leaving                      bool
+		refused                              []string
+	}{
+		{name: "added", want: otherDomain, refused: []string{changes}},
+		{name: "removed", recorded: otherDomain, runs: otherDomain, refused: []string{gone}},
+		{name: "kept", recorded: otherDomain, runs: otherDomain, want: otherDomain + "machine: {sysctls: {a: b}}"},
+		{name: "back to what a node runs", recorded: otherDomain},
+		{name: "no node answers", recorded: otherDomain, silent: true, refused: []string{gone}},
+		{name: "a new group may be encrypted", newGroup: ephemeral + oneKey},
+		{name: "a group that was being removed has machines", newGroup: "machine: {install: {disk: /dev/sdb}}", leaving: true, refused: []string{
+			"spec.nodeGroups[1].patches[0]: its line 1 changes machine.install.disk",
+		}},
+		{name: "a new group is in the same cluster", newGroup: otherDomain, refused: []string{strings.Replace(changes, "talos", "nodeGroups[1]", 1)}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			rec, from := patchedCluster(t, v13, tc.recorded, tc.runs)
+			if tc.silent {
+				from.running = nil
+			}
+			if tc.leaving {
+				rec.GroupWorkflows = []string{cluster.GroupID("demo", "new")}
+			}
+			want := rec.Spec
+			want.Talos.Patches = sourcesOf(tc.want)
+			want.NodeGroups = []cluster.NodeGroup{{Name: "web"}, {Name: "new", Patches: sourcesOf(tc.newGroup)}}
+			groups, err := Patches(t.Context(), rec, want, from)
+			var got []string
+			for _, r := range cluster.RefusedConfigs(groups) {
+				text, _, _ := strings.Cut(fmt.Sprint(r), ",")
+				got = append(got, text)
+			}
+			if diff := cmp.Diff(tc.refused, got); err != nil || diff != "" {
+				t.Errorf("%v (-want +got):\n%s", err, diff)
+			}
+		})
+	}
+}

@@ -1,0 +1,130 @@
+package talos
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// PathRule says what a change of a path of a machine config needs.
+type PathRule struct {
+	Effect cluster.ConfigEffect
+	// Why is the reason for a new machine, or why the path is fixed.
+	Why string
+	// Existing means that the rule is for changes within a document. A whole document comes and goes at once.
+	Existing bool
+	// KeepOne means that the path is a list of which one element must stay. Otherwise the change needs a new machine.
+	KeepOne bool
+
+	// since is the first minor version of Talos for which the rule holds; empty for all.
+	since string
+	// paths are separated by white space. Each stands for all below it, and documents have no names in it.
+	paths string
+}
+
+// pathRules is the table of all paths. The longest one that matches counts, and of equal ones the last.
+//
+// Source: machined of Talos v1.13.5 and v1.14. What a controller watches takes effect at once. What only the boot sequence reads,
+// or a service when it starts, needs a reboot: Talos v1.13 asks for some of these (CanApplyImmediate), v1.14 for none. Volumes
+// are encrypted and formatted only while they are empty (controllers/block).
+var pathRules = []PathRule{
+	{Effect: cluster.ConfigAtOnce, paths: `debug
+		machine.acceptedCAs machine.certSANs machine.controlPlane machine.install machine.kernel machine.kubelet machine.logging
+		machine.network machine.nodeAnnotations machine.nodeLabels machine.nodeTaints machine.pods machine.registries
+		machine.seccompProfiles machine.sysctls machine.sysfs machine.time machine.features.hostDNS machine.features.imageCache
+		machine.features.kubePrism machine.features.kubernetesTalosAPIAccess machine.features.nodeAddressSortAlgorithm
+
+		cluster.acceptedCAs cluster.adminKubeconfig cluster.allowSchedulingOnControlPlanes cluster.allowSchedulingOnMasters
+		cluster.apiServer cluster.clusterName cluster.controllerManager cluster.coreDNS cluster.discovery cluster.externalCloudProvider
+		cluster.extraManifestHeaders cluster.extraManifests cluster.inlineManifests cluster.network.cni cluster.proxy cluster.scheduler
+
+		BGPInstanceConfig BlackholeRouteConfig BondConfig BridgeConfig DHCPv4Config DHCPv6Config DummyLinkConfig EthernetConfig
+		HCloudVIPConfig HTTPProbeConfig HostnameConfig KubeSpanConfig KubeSpanEndpoints KubeSpanEndpointsConfig Layer2VIPConfig
+		LinkAliasConfig LinkConfig NetworkDefaultActionConfig NetworkRuleConfig ResolverConfig RoutingRuleConfig StaticHostConfig
+		TCPProbeConfig TimeSyncConfig VLANConfig VRFConfig VethConfig WireguardConfig
+
+		CRIBaseRuntimeSpecConfig CRICustomizationConfig ContainerConfig DiscoveryServiceConfig EtcFileConfig EventSinkConfig
+		ExtensionServiceConfig FilesystemScrubConfig FilesystemTrimConfig ImageCacheConfig ImageVerificationConfig KernelModuleConfig
+		KmsgLogConfig OOMConfig PCIDriverRebindConfig RegistryMirrorConfig RegistryTLSConfig SideroLinkConfig SysctlConfig SysfsConfig
+		UdevRulesConfig UnattendedInstallConfig WatchdogTimerConfig ZswapConfig VolumeConfig.scrub VolumeConfig.trim
+		UserVolumeConfig.scrub UserVolumeConfig.trim
+
+		KubeAPIServerCAConfig.acceptedCAs KubeAPIServerConfig KubeAdmissionControlConfig KubeAggregatorCAConfig.acceptedCAs
+		KubeAuditPolicyConfig KubeAuthenticationConfig KubeAuthorizerConfig KubeClusterConfig.clusterName KubeControllerManagerConfig
+		KubeCoreDNSConfig KubeCredentialProviderConfig KubeExternalManifestConfig KubeFlannelCNIConfig KubeInlineManifestConfig
+		KubeNodeConfig KubePrismConfig KubeProxyConfig KubeSchedulerConfig KubeServiceAccountConfig.accepted KubeStaticPodConfig
+		KubeTalosAPIAccessConfig KubeletConfig`},
+
+	{Effect: cluster.ConfigReboot, paths: `cluster.etcd machine.baseRuntimeSpecOverrides machine.disks machine.env machine.features
+		machine.files machine.kernel.modules.parameters machine.registries.config machine.udev EnvironmentConfig
+		KernelModuleConfig.parameters RegistryAuthConfig SecurityProfileConfig TrustedRootsConfig VolumeConfig
+		VolumeConfig.encryption.allowDiscards VolumeConfig.encryption.options
+		machine.systemDiskEncryption.ephemeral.options machine.systemDiskEncryption.state.options`},
+	{Effect: cluster.ConfigAtOnce, since: "v1.14", paths: `machine.baseRuntimeSpecOverrides machine.udev`},
+	{Effect: cluster.ConfigReboot, Existing: true, paths: `ExistingVolumeConfig ExternalVolumeConfig LVMLogicalVolumeConfig LVMVolumeGroupConfig
+		RAIDArrayConfig RawVolumeConfig SwapVolumeConfig UserVolumeConfig
+		UserVolumeConfig.encryption.allowDiscards UserVolumeConfig.encryption.options UserVolumeConfig.filesystem.projectQuotaSupport`},
+	{Effect: cluster.ConfigReboot, KeepOne: true, Why: whyKeys, paths: `VolumeConfig.encryption.keys
+		machine.systemDiskEncryption.ephemeral.keys machine.systemDiskEncryption.state.keys`},
+	{Effect: cluster.ConfigReboot, KeepOne: true, Existing: true, Why: whyKeys, paths: `RawVolumeConfig.encryption.keys
+		SwapVolumeConfig.encryption.keys UserVolumeConfig.encryption.keys`},
+
+	{Effect: cluster.ConfigNewMachine, Why: whyEncrypted, paths: `machine.systemDiskEncryption VolumeConfig.encryption`},
+	{Effect: cluster.ConfigNewMachine, Why: whyEncrypted, Existing: true, paths: `RawVolumeConfig.encryption SwapVolumeConfig.encryption
+		UserVolumeConfig.encryption`},
+	{Effect: cluster.ConfigNewMachine, Why: whyCreated, paths: `VolumeConfig.filesystem VolumeConfig.provisioning`},
+	{Effect: cluster.ConfigNewMachine, Why: whyCreated, Existing: true, paths: `RAIDArrayConfig.level RawVolumeConfig.provisioning
+		SwapVolumeConfig.provisioning UserVolumeConfig.filesystem UserVolumeConfig.provisioning.diskSelector UserVolumeConfig.volumeType`},
+	{Effect: cluster.ConfigNewMachine, Why: "Talos reads it only when it installs itself", paths: `machine.install.disk
+		machine.install.diskSelector machine.install.extensions machine.install.extraKernelArgs UnattendedInstallConfig.provisioning`},
+	{Effect: cluster.ConfigNewMachine, Why: "the node may register under another name", paths: `machine.kubelet.registerWithFQDN
+		KubeNodeConfig.registerWithFQDN`},
+
+	{Effect: cluster.ConfigFixed, Why: "Kubernetes could no longer read its Secrets", paths: `cluster.aescbcEncryptionSecret
+		cluster.secretboxEncryptionSecret cluster.apiServer.extraArgs.encryption-provider-config KubeEtcdEncryptionConfig
+		KubeAPIServerConfig.extraArgs.encryption-provider-config`},
+	{Effect: cluster.ConfigFixed, Why: "nodes and clients trust the present value; ichor rotate replaces certificate authorities and keys", paths: `
+		machine.ca machine.token cluster.aggregatorCA cluster.ca cluster.etcd.ca cluster.serviceAccount cluster.token
+		KubeAPIServerCAConfig KubeAggregatorCAConfig KubeServiceAccountConfig`},
+	{Effect: cluster.ConfigFixed, Why: "nodes find each other by it", paths: `cluster.id cluster.secret DiscoveryIdentityConfig`},
+	{Effect: cluster.ConfigFixed, Why: "pods and services have addresses that follow from it", paths: `cluster.network.podSubnets
+		cluster.network.serviceSubnets cluster.apiServer.extraArgs.service-cluster-ip-range cluster.controllerManager.extraArgs.cluster-cidr
+		cluster.controllerManager.extraArgs.service-cluster-ip-range KubeNetworkConfig KubeAPIServerConfig.extraArgs.service-cluster-ip-range
+		KubeControllerManagerConfig.extraArgs.cluster-cidr KubeControllerManagerConfig.extraArgs.service-cluster-ip-range`},
+	{Effect: cluster.ConfigFixed, Why: "it is part of certificates and of the names of all services", paths: `cluster.network.dnsDomain
+		machine.kubelet.extraConfig.clusterDomain KubeNetworkConfig.dnsDomain KubeletConfig.config.clusterDomain`},
+	{Effect: cluster.ConfigFixed, Why: "certificates, tokens and every kubeconfig depend on the endpoint", paths: `cluster.controlPlane
+		KubeAPIServerConfig.apiPort KubeClusterConfig`},
+	{Effect: cluster.ConfigFixed, Why: "Kubernetes would not find its objects", paths: `cluster.apiServer.extraArgs.etcd-prefix
+		cluster.apiServer.extraArgs.etcd-servers KubeAPIServerConfig.extraArgs.etcd-prefix KubeAPIServerConfig.extraArgs.etcd-servers`},
+	{Effect: cluster.ConfigFixed, Why: "a node keeps its role", paths: `machine.type`},
+}
+
+const (
+	whyEncrypted = "Talos encrypts only empty volumes, and does not mount one that is encrypted otherwise than its config says"
+	whyCreated   = "Talos reads it only when it creates the volume"
+	whyKeys      = "Talos needs one of the present keys to open the volume"
+)
+
+// elementName is the name of a document or of an element of a list in a path.
+var elementName = regexp.MustCompile(`\[[^\]]*\]`)
+
+// RuleOf returns the rule for a path of a machine config, as cluster.ConfigChange has it, on a version of Talos. A path that is
+// not known needs a reboot.
+func RuleOf(path, talosVersion string) PathRule {
+	path = elementName.ReplaceAllString(path, "") + "."
+	runs, _ := cluster.ParseVersion(talosVersion) // if it is not known, only the rules for all versions hold
+	best, longest := PathRule{Effect: cluster.ConfigReboot}, 0
+	for _, r := range pathRules {
+		if since, ok := cluster.ParseVersion(r.since); ok && runs.Minor < since.Minor {
+			continue
+		}
+		for p := range strings.FieldsSeq(r.paths) {
+			if len(p) >= longest && strings.HasPrefix(path, p+".") {
+				best, longest = r, len(p)
+			}
+		}
+	}
+	return best
+}

@@ -1,0 +1,112 @@
+package starter
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"text/tabwriter"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/compare"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/talos"
+)
+
+// compareConfigs adds to a plan what its patches change in machine configs, as a worker will check them.
+func (p *planAnswer) compareConfigs(ctx context.Context, rec cluster.Record, l loaded, st *store.Store) (err error) {
+	from := existingCluster{st: st, rec: rec, documents: l.Documents, addresses: p.addresses}
+	if p.Configs, err = compare.Patches(ctx, rec, p.wanted.Spec, from); err != nil {
+		return err
+	}
+	for _, r := range cluster.RefusedConfigs(p.Configs) {
+		p.Unchangeable = append(p.Unchangeable, r.String())
+		p.Verdict = "the cluster exists with another spec: it cannot take these patches"
+	}
+	return nil
+}
+
+// existingCluster implements compare.Existing. documents are those of a spec that is not published.
+type existingCluster struct {
+	st        *store.Store
+	rec       cluster.Record
+	documents map[string][]byte
+	addresses map[string][]string // of nodes, by group
+}
+
+func (e existingCluster) Object(ctx context.Context, key string) (secrets.Value, error) {
+	return e.st.GetObject(ctx, key)
+}
+
+func (e existingCluster) Document(ctx context.Context, src cluster.Source) (secrets.Value, error) {
+	for _, body := range e.documents {
+		if sum := sha256.Sum256(body); hex.EncodeToString(sum[:]) == src.SHA256 {
+			return secrets.NewValue(body), nil
+		}
+	}
+	return e.st.GetBody(ctx, src.Ref, src.SHA256)
+}
+
+func (e existingCluster) Running(ctx context.Context, group string) []secrets.Value {
+	bundle, err := e.Object(ctx, e.rec.Pinned.Bundle)
+	if err != nil {
+		return nil // no node can be asked
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	configs := make([]secrets.Value, len(e.addresses[group]))
+	var all sync.WaitGroup
+	for i, address := range e.addresses[group] {
+		// A node that does not answer is left out.
+		all.Go(func() { configs[i], _ = talos.ProbeConfig(ctx, talos.DialOptions{Bundle: bundle, Address: address}) })
+	}
+	all.Wait()
+	return slices.DeleteFunc(configs, secrets.Value.Empty)
+}
+
+// printConfigs lists the changed paths of the machine config of each group, and then why some are refused.
+func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.UpgradeStrategy) error {
+	effects := map[cluster.ConfigEffect]string{
+		cluster.ConfigAtOnce: "at once", cluster.ConfigReboot: "reboot", cluster.ConfigNewMachine: "goes back", cluster.ConfigFixed: "goes back",
+	}
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	for _, g := range groups {
+		who, what := "node group "+g.Group, "no reboot"
+		if g.Group == cluster.ControlPlaneGroup {
+			who = "the control planes"
+		}
+		switch own, _ := updates.Of(g.Group); {
+		case len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0:
+			what = "refused"
+		case own.Surge > 0:
+			what = "each machine is replaced, as spec.updates says"
+		case g.Reboots:
+			what = "each node is drained and rebooted"
+		}
+		fmt.Fprintf(w, "\nMachine config of %s: %s\n", who, what)
+		for _, c := range g.Changes {
+			effect, text := effects[c.Effect], plan.SettingChange{Field: c.Path, From: c.From, To: c.To}.String()
+			if c.Refusal != "" {
+				effect = "refused"
+			}
+			if c.From == c.To {
+				text = c.Path + " changes " + c.To
+			}
+			fmt.Fprintf(w, "  %s\t%s\n", effect, printable(text))
+		}
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	var refusals []plan.Refusal
+	for _, r := range cluster.RefusedConfigs(groups) {
+		refusals = append(refusals, plan.Refusal{Field: r.Field, Reason: r.Reason})
+	}
+	printRefusals(out, "Refused", refusals)
+	return nil
+}

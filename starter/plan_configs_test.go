@@ -1,0 +1,37 @@
+package starter
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestPlanComparesMachineConfigs(t *testing.T) {
+	const key = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+	for _, tc := range []struct {
+		name, patch string
+		code        int
+		want        []string
+	}{
+		{"a reboot", `cluster: {etcd: {extraArgs: {quota-backend-bytes: "8589934592"}}}`, exitOK, []string{
+			"Machine config of the control planes: each node is drained and rebooted",
+			"reboot  cluster.etcd.extraArgs.quota-backend-bytes is new: 8589934592",
+		}},
+		{"a secret", "machine: {env: {A: " + key + "}}", exitOK, []string{"machine.env.A is new: (not shown)"}},
+		{"the key of Secrets", "cluster: {secretboxEncryptionSecret: " + key + "}", exitInvalid, []string{
+			"refused  cluster.secretboxEncryptionSecret changes (not shown)",
+			"spec.controlPlane.patches[0]: its line 1 changes cluster.secretboxEncryptionSecret, which is fixed", "it cannot take these patches",
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			file := specWithManifest(t, manifestText)
+			recorded(t, file)
+			edit(t, file, "replicas: 3\n", "replicas: 3\n    patches:\n      - inline: '"+tc.patch+"'\n")
+			out, _ := ichor(t, tc.code, "plan", "-f", file, "--offline")
+			wantText(t, out, tc.want...)
+			asJSON, _ := ichor(t, tc.code, "plan", "-f", file, "--offline", "-o", "json")
+			if strings.Contains(out+asJSON, key) || strings.Contains(out, "node group general") {
+				t.Errorf("%s\n%s", out, asJSON)
+			}
+		})
+	}
+}

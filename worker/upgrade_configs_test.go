@@ -1,0 +1,128 @@
+package worker
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/worker/adapter"
+)
+
+// patched returns the stage with a patch for all nodes.
+func (f *fleet) patched(patch string) *activities.PinnedStage {
+	f.t.Helper()
+	rec, _, err := f.kept.Record(f.t.Context(), f.ref.Name)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	ref, sum, err := f.kept.(adapter.Store).PutBody(f.t.Context(), f.ref.Name, secrets.NewValue([]byte(patch)))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	rec.Spec.Talos.Patches = []cluster.Source{{Ref: ref, SHA256: sum}}
+	return &activities.PinnedStage{Spec: rec.Spec, Pinned: rec.Pinned}
+}
+
+// trials keeps the configs that nodes are given to try, and lets no trial end by itself.
+type trials struct {
+	adapter.Machines
+	tried []string
+}
+
+func (m *trials) Try(ctx context.Context, bundle secrets.Value, address string, config secrets.Value, _ time.Duration) error {
+	m.tried = append(m.tried, string(config.Reveal()))
+	return m.Machines.Try(ctx, bundle, address, config, 1000*time.Hour)
+}
+
+// Talos takes other arguments of etcd at once, and uses them after a reboot. The node differs from its config until then, so
+// that a run which starts anew still reboots it. A rule of the firewall in the same change is tried alone.
+func TestConfigThatNeedsARebootOnAnEmulatedNode(t *testing.T) {
+	f, m := newFleet(t, 1), &trials{}
+	f.talos.Machines = m
+	stage := f.patched("cluster: {etcd: {extraArgs: {quota-backend-bytes: '8589934592'}}}\n---\napiVersion: v1alpha1\nkind: NetworkRuleConfig\n" +
+		"name: metrics\nportSelector: {ports: [9100], protocol: tcp}\ningress: [{subnet: 10.11.0.0/24}]\n")
+	apply := func(undrained bool) (activities.ApplyConfigResult, cluster.NodeFacts) {
+		out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: stage, Undrained: undrained})
+		facts, err := talos.ProbeFacts(t.Context(), talos.DialOptions{Bundle: f.bundle(), Address: f.targets[0].Node.Address})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out, facts
+	}
+	var out activities.ApplyConfigResult
+	var has cluster.NodeFacts
+	for range 2 { // the second time it takes back what was staged
+		if out, has = apply(true); !out.NeedsReboot || out.Staged || has.ConfigSHA256 == out.SHA256 || has.NextConfigSHA256 != "" {
+			t.Errorf("before the drain: %+v, %+v", out, has)
+		}
+		if out, has = apply(false); !out.Staged || has.ConfigSHA256 == out.SHA256 || has.NextConfigSHA256 != out.SHA256 {
+			t.Errorf("after the drain: %+v, %+v", out, has)
+		}
+	}
+	if len(m.tried) != 1 || !strings.Contains(m.tried[0], "name: metrics") || strings.Contains(m.tried[0], "quota-backend-bytes") {
+		t.Errorf("the firewall was not tried alone, once: %d trials", len(m.tried))
+	}
+	ok(t, none(f.talos.RebootNode), activities.RebootInput{NodeWorkInput: f.work(0), BootID: out.BootID})
+	ok(t, f.talos.WaitBooted, activities.WaitBootedInput{NodeWorkInput: f.work(0), BootID: out.BootID})
+	if out, has = apply(true); out.NeedsReboot || out.Changed || has.ConfigSHA256 != out.SHA256 {
+		t.Errorf("after the reboot: %+v, %+v", out, has)
+	}
+}
+
+// asWritten accepts every spec.
+type asWritten struct{}
+
+func (asWritten) Check(_ context.Context, c cluster.Cluster) (cluster.Cluster, string, error) {
+	return c, c.Digest(), nil
+}
+
+func (asWritten) Rules(context.Context) (plan.VersionRules, error) { return plan.VersionRules{}, nil }
+
+// cloudWith is an account with one control plane.
+type cloudWith struct {
+	oneCloud
+	address string
+}
+
+func (c cloudWith) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
+	return c, "acc", nil
+}
+
+func (cloudWith) Flavors(context.Context) ([]cloud.Flavor, error) {
+	return []cloud.Flavor{{Name: "small"}}, nil
+}
+
+func (c cloudWith) ListMachines(context.Context, cloud.Owner) ([]cloud.Machine, error) {
+	return []cloud.Machine{{Ref: cloud.MachineRef{ID: "c1", Owner: cloud.Owner{Group: cluster.ControlPlaneGroup}}, Public: c.address}}, nil
+}
+
+// If an older release has recorded such a patch, the cluster may keep it, or go back to what its node runs.
+func TestWorkerRefusesAPatchOfWhatIsFixed(t *testing.T) {
+	f := newFleet(t, 1)
+	f.changes.Checker, f.changes.Releases, f.changes.Clouds = asWritten{}, asWritten{}, cloudWith{address: f.targets[0].Node.Address}
+	spec := f.patched("cluster:\n  network:\n    serviceSubnets: [10.51.0.0/16]\n").Spec
+	_, err := act(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: activities.UpgradeChange{Spec: &spec}})
+	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "spec.talos.patches[0]: its line 3 changes cluster.network.serviceSubnets") {
+		t.Error(err)
+	}
+	rec, rev, err := f.kept.Record(t.Context(), f.ref.Name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	former := rec.Spec
+	rec.Spec = spec
+	if _, err := f.kept.PutRecord(t.Context(), rec, rev); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []*cluster.Spec{&spec, &former} {
+		ok(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: activities.UpgradeChange{Spec: want}})
+	}
+}

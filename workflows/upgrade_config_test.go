@@ -1,0 +1,43 @@
+package workflows
+
+import (
+	"testing"
+	"time"
+
+	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/testsuite"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// A config that needs a reboot is staged after the drain, also if it comes with a new kubelet. A cancelled drain leaves none.
+func TestUpgradeStagesAConfigAfterTheDrain(t *testing.T) {
+	outdated := func() *fakeFleet {
+		f := newFleet(3, 1, v13, v13)
+		f.nodes[3].ConfigSHA256, f.configsReboot = "former", true
+		return f
+	}
+	for _, kubelet := range []string{v13.Kubernetes, "v1.35.0"} {
+		f := outdated()
+		f.nodes[3].Kubelet = kubelet
+		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
+			t.Fatal(err)
+		}
+		f.wantOrder(t, "drain demo-worker-00", "apply demo-worker-00", "reboot demo-worker-00", "boot demo-worker-00", "release demo-worker-00")
+	}
+
+	f := outdated()
+	f.refuse = func(action, _ string, _ int) error {
+		if action == "drain" {
+			return temporal.NewNonRetryableApplicationError("pdb web allows no disruption", string(fault.NotYet), nil)
+		}
+		return nil
+	}
+	// How a cancelled run ends is tested elsewhere.
+	_, _ = f.run(t, api.UpgradeInput{Cluster: "demo"}, map[time.Duration]act{time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
+	if f.counts["drain demo-worker-00"] == 0 || f.index("apply demo-worker-00") >= 0 {
+		t.Errorf("after a cancelled drain: %v", f.log)
+	}
+	f.wantReleased(t)
+}
