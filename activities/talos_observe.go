@@ -93,7 +93,10 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		// A node is up to date with its group's own image, or with one that is equivalent in this
 		// cloud.
 		cloud, _ := catalog.Named(r.rec.Spec.Cloud.Provider)
-		if n.Schematic != r.rec.Pinned.Schematic && cloud.Serves(n.Schematic, r.rec.Pinned.ForGroup(t.Group).Schematic) {
+		switch serves := cloud.Serves(n.Schematic, r.rec.Pinned.ForGroup(t.Group).Schematic); {
+		case n.Schematic == r.rec.Pinned.Schematic:
+			n.LacksVariant = !serves
+		case serves:
 			n.Variant, n.Schematic = n.Schematic, r.rec.Pinned.Schematic
 		}
 		out.Nodes[i] = n

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/catalog"
@@ -35,5 +36,29 @@ func TestNodesOfPublishedImages(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A group that gets extensions of its own installs them first, also if Kubernetes changes afterwards.
+func TestGroupGetsItsOwnExtensions(t *testing.T) {
+	s := newFixture()
+	u, want, from := s.upgrades(), s.rec.Spec, VersionsOf(s.rec.Pinned)
+	want.NodeGroups = slices.Clone(want.NodeGroups)
+	want.NodeGroups[0].Extensions, want.Kubernetes.Version = []string{"siderolabs/a", "siderolabs/b"}, "v1.35.2"
+	stage, err := act(t, u.FreezeLeg, PinStageInput{Ref: testRef, Spec: want, To: from})
+	wantType(t, err, "")
+	seen, err := act(t, u.ObserveNodes, ObserveNodesInput{Ref: testRef, Nodes: all, Stage: &stage})
+	wantType(t, err, "")
+	p := plan.PlanUpgrade(from, from, seen.Nodes, true, plan.VersionRules{}, plan.UpgradeStrategy{})
+	if len(p.Stages) != 2 || p.Stages[0].Kind != plan.StageTalos || len(p.Stages[0].Nodes) != len(workers) {
+		t.Errorf("%+v", p)
+	}
+	for _, w := range workers {
+		s.nodes[w.Node.Address].facts.Schematic = schematicB
+	}
+	seen, err = act(t, u.ObserveNodes, ObserveNodesInput{Ref: testRef, Nodes: all, Stage: &stage})
+	wantType(t, err, "")
+	if p := plan.PlanUpgrade(from, from, seen.Nodes, false, plan.VersionRules{}, plan.UpgradeStrategy{}); len(p.Stages) > 0 {
+		t.Errorf("afterwards: %+v", p)
 	}
 }

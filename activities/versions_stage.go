@@ -118,6 +118,9 @@ func stageSpec(rec cluster.Record, want cluster.Spec, final cluster.Pinned, to p
 	default:
 		spec.Talos.Schematic, spec.Talos.Extensions = to.Schematic, nil
 	}
+	if to.Talos == final.TalosVersion && to.Schematic == final.Schematic {
+		return plan.WithGroupSchematics(spec, want)
+	}
 	return spec
 }
 

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -40,4 +41,16 @@ func TestUpgradeStagesAConfigAfterTheDrain(t *testing.T) {
 		t.Errorf("after a cancelled drain: %v", f.log)
 	}
 	f.wantReleased(t)
+}
+
+// A group without nodes that gets extensions of its own can grow afterwards.
+func TestUpgradeGetsTheImageOfAnEmptyGroup(t *testing.T) {
+	f := newFleet(3, 0, v13, v13)
+	f.wanted = func(s *cluster.Spec) { s.NodeGroups[0].Extensions = []string{"siderolabs/a"} }
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if got := f.record.Pinned.ForGroup("worker"); got.Image != "img-worker" || got.ImageID == "" {
+		t.Errorf("the group has %+v", got)
+	}
 }

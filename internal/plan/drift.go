@@ -66,6 +66,9 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 			Where: "node " + n.Name, What: fmt.Sprintf("schematic %.12s instead of %.12s", n.Schematic, want.Schematic), Remedy: RemedyApply, Blocks: true,
 		})
 	}
+	if n.LacksVariant {
+		out = append(out, Difference{Where: "node " + n.Name, What: "lacks the schematic of its group", Remedy: RemedyApply, Blocks: true})
+	}
 	if len(out) == 0 && n.ConfigSHA256 != n.WantSHA256 { // another version alone makes another config
 		out = append(out, Difference{Where: "node " + n.Name, What: "another machine config", Remedy: RemedyApply, Blocks: true})
 	}

@@ -31,6 +31,8 @@ type UpgradeNode struct {
 	Talos     string `json:"talos,omitempty"`
 	Schematic string `json:"schematic,omitempty"`
 	Variant   string `json:"variant,omitempty"`
+	// LacksVariant says that it runs the schematic of the cluster although its group has one of its own.
+	LacksVariant bool `json:"lacksVariant,omitempty"`
 	// Kubelet, APIServer, ControllerManager and Scheduler are versions, by the images of the running
 	// machine config.
 	Kubelet           string `json:"kubelet,omitempty"`
@@ -94,7 +96,7 @@ func NeedsStage(n UpgradeNode, stage Stage) bool {
 	switch stage.Kind {
 	case StageTalos:
 		c, ok := CompareVersions(n.Talos, stage.To.Talos)
-		return !ok || c < 0 || c == 0 && stage.To.Schematic != "" && n.Schematic != stage.To.Schematic
+		return !ok || c < 0 || c == 0 && (n.LacksVariant || stage.To.Schematic != "" && n.Schematic != stage.To.Schematic)
 	case StageKubernetes:
 		return slices.ContainsFunc(Components(n.Role), func(name string) bool { return ComponentOutdated(n, name, stage.To.Kubernetes) })
 	case StageConfig:

@@ -42,7 +42,7 @@ func PlanUpgrade(from, to Versions, nodes []UpgradeNode, configChanged bool, rul
 	to = withDefaults(at, to)
 	stages, refusals := PlanStages(at, to, configChanged, rules)
 	if len(refusals) == 0 {
-		stages = withMachines(withManifests(stages, from.Kubernetes, to), to, nodes)
+		stages = withMachines(withManifests(withVariants(stages, at, nodes), from.Kubernetes, to), to, nodes)
 		stages = withRecord(stages, from, withDefaults(from, asked), nodes, rules)
 	}
 	p := UpgradePlan{Refusals: slices.Concat(refusals, recordRefusals(from, at, asked), nodeRefusals(nodes, at, to))}
@@ -86,6 +86,26 @@ func currentVersions(from, to Versions, nodes []UpgradeNode) Versions {
 		from.Kubernetes = seen.Kubernetes
 	}
 	return from
+}
+
+// withVariants adds a first stage when nodes lack the schematic of their group and no other stage installs Talos.
+func withVariants(stages []Stage, at Versions, nodes []UpgradeNode) []Stage {
+	if !slices.ContainsFunc(nodes, func(n UpgradeNode) bool { return n.LacksVariant }) ||
+		slices.ContainsFunc(stages, func(l Stage) bool { return l.Kind == StageTalos }) {
+		return stages
+	}
+	return slices.Insert(stages, 0, Stage{Kind: StageTalos, From: at, To: at, Reason: "a group's schematic is installed like an upgrade of Talos"})
+}
+
+// WithGroupSchematics returns a spec whose groups have the schematics and extensions that a wanted one gives them.
+func WithGroupSchematics(spec, want cluster.Spec) cluster.Spec {
+	spec.NodeGroups = slices.Clone(spec.NodeGroups)
+	for i, g := range spec.NodeGroups {
+		if w, ok := groupNamed(want, g.Name); ok {
+			spec.NodeGroups[i].Schematic, spec.NodeGroups[i].Extensions = w.Schematic, w.Extensions
+		}
+	}
+	return spec
 }
 
 // withManifests adds a stage for Kubernetes, before that of machine configs, when all nodes run the

@@ -115,7 +115,8 @@ func (s *stages) commitAndApply(ctx workflow.Context, want *activities.PinnedSta
 	mayNeedImage := s.restoresGroup() || len(plan.ReplacedGroups(s.Spec, s.resolved.Spec)) > 0
 	// The record gets another Talos without a stage for it if all nodes have that already.
 	other := want.Pinned.Image != s.resolved.Record.Pinned.Image
-	if slices.ContainsFunc(want.Pinned.Images(), func(f cluster.Pinned) bool { return f.ImageID == "" }) && (mayNeedImage || other && neverDown(ctx)) {
+	if slices.ContainsFunc(want.Pinned.Images(), func(f cluster.Pinned) bool { return f.ImageID == "" }) &&
+		(mayNeedImage || other && neverDown(ctx) || lacksGroupImage(ctx, want.Pinned)) {
 		if err := s.newImage(ctx, want); err != nil {
 			return err
 		}
@@ -125,6 +126,15 @@ func (s *stages) commitAndApply(ctx workflow.Context, want *activities.PinnedSta
 		return err
 	}
 	return s.manifests.apply(ctx, had)
+}
+
+// changeGroupImage is the version marker of upgrades that get the image of a group although no node installs it.
+const changeGroupImage = "image-of-empty-group"
+
+// lacksGroupImage reports whether the cloud may not have the own image of a group.
+func lacksGroupImage(ctx workflow.Context, pinned cluster.Pinned) bool {
+	return slices.ContainsFunc(pinned.Variants, func(v cluster.Variant) bool { return v.ImageID == "" }) &&
+		workflow.GetVersion(ctx, changeGroupImage, workflow.DefaultVersion, 1) >= 1
 }
 
 func (s *stages) resolveStage(ctx workflow.Context, stage plan.Stage) (activities.PinnedStage, error) {
@@ -148,6 +158,9 @@ func (s *stages) stageSpec(stage plan.Stage) cluster.Spec {
 	spec.Talos.Version, spec.Kubernetes.Version = to.Talos, to.Kubernetes
 	if to.Schematic == s.resolved.Pinned.Schematic {
 		spec.Talos.Schematic, spec.Talos.Extensions = s.resolved.Spec.Talos.Schematic, s.resolved.Spec.Talos.Extensions
+		if to.Talos == s.resolved.Pinned.TalosVersion {
+			return plan.WithGroupSchematics(spec, s.resolved.Spec)
+		}
 	}
 	return spec
 }
