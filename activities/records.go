@@ -31,6 +31,8 @@ type OpenRecordInput struct {
 	Cluster cluster.Cluster `json:"cluster"`
 	// UID is the uid of a new record.
 	UID string `json:"uid"`
+	// Source is the name of the source that owns a new record; empty if a person creates the cluster.
+	Source string `json:"source,omitempty"`
 }
 
 // OpenRecordResult is the cluster's record.
@@ -81,7 +83,7 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 	}
 	now := r.Now().UTC()
 	rec := cluster.Record{
-		Schema: 1, Ref: cluster.Ref{Name: name, UID: in.UID}, Phase: cluster.PhaseCreating,
+		Schema: 1, Ref: cluster.Ref{Name: name, UID: in.UID}, Phase: cluster.PhaseCreating, Owner: cluster.Owner{Source: in.Source},
 		Spec: spec.Spec, SpecDigest: digest, Repair: cluster.RepairAuto, CreatedAt: now, UpdatedAt: now,
 	}
 	switch _, err := r.Store.PutRecord(ctx, rec, rev); {

@@ -17,6 +17,7 @@ import (
 // SourceStore has the Git sources in the store. Their methods are those of store.Store.
 type SourceStore interface {
 	Record(ctx context.Context, name string) (cluster.Record, int64, error)
+	PutRecord(ctx context.Context, rec cluster.Record, expect int64) (int64, error)
 	Source(ctx context.Context, name string) (cluster.GitSource, error)
 	SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error)
 	PutSourceStatus(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus) error

@@ -55,7 +55,8 @@ type SourceChange struct {
 }
 
 // FollowCluster decides what comes next for a cluster of a source: it reads the cluster's record and its latest
-// operation. It changes nothing, except that it cancels a blocked run of this source for an earlier commit.
+// operation. It only names the source in the record of a cluster that it adopts, and cancels a blocked run of this source for an
+// earlier commit.
 func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (FollowClusterResult, error) {
 	defer heartbeat(ctx, "comparing cluster "+in.Cluster)()
 	var out FollowClusterResult
@@ -72,7 +73,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 		return out, fault.New(fault.NotFound, "follow cluster "+in.Cluster, "source %s has no such cluster", in.Source)
 	}
 	out.Cluster = status.Clusters[i]
-	rec, _, err := s.Store.Record(ctx, in.Cluster)
+	rec, rev, err := s.Store.Record(ctx, in.Cluster)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return out, err
 	}
@@ -80,7 +81,10 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if err != nil {
 		return out, err
 	}
-	f := follower{Sources: s, src: src, c: &out.Cluster, rec: rec}
+	f := follower{Sources: s, src: src, c: &out.Cluster, rec: rec, rev: rev}
+	if err := f.nameOwner(ctx); err != nil {
+		return out, err
+	}
 	if f.c.State == cluster.FollowApplied && f.c.RunID == "" {
 		err := f.drift(ctx, run, &out)
 		return out, err
@@ -116,6 +120,7 @@ type follower struct {
 	src cluster.GitSource
 	c   *cluster.FollowedCluster
 	rec cluster.Record
+	rev int64 // of rec
 }
 
 func (f *follower) set(state cluster.FollowState, format string, args ...any) {
@@ -149,7 +154,10 @@ func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 // supersede lets a blocked run for an earlier commit end, if the wanted spec may follow it.
 func (f *follower) supersede(ctx context.Context, run ClusterRun) error {
 	const blocked = "the run for an earlier commit is blocked"
-	_, ok, err := f.permitted(ctx)
+	ok, err := f.claim(ctx)
+	if ok {
+		_, ok, err = f.permitted(ctx)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -171,10 +179,10 @@ func (f *follower) readOutcome(ctx context.Context) error {
 		return err
 	}
 	applied := c.Applying
-	c.RunID, c.Applying = "", ""
-	if f.exists() {
+	if f.owns() {
 		c.UID, c.New = f.rec.Ref.UID, false
 	}
+	c.RunID, c.Applying = "", ""
 	if out.Kind == "" && !lost {
 		c.Applied = applied
 	}
@@ -213,10 +221,8 @@ func (f *follower) begin(ctx context.Context) (*SourceChange, error) {
 		}
 		return f.change(ctx, nil)
 	}
-	if !f.mayChange() {
-		f.set(cluster.FollowRefused, "the cluster exists, and this source has not created it; to let the source change it: "+
-			"ichor source add %s --adopt %s", f.src.Name, strings.Join(append(slices.Clone(f.src.Adopt), c.Name), ","))
-		return nil, nil
+	if ok, err := f.claim(ctx); !ok {
+		return nil, err
 	}
 	c.UID, c.New = f.rec.Ref.UID, false
 	switch {
@@ -323,11 +329,6 @@ func (f *follower) permitted(ctx context.Context) (removed []string, ok bool, er
 		return nil, false, nil
 	}
 	return removed, true, nil
-}
-
-// mayChange reports whether the source may change the cluster that exists.
-func (f *follower) mayChange() bool {
-	return f.c.UID == f.rec.Ref.UID || f.c.UID == "" && f.c.New || slices.Contains(f.src.Adopt, f.c.Name)
 }
 
 // spec reads the wanted spec. Its digest differs while a newer one is being written.

@@ -88,7 +88,7 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 		}
 		return nil
 	}
-	if what := digestOf(strings.Join(texts(correctable), "\n")); f.src.Drift == cluster.DriftCorrect && f.mayChange() && what != d.Tried && d.Failure == "" {
+	if what := digestOf(strings.Join(texts(correctable), "\n")); f.src.Drift == cluster.DriftCorrect && f.owns() && what != d.Tried && d.Failure == "" {
 		d.Tried, d.Failure, out.Corrects = what, "", true
 		out.Apply = f.recorded()
 	}

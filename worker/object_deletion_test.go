@@ -55,7 +55,7 @@ func TestDeletedObjects(t *testing.T) {
 		t.Errorf("the object is %+v, and the deletion was begun %d times", w.object, w.deleted)
 	}
 	w.follow()
-	if status, err := w.sources.Store.SourceStatus(t.Context(), sourceOf("demo")); err != nil || len(status.Clusters) > 0 {
+	if status, err := w.sources.Store.SourceStatus(t.Context(), cluster.ObjectSource("demo")); err != nil || len(status.Clusters) > 0 {
 		t.Errorf("of the object there is still %+v, %v", status, err)
 	}
 
@@ -111,9 +111,39 @@ func TestFailedObjectsOwnNoCluster(t *testing.T) {
 	w.follow()
 	w.wants(metav1.ConditionFalse, reasonFailed, "rolled back", 1)
 	w.record(cluster.PhaseReady, cluster.Cluster{Spec: w.spec(largerMax)})
+	w.apply(w.spec(), deleteCluster+"=demo", "ichor.dev/retry=1")
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonRefused, "--custom-resources-adopt demo", 1)
+	w.wantsClusterToStay()
+
+	// The same if the other cluster is there before the outcome of the run is known.
+	w = newObjectWorld(t, allowed)
+	w.apply(w.spec(), deleteCluster+"=demo")
+	w.follow()
+	w.ends(activities.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
+	w.record(cluster.PhaseReady, cluster.Cluster{Spec: w.spec(largerMax)})
+	w.wantsClusterToStay()
+}
+
+// wantsClusterToStay deletes the object, which has to go without its cluster.
+func (w *objectWorld) wantsClusterToStay() {
+	w.t.Helper()
 	w.remove()
 	w.follow()
 	if w.object != nil || w.deleted > 0 {
-		t.Errorf("the object is %+v, and %d clusters were deleted", w.object, w.deleted)
+		w.t.Errorf("the object is %+v, and %d clusters were deleted", w.object, w.deleted)
 	}
+}
+
+func TestAdoptionByObjectsCanBeTakenBack(t *testing.T) {
+	w := newObjectWorld(t, allowed)
+	w.sources.settings.Adopt = []string{"demo"}
+	w.record(cluster.PhaseReady, cluster.Cluster{Spec: w.spec()})
+	w.created()
+	w.wantsClusterToStay()
+	w.sources.settings = allowed
+	w.apply(w.spec(largerMax), deleteCluster+"=demo")
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonRefused, "--custom-resources-adopt demo", 1)
+	w.wantsClusterToStay()
 }

@@ -53,6 +53,7 @@ type objectFollower struct {
 // found is what is known of the cluster of an object.
 type found struct {
 	cluster.FollowedCluster
+	source   cluster.GitSource
 	record   cluster.Record
 	progress api.Progress
 	// behind says that the newest version of the object has to be read, or its documents again.
@@ -154,8 +155,8 @@ func (f *objectFollower) follow(ctx context.Context, o *kube.ClusterObject) (fou
 
 // find reads what is stored of an object and its cluster.
 func (f *objectFollower) find(ctx context.Context, o *kube.ClusterObject) (found, error) {
-	var is found
-	status, err := f.sources.SourceStatus(ctx, sourceOf(o.Name))
+	is := found{source: f.sources.sourceOf(o)}
+	status, err := f.sources.SourceStatus(ctx, is.source)
 	if err != nil {
 		return is, err
 	}
@@ -229,10 +230,10 @@ func (f *objectFollower) findLast(ctx context.Context, o *kube.ClusterObject) (i
 	return is, run, err
 }
 
-// owned reports whether the object of a cluster has created it, or is creating it, or may change it.
+// owned reports whether the object of a cluster has created or adopted it, or is creating it.
 func (f found) owned(run activities.ClusterRun) bool {
 	if f.exists() {
-		return f.UID == f.record.Ref.UID || f.UID == "" && f.New && f.RunID != ""
+		return f.source.Owns(f.record, f.FollowedCluster)
 	}
 	return f.RunID != "" && run.Running && run.ID == f.RunID
 }

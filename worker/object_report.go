@@ -75,7 +75,7 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		return stuck(reasonApproval, "the spec deletes parts of the cluster; to approve that: %s%s=%s",
 			annotate, removeGroups, strings.Join(is.Removes, ","))
 	case cluster.FollowRefused:
-		if is.UID != is.record.Ref.UID {
+		if is.exists() && !is.source.Owns(is.record, is.FollowedCluster) {
 			return stuck(reasonRefused, "the cluster exists, and this object has not created it; who administers Ichor can allow it to change the cluster, "+
 				"with the worker's --custom-resources-adopt %s", name)
 		}

@@ -17,18 +17,17 @@ import (
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
-// objectSource begins the names of sources that are Cluster objects, such as custom-resource.demo. Names of Git
-// sources have no dot.
-const objectSource = "custom-resource."
-
-// objectUID stands for the UID of a source: what is stored of an object is also for a later one of the same name.
-const objectUID = "object"
+// objectSource begins the names of sources that are Cluster objects.
+const objectSource = cluster.ObjectSourcePrefix
 
 func isObject(source string) bool { return strings.HasPrefix(source, objectSource) }
 
-// sourceOf returns the source that the object of a cluster is, without its settings.
-func sourceOf(clusterName string) cluster.GitSource {
-	return cluster.GitSource{Name: objectSource + clusterName, UID: objectUID}
+// sourceOf returns the source that an object is.
+func (s sources) sourceOf(o *kube.ClusterObject) cluster.GitSource {
+	src := cluster.ObjectSource(o.Name)
+	src.References, src.URLs, src.Adopt = s.settings.Allow, s.settings.AllowURLs, s.settings.Adopt
+	src.Removals = o.Annotations[allowRemovals] == "true"
+	return src
 }
 
 // Annotations of Cluster objects with which people consent to deletions.
@@ -82,10 +81,7 @@ func (s sources) Source(ctx context.Context, name string) (cluster.GitSource, er
 	if o.DeletionTimestamp != nil {
 		return cluster.GitSource{}, fault.New(fault.NotFound, "read Cluster "+o.Name, "it is being deleted")
 	}
-	src := sourceOf(o.Name)
-	src.References, src.URLs, src.Adopt = s.settings.Allow, s.settings.AllowURLs, s.settings.Adopt
-	src.Removals = o.Annotations[allowRemovals] == "true"
-	return src, nil
+	return s.sourceOf(o), nil
 }
 
 // SourceStatus implements activities.SourceStore. The status of an object outlives it: a new object of the same name

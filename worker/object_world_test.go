@@ -237,7 +237,7 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 	if err := env.GetWorkflowResult(&out); err != nil {
 		return nil, err
 	}
-	if status, err := w.sources.Store.SourceStatus(w.t.Context(), sourceOf("demo")); err == nil && len(status.Clusters) > 0 {
+	if status, err := w.sources.Store.SourceStatus(w.t.Context(), cluster.ObjectSource("demo")); err == nil && len(status.Clusters) > 0 {
 		if id := status.Clusters[0].RunID; id != "" && status.Clusters[0].State == cluster.FollowApplying && w.run.ID != id {
 			w.run = activities.ClusterRun{ID: id, Current: id, Type: api.TypeApplyCluster, Running: true}
 		}
@@ -267,22 +267,29 @@ func (w *objectWorld) ends(out activities.RunOutcome) {
 	w.t.Helper()
 	w.run.Running, w.outcome = false, out
 	if out.Kind == "" {
-		w.record(cluster.PhaseReady, w.applied[len(w.applied)-1].Cluster)
+		w.recordFor(objectSource+"demo", cluster.PhaseReady, w.applied[len(w.applied)-1].Cluster)
 	}
 }
 
+// record writes the record of the cluster. A new one is that of a person.
 func (w *objectWorld) record(phase cluster.Phase, c cluster.Cluster) {
+	w.t.Helper()
+	w.recordFor("", phase, c)
+}
+
+// recordFor writes the record of the cluster. A new one belongs to the source.
+func (w *objectWorld) recordFor(by string, phase cluster.Phase, c cluster.Cluster) {
 	w.t.Helper()
 	old, rev, err := w.sources.Record(w.t.Context(), "demo")
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		w.t.Fatal(err)
 	}
-	ref := old.Ref
+	ref, owner := old.Ref, old.Owner
 	if ref.UID == "" || old.Phase == cluster.PhaseDeleted {
-		ref = cluster.Ref{Name: "demo", UID: fmt.Sprint("cluster-", rev)}
+		ref, owner = cluster.Ref{Name: "demo", UID: fmt.Sprint("cluster-", rev)}, cluster.Owner{Source: by}
 	}
 	if _, err := w.sources.PutRecord(w.t.Context(), cluster.Record{
-		Schema: 1, Ref: ref, Phase: phase, Spec: c.Normalise().Spec, SpecDigest: c.Digest(), Endpoint: "https://192.0.2.1:6443",
+		Schema: 1, Ref: ref, Owner: owner, Phase: phase, Spec: c.Normalise().Spec, SpecDigest: c.Digest(), Endpoint: "https://192.0.2.1:6443",
 	}, rev); err != nil {
 		w.t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ type GitSource struct {
 	// References and URLs are what the specs may refer to: secrets, and documents and health gates outside the repository.
 	References []string `json:"references,omitempty"`
 	URLs       []string `json:"urls,omitempty"`
-	// Adopt are the names of clusters that the source may change although it has not created them.
+	// Adopt are the names of clusters that the source may change although it has not created them, as long as they are here.
 	Adopt []string `json:"adopt,omitempty"`
 	// Removals allows to delete node groups, control planes, surplus machines and objects of manifests without an approval.
 	Removals bool `json:"removals,omitempty"`
@@ -125,8 +125,8 @@ type FollowedCluster struct {
 	Digest string `json:"digest,omitempty"`
 	// Applied is the digest of the spec that the cluster got last from this source; empty once another run began.
 	Applied string `json:"applied,omitempty"`
-	// New says that there was no cluster of this name when the file came, so that the source creates it. UID is that
-	// of the cluster that the source may change.
+	// New says that there was no cluster of this name when the file came. UID is that of the last cluster that the source has
+	// owned; GitSource.Owns says whether it still does.
 	New bool   `json:"new,omitempty"`
 	UID string `json:"uid,omitempty"`
 	// Before is the latest operation on a cluster of this name when the file came, or "none".

@@ -29,6 +29,8 @@ type Record struct {
 	Phase      Phase  `json:"phase"`
 	Spec       Spec   `json:"spec"` // normalised; bodies as references
 	SpecDigest string `json:"specDigest"`
+	// Owner is the source that may change the cluster.
+	Owner Owner `json:"owner,omitzero"`
 	// Pinned holds what was resolved once, at creation.
 	Pinned Pinned `json:"frozen"`
 	// Ahead are the newest versions of API server, controller manager and scheduler that a control plane may have run, where

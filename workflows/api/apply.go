@@ -40,7 +40,7 @@ type ApplyInput struct {
 	// From is the digest of the recorded spec for which the change was reviewed. If the cluster has
 	// another one, nothing is changed (Conflict). It is ignored for a cluster that does not exist.
 	From string `json:"from,omitempty"`
-	// Origin says where the spec comes from. It is only shown.
+	// Origin says where the spec comes from. If a source has started the run, its cluster must belong to that source.
 	Origin *SpecOrigin `json:"origin,omitempty"`
 	// State is carried through continue-as-new only.
 	State *UpgradeState `json:"state,omitempty"`

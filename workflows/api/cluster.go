@@ -57,6 +57,8 @@ var (
 // task that is retried forever.
 type ProvisionInput struct {
 	cluster.Cluster
+	// Source is the name of the source for which ApplyCluster creates the cluster.
+	Source string `json:"-"`
 	// Problem is why strict decoding failed, without values.
 	Problem string `json:"-"`
 }

@@ -89,7 +89,7 @@ func (a *application) find(ctx workflow.Context) error {
 	case reviewed != "" && reviewed != rec.SpecDigest && a.in.State == nil: // the run itself changes the record later
 		return runbook.Fail(fault.Conflict, "the cluster has another spec than when the plan was made; make and review a new one")
 	}
-	return nil
+	return a.refuseOthers(ctx)
 }
 
 // exists reports whether there is a cluster to change. One whose creation has not finished is created further.
@@ -104,7 +104,7 @@ func (a *application) exists() bool {
 func (a *application) create(ctx workflow.Context) (api.ApplyResult, error) {
 	a.Inbox.TakeOnly(runbook.Signals...) // a creation cannot be paused
 	a.Phase(ctx, cluster.PhaseCreating)
-	made, err := lifecycle.ProvisionCluster(ctx, api.ProvisionInput{Cluster: a.in.Cluster})
+	made, err := lifecycle.ProvisionCluster(ctx, api.ProvisionInput{Cluster: a.in.Cluster, Source: a.source(ctx)})
 	out := api.ApplyResult{Created: true, Endpoint: made.Endpoint, Machines: made.Nodes}
 	out.Cluster, out.Message, out.Warnings = made.Cluster, made.Message, made.Warnings()
 	return out, err

@@ -1,8 +1,6 @@
 package lifecycle
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
@@ -50,8 +48,7 @@ func ProvisionCluster(ctx workflow.Context, in api.ProvisionInput) (api.Provisio
 	p := &provision{in: in, overlaps: workflow.GetVersion(ctx, changeOverlap, workflow.DefaultVersion, 1) >= 1}
 	p.control = &controlPlane{provision: p}
 	p.Spec = in.Spec
-	sum := sha256.Sum256([]byte(name + "/" + workflow.GetInfo(ctx).OriginalRunID))
-	ref := cluster.Ref{Name: name, UID: hex.EncodeToString(sum[:6])}
+	ref := cluster.Ref{Name: name, UID: cluster.UIDOf(name, workflow.GetInfo(ctx).OriginalRunID)}
 	if err := p.Begin(ctx, api.TypeProvisionCluster, ref, cluster.PhaseCreating, slices.Concat(p.steps()...)); err != nil {
 		return api.ProvisionResult{}, err
 	}
@@ -131,7 +128,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	out, err := runbook.Call(detached, &p.Caller, opts, runbook.ARecords.OpenRecord,
-		activities.OpenRecordInput{Cluster: p.in.Cluster, UID: p.Ref().UID})
+		activities.OpenRecordInput{Cluster: p.in.Cluster, UID: p.Ref().UID, Source: p.in.Source})
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func TestLostReport(t *testing.T) {
 	w.pass()
 	w.wants("a", cluster.FollowWaiting, "ApplyCluster is changing the cluster")
 	w.runs["a"] = activities.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster}
-	w.record(file("a"), cluster.PhaseReady)
+	w.recordFor("fleet", file("a"), cluster.PhaseReady)
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
 	w.ends(file("a"), activities.RunOutcome{Message: "nothing to do"})

@@ -3,6 +3,7 @@ package source_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -242,26 +243,45 @@ func (w *world) ends(f activities.SpecFile, out activities.RunOutcome) {
 	run := w.followed(name).RunID
 	w.runs[name], w.outcomes[run] = activities.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster}, out
 	if out.Kind == "" {
-		w.record(f, cluster.PhaseReady)
+		w.recordFor("fleet", f, cluster.PhaseReady)
 	}
 }
 
+// record writes the record of a cluster. A new one is that of a person.
 func (w *world) record(f activities.SpecFile, phase cluster.Phase) {
+	w.t.Helper()
+	w.recordFor("", f, phase)
+}
+
+// recordFor writes the record of a cluster. A new one belongs to the source.
+func (w *world) recordFor(source string, f activities.SpecFile, phase cluster.Phase) {
 	w.t.Helper()
 	ctx, name := w.t.Context(), f.Spec.Metadata.Name
 	old, rev, err := w.st.Record(ctx, name)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		w.t.Fatal(err)
 	}
-	ref := old.Ref
-	if ref.UID == "" {
-		ref = cluster.Ref{Name: name, UID: "uid-" + name}
+	rec := cluster.Record{Schema: 1, Ref: old.Ref, Owner: old.Owner, Phase: phase, Spec: f.Spec.Normalise().Spec, SpecDigest: f.Spec.Digest()}
+	if old.Ref.UID == "" || old.Phase == cluster.PhaseDeleted {
+		rec.Ref, rec.Owner = cluster.Ref{Name: name, UID: fmt.Sprint("uid-", name, rev)}, cluster.Owner{Source: source}
 	}
-	if _, err := w.st.PutRecord(ctx, cluster.Record{
-		Schema: 1, Ref: ref, Phase: phase, Spec: f.Spec.Normalise().Spec, SpecDigest: f.Spec.Digest(),
-	}, rev); err != nil {
+	if _, err := w.st.PutRecord(ctx, rec, rev); err != nil {
 		w.t.Fatal(err)
 	}
+}
+
+// edit changes the record of cluster a, and returns it.
+func (w *world) edit(change func(*cluster.Record)) cluster.Record {
+	w.t.Helper()
+	rec, rev, err := w.st.Record(w.t.Context(), "a")
+	if err == nil {
+		change(&rec)
+		_, err = w.st.PutRecord(w.t.Context(), rec, rev)
+	}
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return rec
 }
 
 // file is a valid spec with some node groups.

@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
+)
+
+// Owner is the source that has created or adopted a cluster. It is empty for one that people have created.
+type Owner struct {
+	// Source is the name of a Git source, or that of ObjectSource.
+	Source string `json:"source"`
+	// Adopted says that the source has not created the cluster. It owns it only while its Adopt has the name.
+	Adopted bool `json:"adopted,omitempty"`
+}
+
+// Object returns the name of the Cluster object, if the owner is one.
+func (o Owner) Object() (name string, ok bool) { return strings.CutPrefix(o.Source, ObjectSourcePrefix) }
+
+// String names the owner for people.
+func (o Owner) String() string {
+	if name, ok := o.Object(); ok {
+		return "custom resource " + name
+	}
+	return "source " + o.Source
+}
+
+// ObjectSourcePrefix begins the names of sources that are Cluster objects, such as custom-resource.demo. Names of Git
+// sources have no dot.
+const ObjectSourcePrefix = "custom-resource."
+
+// ObjectSource returns the source that the Cluster object of a cluster is, without its settings. All have the same UID: what
+// is stored of an object is also for a later one of the same name.
+func ObjectSource(clusterName string) GitSource {
+	return GitSource{Name: ObjectSourcePrefix + clusterName, UID: "object"}
+}
+
+// UIDOf returns the uid of the cluster whose record a run opens.
+func UIDOf(name, runID string) string {
+	sum := sha256.Sum256([]byte(name + "/" + runID))
+	return hex.EncodeToString(sum[:6])
+}
+
+// Owns reports whether the cluster of a record belongs to the source. c is what the source knows of that name: it decides for
+// records of earlier releases, which name no owner, and tells the source apart from a removed one of its name.
+func (s GitSource) Owns(rec Record, c FollowedCluster) bool {
+	known := c.UID == rec.Ref.UID || c.Opened(rec)
+	switch {
+	case rec.Ref.UID == "":
+		return false
+	case rec.Owner == Owner{}:
+		return known
+	case rec.Owner.Source != s.Name:
+		return false
+	case rec.Owner.Adopted:
+		return s.Adopts(rec.Ref.Name)
+	}
+	return known || c.New
+}
+
+// Adopts reports whether the source may take a cluster that it has not created.
+func (s GitSource) Adopts(clusterName string) bool { return slices.Contains(s.Adopt, clusterName) }
+
+// Opened reports whether the run of the source whose outcome is not known yet has created a record.
+func (c FollowedCluster) Opened(rec Record) bool {
+	return c.RunID != "" && UIDOf(rec.Ref.Name, c.RunID) == rec.Ref.UID
+}

@@ -1,0 +1,92 @@
+package source_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// known is a file of a cluster that exists.
+func known(name string, change ...func(*cluster.Spec)) activities.SpecFile {
+	f := file(name, change...)
+	f.New = false
+	return f
+}
+
+func (w *world) wantsOwner(want cluster.Owner) {
+	w.t.Helper()
+	if got := w.edit(func(*cluster.Record) {}).Owner; got != want {
+		w.t.Errorf("the owner is %#v, want %#v", got, want)
+	}
+}
+
+func TestAFileReservesNoName(t *testing.T) {
+	for creator, want := range map[string]string{"": "this source has not created it", "other": "belongs to source other"} {
+		for _, outcomeRead := range []bool{true, false} {
+			w := newWorld(t, nil)
+			w.push("c1", file("a"))
+			w.pass()
+			w.ends(file("a"), activities.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
+			if outcomeRead {
+				w.pass()
+			}
+			w.recordFor(creator, file("a", largest), cluster.PhaseReady)
+			w.push("c2", known("a", larger))
+			w.pass()
+			w.wants("a", cluster.FollowRefused, want)
+			w.wantsOwner(cluster.Owner{Source: creator})
+		}
+	}
+}
+
+func TestAdoptionCanBeTakenBack(t *testing.T) {
+	w := newWorld(t, func(s *cluster.GitSource) { s.Adopt = []string{"a"} })
+	w.recordFor("other", file("a"), cluster.PhaseReady)
+	w.applied(known("a"))
+	w.wantsOwner(cluster.Owner{Source: "fleet", Adopted: true})
+	w.source(cluster.GitSource{Name: "fleet", UID: "u1"})
+	w.push("c2", known("a", larger))
+	w.pass()
+	w.wants("a", cluster.FollowRefused, "--adopt a")
+}
+
+func TestAdoptedClustersLeaveTheirCreator(t *testing.T) {
+	w := newWorld(t, nil)
+	w.applied(file("a"))
+	w.edit(func(r *cluster.Record) { r.Owner = cluster.Owner{Source: cluster.ObjectSource("a").Name, Adopted: true} })
+	w.push("c2", known("a", larger))
+	w.pass()
+	w.wants("a", cluster.FollowRefused, "belongs to custom resource a")
+}
+
+// Earlier releases write no owner.
+func TestClustersOfEarlierReleasesAreFollowed(t *testing.T) {
+	for _, adopt := range [][]string{nil, {"a"}} {
+		w := newWorld(t, func(s *cluster.GitSource) { s.Adopt = adopt })
+		w.applied(file("a"))
+		w.edit(func(r *cluster.Record) { r.Owner = cluster.Owner{} })
+		w.now = w.now.Add(time.Hour)
+		w.pass()
+		w.wantsOwner(cluster.Owner{Source: "fleet", Adopted: adopt != nil})
+		w.push("c2", known("a", larger))
+		w.pass()
+		w.wants("a", cluster.FollowApplying, "", "a")
+	}
+
+	// The creation has begun before the update.
+	w := newWorld(t, nil)
+	w.push("c1", file("a"))
+	w.pass()
+	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "a", UID: cluster.UIDOf("a", w.followed("a").RunID)}, Phase: cluster.PhaseCreating}
+	if _, err := w.st.PutRecord(t.Context(), rec, 0); err != nil {
+		t.Fatal(err)
+	}
+	w.ends(file("a"), activities.RunOutcome{})
+	w.push("c2", known("a", larger))
+	w.pass()
+	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wantsOwner(cluster.Owner{Source: "fleet"})
+}
