@@ -98,7 +98,8 @@ func definition(t *testing.T) []byte {
 						"apiVersion": object{"type": "string"}, "kind": object{"type": "string"},
 						"metadata": object{"type": "object", "properties": object{"name": name}},
 						"spec":     structural(schema.Defs, schema.Defs["Spec"].(object)),
-						"status": object{"type": "object", "properties": object{
+						// Flux takes an object without a status for ready.
+						"status": object{"type": "object", "default": object{"observedGeneration": -1}, "properties": object{
 							"observedGeneration": object{"type": "integer", "format": "int64"},
 							"phase":              text("Phase of the cluster, as ichor status shows it."),
 							"endpoint":           text("URL of the cluster's Kubernetes API."),

@@ -1003,6 +1003,8 @@ spec:
             - controlPlane
             type: object
           status:
+            default:
+              observedGeneration: -1
             properties:
               conditions:
                 items:
