@@ -349,6 +349,8 @@ func (r *Records) EnsureBaseConfigs(ctx context.Context, in EnsureBaseConfigsInp
 // ForgetClusterInput names a cluster whose resources are deleted.
 type ForgetClusterInput struct {
 	Ref cluster.Ref `json:"ref"`
+	// RolledBack says that its creation has failed. The files of a source's spec stay then, for its next attempt.
+	RolledBack bool `json:"rolledBack,omitempty"`
 }
 
 // ForgetClusterResult says what stays of a cluster.
@@ -376,6 +378,9 @@ func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (For
 	}
 	if err := endBackups(ctx, r.Backups, rec, r.Now()); err != nil {
 		return out, err
+	}
+	if in.RolledBack && rec.Owner.Source != "" {
+		rec = cluster.Record{Ref: rec.Ref}
 	}
 	if err := r.Store.Forget(ctx, rec); err != nil {
 		return out, err
