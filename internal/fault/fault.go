@@ -83,6 +83,8 @@ const (
 	WasReady Reason = "WasReady"
 	// OtherCluster says that the name of a cluster belongs to another one now. No retry can change that.
 	OtherCluster Reason = "OtherCluster"
+	// NamespaceDeleted says that Kubernetes creates nothing in a namespace, since that is being deleted.
+	NamespaceDeleted Reason = "NamespaceDeleted"
 	// OtherReason is for failures without a reason of their own.
 	OtherReason Reason = "Other"
 )

@@ -158,5 +158,9 @@ func (o *ClusterObjects) Emit(ctx context.Context, of *ClusterObject, key string
 	if apierrors.IsAlreadyExists(err) {
 		return nil
 	}
-	return apiError("record an event of Cluster "+of.Name, err)
+	op := "record an event of Cluster " + of.Name
+	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		return &fault.Error{Kind: fault.Unauthorized, Reason: fault.NamespaceDeleted, Op: op, Message: "its namespace is being deleted"}
+	}
+	return apiError(op, err)
 }
