@@ -81,9 +81,16 @@ type ClusterRun struct {
 	Running           bool
 	// Deletes says that it deletes the cluster.
 	Deletes bool
-	// Blocked says why it waits for an operator.
+	// Upkeep says that it leaves the spec and the versions of nodes as they are, as a repair does.
+	Upkeep bool
+	// Blocked says why it waits for an operator after a failure.
 	Blocked string
+	// Waits says that no node is in progress, and that none begins before a window, an approval or the end of a pause or a soak.
+	Waits bool
 }
+
+// Idle reports whether a running operation does nothing now, so that a newer spec may take its place.
+func (r ClusterRun) Idle() bool { return r.Blocked != "" || r.Waits }
 
 // RunOutcome is the end of an operation. Kind is empty if it succeeded.
 type RunOutcome struct {
@@ -102,7 +109,9 @@ type Sources struct {
 	Post    Post
 	// SetStatus writes the status of a commit. Invalid and NotFound concern this commit only. Safe to repeat.
 	SetStatus func(ctx context.Context, src cluster.GitSource, token secrets.Value, status cluster.CommitStatus) error
-	Now       func() time.Time
+	// Paused reports whether the schedule of a source is paused. It may be nil where sources have none.
+	Paused func(ctx context.Context, source string) (bool, error)
+	Now    func() time.Time
 }
 
 // SourceInput names a Git source.
@@ -138,6 +147,11 @@ func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceRes
 	if err != nil {
 		return out, err
 	}
+	if s.Paused != nil { // Temporal starts a run for a trigger, also during a pause
+		if paused, err := s.Paused(ctx, src.Name); paused || err != nil {
+			return ReadSourceResult{Commit: status.Commit.ID, Problem: "the source is paused"}, err
+		}
+	}
 	requests, err := s.Store.SourceRequests(ctx, src)
 	if err != nil {
 		return out, err
@@ -145,7 +159,9 @@ func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceRes
 	next := copyStatus(status)
 	forgetStatuses(src, &next)
 	for _, key := range slices.Sorted(maps.Keys(requests)) {
-		grant(&next, requests[key])
+		if err := s.grant(ctx, &next, requests[key]); err != nil {
+			return out, err
+		}
 	}
 	if err := s.readBranch(ctx, src, &next, len(requests) > 0); err != nil {
 		return out, err
@@ -187,34 +203,4 @@ func (s *Sources) save(ctx context.Context, src cluster.GitSource, was, is clust
 		return nil
 	}
 	return s.Store.PutSourceStatus(ctx, src, is)
-}
-
-// grant does what an operator requested.
-func grant(status *cluster.SourceStatus, r cluster.SourceRequest) {
-	if r.Commit != "" {
-		status.Accepted = r.Commit
-	}
-	for i := range status.Ending {
-		if r.Retry {
-			status.Ending[i].Retry = cluster.CommitRetry{}
-		}
-	}
-	for i := range status.Clusters {
-		c := &status.Clusters[i]
-		if r.Retry {
-			c.Written.Retry = cluster.CommitRetry{}
-		}
-		switch {
-		case r.Cluster != "":
-			if r.Cluster != c.Name || r.Digest != c.Digest {
-				continue // the file has changed since the approval
-			}
-			c.Approved = r.RemoveGroups
-			if c.State == cluster.FollowApproval {
-				c.State = cluster.FollowWaiting
-			}
-		case r.Retry && (c.State == cluster.FollowFailed || c.State == cluster.FollowRefused || c.State == cluster.FollowWaiting):
-			c.State, c.Failures, c.Retry = cluster.FollowWaiting, 0, time.Time{}
-		}
-	}
 }

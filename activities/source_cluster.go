@@ -55,7 +55,7 @@ type SourceChange struct {
 }
 
 // FollowCluster decides what comes next for a cluster of a source: it reads the cluster's record and its latest
-// operation. It only names the source in the record of a cluster that it adopts, and cancels a blocked run of this source for an
+// operation. It only names the source in the record of a cluster that it adopts, and cancels an idle run of this source for an
 // earlier commit.
 func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (FollowClusterResult, error) {
 	defer heartbeat(ctx, "comparing cluster "+in.Cluster)()
@@ -82,6 +82,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 		return out, err
 	}
 	f := follower{Sources: s, src: src, c: &out.Cluster, rec: rec, rev: rev}
+	f.behind = status.Refused != "" || status.Retry.Commit != "" && status.Retry.Commit != status.Head
 	if err := f.nameOwner(ctx); err != nil {
 		return out, err
 	}
@@ -108,8 +109,8 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if AsksForSize(*f.c) { // the group may have become smaller
 		f.c.State, f.c.Retry = cluster.FollowWaiting, time.Time{}
 	}
-	if f.c.State == cluster.FollowWaiting && !s.Now().Before(f.c.Retry) {
-		out.Apply, err = f.begin(ctx)
+	if f.c.State == cluster.FollowWaiting && !s.Now().Before(f.c.Retry) && !f.onHold() {
+		out.Apply, err = f.begin(ctx, run)
 	}
 	return out, err
 }
@@ -121,6 +122,8 @@ type follower struct {
 	c   *cluster.FollowedCluster
 	rec cluster.Record
 	rev int64 // of rec
+	// behind says that the branch has another commit than the one that is followed, which was refused or could not be read.
+	behind bool
 }
 
 func (f *follower) set(state cluster.FollowState, format string, args ...any) {
@@ -133,27 +136,59 @@ func (f *follower) deleted() {
 
 func (f *follower) exists() bool { return f.rec.Ref.Name != "" && f.rec.Phase != cluster.PhaseDeleted }
 
+// resume is the command that lets the source go on with the cluster. Cluster objects say their own.
+func (f *follower) resume() string {
+	if _, object := (cluster.Owner{Source: f.src.Name}).Object(); object {
+		return ""
+	}
+	return fmt.Sprintf("; to go on: ichor source resume %s --cluster %s", f.src.Name, f.c.Name)
+}
+
+// onHold reports whether the source begins and cancels nothing for the cluster now, and sets the state that says why.
+func (f *follower) onHold() bool {
+	switch {
+	case f.src.Pauses(f.c.Name):
+		f.set(cluster.FollowWaiting, "the cluster is paused%s", f.resume())
+	case f.behind:
+		f.set(cluster.FollowWaiting, "the newest commit is not followed, and may have taken this change back")
+	default:
+		return false
+	}
+	return true
+}
+
 // wait is called while an operation has the cluster's lock.
 func (f *follower) wait(ctx context.Context, run ClusterRun) error {
+	own, ready := run.ID == f.c.RunID, f.rec.Phase == cluster.PhaseReady
 	switch {
-	case run.ID == f.c.Drift.Correcting && run.Blocked != "" && f.rec.Phase == cluster.PhaseReady:
-		f.set(cluster.FollowWaiting, "the run that puts drift right is blocked, and ends at its next safe point")
-		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
-	case run.ID != f.c.RunID:
-		f.set(cluster.FollowWaiting, "%s is changing the cluster", run.Type)
-	case f.c.Applying == f.c.Digest:
+	case own && f.c.Applying == f.c.Digest:
 		f.set(cluster.FollowApplying, "%s", run.Blocked)
-	case run.Blocked != "" && f.rec.Phase == cluster.PhaseReady:
+	case f.onHold():
+	case run.ID == f.c.Drift.Correcting && run.Idle() && ready:
+		f.set(cluster.FollowWaiting, "the run that puts drift right %s, and ends at its next safe point", idleText(run))
+		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
+	case !own:
+		f.set(cluster.FollowWaiting, "%s is changing the cluster", run.Type)
+	case run.Idle() && ready:
 		return f.supersede(ctx, run)
+	case run.Blocked != "": // its cancellation may delete the cluster, which nothing in a file does
+		f.set(cluster.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: ichor cancel %s", run.Blocked, f.c.Name)
 	default:
 		f.set(cluster.FollowWaiting, "an earlier commit is being applied")
 	}
 	return nil
 }
 
-// supersede lets a blocked run for an earlier commit end, if the wanted spec may follow it.
+func idleText(run ClusterRun) string {
+	if run.Blocked != "" {
+		return "is blocked"
+	}
+	return "waits"
+}
+
+// supersede lets an idle run for an earlier commit end, if the wanted spec may follow it.
 func (f *follower) supersede(ctx context.Context, run ClusterRun) error {
-	const blocked = "the run for an earlier commit is blocked"
+	earlier := "the run for an earlier commit " + idleText(run)
 	ok, err := f.claim(ctx)
 	if ok {
 		_, ok, err = f.permitted(ctx)
@@ -162,10 +197,11 @@ func (f *follower) supersede(ctx context.Context, run ClusterRun) error {
 	case err != nil:
 		return err
 	case ok:
-		f.set(cluster.FollowWaiting, blocked+", and ends at its next safe point")
+		f.c.Again = true
+		f.set(cluster.FollowWaiting, "%s, and ends at its next safe point", earlier)
 		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
 	case f.c.State == cluster.FollowRefused:
-		f.set(cluster.FollowWaiting, blocked+", and the newer one cannot be applied: %s", f.c.Message)
+		f.set(cluster.FollowWaiting, "%s, and the newer one cannot be applied: %s", earlier, f.c.Message)
 	}
 	return nil
 }
@@ -178,22 +214,25 @@ func (f *follower) readOutcome(ctx context.Context) error {
 	if err != nil && !lost {
 		return err
 	}
-	applied := c.Applying
+	applied, again := c.Applying, c.Again
 	if f.owns() {
 		c.UID, c.New = f.rec.Ref.UID, false
 	}
-	c.RunID, c.Applying = "", ""
+	c.LastRun, c.Left = c.RunID, f.rec.SpecDigest
+	c.RunID, c.Applying, c.Again = "", "", false
 	if out.Kind == "" && !lost {
 		c.Applied = applied
 	}
 	switch {
-	case lost, applied != c.Digest: // it is applied again, or a newer commit counts
+	case lost, applied != c.Digest, again && out.Kind != "": // it is applied again, or a newer commit counts
 		f.set(cluster.FollowWaiting, "")
 	case out.Kind == "":
 		c.Failures, c.Retry, c.Approved = 0, time.Time{}, nil
 		c.Drift = cluster.FollowedDrift{Next: f.Now().UTC().Add(driftEvery), Reported: c.Drift.Reported}
 		f.set(cluster.FollowApplied, "%s", out.Message)
-	case !out.Stopped && passes(out.Kind) && c.Failures < maxRetries:
+	case out.Stopped:
+		f.set(cluster.FollowStopped, "%s%s", out.Message, f.resume())
+	case passes(out.Kind) && c.Failures < maxRetries:
 		c.Retry = f.Now().UTC().Add(retryPause(c.Failures))
 		c.Failures++
 		f.set(cluster.FollowWaiting, "failed, and is tried again at %s: %s", c.Retry.Format(time.TimeOnly), out.Message)
@@ -211,7 +250,7 @@ func retryPause(failures int) time.Duration { return min(time.Minute<<min(failur
 func passes(k fault.Kind) bool { return k.Retryable() || k == fault.Capacity }
 
 // begin returns what to apply, or sets the state that says why nothing is applied.
-func (f *follower) begin(ctx context.Context) (*SourceChange, error) {
+func (f *follower) begin(ctx context.Context, latest ClusterRun) (*SourceChange, error) {
 	c := f.c
 	c.Removes = nil
 	if !f.exists() {
@@ -230,6 +269,13 @@ func (f *follower) begin(ctx context.Context) (*SourceChange, error) {
 		c.Retry = f.Now().UTC().Add(retryPause(0))
 		f.set(cluster.FollowWaiting, "the cluster is being deleted")
 		return nil, nil
+	case f.overtaken(latest):
+		f.set(cluster.FollowStopped, "it has failed, and is not tried again, since the cluster was changed by hand%s", f.resume())
+		return nil, nil
+	case f.rec.Phase != cluster.PhaseReady && f.rec.Recovery == nil && f.rec.SpecDigest != c.Digest:
+		c.New, c.UID, c.Before = true, "", "" // so that its deletion does not keep the source from creating it
+		f.set(cluster.FollowRefused, "a creation with another spec has not finished, and has left its resources; first run: ichor delete %s%s", c.Name, f.resume())
+		return nil, nil
 	case f.rec.Phase != cluster.PhaseReady:
 		return f.change(ctx, nil)
 	}
@@ -242,58 +288,12 @@ func (f *follower) begin(ctx context.Context) (*SourceChange, error) {
 	return f.change(ctx, removed)
 }
 
-// What is deleted beside whole node groups, as approvals name it: GROUP/max and addon/NAME.
-const (
-	aboveMax     = "/max"
-	removedAddon = "addon/"
-)
-
-// AsksForSize reports whether a cluster waits for the approval of fewer machines. Its groups may become smaller without it.
-func AsksForSize(c cluster.FollowedCluster) bool {
-	return c.State == cluster.FollowApproval && slices.ContainsFunc(c.Removes, func(what string) bool { return strings.HasSuffix(what, aboveMax) })
-}
-
-// deletions names what another spec deletes: node groups that it lacks, ControlPlaneGroup if there are to be fewer control
-// planes, groups with more machines than their max, and addons that it lacks. The last two may be left from an earlier spec,
-// whose run has recorded it and deleted nothing. Errors: those of Size.
-func (f *follower) deletions(ctx context.Context, wanted cluster.Spec) ([]string, error) {
-	var out []string
-	was, want := f.rec.Spec, cluster.Cluster{Spec: wanted}.Normalise().Spec
-	for _, g := range plan.RemovedGroups(was, want) {
-		out = append(out, g.Name)
-	}
-	if want.ControlPlane.Replicas < was.ControlPlane.Replicas {
-		out = append(out, cluster.ControlPlaneGroup)
-	}
-	for _, g := range want.NodeGroups {
-		if f.src.Removals {
-			break // no approval is needed, so no group has to answer
-		}
-		size, err := f.Runs.Size(ctx, f.rec.Ref, g.Name)
-		if err != nil && !slices.ContainsFunc(was.NodeGroups, func(o cluster.NodeGroup) bool { return o.Name == g.Name && o.Max > g.Max }) {
-			continue // it may be blocked, and the fix is in this spec; without an approval it keeps its machines
-		}
-		if err != nil {
-			return nil, err
-		}
-		if size > g.Max {
-			out = append(out, g.Name+aboveMax)
-		}
-	}
-	var addons []string
-	for _, a := range was.Addons {
-		addons = append(addons, a.Name)
-	}
-	for _, m := range f.rec.FormerAddons {
-		addons = append(addons, cluster.AddonOf(m))
-	}
-	for _, name := range addons {
-		stays := slices.ContainsFunc(want.Addons, func(o cluster.Addon) bool { return o.Name == name })
-		if !stays && !slices.Contains(out, removedAddon+name) {
-			out = append(out, removedAddon+name)
-		}
-	}
-	return out, nil
+// overtaken reports whether people have changed the cluster since the failed run that is to be repeated. What they did may be
+// the fix, and stays until the file changes.
+func (f *follower) overtaken(latest ClusterRun) bool {
+	c := f.c
+	other := latest.ID != "" && latest.ID != c.LastRun && !latest.Upkeep
+	return c.Failures > 0 && c.LastRun != "" && (other || f.rec.SpecDigest != c.Left)
 }
 
 // permitted reports whether the cluster may get the wanted spec, and returns its deletions. If not, it sets the state that
@@ -325,7 +325,8 @@ func (f *follower) permitted(ctx context.Context) (removed []string, ok bool, er
 		return nil, false, nil
 	case len(ask) > 0:
 		c.Removes = removed
-		f.set(cluster.FollowApproval, "the file deletes parts of the cluster: %s; to approve that: ichor approve %s", strings.Join(ask, ", "), c.Name)
+		f.set(cluster.FollowApproval, "the file deletes parts of the cluster: %s; to approve that: ichor approve %s --commit %s",
+			strings.Join(ask, ", "), c.Name, cluster.GitCommit{ID: c.Commit}.Short())
 		return nil, false, nil
 	}
 	return removed, true, nil

@@ -29,6 +29,10 @@ func DriftDue(c cluster.FollowedCluster, now time.Time) bool {
 // done about it, or says what to begin now. While another operation changes the cluster it waits.
 func (f *follower) drift(ctx context.Context, run ClusterRun, out *FollowClusterResult) error {
 	d := &f.c.Drift
+	of := f.rec.SpecDigest + "/" + run.ID
+	if d.Run != "" && d.Of != of { // the comparison is out of date
+		d.Run, d.Next = "", time.Time{}
+	}
 	switch {
 	case run.Running && run.ID == d.Correcting:
 		d.Failure = run.Blocked
@@ -41,7 +45,7 @@ func (f *follower) drift(ctx context.Context, run ClusterRun, out *FollowCluster
 	case d.Run != "":
 		return f.readDrift(ctx, out)
 	case !f.Now().Before(d.Next):
-		out.CheckDrift = true
+		out.CheckDrift, d.Of = true, of
 		d.Next = f.Now().UTC().Add(driftEvery)
 	}
 	return nil
@@ -88,11 +92,18 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 		}
 		return nil
 	}
-	if what := digestOf(strings.Join(texts(correctable), "\n")); f.src.Drift == cluster.DriftCorrect && f.owns() && what != d.Tried && d.Failure == "" {
+	if what := digestOf(strings.Join(texts(correctable), "\n")); what != d.Tried && d.Failure == "" && f.mayCorrect(ctx, report) {
 		d.Tried, d.Failure, out.Corrects = what, "", true
 		out.Apply = f.recorded()
 	}
 	return nil
+}
+
+// mayCorrect reports whether the recorded spec may be applied for what a comparison has found. That run finishes all that
+// is left, and what is not known may be a difference that people want.
+func (f *follower) mayCorrect(ctx context.Context, report DriftReport) bool {
+	return f.src.Drift == cluster.DriftCorrect && f.owns() && !f.src.Pauses(f.c.Name) && len(report.Unknown) == 0 &&
+		len(f.removedGroups(ctx, f.rec.Spec)) == 0
 }
 
 func texts(all []plan.Difference) []string {

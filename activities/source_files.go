@@ -51,7 +51,7 @@ func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, statu
 			if c.State != cluster.FollowMissing || c.Changed == "" {
 				c.Changed = status.Commit.ID
 			}
-			c.State, c.Message = cluster.FollowMissing, "its file is gone, and the cluster stays; to delete it: ichor delete "+c.Name
+			withoutSpec(&c, cluster.FollowMissing, "its file is gone, and the cluster stays; to delete it: ichor delete "+c.Name)
 		}
 		kept = append(kept, c)
 	}
@@ -94,7 +94,7 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 		if c.State != cluster.FollowInvalid || c.Message != f.Problem || c.Changed == "" {
 			c.Changed = commit
 		}
-		c.State, c.Message = cluster.FollowInvalid, f.Problem
+		withoutSpec(c, cluster.FollowInvalid, f.Problem)
 		return nil
 	}
 	digest := f.Spec.Digest()
@@ -110,6 +110,7 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 	if digest != c.Digest {
 		c.Commit, c.Digest, c.Failures, c.Retry = commit, digest, 0, time.Time{}
 		c.Removes, c.Approved = nil, nil // an approval is for one spec
+		c.Held, c.Reported = cluster.HeldState{}, ""
 	}
 	c.Changed = commit
 	c.New = c.New || f.New && c.UID == ""
@@ -118,7 +119,18 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 	if digest == c.Applied && c.RunID == "" {
 		c.State = cluster.FollowApplied
 	}
+	if c.Held.State != "" {
+		c.State, c.Message, c.Held = c.Held.State, c.Held.Message, cluster.HeldState{}
+	}
 	return nil
+}
+
+// withoutSpec sets the state of a cluster whose file is invalid or missing. That tries nothing again which has failed or was stopped.
+func withoutSpec(c *cluster.FollowedCluster, state cluster.FollowState, message string) {
+	if c.State == cluster.FollowFailed || c.State == cluster.FollowStopped {
+		c.Held = cluster.HeldState{State: c.State, Message: c.Message}
+	}
+	c.State, c.Message = state, message
 }
 
 // exists reports whether there is a cluster of this name.

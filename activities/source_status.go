@@ -34,7 +34,7 @@ func commitStatus(c cluster.FollowedCluster) cluster.CommitStatus {
 		out.State = cluster.CommitPending
 	case cluster.FollowApplied:
 		out.State = cluster.CommitSuccess
-	case cluster.FollowRefused, cluster.FollowFailed, cluster.FollowInvalid, cluster.FollowMissing, cluster.FollowDeleted:
+	case cluster.FollowRefused, cluster.FollowFailed, cluster.FollowStopped, cluster.FollowInvalid, cluster.FollowMissing, cluster.FollowDeleted:
 		out.State = cluster.CommitFailure
 	}
 	text := string(c.State)

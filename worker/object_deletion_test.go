@@ -96,9 +96,14 @@ func TestDeletedNamespacesDeleteNoCluster(t *testing.T) {
 	w := newObjectWorld(t, allowed)
 	w.created(deleteCluster + "=demo")
 	w.ending = true
-	w.remove()
-	if _, err := w.follower().reconcile(t.Context(), "demo"); !fault.Is(err, fault.Unauthorized) || w.deleted > 0 {
-		t.Errorf("%d clusters were deleted, %v", w.deleted, err)
+	w.wantsClusterToStay()
+
+	w.ending = false
+	w.apply(w.spec(largerMax), deleteCluster+"=demo")
+	w.follow()
+	w.ending = true
+	if w.wantsClusterToStay(); !w.run.Running {
+		t.Error("the change of the cluster was cancelled")
 	}
 }
 

@@ -64,6 +64,8 @@ func (f found) exists() bool {
 	return f.record.Ref.Name != "" && f.record.Phase != cluster.PhaseDeleted
 }
 
+func (f found) suspended() bool { return len(f.source.Paused) > 0 }
+
 // reconcile implements kube.Reconcile.
 func (f *objectFollower) reconcile(ctx context.Context, name string) (time.Duration, error) {
 	o, err := f.sources.object(ctx, name)
@@ -74,7 +76,12 @@ func (f *objectFollower) reconcile(ctx context.Context, name string) (time.Durat
 		return 0, err
 	}
 	if o.DeletionTimestamp != nil {
-		return f.end(ctx, o)
+		pause, err := f.end(ctx, o)
+		if fault.ReasonOf(err) == fault.NamespaceDeleted {
+			// That is no consent to delete clusters, and the namespace would wait for the finalizer for ever.
+			_, err = f.release(ctx, o)
+		}
+		return pause, err
 	}
 	if o, err = f.guard(ctx, o); err != nil {
 		return 0, err
@@ -179,10 +186,10 @@ func (f *objectFollower) due(ctx context.Context, is found) (bool, error) {
 	}
 	run, err := f.runs.Latest(ctx, is.Name)
 	if err != nil || !run.Running {
-		return !f.now().Before(is.Retry), err
+		return !f.now().Before(is.Retry) && (is.RunID != "" || !is.suspended()), err
 	}
-	// A blocked run for an earlier version of the object is cancelled.
-	return run.ID == is.RunID && is.Applying != is.Digest && run.Blocked != "", nil
+	// An idle run for an earlier version of the object is cancelled.
+	return run.ID == is.RunID && is.Applying != is.Digest && run.Idle() && !is.suspended(), nil
 }
 
 // driftDue reports whether the cluster has to be compared with its record, or such a comparison has ended.
@@ -255,8 +262,13 @@ func (f *objectFollower) end(ctx context.Context, o *kube.ClusterObject) (time.D
 	v := verdict{reason: reasonDeleting, message: "the cluster is being deleted; to see how far it is: ichor watch " + o.Name}
 	switch {
 	case run.Running && run.Type == api.TypeDeleteCluster:
+	case is.suspended():
+		v = verdict{reason: reasonSuspended, stuck: true, message: "the cluster is deleted once the object is not suspended: " + annotate(o) + suspend + "-"}
 	case run.Running:
 		v.message = run.Type + " is cancelled and ends at its next safe point; the cluster is deleted then"
+		if err := f.announce(ctx, o, v); err != nil {
+			return 0, err
+		}
 		if err := f.runs.Cancel(ctx, o.Name, run.Current); err != nil {
 			return 0, err
 		}
@@ -268,8 +280,7 @@ func (f *objectFollower) end(ctx context.Context, o *kube.ClusterObject) (time.D
 		v = verdict{reason: reasonDeletionFailed, stuck: true, message: "the cluster could not be deleted, which is tried again soon: " + out.Message}
 		return idlePause, f.report(ctx, o, is, v)
 	default:
-		// A namespace that is being deleted refuses events. Its deletion is no consent to delete clusters.
-		if err := f.sources.api.Emit(ctx, o, objectVersion(o)+"/"+v.reason, false, v.reason, v.message); err != nil {
+		if err := f.announce(ctx, o, v); err != nil {
 			return 0, err
 		}
 		if err := f.delete(ctx, is.record); err != nil {
@@ -277,6 +288,12 @@ func (f *objectFollower) end(ctx context.Context, o *kube.ClusterObject) (time.D
 		}
 	}
 	return busyPause, f.report(ctx, o, is, v)
+}
+
+// announce records an event before something is done for a deleted object. A namespace that is being deleted refuses that, with
+// the reason NamespaceDeleted.
+func (f *objectFollower) announce(ctx context.Context, o *kube.ClusterObject, v verdict) error {
+	return f.sources.api.Emit(ctx, o, objectVersion(o)+"/"+v.reason, false, v.reason, v.message)
 }
 
 // deletionDue reports whether a failed deletion is to be tried again. The time is in the object, since several workers

@@ -36,6 +36,8 @@ const (
 	reasonApproval       = "ApprovalNeeded"
 	reasonRefused        = "Refused"
 	reasonFailed         = "Failed"
+	reasonStopped        = "Stopped"
+	reasonSuspended      = "Suspended"
 	reasonInvalid        = "Invalid"
 	reasonDeleted        = "ClusterDeleted"
 	reasonDeleting       = "Deleting"
@@ -52,10 +54,15 @@ type verdict struct {
 	ready, stuck    bool
 }
 
+// annotate is the beginning of the command that annotates an object. Flux takes back what other field managers have set.
+func annotate(o *kube.ClusterObject) string {
+	return fmt.Sprintf("kubectl -n %s annotate --overwrite --field-manager=flux-client-side-apply clusters.ichor.dev %s ", o.Namespace, o.Name)
+}
+
 // explain says how far the cluster of an object is, and which command helps.
 func explain(o *kube.ClusterObject, is found) verdict {
 	name := o.Name
-	annotate := fmt.Sprintf("kubectl -n %s annotate --overwrite clusters.ichor.dev %s ", o.Namespace, name)
+	tryAgain := annotate(o) + retry + "=$(date +%s)"
 	stuck := func(reason, format string, args ...any) verdict {
 		return verdict{reason: reason, message: fmt.Sprintf(format, args...), stuck: true}
 	}
@@ -73,19 +80,27 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		return verdict{reason: reasonApplying, message: stepText(is.progress) + "to see more: ichor watch " + name}
 	case cluster.FollowApproval:
 		return stuck(reasonApproval, "the spec deletes parts of the cluster; to approve that: %s%s=%s",
-			annotate, removeGroups, strings.Join(is.Removes, ","))
+			annotate(o), removeGroups, strings.Join(is.Removes, ","))
 	case cluster.FollowRefused:
 		if is.exists() && !is.source.Owns(is.record, is.FollowedCluster) {
 			return stuck(reasonRefused, "the cluster exists, and this object has not created it; who administers Ichor can allow it to change the cluster, "+
 				"with the worker's --custom-resources-adopt %s", name)
 		}
+		if is.record.Phase != cluster.PhaseReady {
+			return stuck(reasonRefused, "%s; to go on: %s", is.Message, tryAgain)
+		}
 		return stuck(reasonRefused, "%s", is.Message)
+	case cluster.FollowStopped:
+		return stuck(reasonStopped, "%s; to go on: %s", is.Message, tryAgain)
 	case cluster.FollowFailed:
-		return stuck(reasonFailed, "%s; for the remedy: ichor status %s; to try again: %sichor.dev/retry=$(date +%%s)", is.Message, name, annotate)
+		return stuck(reasonFailed, "%s; for the remedy: ichor status %s; to try again: %s", is.Message, name, tryAgain)
 	case cluster.FollowInvalid:
 		return stuck(reasonInvalid, "%s", is.Message)
 	case cluster.FollowDeleted, cluster.FollowMissing:
 		return stuck(reasonDeleted, "the cluster was deleted; %s", again)
+	}
+	if is.suspended() {
+		return stuck(reasonSuspended, "the spec is applied once the object is not suspended: %s%s-", annotate(o), suspend)
 	}
 	return verdict{reason: reasonWaiting, message: cmp.Or(is.Message, "the cluster is changed soon")}
 }

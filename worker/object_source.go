@@ -27,8 +27,19 @@ func (s sources) sourceOf(o *kube.ClusterObject) cluster.GitSource {
 	src := cluster.ObjectSource(o.Name)
 	src.References, src.URLs, src.Adopt = s.settings.Allow, s.settings.AllowURLs, s.settings.Adopt
 	src.Removals = o.Annotations[allowRemovals] == "true"
+	if o.Annotations[suspend] == "true" {
+		src.Paused = []string{o.Name}
+	}
 	return src
 }
+
+// Annotations of Cluster objects with which people stop and resume changes.
+const (
+	// suspend with "true" lets no operation on the cluster begin.
+	suspend = "ichor.dev/suspend"
+	// retry with a new value tries again what has failed or was cancelled.
+	retry = "ichor.dev/retry"
+)
 
 // Annotations of Cluster objects with which people consent to deletions.
 const (
@@ -117,7 +128,8 @@ func (s sources) exists(ctx context.Context, name string) (bool, error) {
 	return err == nil && rec.Phase != cluster.PhaseDeleted, err
 }
 
-// SourceRequests implements activities.SourceStore. A changed object is a request to try again what has failed.
+// SourceRequests implements activities.SourceStore. Only a new value of the annotation is a request to try again: Flux removes
+// annotations by itself.
 func (s sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
 	if !isObject(src.Name) {
 		return s.Store.SourceRequests(ctx, src)
@@ -127,12 +139,12 @@ func (s sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map
 		return nil, err
 	}
 	status, err := s.SourceStatus(ctx, src)
-	if err != nil || strings.HasPrefix(status.Head, objectVersion(o)) {
+	if err != nil || status.Head == s.head(o) {
 		return nil, err
 	}
-	out := map[string]cluster.SourceRequest{src.Name + "/retry": {Retry: true}}
-	for _, c := range status.Clusters {
-		out[src.Name+"/approve"] = cluster.SourceRequest{Cluster: o.Name, Digest: c.Digest, RemoveGroups: c.Approved}
+	out := map[string]cluster.SourceRequest{src.Name + "/recheck": {Recheck: true}}
+	if value := o.Annotations[retry]; value != "" && value != status.Retried {
+		out[src.Name+"/retry"] = cluster.SourceRequest{Resume: o.Name, ID: value}
 	}
 	return out, nil
 }

@@ -170,7 +170,7 @@ func (w *objectWorld) SetStatus(_ context.Context, of *kube.ClusterObject, statu
 
 func (w *objectWorld) Emit(_ context.Context, of *kube.ClusterObject, key string, _ bool, reason, _ string) error {
 	if w.ending {
-		return fault.New(fault.Unauthorized, "write an event", "the namespace is being terminated")
+		return &fault.Error{Kind: fault.Unauthorized, Reason: fault.NamespaceDeleted}
 	}
 	if key = string(of.UID) + key; !slices.Contains(w.keys, key) {
 		w.keys, w.events = append(w.keys, key), append(w.events, reason)
@@ -218,6 +218,7 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 		return endedRun{}, nil
 	}
 	w.decisions++
+	before := len(w.applied)
 	var s testsuite.WorkflowTestSuite
 	env := s.NewTestWorkflowEnvironment()
 	env.SetTestTimeout(5 * time.Minute)
@@ -238,7 +239,7 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 		return nil, err
 	}
 	if status, err := w.sources.Store.SourceStatus(w.t.Context(), cluster.ObjectSource("demo")); err == nil && len(status.Clusters) > 0 {
-		if id := status.Clusters[0].RunID; id != "" && status.Clusters[0].State == cluster.FollowApplying && w.run.ID != id {
+		if id := status.Clusters[0].RunID; id != "" && len(w.applied) > before {
 			w.run = activities.ClusterRun{ID: id, Current: id, Type: api.TypeApplyCluster, Running: true}
 		}
 	}

@@ -56,7 +56,7 @@ func TestRemovedGroupsNeedConsent(t *testing.T) {
 	w.created()
 	w.apply(w.spec(withoutDB))
 	w.follow()
-	w.wants(metav1.ConditionFalse, reasonApproval, "kubectl -n clusters annotate --overwrite clusters.ichor.dev demo ichor.dev/remove-groups=db", 1)
+	w.wants(metav1.ConditionFalse, reasonApproval, "kubectl -n clusters annotate --overwrite --field-manager=flux-client-side-apply clusters.ichor.dev demo ichor.dev/remove-groups=db", 1)
 	w.apply(w.spec(withoutDB), removeGroups+"=general")
 	w.follow()
 	w.wants(metav1.ConditionFalse, reasonApproval, "", 1)
@@ -105,6 +105,15 @@ func TestObjectsOfOtherClusters(t *testing.T) {
 
 	w.sources.settings.Adopt = []string{"demo"}
 	w.apply(w.spec(withoutDB), removeGroups+"=db")
+	w.follow()
+	w.wants(metav1.ConditionUnknown, reasonApplying, "", 1)
+
+	// The workers' settings change, and the object does not.
+	w = newObjectWorld(t, allowed)
+	w.record(cluster.PhaseReady, cluster.Cluster{Spec: w.spec()})
+	w.apply(w.spec())
+	w.follow()
+	w.sources.settings.Adopt = []string{"demo"}
 	w.follow()
 	w.wants(metav1.ConditionUnknown, reasonApplying, "", 1)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -33,6 +34,7 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (activiti
 	}
 	out := activities.ClusterRun{Type: info.GetType().GetName(), Current: info.GetExecution().GetRunId(), Running: api.Running(info.GetStatus())}
 	out.ID, out.Deletes = cmp.Or(info.GetFirstRunId(), out.Current), out.Type == api.TypeDeleteCluster
+	out.Upkeep = out.Type == api.TypeReplaceNode || out.Type == api.TypeRotateSecrets
 	if !out.Running {
 		return out, nil
 	}
@@ -42,7 +44,31 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (activiti
 	if v, err := r.temporal.QueryWorkflow(asking, id, out.Current, api.QueryProgress); err == nil && v.Get(&p) == nil {
 		out.Blocked = p.Blocked
 	}
+	if p.Kind == api.TypeRollingUpgrade && out.Blocked == "" {
+		var s api.UpgradeStatus
+		if v, err := r.temporal.QueryWorkflow(asking, id, out.Current, api.QueryUpgrade); err == nil && v.Get(&s) == nil {
+			out.Waits = onlyWaits(s)
+		}
+	}
 	return out, nil
+}
+
+// onlyWaits reports whether an upgrade waits for a person or a time, with no node in progress.
+func onlyWaits(s api.UpgradeStatus) bool {
+	working := slices.ContainsFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == plan.RolloutRunning })
+	return !working && (s.Paused || s.Asks != "" || !s.Until.IsZero())
+}
+
+// paused is activities.Sources.Paused. It asks the schedule, so that a pause in the Temporal UI counts, too.
+func (r lifecycleRuns) paused(ctx context.Context, source string) (bool, error) {
+	if isObject(source) {
+		return false, nil
+	}
+	d, err := r.temporal.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(source)).Describe(ctx)
+	if err != nil {
+		return false, unlessAbsent("read the schedule of source "+source, err)
+	}
+	return d.Schedule.State != nil && d.Schedule.State.Paused, nil
 }
 
 // Outcome implements activities.LifecycleRuns.

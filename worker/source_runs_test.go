@@ -1,12 +1,17 @@
 package worker
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -34,5 +39,65 @@ func TestSizes(t *testing.T) {
 				t.Errorf("%d machines, %v; want %d, kind %q", n, err, tc.want, tc.kind)
 			}
 		})
+	}
+}
+
+func TestOnlyWaits(t *testing.T) {
+	node := func(state plan.RolloutState) []api.NodeRoll {
+		return []api.NodeRoll{{RolloutNode: plan.RolloutNode{State: state}}}
+	}
+	for name, s := range map[string]api.UpgradeStatus{
+		"window": {Until: time.Unix(1, 0)}, "approval": {Asks: "machine configs"}, "pause": {Paused: true},
+	} {
+		s.Nodes = node(plan.RolloutPending)
+		waits := onlyWaits(s)
+		if s.Nodes = node(plan.RolloutRunning); !waits || onlyWaits(s) {
+			t.Errorf("%s: it waits: %t, and with a node in progress: %t", name, waits, onlyWaits(s))
+		}
+	}
+	if onlyWaits(api.UpgradeStatus{Nodes: node(plan.RolloutDone)}) {
+		t.Error("an upgrade between two steps waits")
+	}
+}
+
+// pauseServer has the schedule of a source.
+type pauseServer struct {
+	client.Client
+	handle pauseHandle
+}
+
+type pauseSchedules struct {
+	client.ScheduleClient
+	handle pauseHandle
+}
+
+type pauseHandle struct {
+	client.ScheduleHandle
+	paused bool
+	err    error
+}
+
+func (s pauseServer) ScheduleClient() client.ScheduleClient { return pauseSchedules{handle: s.handle} }
+
+func (s pauseSchedules) GetHandle(context.Context, string) client.ScheduleHandle { return s.handle }
+
+func (h pauseHandle) Describe(context.Context) (*client.ScheduleDescription, error) {
+	return &client.ScheduleDescription{Schedule: client.Schedule{State: &client.ScheduleState{Paused: h.paused}}}, h.err
+}
+
+func TestPausedSources(t *testing.T) {
+	for name, tc := range map[string]struct {
+		handle pauseHandle
+		want   bool
+		kind   fault.Kind
+	}{
+		"runs":        {},
+		"paused":      {handle: pauseHandle{paused: true}, want: true},
+		"no schedule": {handle: pauseHandle{err: serviceerror.NewNotFound("none")}},
+		"no answer":   {handle: pauseHandle{err: serviceerror.NewUnavailable("away")}, kind: fault.Unavailable},
+	} {
+		if got, err := (lifecycleRuns{pauseServer{handle: tc.handle}}).paused(t.Context(), "fleet"); got != tc.want || fault.KindOf(err) != tc.kind {
+			t.Errorf("%s: %t, %v; want %t, kind %q", name, got, err, tc.want, tc.kind)
+		}
 	}
 }

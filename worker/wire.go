@@ -100,7 +100,7 @@ func newActivities(
 		Backups: backedUp,
 		Sources: &activities.Sources{
 			Store: from, Git: from, Runs: lifecycleRuns{temporal}, Secrets: resolver, Post: postJSON, SetStatus: gitsource.SetStatus,
-			Now: time.Now,
+			Paused: lifecycleRuns{temporal}.paused, Now: time.Now,
 		},
 		Notices: newNotices(c, st, resolver, temporal, seen),
 	}

@@ -16,6 +16,8 @@ type FollowedDrift struct {
 	// Next is when the next comparison is due. Run is one whose outcome is not known yet.
 	Next time.Time `json:"next,omitzero"`
 	Run  string    `json:"run,omitempty"`
+	// Of identifies the recorded spec and the latest operation when Run began.
+	Of string `json:"of,omitempty"`
 	// Read is when the last comparison ended. Found are its differences, and Unknown is what it could not compare.
 	Read    time.Time `json:"read,omitzero"`
 	Found   []string  `json:"found,omitempty"`

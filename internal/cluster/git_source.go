@@ -37,6 +37,8 @@ type GitSource struct {
 	URLs       []string `json:"urls,omitempty"`
 	// Adopt are the names of clusters that the source may change although it has not created them, as long as they are here.
 	Adopt []string `json:"adopt,omitempty"`
+	// Paused are the names of clusters for which no run begins or is cancelled.
+	Paused []string `json:"paused,omitempty"`
 	// Removals allows to delete node groups, control planes, surplus machines and objects of manifests without an approval.
 	Removals bool `json:"removals,omitempty"`
 	// Drift is DriftTell or DriftCorrect; empty means DriftTell.
@@ -68,6 +70,8 @@ type SourceStatus struct {
 	Rewritten bool `json:"rewritten,omitempty"`
 	// Accepted is a commit of rewritten history from which an operator lets the source go on.
 	Accepted string `json:"accepted,omitempty"`
+	// Retried is the ID of the last request that had one.
+	Retried string `json:"retried,omitempty"`
 	// Unreachable says why the repository cannot be read, and Since since when.
 	Unreachable string    `json:"unreachable,omitempty"`
 	Since       time.Time `json:"since,omitzero"`
@@ -103,6 +107,7 @@ const (
 	FollowApproval FollowState = "approval" // an operator has to approve what would be deleted
 	FollowRefused  FollowState = "refused"  // the source may not, or the cluster cannot change in this way
 	FollowFailed   FollowState = "failed"   // until the file changes or an operator resumes the source
+	FollowStopped  FollowState = "stopped"  // by an operator, until the file changes or an operator resumes this cluster
 	FollowInvalid  FollowState = "invalid"  // the file has problems
 	FollowMissing  FollowState = "missing"  // there is no file any more, and the cluster stays
 	FollowDeleted  FollowState = "deleted"  // an operator has deleted the cluster, and its file stays
@@ -113,6 +118,12 @@ func (s FollowState) Settled() bool {
 	return s != FollowWaiting && s != FollowApplying
 }
 
+// HeldState is FollowFailed or FollowStopped, with its message.
+type HeldState struct {
+	State   FollowState `json:"state"`
+	Message string      `json:"message,omitempty"`
+}
+
 // FollowedCluster is a spec file of a source with its cluster.
 type FollowedCluster struct {
 	// Name of the cluster; empty if the file never had a readable one.
@@ -120,6 +131,8 @@ type FollowedCluster struct {
 	File    string      `json:"file"`
 	State   FollowState `json:"state"`
 	Message string      `json:"message,omitempty"`
+	// Held is the state that returns with the same spec, while the file is invalid or missing.
+	Held HeldState `json:"held,omitzero"`
 	// Commit is the one in which the file got its meaning, and Digest that of the spec.
 	Commit string `json:"commit,omitempty"`
 	Digest string `json:"digest,omitempty"`
@@ -134,6 +147,12 @@ type FollowedCluster struct {
 	// RunID is the run of ApplyCluster whose outcome is not known yet, and Applying the digest of its spec.
 	RunID    string `json:"runID,omitempty"`
 	Applying string `json:"applying,omitempty"`
+	// Again says that the cancellation of that run stops nothing: the source has cancelled it, or an operator has resumed the
+	// cluster since.
+	Again bool `json:"again,omitempty"`
+	// LastRun is the last run whose outcome was read, and Left the digest of the recorded spec at that time.
+	LastRun string `json:"lastRun,omitempty"`
+	Left    string `json:"left,omitempty"`
 	// Failures counts failed runs for this spec. After one that may pass by itself, the next begins after Retry.
 	Failures int       `json:"failures,omitempty"`
 	Retry    time.Time `json:"retry,omitzero"`
@@ -155,8 +174,14 @@ type FollowedCluster struct {
 type SourceRequest struct {
 	// Commit is one of rewritten history from which to go on.
 	Commit string `json:"commit,omitempty"`
-	// Retry tries again what has failed.
+	// Recheck decides again about what was refused or needs an approval, since the settings have changed.
+	Recheck bool `json:"recheck,omitempty"`
+	// Retry also tries again what has failed.
 	Retry bool `json:"retry,omitempty"`
+	// Resume names a cluster to try again, also if an operator has stopped it.
+	Resume string `json:"resume,omitempty"`
+	// ID identifies a request that stays where it was made, so that it is granted once.
+	ID string `json:"id,omitempty"`
 	// Cluster and RemoveGroups approve the deletion of FollowedCluster.Removes for the spec with this Digest.
 	Cluster      string   `json:"cluster,omitempty"`
 	Digest       string   `json:"digest,omitempty"`

@@ -16,7 +16,9 @@ type Owner struct {
 }
 
 // Object returns the name of the Cluster object, if the owner is one.
-func (o Owner) Object() (name string, ok bool) { return strings.CutPrefix(o.Source, ObjectSourcePrefix) }
+func (o Owner) Object() (name string, ok bool) {
+	return strings.CutPrefix(o.Source, ObjectSourcePrefix)
+}
 
 // String names the owner for people.
 func (o Owner) String() string {
@@ -61,6 +63,9 @@ func (s GitSource) Owns(rec Record, c FollowedCluster) bool {
 
 // Adopts reports whether the source may take a cluster that it has not created.
 func (s GitSource) Adopts(clusterName string) bool { return slices.Contains(s.Adopt, clusterName) }
+
+// Pauses reports whether an operator has paused a cluster of the source.
+func (s GitSource) Pauses(clusterName string) bool { return slices.Contains(s.Paused, clusterName) }
 
 // Opened reports whether the run of the source whose outcome is not known yet has created a record.
 func (c FollowedCluster) Opened(rec Record) bool {

@@ -19,7 +19,7 @@ func TestExistingClustersNeedConsent(t *testing.T) {
 	w.pass()
 	w.wants("a", cluster.FollowRefused, "--adopt a")
 	w.source(cluster.GitSource{Name: "fleet", UID: "u1", Adopt: []string{"a"}})
-	w.ask(cluster.SourceRequest{Retry: true})
+	w.ask(cluster.SourceRequest{Recheck: true})
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
 }
@@ -211,5 +211,27 @@ func TestSilentGroupsAreWaitedFor(t *testing.T) {
 	w.wants("a", cluster.FollowApplying, "", "a")
 	if in := w.started[0]; !in.Shrink || len(in.ShrinkGroups) > 0 {
 		t.Errorf("the run gets %+v", in)
+	}
+}
+
+func TestGroupsThatAreLeftWaitForApproval(t *testing.T) {
+	for name, left := range map[string]func(*world){
+		"the group answers": func(w *world) { w.sizes[cluster.ControlPlaneGroup] = 3 },
+		"the group is silent": func(w *world) {
+			w.sizeErr = fault.New(fault.Unavailable, "read", "no answer")
+			w.edit(func(r *cluster.Record) { r.ControlPlanes = make([]cluster.NodeAddress, 3) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, nil)
+			w.applied(file("a", withoutDB))
+			w.edit(func(r *cluster.Record) {
+				r.GroupWorkflows = []string{cluster.GroupID("a", "cp"), cluster.GroupID("a", "general"), cluster.GroupID("a", "db")}
+			})
+			left(w)
+			w.push("c2", known("a", withoutDB, larger))
+			w.pass()
+			w.wants("a", cluster.FollowApproval, "cluster: db, cp; to approve that: ichor approve a --commit c2")
+		})
 	}
 }

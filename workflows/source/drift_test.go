@@ -104,3 +104,38 @@ func TestDriftByUpgradesIsOnlyTold(t *testing.T) {
 		t.Error("drift is read during an upgrade")
 	}
 }
+
+func TestDriftIsPutRightOnEvidenceOnly(t *testing.T) {
+	correcting := func() *world {
+		w := newWorld(t, func(s *cluster.GitSource) { s.Drift = cluster.DriftCorrect })
+		w.applied(file("a"))
+		return w
+	}
+	w := correcting()
+	w.compares([]string{"the versions of all nodes: no answer"}, closed)
+	w.wants("a", cluster.FollowApplied, "done")
+
+	// The run would finish a removal.
+	w.edit(func(r *cluster.Record) { r.GroupWorkflows = []string{cluster.GroupID("a", "left")} })
+	w.compares(nil, closed)
+	w.wants("a", cluster.FollowApplied, "done")
+
+	w = correcting()
+	w.source(cluster.GitSource{Name: "fleet", UID: "u1", Drift: cluster.DriftCorrect, Paused: []string{"a"}})
+	w.compares(nil, closed)
+	w.wants("a", cluster.FollowApplied, "done")
+
+	for name, since := range map[string]func(*world){
+		"an operation": func(w *world) { w.runs["a"] = activities.ClusterRun{ID: "by-hand", Type: api.TypeRollbackNode} },
+		"another spec": func(w *world) { w.record(file("a", largest), cluster.PhaseReady) },
+		"a pause":      func(w *world) { w.ask(cluster.SourceRequest{Retry: true}) },
+	} {
+		w = correcting()
+		w.drift, w.now = activities.DriftReport{Differences: []plan.Difference{closed}}, w.now.Add(time.Hour)
+		w.pass()
+		since(w)
+		if w.pass(); len(w.started) > 0 || len(w.checked) != 1 {
+			t.Errorf("after %s, %d runs began and %d comparisons, want only a comparison", name, len(w.started), len(w.checked))
+		}
+	}
+}

@@ -49,3 +49,22 @@ func TestWebhookKnowsThatGitIsAway(t *testing.T) {
 		t.Errorf("posted %q", w.posted)
 	}
 }
+
+func TestWebhookGetsEqualOutcomes(t *testing.T) {
+	w := newWorld(t, func(s *cluster.GitSource) { s.Webhook = "env:HOOK" })
+	w.applied(file("a"))
+	ends := func(out activities.RunOutcome) {
+		w.pass()
+		w.ends(file("a", larger), out)
+		w.pass()
+	}
+	w.push("c2", known("a", larger))
+	ends(activities.RunOutcome{Message: "done"})
+	w.push("c3", known("a", largest))
+	ends(activities.RunOutcome{Kind: fault.Quota, Message: "no"})
+	w.ask(cluster.SourceRequest{Retry: true})
+	ends(activities.RunOutcome{Kind: fault.Quota, Message: "no"})
+	if want := []string{"a applied done", "a applied done", "a failed no", "a failed no"}; !slices.Equal(w.posted, want) {
+		t.Errorf("posted %q, want %q", w.posted, want)
+	}
+}

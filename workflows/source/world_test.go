@@ -35,6 +35,7 @@ type world struct {
 
 	head     string
 	files    []activities.SpecFile
+	paused   bool
 	headErr  error
 	readErr  error
 	read     activities.SourceFiles // all but the id and the files
@@ -174,6 +175,7 @@ func (w *world) follow() *testsuite.TestWorkflowEnvironment {
 	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.GitSourceID("fleet") + "-2026-01-02T03:04:05Z", TaskQueue: api.TaskQueue})
 	env.RegisterActivity(&activities.Sources{
 		Store: w.st, Git: w, Runs: w, Secrets: w, Post: w.post, SetStatus: w.commits.set, Now: func() time.Time { return w.now },
+		Paused: func(context.Context, string) (bool, error) { return w.paused, nil },
 	})
 	env.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.CheckDriftInput) (api.DriftReport, error) {
 		if want, got := cluster.DriftID(in.Cluster), workflow.GetInfo(ctx).WorkflowExecution.ID; got != want {
