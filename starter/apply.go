@@ -67,6 +67,7 @@ spec has changed since ichor plan -o json wrote that file.`,
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return err
 		}
+		storeAccess{a}.tellOwner(ctx, in.Cluster, afterChange)
 		if rec.Phase != cluster.PhaseReady {
 			if err := a.refuseChange(ctx, st, &l); err != nil {
 				return err

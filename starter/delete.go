@@ -34,6 +34,7 @@ resources, as the spec says.`,
 			return err
 		}
 		recordedAddons{a}.warnOfBalancers(ctx, name)
+		storeAccess{a}.tellOwner(ctx, name, afterDeletion)
 		meant := storeAccess{a}.meant(ctx, name) // before the question, which may stay open for long
 		if !*yes {
 			if err := a.confirm(name); err != nil {

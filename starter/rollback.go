@@ -62,6 +62,7 @@ func (a *app) repair(ctx context.Context, name, node, kind, summary string, in a
 		return err
 	}
 	defer t.Close()
+	storeAccess{a}.tellOwner(ctx, name, afterRepair)
 	if err := a.served(ctx, t, kind); err != nil {
 		return err
 	}

@@ -119,7 +119,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 		return err
 	}
 	// The new settings may allow what was refused.
-	if err := st.AddSourceRequest(ctx, src, cluster.SourceRequest{Retry: true}); err != nil {
+	if err := st.AddSourceRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
 		return err
 	}
 	every := f.every

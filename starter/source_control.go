@@ -47,14 +47,23 @@ func (a sourceCommands) done(name, format string, args ...any) error {
 func newSourcePause(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause NAME",
-		Short: "Stop following a source until ichor source resume",
+		Short: "Stop following a source, or one of its clusters, until ichor source resume",
 		Long: `pause stops reading the repository. Changes of clusters that have begun go on; ichor cancel
-stops them.`,
+stops them.
+
+With --cluster the source begins nothing for that cluster, and follows all others.`,
 		Args: cobra.ExactArgs(1),
 	}
 	reason := c.Flags().String("reason", "", "reason, shown in Temporal")
+	only := c.Flags().String("cluster", "", "pause only this cluster")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
+		if cmd.Flags().Changed("cluster") {
+			if *reason != "" {
+				return usageError{errors.New("--reason goes with the pause of a whole source only")}
+			}
+			return a.pauseCluster(ctx, name, *only)
+		}
 		return a.withSource(ctx, name, func(t client.Client, _ *store.Store, _ cluster.GitSource) error {
 			note := strings.TrimSpace("paused by " + currentUser() + " " + *reason)
 			err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Pause(ctx, client.SchedulePauseOptions{Note: note})
@@ -70,21 +79,32 @@ stops them.`,
 // commitID is a commit's id, or enough of its first digits to identify it.
 var commitID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
 
+var errCommitID = usageError{errors.New("--commit must be the id of a commit, or at least its first seven digits")}
+
 func newSourceResume(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume NAME",
 		Short: "Follow a paused source again, and retry what has failed",
 		Long: `resume ends a pause, tries again what has failed or was refused, and reads the repository now.
+Clusters that are paused, or whose change was canceled, stay so: --cluster resumes one of them,
+and changes nothing else.
 
 If the history of the branch was rewritten, a source does not follow it by itself. --commit
 names the commit of the new history from which it goes on.`,
 		Args: cobra.ExactArgs(1),
 	}
 	commit := c.Flags().String("commit", "", "commit of a rewritten history that you have reviewed")
+	only := c.Flags().String("cluster", "", "resume only this cluster, also after ichor cancel")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
+		if cmd.Flags().Changed("cluster") {
+			if *commit != "" {
+				return usageError{errors.New("--commit is for the whole source; give it without --cluster")}
+			}
+			return a.resumeCluster(ctx, name, *only)
+		}
 		if *commit != "" && !commitID.MatchString(*commit) {
-			return usageError{errors.New("--commit must be the id of a commit, or at least its first seven digits")}
+			return errCommitID
 		}
 		return a.withSource(ctx, name, func(t client.Client, st *store.Store, src cluster.GitSource) error {
 			err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Unpause(ctx, client.ScheduleUnpauseOptions{Note: "resumed by " + currentUser()})
@@ -94,6 +114,7 @@ names the commit of the new history from which it goes on.`,
 			if err := a.request(ctx, t, st, src, cluster.SourceRequest{Retry: true, Commit: *commit}); err != nil {
 				return err
 			}
+			a.tellHeld(ctx, st, name)
 			return a.done(name, "Source %s is followed; see what it finds with: ichor source show %s", name, name)
 		})
 	}
@@ -121,9 +142,12 @@ func newSourceRemove(a sourceCommands) *cobra.Command {
 }
 
 // approveRemovals approves the deletion of machines for which a source waits, and reports whether one does. Those
-// who approve upgrades need no store, so one that cannot be read is only mentioned.
-func (a sourceCommands) approveRemovals(ctx context.Context, t client.Client, name string) (bool, error) {
+// who approve upgrades need no store, so one that cannot be read is only mentioned. With a commit, only its file is approved.
+func (a sourceCommands) approveRemovals(ctx context.Context, t client.Client, name, commit string) (bool, error) {
 	st, err := storeAccess(a).openStore(ctx)
+	if err != nil && commit != "" {
+		return false, err
+	}
 	if err != nil {
 		fmt.Fprintln(a.err, "Whether a Git source waits for an approval is not known: "+printable(err.Error()))
 		return false, nil
@@ -145,11 +169,40 @@ func (a sourceCommands) approveRemovals(ctx context.Context, t client.Client, na
 			if c.Name != name || c.State != cluster.FollowApproval {
 				continue
 			}
+			at := cluster.GitCommit{ID: c.Commit}.Short()
+			if !strings.HasPrefix(c.Commit, commit) && !strings.HasPrefix(v.Status.Commit.ID, commit) {
+				return false, fault.New(fault.Conflict, "approve cluster "+name,
+					"what waits is commit %s, which deletes %s; nothing was approved", at, strings.Join(c.Removes, ", "))
+			}
 			if err := a.request(ctx, t, st, v.Source, cluster.SourceRequest{Cluster: name, Digest: c.Digest, RemoveGroups: c.Removes}); err != nil {
 				return false, err
 			}
-			return true, a.done(source, "Approved: source %s deletes parts of cluster %s: %s", source, name, strings.Join(c.Removes, ", "))
+			return true, a.done(source, "Approved: source %s deletes parts of cluster %s: %s (commit %s)", source, name, strings.Join(c.Removes, ", "), at)
 		}
 	}
 	return false, nil
+}
+
+// approveCommit approves what the file of a cluster deletes in a commit. An upgrade that runs gets no approval.
+func (a sourceCommands) approveCommit(ctx context.Context, args []string, commit string) error {
+	name := args[0]
+	switch {
+	case len(args) > 1:
+		return usageError{errors.New("--commit approves deletions of a source, and NODE a step of an upgrade; give one of them")}
+	case !commitID.MatchString(commit):
+		return errCommitID
+	}
+	if err := validName(name); err != nil {
+		return err
+	}
+	t, err := a.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	found, err := a.approveRemovals(ctx, t, name, commit)
+	if err == nil && !found {
+		return fault.New(fault.NotFound, "approve cluster "+name, "no source waits for an approval of it; see: ichor source list")
+	}
+	return err
 }

@@ -172,6 +172,9 @@ func (v sourceView) write(out io.Writer) error {
 	if t := v.trouble(); t != "" {
 		fmt.Fprintf(out, "  problem:  %s\n", printable(t))
 	}
+	if len(src.Paused) > 0 {
+		fmt.Fprintf(out, "  paused:   %s; go on with: ichor source resume %s --cluster NAME\n", strings.Join(src.Paused, ", "), src.Name)
+	}
 	if s.Rewritten {
 		fmt.Fprintf(out, "  remedy:   if that commit is right, follow it with: ichor source resume %s --commit %s\n", src.Name, s.Head)
 	}

@@ -127,7 +127,7 @@ func TestSourceCommands(t *testing.T) {
 		s.every() != 5*time.Minute {
 		t.Errorf("stored %+v, every %s; want %+v", got, s.every(), want)
 	}
-	if r := s.requests(); len(r) != 1 || !r[0].Retry {
+	if r := s.requests(); len(r) != 1 || !r[0].Recheck || r[0].Retry {
 		t.Errorf("requested %+v", r)
 	}
 	s.run(exitOK, []string{"No cluster specs were found."}, "source", "show", "fleet")
@@ -185,7 +185,8 @@ func TestApproveRemovalsOfASource(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.finds(cluster.SourceStatus{Clusters: []cluster.FollowedCluster{
-		{Name: "demo", Digest: "d1", State: cluster.FollowApproval, Removes: []string{"db", "spare"}}, {Name: "other", State: cluster.FollowApplied},
+		{Name: "demo", Commit: "0123456789", Digest: "d1", State: cluster.FollowApproval, Removes: []string{"db", "spare"}},
+		{Name: "other", State: cluster.FollowApplied},
 	}})
 	s.run(exitNotFound, []string{"no upgrade of it runs"}, "approve", "other")
 	s.run(exitOK, []string{"Approved: source fleet deletes parts of cluster demo: db, spare"}, "approve", "demo")
@@ -193,10 +194,49 @@ func TestApproveRemovalsOfASource(t *testing.T) {
 		r[0].Retry {
 		t.Errorf("requested %+v", r)
 	}
+	s.run(exitConflict, []string{"what waits is commit 0123456, which deletes db, spare"}, "approve", "demo", "--commit", "abcdef0")
+	s.run(exitUsage, []string{"--commit must be the id"}, "approve", "demo", "--commit", "")
+	s.run(exitNotFound, []string{"no source waits"}, "approve", "other", "--commit", "0123456")
+	s.run(exitOK, []string{"db, spare (commit 0123456)"}, "approve", "demo", "--commit", "0123456")
+	if r := s.requests(); len(r) != 1 || r[0].Digest != "d1" {
+		t.Errorf("requested %+v", r)
+	}
 
 	// People who approve upgrades need no store.
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "none"))
 	s.run(exitNotFound, []string{"no upgrade of it runs", "is not known"}, "approve", "demo")
+}
+
+func TestOneClusterOfASource(t *testing.T) {
+	s := newSourceSystem(t)
+	if err := s.st.PutSource(t.Context(), cluster.GitSource{Name: "fleet", UID: "u1"}); err != nil {
+		t.Fatal(err)
+	}
+	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "c1"}, Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: "fleet"}}
+	if _, err := s.st.PutRecord(t.Context(), rec, 0); err != nil {
+		t.Fatal(err)
+	}
+	s.finds(cluster.SourceStatus{Clusters: []cluster.FollowedCluster{
+		{Name: "demo", UID: "c1", File: "demo.yaml", State: cluster.FollowApplied}, {Name: "other", State: cluster.FollowStopped},
+	}})
+	s.run(exitNotFound, []string{"has no such cluster"}, "source", "pause", "fleet", "--cluster", "typo")
+	s.run(exitUsage, nil, "source", "pause", "fleet", "--cluster", "")
+	s.run(exitOK, []string{"Cluster demo of source fleet is paused"}, "source", "pause", "fleet", "--cluster", "demo")
+	s.run(exitOK, []string{"paused:   demo"}, "source", "show", "fleet")
+	s.run(exitOK, []string{"source fleet (demo.yaml, applied, paused)"}, "status", "demo")
+	s.run(exitOK, []string{"demo stays paused", "other stays stopped"}, "source", "resume", "fleet")
+	s.requests()
+	s.run(exitOK, []string{"Cluster demo follows source fleet"}, "source", "resume", "fleet", "--cluster", "demo")
+	if r := s.requests(); len(r) != 1 || r[0].Resume != "demo" || r[0].Retry || len(s.source().Paused) > 0 {
+		t.Errorf("requested %+v of %+v", r, s.source())
+	}
+
+	const follows = "Cluster demo follows source fleet (demo.yaml, applied)."
+	s.run(exitUsage, []string{follows, "confirm with --yes"}, "delete", "demo")
+	s.run(exitOK, nil, "source", "remove", "fleet")
+	if out := s.run(exitUsage, nil, "delete", "demo"); strings.Contains(out, "follows") {
+		t.Errorf("a removed source is named: %s", out)
+	}
 }
 
 func TestWrongSettingsOfSources(t *testing.T) {

@@ -35,6 +35,8 @@ type state struct {
 	Failure    string        `json:"failure,omitempty"`
 	Lifecycle  *lifecycle    `json:"lifecycle,omitempty"`
 	Progress   *api.Progress `json:"progress,omitempty"`
+	// Owner is the source that follows the cluster.
+	Owner *owner `json:"owner,omitempty"`
 	// Ahead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
 	Ahead      cluster.Components `json:"ahead,omitzero"`
 	AheadSince time.Time          `json:"aheadSince,omitzero"`
@@ -118,6 +120,9 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 		return state{}, missing
 	}
 	s := stateOf(name, rec)
+	if s.Owner, err = ownerOf(ctx, st, rec); err != nil {
+		s.Unknown = append(s.Unknown, "whether a source follows it: "+err.Error())
+	}
 	s.readBackups(ctx, a, st, rec)
 	t, err := a.dial(ctx)
 	if err != nil {
@@ -265,6 +270,9 @@ func (s state) printRecord(out io.Writer) error {
 			phase += ", " + string(cluster.PhaseUpgrading)
 		}
 		row("Phase", "%s", phase)
+	}
+	if s.Owner != nil {
+		row("Follows", "%s", s.Owner)
 	}
 	if s.Cloud.Provider != "" {
 		row("Cloud", "%s, zone %s", s.Cloud.Provider, s.Cloud.Zone)

@@ -65,6 +65,7 @@ Control it with ichor pause, resume, approve, skip-node and cancel.`,
 			return err
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
+		storeAccess{a}.tellOwner(ctx, name, afterChange)
 		spec := rec.Spec
 		if l != nil {
 			spec = l.Cluster.Spec

@@ -23,10 +23,19 @@ func newApprove(a *app) *cobra.Command {
 and waits before its next step. With NODE it approves only the step on that node, so that
 a late answer does not approve another step.
 
-It also lets a source delete the node groups that the cluster's file in Git no longer has.`,
+Without an upgrade it lets a source delete what the cluster's file in Git no longer has. With
+--commit it approves only that, and only for the file of this commit, also while an upgrade runs.`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	return upgradeRequestCommand(a, c, api.SignalApprove)
+	commit := c.Flags().String("commit", "", "commit of a source whose deletions you have reviewed")
+	step := upgradeRequestCommand(a, c, api.SignalApprove).RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("commit") {
+			return sourceCommands{a}.approveCommit(cmd.Context(), args, *commit)
+		}
+		return step(cmd, args)
+	}
+	return c
 }
 
 func newSkipNode(a *app) *cobra.Command {
@@ -71,7 +80,7 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 	}
 	defer t.Close()
 	if (l == nil || !l.Running) && op == api.SignalApprove && node == "" {
-		if found, err := sourceCommands(a).approveRemovals(ctx, t, name); found || err != nil {
+		if found, err := sourceCommands(a).approveRemovals(ctx, t, name, ""); found || err != nil {
 			return err
 		}
 	}
@@ -179,6 +188,7 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 		return a.printCanceled(text, err)
 	}
 	fmt.Fprintf(a.err, "Canceling %s (run %s): %s.\n", l.Type, l.RunID, cancelEffects[l.runsAs()])
+	storeAccess(a).tellOwner(ctx, name, afterCancel)
 	if detach {
 		if a.cfg.Output == outputJSON {
 			return a.printJSON(map[string]string{"cluster": name, "type": l.Type, "runID": l.RunID})
