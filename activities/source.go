@@ -174,14 +174,19 @@ func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceRes
 			return out, err
 		}
 	}
-	out.Commit, out.Problem = next.Commit.ID, cmp.Or(next.Unreachable, next.Refused)
+	return s.leftToDo(src, next), nil
+}
+
+// leftToDo says what a status demands of this run.
+func (s *Sources) leftToDo(src cluster.GitSource, next cluster.SourceStatus) ReadSourceResult {
+	out := ReadSourceResult{Commit: next.Commit.ID, Problem: cmp.Or(next.Unreachable, next.Refused)}
 	for _, c := range next.Clusters {
 		if !c.State.Settled() || AsksForSize(c) || DriftDue(c, s.Now()) {
 			out.Clusters = append(out.Clusters, c.Name)
 		}
 	}
 	out.Report = src.Webhook != "" && len(unreported(src, next, s.Now())) > 0 || src.StatusToken != "" && statusesDue(next, s.Now())
-	return out, nil
+	return out
 }
 
 func copyStatus(s cluster.SourceStatus) cluster.SourceStatus {

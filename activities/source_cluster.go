@@ -87,32 +87,38 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 		return out, err
 	}
 	if f.c.State == cluster.FollowApplied && f.c.RunID == "" {
-		err := f.drift(ctx, run, &out)
-		return out, err
+		err = f.drift(ctx, run, &out)
+	} else {
+		out.Apply, err = f.next(ctx, run)
 	}
+	return out, err
+}
+
+// next returns what to apply to a cluster that does not have its spec yet, if anything. run is its latest operation.
+func (f *follower) next(ctx context.Context, run ClusterRun) (*SourceChange, error) {
 	if f.c.Before == "" {
 		f.c.Before = cmp.Or(run.ID, "none")
 	}
 	if run.Running {
-		return out, f.wait(ctx, run)
+		return nil, f.wait(ctx, run)
 	}
 	if f.c.RunID != "" {
 		if err := f.readOutcome(ctx); err != nil {
-			return out, err
+			return nil, err
 		}
 	}
 	if run.Deletes && run.ID != f.c.Before && f.c.UID == "" && !f.exists() {
 		f.c.New, f.c.UID = false, run.ID // no cluster has it, so the source changes none that others create
 		f.deleted()
-		return out, nil
+		return nil, nil
 	}
 	if AsksForSize(*f.c) { // the group may have become smaller
 		f.c.State, f.c.Retry = cluster.FollowWaiting, time.Time{}
 	}
-	if f.c.State == cluster.FollowWaiting && !s.Now().Before(f.c.Retry) && !f.onHold() {
-		out.Apply, err = f.begin(ctx, run)
+	if f.c.State != cluster.FollowWaiting || f.Now().Before(f.c.Retry) || f.onHold() {
+		return nil, nil
 	}
-	return out, err
+	return f.begin(ctx, run)
 }
 
 // follower decides about one cluster.
@@ -172,7 +178,8 @@ func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 	case run.Idle() && ready:
 		return f.supersede(ctx, run)
 	case run.Blocked != "": // its cancellation may delete the cluster, which nothing in a file does
-		f.set(cluster.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: ichor cancel %s", run.Blocked, f.c.Name)
+		f.set(cluster.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: ichor cancel %s",
+			run.Blocked, f.c.Name)
 	default:
 		f.set(cluster.FollowWaiting, "an earlier commit is being applied")
 	}
@@ -274,7 +281,8 @@ func (f *follower) begin(ctx context.Context, latest ClusterRun) (*SourceChange,
 		return nil, nil
 	case f.rec.Phase != cluster.PhaseReady && f.rec.Recovery == nil && f.rec.SpecDigest != c.Digest:
 		c.New, c.UID, c.Before = true, "", "" // so that its deletion does not keep the source from creating it
-		f.set(cluster.FollowRefused, "a creation with another spec has not finished, and has left its resources; first run: ichor delete %s%s", c.Name, f.resume())
+		f.set(cluster.FollowRefused, "a creation with another spec has not finished, and has left its resources; first run: ichor delete %s%s",
+			c.Name, f.resume())
 		return nil, nil
 	case f.rec.Phase != cluster.PhaseReady:
 		return f.change(ctx, nil)

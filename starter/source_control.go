@@ -177,7 +177,8 @@ func (a sourceCommands) approveRemovals(ctx context.Context, t client.Client, na
 			if err := a.request(ctx, t, st, v.Source, cluster.SourceRequest{Cluster: name, Digest: c.Digest, RemoveGroups: c.Removes}); err != nil {
 				return false, err
 			}
-			return true, a.done(source, "Approved: source %s deletes parts of cluster %s: %s (commit %s)", source, name, strings.Join(c.Removes, ", "), at)
+			return true, a.done(source, "Approved: source %s deletes parts of cluster %s: %s (commit %s)",
+				source, name, strings.Join(c.Removes, ", "), at)
 		}
 	}
 	return false, nil

@@ -56,7 +56,8 @@ func TestRemovedGroupsNeedConsent(t *testing.T) {
 	w.created()
 	w.apply(w.spec(withoutDB))
 	w.follow()
-	w.wants(metav1.ConditionFalse, reasonApproval, "kubectl -n clusters annotate --overwrite --field-manager=flux-client-side-apply clusters.ichor.dev demo ichor.dev/remove-groups=db", 1)
+	w.wants(metav1.ConditionFalse, reasonApproval,
+		"kubectl -n clusters annotate --overwrite --field-manager=flux-client-side-apply clusters.ichor.dev demo ichor.dev/remove-groups=db", 1)
 	w.apply(w.spec(withoutDB), removeGroups+"=general")
 	w.follow()
 	w.wants(metav1.ConditionFalse, reasonApproval, "", 1)

@@ -20,10 +20,11 @@ func applyForSource(ctx workflow.Context, source string) error {
 
 func TestApplyKnowsTheOwner(t *testing.T) {
 	w := newFakeWorld()
-	if err := run(t, w, cluster.GitSourceID("fleet"), applyForSource, "fleet", nil).GetWorkflowError(); err != nil || w.record.Owner.Source != "fleet" {
+	err := run(t, w, cluster.GitSourceID("fleet"), applyForSource, "fleet", nil).GetWorkflowError()
+	if err != nil || w.record.Owner.Source != "fleet" {
 		t.Fatalf("the owner is %#v, %v", w.record.Owner, err)
 	}
-	err := run(t, w, cluster.GitSourceID("other"), applyForSource, "other", nil).GetWorkflowError()
+	err = run(t, w, cluster.GitSourceID("other"), applyForSource, "other", nil).GetWorkflowError()
 	if err == nil || !strings.Contains(err.Error(), `cluster "demo" does not belong to source other`) {
 		t.Errorf("the run of another source ends with %v", err)
 	}
