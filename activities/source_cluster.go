@@ -221,12 +221,15 @@ func (f *follower) readOutcome(ctx context.Context) error {
 	if err != nil && !lost {
 		return err
 	}
+	if c.Cancelled && (lost || out.Kind != "") {
+		out, lost = RunOutcome{Kind: fault.Unsafe, Message: cmp.Or(out.Message, "its run was cancelled"), Stopped: true}, false
+	}
 	applied, again := c.Applying, c.Again
 	if f.owns() {
 		c.UID, c.New = f.rec.Ref.UID, false
 	}
 	c.LastRun, c.Left = c.RunID, f.rec.SpecDigest
-	c.RunID, c.Applying, c.Again = "", "", false
+	c.RunID, c.Applying, c.Again, c.Cancelled = "", "", false, false
 	if out.Kind == "" && !lost {
 		c.Applied = applied
 	}

@@ -19,13 +19,12 @@ func (s *Sources) grant(ctx context.Context, status *cluster.SourceStatus, r clu
 	}
 	for i := range status.Clusters {
 		c := &status.Clusters[i]
+		c.Cancelled = c.Cancelled || r.Cancelled != "" && r.Cancelled == c.RunID
 		named := r.Resume != "" && r.Resume == c.Name
-		if named && c.RunID != "" { // the run may have been cancelled a moment ago
-			run, err := s.Runs.Latest(ctx, c.Name)
-			if err != nil {
+		if named {
+			if err := s.resumeEnded(ctx, c); err != nil {
 				return err
 			}
-			c.Again = c.Again || !run.Running || run.ID != c.RunID
 		}
 		if r.Retry || named {
 			retry(c, named)
@@ -40,6 +39,18 @@ func (s *Sources) grant(ctx context.Context, status *cluster.SourceStatus, r clu
 		}
 	}
 	return nil
+}
+
+// resumeEnded lets a cluster go on whose run has ended and has not been read yet: it may have been cancelled a moment ago.
+func (s *Sources) resumeEnded(ctx context.Context, c *cluster.FollowedCluster) error {
+	if c.RunID == "" {
+		return nil
+	}
+	run, err := s.Runs.Latest(ctx, c.Name)
+	if err == nil && (!run.Running || run.ID != c.RunID) {
+		c.Again = true
+	}
+	return err
 }
 
 // recheck lets it be decided again whether a cluster may get its spec.

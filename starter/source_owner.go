@@ -15,6 +15,10 @@ type owner struct {
 	File   string              `json:"file"`
 	State  cluster.FollowState `json:"state"`
 	Paused bool                `json:"paused,omitempty"`
+
+	source cluster.GitSource
+	// run is that of the source, if its outcome is not known yet.
+	run string
 }
 
 func (o owner) String() string {
@@ -44,7 +48,7 @@ func ownerOf(ctx context.Context, st *store.Store, rec cluster.Record) (*owner, 
 	status, err := st.SourceStatus(ctx, src)
 	for _, c := range status.Clusters {
 		if c.Name == name && c.State != cluster.FollowMissing && src.Owns(rec, c) {
-			return &owner{Owner: rec.Owner, File: c.File, State: c.State, Paused: src.Pauses(name)}, nil
+			return &owner{Owner: rec.Owner, File: c.File, State: c.State, Paused: src.Pauses(name), source: src, run: c.RunID}, nil
 		}
 	}
 	return nil, err
@@ -58,9 +62,28 @@ const (
 	afterDeletion = "The cluster is not created again while its spec stays there."
 )
 
-// tellOwner says that a source follows a cluster, and what that means. It is silent if the store cannot be read, which commands
-// that need it report.
+// tellOwner says that a source follows a cluster, and what that means.
 func (a storeAccess) tellOwner(ctx context.Context, name, effect string) {
+	a.withOwner(ctx, name, func(_ *store.Store, o owner) { a.printOwner(name, o, effect) })
+}
+
+// tellCancel is tellOwner after a cancellation, of which it tells a Git source, too.
+func (a storeAccess) tellCancel(ctx context.Context, name string) {
+	a.withOwner(ctx, name, func(st *store.Store, o owner) {
+		a.printOwner(name, o, afterCancel)
+		if _, object := o.Object(); !object && o.run != "" {
+			// Without the request the source goes by the outcome in Temporal.
+			_ = st.AddSourceRequest(ctx, o.source, cluster.SourceRequest{Cancelled: o.run})
+		}
+	})
+}
+
+func (a storeAccess) printOwner(name string, o owner, effect string) {
+	fmt.Fprintf(a.err, "Cluster %s follows %s. %s\n", name, printable(o.String()), effect)
+}
+
+// withOwner calls f if a source follows a cluster. It is silent if the store cannot be read, which commands that need it report.
+func (a storeAccess) withOwner(ctx context.Context, name string, f func(*store.Store, owner)) {
 	st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
 	if err != nil {
 		return
@@ -68,6 +91,6 @@ func (a storeAccess) tellOwner(ctx context.Context, name, effect string) {
 	defer func() { _ = st.Close() }() // nothing is buffered
 	rec, _, _ := st.Record(ctx, name) // it is empty after an error
 	if o, err := ownerOf(ctx, st, rec); err == nil && o != nil {
-		fmt.Fprintf(a.err, "Cluster %s follows %s. %s\n", name, printable(o.String()), effect)
+		f(st, *o)
 	}
 }

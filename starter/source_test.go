@@ -217,7 +217,8 @@ func TestOneClusterOfASource(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.finds(cluster.SourceStatus{Clusters: []cluster.FollowedCluster{
-		{Name: "demo", UID: "c1", File: "demo.yaml", State: cluster.FollowApplied}, {Name: "other", State: cluster.FollowStopped},
+		{Name: "demo", UID: "c1", File: "demo.yaml", State: cluster.FollowApplied, RunID: "r1"},
+		{Name: "other", State: cluster.FollowStopped},
 	}})
 	s.run(exitNotFound, []string{"has no such cluster"}, "source", "pause", "fleet", "--cluster", "typo")
 	s.run(exitUsage, nil, "source", "pause", "fleet", "--cluster", "")
@@ -233,6 +234,14 @@ func TestOneClusterOfASource(t *testing.T) {
 
 	const follows = "Cluster demo follows source fleet (demo.yaml, applied)."
 	s.run(exitUsage, []string{follows, "confirm with --yes"}, "delete", "demo")
+	options := client.StartWorkflowOptions{ID: cluster.LifecycleID("demo"), TaskQueue: api.TaskQueue}
+	if _, err := s.client.ExecuteWorkflow(t.Context(), options, api.TypeApplyCluster); err != nil {
+		t.Fatal(err)
+	}
+	s.run(exitOK, []string{follows}, "cancel", "demo", "--detach")
+	if r := s.requests(); len(r) != 1 || r[0].Cancelled != "r1" {
+		t.Errorf("requested %+v", r)
+	}
 	s.run(exitOK, nil, "source", "remove", "fleet")
 	if out := s.run(exitUsage, nil, "delete", "demo"); strings.Contains(out, "follows") {
 		t.Errorf("a removed source is named: %s", out)

@@ -184,11 +184,11 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 		}
 		return temporalFault("cancel "+l.Type, err)
 	}
+	storeAccess(a).tellCancel(ctx, name)
 	if text, err := a.endUnbegun(ctx, t, name, l.RunID); err != nil || text != "" {
 		return a.printCanceled(text, err)
 	}
 	fmt.Fprintf(a.err, "Canceling %s (run %s): %s.\n", l.Type, l.RunID, cancelEffects[l.runsAs()])
-	storeAccess(a).tellOwner(ctx, name, afterCancel)
 	if detach {
 		if a.cfg.Output == outputJSON {
 			return a.printJSON(map[string]string{"cluster": name, "type": l.Type, "runID": l.RunID})

@@ -147,6 +147,9 @@ type FollowedCluster struct {
 	// RunID is the run of ApplyCluster whose outcome is not known yet, and Applying the digest of its spec.
 	RunID    string `json:"runID,omitempty"`
 	Applying string `json:"applying,omitempty"`
+	// Cancelled says that an operator has cancelled that run. It may end with another error, or Temporal may have forgotten it
+	// when a paused source goes on.
+	Cancelled bool `json:"cancelled,omitempty"`
 	// Again says that the cancellation of that run stops nothing: the source has cancelled it, or an operator has resumed the
 	// cluster since.
 	Again bool `json:"again,omitempty"`
@@ -180,6 +183,8 @@ type SourceRequest struct {
 	Retry bool `json:"retry,omitempty"`
 	// Resume names a cluster to try again, also if an operator has stopped it.
 	Resume string `json:"resume,omitempty"`
+	// Cancelled is a FollowedCluster.RunID that an operator has cancelled.
+	Cancelled string `json:"cancelled,omitempty"`
 	// ID identifies a request that stays where it was made, so that it is granted once.
 	ID string `json:"id,omitempty"`
 	// Cluster and RemoveGroups approve the deletion of FollowedCluster.Removes for the spec with this Digest.

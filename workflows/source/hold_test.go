@@ -59,6 +59,24 @@ func TestACancelHolds(t *testing.T) {
 	}
 }
 
+func TestACancelHoldsHoweverTheRunEnds(t *testing.T) {
+	for _, forgotten := range []bool{true, false} {
+		w := changing(t)
+		w.ask(cluster.SourceRequest{Cancelled: w.followed("a").RunID})
+		w.ends(file("a", larger), activities.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
+		if forgotten { // during a long pause
+			clear(w.outcomes)
+			clear(w.runs)
+		}
+		w.ask(cluster.SourceRequest{Retry: true})
+		w.pass()
+		w.wants("a", cluster.FollowStopped, "--cluster a")
+		w.ask(cluster.SourceRequest{Resume: "a"})
+		w.pass()
+		w.wants("a", cluster.FollowApplying, "", "a")
+	}
+}
+
 func TestResumeRightAfterACancel(t *testing.T) {
 	w := changing(t)
 	w.ends(file("a", larger), cancelled)

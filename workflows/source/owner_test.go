@@ -56,7 +56,9 @@ func TestAdoptionCanBeTakenBack(t *testing.T) {
 func TestAdoptedClustersLeaveTheirCreator(t *testing.T) {
 	w := newWorld(t, nil)
 	w.applied(file("a"))
-	w.edit(func(r *cluster.Record) { r.Owner = cluster.Owner{Source: cluster.ObjectSource("a").Name, Adopted: true} })
+	w.edit(func(r *cluster.Record) {
+		r.Owner = cluster.Owner{Source: cluster.ObjectSource("a").Name, Adopted: true}
+	})
 	w.push("c2", known("a", larger))
 	w.pass()
 	w.wants("a", cluster.FollowRefused, "belongs to custom resource a")
