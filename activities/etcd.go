@@ -243,6 +243,8 @@ type EtcdGateInput struct {
 	ForGood bool `json:"forGood,omitempty"`
 	// Single consents to the outage of the only control plane.
 	Single bool `json:"single,omitempty"`
+	// Broken means that Leaving was found broken and is to be repaired, so that others may be broken in the same way.
+	Broken bool `json:"broken,omitempty"`
 	// Back means that Leaving will boot the system in its other slot. Other is the version of
 	// Talos there, if known.
 	Back   bool          `json:"back,omitempty"`
@@ -259,7 +261,8 @@ type EtcdGateResult struct {
 // WaitEtcdGate returns when etcd has been healthy for the time in.Stable: every control plane is
 // a voter, all agree on the members and on the leader, and there is no alarm. If one is
 // leaving, it need not be healthy itself, but the others must have quorum without it and
-// their nodes must be ready, since a member runs before the API server on its node does.
+// their nodes must be ready, since a member runs before the API server on its node does. A broken one
+// does not wait for that, nor for others if etcd loses nothing with it.
 // Errors: NotYet, naming what is missing, when the time is over; Unsafe, at once, when there
 // are too few members to take one out, and for the only control plane without consent.
 func (e *Etcd) WaitEtcdGate(ctx context.Context, in EtcdGateInput) (EtcdGateResult, error) {
@@ -288,7 +291,7 @@ func (e *Etcd) wait(ctx context.Context, in EtcdGateInput, repair func(context.C
 		if err == nil && missing == "" && in.Back {
 			err = e.readsDataAfter(ctx, bundle, v, in)
 		}
-		if err == nil && missing == "" && in.Leaving != "" {
+		if err == nil && missing == "" && in.Leaving != "" && !in.Broken {
 			missing, err = e.peersReady(ctx, bundle, in)
 		}
 		if err != nil || missing != "" {
@@ -358,6 +361,9 @@ func (v etcdView) gate(in EtcdGateInput) (missing string, err error) {
 		_, why := plan.QuorumAllows(2, 2, 0, 1)
 		return "", fault.New(fault.Unsafe, op, "%s", why)
 	}
+	if in.Broken && v.losesNothing(in) {
+		return "", nil
+	}
 	if missing := v.unhealthy(in); missing != "" || in.Leaving == "" || len(in.Nodes) == 1 {
 		return missing, nil
 	}
@@ -375,6 +381,17 @@ func (v etcdView) gate(in EtcdGateInput) (missing string, err error) {
 		return fmt.Sprintf("%d healthy voters would be left without %s, and quorum is %d", left, in.Leaving, need), nil
 	}
 	return "", nil
+}
+
+// losesNothing reports whether etcd is no worse without the leaving node, by the node's own answer: it runs no etcd, or its member
+// has no leader or has errors, and is the only one or not needed for quorum.
+func (v etcdView) losesNothing(in EtcdGateInput) bool {
+	own, runs := v.seen[in.Leaving]
+	if !runs {
+		return slices.Contains(v.down, in.Leaving)
+	}
+	spared := len(in.Nodes) == 1 || v.healthy(in.Leaving) >= plan.Quorum(max(len(v.voters), len(in.Nodes)))
+	return spared && (own.Leader == 0 || len(own.Errors) > 0)
 }
 
 // unhealthy returns why etcd is not healthy, apart from the leaving node; empty when it is.
@@ -435,6 +452,8 @@ func (e *Etcd) ForfeitLeadership(ctx context.Context, in EtcdGateInput) error {
 			return false, in.Leaving + ": " + v.silent[in.Leaving], nil
 		case !runs || own.Leader != 0 && own.Leader != own.MemberID:
 			return true, "another leads", nil
+		case own.Leader == 0 && in.Broken:
+			return true, "it does not lead", nil
 		case own.Leader == 0:
 			return false, "there is no leader now", nil
 		case len(own.Members) == 1:

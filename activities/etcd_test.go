@@ -49,7 +49,7 @@ func (s *clusterFixture) learner(i int) {
 }
 
 func TestWaitEtcdGate(t *testing.T) {
-	two := planes[:2]
+	two, broken := planes[:2], EtcdGateInput{Nodes: planes, Leaving: "demo-cp-1", Broken: true}
 	for _, tc := range []struct {
 		name  string
 		set   func(*clusterFixture)
@@ -123,6 +123,18 @@ func TestWaitEtcdGate(t *testing.T) {
 			set:  func(s *clusterFixture) { s.nodes["192.0.2.3"].etcd.Members = s.nodes["192.0.2.3"].etcd.Members[:2] },
 			want: fault.NotYet, words: []string{"demo-cp-3 sees voters demo-cp-1, demo-cp-2"},
 		},
+		{name: "one of two stopped ones is repaired", in: broken, set: func(s *clusterFixture) {
+			s.nodes["192.0.2.1"].etcd, s.nodes["192.0.2.3"].etcd, s.nodes["192.0.2.3"].facts.Ready = cluster.EtcdHealth{}, cluster.EtcdHealth{}, false
+		}},
+		{name: "one that is cut off is repaired", in: broken, set: func(s *clusterFixture) { s.nodes["192.0.2.1"].etcd.Leader = 0 }},
+		{
+			name: "one that quorum needs is not repaired", in: broken, set: func(s *clusterFixture) { s.nodes["192.0.2.3"].etcd = cluster.EtcdHealth{} },
+			want: fault.NotYet, words: []string{"demo-cp-3: etcd does not run there"},
+		},
+		{
+			name: "a silent one may be needed", in: broken, set: func(s *clusterFixture) { s.silent(planes[0]); s.silent(planes[2]) },
+			want: fault.NotYet, words: []string{"demo-cp-3: dial: refused"},
+		},
 		{name: "two members", in: EtcdGateInput{Nodes: two, Leaving: "demo-cp-1"}, want: fault.Unsafe, words: []string{"two members and needs both"}},
 		{
 			name: "single without consent", in: EtcdGateInput{Nodes: planes[:1], Leaving: "demo-cp-1"}, want: fault.Unsafe,
@@ -165,7 +177,7 @@ func TestWaitEtcdGate(t *testing.T) {
 			tc.in.Ref = testRef
 			out, err := act(t, s.upgrades().WaitEtcdGate, tc.in)
 			wantType(t, err, tc.want, tc.words...)
-			if tc.want == "" && (len(out.Voters) != len(tc.in.Nodes) || out.Leader == "") {
+			if tc.want == "" && (len(out.Voters) != len(tc.in.Nodes) || out.Leader == "" && !tc.in.Broken) {
 				t.Errorf("got %+v", out)
 			}
 		})

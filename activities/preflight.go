@@ -38,6 +38,11 @@ func (c *findings) problem(field, format string, args ...any) {
 	c.out.Problems = append(c.out.Problems, plan.Refusal{Field: field, Reason: fmt.Sprintf(format, args...)})
 }
 
+// unhealthy is a problem of the cluster's present health, which may pass, or be cured by the change.
+func (c *findings) unhealthy(field, format string, args ...any) {
+	c.out.Problems = append(c.out.Problems, plan.Refusal{Field: field, Reason: fmt.Sprintf(format, args...), Kind: plan.RefusedUnhealthy})
+}
+
 func (c *findings) warning(field, format string, args ...any) {
 	c.out.Warnings = append(c.out.Warnings, plan.Refusal{Field: field, Reason: fmt.Sprintf(format, args...)})
 }
@@ -112,13 +117,14 @@ func (c *findings) nodes(ctx context.Context) {
 		name, f := t.Node.Name, read[i].facts
 		switch {
 		case read[i].err != nil:
-			c.problem(name, "cannot be reached: %v; repair it, or replace it with: ichor replace %s %s", read[i].err, c.in.Ref.Name, name)
+			c.unhealthy(name, "cannot be reached: %v; repair it, or replace it with: ichor replace %s %s", read[i].err, c.in.Ref.Name, name)
 			continue
 		case f.Stage == maintenance:
 			c.problem(name, "waits for a config (maintenance mode): it is no node of the cluster; replace it with: ichor replace %s %s", c.in.Ref.Name, name)
 			continue
 		case f.Version == "":
-			c.problem(name, "does not say which version it runs; see whether it is still booting (talosctl -n %s dmesg), and reboot it if not", t.Node.Address)
+			c.unhealthy(name, "does not say which version it runs; see whether it is still booting (talosctl -n %s dmesg), and reboot it if not",
+				t.Node.Address)
 			continue
 		}
 		if _, known := rules.UpgradeableFrom(f.Version, f.Version); rulesErr == nil && !known {
@@ -127,7 +133,7 @@ func (c *findings) nodes(ctx context.Context) {
 		if f.Stage != "running" || !f.Ready {
 			report := c.warning
 			if t.Role == cluster.RoleControlPlane {
-				report = c.problem
+				report = c.unhealthy
 			}
 			report(name, "is not ready: stage %s, missing %s; wait until it is, or see why it is not (talosctl -n %s services)", f.Stage, listed(f.Unmet),
 				t.Node.Address)
@@ -142,8 +148,8 @@ func (c *findings) nodes(ctx context.Context) {
 		switch {
 		case unseen != "":
 		case !found:
-			c.problem(name, "has no Node object: its kubelet has not joined, or the object was deleted; restart the kubelet (talosctl -n %s service "+
-				"kubelet restart)", t.Node.Address)
+			c.unhealthy(name, "has no Node object: its kubelet has not joined, or the object was deleted; restart the kubelet "+
+				"(talosctl -n %s service kubelet restart)", t.Node.Address)
 		case o.Cordoned && !o.HolderCordoned: // Ichor ends its own cordons
 			c.warning(name, "is cordoned, and stays so; nothing is scheduled there after the upgrade, unless you run: kubectl uncordon %s", name)
 		case !o.Ready:
@@ -151,7 +157,8 @@ func (c *findings) nodes(ctx context.Context) {
 		}
 	}
 	if unseen != "" {
-		c.problem("kubernetes", "the nodes cannot be listed: %s; see that a control plane runs and that the worker reaches the cluster's endpoint", unseen)
+		c.unhealthy("kubernetes", "the nodes cannot be listed: %s; see that a control plane runs and that the worker reaches the cluster's endpoint",
+			unseen)
 	}
 }
 
@@ -172,7 +179,8 @@ func (c *findings) etcd(ctx context.Context) {
 		return
 	}
 	for _, name := range sortedKeys(v.silent) {
-		c.problem("etcd", "%s: %s; repair its etcd (talosctl service etcd), or replace it with: ichor replace %s %s", name, v.silent[name], c.in.Ref.Name, name)
+		c.unhealthy("etcd", "%s: %s; repair its etcd (talosctl service etcd), or replace it with: ichor replace %s %s", name, v.silent[name],
+			c.in.Ref.Name, name)
 	}
 	if len(v.seen) == 0 {
 		return
@@ -188,21 +196,21 @@ func (c *findings) etcd(ctx context.Context) {
 		c.problem("etcd", "%s is no member; replace it with: ichor replace %s %s", name, c.in.Ref.Name, name)
 	}
 	for _, name := range v.learners {
-		c.problem("etcd",
+		c.unhealthy("etcd",
 			"%s does not vote yet. It catches up within ten minutes; one that has taken longer has given up, also after a restart, and is replaced with: "+
 				"ichor replace %s %s", name, c.in.Ref.Name, name)
 	}
 	for _, alarm := range v.alarms {
-		c.problem("etcd", "%s; resolve its cause, then clear the alarm (of NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)", alarm)
+		c.unhealthy("etcd", "%s; resolve its cause, then clear the alarm (of NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)", alarm)
 	}
 	for _, name := range v.broken("") {
-		c.problem("etcd", "%s; replace that control plane with: ichor replace %s %s", v.errors(name), c.in.Ref.Name, name)
+		c.unhealthy("etcd", "%s; replace that control plane with: ichor replace %s %s", v.errors(name), c.in.Ref.Name, name)
 	}
 	if v.split != "" {
-		c.problem("etcd", "%s; see that the control planes reach each other, and wait until all agree", v.split)
+		c.unhealthy("etcd", "%s; see that the control planes reach each other, and wait until all agree", v.split)
 	}
 	if v.leader == "" {
-		c.problem("etcd", "there is no leader on which all agree; see that the control planes reach each other, and wait for an election")
+		c.unhealthy("etcd", "there is no leader on which all agree; see that the control planes reach each other, and wait for an election")
 	}
 	switch {
 	case c.in.Grows:

@@ -53,7 +53,7 @@ func (c *findings) readNode(ctx context.Context, t UpgradeTarget) nodeCheck {
 // inspected checks the certificates and the disk space of a node.
 func (c *findings) inspected(t UpgradeTarget, read nodeCheck) {
 	if read.unread != nil {
-		c.problem(t.Node.Name, "its certificates and its disk cannot be read: %v; try again", read.unread)
+		c.unhealthy(t.Node.Name, "its certificates and its disk cannot be read: %v; try again", read.unread)
 		return
 	}
 	c.room(t, read.inspection.FreeBytes, read.inspection.DiskBytes)

@@ -13,7 +13,7 @@ import (
 func (c *findings) kubernetes(ctx context.Context) {
 	api, _, err := c.Kube.api(ctx, c.in.Ref)
 	if err != nil {
-		c.problem("kubernetes", "cannot be reached: %v; see that a control plane runs and that the worker reaches the cluster's endpoint", err)
+		c.unhealthy("kubernetes", "cannot be reached: %v; see that a control plane runs and that the worker reaches the cluster's endpoint", err)
 		return
 	}
 	c.removedAPIs(ctx, api)
@@ -21,7 +21,8 @@ func (c *findings) kubernetes(ctx context.Context) {
 	c.autoscaler(ctx, api)
 	for _, g := range c.in.Strategy.Gates {
 		if err := holds(ctx, api, g); err != nil {
-			c.problem("gate "+g.Name, "does not hold now: %v; the upgrade would stop at its first node: repair what it checks, or change the gate", err)
+			c.unhealthy(GateField(g), "does not hold now: %v; the upgrade would stop at its first node: repair what it checks, or change the gate",
+				err)
 		}
 	}
 }
@@ -34,7 +35,7 @@ func (c *findings) removedAPIs(ctx context.Context, api KubeAPI) {
 		}
 		found, err := api.RemovedAPIs(ctx, s.From.Kubernetes, s.To.Kubernetes)
 		if err != nil {
-			c.problem("kubernetes", "the uses of APIs that %s has removed cannot be listed: %v; try again", s.To.Kubernetes, err)
+			c.unhealthy("kubernetes", "the uses of APIs that %s has removed cannot be listed: %v; try again", s.To.Kubernetes, err)
 		}
 		c.out.Problems = append(c.out.Problems, found...)
 	}
@@ -45,7 +46,7 @@ func (c *findings) removedAPIs(ctx context.Context, api KubeAPI) {
 func (c *findings) budgets(ctx context.Context, api KubeAPI) {
 	found, err := api.StuckBudgets(ctx)
 	if err != nil {
-		c.problem("kubernetes", "the disruption budgets cannot be read: %v; try again", err)
+		c.unhealthy("kubernetes", "the disruption budgets cannot be read: %v; try again", err)
 		return
 	}
 	drains := func(node string) bool {
@@ -77,3 +78,6 @@ func (c *findings) autoscaler(ctx context.Context, api KubeAPI) {
 			cluster.MinorOf(target))
 	}
 }
+
+// GateField is the field of the refusal for a health gate.
+func GateField(g plan.Gate) string { return "gate " + g.Name }

@@ -52,6 +52,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		}
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
+		rec.FormerNodeSettings = formerNodeSettings(*rec)
 		rec.Due = dueAfter(*rec, in.Spec)
 		rec.FormerAdmins = formerAdmins(*rec, in.Spec)
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)

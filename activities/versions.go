@@ -51,6 +51,8 @@ type ResolveUpgradeResult struct {
 	Former []string `json:"former,omitempty"`
 	// Replaces says that the change replaces machines. Until it is recorded, groups create more of the former ones.
 	Replaces bool `json:"replaces,omitempty"`
+	// Back says how the change takes back an earlier one.
+	Back plan.WayBack `json:"back,omitempty"`
 
 	Account      string             `json:"account"`
 	Capabilities cloud.Capabilities `json:"capabilities"`
@@ -100,7 +102,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	out = ResolveUpgradeResult{
 		Record: rec, Spec: spec, SpecDigest: digest, ConfigChanged: !sameConfig(rec.Spec, spec), Changes: plan.SettingChanges(rec.Spec, spec),
 		Former: formerMachines(rec, spec, machines), Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0,
-		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing,
+		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec),
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {
 		return out, err

@@ -44,6 +44,11 @@ type fakeFleet struct {
 	configured func() bool
 	// configsReboot says that each new config needs a reboot.
 	configsReboot bool
+	// back is how the change takes back an earlier one.
+	back plan.WayBack
+	// gates and quorum, if set, answer for the health gates and for the checks of etcd.
+	gates  func(activities.GatesInput) error
+	quorum func(activities.EtcdGateInput) error
 	// asksConsent makes the pre-flight refuse an outage of the API without consent.
 	asksConsent bool
 	// lost is a group whose workflow does not run. The first late lists of machines contain one machine of a
@@ -157,8 +162,8 @@ func (f *fakeFleet) ResolveUpgrade(_ context.Context, in activities.ResolveUpgra
 		Former: former, ConfigChanged: f.configured != nil && !f.configured(), Replaces: len(plan.ReplacedGroups(f.record.Spec, f.spec(f.to))) > 0,
 		Record: f.record, Spec: f.spec(f.to), SpecDigest: fakeDigest(f.spec(f.to)),
 		Pinned:  cluster.Pinned{TalosVersion: f.to.Talos, Schematic: f.to.Schematic, KubernetesVersion: f.to.Kubernetes, Image: "img-" + f.to.Talos},
-		Changes: plan.SettingChanges(f.record.Spec, f.spec(f.to)),
-		Rules:   fleetRules, Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: activities.DefaultTiming(),
+		Changes: plan.SettingChanges(f.record.Spec, f.spec(f.to)), Back: f.back,
+		Rules: fleetRules, Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: activities.DefaultTiming(),
 	}, nil
 }
 
@@ -373,6 +378,9 @@ func (f *fakeFleet) ReleaseNode(_ context.Context, in activities.NodeWorkInput) 
 func (f *fakeFleet) WaitEtcdGate(_ context.Context, in activities.EtcdGateInput) (activities.EtcdGateResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.quorum != nil {
+		return activities.EtcdGateResult{}, f.quorum(in)
+	}
 	for _, t := range in.Nodes {
 		if f.out[t.Node.Name] && t.Node.Name != in.Leaving {
 			return activities.EtcdGateResult{}, fault.New(fault.NotYet, "wait for etcd", "%s is out", t.Node.Name)
@@ -423,6 +431,9 @@ func (f *fakeFleet) WaitGates(_ context.Context, in activities.GatesInput) error
 	defer f.mu.Unlock()
 	if n := f.node(in.Target); n != nil {
 		n.awaited = in.Working
+	}
+	if f.gates != nil {
+		return f.gates(in)
 	}
 	return nil
 }

@@ -85,6 +85,8 @@ const (
 	OtherCluster Reason = "OtherCluster"
 	// NamespaceDeleted says that Kubernetes creates nothing in a namespace, since that is being deleted.
 	NamespaceDeleted Reason = "NamespaceDeleted"
+	// Unhealthy says that a change was refused only for the health of the cluster at that time, so that it may be tried again.
+	Unhealthy Reason = "Unhealthy"
 	// OtherReason is for failures without a reason of their own.
 	OtherReason Reason = "Other"
 )

@@ -25,4 +25,5 @@ const (
 	RefusedUnknown     RefusalKind = "unknown"     // this Ichor does not know the version or the state
 	RefusedUnsupported RefusalKind = "unsupported" // known not to work
 	RefusedDowngrade   RefusalKind = "downgrade"   // an older version than the running one
+	RefusedUnhealthy   RefusalKind = "unhealthy"   // a part of the cluster does not work now
 )

@@ -87,6 +87,9 @@ type UpgradeState struct {
 	Changes []plan.SettingChange `json:"changes,omitempty"`
 	// Again are the addons that an earlier upgrade could not apply, and that this one does not change.
 	Again []string `json:"again,omitempty"`
+	// Back says how the upgrade takes back an earlier change, and Unhealthy has the fields of the pre-flight's problems that it may cure.
+	Back      plan.WayBack `json:"back,omitempty"`
+	Unhealthy []string     `json:"unhealthy,omitempty"`
 	// Joins are new groups whose nodes are not ready yet.
 	Joins []string `json:"joins,omitempty"`
 	// RolloutDue says that the bootstrap manifests of a stage are not rolled out and checked yet.
@@ -197,6 +200,18 @@ type NodeUpgradeInput struct {
 	CloudContext CloudContext       `json:"site"`
 	// Roll is the id of the workflow that gets the reports.
 	Roll string `json:"roll"`
+	// Damage is set on a way back.
+	Damage Damage `json:"damage,omitzero"`
+}
+
+// Damage says which checks cannot hold for a node that is broken by the change which is being taken back.
+type Damage struct {
+	// Broken says that the node has reported that itself.
+	Broken bool `json:"broken,omitempty"`
+	// Undrained says that Kubernetes reports no ready node: its API is down, or pods have no place to go.
+	Undrained bool `json:"undrained,omitempty"`
+	// More says that other broken control planes follow, so that etcd is not healthy after this one.
+	More bool `json:"more,omitempty"`
 }
 
 // NodeWork is a kind of work on a node.

@@ -84,8 +84,16 @@ func FailureOf(err error) *api.Failure {
 
 // Fail makes the error that ends a workflow: its type is the kind.
 func Fail(kind fault.Kind, format string, args ...any) error {
-	return temporal.NewApplicationErrorWithOptions(fmt.Sprintf(format, args...), string(kind),
-		temporal.ApplicationErrorOptions{NonRetryable: true})
+	return FailFor(kind, "", format, args...)
+}
+
+// FailFor is Fail with a reason, which may be empty.
+func FailFor(kind fault.Kind, reason fault.Reason, format string, args ...any) error {
+	opts := temporal.ApplicationErrorOptions{NonRetryable: true}
+	if reason != "" {
+		opts.Details = []any{reason}
+	}
+	return temporal.NewApplicationErrorWithOptions(fmt.Sprintf(format, args...), string(kind), opts)
 }
 
 // Failed adds the step to the error that ended a workflow. A cancellation is not changed.
@@ -93,7 +101,7 @@ func Failed(step string, err error) error {
 	if err == nil || temporal.IsCanceledError(err) || workflow.IsContinueAsNewError(err) {
 		return err
 	}
-	return Fail(KindOf(err), "%s: %s", step, MessageOf(err))
+	return FailFor(KindOf(err), ReasonOf(err), "%s: %s", step, MessageOf(err))
 }
 
 // IsNotRunning reports whether a signal found no running workflow.

@@ -63,6 +63,9 @@ func (n *nodeSteps) waitQuorumWithout(ctx workflow.Context) error {
 
 // waitEtcdHealthy waits until every etcd member is a healthy voter.
 func (n *nodeSteps) waitEtcdHealthy(ctx workflow.Context) error {
+	if n.in.Damage.More {
+		return nil
+	}
 	return n.etcdGate(ctx, "", n.stableTime())
 }
 
@@ -73,7 +76,7 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 	return n.withRetries(ctx, "etcd", func(ctx workflow.Context) error {
 		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", n.Timing().Bootstrap), runbook.AEtcd.WaitEtcdGate, activities.EtcdGateInput{
 			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: leaving, Single: n.in.Strategy.SingleControlPlane, Stable: stable,
-			Back: n.in.Work == api.WorkRollback && leaving != "", Other: n.in.OtherSlot,
+			Back: n.in.Work == api.WorkRollback && leaving != "", Other: n.in.OtherSlot, Broken: n.in.Damage.Broken && leaving != "",
 		})
 		return err
 	})
@@ -94,7 +97,9 @@ func (n *nodeSteps) moveLeadership(ctx workflow.Context) error {
 		return nil
 	}
 	return runbook.Do(ctx, &n.Caller, n.Waiting("move etcd leadership", n.Timing().Bootstrap), runbook.AEtcd.ForfeitLeadership,
-		activities.EtcdGateInput{Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: n.name(), Single: n.in.Strategy.SingleControlPlane})
+		activities.EtcdGateInput{
+			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: n.name(), Single: n.in.Strategy.SingleControlPlane, Broken: n.in.Damage.Broken,
+		})
 }
 
 func (n *nodeSteps) cordon(ctx workflow.Context, cordon bool) error {
@@ -109,6 +114,10 @@ func (n *nodeSteps) cordon(ctx workflow.Context, cordon bool) error {
 func (n *nodeSteps) drain(ctx workflow.Context) error { return n.evict(ctx, n.drainOptions()) }
 
 func (n *nodeSteps) evict(ctx workflow.Context, opts cluster.DrainOptions) error {
+	if n.in.Damage.Undrained {
+		n.drainNote = "it was not drained: it was broken, and Kubernetes reported no ready node"
+		return nil
+	}
 	if err := n.cordon(ctx, true); err != nil {
 		return err
 	}

@@ -124,14 +124,20 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	p.stagesDone = 0
 	p.plan = plan.PlanUpgrade(from, to, p.observed, p.resolved.ConfigChanged || p.drifted(to), p.resolved.Rules, p.in.Strategy)
 	p.plan.Changes = p.state.Changes
+	if !p.state.Begun {
+		p.state.Back = p.wayBack()
+	}
 	p.plan.Refusals = append(p.plan.Refusals, p.talosRefusals(ctx)...)
 	for i := range p.plan.Stages {
 		p.plan.Stages[i].Nodes = slices.DeleteFunc(p.plan.Stages[i].Nodes, func(n plan.RolloutNode) bool { return slices.Contains(p.state.Skipped, n.Machine) })
+		if p.state.Back != "" {
+			plan.BrokenFirst(p.plan.Stages[i].Nodes, p.observed)
+		}
 	}
 	p.plan.Stages = slices.DeleteFunc(p.plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
 	// Problems of single nodes are reported together with those of the pre-flight.
 	if len(p.plan.Refusals) > 0 && !p.in.PlanOnly && len(p.plan.Stages) == 0 {
-		return runbook.Fail(fault.Unsafe, "%s", Refusals(p.plan.Refusals))
+		return p.refuse("")
 	}
 	p.SetDetail(ctx, stepPlan, "%s", count(len(p.plan.Stages), "stage"))
 	return nil
@@ -180,8 +186,9 @@ func (p *planner) preflight(ctx workflow.Context) error {
 			p.plan.Refusals = append(p.plan.Refusals, problem)
 		}
 	}
-	if all := p.plan.Refusals; len(all) > 0 && !p.in.PlanOnly {
-		return runbook.Fail(fault.Unsafe, "%s, nothing was changed: %s", count(len(all), "problem"), Refusals(all))
+	p.acceptUnhealthy()
+	if n := len(p.plan.Refusals); n > 0 && !p.in.PlanOnly {
+		return p.refuse(count(n, "problem") + ", nothing was changed: ")
 	}
 	p.SetDetail(ctx, stepPreflight, "%s", count(len(p.warnings), "warning"))
 	return nil
@@ -203,6 +210,7 @@ func (p *planner) groupProblems() []plan.Refusal {
 		switch {
 		case v.Failure != nil && !changes:
 			add("the group fails: %s (%s); fix the cause, or reduce its size", v.Failure.Message, v.Failure.Kind)
+			out[len(out)-1].Kind = plan.RefusedUnhealthy
 		case v.Blocked != "":
 			add("the group is blocked: %s", v.Blocked)
 		case v.Paused != "":

@@ -62,8 +62,12 @@ func (r *rollout) outdated(stage plan.Stage, work api.NodeWork, seen []plan.Upgr
 	need := slices.DeleteFunc(slices.Clone(plan.StageNodes(stage, seen, r.resolved.Pinned.KubernetesVersion)), func(n plan.UpgradeNode) bool {
 		return slices.Contains(r.state.Skipped, n.Machine) || !needsWork(n, stage, work)
 	})
+	items := plan.RolloutOrder(stage, need, r.in.Strategy)
+	if r.state.Back != "" {
+		plan.BrokenFirst(items, need)
+	}
 	var out []*rollingNode
-	for _, item := range plan.RolloutOrder(stage, need, r.in.Strategy) {
+	for _, item := range items {
 		i := slices.IndexFunc(need, func(n plan.UpgradeNode) bool { return n.Machine == item.Machine })
 		out = append(out, &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: item}, observed: need[i]})
 	}
@@ -177,6 +181,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 }
 
 func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgradeInput) {
+	r.relax(n, &in)
 	nodeCtx, stop := workflow.WithCancel(ctx)
 	n.State, n.Began, n.Note, n.Blocked, n.stop = plan.RolloutRunning, workflow.Now(ctx), "", false, stop
 	n.Workflow = cluster.NodeWorkID(r.Ref().Name, n.Name)

@@ -32,7 +32,8 @@ func (s *stages) runStage(ctx workflow.Context, stage plan.Stage) error {
 	if err != nil {
 		return err
 	}
-	if stage.Kind == plan.StageTalos || stage.Kind == plan.StageKubernetes {
+	// A broken control plane may give no snapshot, and the change that is taken back has stored one.
+	if (stage.Kind == plan.StageTalos || stage.Kind == plan.StageKubernetes) && !s.hasBrokenControlPlane() {
 		if err := s.saveEtcd(ctx); err != nil {
 			return err
 		}
@@ -124,6 +125,9 @@ func (s *stages) commitAndApply(ctx workflow.Context, want *activities.PinnedSta
 	had := s.Spec
 	if err := s.commit(ctx, *want); err != nil {
 		return err
+	}
+	if len(s.state.Unhealthy) > 0 && s.stagesDone < len(s.plan.Stages) {
+		return nil // the Kubernetes API may need the nodes first; the record says what is due after them
 	}
 	return s.manifests.apply(ctx, had)
 }

@@ -115,8 +115,8 @@ func (r *run) iterate(ctx workflow.Context) (bool, error) {
 	if r.in.PlanOnly {
 		return false, nil
 	}
-	// Another spec tells the groups its own settings, and may replace a manifest that the cluster refuses.
-	if !r.state.Begun && !r.uncommitted() && r.settings.isDue(ctx) {
+	// Another spec tells the groups its own settings, and may replace a manifest that the cluster refuses. A way back begins with the nodes.
+	if !r.state.Begun && r.state.Back == "" && !r.uncommitted() && r.settings.isDue(ctx) {
 		if err := r.Step(ctx, stepEarlier, r.settings.finishEarlier); err != nil {
 			return false, err
 		}

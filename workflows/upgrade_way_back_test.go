@@ -1,0 +1,101 @@
+package workflows
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/testsuite"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// brokenFleet has a bad config on some nodes. Its gate does not hold while one has it, and it stops the etcd of control planes.
+func brokenFleet(back plan.WayBack, bad ...int) (*fakeFleet, api.UpgradeInput) {
+	f := newFleet(3, 3, v13, v13)
+	f.back = back
+	for _, i := range bad {
+		f.nodes[i].ConfigSHA256, f.nodes[i].Ready = "bad", false
+	}
+	isBad := func(n *fakeNode) bool { return n.ConfigSHA256 == "bad" }
+	f.problems = []plan.Refusal{{Field: "gate shop", Reason: "does not hold now", Kind: plan.RefusedUnhealthy}}
+	f.gates = func(in activities.GatesInput) error {
+		if len(in.Gates) > 0 && slices.ContainsFunc(f.nodes, isBad) {
+			return fault.New(fault.NotYet, "wait for health gates", "gate shop")
+		}
+		return nil
+	}
+	f.quorum = func(in activities.EtcdGateInput) error {
+		spared := slices.ContainsFunc(f.nodes, func(n *fakeNode) bool { return n.Name == in.Leaving && isBad(n) && in.Broken })
+		if !spared && slices.ContainsFunc(f.nodes[:3], func(n *fakeNode) bool { return n.Name != in.Leaving && isBad(n) }) {
+			return fault.New(fault.NotYet, "wait for etcd", "a member is down")
+		}
+		return nil
+	}
+	gate := plan.Gate{Name: "shop", Resource: "v1/configmaps", Namespace: "default", ObjectName: "shop", Expression: "true"}
+	return f, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Gates: []plan.Gate{gate}}}
+}
+
+// logged returns the entries of the log that begin with one of some words.
+func (f *fakeFleet) logged(words ...string) []string {
+	return slices.DeleteFunc(slices.Clone(f.log), func(l string) bool { return !slices.Contains(words, strings.Fields(l)[0]) })
+}
+
+func cancelAt(at time.Duration) map[time.Duration]act {
+	return map[time.Duration]act{at: func(env *testsuite.TestWorkflowEnvironment) { env.CancelWorkflow() }}
+}
+
+// Broken nodes go first, and manifests follow the nodes, without which there may be no Kubernetes API.
+func TestRevertRepairsAnUnhealthyCluster(t *testing.T) {
+	f, in := brokenFleet(plan.Reverts, 0, 2, 4, 5)
+	f.nodes[1].ConfigSHA256, f.nodes[3].ConfigSHA256 = "harmless", "harmless"
+	f.wanted = func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} }
+	out, err := f.run(t, in, cancelAt(100*time.Hour))
+	if err != nil || len(out.Warnings) != 1 {
+		t.Fatalf("%v, %v, %v", err, out.Warnings, f.log)
+	}
+	want := []string{
+		"apply demo-cp-02", "apply demo-cp-00", "apply demo-cp-01", "apply demo-worker-01", "apply demo-worker-02", "apply demo-worker-00",
+		"manifest shop",
+	}
+	if diff := cmp.Diff(want, f.logged("apply", "manifest")); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// Settings that no node has had go no further than the first node while a gate does not hold.
+func TestCorrectionProvesItself(t *testing.T) {
+	f, in := brokenFleet(plan.Corrects, 4, 5)
+	_, err := f.run(t, in, cancelAt(100*time.Hour))
+	if got := f.logged("apply"); !temporal.IsCanceledError(err) || !slices.Equal(got, []string{"apply demo-worker-01"}) {
+		t.Errorf("%v, %v", err, got)
+	}
+}
+
+func TestUnhealthyClusterRefusesOtherChanges(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*fakeFleet)
+		want   fault.Reason
+	}{
+		"no way back":     {func(f *fakeFleet) { f.back = "" }, fault.Unhealthy},
+		"a newer version": {func(f *fakeFleet) { f.to = v14 }, fault.Unhealthy},
+		"another problem": {func(f *fakeFleet) { f.problems = append(f.problems, plan.Refusal{Field: "store", Reason: "is full"}) }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, in := brokenFleet(plan.Reverts, 4)
+			tc.change(f)
+			_, err := f.run(t, in, nil)
+			if runbook.KindOf(err) != fault.Unsafe || runbook.ReasonOf(err) != tc.want || len(f.log) > 0 {
+				t.Errorf("%v, reason %q, %v", err, runbook.ReasonOf(err), f.log)
+			}
+		})
+	}
+}
