@@ -44,6 +44,8 @@ type InstallAddonsInput struct {
 	// Again are those that an earlier run could not apply and that have not changed since. What they wait for may never come, so
 	// the call waits a fifth of its time for them alone.
 	Again []string `json:"again,omitempty"`
+	// Patience, if set, ends the call when addons have waited for the same things for so long.
+	Patience time.Duration `json:"patience,omitempty"`
 }
 
 // againPart divides the time of InstallAddons for addons that are tried again.
@@ -53,6 +55,8 @@ const againPart = 5
 type InstallAddonsResult struct {
 	Applied  []string       `json:"applied,omitempty"`
 	Problems []AddonProblem `json:"problems,omitempty"`
+	// Stuck says for what the addons wait, if Patience has ended the call.
+	Stuck string `json:"stuck,omitempty"`
 }
 
 // InstallAddons applies addons by server-side apply, runs their hooks, and gives the machines the rights that they need. One that
@@ -73,17 +77,30 @@ func (k *Kube) InstallAddons(ctx context.Context, in InstallAddonsInput) (Instal
 		}
 	}
 	begun := time.Now()
+	moved, last := begun, ""
 	end, limited := ctx.Deadline()
 	// Each check applies all objects of the addons that are left.
 	pause := func(n int) time.Duration { return time.Duration(min(n, 8)) * k.Timing.Poll }
 	err = pollAt(ctx, "apply addons", pause, func(ctx context.Context) (bool, string, error) {
 		before := run.state()
-		if err := run.pass(ctx); err != nil {
-			return false, run.state(), err
-		}
+		err := run.pass(ctx)
 		after := run.state()
 		late := limited && time.Since(begun) > end.Sub(begun)/againPart
-		return run.ends(in, before != after, late), after, nil
+		if err == nil && run.ends(in, before != after, late) {
+			return true, after, nil
+		}
+		if after != last {
+			moved, last = time.Now(), after
+		}
+		// Those that are tried again end the call by themselves.
+		if in.Patience > 0 && time.Since(moved) >= in.Patience && !run.ends(in, true, true) {
+			run.stuck = after
+			if err != nil {
+				run.stuck = cut(err.Error())
+			}
+			return true, after, nil
+		}
+		return false, after, err
 	})
 	if err != nil && !fault.Is(err, fault.NotYet) {
 		return run.result(), err
@@ -104,6 +121,7 @@ type installation struct {
 	applied []string
 	failed  []AddonProblem
 	noHooks bool
+	stuck   string
 }
 
 // pass tries each addon that is left once. An addon that waits does not stop the others.
@@ -188,7 +206,7 @@ func (i *installation) state() string {
 }
 
 func (i *installation) result() InstallAddonsResult {
-	out := InstallAddonsResult{Applied: i.applied, Problems: i.failed}
+	out := InstallAddonsResult{Applied: i.applied, Problems: i.failed, Stuck: i.stuck}
 	for _, m := range i.left {
 		name := cluster.AddonOf(m)
 		out.Problems = append(out.Problems,

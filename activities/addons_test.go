@@ -50,6 +50,14 @@ func TestInstallAddons(t *testing.T) {
 	}
 }
 
+func TestInstallAddonsSaysWhenItIsStuck(t *testing.T) {
+	s := withAddons("jobs", "hook")
+	out, err := act(t, s.upgrades().InstallAddons, InstallAddonsInput{Ref: testRef, Patience: 1})
+	if wantType(t, err, ""); out.Stuck != "addon jobs: a hook runs" {
+		t.Errorf("%+v", out)
+	}
+}
+
 // Addons that an earlier run could not apply are waited for less long, unless others are waited for as well.
 func TestInstallAddonsAgain(t *testing.T) {
 	run := &installation{left: withAddons("cni", "", "jobs", "").rec.Spec.AddonManifests()}

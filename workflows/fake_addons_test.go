@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // testAddon is a rendered addon. Its digest decides what the fake cluster says of it: "waits" is never applied, and "sick" is never
@@ -54,6 +55,12 @@ func (f *fakeFleet) InstallAddons(_ context.Context, in activities.InstallAddons
 	defer f.mu.Unlock()
 	out := installs(f.record.Spec, in.Names)
 	f.again = in.Again
+	if f.stuck != "" && in.Patience > 0 {
+		return activities.InstallAddonsResult{Stuck: f.stuck}, nil
+	}
+	if f.stuck != "" {
+		return out, fault.New(fault.NotYet, "apply addons", "%s", f.stuck)
+	}
 	for _, name := range out.Applied {
 		if in.Begin {
 			name += " begun"

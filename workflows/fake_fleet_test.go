@@ -44,6 +44,8 @@ type fakeFleet struct {
 	configured func() bool
 	// configsReboot says that each new config needs a reboot.
 	configsReboot bool
+	// stuck is why manifests and addons cannot be applied.
+	stuck string
 	// back is how the change takes back an earlier one.
 	back plan.WayBack
 	// gates and quorum, if set, answer for the health gates and for the checks of etcd.
@@ -444,6 +446,9 @@ func (f *fakeFleet) ApplyUpgradeManifests(_ context.Context, in activities.Apply
 	var out activities.ApplyUpgradeManifestsResult
 	for _, m := range f.record.Spec.Manifests {
 		if !slices.Contains(in.Before, m) {
+			if f.stuck != "" {
+				return out, fault.New(fault.NotYet, "apply manifest "+m.Name, "%s", f.stuck)
+			}
 			f.log = append(f.log, "manifest "+m.Name)
 			out.Applied = append(out.Applied, m.Name)
 		}

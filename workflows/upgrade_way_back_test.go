@@ -99,3 +99,28 @@ func TestUnhealthyClusterRefusesOtherChanges(t *testing.T) {
 		})
 	}
 }
+
+// What the cluster refuses blocks the run within minutes. The run goes on by itself if the cause passes.
+func TestRefusedObjectsBlock(t *testing.T) {
+	for name, wanted := range map[string]func(*cluster.Spec){
+		"manifest": func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} },
+		"addon":    func(s *cluster.Spec) { s.Addons = []cluster.Addon{testAddon("shop", "1")} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(1, 1, v13, v13)
+			f.wanted, f.stuck = wanted, "shop has no kind Widget"
+			// The fake addon is stuck at once, and the environment repeats an activity for two minutes only.
+			blocked, at := "", map[string]time.Duration{"manifest": 3 * time.Minute, "addon": time.Minute}[name]
+			_, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, map[time.Duration]act{
+				at: func(env *testsuite.TestWorkflowEnvironment) {
+					f.mu.Lock()
+					defer f.mu.Unlock()
+					blocked, f.stuck = upgradeStatus(t, env).Blocked, ""
+				},
+			})
+			if err != nil || !strings.Contains(blocked, "shop has no kind Widget") || f.index(name+" shop") < 0 {
+				t.Errorf("%v, blocked: %q, %v", err, blocked, f.log)
+			}
+		})
+	}
+}

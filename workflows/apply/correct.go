@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -24,6 +25,9 @@ const (
 	stepCorrectNodes = "put right labels and taints"
 	stepRestore      = "restore manifests and Secrets"
 )
+
+// restoreWithin limits the attempts to apply manifests and Secrets again. They were accepted before, so nothing is worth waiting for.
+const restoreWithin = 5 * time.Minute
 
 func corrects(ctx workflow.Context) bool {
 	return workflow.GetVersion(ctx, changeCorrects, workflow.DefaultVersion, 1) >= 1
@@ -124,12 +128,12 @@ func (a *application) correctNodes(ctx workflow.Context) error {
 		return nil
 	}
 	return a.Step(ctx, stepRestore, func(ctx workflow.Context) error {
-		set, err := runbook.Call(ctx, &a.Caller, a.Waiting("secrets", a.Timing().Joined), runbook.AKube.SetKubeSecrets,
+		set, err := runbook.Call(ctx, &a.Caller, a.Waiting("secrets", restoreWithin), runbook.AKube.SetKubeSecrets,
 			activities.SetKubeSecretsInput{Ref: a.Ref()})
 		if err != nil {
 			return err
 		}
-		applied, err := runbook.Call(ctx, &a.Caller, a.Waiting("manifests", a.Timing().Joined), runbook.AKube.ApplyUpgradeManifests,
+		applied, err := runbook.Call(ctx, &a.Caller, a.Waiting("manifests", restoreWithin), runbook.AKube.ApplyUpgradeManifests,
 			activities.ApplyUpgradeManifestsInput{Ref: a.Ref()})
 		a.corrected = append(a.corrected, fmt.Sprintf("manifests (%d) and Secrets (%d)", len(applied.Applied), len(set.Set)))
 		if err != nil || len(a.in.Spec.Addons) == 0 {

@@ -51,6 +51,8 @@ type Caller struct {
 	// Listen receives signals while the workflow is blocked, for workflows without a coroutine for
 	// them.
 	Listen func(ctx workflow.Context)
+	// refused counts the calls within BlockedWhile.
+	refused int
 }
 
 // Timing has the timeouts of the worker that started the workflow, and defaults for those that an older
@@ -119,7 +121,11 @@ func (d *Caller) call(ctx workflow.Context, opts workflow.ActivityOptions, activ
 			if d.CurrentCloud != nil {
 				in = withCloud(in, d.CurrentCloud())
 			}
-		case !Unserved(err) || ctx.Err() != nil:
+		case Unserved(err) && ctx.Err() == nil:
+		case keepsFailing(ctx, opts, err):
+			opts.RetryPolicy = d.retry()
+			return d.BlockedWhile(ctx, opts.Summary+": "+MessageOf(err), func() error { return d.call(ctx, opts, activity, in, out) })
+		default:
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"slices"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -32,7 +33,7 @@ func (m *manifests) beginAddons(ctx workflow.Context, before cluster.Spec) error
 		return nil
 	}
 	_, err := runbook.Call(ctx, &m.Caller, m.Waiting("apply addons before manifests", m.Timing().Joined), runbook.AKube.InstallAddons,
-		activities.InstallAddonsInput{Ref: m.Ref(), Names: names, Begin: true, NoHooks: true})
+		activities.InstallAddonsInput{Ref: m.Ref(), Names: names, Begin: true, NoHooks: true, Patience: m.addonPatience()})
 	if err != nil && ctx.Err() == nil {
 		workflow.GetLogger(ctx).Warn("addons are applied after the manifests", "error", runbook.MessageOf(err))
 	}
@@ -49,8 +50,7 @@ func (m *manifests) installAddons(ctx workflow.Context) (left []string, err erro
 	}
 	m.triedAddons = append(m.triedAddons, names...)
 	err = m.Step(ctx, stepAddons, func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &m.Caller, m.Waiting(stepAddons, m.Timing().Joined), runbook.AKube.InstallAddons,
-			activities.InstallAddonsInput{Ref: m.Ref(), Names: names, Again: m.state.Again})
+		out, err := m.applyAddons(ctx, activities.InstallAddonsInput{Ref: m.Ref(), Names: names, Again: m.state.Again})
 		if err != nil {
 			return err
 		}
@@ -67,6 +67,22 @@ func (m *manifests) installAddons(ctx workflow.Context) (left []string, err erro
 		return nil
 	})
 	return m.leftAddons, err
+}
+
+// addonPatience is how long addons may wait without any progress before people are told: three minutes with the default backoff.
+func (m *manifests) addonPatience() time.Duration { return 90 * m.Timing().Backoff }
+
+// applyAddons applies addons. The upgrade is blocked while they are stuck.
+func (m *manifests) applyAddons(ctx workflow.Context, in activities.InstallAddonsInput) (out activities.InstallAddonsResult, err error) {
+	install := func() error {
+		out, err = runbook.Call(ctx, &m.Caller, m.Waiting(stepAddons, m.Timing().Joined), runbook.AKube.InstallAddons, in)
+		return err
+	}
+	if in.Patience = m.addonPatience(); install() == nil && out.Stuck != "" {
+		in.Patience = 0
+		err = m.BlockedWhile(ctx, out.Stuck, install)
+	}
+	return out, err
 }
 
 func (m *manifests) warnOfAddons(problems []activities.AddonProblem) {
@@ -121,7 +137,7 @@ func (m *manifests) prunedAddons(ctx workflow.Context) []string {
 
 func (m *manifests) pruneAddons(ctx workflow.Context, names []string) error {
 	m.state.Begun = true
-	out, err := runbook.Call(ctx, &m.Caller, m.Waiting(stepPruneAddons, m.Timing().Joined), runbook.AKube.PruneAddons,
+	out, err := runbook.Call(ctx, &m.Caller, m.Refusable(stepPruneAddons, m.Timing().Joined), runbook.AKube.PruneAddons,
 		activities.PruneAddonsInput{Ref: m.Ref(), Names: names})
 	if err != nil {
 		return err

@@ -70,7 +70,7 @@ func (m *manifests) compare(ctx workflow.Context) error {
 // begins with the addons that are due, and deletes nothing.
 func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 	if changed := plan.ChangedSecrets(before.Secrets, m.resolved.Record.Spec.Secrets); len(changed) > 0 {
-		if _, err := runbook.Call(ctx, &m.Caller, m.Waiting("secrets", m.Timing().Joined), runbook.AKube.SetKubeSecrets,
+		if _, err := runbook.Call(ctx, &m.Caller, m.Refusable("secrets", m.Timing().Joined), runbook.AKube.SetKubeSecrets,
 			activities.SetKubeSecretsInput{Ref: m.Ref(), Before: before.Secrets}); err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 	if err := m.beginAddons(ctx, before); err != nil {
 		return err
 	}
-	out, err := runbook.Call(ctx, &m.Caller, m.Waiting("manifests", m.Timing().Joined), runbook.AKube.ApplyUpgradeManifests,
+	out, err := runbook.Call(ctx, &m.Caller, m.Refusable("manifests", m.Timing().Joined), runbook.AKube.ApplyUpgradeManifests,
 		activities.ApplyUpgradeManifestsInput{Ref: m.Ref(), Before: before.Manifests})
 	if err == nil {
 		m.applied, m.covered = append(m.applied, out.Applied...), append(m.covered, out.Covered...)
@@ -95,7 +95,7 @@ func (m *manifests) prunes() bool {
 // prune deletes the objects that only former manifests have.
 func (m *manifests) prune(ctx workflow.Context) error {
 	m.state.Begun = true
-	out, err := runbook.Call(ctx, &m.Caller, m.Waiting("delete objects of former manifests", m.Timing().Joined), runbook.AKube.PruneManifests,
+	out, err := runbook.Call(ctx, &m.Caller, m.Refusable("delete objects of former manifests", m.Timing().Joined), runbook.AKube.PruneManifests,
 		activities.PruneManifestsInput{Ref: m.Ref()})
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (m *manifests) prune(ctx workflow.Context) error {
 // earlier upgrade was stopped before it.
 func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 	m.state.RolloutDue = true
-	out, err := runbook.Call(ctx, &m.Caller, m.Waiting("apply Talos' bootstrap manifests", m.Timing().Joined), runbook.AKube.SyncBootstrapManifests,
+	out, err := runbook.Call(ctx, &m.Caller, m.Refusable("apply Talos' bootstrap manifests", m.Timing().Joined), runbook.AKube.SyncBootstrapManifests,
 		activities.SyncBootstrapInput{Ref: m.Ref(), Nodes: m.controlPlanes()})
 	if err != nil {
 		return runbook.Failed(stepRendered, err)

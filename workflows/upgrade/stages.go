@@ -176,7 +176,7 @@ func (s *stages) saveEtcd(ctx workflow.Context) error {
 	if len(planes) == 0 {
 		return runbook.Fail(fault.Unsafe, "no control plane has joined the cluster")
 	}
-	out, err := runbook.Call(ctx, &s.Caller, s.Waiting("snapshot of etcd", s.Timing().Image), runbook.AEtcd.SnapshotEtcd,
+	out, err := runbook.Call(ctx, &s.Caller, s.Refusable("snapshot of etcd", s.Timing().Image), runbook.AEtcd.SnapshotEtcd,
 		activities.SnapshotInput{NodeWorkInput: s.nodeWork(planes[0]), Name: name})
 	if err != nil {
 		return err
@@ -282,7 +282,7 @@ func (s *stages) pullImages(ctx workflow.Context, want activities.PinnedStage) e
 	})
 	return runbook.ForEach(ctx, "pull images", maxParallelPulls, nodes, func(ctx workflow.Context, t activities.UpgradeTarget) error {
 		return runbook.Failed(t.Node.Name,
-			runbook.Do(ctx, &s.Caller, s.Waiting("pull images on "+t.Node.Name, s.Timing().Image), runbook.ATalos.PullComponentImages,
+			runbook.Do(ctx, &s.Caller, s.Refusable("pull images on "+t.Node.Name, s.Timing().Image), runbook.ATalos.PullComponentImages,
 				activities.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want}))
 	})
 }
