@@ -124,3 +124,33 @@ func TestRefusedObjectsBlock(t *testing.T) {
 		})
 	}
 }
+
+// A cancelled run waits neither for a node that never gets healthy, nor for credentials.
+func TestCancelEndsInTime(t *testing.T) {
+	for name, tc := range map[string]struct {
+		action string
+		kind   fault.Kind
+	}{
+		"not ready":   {"boot", fault.NotYet},
+		"credentials": {"boot", fault.Unauthorized},
+		"gate":        {"", fault.NotYet},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(1, 2, v13, v13)
+			f.nodes[1].ConfigSHA256 = "former"
+			never := fault.New(tc.kind, "wait", "it does not work")
+			f.gates = func(activities.GatesInput) error { return never }
+			f.refuse = func(action, _ string, _ int) error {
+				if action == tc.action {
+					return never
+				}
+				return nil
+			}
+			acts := cancelAt(time.Minute)
+			acts[2*time.Minute+runbook.CancelGrace] = func(*testsuite.TestWorkflowEnvironment) { t.Error("it still runs") }
+			if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, acts); !temporal.IsCanceledError(err) {
+				t.Errorf("%v, %v", err, f.log)
+			}
+		})
+	}
+}

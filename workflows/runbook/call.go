@@ -46,6 +46,8 @@ type Caller struct {
 	// Blocked says why the workflow waits for an operator, and Resumed counts the signals resume.
 	Blocked string
 	Resumed int
+	// Cancelled reports whether the workflow was cancelled; nil for workflows that wait as long then as before.
+	Cancelled func() bool
 	// Show is called when Blocked changes.
 	Show func(ctx workflow.Context)
 	// Listen receives signals while the workflow is blocked, for workflows without a coroutine for
@@ -115,7 +117,10 @@ func (d *Caller) call(ctx workflow.Context, opts workflow.ActivityOptions, activ
 		err := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), activity, in).Get(ctx, out)
 		switch {
 		case d.BlocksOnRefusal && KindOf(err) == fault.Unauthorized:
-			if err := d.BlockUntil(ctx, opts.Summary, err, func() bool { return false }); err != nil {
+			block := func(ctx workflow.Context) error {
+				return d.BlockUntil(ctx, opts.Summary, err, func() bool { return false })
+			}
+			if err := d.WithGrace(ctx, block); err != nil {
 				return err
 			}
 			if d.CurrentCloud != nil {

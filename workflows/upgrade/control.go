@@ -25,8 +25,6 @@ var Signals = append([]string{api.SignalReport, api.SignalNode}, controlSignals.
 type control struct {
 	*upgrade
 	manifests *manifests
-	// stopped says that the run was cancelled.
-	stopped func() bool
 	// approvalFor is the step that waits for an approval, and approved says that an operator gave it.
 	approvalFor question
 	approved    bool
@@ -100,7 +98,7 @@ func (c *control) applyPending(ctx workflow.Context) {
 
 // validate returns the reason why a request is refused now.
 func (c *control) validate(op string, req api.UpgradeRequest) error {
-	if c.stopped() {
+	if c.Cancelled() {
 		return runbook.Fail(fault.Conflict, "the upgrade of %s is being cancelled", c.in.Cluster)
 	}
 	switch op {

@@ -49,7 +49,7 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 func (m *membership) await(ctx workflow.Context, name string, ok func(api.MemberStatus) bool) (api.MemberStatus, error) {
 	group := m.Group(cluster.ControlPlaneGroup)
 	member, err := m.members().Await(ctx, name, func(s api.MemberStatus) bool {
-		return ok(s) || m.control.stopped() && group.Blocked+group.Paused != ""
+		return ok(s) || m.Cancelled() && group.Blocked+group.Paused != ""
 	})
 	if err == nil && !ok(member) {
 		err = runbook.Fail(fault.Conflict, "%s is not ready, and its group creates no machine: %s", name, cmp.Or(group.Blocked, group.Paused))

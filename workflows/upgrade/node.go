@@ -28,7 +28,7 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	}
 	n := &nodeUpgrade{nodeSteps: nodeSteps{leasedNode: leasedNode{in: in, note: "nothing was changed", stopped: ctx.Err}}}
 	n.CloudContext, n.BlocksOnRefusal = in.CloudContext, true
-	n.Show = n.reportBlocked
+	n.Show, n.Cancelled = n.reportBlocked, func() bool { return ctx.Err() != nil }
 	n.HandleResume(ctx)
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Ref.Name), api.AttrKind.ValueSet("node"))
 	var err error
@@ -91,9 +91,11 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 	}
 	return n.steps(detached, []nodeStep{
 		{fmt.Sprintf("%s %s", n.in.Work, version), func(ctx workflow.Context) error {
-			return runbook.Do(ctx, &n.Caller, n.Waiting(fmt.Sprintf("%s %s on %s", n.in.Work, version, n.name()), n.Timing().Joined),
-				runbook.AKube.WaitComponent,
-				activities.WaitComponentInput{NodeWorkInput: n.work(), Component: string(n.in.Work), Version: version})
+			return n.await(ctx, string(n.in.Work), func(ctx workflow.Context) error {
+				return runbook.Do(ctx, &n.Caller, n.Waiting(fmt.Sprintf("%s %s on %s", n.in.Work, version, n.name()), n.Timing().Joined),
+					runbook.AKube.WaitComponent,
+					activities.WaitComponentInput{NodeWorkInput: n.work(), Component: string(n.in.Work), Version: version})
+			})
 		}},
 		{"health gates", n.healthGates},
 	})

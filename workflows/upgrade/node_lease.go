@@ -52,10 +52,19 @@ func (n *leasedNode) askLease(ctx workflow.Context, summary, attempt string, in 
 	return err
 }
 
+// await runs a wait for the node, which a cancelled run gives up after a while: the node may never get healthy.
+func (n *leasedNode) await(ctx workflow.Context, what string, f func(workflow.Context) error) error {
+	err := n.WithGrace(ctx, f)
+	if temporal.IsCanceledError(err) && ctx.Err() == nil {
+		n.note += fmt.Sprintf("; %s: given up %s after the cancellation", what, runbook.CancelGrace)
+	}
+	return err
+}
+
 // withRetries is runbook.WithRetries. While the node is blocked, the upgrade has a report and the lease is
 // renewed.
 func (n *leasedNode) withRetries(ctx workflow.Context, what string, f func(workflow.Context) error) error {
-	return runbook.WithRetries(ctx, f, func(ctx workflow.Context, why string) error {
+	return runbook.WithRetries(ctx, func(ctx workflow.Context) error { return n.await(ctx, what, f) }, func(ctx workflow.Context, why string) error {
 		seen := n.Resumed
 		n.Blocked = what + ": " + why
 		n.reportBlocked(ctx)
@@ -106,7 +115,9 @@ func (n *nodeUpgrade) release(ctx workflow.Context) {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	if n.cordoned {
-		err := runbook.Do(detached, &n.Caller, n.Waiting("release "+n.name(), n.Timing().Bootstrap), runbook.AKube.ReleaseNode, n.work())
+		err := n.WithGrace(detached, func(ctx workflow.Context) error {
+			return runbook.Do(ctx, &n.Caller, n.Waiting("release "+n.name(), n.Timing().Bootstrap), runbook.AKube.ReleaseNode, n.work())
+		})
 		if err != nil {
 			n.note += "; it is still cordoned: " + runbook.MessageOf(err)
 		}

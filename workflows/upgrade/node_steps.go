@@ -164,13 +164,15 @@ func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {
 
 // waitBooted waits until the node has rebooted and runs the wanted versions. The health gates check
 // that it continues to run.
-func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Versions) (err error) {
+func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Versions) error {
 	in := activities.WaitBootedInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Want: want}
 	if already {
 		in.BootID = ""
 	}
-	n.booted, err = runbook.Call(ctx, &n.Caller, n.Waiting("wait for "+n.name(), n.Timing().Joined), runbook.ATalos.WaitBooted, in)
-	return err
+	return n.await(ctx, "wait until it is ready", func(ctx workflow.Context) (err error) {
+		n.booted, err = runbook.Call(ctx, &n.Caller, n.Waiting("wait for "+n.name(), n.Timing().Joined), runbook.ATalos.WaitBooted, in)
+		return err
+	})
 }
 
 // applyStep gives the node its config; if it is undrained, only one that needs no reboot.

@@ -113,7 +113,7 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 }
 
 func (t talosUpgrade) pull(ctx workflow.Context) error {
-	return runbook.Do(ctx, &t.Caller, t.Waiting("pull "+t.image, t.Timing().Image), runbook.ATalos.PullImage,
+	return runbook.Do(ctx, &t.Caller, t.Refusable("pull "+t.image, t.Timing().Image), runbook.ATalos.PullImage,
 		activities.PullImageInput{NodeWorkInput: t.work(), Image: t.image, Space: cluster.SystemImage})
 }
 

@@ -61,7 +61,8 @@ type run struct {
 // newParts connects the parts of an upgrade. It needs no workflow, so tests use it, too.
 func newParts(u *upgrade, stopped func() bool) *run {
 	r := &run{upgrade: u, manifests: &manifests{upgrade: u}}
-	r.control = &control{upgrade: u, manifests: r.manifests, stopped: stopped}
+	u.Cancelled = stopped
+	r.control = &control{upgrade: u, manifests: r.manifests}
 	r.stages = &stages{upgrade: u, control: r.control, manifests: r.manifests, rollout: &rollout{upgrade: u, control: r.control}}
 	r.settings = &settings{upgrade: u, stages: r.stages}
 	r.members = &membership{upgrade: u, control: r.control, stages: r.stages}
