@@ -101,7 +101,7 @@ var phaseRows = []phaseRow{
 		name: "waiting for a window", strategy: plan.UpgradeStrategy{Windows: []plan.Window{laterToday()}},
 		when:    func(s api.UpgradeStatus) bool { return s.Waits == "waits for the maintenance window" },
 		answers: five{isPaused, isNeither, isNothing, leaves1},
-		ends:    five{doneAll, doneAll, doneAll, doneBut1, "canceled: 0 nodes were upgraded; not done: demo-cp-00, demo-worker-00, demo-worker-01" + bothLeft},
+		ends:    five{doneAll, doneAll, doneAll, doneBut1, "canceled: 0 nodes were upgraded" + bothLeft},
 	},
 	{
 		name: "canary soaking", strategy: plan.UpgradeStrategy{Canary: true, Soak: cluster.Duration(150 * time.Minute)},

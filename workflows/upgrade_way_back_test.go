@@ -154,3 +154,30 @@ func TestCancelEndsInTime(t *testing.T) {
 		})
 	}
 }
+
+// New machines get nothing while the first node waits for its turn.
+func TestNothingIsRecordedBeforeItsTurn(t *testing.T) {
+	talos := plan.Versions{Talos: v14.Talos, Schematic: v13.Schematic, Kubernetes: v13.Kubernetes}
+	for wait, strategy := range map[string]plan.UpgradeStrategy{
+		"window":   {Windows: []plan.Window{{Start: "22:00", Length: cluster.Duration(time.Hour)}}},
+		"approval": {Approve: plan.ApproveNode},
+	} {
+		for change, to := range map[string]plan.Versions{"Talos": talos, "config": v13} {
+			t.Run(change+" waits for its "+wait, func(t *testing.T) {
+				f := newFleet(1, 0, v13, to)
+				f.nodes[0].ConfigSHA256 = map[string]string{"Talos": "same", "config": "former"}[change]
+				_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: strategy}, map[time.Duration]act{
+					time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+						if got := f.logged("commit"); len(got)+len(f.told) > 0 {
+							t.Errorf("%v, groups were told %v", got, f.told)
+						}
+						env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
+					},
+				})
+				if got := f.logged("commit", "apply", "install"); err != nil || len(got) != 2 || !strings.HasPrefix(got[0], "commit") {
+					t.Errorf("%v, %v", err, f.log)
+				}
+			})
+		}
+	}
+}

@@ -289,6 +289,21 @@ func (c *control) awaitTurn(ctx workflow.Context, what question) error {
 			return err
 		}
 	}
+	return c.awaitWindow(ctx)
+}
+
+// changeAtTurn is the version marker of upgrades that record a change when its first node may get it.
+const changeAtTurn = "record-at-turn"
+
+// takesTurns reports whether nodes may have to wait for a window or an approval. Until then nothing is recorded, so that new machines
+// do not get a change that may still be withdrawn.
+func (c *control) takesTurns(ctx workflow.Context) bool {
+	some := len(c.in.Strategy.Windows) > 0 || c.in.Strategy.Approve != ""
+	return some && workflow.GetVersion(ctx, changeAtTurn, workflow.DefaultVersion, 1) >= 1
+}
+
+// awaitWindow waits until a maintenance window is open and the upgrade is not paused.
+func (c *control) awaitWindow(ctx workflow.Context) error {
 	for {
 		if err := workflow.Await(ctx, func() bool { return !c.state.Paused }); err != nil {
 			return err

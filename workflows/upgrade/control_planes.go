@@ -161,6 +161,9 @@ func (m *membership) recordSettings(ctx workflow.Context) error {
 	if api.Equal(cp, spec.ControlPlane) {
 		return nil
 	}
+	if err := m.awaitFirstTurn(ctx); err != nil {
+		return err
+	}
 	spec.ControlPlane = cp
 	stage, err := runbook.Call(ctx, &m.Caller, m.Short("render the configs of control planes"), runbook.AVersions.FreezeLeg,
 		activities.PinStageInput{Ref: m.Ref(), Spec: spec, To: activities.VersionsOf(m.resolved.Record.Pinned)})
@@ -274,6 +277,20 @@ func (m *membership) awaitTurn(ctx workflow.Context, what string) error {
 		about = question{key: "control planes", text: "other control planes"}
 	}
 	return m.control.awaitTurn(ctx, about)
+}
+
+// awaitFirstTurn waits for the turn of the next change, before the settings of new control planes are recorded.
+func (m *membership) awaitFirstTurn(ctx workflow.Context) error {
+	if !m.control.takesTurns(ctx) {
+		return nil
+	}
+	all, err := m.read(ctx)
+	want := m.wantedControlPlanes(all)
+	next, id := plan.NextControlPlane(all, want)
+	if err != nil || next == plan.ControlPlanesDone || len(all) == 2 {
+		return err
+	}
+	return m.awaitTurn(ctx, m.describe(next, id, all, want))
 }
 
 // prepare stores a snapshot before the first change. New members need an etcd whose members are all healthy.

@@ -76,6 +76,11 @@ func (s *settings) opening(ctx workflow.Context) string {
 // openNetwork opens the endpoint to new administrators before nodes do, and makes the subnets of
 // new zones. Former administrators lose access after all nodes were changed.
 func (s *settings) openNetwork(ctx workflow.Context) error {
+	if len(s.plan.Stages) > 0 && s.stages.control.takesTurns(ctx) {
+		if err := s.stages.awaitStart(ctx, s.plan.Stages[0].Stage); err != nil {
+			return err
+		}
+	}
 	s.state.Begun = true
 	_, err := s.network(ctx, false)
 	return err

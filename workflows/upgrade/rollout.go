@@ -29,6 +29,33 @@ type rollingNode struct {
 type rollout struct {
 	*upgrade
 	control *control
+	// record records the stage; nil once that is done.
+	record func(workflow.Context) error
+}
+
+// runRecorded is run for work whose result new machines get. It is recorded just before the first node starts.
+func (r *rollout) runRecorded(ctx workflow.Context, stage plan.Stage, want *activities.PinnedStage, work api.NodeWork,
+	record func(workflow.Context) error,
+) error {
+	r.record = record
+	defer func() { r.record = nil }()
+	if !r.control.takesTurns(ctx) {
+		if err := r.recordOnce(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.run(ctx, stage, want.ForNodes(), work); err != nil {
+		return err
+	}
+	return r.recordOnce(ctx) // no node has needed the work
+}
+
+func (r *rollout) recordOnce(ctx workflow.Context) error {
+	record := r.record
+	if r.record = nil; record == nil {
+		return nil
+	}
+	return record(ctx)
 }
 
 // run does one kind of work on every outdated node, as fast as the strategy allows. Afterwards it
@@ -113,8 +140,9 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 		case r.historyFull(ctx) && running == 0:
 			return r.continueAsNew(ctx)
 		case !r.state.Paused && !r.historyFull(ctx):
-			if err := r.beginNodes(ctx, d.Start, want, work); err != nil {
-				return err
+			unrecorded := r.record != nil
+			if err := r.beginNodes(ctx, d.Start, want, work); err != nil || unrecorded && r.record == nil {
+				return err // once the stage is recorded, the nodes are read again: the wait may have taken days
 			}
 		}
 		r.control.showWait(ctx, d.Reason, d.Wait)
@@ -159,6 +187,9 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 			err := r.control.awaitApproval(ctx, what, func() bool { return n.State != plan.RolloutPending || r.running() < running })
 			r.changed = true
 			return ignoreCancel(err)
+		}
+		if r.record != nil {
+			return r.recordOnce(ctx)
 		}
 		at := slices.IndexFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if at < 0 {

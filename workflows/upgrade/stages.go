@@ -59,7 +59,7 @@ func (s *stages) runStage(ctx workflow.Context, stage plan.Stage) error {
 	return s.manifests.syncBootstrap(ctx)
 }
 
-// awaitStart waits for the approval of a stage, and for the end of a pause.
+// awaitStart waits for the approval of a stage, for a maintenance window, and for the end of a pause.
 func (s *stages) awaitStart(ctx workflow.Context, stage plan.Stage) error {
 	if s.in.Strategy.Approve == plan.ApproveStage {
 		if err := s.control.awaitApproval(ctx, aboutStage(stage), func() bool { return false }); err != nil {
@@ -67,7 +67,13 @@ func (s *stages) awaitStart(ctx workflow.Context, stage plan.Stage) error {
 		}
 	}
 	// A stage changes the cluster even before its first node.
-	return workflow.Await(ctx, func() bool { return !s.state.Paused })
+	if !s.control.takesTurns(ctx) {
+		return workflow.Await(ctx, func() bool { return !s.state.Paused })
+	}
+	if err := s.control.awaitWindow(ctx); err != nil {
+		return err
+	}
+	return s.AskGroups(ctx, s.reportingGroups()) // nodes may have been replaced meanwhile
 }
 
 // talosStage changes the image of new machines first, so that nodes added by the autoscaler are up
@@ -76,10 +82,8 @@ func (s *stages) talosStage(ctx workflow.Context, stage plan.Stage, want activit
 	if err := s.newImage(ctx, want.Recorded()); err != nil {
 		return err
 	}
-	if err := s.commit(ctx, *want.Recorded()); err != nil {
-		return err
-	}
-	if err := s.rollout.run(ctx, stage, want.ForNodes(), api.WorkTalos); err != nil {
+	record := func(ctx workflow.Context) error { return s.commit(ctx, *want.Recorded()) }
+	if err := s.rollout.runRecorded(ctx, stage, &want, api.WorkTalos, record); err != nil {
 		return err
 	}
 	return s.releaseFormer(ctx)
@@ -102,10 +106,7 @@ func (s *stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want ac
 
 // configStage records the configs for new machines first, and then changes the nodes.
 func (s *stages) configStage(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage, work api.NodeWork) error {
-	if err := s.commitAndApply(ctx, want.Recorded()); err != nil {
-		return err
-	}
-	return s.rollout.run(ctx, stage, want.ForNodes(), work)
+	return s.rollout.runRecorded(ctx, stage, &want, work, func(ctx workflow.Context) error { return s.commitAndApply(ctx, want.Recorded()) })
 }
 
 // commitAndApply records a stage that installs no Talos, and applies its manifests.

@@ -198,6 +198,9 @@ func (r *run) replaceControlPlanes(ctx workflow.Context, start func(workflow.Con
 			return err
 		}
 		if machineSettings(r.Spec, cluster.ControlPlaneGroup) != machineSettings(r.resolved.Spec, cluster.ControlPlaneGroup) {
+			if err := r.members.awaitFirstTurn(ctx); err != nil {
+				return err
+			}
 			if err := r.settings.createFirst(ctx); err != nil {
 				return err
 			}
