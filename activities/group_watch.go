@@ -22,6 +22,8 @@ type Watch struct {
 	States       GroupStates
 	Replacements GroupReplacements
 	Runs         Runs
+	// OnlyWaits reports whether the run with a cluster's lock has said that it leaves the nodes alone for now. It may be nil.
+	OnlyWaits func(ctx context.Context, workflowID string) bool
 	// Backups may be nil where none are scheduled.
 	Backups *Backups
 

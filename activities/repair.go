@@ -44,6 +44,9 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 	if _, out.Busy, err = w.Runs.Holder(ctx, cluster.LifecycleID(rec.Ref.Name)); err != nil {
 		return out, err
 	}
+	if out.Busy != "" && w.OnlyWaits != nil && w.OnlyWaits(ctx, cluster.LifecycleID(rec.Ref.Name)) {
+		out.Busy, out.Waiting = "", out.Busy
+	}
 	if in.Machine != "" { // read before the groups, which do not have it any more once it is gone
 		out.Replacement = w.replacement(ctx, in)
 	}

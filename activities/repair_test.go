@@ -18,6 +18,7 @@ type unreadyFixture struct {
 	groups map[string]GroupState
 	silent string // a group that does not answer
 	holder string // the type of the workflow that changes the cluster
+	waits  bool   // that workflow only waits
 }
 
 func (f unreadyFixture) GroupState(_ context.Context, _ cluster.Ref, group string) (GroupState, error) {
@@ -109,6 +110,13 @@ func TestFindUnreadyNodes(t *testing.T) {
 			view: func(v *FindUnreadyResult) { v.Busy, v.Groups[1].Held = "RollingUpgrade", "is paused" },
 		},
 		{
+			name: "an upgrade only waits", want: []plan.RepairNode{down},
+			change: func(_ *clusterFixture, f *unreadyFixture, n *cluster.KubeNode) {
+				n.Ready, f.holder, f.waits = false, "ApplyCluster", true
+			},
+			view: func(v *FindUnreadyResult) { v.Waiting = "ApplyCluster" },
+		},
+		{
 			name: "repair is set", want: []plan.RepairNode{down},
 			change: func(s *clusterFixture, _ *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, s.rec.Spec.ControlPlane.Repair, s.rec.Repair = false, cluster.RepairAuto, cluster.RepairAuto
@@ -136,6 +144,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			s.rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker")}
 			c.change(s, &f, s.objectsOf["demo-worker-1"])
 			w := &Watch{Kube: s.upgrades().Kube, States: f, Replacements: f, Runs: f, Timing: Timing{Repair: wait}}
+			w.OnlyWaits = func(context.Context, string) bool { return f.waits }
 			got, err := act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: testRef})
 			wantType(t, err, "")
 			want := FindUnreadyResult{RepairView: plan.RepairView{Cluster: "demo", Groups: []plan.RepairGroup{

@@ -226,6 +226,15 @@ func (r runs) Holder(ctx context.Context, id string) (runID, kind string, err er
 	return info.GetExecution().GetRunId(), info.GetType().GetName(), nil
 }
 
+// onlyWaits asks an upgrade whether it leaves the nodes alone. Other operations, and those without an answer, do not.
+func (r runs) onlyWaits(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
+	defer cancel()
+	var s api.UpgradeStatus
+	v, err := r.temporal.QueryWorkflow(ctx, id, "", api.QueryUpgrade)
+	return err == nil && v.Get(&s) == nil && s.LeavesNodesAlone()
+}
+
 // info returns nil for a workflow that does not exist.
 func (r runs) info(ctx context.Context, id string) (*workflowpb.WorkflowExecutionInfo, error) {
 	d, err := r.temporal.DescribeWorkflowExecution(ctx, id, "")

@@ -71,7 +71,7 @@ func newActivities(
 		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Timing: c.Timing, Secrets: resolver},
 		Watch: &activities.Watch{
 			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion,
-			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, Backups: backedUp,
+			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, OnlyWaits: runs{temporal}.onlyWaits, Backups: backedUp,
 		},
 		Talos: &activities.Talos{
 			Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: accounts, Timing: c.Timing, Completion: completion,

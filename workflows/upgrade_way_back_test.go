@@ -171,6 +171,9 @@ func TestNothingIsRecordedBeforeItsTurn(t *testing.T) {
 						if got := f.logged("commit"); len(got)+len(f.told) > 0 {
 							t.Errorf("%v, groups were told %v", got, f.told)
 						}
+						if s := upgradeStatus(t, env); !s.LeavesNodesAlone() {
+							t.Errorf("no node is repaired: %+v", s)
+						}
 						env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
 					},
 				})

@@ -175,6 +175,8 @@ func (c repairCase) spared() (why, do string) {
 		return c.node.Held, ""
 	case c.view.Busy != "":
 		return c.view.Busy + " works on the cluster", ""
+	case c.view.Waiting != "" && g.ControlPlanes:
+		return c.view.Waiting + " waits, and no control plane is replaced before it has ended", "ichor cancel " + c.view.Cluster
 	case g.Held != "":
 		return "its group " + g.Held, ""
 	case c.record.Attempts >= maxRepairAttempts:

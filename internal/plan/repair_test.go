@@ -214,6 +214,10 @@ func TestNextRepair(t *testing.T) {
 			}},
 		},
 		{
+			name: "an upgrade only waits", minutes: 25, want: []string{"10 reboot w1", "20 replace w1"},
+			world: repairWorld{groups: workers(5), down: from(0, "w1"), change: func(v *RepairView, _ int) { v.Waiting = "RollingUpgrade" }},
+		},
+		{
 			name: "an upgrade runs", minutes: 60, want: []string{"40 reboot w1", "50 replace w1"},
 			world: repairWorld{groups: workers(5), down: from(0, "w1"), change: func(v *RepairView, m int) {
 				if m < 40 {

@@ -10,6 +10,8 @@ type RepairView struct {
 	Unknown string `json:"unknown,omitempty"`
 	// Busy names the operation that changes the cluster now.
 	Busy string `json:"busy,omitempty"`
+	// Waiting names it instead while it only waits. It holds the lock, which only the repair of a control plane needs.
+	Waiting string `json:"waiting,omitempty"`
 	// Groups are those that have answered, Silent the names of the others.
 	Groups []RepairGroup `json:"groups,omitempty"`
 	Silent []string      `json:"silent,omitempty"`

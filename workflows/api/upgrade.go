@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -161,6 +162,12 @@ type UpgradeStatus struct {
 	Manifests *activities.DiffUpgradeManifestsResult `json:"manifests,omitempty"`
 	Bootstrap activities.SyncBootstrapResult         `json:"bootstrap,omitzero"`
 	State     UpgradeState                           `json:"state"`
+}
+
+// LeavesNodesAlone reports whether the upgrade waits for a time or a person, and has no node in progress or failed.
+func (s UpgradeStatus) LeavesNodesAlone() bool {
+	atWork := func(n NodeRoll) bool { return n.State == plan.RolloutRunning || n.State == plan.RolloutFailed }
+	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !slices.ContainsFunc(s.Nodes, atWork)
 }
 
 // NodeRoll is one node in a rollout.
