@@ -12,6 +12,8 @@ import (
 // RestoreNodesInput names a cluster.
 type RestoreNodesInput struct {
 	Ref cluster.Ref `json:"ref"`
+	// AllTaints sets the taints of any effect, since etcd has returned to a time when the nodes may not have had them.
+	AllTaints bool `json:"allTaints,omitempty"`
 }
 
 // RestoreNodesResult names the nodes that had to change. A long list is cut, and ends with the number of the others.
@@ -39,7 +41,7 @@ func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreN
 			continue
 		}
 		labels, taints := plan.MissingNodeSettings(rec.Spec, group, n.Labels, n.Taints)
-		taints = slices.DeleteFunc(taints, func(t cluster.Taint) bool { return !plan.IsRestored(t) })
+		taints = slices.DeleteFunc(taints, func(t cluster.Taint) bool { return !in.AllTaints && !plan.IsRestored(t) })
 		left, err := k.holdIsLeft(ctx, n, nodes)
 		if err != nil {
 			return out, err

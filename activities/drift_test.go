@@ -187,4 +187,8 @@ func TestRestoreNodes(t *testing.T) {
 	if diff := cmp.Diff([]string{"demo-worker-2 labels [{a b}]", "demo-worker-2 off [] on [{x  PreferNoSchedule}]"}, s.tainted); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+	_, err = act(t, s.upgrades().RestoreNodes, RestoreNodesInput{Ref: testRef, AllTaints: true})
+	if last := s.tainted[len(s.tainted)-1]; err != nil || !strings.HasSuffix(last, "{y  NoExecute} {z  NoSchedule}]") {
+		t.Errorf("after a restore: %s, %v", last, err)
+	}
 }

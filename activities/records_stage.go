@@ -113,6 +113,15 @@ func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
 	return sorted(out)
 }
 
+// DueManifests returns the entries of a record's Due for manifests.
+func DueManifests(list []cluster.Manifest) []string {
+	var out []string
+	for _, m := range list {
+		out = append(out, dueManifest+m.Name)
+	}
+	return out
+}
+
 // DueBeforeNodes returns what is due in a record apart from the replacement of machines.
 func DueBeforeNodes(rec cluster.Record) []string {
 	return slices.DeleteFunc(slices.Clone(rec.Due), func(due string) bool { return strings.HasPrefix(due, dueReplace) })

@@ -75,6 +75,10 @@ func (r *restoring) UpdateRecord(ctx context.Context, in activities.RecordChange
 	if in.Restored.Equal(snapshotTaken) {
 		return r.record, r.did("drop ahead")
 	}
+	if len(in.Due) > 0 {
+		r.record.Due = in.Due
+		return r.record, nil
+	}
 	return r.replacing.UpdateRecord(ctx, in)
 }
 
@@ -112,6 +116,7 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
 			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "RestoreEtcd": r.RestoreEtcd, "StopControlPlanes": r.StopControlPlanes,
 			"WaitKubernetesAPI": r.WaitKubernetesAPI, "CheckSnapshot": r.CheckSnapshot, "ObserveNodes": r.ObserveNodes,
+			"RestoreNodes": r.RestoreNodes,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 		}
@@ -198,6 +203,24 @@ func TestRestoreRefused(t *testing.T) {
 		c.prepare(r)
 		if _, err := r.run(t, c.key); err == nil || !strings.Contains(err.Error(), c.want) || len(r.replacements) != 0 {
 			t.Errorf("want %q: %v", c.want, err)
+		}
+	}
+}
+
+// The snapshot may be older than the spec. What cannot be applied is left to the next change.
+func TestRestoreAppliesTheSpec(t *testing.T) {
+	for _, stuck := range []string{"", "no kind Widget"} {
+		r := newRestoring()
+		r.record.Spec.Manifests, r.record.Spec.Secrets = []cluster.Manifest{{Name: "late"}}, []cluster.KubeSecret{{Key: "token"}}
+		r.record.Spec.Addons, r.drift.nodes, r.stuck = []cluster.Addon{testAddon("shop", "1")}, []string{"demo-worker-00"}, stuck
+		out, err := r.run(t, "etcd/one")
+		log, due := []string{"restore demo-worker-00", "secret token", "addon shop", "manifest late"}, []string(nil)
+		if stuck != "" {
+			log, due = log[:2], []string{"addon/shop", "manifest/late"}
+		}
+		if err != nil || !slices.Equal(r.log[len(r.log)-len(log):], log) || !slices.Equal(r.record.Due, due) ||
+			strings.Contains(out.Message, "ichor apply") != (stuck != "") {
+			t.Errorf("stuck %q: %v, %v, due %v: %s", stuck, err, r.log, r.record.Due, out.Message)
 		}
 	}
 }

@@ -57,6 +57,9 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 	if workflow.GetVersion(ctx, changeRejoin, workflow.DefaultVersion, 1) >= 1 {
 		steps = slices.Insert(steps, len(steps)-1, runbook.Phase{Name: stepRejoin, Do: s.rejoin})
 	}
+	if workflow.GetVersion(ctx, changeReapply, workflow.DefaultVersion, 1) >= 1 {
+		steps = append(steps, runbook.Phase{Name: stepReapply, Do: s.reapply})
+	}
 	if err := s.begin(ctx, api.TypeRestoreCluster, in.Cluster, "", in.Problem, steps); err != nil {
 		return api.RestoreResult{}, err
 	}
@@ -67,7 +70,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		return s.result, s.finish(ctx, s.withOldMachines(err))
 	}
 	s.result.Message = fmt.Sprintf("cluster %q is restored from the snapshot %s on the control planes %s; later changes are lost",
-		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", "))
+		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", ")) + s.missingText()
 	return s.result, s.finish(ctx, nil)
 }
 
@@ -82,6 +85,8 @@ type restoration struct {
 	result            api.RestoreResult
 	// takenBy is the latest time of the snapshot's data; zero if it is not known.
 	takenBy time.Time
+	// missing are the parts of the spec that could not be applied again.
+	missing []string
 }
 
 // withOldMachines adds the kept old control planes to an error.

@@ -1,0 +1,79 @@
+package repair
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+const (
+	stepReapply = "apply what the spec has beyond the snapshot"
+	// changeReapply is the version marker of restorations with this step.
+	changeReapply = "restore-applies-spec"
+	// reapplyWithin limits each part of it. Webhooks may need worker nodes that are still broken.
+	reapplyWithin = 3 * time.Minute
+)
+
+// reapply gives the restored cluster the labels, taints, Secrets, addons and manifests of its record, which may be newer than the
+// snapshot. What fails does not fail the restoration: the result names it, and the next change applies what the record says is due.
+func (s *restoration) reapply(ctx workflow.Context) error {
+	spec, ref := s.record.Spec, s.Ref()
+	within := func(what string) workflow.ActivityOptions {
+		return s.Waiting(what, min(reapplyWithin, s.Timing().Joined))
+	}
+	failed := func(what string, err error) bool {
+		if err != nil {
+			s.missing = append(s.missing, what+" ("+runbook.MessageOf(err)+")")
+		}
+		return err != nil
+	}
+	s.BlocksOnRefusal = false // the reference of a Secret may have been withdrawn since it was set
+	_, err := runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.AKube.RestoreNodes,
+		activities.RestoreNodesInput{Ref: ref, AllTaints: true})
+	failed("labels and taints", err)
+	if len(spec.Secrets) > 0 {
+		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.AKube.SetKubeSecrets, activities.SetKubeSecretsInput{Ref: ref})
+		failed("Secrets", err)
+	}
+	var due []string
+	if len(spec.Addons) > 0 { // manifests may need their kinds
+		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AKube.InstallAddons, activities.InstallAddonsInput{Ref: ref})
+		failed("addons", err)
+		for _, p := range out.Problems {
+			s.missing = append(s.missing, p.String())
+		}
+		for _, a := range spec.Addons {
+			if !slices.Contains(out.Applied, a.Name) {
+				due = append(due, activities.DueOf([]string{a.Name})...)
+			}
+		}
+	}
+	if len(spec.Manifests) > 0 {
+		_, err := runbook.Call(ctx, &s.Caller, within("manifests"), runbook.AKube.ApplyUpgradeManifests,
+			activities.ApplyUpgradeManifestsInput{Ref: ref})
+		if failed("manifests", err) {
+			due = append(due, activities.DueManifests(spec.Manifests)...)
+		}
+	}
+	if len(due) == 0 {
+		return ctx.Err()
+	}
+	detached, cancel := workflow.NewDisconnectedContext(ctx)
+	defer cancel()
+	_, err = runbook.Call(detached, &s.Caller, s.Short("record what is left to apply"), runbook.ARecords.UpdateRecord,
+		activities.RecordChange{Ref: ref, Due: due})
+	return err
+}
+
+// missingText says what reapply has left; empty if nothing.
+func (s *restoration) missingText() string {
+	if len(s.missing) == 0 {
+		return ""
+	}
+	return ". Not applied again: " + strings.Join(s.missing, "; ") + "; run: ichor apply -f FILE --restore"
+}
