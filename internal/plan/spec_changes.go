@@ -55,7 +55,7 @@ func ChangedFields(was, want cluster.Spec, sizes map[string]int) []FieldChange {
 		case d.key == "talos.version" && Newer(d.From, d.To):
 			c.Effect, c.Note = EffectRefused, NeverDowngraded
 		case d.key == "kubernetes.version" && Newer(d.From, d.To):
-			c.Effect, c.Note = EffectRefused, kubernetesStays
+			c.Effect, c.Note = EffectRefused, kubernetesStays(d.From)
 		case d.key == "secrets":
 			c.Effect, c.Note = secretsEffect(was.Secrets, want.Secrets)
 		}

@@ -68,7 +68,7 @@ func recordRefusals(record, at, to Versions) []Refusal {
 	}
 	return []Refusal{{
 		Field: "kubernetes", Kind: RefusedDowngrade,
-		Reason: fmt.Sprintf("Kubernetes %s is recorded and %s is older: %s", record.Kubernetes, to.Kubernetes, kubernetesStays),
+		Reason: fmt.Sprintf("Kubernetes %s is recorded and %s is older: %s", record.Kubernetes, to.Kubernetes, kubernetesStays(record.Kubernetes)),
 	}}
 }
 

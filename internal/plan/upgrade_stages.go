@@ -35,9 +35,11 @@ type Stage struct {
 const NeverDowngraded = "never downgraded automatically; ichor rollback NAME NODE boots the other slot of a node, and when no node runs the newer one, " +
 	"ichor upgrade NAME --talos VERSION records the older"
 
-// kubernetesStays is why an older version of Kubernetes is refused, and what to do instead.
-const kubernetesStays = "Kubernetes is never downgraded, since an older one may not read the objects that a newer one stored; keep the version, " +
-	"or upgrade to a newer one"
+// kubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
+func kubernetesStays(has string) string {
+	return "Kubernetes is never downgraded, since an older one may not read the objects that a newer one stored; write " + has +
+		" into spec.kubernetes.version again, or a newer version"
+}
 
 // PlanStages returns the stages that lead from the running versions to the wanted ones. After each
 // of them Talos supports the Kubernetes that runs: Kubernetes goes up one minor at a time, Talos in as
@@ -162,7 +164,7 @@ func kubernetesRefusals(from, to Versions, rules VersionRules) []Refusal {
 	case !okFrom:
 		return refuse(RefusedUnknown, "the running version of Kubernetes is not known (%q)", from.Kubernetes)
 	case b.LT(a):
-		return refuse(RefusedDowngrade, "Kubernetes %s runs and %s is older: %s", from.Kubernetes, to.Kubernetes, kubernetesStays)
+		return refuse(RefusedDowngrade, "Kubernetes %s runs and %s is older: %s", from.Kubernetes, to.Kubernetes, kubernetesStays(from.Kubernetes))
 	case a.Major != b.Major || bounded && (b.Major > highest.Major || b.Major == highest.Major && b.Minor > highest.Minor):
 		return refuse(RefusedUnknown, "this Ichor knows upgrades up to Kubernetes %[2]s, not to %[1]s; use a newer Ichor", lineOf(b),
 			shown(rules.KubernetesMax))
