@@ -316,7 +316,7 @@ func (f *follower) permitted(ctx context.Context) (removed []string, ok bool, er
 		return nil, false, err
 	}
 	var refused, ask []string
-	for _, d := range plan.ChangedFields(f.rec.Spec, spec.Spec, nil) {
+	for _, d := range plan.WithWithdrawnTalos(plan.ChangedFields(f.rec.Spec, spec.Spec, nil), f.rec) {
 		if d.Effect == plan.EffectRefused {
 			refused = append(refused, d.String()+": "+d.Note)
 		}

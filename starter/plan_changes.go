@@ -21,6 +21,7 @@ import (
 func (p *planAnswer) compare(ctx context.Context, a *app, rec cluster.Record, l loaded, via planTemporal) {
 	sizes, madeOf, machines := p.askGroups(ctx, a, rec, via)
 	p.Changes = plan.WithMadeOf(plan.ChangedFields(rec.Spec, l.Wanted(), sizes), rec.Spec, l.Wanted(), madeOf)
+	p.Changes = plan.WithWithdrawnTalos(p.Changes, rec)
 	nameRemoved(p.Changes, machines)
 	if len(p.Changes) == 0 && p.unread == nil { // no number is missing
 		p.NotAsked = ""

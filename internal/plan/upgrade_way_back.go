@@ -48,3 +48,16 @@ func BrokenFirst(items []RolloutNode, nodes []UpgradeNode) {
 		return rank[a.Machine] - rank[b.Machine]
 	})
 }
+
+// WithWithdrawnTalos allows an older Talos among the changes of a cluster while the upgrade from it has not finished. No node may have
+// the newer one yet. The change itself asks them, and is refused unless all answer and none runs it.
+func WithWithdrawnTalos(changes []FieldChange, rec cluster.Record) []FieldChange {
+	for i, c := range changes {
+		left := slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.TalosVersion == c.To })
+		if c.Field == "spec.talos.version" && c.Effect == EffectRefused && left {
+			changes[i].Effect = EffectNewMachines
+			changes[i].Note = "withdraws the unfinished upgrade; refused if a node runs " + c.From + " or does not answer"
+		}
+	}
+	return changes
+}

@@ -14,3 +14,13 @@ func TestRefusedKubernetesNamesTheVersionToWrite(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestWithdrawnTalos(t *testing.T) {
+	rec := cluster.Record{Spec: cluster.Spec{Talos: cluster.Talos{Version: "v1.14.1"}}, Former: []cluster.FormerImage{{TalosVersion: "v1.13.9"}}}
+	for version, want := range map[string]Effect{"v1.13.9": EffectNewMachines, "v1.13.5": EffectRefused} {
+		got := WithWithdrawnTalos(ChangedFields(rec.Spec, cluster.Spec{Talos: cluster.Talos{Version: version}}, nil), rec)
+		if len(got) == 0 || got[0].Effect != want {
+			t.Errorf("%s: %+v", version, got)
+		}
+	}
+}
