@@ -95,6 +95,7 @@ func (r ClusterRun) Idle() bool { return r.Blocked != "" || r.Waits }
 // RunOutcome is the end of an operation. Kind is empty if it succeeded.
 type RunOutcome struct {
 	Kind    fault.Kind
+	Reason  fault.Reason
 	Message string
 	// Stopped says that an operator has cancelled or terminated it.
 	Stopped bool

@@ -242,7 +242,7 @@ func (f *follower) readOutcome(ctx context.Context) error {
 		f.set(cluster.FollowApplied, "%s", out.Message)
 	case out.Stopped:
 		f.set(cluster.FollowStopped, "%s%s", out.Message, f.resume())
-	case passes(out.Kind) && c.Failures < maxRetries:
+	case passes(out) && c.Failures < maxRetries:
 		c.Retry = f.Now().UTC().Add(retryPause(c.Failures))
 		c.Failures++
 		f.set(cluster.FollowWaiting, "failed, and is tried again at %s: %s", c.Retry.Format(time.TimeOnly), out.Message)
@@ -257,7 +257,9 @@ func (f *follower) readOutcome(ctx context.Context) error {
 func retryPause(failures int) time.Duration { return min(time.Minute<<min(failures, 10), longestRetry) }
 
 // passes reports whether a failure of a run may pass by itself.
-func passes(k fault.Kind) bool { return k.Retryable() || k == fault.Capacity }
+func passes(o RunOutcome) bool {
+	return o.Kind.Retryable() || o.Kind == fault.Capacity || o.Reason == fault.Unhealthy
+}
 
 // begin returns what to apply, or sets the state that says why nothing is applied.
 func (f *follower) begin(ctx context.Context, latest ClusterRun) (*SourceChange, error) {

@@ -95,7 +95,9 @@ func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (
 		if !slices.Contains(fault.Kinds(), kind) {
 			kind = fault.Internal
 		}
-		return activities.RunOutcome{Kind: kind, Message: app.Message()}, nil
+		out := activities.RunOutcome{Kind: kind, Message: app.Message()}
+		_ = app.Details(&out.Reason) // most errors have none
+		return out, nil
 	}
 	if temporal.IsTimeoutError(err) {
 		return activities.RunOutcome{Kind: fault.Internal, Message: "its run timed out"}, nil
