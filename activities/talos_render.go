@@ -45,6 +45,7 @@ func openRenderer(ctx context.Context, s Store, configs MachineConfigs, ref clus
 		return nil, bundle, err
 	}
 	if stage != nil {
+		rec.FormerAdmins = formerAdmins(rec, stage.Spec) // the stage may not be recorded yet
 		rec.Spec, rec.SpecDigest, rec.Pinned = stage.Spec, stage.SpecDigest, stage.Pinned
 	}
 	return newRenderer(s, configs, rec, bundle), bundle, nil

@@ -385,7 +385,7 @@ func TestUpgradeChangesAdministrators(t *testing.T) {
 	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
 		t.Fatal(err)
 	}
-	f.wantOrder(t, "open listener", "commit v1.13.9 v1.35.2", "apply demo-cp-00", "apply demo-worker-00", "close listener")
+	f.wantOrder(t, "open listener", "apply demo-cp-01", "apply demo-cp-00", "apply demo-worker-00", "close listener")
 	f.log = nil
 	if out, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.log) != 0 {
 		t.Errorf("a second upgrade did something: %+v, %v, %v", out, err, f.log)
@@ -406,8 +406,8 @@ func moving() *fakeFleet {
 // The report of a cancelled upgrade names the address ranges that still have access.
 func TestCancelledUpgradeNamesFormerAdministrators(t *testing.T) {
 	f := moving()
-	f.refuse = func(action, _ string, _ int) error {
-		if action == "apply" {
+	f.refuse = func(action, node string, _ int) error {
+		if action == "apply" && node == "demo-worker-00" {
 			return temporal.NewNonRetryableApplicationError("the node went back", string(fault.Unsafe), nil)
 		}
 		return nil

@@ -184,3 +184,24 @@ func TestNothingIsRecordedBeforeItsTurn(t *testing.T) {
 		}
 	}
 }
+
+// New machines get other administrators once a node has kept them.
+func TestAdministratorsAreProvenFirst(t *testing.T) {
+	former, wanted := []string{"192.0.2.0/24"}, []string{"198.51.100.0/24"}
+	f := newFleet(1, 1, v13, v13)
+	f.record.Spec.Network.AdminCIDRs, f.wanted = former, func(s *cluster.Spec) { s.Network.AdminCIDRs = wanted }
+	f.nodes[0].ConfigSHA256, f.nodes[1].ConfigSHA256 = "former", "former"
+	var recorded [][]string
+	f.refuse = func(action, _ string, _ int) error {
+		if action == "apply" {
+			recorded = append(recorded, f.record.Spec.Network.AdminCIDRs)
+		}
+		return nil
+	}
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([][]string{former, wanted}, recorded); diff != "" {
+		t.Errorf("recorded at the turn of each node (-want +got):\n%s", diff)
+	}
+}

@@ -31,6 +31,8 @@ type rollout struct {
 	control *control
 	// record records the stage; nil once that is done.
 	record func(workflow.Context) error
+	// proven records the part of the stage that a node has to prove first; nil if there is none left.
+	proven func(workflow.Context) error
 }
 
 // runRecorded is run for work whose result new machines get. It is recorded just before the first node starts.
@@ -38,24 +40,29 @@ func (r *rollout) runRecorded(ctx workflow.Context, stage plan.Stage, want *acti
 	record func(workflow.Context) error,
 ) error {
 	r.record = record
-	defer func() { r.record = nil }()
+	defer func() { r.record, r.proven = nil, nil }()
 	if !r.control.takesTurns(ctx) {
-		if err := r.recordOnce(ctx); err != nil {
+		if err := once(ctx, &r.record); err != nil {
 			return err
 		}
 	}
 	if err := r.run(ctx, stage, want.ForNodes(), work); err != nil {
 		return err
 	}
-	return r.recordOnce(ctx) // no node has needed the work
+	// No node may have needed the work.
+	if err := once(ctx, &r.record); err != nil {
+		return err
+	}
+	return once(ctx, &r.proven)
 }
 
-func (r *rollout) recordOnce(ctx workflow.Context) error {
-	record := r.record
-	if r.record = nil; record == nil {
+// once calls a function unless it is nil, which it is afterwards.
+func once(ctx workflow.Context, f *func(workflow.Context) error) error {
+	do := *f
+	if *f = nil; do == nil {
 		return nil
 	}
-	return record(ctx)
+	return do(ctx)
 }
 
 // run does one kind of work on every outdated node, as fast as the strategy allows. Afterwards it
@@ -178,6 +185,11 @@ func ignoreCancel(err error) error {
 
 // beginNodes starts one workflow for each node.
 func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities.PinnedStage, work api.NodeWork) error {
+	if r.running() == 0 && slices.ContainsFunc(r.nodes, func(n *rollingNode) bool { return n.State == plan.RolloutDone }) {
+		if err := once(ctx, &r.proven); err != nil {
+			return err
+		}
+	}
 	targets := r.targets(nil)
 	for _, id := range ids {
 		n := r.findNode(id)
@@ -189,7 +201,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 			return ignoreCancel(err)
 		}
 		if r.record != nil {
-			return r.recordOnce(ctx)
+			return once(ctx, &r.record)
 		}
 		at := slices.IndexFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if at < 0 {

@@ -106,7 +106,29 @@ func (s *stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want ac
 
 // configStage records the configs for new machines first, and then changes the nodes.
 func (s *stages) configStage(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage, work api.NodeWork) error {
-	return s.rollout.runRecorded(ctx, stage, &want, work, func(ctx workflow.Context) error { return s.commitAndApply(ctx, want.Recorded()) })
+	record := func(ctx workflow.Context) error { return s.commitAndApply(ctx, want.Recorded()) }
+	if had := s.Spec.Network.AdminCIDRs; work == api.WorkConfig && removesAdministrators(ctx, had, want.Spec) {
+		s.rollout.proven, record = record, func(ctx workflow.Context) error {
+			spec := want.Recorded().Spec
+			spec.Network.AdminCIDRs = had
+			first, err := runbook.Call(ctx, &s.Caller, s.Short("render configs with the former administrators"), runbook.AVersions.FreezeLeg,
+				activities.PinStageInput{Ref: s.Ref(), Spec: spec, To: stage.Recorded()})
+			if err != nil {
+				return err
+			}
+			return s.commitAndApply(ctx, &first)
+		}
+	}
+	return s.rollout.runRecorded(ctx, stage, &want, work, record)
+}
+
+// changeAdminsProven is the version marker of upgrades that record other administrators after the first node.
+const changeAdminsProven = "prove-admins-first"
+
+// removesAdministrators reports whether a spec may lock the worker out. A node that runs takes that back, a new machine cannot.
+func removesAdministrators(ctx workflow.Context, had []string, want cluster.Spec) bool {
+	some := slices.ContainsFunc(had, func(c string) bool { return !slices.Contains(want.Network.AdminCIDRs, c) })
+	return some && workflow.GetVersion(ctx, changeAdminsProven, workflow.DefaultVersion, 1) >= 1
 }
 
 // commitAndApply records a stage that installs no Talos, and applies its manifests.
