@@ -109,6 +109,10 @@ func (fixtureConfigs) Patches(context.Context, cluster.Record, cluster.Spec, Exi
 
 func (fixtureConfigs) NeedsReboot(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
 
+func (fixtureConfigs) EncryptionChanges(_, _ secrets.Value) (map[string]bool, error) {
+	return map[string]bool{}, nil
+}
+
 // WithFirewall has another firewall while access of administrators is removed, until a node has tried it.
 func (c fixtureConfigs) WithFirewall(config, _ secrets.Value) (secrets.Value, bool, error) {
 	c.mu.Lock()

@@ -60,6 +60,10 @@ func (s *clusterFixture) Config(_ context.Context, _ secrets.Value, address stri
 	return secrets.NewValue([]byte(s.nodes[address].facts.ConfigSHA256)), nil
 }
 
+func (*clusterFixture) Encryption(context.Context, secrets.Value, string) (map[string]bool, error) {
+	return map[string]bool{}, nil
+}
+
 // bootedAt is when all nodes have booted.
 var bootedAt = time.Date(2026, 11, 1, 11, 0, 0, 0, time.UTC)
 

@@ -105,6 +105,8 @@ type MachineConfigs interface {
 	Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from ExistingCluster) ([]cluster.GroupConfig, error)
 	// NeedsReboot reports whether a node with a version of Talos needs a reboot to get from one config to another.
 	NeedsReboot(from, to secrets.Value, talos string) (bool, error)
+	// EncryptionChanges returns the ids of the volumes that only one of two configs encrypts, and whether the second one does.
+	EncryptionChanges(from, to secrets.Value) (map[string]bool, error)
 	// WithFirewall returns a config with the firewall of another one, and whether that differs from its own.
 	WithFirewall(config, of secrets.Value) (out secrets.Value, differs bool, err error)
 	// Images reads the images of Kubernetes from a complete config.
@@ -153,6 +155,8 @@ type Machines interface {
 	Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error)
 	// Config reads the machine config that a node runs. Errors as of Probe; NotYet while it has none.
 	Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
+	// Encryption reads which of the volumes that a node has opened are encrypted. Errors as of Probe; NotYet early in a boot.
+	Encryption(ctx context.Context, bundle secrets.Value, address string) (map[string]bool, error)
 	// Boot reads what is needed to tell the pods of a node's current boot and config from older ones. Errors as of
 	// Probe; NotYet early in a boot.
 	Boot(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeBoot, error)

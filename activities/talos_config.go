@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -43,7 +45,7 @@ type ApplyConfigResult struct {
 // Another firewall is tried alone first, and kept only if this worker can still connect. A component that is newer
 // on the node keeps its version, and the record learns the versions of a control plane before that does. Safe to repeat.
 // Errors: Invalid, naming the field, when the config cannot be rendered or the node refuses it;
-// Unsafe when the worker could not connect and the node restored its previous config.
+// Unsafe when the worker could not connect and the node restored its previous config, or when the config does not fit its volumes.
 func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (ApplyConfigResult, error) {
 	r, bundle, err := openRenderer(ctx, a.Store, a.Configs, in.Ref, in.Stage)
 	if err != nil {
@@ -56,7 +58,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		}
 	}
 	g := configChange{
-		control: a.Machines, configs: a.Configs, bundle: bundle, node: t.Node, undrained: in.Undrained,
+		control: a.Machines, configs: a.Configs, bundle: bundle, cluster: in.Ref.Name, node: t.Node, undrained: in.Undrained,
 		onTrial: len(r.rec.FormerAdmins) > 0 || !calledBefore(ctx).IsZero(),
 	}
 	if err := g.render(ctx, r, t, in.Components); err != nil {
@@ -121,6 +123,7 @@ type configChange struct {
 	control Machines
 	configs MachineConfigs
 	bundle  secrets.Value
+	cluster string
 	node    cluster.NodeAddress
 	config  secrets.Value
 	out     ApplyConfigResult
@@ -212,6 +215,9 @@ func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts) (done b
 	if err != nil {
 		return false, "does not tell its config", err
 	}
+	if err := g.fitsVolumes(ctx, running); err != nil {
+		return false, "does not tell how its volumes are encrypted", err
+	}
 	if firewall, differs, err := g.configs.WithFirewall(running, g.config); err != nil {
 		return false, "", err
 	} else if differs {
@@ -229,6 +235,31 @@ func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts) (done b
 		return false, "the taints of its Node object cannot be set", err
 	}
 	return g.send(ctx, reboot)
+}
+
+// fitsVolumes refuses to turn the encryption of a volume on or off unless the volume is so already. The machines of a group may
+// differ in that, since each was formatted by the config with which it was created.
+func (g *configChange) fitsVolumes(ctx context.Context, running secrets.Value) error {
+	wanted, err := g.configs.EncryptionChanges(running, g.config)
+	if err != nil || len(wanted) == 0 {
+		return err
+	}
+	encrypted, err := g.control.Encryption(ctx, g.bundle, g.node.Address)
+	if err != nil {
+		return err
+	}
+	for _, id := range slices.Sorted(maps.Keys(wanted)) {
+		if is, open := encrypted[id]; open && is != wanted[id] {
+			state := "not encrypted"
+			if is {
+				state = "encrypted"
+			}
+			return fault.New(fault.Unsafe, "apply the config of "+g.node.Name,
+				"its volume %s is %s, and with this config Talos would not mount it after the next boot; the node keeps its config. "+
+					"Cancel the operation, then replace the machine: ichor replace %s %s", id, state, g.cluster, g.node.Name)
+		}
+	}
+	return nil
 }
 
 // try gives the node its running config with another firewall, for a limited time.

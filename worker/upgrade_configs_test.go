@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
@@ -75,6 +76,55 @@ func TestConfigThatNeedsARebootOnAnEmulatedNode(t *testing.T) {
 	if out, has = apply(true); out.NeedsReboot || out.Changed || has.ConfigSHA256 != out.SHA256 {
 		t.Errorf("after the reboot: %+v, %+v", out, has)
 	}
+}
+
+// An older release has recorded a patch that encrypts a volume. One node got it later, one never, and one was created with it.
+func TestConfigHasToFitTheVolumesOfANode(t *testing.T) {
+	const patch = "apiVersion: v1alpha1\nkind: VolumeConfig\nname: EPHEMERAL\nencryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}\n"
+	f := newFleet(t, 1)
+	rec, _, err := f.kept.Record(t.Context(), f.ref.Name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	base, err := f.kept.Object(t.Context(), rec.Ref, rec.Pinned.BaseConfig[0].Ref)
+	if err != nil {
+		t.Fatal(err)
+	}
+	encrypting := func(name string) secrets.Value {
+		config, _, err := adapter.Configs{}.UserData(activities.UserDataRequest{
+			Record: rec, Bundle: f.bundle(), Base: base, Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, Machine: name,
+			Bodies: []cluster.Patch{{Body: []byte(patch)}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return config
+	}
+	refused := func(node int, stage *activities.PinnedStage, text string) {
+		t.Helper()
+		before := f.observe(node, nil).ConfigSHA256
+		_, err := act(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(node), Stage: stage})
+		if !fault.Is(err, fault.Unsafe) || !strings.Contains(err.Error(), text) || f.observe(node, nil).ConfigSHA256 != before {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	refused(0, f.patched(patch), "EPHEMERAL is not encrypted")
+
+	first := f.targets[0].Node
+	if err := (adapter.Machines{}).Apply(t.Context(), f.bundle(), first.Address, encrypting(first.Name), false); err != nil {
+		t.Fatal(err)
+	}
+	if out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(0)}); !out.Changed {
+		t.Errorf("the node that got it later does not go back: %+v", out)
+	}
+
+	born := f.targets[0]
+	born.Node.MachineID, born.Node.Name = "c2", cluster.MachineName(f.ref.Name, cluster.ControlPlaneGroup, "c2")
+	s := f.lab.Server(born.Node.Name, encrypting(born.Node.Name).Reveal(), func(s *guest.Server) { s.Image.TalosVersion = rec.Pinned.TalosVersion })
+	born.Node.Address = s.Loopback.String()
+	f.nodes, f.targets = append(f.nodes, f.lab.Boot(s)), append(f.targets, born)
+	f.bootstrapped(1)
+	refused(1, nil, "EPHEMERAL is encrypted")
 }
 
 // asWritten accepts every spec.

@@ -464,6 +464,10 @@ func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activ
 
 func (w *fakeWorld) NeedsReboot(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
 
+func (w *fakeWorld) EncryptionChanges(_, _ secrets.Value) (map[string]bool, error) {
+	return map[string]bool{}, nil
+}
+
 func (w *fakeWorld) WithFirewall(config, _ secrets.Value) (secrets.Value, bool, error) {
 	return config, false, nil
 }

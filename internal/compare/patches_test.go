@@ -68,6 +68,7 @@ const (
 	ephemeral   = kindIs + "VolumeConfig\nname: EPHEMERAL\n"
 	userVolume  = kindIs + "UserVolumeConfig\nname: a\nprovisioning: {diskSelector: {match: system_disk}, minSize: 1GB}\n"
 	oneKey      = "encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}\n"
+	olderForm   = "machine: {systemDiskEncryption: {ephemeral: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}}"
 )
 
 func TestEffectsOfPatches(t *testing.T) {
@@ -116,6 +117,22 @@ func TestEffectsOfPatches(t *testing.T) {
 	}
 	if rule := talos.RuleOf("LaterConfig[a].b", v14); rule.Effect != cluster.ConfigReboot {
 		t.Errorf("an unknown path: %+v", rule)
+	}
+}
+
+func TestEncryptionChanges(t *testing.T) {
+	for _, tc := range []struct{ from, to, want string }{
+		{olderForm, "", "map[EPHEMERAL:false]"},
+		{olderForm, ephemeral + oneKey, "map[]"},
+		{userVolume, userVolume + oneKey, "map[u-a:true]"},
+		{userVolume + oneKey, "", "map[]"},
+	} {
+		_, from := patchedCluster(t, v13, "", tc.from)
+		_, to := patchedCluster(t, v13, "", tc.to)
+		got, err := EncryptionChanges(from.running[cluster.ControlPlaneGroup][0], to.running[cluster.ControlPlaneGroup][0])
+		if err != nil || fmt.Sprint(got) != tc.want {
+			t.Errorf("%+v: %v, %v", tc, got, err)
+		}
 	}
 }
 

@@ -68,6 +68,11 @@ func (Configs) NeedsReboot(from, to secrets.Value, version string) (bool, error)
 	return compare.NeedsReboot(from, to, version)
 }
 
+// EncryptionChanges implements activities.MachineConfigs.
+func (Configs) EncryptionChanges(from, to secrets.Value) (map[string]bool, error) {
+	return compare.EncryptionChanges(from, to)
+}
+
 // WithFirewall implements activities.MachineConfigs.
 func (Configs) WithFirewall(config, of secrets.Value) (secrets.Value, bool, error) {
 	return talos.WithFirewall(config, of)

@@ -59,6 +59,11 @@ func (Machines) Config(ctx context.Context, bundle secrets.Value, address string
 	return talos.ProbeConfig(ctx, talos.DialOptions{Bundle: bundle, Address: address})
 }
 
+// Encryption implements activities.Machines.
+func (Machines) Encryption(ctx context.Context, bundle secrets.Value, address string) (map[string]bool, error) {
+	return talos.ProbeEncryption(ctx, talos.DialOptions{Bundle: bundle, Address: address})
+}
+
 // Boot implements activities.Machines.
 func (Machines) Boot(ctx context.Context, bundle secrets.Value, address string) (out cluster.NodeBoot, err error) {
 	err = onNode(ctx, bundle, address, func(n *talos.Node) error {

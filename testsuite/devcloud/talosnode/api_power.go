@@ -133,7 +133,7 @@ func (q *sequencer) wipe(in *machine.ResetRequest, labels []string) error {
 	}
 
 	if all || slices.Contains(labels, constants.StatePartitionLabel) {
-		q.s.node.write(func(d *disk) { d.config, d.staged, d.nodeID = nil, nil, newID() })
+		q.s.node.write(func(d *disk) { d.config, d.staged, d.encryption, d.nodeID = nil, nil, nil, newID() })
 	}
 
 	return nil

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/etcdsim"
 )
@@ -45,6 +47,8 @@ type disk struct {
 	staged []byte
 	// nodeID is the discovery identity, kept in STATE.
 	nodeID string
+	// encryption is that of the system volumes. Talos encrypts only empty ones, so the first config decides.
+	encryption map[string]block.EncryptionProviderType
 	bootLoader
 
 	etcd etcdData

@@ -177,6 +177,7 @@ func (p *resourcePublisher) publishBoot() {
 
 // publishVolumes publishes the partitions that Talos makes.
 func (p *resourcePublisher) publishVolumes() {
+	encryption := p.s.node.read().encryption
 	sizes := map[string]uint64{
 		constants.MetaPartitionLabel:      1 << 20,
 		constants.StatePartitionLabel:     100 << 20,
@@ -188,9 +189,23 @@ func (p *resourcePublisher) publishVolumes() {
 			spec := r.TypedSpec()
 			spec.Phase, spec.Type = block.VolumePhaseReady, block.VolumeTypePartition
 			spec.Location, spec.ParentLocation = "/dev/vda", "/dev/vda"
-			spec.Size = size
+			spec.Size, spec.EncryptionProvider = size, encryption[label]
 		})
 	}
+}
+
+// encryptionOf returns how a config encrypts the system volumes.
+func encryptionOf(c *nodeConfig) map[string]block.EncryptionProviderType {
+	out := map[string]block.EncryptionProviderType{}
+
+	for _, label := range []string{constants.StatePartitionLabel, constants.EphemeralPartitionLabel} {
+		volume, _ := c.provider.Volumes().ByName(label)
+		if e := cmp.Or(volume.Encryption(), c.provider.Machine().SystemDiskEncryption().Get(label)); e != nil {
+			out[label] = e.Provider()
+		}
+	}
+
+	return out
 }
 
 func (p *resourcePublisher) setAddresses(r *network.NodeAddress) {
@@ -221,6 +236,12 @@ func (p *resourcePublisher) replaceConfig(id string, c *nodeConfig) {
 
 // publishConfig publishes what follows from the machine config.
 func (p *resourcePublisher) publishConfig(c *nodeConfig) {
+	p.s.node.write(func(d *disk) {
+		if d.encryption == nil {
+			d.encryption = encryptionOf(c)
+		}
+	})
+	p.publishVolumes()
 	p.replaceConfig(config.ActiveID, c)
 	publish(p.s, config.NewMachineType(), func(r *config.MachineType) { r.SetMachineType(c.machineType) })
 	publish(p.s, k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID), func(r *k8s.Nodename) { r.TypedSpec().Nodename = p.s.nodename(c) })
