@@ -104,12 +104,12 @@ func (k *patchCheck) compare(ctx context.Context, role cluster.Role, group strin
 	if slices.EqualFunc(had, gets, func(a, b cluster.NamedSource) bool { return a.Source.SHA256 == b.Source.SHA256 }) {
 		return g, nil
 	}
-	// Labels and taints are those of one spec on both sides.
-	was, before, err := k.render(ctx, role, group, had)
+	// Labels and taints are those of one spec on both sides. The recorded patches need not be valid with them, nor for a new group.
+	was, before, err := k.render(ctx, role, group, had, true)
 	if err != nil {
 		return g, err
 	}
-	if g.will, g.after, err = k.render(ctx, role, group, gets); err != nil {
+	if g.will, g.after, err = k.render(ctx, role, group, gets, false); err != nil {
 		return g, err
 	}
 	g.before, g.changes = before, configChanges(was, g.will, k.want.Talos.Version)
@@ -117,7 +117,9 @@ func (k *patchCheck) compare(ctx context.Context, role cluster.Role, group strin
 }
 
 // render makes the config of a group with some patches.
-func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string, sources []cluster.NamedSource) (fields, []cluster.Patch, error) {
+func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string, sources []cluster.NamedSource,
+	unchecked bool,
+) (fields, []cluster.Patch, error) {
 	bundle, err := k.from.Object(ctx, k.rec.Pinned.Bundle)
 	if err != nil {
 		return nil, nil, err
@@ -131,7 +133,7 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string
 	if gets, _ := cluster.ParseVersion(k.want.Talos.Version); gets.Minor > has.Minor { // it knows more kinds of documents
 		req.Pinned.TalosVersion = k.want.Talos.Version
 	}
-	req.Group, req.NodeName = group, "check"
+	req.Group, req.NodeName, req.Unchecked = group, "check", unchecked
 	for _, b := range k.rec.Pinned.BaseConfig {
 		if b.Role != role {
 			continue

@@ -181,3 +181,16 @@ func TestRefusedPatches(t *testing.T) {
 		})
 	}
 }
+
+// A cluster without workers may have settings of control planes in its patches for all nodes. They move when it gets its first group.
+func TestRecordedPatchesNeedNotFitANewGroup(t *testing.T) {
+	for version, patch := range map[string]string{v13: "cluster: {etcd: {extraArgs: {a: b}}}", v14: kindIs + "KubeAPIServerConfig\nextraArgs: {a: b}"} {
+		rec, from := patchedCluster(t, version, patch, patch)
+		want := rec.Spec
+		rec.Spec.NodeGroups = nil
+		want.Talos.Patches, want.ControlPlane.Patches = nil, sourcesOf(patch)
+		if groups, err := Patches(t.Context(), rec, want, from); err != nil || len(groups) > 0 {
+			t.Errorf("%s: %+v, %v", version, groups, err)
+		}
+	}
+}

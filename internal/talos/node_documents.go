@@ -86,11 +86,13 @@ type identity struct {
 	// subnet is the private network, set on control planes: they carry the
 	// manifest of Flannel.
 	subnet netip.Prefix
+	// unchecked is that of the request.
+	unchecked bool
 }
 
 func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identity, error) {
 	const op = "render machine config"
-	id := identity{name: req.NodeName, contract: contract}
+	id := identity{name: req.NodeName, contract: contract, unchecked: req.Unchecked}
 	if !dnsLabel(id.name) {
 		return id, fault.New(fault.Invalid, op, "node name %q is not a DNS label: cloud controllers match names without domain", id.name)
 	}

@@ -158,6 +158,9 @@ func (id identity) complete(cfg config.Provider) (config.Provider, string) {
 	if err != nil {
 		return nil, explain(err)
 	}
+	if id.unchecked {
+		return whole, ""
+	}
 	return whole, validate(whole)
 }
 

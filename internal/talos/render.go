@@ -54,6 +54,8 @@ type RenderRequest struct {
 	// half-way. They win over patches, which keep repository and variant. Used by
 	// Render only; without any, images are as base and patches have them.
 	Components cluster.Components
+	// Unchecked leaves out the validation, for a config that is only compared.
+	Unchecked bool
 	// First leaves the first document only, see Node.Complete.
 	First bool
 	// Gzip compresses the result; every Talos platform detects it.
