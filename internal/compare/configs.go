@@ -74,6 +74,7 @@ func (f fields) has(above string) bool {
 // configChanges returns the paths in which two configs differ, sorted, with their effects on a version of Talos.
 func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange {
 	var out []cluster.ConfigChange
+	wasAlike, willAlike := was.inDocuments(), will.inDocuments()
 	for _, path := range keys(was, will) {
 		doc := documentOf(path)
 		// Of a document that was or becomes empty, the fields say what changes.
@@ -85,6 +86,8 @@ func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange
 		rule := talos.RuleOf(path, talosVersion)
 		c := cluster.ConfigChange{Path: path, Effect: rule.Effect}
 		switch {
+		case !differ(wasAlike, willAlike, asDocument(path)): // only its form changes, for which Talos v1.13 asks for a reboot
+			c.Effect = cluster.ConfigReboot
 		case rule.Existing && (!was.has(doc) || !will.has(doc)):
 			c.Effect = cluster.ConfigAtOnce
 		case rule.KeepOne && (a == nil || b == nil || len(without(a.items, b.items)) == len(a.items)):

@@ -90,6 +90,7 @@ func TestEffectsOfPatches(t *testing.T) {
 		{v13, "", ephemeral + oneKey, "new-machine new-machine"},
 		{v13, ephemeral + oneKey, ephemeral + strings.Replace(oneKey, "}]", "}, {slot: 1, static: {passphrase: a}}]", 1), "reboot"},
 		{v13, ephemeral + oneKey, ephemeral + strings.Replace(oneKey, "nodeID: {}", "static: {passphrase: a}", 1), "new-machine"},
+		{v13, olderForm, ephemeral + oneKey, "reboot reboot reboot reboot"},
 		{v13, "", userVolume + oneKey, "now now now now"},
 		{v13, userVolume, userVolume + oneKey, "new-machine new-machine"},
 	} {
