@@ -88,7 +88,7 @@ func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange
 		switch {
 		case !differ(wasAlike, willAlike, asDocument(path)): // only its form changes, for which Talos v1.13 asks for a reboot
 			c.Effect = cluster.ConfigReboot
-		case rule.Existing && (!was.has(doc) || !will.has(doc)):
+		case rule.Existing && (!was.has(doc) || !will.has(doc)), rule.Removable && b == nil:
 			c.Effect = cluster.ConfigAtOnce
 		case rule.KeepOne && (a == nil || b == nil || len(without(a.items, b.items)) == len(a.items)):
 			c.Effect = cluster.ConfigNewMachine

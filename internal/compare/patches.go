@@ -189,7 +189,11 @@ func (k *patchCheck) refusal(g groupChange, c cluster.ConfigChange) (patch, reas
 		patch, does, undo = field, fmt.Sprintf("line %d of the recorded patch is gone, which changes", line), "put it back"
 	}
 	patch = cmp.Or(patch, "spec.talos.patches")
-	why := talos.RuleOf(c.Path, k.want.Talos.Version).Why
+	rule := talos.RuleOf(c.Path, k.want.Talos.Version)
+	why := rule.Why
+	if rule.Instead != "" {
+		return patch, fmt.Sprintf("%s %s, but %s; %s", does, c.Path, why, rule.Instead)
+	}
 	if c.Effect == cluster.ConfigFixed {
 		return patch, fmt.Sprintf("%s %s, which is fixed for the life of the cluster: %s; %s, or create a second cluster", does, c.Path, why, undo)
 	}

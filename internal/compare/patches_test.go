@@ -87,6 +87,7 @@ func TestEffectsOfPatches(t *testing.T) {
 		{v14, "", kindIs + "KubeNetworkConfig\ndnsDomain: example.test", "fixed"},
 		{v14, "", kindIs + "KubeEtcdEncryptionConfig\nconfig: {resources: [{resources: [secrets], providers: [{identity: {}}]}]}", "fixed"},
 		{v13, "", "machine: {install: {disk: /dev/sdb}}", "new-machine"},
+		{v13, "machine: {install: {disk: /dev/sdb, extraKernelArgs: [a], grubUseUKICmdline: false}}", "machine: {}", "now now now"},
 		{v13, "", ephemeral + oneKey, "new-machine new-machine"},
 		{v13, ephemeral + oneKey, ephemeral + strings.Replace(oneKey, "}]", "}, {slot: 1, static: {passphrase: a}}]", 1), "reboot"},
 		{v13, ephemeral + oneKey, ephemeral + strings.Replace(oneKey, "nodeID: {}", "static: {passphrase: a}", 1), "new-machine"},
@@ -193,5 +194,16 @@ func TestRecordedPatchesNeedNotFitANewGroup(t *testing.T) {
 		if groups, err := Patches(t.Context(), rec, want, from); err != nil || len(groups) > 0 {
 			t.Errorf("%s: %+v, %v", version, groups, err)
 		}
+	}
+}
+
+// New machines would not get kernel arguments from a patch either.
+func TestAdviceForSettingsOfTheInstaller(t *testing.T) {
+	rec, from := patchedCluster(t, v13, "", "")
+	want := rec.Spec
+	want.Talos.Patches = sourcesOf("machine: {install: {extraKernelArgs: [a], grubUseUKICmdline: false}}")
+	groups, err := Patches(t.Context(), rec, want, from)
+	if got := fmt.Sprint(cluster.RefusedConfigs(groups)); err != nil || !strings.Contains(got, "spec.talos.schematic") {
+		t.Errorf("%s, %v", got, err)
 	}
 }

@@ -16,6 +16,10 @@ type PathRule struct {
 	Existing bool
 	// KeepOne means that the path is a list of which one element must stay. Otherwise the change needs a new machine.
 	KeepOne bool
+	// Removable means that the path can be removed at once.
+	Removable bool
+	// Instead is the advice of a refusal, where the usual one would not help.
+	Instead string
 
 	// since is the first minor version of Talos for which the rule holds; empty for all.
 	since string
@@ -76,8 +80,12 @@ var pathRules = []PathRule{
 	{Effect: cluster.ConfigNewMachine, Why: whyCreated, paths: `VolumeConfig.filesystem VolumeConfig.provisioning`},
 	{Effect: cluster.ConfigNewMachine, Why: whyCreated, Existing: true, paths: `RAIDArrayConfig.level RawVolumeConfig.provisioning
 		SwapVolumeConfig.provisioning UserVolumeConfig.filesystem UserVolumeConfig.provisioning.diskSelector UserVolumeConfig.volumeType`},
-	{Effect: cluster.ConfigNewMachine, Why: "Talos reads it only when it installs itself", paths: `machine.install.disk
-		machine.install.diskSelector machine.install.extensions machine.install.extraKernelArgs UnattendedInstallConfig.provisioning`},
+	{
+		Effect: cluster.ConfigNewMachine, Removable: true, Why: "machines boot an image that is installed already",
+		Instead: "remove it, and put kernel arguments and extensions into spec.talos.schematic",
+		paths: `machine.install.disk machine.install.diskSelector machine.install.extensions machine.install.extraKernelArgs
+		UnattendedInstallConfig.provisioning`,
+	},
 	{Effect: cluster.ConfigNewMachine, Why: "the node may register under another name", paths: `machine.kubelet.registerWithFQDN
 		KubeNodeConfig.registerWithFQDN`},
 
