@@ -71,6 +71,11 @@ func (f fields) has(above string) bool {
 	return false
 }
 
+// allList reports whether there are lists, and each of them has a value.
+func (f fields) allList(lists []string, v *value) bool {
+	return len(lists) > 0 && v != nil && !slices.ContainsFunc(lists, func(path string) bool { return !slices.Contains(f[path].items, v.text) })
+}
+
 // configChanges returns the paths in which two configs differ, sorted, with their effects on a version of Talos.
 func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange {
 	var out []cluster.ConfigChange
@@ -88,7 +93,7 @@ func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange
 		switch {
 		case !differ(wasAlike, willAlike, asDocument(path)): // only its form changes, for which Talos v1.13 asks for a reboot
 			c.Effect = cluster.ConfigReboot
-		case rule.Existing && (!was.has(doc) || !will.has(doc)), rule.Removable && b == nil:
+		case rule.Existing && (!was.has(doc) || !will.has(doc)), rule.Removable && b == nil, will.allList(rule.ListedIn, a):
 			c.Effect = cluster.ConfigAtOnce
 		case rule.KeepOne && (a == nil || b == nil || len(without(a.items, b.items)) == len(a.items)):
 			c.Effect = cluster.ConfigNewMachine

@@ -65,6 +65,7 @@ const (
 	v13, v14    = "v1.13.5", "v1.14.1"
 	otherDomain = "cluster:\n  network:\n    dnsDomain: example.test\n"
 	kindIs      = "apiVersion: v1alpha1\nkind: "
+	otherIssuer = kindIs + "KubeServiceAccountConfig\nissuer: {issuerURL: 'https://oidc.example.test'}\n"
 	ephemeral   = kindIs + "VolumeConfig\nname: EPHEMERAL\n"
 	userVolume  = kindIs + "UserVolumeConfig\nname: a\nprovisioning: {diskSelector: {match: system_disk}, minSize: 1GB}\n"
 	oneKey      = "encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}\n"
@@ -86,6 +87,8 @@ func TestEffectsOfPatches(t *testing.T) {
 		{v13, "", "cluster: {controlPlane: {endpoint: 'https://192.0.2.9:6443'}}", "fixed"},
 		{v14, "", kindIs + "KubeNetworkConfig\ndnsDomain: example.test", "fixed"},
 		{v14, "", kindIs + "KubeEtcdEncryptionConfig\nconfig: {resources: [{resources: [secrets], providers: [{identity: {}}]}]}", "fixed"},
+		{v14, "", otherIssuer, "fixed"},
+		{v14, "", otherIssuer + "accepted: {issuers: ['https://192.0.2.1:6443'], audiences: ['https://192.0.2.1:6443']}", "now now now"},
 		{v13, "", "machine: {install: {disk: /dev/sdb}}", "new-machine"},
 		{v13, "machine: {install: {disk: /dev/sdb, extraKernelArgs: [a], grubUseUKICmdline: false}}", "machine: {}", "now now now"},
 		{v13, "", ephemeral + oneKey, "new-machine new-machine"},

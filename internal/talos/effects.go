@@ -18,6 +18,8 @@ type PathRule struct {
 	KeepOne bool
 	// Removable means that the path can be removed at once.
 	Removable bool
+	// ListedIn are paths of lists. The change takes effect at once if all of them have the former value.
+	ListedIn []string
 	// Instead is the advice of a refusal, where the usual one would not help.
 	Instead string
 
@@ -95,6 +97,12 @@ var pathRules = []PathRule{
 	{Effect: cluster.ConfigFixed, Why: "nodes and clients trust the present value; ichor rotate replaces certificate authorities and keys", paths: `
 		machine.ca machine.token cluster.aggregatorCA cluster.ca cluster.etcd.ca cluster.serviceAccount cluster.token
 		KubeAPIServerCAConfig KubeAggregatorCAConfig KubeServiceAccountConfig`},
+	{
+		Effect: cluster.ConfigFixed, Why: "the tokens of running pods have the present one as issuer and audience",
+		ListedIn: []string{"KubeServiceAccountConfig.accepted.issuers", "KubeServiceAccountConfig.accepted.audiences"},
+		Instead:  "add the present URL to accepted.issuers and accepted.audiences of that document",
+		paths:    `KubeServiceAccountConfig.issuer.issuerURL`,
+	},
 	{Effect: cluster.ConfigFixed, Why: "nodes find each other by it", paths: `cluster.id cluster.secret DiscoveryIdentityConfig`},
 	{Effect: cluster.ConfigFixed, Why: "pods and services have addresses that follow from it", paths: `cluster.network.podSubnets
 		cluster.network.serviceSubnets cluster.apiServer.extraArgs.service-cluster-ip-range cluster.controllerManager.extraArgs.cluster-cidr
