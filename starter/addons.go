@@ -194,7 +194,7 @@ func (a recordedAddons) warnOfBalancers(ctx context.Context, name string) {
 
 // addonsFor returns the recorded addons of a cluster for another version of Kubernetes, with their manifests in the store.
 func (a *app) addonsFor(ctx context.Context, st *store.Store, rec cluster.Record, kubernetes string) ([]cluster.Addon, error) {
-	l, err := specfile.Reader{Contract: a.recordedContract, Renderer: a.renderer()}.ForKubernetes(ctx, rec, kubernetes)
+	l, err := a.specReader(nil).ForKubernetes(ctx, rec, kubernetes)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "render the addons for Kubernetes "+kubernetes,
 			"%v; change them in the spec, and apply it with the new version", err)

@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/catalog"
-	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -109,7 +108,7 @@ no lock, so it also works during an upgrade.`,
 
 // planSpec returns what a spec would create or change.
 func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAnswer, error) {
-	p := planAnswer{Cluster: l.Cluster.Metadata.Name, Warnings: check.Warnings(l.Cluster.Spec)}
+	p := planAnswer{Cluster: l.Cluster.Metadata.Name, Warnings: warningsOf(l)}
 	rec, recorded, err := storeAccess{a}.recorded(ctx, p.Cluster)
 	if err != nil {
 		return p, err

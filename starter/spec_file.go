@@ -8,8 +8,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -29,7 +31,7 @@ func (a *app) loadSpec(ctx context.Context, file string) (loaded, error) {
 		return loaded{}, usageError{err}
 	}
 	// For standard input, paths are relative to the current folder.
-	return specfile.Reader{Files: hostFiles(filepath.Dir(file)), Contract: a.recordedContract, Renderer: a.renderer()}.Read(ctx, data)
+	return a.specReader(hostFiles(filepath.Dir(file))).Read(ctx, data)
 }
 
 // hostFiles are the files of this machine, by absolute paths or by paths relative to a folder, which may lead out
@@ -44,19 +46,30 @@ func (folder hostFiles) Open(name string) (fs.File, error) {
 	return os.Open(name)
 }
 
-// recordedContract returns the config contract of a cluster that exists; empty if the store has none or cannot be
-// read.
-func (a *app) recordedContract(ctx context.Context, name string) string {
-	st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
-	if err != nil {
-		return ""
+// specReader reads specs, and compares them with the clusters in the store, if there is one.
+func (a *app) specReader(files fs.FS) specfile.Reader {
+	had := recordedAddons{a}
+	return specfile.Reader{Files: files, Stored: had.document, Renderer: a.renderer(), Record: func(ctx context.Context, name string) (cluster.Record, error) {
+		st, err := had.open(ctx)
+		if errors.Is(err, store.ErrNoStore) {
+			return cluster.Record{}, fault.New(fault.NotFound, "find cluster "+name, "there is no store")
+		}
+		if err != nil {
+			return cluster.Record{}, err
+		}
+		defer func() { _ = st.Close() }() // nothing is buffered
+		rec, _, err := st.Record(ctx, name)
+		return rec, err
+	}}
+}
+
+// warningsOf returns all warnings about a spec.
+func warningsOf(l loaded) []plan.Refusal {
+	var out []plan.Refusal
+	for _, w := range l.Warnings {
+		out = append(out, plan.Refusal{Field: w.Field, Reason: w.Reason})
 	}
-	defer func() { _ = st.Close() }() // nothing is buffered
-	rec, err := record(ctx, st, name)
-	if err != nil || rec.Phase == cluster.PhaseDeleted {
-		return ""
-	}
-	return rec.Spec.Talos.Contract
+	return append(out, check.Warnings(l.Cluster.Spec)...)
 }
 
 func (a *app) readSpec(file string) ([]byte, error) {

@@ -138,7 +138,7 @@ func TestPatchesAfterAnUpgrade(t *testing.T) {
 // to write.
 func TestPatchesOfWorkersThatSendOneDocument(t *testing.T) {
 	const older = "machine: {kubelet: {extraConfig: {maxPods: 200}}}"
-	const advice = "--cloudscale-user-data=first-document, write contract: v1.13"
+	const advice = "write contract: v1.13"
 	wantText(t, patched(t, exitInvalid, "v1.14", "talos", older), "write the patch as {apiVersion: v1alpha1, kind: KubeletConfig",
 		"spec.talos.contract (line 10)", advice)
 	patched(t, exitOK, "v1.13", "talos", older)
@@ -148,7 +148,7 @@ func TestPatchesOfWorkersThatSendOneDocument(t *testing.T) {
 	ichor(t, exitOK, "validate", "-f", file)
 
 	// Other mistakes do not depend on the contract.
-	if errOut := patched(t, exitInvalid, "v1.14", "talos", "machine: {kubelet: {extraArgs: {no-such-flag: a}}}"); strings.Contains(errOut, advice) {
+	if errOut := patched(t, exitInvalid, "v1.14", "talos", "machine: {noSuchField: a}"); strings.Contains(errOut, advice) {
 		t.Errorf("the advice does not help here:\n%s", errOut)
 	}
 }

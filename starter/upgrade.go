@@ -70,6 +70,7 @@ Control it with ichor pause, resume, approve, skip-node and cancel.`,
 		if l != nil {
 			spec = l.Cluster.Spec
 			printWithoutEffect(a.err, rec, *l)
+			printRefusals(a.err, "Warnings", warningsOf(*l))
 		}
 		if in.Strategy, err = u.strategy(a, spec, func() []string { return rec.GroupWorkflows }); err != nil {
 			return err

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/docs/reference"
-	"github.com/ichor-project/ichor/internal/check"
 )
 
 func newValidate(a *app) *cobra.Command {
@@ -22,7 +21,7 @@ func newValidate(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		warnings := check.Warnings(l.Cluster.Spec)
+		warnings := warningsOf(l)
 		if a.cfg.Output == outputJSON {
 			answer := map[string]any{"valid": true, "name": l.Cluster.Metadata.Name}
 			if len(warnings) > 0 {

@@ -97,7 +97,7 @@ func readFile(files gitsource.Files, name string) ([]byte, error) {
 func (r repositories) spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f activities.SpecFile, unread bool, err error) {
 	f.Path = name
 	reader := specfile.Reader{
-		Files: files, Contract: r.contract, Policy: &specfile.Policy{References: src.References, URLs: src.URLs},
+		Files: files, Record: r.record, Stored: r.stored, Policy: &specfile.Policy{References: src.References, URLs: src.URLs},
 	}
 	l, err := reader.Read(ctx, data)
 	if ctx.Err() != nil {
@@ -130,11 +130,12 @@ func (r repositories) spec(ctx context.Context, src cluster.GitSource, files fs.
 	return f, false, err
 }
 
-// contract returns the config contract of a cluster that exists; otherwise it is empty.
-func (r repositories) contract(ctx context.Context, name string) string {
+func (r repositories) record(ctx context.Context, name string) (cluster.Record, error) {
 	rec, _, err := r.store.Record(ctx, name)
-	if err != nil || rec.Phase == cluster.PhaseDeleted {
-		return ""
-	}
-	return rec.Spec.Talos.Contract
+	return rec, err
+}
+
+func (r repositories) stored(ctx context.Context, s cluster.Source) ([]byte, error) {
+	v, err := r.store.GetBody(ctx, s.Ref, s.SHA256)
+	return v.Reveal(), err
 }

@@ -26,9 +26,9 @@ type Options struct {
 	// Bodies are the documents of the spec by field path ("spec.manifests[0]"), as far as the caller has
 	// them. Their content is checked.
 	Bodies map[string][]byte
-	// Patches checks config patches by rendering machine configs; nil skips that. It is only called when
-	// there are no other problems. Its problems must not quote a document.
-	Patches func(c cluster.Cluster, bodies map[string][]byte) (cluster.Problems, error)
+	// Patches checks config patches by rendering machine configs; nil skips that. It gets a normalised spec
+	// in which what is wrong is replaced or left out. What it finds must not quote a document.
+	Patches func(c cluster.Cluster, bodies map[string][]byte) (cluster.Review, error)
 }
 
 func (o Options) clouds() []catalog.Cloud {
@@ -44,7 +44,10 @@ const MaxSpec = 128 << 10
 
 // Spec returns everything that is wrong with a spec as it was written, in the order of the spec. What
 // only the cloud account knows, such as quotas and flavors, is checked when the cluster is created.
-func Spec(c cluster.Cluster, opt Options) cluster.Problems {
+func Spec(c cluster.Cluster, opt Options) cluster.Problems { return Review(c, opt).Problems }
+
+// Review returns the problems as Spec does, and with them flaws and warnings.
+func Review(c cluster.Cluster, opt Options) cluster.Review {
 	p := c.Validate()
 	checkSecretRefs(c, opt, &p)
 	checkVersions(c.Spec, &p)
@@ -59,15 +62,10 @@ func Spec(c cluster.Cluster, opt Options) cluster.Problems {
 	if size := encodedSize(c, opt.FromTemporal); size > MaxSpec {
 		p.Add("spec", "has %d bytes as JSON; the limit is %d; move documents into files", size, MaxSpec)
 	}
-	if len(p) == 0 && opt.Patches != nil && len(opt.Bodies) > 0 {
-		n := c.Normalise()
-		more, err := opt.Patches(n, opt.Bodies)
-		p = append(p, suggestDocuments(n.Spec, opt.Bodies, more)...)
-		if err != nil {
-			p.Add("spec", "the config patches cannot be checked: %v", err)
-		}
-	}
-	return inOrder(p)
+	out := cluster.Review{Problems: p}
+	out.Add(reviewContents(c, opt))
+	out.Add(reviewRendered(c, opt, p))
+	return cluster.Review{Problems: inOrder(out.Problems), Flaws: inOrder(out.Flaws), Warnings: inOrder(out.Warnings)}
 }
 
 // Error returns problems as a fault of kind Invalid; nil when there are none.

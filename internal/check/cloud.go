@@ -39,9 +39,11 @@ func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
 	k.machines(s, p)
 	k.userData(s, opt.Bodies, p)
 	if k.NeedsController && len(s.Manifests) == 0 && !hasPatches(s) {
-		p.Add("spec.manifests", "must contain a cloud controller manager: without one, nodes on %s keep the taint uninitialized and never become ready", k.Name)
+		p.Add("spec.manifests", needsController, k.Name)
 	}
 }
+
+const needsController = "must contain a cloud controller manager: without one, nodes on %s keep the taint uninitialized and never become ready"
 
 func (k cloudLimits) zones(s cluster.Spec, p *cluster.Problems) {
 	const apart = "must be the zone of the cluster: private networks of %s do not span zones"

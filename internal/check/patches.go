@@ -2,8 +2,6 @@ package check
 
 import (
 	"bytes"
-	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +15,7 @@ import (
 // checkPatch checks the form of a config patch, and finds settings that Talos accepts and that keep a node
 // from working. Settings that Talos does not accept are found by rendering (Options.Patches).
 func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p *cluster.Problems) {
-	if t := bytes.TrimSpace(body); bytes.HasPrefix(t, []byte("#cloud-config")) {
+	if isCloudInit(body) {
 		p.Add(s.Field, "is cloud-init user data; write a strategic merge patch for Talos")
 		return
 	}
@@ -47,6 +45,10 @@ func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p *cluste
 			p.Add(s.Field, "is not a config patch: line %d is not a mapping", d.Line)
 		}
 	}
+}
+
+func isCloudInit(body []byte) bool {
+	return bytes.HasPrefix(bytes.TrimSpace(body), []byte("#cloud-config"))
 }
 
 // patchCheck checks the settings of Kubernetes in a patch. Its problems contain names of settings, never
@@ -172,45 +174,4 @@ func minorNumber(minor string) uint64 {
 	_, after, _ := strings.Cut(minor, ".")
 	n, _ := strconv.ParseUint(after, 10, 32) // of a constant, or checked before
 	return n
-}
-
-// ownDocuments are settings that Ichor's machine configs have in documents of their own since a contract,
-// and not in the main document. Talos refuses a config with both.
-var ownDocuments = map[string]struct {
-	contract uint64
-	kind     string
-	example  string
-}{
-	"machine.time":              {kind: "TimeSyncConfig", example: "ntp: {servers: [192.0.2.10]}"},
-	"machine.nodeLabels":        {contract: 14, kind: "KubeNodeConfig", example: "labels: {example.com/disk: fast}"},
-	"machine.nodeAnnotations":   {contract: 14, kind: "KubeNodeConfig", example: "annotations: {example.com/owner: infra}"},
-	"machine.nodeTaints":        {contract: 14, kind: "KubeNodeConfig", example: "taints: {example.com/batch: NoSchedule}"},
-	"machine.kubelet":           {contract: 14, kind: "KubeletConfig", example: "config: {maxPods: 200}"},
-	"cluster.apiServer":         {contract: 14, kind: "KubeAPIServerConfig", example: "extraArgs: {event-ttl: 2h}"},
-	"cluster.controllerManager": {contract: 14, kind: "KubeControllerManagerConfig", example: "extraArgs: {terminated-pod-gc-threshold: \"100\"}"},
-	"cluster.scheduler":         {contract: 14, kind: "KubeSchedulerConfig", example: "extraArgs: {v: \"2\"}"},
-	"cluster.proxy":             {contract: 14, kind: "KubeProxyConfig", example: "extraArgs: {v: \"2\"}"},
-}
-
-// suggestDocuments adds to a problem of a patch how to write its setting, when the patch sets it in the main
-// document and Ichor's config has a document for it.
-func suggestDocuments(spec cluster.Spec, bodies map[string][]byte, found cluster.Problems) cluster.Problems {
-	contract := minorNumber(spec.Talos.Contract)
-	out := slices.Clone(found)
-	for i, problem := range out {
-		docs, err := documents(bodies[problem.Field])
-		if err != nil {
-			continue
-		}
-		for _, d := range docs {
-			for _, older := range slices.Sorted(maps.Keys(ownDocuments)) {
-				m := ownDocuments[older]
-				if textAt(d, "kind") == "" && contract >= m.contract && nodeAt(d, strings.Split(older, ".")...) != nil {
-					out[i].Reason += fmt.Sprintf("; %s has a document of its own in Ichor's configs: write the patch as {apiVersion: v1alpha1, kind: %s, %s}",
-						older, m.kind, m.example)
-				}
-			}
-		}
-	}
-	return out
 }

@@ -98,29 +98,30 @@ func TestOtherCloudsHaveOtherLimits(t *testing.T) {
 	}
 }
 
-func TestPatchesAreTriedOnlyWhenTheRestIsRight(t *testing.T) {
-	bodies := map[string][]byte{"spec.manifests[0]": []byte("{apiVersion: v1, kind: Namespace, metadata: {name: a}}")}
-	tried := 0
-	opt := check.Options{Bodies: bodies, Patches: func(c cluster.Cluster, _ map[string][]byte) (cluster.Problems, error) {
-		tried++
+func TestPatchesAreTriedUnlessVersionsAreWrong(t *testing.T) {
+	bodies := map[string][]byte{"spec.nodeGroups[1].patches[0]": []byte("machine: {}")}
+	opt := check.Options{Bodies: bodies, Patches: func(c cluster.Cluster, _ map[string][]byte) (cluster.Review, error) {
 		if c.Spec.Talos.Contract == "" {
 			t.Error("the spec is not normalised")
 		}
-		return cluster.Problems{{Field: "spec.talos.patches[0]", Reason: "does not fit"}}, fault.New(fault.Internal, "render", "out of luck")
+		return cluster.Review{Problems: cluster.Problems{problem("spec.nodeGroups[1].patches[0]", "does not fit")}},
+			fault.New(fault.Internal, "render", "out of luck")
 	}}
-	p := check.Spec(decode(t, good), opt)
+	patched := func(edits ...string) cluster.Problems {
+		return check.Spec(decode(t, edit(t, append(edits, "max: 4", "max: 4\n    patches: [{file: p}]"))), opt)
+	}
 	want := cluster.Problems{
-		problem("spec.talos.patches[0]", "does not fit"),
+		problem("spec.nodeGroups[1].patches[0]", "does not fit"),
 		problem("spec", "the config patches cannot be checked: render: out of luck"),
 	}
-	if diff := cmp.Diff(want, p); diff != "" {
+	if diff := cmp.Diff(want, patched()); diff != "" {
 		t.Errorf("problems (-want +got):\n%s", diff)
 	}
-	if p := check.Spec(decode(t, edit(t, []string{"replicas: 3", "replicas: 2"})), opt); len(p) != 1 {
-		t.Errorf("problems = %v, want one", p)
+	if p := patched("replicas: 3", "replicas: 2"); len(p) != 3 {
+		t.Errorf("problems = %v, want three", p)
 	}
-	if tried != 1 {
-		t.Errorf("patches were tried %d times, want once", tried)
+	if p := patched("v1.13.5", "v1.13"); len(p) != 1 {
+		t.Errorf("problems = %v, want one", p)
 	}
 }
 

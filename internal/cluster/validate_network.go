@@ -33,8 +33,8 @@ func parseRange(s string) (netip.Prefix, string) {
 	return p, ""
 }
 
-// openToInternet reports whether a range has all addresses of the internet, or a large part of them.
-func openToInternet(p netip.Prefix) bool {
+// OpenToInternet reports whether a range has all addresses of the internet, or a large part of them.
+func OpenToInternet(p netip.Prefix) bool {
 	if p.Addr().Is4() {
 		return p.Bits() < minPrefixBits4
 	}
@@ -131,11 +131,11 @@ func (n Network) validateAdmins(p *Problems) []fieldPrefix {
 		case twice:
 			p.Add(field, "is listed twice, first as spec.network.adminCIDRs[%d]", first)
 			continue
-		case openToInternet(prefix) && !n.AllowWorld:
+		case OpenToInternet(prefix) && !n.AllowWorld:
 			p.Add(field, "opens the machine API and the Kubernetes API to the whole internet; narrow it, or set spec.network.allowWorld: true if you want that")
 		case prefix.Addr().IsMulticast():
 			p.Add(field, "is a multicast range, from which no connection can come")
-		case !openToInternet(prefix):
+		case !OpenToInternet(prefix):
 			out = append(out, fieldPrefix{field, prefix})
 		}
 		seen[prefix] = i

@@ -71,7 +71,8 @@ func (r Reader) presets(ctx context.Context, c *cluster.Cluster) cluster.Problem
 	if !slices.ContainsFunc(c.Spec.Addons, func(a cluster.Addon) bool { return a.Preset != "" }) {
 		return nil
 	}
-	return preset.Expand(c, cmp.Or(c.Spec.Talos.Contract, r.Contract(ctx, c.Metadata.Name), cluster.MinorOf(c.Spec.Talos.Version)))
+	has, _ := r.existing(ctx, c.Metadata.Name) // rendering reports a store that cannot be read
+	return preset.Expand(c, cmp.Or(c.Spec.Talos.Contract, has.Spec.Talos.Contract, cluster.MinorOf(c.Spec.Talos.Version)))
 }
 
 // rendering is a run over the addons of a spec.

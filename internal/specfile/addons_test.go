@@ -56,7 +56,7 @@ func (f *fixture) read(t *testing.T, kubernetes, addons string) (Loaded, error) 
 
 func (f *fixture) reader() Reader {
 	return Reader{
-		Files: fs.FS(nil), Contract: func(context.Context, string) string { return "" },
+		Files: fs.FS(nil),
 		Renderer: &Renderer{
 			Charts: f, Recorded: func(context.Context, string) ([]cluster.Addon, []string, error) {
 				return f.had, f.unfinished, f.storeErr

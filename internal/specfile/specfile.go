@@ -8,11 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
-	"github.com/ichor-project/ichor/internal/catalog"
-	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos"
 )
 
 // Loaded is a valid spec with the documents that belong to it.
@@ -22,14 +20,18 @@ type Loaded struct {
 	Documents map[string][]byte
 	// Unread says that a document behind a URL could not be read, which may pass.
 	Unread bool
+	// Warnings are about what is valid and probably not meant, or only accepted since the cluster has it already.
+	Warnings cluster.Problems
 }
 
 // Reader reads specs.
 type Reader struct {
 	// Files has the files of documents, by the path that the spec gives.
 	Files fs.FS
-	// Contract returns the config contract of the cluster with a name; empty if there is none or it is not known.
-	Contract func(ctx context.Context, name string) string
+	// Record returns the record of the cluster with a name, NotFound if there is none. nil knows no cluster.
+	Record func(ctx context.Context, name string) (cluster.Record, error)
+	// Stored reads a stored document of a cluster. It is required with Record.
+	Stored func(ctx context.Context, s cluster.Source) ([]byte, error)
 	// Policy limits what specs may refer to; nil allows everything.
 	Policy *Policy
 	// Renderer renders addons; without one a spec cannot have any.
@@ -37,7 +39,7 @@ type Reader struct {
 }
 
 // Read reads a spec and its documents and checks everything. All problems come at once, as cluster.Problems with
-// lines.
+// lines. Other errors are those of the store, if the verdict depends on it.
 func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	c, pos, err := cluster.Decode(data)
 	var problems cluster.Problems
@@ -66,35 +68,16 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	}
 	later = append(later, r.addons(ctx, &l, func(field string) bool { return structure.Has(field) || later.Has(field) })...)
 	first := problems.With(later)
-	all := pos.Locate(first.With(r.checkContracts(ctx, c, check.Options{Bodies: l.Documents, Patches: tryPatches})))
-	if len(first) > 0 {
+	found, err := r.review(ctx, l)
+	all := pos.Locate(first.With(slices.Concat(found.Problems, found.Flaws)))
+	if len(first)+len(found.Flaws) > 0 {
 		all = all.ByLine()
 	}
+	if err != nil && len(first)+len(found.Problems) == 0 {
+		return l, fmt.Errorf("%s; that is accepted if the cluster has it already, which is not known: %w", all.Error(), err)
+	}
+	l.Warnings = pos.Locate(found.Warnings)
 	return l, all.Err()
-}
-
-// checkContracts checks a spec. A cluster keeps its config contract when Talos is upgraded. That of a new cluster
-// follows from its Talos version, unless the spec has one or the workers run with
-// --cloudscale-user-data=first-document, which is not known here. If the patches are right for such workers only,
-// a further problem says so.
-func (r Reader) checkContracts(ctx context.Context, c cluster.Cluster, opt check.Options) cluster.Problems {
-	problems := check.Spec(c, opt)
-	if len(problems) == 0 || c.Spec.Talos.Contract != "" {
-		return problems
-	}
-	if contract := r.Contract(ctx, c.Metadata.Name); contract != "" {
-		c.Spec.Talos.Contract = contract
-		return check.Spec(c, opt)
-	}
-	if c.Spec.Cloud.Provider != catalog.Cloudscale().Name {
-		return problems
-	}
-	c.Spec.Talos.Contract = talos.FirstContract
-	if len(check.Spec(c, opt)) == 0 {
-		problems.Add("spec.talos.contract", "is missing: if your workers run with --cloudscale-user-data=first-document, "+
-			"write contract: %s, with which this spec is valid", talos.FirstContract)
-	}
-	return problems
 }
 
 // missingNumbers finds required numbers that are absent. Their zero value would be valid.
@@ -105,14 +88,4 @@ func missingNumbers(c cluster.Cluster, pos cluster.Positions) cluster.Problems {
 		out = append(out, pos.Missing("1", group+".min", group+".max")...)
 	}
 	return out
-}
-
-// tryPatches renders a config of each kind of node with throwaway keys.
-func tryPatches(c cluster.Cluster, bodies map[string][]byte) (cluster.Problems, error) {
-	found, err := talos.ValidatePatches(c.Metadata.Name, c.Spec, talos.PatchSets(c.Spec, bodies))
-	var out cluster.Problems
-	for _, p := range found {
-		out = append(out, cluster.Problem{Field: p.Field, Reason: p.Message})
-	}
-	return out, err
 }

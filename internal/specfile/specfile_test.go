@@ -1,7 +1,6 @@
 package specfile
 
 import (
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -36,7 +35,7 @@ spec:
 
 func read(t *testing.T, policy *Policy, files fstest.MapFS, document string) (Loaded, cluster.Problems) {
 	t.Helper()
-	r := Reader{Files: Beside(files, "clusters/prod"), Contract: func(context.Context, string) string { return "" }, Policy: policy}
+	r := Reader{Files: Beside(files, "clusters/prod"), Policy: policy}
 	l, err := r.Read(t.Context(), spec(document))
 	var problems cluster.Problems
 	if err != nil && !errors.As(err, &problems) {

@@ -17,7 +17,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // Problem is something wrong with a field of the spec. Its message never holds
@@ -39,68 +38,80 @@ type PatchSet struct {
 // returns what is wrong with the patches, and with labels and versions as far as
 // they go into a config. No problems: every real config will render. The error
 // is for failures that are not the spec's.
-func ValidatePatches(name string, spec cluster.Spec, sets []PatchSet) ([]Problem, error) {
+func ValidatePatches(name string, spec cluster.Spec, sets []PatchSet) (cluster.Review, error) {
+	var out cluster.Review
 	contract := spec.Talos.Contract
 	if contract == "" {
 		c, err := Contract(spec.Talos.Version)
 		if err != nil {
-			return []Problem{{Field: "spec.talos.version", Message: messageOf(err)}}, nil
+			return refusedField("spec.talos.version", err)
 		}
 		contract = c
 	}
 	bundle, err := NewBundle(contract, time.Unix(0, 0))
-	if fault.Is(err, fault.Invalid) {
-		return []Problem{{Field: "spec.talos.contract", Message: messageOf(err)}}, nil
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return refusedField("spec.talos.contract", err)
 	}
-	var out []Problem
 	for _, set := range sets {
-		problem, err := tryRender(name, spec, contract, bundle, set)
+		found, err := tryRender(RenderRequest{
+			Bundle: bundle, Cluster: cluster.Ref{Name: name}, Spec: spec, Pinned: cluster.Pinned{Contract: contract},
+			Endpoint: "https://endpoint.invalid:6443", Role: set.Role, Group: set.Group, NodeName: "check", Patches: set.Patches,
+		})
 		if err != nil {
-			return nil, err
+			if found, err = refusedField("spec", err); err != nil {
+				return out, err
+			}
 		}
-		if problem != nil && !slices.Contains(out, *problem) {
-			out = append(out, *problem)
-		}
+		out.Add(found)
 	}
 	return out, nil
 }
 
-// tryRender renders one kind of node.
-func tryRender(name string, spec cluster.Spec, contract string, bundle secrets.Value, set PatchSet) (*Problem, error) {
-	req := RenderRequest{
-		Bundle: bundle, Cluster: cluster.Ref{Name: name}, Spec: spec, Pinned: cluster.Pinned{Contract: contract},
-		Endpoint: "https://endpoint.invalid:6443", Role: set.Role, Group: set.Group, NodeName: "check",
+// refusedField makes a problem of an error of kind Invalid, at its own field if it has one.
+func refusedField(field string, err error) (cluster.Review, error) {
+	if !fault.Is(err, fault.Invalid) {
+		return cluster.Review{}, err
 	}
-	fromFault := func(err error) (*Problem, error) {
-		if !fault.Is(err, fault.Invalid) {
-			return nil, err
-		}
-		f, ok := errors.AsType[*fault.Error](err)
-		if !ok || f.Field == "" {
-			return &Problem{Field: "spec", Message: messageOf(err)}, nil
-		}
-		return &Problem{Field: f.Field, Message: strings.TrimPrefix(f.Message, f.Field+": ")}, nil
+	if f, ok := errors.AsType[*fault.Error](err); ok && f.Field != "" {
+		field = f.Field
 	}
+	return cluster.Review{Problems: cluster.Problems{{Field: field, Reason: strings.TrimPrefix(messageOf(err), field+": ")}}}, nil
+}
+
+// tryRender renders one kind of node. It goes on without each patch that is refused, so that all of them are named.
+func tryRender(req RenderRequest) (cluster.Review, error) {
+	var out cluster.Review
 	talos, err := req.talosVersion()
 	if err != nil {
-		return fromFault(err)
+		return out, err
 	}
 	base, err := req.base()
 	if err != nil {
-		return fromFault(err)
+		return out, err
 	}
-	parsed, err := req.contract(talos)
+	contract, err := req.contract(talos)
 	if err != nil {
-		return fromFault(err)
+		return out, err
 	}
-	id, err := req.identity(parsed)
+	id, err := req.identity(contract)
 	if err != nil {
-		return fromFault(err)
+		return out, err
 	}
-	_, problem := assemble(base, set.Patches, id, talos)
-	return problem, nil
+	for {
+		_, problem := assemble(base, req.Patches, id, talos)
+		if problem == nil {
+			break
+		}
+		out.Problems.Add(problem.Field, "%s", problem.Message)
+		rest := slices.DeleteFunc(slices.Clone(req.Patches), func(p cluster.Patch) bool { return p.Field == problem.Field })
+		if len(rest) == len(req.Patches) {
+			return out, nil
+		}
+		req.Patches = rest
+	}
+	found, err := req.inspectPatches(base, talos)
+	out.Add(found)
+	return out, err
 }
 
 // wrongField is the error of a field of the spec.

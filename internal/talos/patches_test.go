@@ -134,7 +134,7 @@ func TestValidatePatches(t *testing.T) {
 	for name, tc := range map[string]struct {
 		spec cluster.Spec
 		sets []PatchSet
-		want []Problem
+		want cluster.Problems
 	}{
 		"fine": {spec, []PatchSet{{Role: cluster.RoleControlPlane}, {Role: cluster.RoleWorker, Group: "workers"}}, nil},
 		"one problem is told once": {
@@ -143,34 +143,35 @@ func TestValidatePatches(t *testing.T) {
 				{Role: cluster.RoleControlPlane, Patches: []cluster.Patch{all}},
 				{Role: cluster.RoleWorker, Group: "workers", Patches: []cluster.Patch{all}},
 			},
-			[]Problem{{Field: "spec.talos.patches[0]", Message: "is not a config patch: document at line 1: unknown fields machine.nosuch"}},
+			cluster.Problems{{Field: "spec.talos.patches[0]", Reason: "is not a config patch: document at line 1: unknown fields machine.nosuch"}},
 		},
 		"bad version": {
 			testSpec("1.13", "v1.36.3"), nil,
-			[]Problem{{Field: "spec.talos.version", Message: `talos version "1.13" is not a version like v1.13.5`}},
+			cluster.Problems{{Field: "spec.talos.version", Reason: `talos version "1.13" is not a version like v1.13.5`}},
 		},
 		"wrong role": {
 			spec,
 			[]PatchSet{{Role: cluster.RoleWorker, Group: "workers", Patches: []cluster.Patch{group}}},
-			[]Problem{{Field: group.Field, Message: ""}},
+			cluster.Problems{{Field: group.Field, Reason: ""}},
 		},
 		"bad contract": {
 			func() cluster.Spec { s := spec; s.Talos.Contract = "v1.1"; return s }(), nil,
-			[]Problem{{Field: "spec.talos.contract", Message: `contract "v1.1" is not supported; supported are v1.13, v1.14`}},
+			cluster.Problems{{Field: "spec.talos.contract", Reason: `contract "v1.1" is not supported; supported are v1.13, v1.14`}},
 		},
 		"contract too new": {
 			func() cluster.Spec { s := spec; s.Talos.Contract = "v1.14"; return s }(),
 			[]PatchSet{{Role: cluster.RoleControlPlane}},
-			[]Problem{{Field: "spec.talos.contract", Message: "v1.14 is newer than Talos v1.13.5, which cannot read it"}},
+			cluster.Problems{{Field: "spec.talos.contract", Reason: "v1.14 is newer than Talos v1.13.5, which cannot read it"}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := ValidatePatches("demo", tc.spec, tc.sets)
+			review, err := ValidatePatches("demo", tc.spec, tc.sets)
 			if err != nil {
 				t.Fatal(err)
 			}
+			got := review.Problems
 			if name == "wrong role" {
-				if len(got) != 1 || got[0].Field != group.Field || got[0].Message == "" {
+				if len(got) != 1 || got[0].Field != group.Field || got[0].Reason == "" {
 					t.Errorf("got %+v", got)
 				}
 				return

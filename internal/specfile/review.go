@@ -1,0 +1,120 @@
+package specfile
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/check"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/talos"
+)
+
+// review checks a spec with its documents. Flaws that the cluster has already are among the warnings. The error says that it is not
+// known which those are.
+func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
+	c := l.Cluster
+	found := reviewWith(c, l.Documents)
+	oneContract := c.Spec.Talos.Contract != "" || cluster.MinorOf(c.Spec.Talos.Version) == talos.FirstContract
+	if len(found.Flaws) == 0 && (oneContract || !slices.ContainsFunc(c.Sources(), isPatch)) {
+		return found, nil // the store has nothing to add
+	}
+	has, err := r.existing(ctx, c.Metadata.Name)
+	// A cluster keeps its config contract when Talos is upgraded.
+	switch t, kept := &c.Spec.Talos, has.Spec.Talos.Contract; {
+	case t.Contract != "":
+	case kept == "":
+		found.Problems = offerContract(c, l.Documents, found.Problems)
+	case kept < cluster.MinorOf(t.Version): // minors have two digits
+		t.Contract = kept
+		found = reviewWith(c, l.Documents)
+	}
+	if len(found.Flaws) == 0 {
+		return found, nil
+	}
+	if err != nil || has.Metadata.Name == "" {
+		return found, err
+	}
+	return r.excuse(ctx, c, has, found)
+}
+
+func isPatch(s cluster.NamedSource) bool { return !s.Manifest && !s.Values }
+
+// reviewWith renders a config of each kind of node with throwaway keys.
+func reviewWith(c cluster.Cluster, documents map[string][]byte) cluster.Review {
+	return check.Review(c, check.Options{Bodies: documents, Patches: func(c cluster.Cluster, bodies map[string][]byte) (cluster.Review, error) {
+		return talos.ValidatePatches(c.Metadata.Name, c.Spec, talos.PatchSets(c.Spec, bodies))
+	}})
+}
+
+// existing returns the recorded spec of a cluster; it is empty if there is no such cluster.
+func (r Reader) existing(ctx context.Context, name string) (cluster.Cluster, error) {
+	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: name}}
+	if r.Record == nil || c.Validate().Has("metadata") {
+		return cluster.Cluster{}, nil
+	}
+	rec, err := r.Record(ctx, name)
+	if fault.Is(err, fault.NotFound) || rec.Phase == cluster.PhaseDeleted {
+		return cluster.Cluster{}, nil
+	}
+	if err != nil {
+		return cluster.Cluster{}, err
+	}
+	c.Spec = rec.Spec
+	return c, nil
+}
+
+// offerContract adds the older contract as a choice for a new cluster, if that solves problems and adds none.
+func offerContract(c cluster.Cluster, documents map[string][]byte, problems cluster.Problems) cluster.Problems {
+	if len(problems) == 0 || cluster.MinorOf(c.Spec.Talos.Version) == talos.FirstContract {
+		return problems
+	}
+	c.Spec.Talos.Contract = talos.FirstContract
+	older := reviewWith(c, documents).Problems
+	if len(older) < len(problems) && !slices.ContainsFunc(older, func(p cluster.Problem) bool { return !slices.Contains(problems, p) }) {
+		problems.Add("spec.talos.contract", "instead of changing the form of the patches, you can write contract: %s; "+
+			"the cluster then keeps that form for life, also with newer Talos, and goes without the defaults of newer contracts, "+
+			"such as the isolation of workloads", talos.FirstContract)
+	}
+	return problems
+}
+
+// excuse makes warnings of the flaws that the same nodes of the cluster have already.
+func (r Reader) excuse(ctx context.Context, c, has cluster.Cluster, found cluster.Review) (cluster.Review, error) {
+	patches := map[string][]byte{}
+	for _, s := range has.Sources() {
+		if !isPatch(s) {
+			continue
+		}
+		body, err := r.Stored(ctx, *s.Source)
+		switch {
+		case err == nil:
+			patches[s.Field] = body
+		case !fault.Is(err, fault.NotFound):
+			return found, err
+		}
+	}
+	had := reviewWith(has, patches).Flaws
+	out := cluster.Review{Problems: found.Problems, Warnings: found.Warnings}
+	for _, f := range found.Flaws {
+		if slices.ContainsFunc(had, func(h cluster.Problem) bool {
+			group := groupOf(has, h.Field)
+			return h.Reason == f.Reason && (group == "" || group == groupOf(c, f.Field))
+		}) {
+			out.Warnings.Add(f.Field, "%s (accepted, since the cluster has it already)", f.Reason)
+		} else {
+			out.Flaws = append(out.Flaws, f)
+		}
+	}
+	return out, nil
+}
+
+// groupOf returns the group to which a field is limited; empty if it is for all nodes.
+func groupOf(c cluster.Cluster, field string) string {
+	for _, s := range c.Sources() {
+		if s.Field == field {
+			return s.Group
+		}
+	}
+	return ""
+}

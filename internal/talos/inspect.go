@@ -1,0 +1,183 @@
+package talos
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/blang/semver/v4"
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// inspectPatches finds what Talos accepts in a config, and what breaks a rule of the spec or fails later on the node. Only
+// the result of all patches counts. Each fault is that of the patch after which the config has it for good.
+func (req RenderRequest) inspectPatches(base coreconfig.Provider, talos semver.Version) (cluster.Review, error) {
+	net, err := req.network()
+	if err != nil || len(req.Patches) == 0 {
+		return cluster.Review{}, err
+	}
+	inspect := func(cfg coreconfig.Provider, field string) cluster.Review {
+		n := inspection{cfg: cfg, req: req, net: net, talos: talos, field: field}
+		n.all()
+		return n.found
+	}
+	cfg, found := base, inspect(base, "")
+	for _, p := range req.Patches {
+		var problem *Problem
+		if cfg, problem = applyPatch(cfg, p, talos); problem != nil {
+			return cluster.Review{}, wrongField("inspect the machine config", problem.Field, "%s", problem.Message)
+		}
+		now := inspect(cfg, p.Field)
+		found = cluster.Review{Flaws: withFirstFields(now.Flaws, found.Flaws), Warnings: withFirstFields(now.Warnings, found.Warnings)}
+	}
+	ofBase := func(p cluster.Problem) bool { return p.Field == "" }
+	return cluster.Review{Flaws: slices.DeleteFunc(found.Flaws, ofBase), Warnings: slices.DeleteFunc(found.Warnings, ofBase)}, nil
+}
+
+// withFirstFields gives problems that are not new the fields that they had before.
+func withFirstFields(now, before cluster.Problems) cluster.Problems {
+	for i, p := range now {
+		if j := slices.IndexFunc(before, func(b cluster.Problem) bool { return b.Reason == p.Reason }); j >= 0 {
+			now[i] = before[j]
+		}
+	}
+	return now
+}
+
+// inspection reads a config that has patches and no identity yet. What it finds names settings, never their values, except
+// for paths and address ranges.
+type inspection struct {
+	cfg   coreconfig.Provider
+	req   RenderRequest
+	net   network
+	talos semver.Version
+	field string
+	found cluster.Review
+}
+
+func (n *inspection) flaw(format string, args ...any) { n.found.Flaws.Add(n.field, format, args...) }
+func (n *inspection) warn(format string, args ...any) { n.found.Warnings.Add(n.field, format, args...) }
+
+func (n *inspection) onControlPlane() bool { return n.req.Role == cluster.RoleControlPlane }
+
+func (n *inspection) all() {
+	if n.cfg.Machine() == nil || n.cfg.Machine().Type().IsControlPlane() != n.onControlPlane() {
+		n.flaw("changes machine.type, which follows from spec.controlPlane and spec.nodeGroups; remove it")
+		return
+	}
+	n.name()
+	n.registration()
+	n.labels()
+	n.versions()
+	n.disk()
+	n.ranges()
+	n.ports()
+	n.files()
+	n.deniedFlags()
+	n.podSecurity()
+	if k := n.cfg.K8sKubeletConfig(); k != nil {
+		n.kubeletConfig(k.ExtraConfig())
+	}
+}
+
+// kubeletSettings returns the kubelet's flags, each with its last value, and its config.
+func (n *inspection) kubeletSettings() (flags map[string]string, extra map[string]any) {
+	k := n.cfg.K8sKubeletConfig()
+	if k == nil {
+		return nil, nil
+	}
+	flags = map[string]string{}
+	for name, values := range k.ExtraArgs() {
+		if len(values) > 0 {
+			flags[name] = values[len(values)-1]
+		}
+	}
+	return flags, k.ExtraConfig()
+}
+
+// name finds what would give all nodes of a kind one name, address or machine.
+func (n *inspection) name() {
+	flags, extra := n.kubeletSettings()
+	if h := n.cfg.NetworkHostnameConfig(); h != nil && h.Hostname() != "" || flags["hostname-override"] != "" {
+		n.flaw("%s", cluster.OwnNodeNames)
+	}
+	if flags["provider-id"] != "" || extra["providerID"] != nil {
+		n.flaw("sets the kubelet's provider ID, which the cloud controller manager sets for each node; remove it")
+	}
+	if !slices.Contains([]string{"", "0.0.0.0", "::"}, flags["node-ip"]) {
+		n.flaw("sets the kubelet's flag node-ip, but each machine gets its address from the cloud; remove it")
+	}
+}
+
+// registration finds what keeps a node from joining as Ichor expects it.
+func (n *inspection) registration() {
+	flags, extra := n.kubeletSettings()
+	if node := n.cfg.K8sNodeConfig(); node != nil && node.SkipNodeRegistration() || flags["register-node"] == "false" || extra["registerNode"] == false {
+		n.flaw("keeps the kubelet from registering its node, for which Ichor waits; remove that setting")
+	}
+	provider, given := flags["cloud-provider"]
+	if given && provider != "external" || !given && !n.cfg.Cluster().ExternalCloudProvider().Enabled() {
+		n.flaw("turns the external cloud provider off, so nodes would get no provider ID, by which their machines are found; remove that setting")
+	}
+	i := slices.IndexFunc(n.req.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == n.req.Group })
+	if _, given := flags["register-with-taints"]; given && i >= 0 && len(n.req.Spec.NodeGroups[i].Taints) > 0 {
+		n.flaw("the kubelet's flag register-with-taints replaces the taints of node group %s; write all of them into its field taints", n.req.Group)
+	}
+}
+
+// labels holds labels and taints against the rules of the spec, and finds amounts that the kubelet cannot read.
+func (n *inspection) labels() {
+	raw, err := encode(n.cfg)
+	if err != nil {
+		return // rendering reports it
+	}
+	node, err := ReadNode(secrets.NewValue(raw))
+	if fault.Is(err, fault.Invalid) {
+		n.flaw("%s, so the kubelet would not start", messageOf(err))
+	}
+	labels := map[string]string{}
+	for _, l := range node.Labels {
+		labels[l.Key] = l.Value
+	}
+	for _, p := range cluster.CheckNode(labels, node.Taints) {
+		n.flaw("%s %s", p.Field, p.Reason)
+	}
+}
+
+// versions finds images that compete with the versions of the spec.
+func (n *inspection) versions() {
+	images := imagesOf(n.cfg)
+	for _, part := range components {
+		image := part.image(images)
+		if image == "" || part.section == "cluster" && !n.onControlPlane() {
+			continue
+		}
+		switch wanted, ok := retag(image, n.req.Spec.Kubernetes.Version); {
+		case !ok:
+			n.warn("the image of %s hides its version, so Kubernetes cannot be upgraded; give it the tag of spec.kubernetes.version, and no digest", part.name)
+		case wanted != image:
+			n.warn("the image of %s has another version than spec.kubernetes.version; give it that tag", part.name)
+		}
+	}
+	if install := n.cfg.Machine().Install(); install.Image() != "" || len(install.Extensions()) > 0 {
+		n.warn("image and extensions of machine.install have no effect, since machines boot the image of spec.talos; use its version and extensions")
+	}
+}
+
+// disk finds a system volume for which the disk is too small.
+func (n *inspection) disk() {
+	size := n.req.Spec.ControlPlane.DiskGiB
+	if i := slices.IndexFunc(n.req.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == n.req.Group }); i >= 0 {
+		size = n.req.Spec.NodeGroups[i].DiskGiB
+	}
+	volume, _ := n.cfg.Volumes().ByName(constants.EphemeralPartitionLabel)
+	p := volume.Provisioning()
+	if size > 0 && !p.DiskSelector().IsPresent() && p.MinSize().ValueOrZero()>>30 >= uint64(size) {
+		n.flaw("the minSize of volume EPHEMERAL does not fit on the disk of %s, so its nodes would not boot; lower it, or raise diskGiB",
+			cmp.Or(n.req.Group, cluster.ControlPlaneGroup))
+	}
+}

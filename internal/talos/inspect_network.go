@@ -1,0 +1,95 @@
+package talos
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// ranges holds the ranges of pods and services against the rules of the spec, and finds addresses outside the private network.
+func (n *inspection) ranges() {
+	if k := n.cfg.K8sNetworkConfig(); k != nil {
+		pods, services := mainRange(k.PodCIDRs()), mainRange(k.ServiceCIDRs())
+		own := n.req.Spec.CheckRanges(n.net.pods.String(), n.net.services.String())
+		found := own.With(n.req.Spec.CheckRanges(pods.String(), services.String()))[len(own):]
+		for _, p := range found {
+			n.flaw("replaces the ranges of spec.network, whose rules hold for them, too: %s: %s", p.Field, p.Reason)
+		}
+		if len(found) == 0 && pods != n.net.pods {
+			n.warn("gives pods another range than spec.network.podCIDR, which is the one that the firewall of nodes lets in")
+		}
+	}
+	subnets := n.cfg.Cluster().Etcd().AdvertisedSubnets()
+	if node := n.cfg.K8sNodeConfig(); node != nil {
+		subnets = slices.Concat(subnets, node.NodeIP().ValidSubnets())
+	}
+	for _, text := range subnets {
+		p, err := netip.ParsePrefix(text)
+		if err == nil && p.Addr().Is4() && (p.Bits() < n.net.subnet.Bits() || !p.Overlaps(n.net.subnet)) {
+			n.warn("lets the kubelet or etcd choose an address in %s, but the firewall of nodes only lets the private network in", p)
+		}
+	}
+}
+
+// mainRange is the first range of IPv4, or else the first one.
+func mainRange(all []netip.Prefix) netip.Prefix {
+	if len(all) == 0 {
+		return netip.Prefix{}
+	}
+	return all[max(0, slices.IndexFunc(all, func(p netip.Prefix) bool { return p.Addr().Is4() }))]
+}
+
+// ports finds a firewall that is open to the internet without consent, or closed to those who need it.
+func (n *inspection) ports() {
+	type port struct {
+		number  uint16
+		what    string
+		who     string
+		sources []netip.Prefix
+		public  bool // adminCIDRs are for it
+	}
+	inside := []netip.Prefix{n.net.subnet}
+	const nodes = "the private network"
+	all := []port{
+		{constants.ApidPort, "the machine API", "spec.network.adminCIDRs", n.net.admins, true},
+		{constants.KubeletPort, "the kubelet", nodes, inside, false},
+	}
+	if n.onControlPlane() {
+		all = append(all, port{constants.DefaultControlPlanePort, "the Kubernetes API", nodes, inside, true},
+			port{constants.TrustdPort, "trustd", nodes, inside, false}, port{constants.EtcdPeerPort, "etcd", nodes, inside, false})
+		if api := n.cfg.K8sAPIServerConfig(); api != nil && (api.APIPort() != constants.DefaultControlPlanePort || otherPort(api.ExtraArgs()["secure-port"])) {
+			n.flaw("moves the Kubernetes API from port 6443, to which the endpoint leads; remove that setting")
+		}
+	}
+	for _, p := range all {
+		open := n.openTo(p.number)
+		if p.public && !n.req.Spec.Network.AllowWorld && slices.ContainsFunc(open, cluster.OpenToInternet) {
+			n.flaw("opens %s (port %d) to the whole internet; narrow it, or set spec.network.allowWorld: true if you want that", p.what, p.number)
+		}
+		if len(p.sources) > 0 && !slices.ContainsFunc(open, func(o netip.Prefix) bool { return slices.ContainsFunc(p.sources, o.Overlaps) }) {
+			n.flaw("closes %s (port %d) to %s; leave the firewall rules whose names begin with ichor- as they are, and add rules of your own",
+				p.what, p.number, p.who)
+		}
+	}
+}
+
+func otherPort(values []string) bool { return len(values) > 0 && values[len(values)-1] != "6443" }
+
+// openTo returns the sources that the firewall lets reach a port of TCP. The default action only counts for ports without a rule.
+func (n *inspection) openTo(port uint16) []netip.Prefix {
+	var out []netip.Prefix
+	ruled := false
+	for _, r := range n.cfg.NetworkRules().Rules() {
+		if r.Protocol() == nethelpers.ProtocolTCP && slices.ContainsFunc(r.PortRanges(), func(p [2]uint16) bool { return p[0] <= port && port <= p[1] }) {
+			out, ruled = append(out, r.Subnets()...), true
+		}
+	}
+	if !ruled && n.cfg.NetworkRules().DefaultAction() == nethelpers.DefaultActionAccept {
+		return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
+	}
+	return out
+}
