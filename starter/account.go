@@ -50,7 +50,7 @@ func (a *app) askAccount(ctx context.Context, t client.Client, name string, spec
 	if err != nil {
 		return out, temporalFault(op, err)
 	}
-	err = run.Get(ctx, &out.CheckAccountResult)
+	err = outcome(ctx, run, &out.CheckAccountResult)
 	if ctx.Err() != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		return out, fault.New(fault.Unavailable, op, "no worker answered within %s; workers of an older version cannot check accounts, so upgrade ichor-worker",
 			accountCheckTimeout)

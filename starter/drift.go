@@ -102,7 +102,7 @@ func (a upgradeCommands) checkDrift(ctx context.Context, t client.Client, name s
 	if err != nil {
 		return r, temporalFault("start "+api.TypeCheckDrift, err)
 	}
-	err = run.Get(ctx, &r)
+	err = outcomeWithin(ctx, planTimeout, run, &r)
 	if err != nil && ctx.Err() != nil {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
 		defer cancel()

@@ -8,6 +8,7 @@ import (
 
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/temporal"
+	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -109,6 +110,9 @@ func exitCode(err error) int {
 	}
 	if fault.Is(err, fault.Invalid) {
 		return exitUsage // not the spec: a setting, such as the store's URL
+	}
+	if code := callCode(err); code == codes.DeadlineExceeded || code == codes.ResourceExhausted || code == codes.Unauthenticated {
+		return codeOf(kindOf(err), exitUnavailable)
 	}
 	return codeOf(fault.KindOf(err), exitFailed)
 }

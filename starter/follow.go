@@ -82,7 +82,7 @@ func watchRun(
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- run.Get(waiting, result) }()
+	go func() { done <- outcome(waiting, run, result) }()
 	return runFailure(watch(ctx, func(ctx context.Context) answer {
 		p, err := progress(ctx)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/temporal"
+	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -138,6 +139,8 @@ func (a *app) start(ctx context.Context, c client.Client, name, kind, summary, d
 		return run, nil
 	case errors.As(err, &started):
 		return nil, a.locked(ctx, c, name, started.RunId)
+	case callCode(err) == codes.DeadlineExceeded, callCode(err) == codes.Unavailable:
+		return nil, fmt.Errorf("%w; the run may have started all the same, see: ichor watch %s", temporalFault("start "+kind, err), name)
 	}
 	return nil, temporalFault("start "+kind, err)
 }
@@ -174,9 +177,10 @@ func temporalFault(op string, err error) error {
 		return err
 	case api.LacksSearchAttributes(err):
 		return fault.New(fault.Unavailable, op, "the namespace has no search attributes of Ichor; start ichor-worker, which adds them")
-	case errors.As(err, &denied):
+	case errors.As(err, &denied), callCode(err) == codes.Unauthenticated:
 		kind = fault.Unauthorized
-	case errors.As(err, &unavailable), errors.As(err, &deadline), errors.Is(err, context.DeadlineExceeded), errors.As(err, &namespace):
+	case errors.As(err, &unavailable), errors.As(err, &deadline), errors.Is(err, context.DeadlineExceeded), errors.As(err, &namespace),
+		callCode(err) == codes.ResourceExhausted:
 		kind = fault.Unavailable
 	}
 	text := temporalMessage(err).Error()

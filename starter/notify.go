@@ -47,7 +47,7 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 		return temporalFault("start "+api.TypeSendNotices, err)
 	}
 	var r api.SendNoticesResult
-	if err := runFailure(run.Get(ctx, &r)); err != nil {
+	if err := runFailure(outcomeWithin(ctx, planTimeout, run, &r)); err != nil {
 		return err
 	}
 	if a.cfg.Output == outputJSON {

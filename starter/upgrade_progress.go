@@ -7,6 +7,7 @@ import (
 
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
+	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -171,7 +172,7 @@ func lastUpgrade(ctx context.Context, c client.Client, name, latest string) stri
 		var r api.UpgradeResult
 		err := runFailure(c.GetWorkflow(ctx, cluster.LifecycleID(name), run).Get(ctx, &r))
 		switch {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, callCode(err) != codes.OK:
 			return ""
 		case err != nil:
 			return err.Error()

@@ -75,6 +75,11 @@ type watched struct {
 
 // silence returns why a query got no answer.
 func (w watched) silence(ctx context.Context, err error) string {
+	asking, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	if _, err := w.t.DescribeWorkflowExecution(asking, w.id, ""); err != nil && !ended(err) {
+		return "Temporal does not answer (" + temporalMessage(err).Error() + "); this command waits until it is back, and Ctrl-C only stops waiting"
+	}
 	return w.a.noAnswerReason(ctx, w.t, w.id, err)
 }
 
