@@ -16,7 +16,6 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/object"
 	"github.com/go-git/go-git/v5/plumbing/storer"
 	"github.com/go-git/go-git/v5/plumbing/transport"
-	"github.com/go-git/go-git/v5/storage/memory"
 
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -31,7 +30,7 @@ const maxBytes = 256 << 20
 
 // depths are the numbers of commits that are fetched, one after the other, until the history reaches back to an
 // earlier commit; zero is all of them.
-var depths = []int{50, 1000, 0}
+var depths = []int{1, 5, 50, 1000, 0}
 
 func (b Branch) ref() plumbing.ReferenceName { return plumbing.NewBranchReferenceName(b.Name) }
 
@@ -72,36 +71,43 @@ func (b Branch) read(ctx context.Context, limit int64, earlier []string) (Commit
 	if err != nil {
 		return Commit{}, err
 	}
-	if len(earlier) == 0 {
-		s, head, err := b.fetch(ctx, auth, 1, limit)
-		if err != nil {
-			return Commit{}, err
-		}
-		return b.open(s, head)
+	s := newStorage(limit)
+	head, err := b.fetch(ctx, auth, 1, s)
+	if err != nil {
+		return Commit{}, err
 	}
-	var last plumbing.Hash // of the fetch before
-	for i, depth := range depths {
-		s, head, err := b.fetch(ctx, auth, depth, limit)
-		if i > 0 && fault.Is(err, fault.Quota) {
-			return Commit{ID: last.String()}, fault.New(fault.Conflict, opRead,
-				"commit %.7s does not follow %.7s within %d commits, and the whole history is too large to be read", last, earlier[0], depths[i-1])
+	if len(earlier) > 0 {
+		if err := b.follows(ctx, auth, s, head, earlier, limit); err != nil {
+			return Commit{ID: head.String()}, err
 		}
-		if err != nil {
-			return Commit{}, err
-		}
-		last = head
+	}
+	return b.open(s, head)
+}
+
+// follows fetches as much history as it takes to see that the commit in a storage descends from an earlier one. Most often that
+// is its parent. The files of the commits between them do not count against the limit.
+func (b Branch) follows(ctx context.Context, auth transport.AuthMethod, s *storage, head plumbing.Hash, earlier []string, limit int64) error {
+	for i := 0; ; i++ {
 		found, whole, err := descends(s, head, earlier)
 		switch {
 		case err != nil:
-			return Commit{}, gitFault(opRead, err)
+			return gitFault(opRead, err)
 		case found:
-			return b.open(s, head)
+			return nil
 		case whole:
-			return Commit{ID: head.String()}, fault.New(fault.Conflict, opRead,
-				"the history of branch %q was rewritten: commit %.7s does not follow %.7s", b.Name, head, earlier[0])
+			return fault.New(fault.Conflict, opRead, "the history of branch %q was rewritten: commit %.7s does not follow %.7s", b.Name, head, earlier[0])
+		case i == len(depths)-1:
+			return fault.New(fault.Unavailable, opRead, "the server did not send the whole history of branch %q", b.Name)
+		}
+		s = newStorage(limit)
+		s.onlyCommits = true
+		if _, err = b.fetch(ctx, auth, depths[i+1], s); fault.Is(err, fault.Quota) {
+			return fault.New(fault.Conflict, opRead,
+				"commit %.7s does not follow %.7s within %d commits, and the whole history is too large to be read", head, earlier[0], depths[i])
+		} else if err != nil {
+			return err
 		}
 	}
-	return Commit{}, fault.New(fault.Unavailable, opRead, "the server did not send the whole history of branch %q", b.Name)
 }
 
 // within calls f and returns when the context ends. The login with SSH knows no context, so f may go on until the
@@ -125,9 +131,8 @@ func within[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	}
 }
 
-// fetch reads the newest commits of the branch.
-func (b Branch) fetch(ctx context.Context, auth transport.AuthMethod, depth int, limit int64) (*storage, plumbing.Hash, error) {
-	s := newStorage(limit)
+// fetch reads the newest commits of the branch into a storage, and returns the id of the first.
+func (b Branch) fetch(ctx context.Context, auth transport.AuthMethod, depth int, s *storage) (plumbing.Hash, error) {
 	head, err := within(ctx, func() (*plumbing.Reference, error) {
 		err := b.remote(s).FetchContext(ctx, &git.FetchOptions{
 			RefSpecs: []config.RefSpec{config.RefSpec(fmt.Sprintf("+%[1]s:%[1]s", b.ref()))}, Depth: depth, Auth: auth, Tags: git.NoTags,
@@ -138,9 +143,9 @@ func (b Branch) fetch(ctx context.Context, auth transport.AuthMethod, depth int,
 		return s.Reference(b.ref())
 	})
 	if err != nil {
-		return nil, plumbing.ZeroHash, gitFault(opRead, err)
+		return plumbing.ZeroHash, gitFault(opRead, err)
 	}
-	return s, head.Hash(), nil
+	return head.Hash(), nil
 }
 
 // descends reports whether a commit is one of earlier ones or descends from one. whole is false if the storage does
@@ -227,20 +232,4 @@ func gitFault(op string, err error) error {
 		return fault.New(fault.Unavailable, op, "the server did not answer in time")
 	}
 	return fault.Wrap(fault.Unavailable, op, err)
-}
-
-// storage keeps objects in memory, up to a limit.
-type storage struct {
-	*memory.Storage
-	left int64
-}
-
-func newStorage(limit int64) *storage { return &storage{memory.NewStorage(), limit} }
-
-// SetEncodedObject implements storer.EncodedObjectStorer.
-func (s *storage) SetEncodedObject(o plumbing.EncodedObject) (plumbing.Hash, error) {
-	if s.left -= o.Size(); s.left < 0 {
-		return plumbing.ZeroHash, fault.New(fault.Quota, opRead, "it is too large to be read into memory; keep specs in a repository of their own")
-	}
-	return s.Storage.SetEncodedObject(o)
 }

@@ -13,8 +13,8 @@ import (
 	"io/fs"
 	"net"
 	"net/url"
+	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -118,7 +118,7 @@ func TestOnlyDescendantsAreRead(t *testing.T) {
 		t.Errorf("the same commit: %+v, %v", c, err)
 	}
 	var last string
-	for i := range depths[0] + 5 { // more than are fetched at first
+	for i := range depths[2] + 5 { // more than are fetched at first
 		last = push(t, s, map[string]string{"a": fmt.Sprint("x", i)})
 	}
 	if c, err := b.Read(t.Context(), first); err != nil || c.ID != last {
@@ -173,31 +173,43 @@ func TestRepositoriesThatCannotBeRead(t *testing.T) {
 }
 
 func TestTooLargeRepositories(t *testing.T) {
+	const limit, large = 1 << 20, 48 << 20
 	s, b := serve(t)
 	first := push(t, s, map[string]string{"a": "1"})
-	_, err := b.read(t.Context(), 10, nil)
+	push(t, s, map[string]string{"large": strings.Repeat("x", large)})
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := b.read(t.Context(), limit, []string{first})
+	runtime.ReadMemStats(&after)
 	wantKind(t, "too large", err, fault.Quota)
-	// More than one fetch reads, so the last commit fits, and the whole history does not.
-	var last string
-	for i := range depths[0] + 1 {
-		last = push(t, s, map[string]string{"a": fmt.Sprint("x", i)})
+	if n := after.TotalAlloc - before.TotalAlloc; n > large/2 {
+		t.Errorf("%d bytes were allocated", n)
 	}
-	objects := gitRun(t, s, "rev-list", "--objects", "--max-count", fmt.Sprint(depths[0]), "HEAD")
-	var limit int64
-	for line := range strings.Lines(objects) {
-		id, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-		size, err := strconv.ParseInt(gitRun(t, s, "cat-file", "-s", id), 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		limit += size
+	// Files of earlier commits do not count, also as differences to each other.
+	push(t, s, map[string]string{"large": ""})
+	var last string
+	text := strings.Repeat("a line of a rendered addon\n", limit/4/27)
+	for i := range 12 {
+		last = push(t, s, map[string]string{"a": fmt.Sprint(text, i), "b": fmt.Sprint(i, text)})
 	}
 	c, err := b.read(t.Context(), limit, []string{first})
-	wantKind(t, "long history", err, fault.Conflict, "within 50 commits", last[:7], first[:7])
+	if err != nil || c.ID != last {
+		t.Fatalf("after the large file is gone: %+v, %v", c, err)
+	}
+	for name, want := range map[string]string{"a": fmt.Sprint(text, 11), "b": fmt.Sprint(11, text)} {
+		if got, err := fs.ReadFile(c.Files, name); err != nil || string(got) != want {
+			t.Errorf("%s has %d bytes, %v", name, len(got), err)
+		}
+	}
+
+	// The newest commit fits, and the commits before it do not.
+	last = push(t, s, map[string]string{"a": "1", "b": ""})
+	c, err = b.read(t.Context(), 4000, []string{first})
+	wantKind(t, "long history", err, fault.Conflict, "within 5 commits", last[:7], first[:7])
 	if c.ID != last {
 		t.Errorf("the refused commit is %+v, want %s", c, last)
 	}
-	if c, err := b.read(t.Context(), limit, []string{first, last[:7]}); err != nil || c.ID != last {
+	if c, err := b.read(t.Context(), 4000, []string{first, last[:7]}); err != nil || c.ID != last {
 		t.Errorf("accepted: %+v, %v", c, err)
 	}
 }
