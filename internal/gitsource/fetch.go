@@ -9,11 +9,13 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/go-git/go-git/v5"
 	"github.com/go-git/go-git/v5/config"
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/object"
+	"github.com/go-git/go-git/v5/plumbing/protocol/packp/capability"
 	"github.com/go-git/go-git/v5/plumbing/storer"
 	"github.com/go-git/go-git/v5/plumbing/transport"
 
@@ -34,7 +36,12 @@ var depths = []int{1, 5, 50, 1000, 0}
 
 func (b Branch) ref() plumbing.ReferenceName { return plumbing.NewBranchReferenceName(b.Name) }
 
+// allowMultiAck lets go-git name multi_ack, without which Azure DevOps and AWS CodeCommit refuse a fetch. It cannot negotiate with
+// it, but a fetch into an empty storage has nothing to negotiate.
+var allowMultiAck = sync.OnceFunc(func() { transport.UnsupportedCapabilities = []capability.Capability{capability.ThinPack} })
+
 func (b Branch) remote(s *storage) *git.Remote {
+	allowMultiAck()
 	return git.NewRemote(s, &config.RemoteConfig{Name: git.DefaultRemoteName, URLs: []string{b.URL}})
 }
 

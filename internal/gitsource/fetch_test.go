@@ -3,6 +3,7 @@
 package gitsource
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -10,8 +11,12 @@ import (
 	"crypto/rand"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"runtime"
 	"slices"
@@ -211,6 +216,33 @@ func TestTooLargeRepositories(t *testing.T) {
 	}
 	if c, err := b.read(t.Context(), 4000, []string{first, last[:7]}); err != nil || c.ID != last {
 		t.Errorf("accepted: %+v, %v", c, err)
+	}
+}
+
+// Azure DevOps answers 400 to a fetch without multi_ack.
+func TestServersThatNeedMultiAck(t *testing.T) {
+	s, b := serve(t)
+	first := push(t, s, map[string]string{"a": "1"})
+	push(t, s, map[string]string{"a": "2"})
+	last := push(t, s, map[string]string{"a": "3"})
+	at, err := url.Parse(b.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: at.Scheme, Host: at.Host})
+	azure := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil || r.Method == http.MethodPost && !bytes.Contains(body, []byte("multi_ack")) {
+			http.Error(w, "clients must support multi_ack", http.StatusBadRequest)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		proxy.ServeHTTP(w, r)
+	}))
+	defer azure.Close()
+	b.URL = azure.URL + at.Path
+	if c, err := b.Read(t.Context(), first); err != nil || c.ID != last {
+		t.Errorf("%+v, %v; want %s", c, err, last)
 	}
 }
 
