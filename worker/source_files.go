@@ -21,6 +21,8 @@ import (
 type repositories struct {
 	store   *store.Store
 	secrets secrets.Resolver
+	// silent are the hosts of documents that have not answered during one Read.
+	silent map[string]bool
 }
 
 func (r repositories) branch(ctx context.Context, src cluster.GitSource) (gitsource.Branch, error) {
@@ -63,6 +65,7 @@ func (r repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 		return out, err
 	}
 	slices.Sort(names)
+	r.silent = map[string]bool{}
 	for _, name := range names {
 		if !slices.Contains([]string{".yaml", ".yml", ".json"}, path.Ext(name)) {
 			continue
@@ -97,7 +100,8 @@ func readFile(files gitsource.Files, name string) ([]byte, error) {
 func (r repositories) spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f activities.SpecFile, unread bool, err error) {
 	f.Path = name
 	reader := specfile.Reader{
-		Files: files, Record: r.record, Stored: r.stored, Policy: &specfile.Policy{References: src.References, URLs: src.URLs},
+		Files: files, Record: r.record, Stored: r.stored, Silent: r.silent,
+		Policy: &specfile.Policy{References: src.References, URLs: src.URLs},
 	}
 	l, err := reader.Read(ctx, data)
 	if ctx.Err() != nil {

@@ -37,8 +37,14 @@ func (b beside) Open(name string) (fs.File, error) {
 }
 
 // document returns a document in the form in which it is stored, or why it cannot be read. The reason has
-// neither content nor URLs, which may contain secrets. For references it returns nothing.
-func (r Reader) document(ctx context.Context, s cluster.Source) (body []byte, why string) {
+// neither content nor URLs, which may contain secrets. For references it returns nothing. A pinned document that the cluster
+// with the name has in the store is not downloaded again.
+func (r Reader) document(ctx context.Context, name string, s cluster.Source) (body []byte, why string) {
+	if s.URL != "" && s.SHA256 != "" && r.Stored != nil {
+		if body, err := r.Stored(ctx, cluster.Source{Ref: cluster.BodyPrefix(name) + s.SHA256, SHA256: s.SHA256}); err == nil {
+			return body, ""
+		}
+	}
 	raw, why := r.raw(ctx, s)
 	if why != "" || raw == nil || len(raw) > check.MaxBody {
 		return raw, why
@@ -76,12 +82,24 @@ func (r Reader) raw(ctx context.Context, s cluster.Source) (body []byte, why str
 }
 
 func (r Reader) fetch(ctx context.Context, address string) (body []byte, why string) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	limit := fetchTimeout
+	if end, ok := ctx.Deadline(); ok { // servers that hang leave time for the specs after this one
+		limit = min(limit, time.Until(end)/5)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, "cannot be fetched: the URL is malformed"
 	}
+	if r.Silent[req.URL.Host] {
+		return nil, fmt.Sprintf("cannot be fetched from %s: it does not answer in time", req.URL.Host)
+	}
+	defer func() {
+		if why != "" && ctx.Err() != nil && r.Silent != nil {
+			r.Silent[req.URL.Host] = true
+		}
+	}()
 	resp, err := download.Do(req, r.Policy.allowsURL)
 	if err != nil {
 		return nil, fmt.Sprintf("cannot be fetched from %s: %v", req.URL.Host, err)

@@ -32,6 +32,8 @@ type Reader struct {
 	Record func(ctx context.Context, name string) (cluster.Record, error)
 	// Stored reads a stored document of a cluster. It is required with Record.
 	Stored func(ctx context.Context, s cluster.Source) ([]byte, error)
+	// Silent, unless nil, gets the hosts that have not answered in time. Readers that share it do not wait for them again.
+	Silent map[string]bool
 	// Policy limits what specs may refer to; nil allows everything.
 	Policy *Policy
 	// Renderer renders addons; without one a spec cannot have any.
@@ -57,7 +59,7 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 		if structure.Has(s.Field) || later.Has(s.Field) {
 			continue
 		}
-		body, why := r.document(ctx, *s.Source)
+		body, why := r.document(ctx, c.Metadata.Name, *s.Source)
 		switch {
 		case why != "":
 			later.Add(s.Field, "%s", why)

@@ -1,12 +1,14 @@
 package specfile
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/fstest"
 
@@ -139,6 +141,46 @@ func TestPolicyLimitsURLs(t *testing.T) {
 	_, problems := read(t, everything("https://example.com/docs/"), nil, "url: https://example.com/docs/a")
 	if len(problems) != 1 || !strings.Contains(problems[0].Reason, "needs sha256") {
 		t.Errorf("without a digest: %v", problems)
+	}
+}
+
+func TestPinnedDocumentsComeFromTheStore(t *testing.T) {
+	var away atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if away.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		fmt.Fprint(w, manifest)
+	}))
+	defer server.Close()
+	pinned := func(body string) string {
+		return string(spec("url: '" + server.URL + "/a', sha256: " + digestOf([]byte(body))))
+	}
+	r := withCluster(t, pinned(manifest))
+	away.Store(true)
+	if l, err := r.Read(t.Context(), []byte(pinned(manifest))); err != nil || string(l.Documents["spec.manifests[0]"]) != manifest {
+		t.Errorf("the same document: %q, %v", l.Documents, err)
+	}
+	if l, err := r.Read(t.Context(), []byte(pinned("another"))); err == nil || !l.Unread {
+		t.Errorf("another document: %v", err)
+	}
+}
+
+func TestAHostThatHangsIsAskedOnce(t *testing.T) {
+	ctx, giveUp := context.WithCancel(t.Context())
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 1 {
+			giveUp()
+			<-r.Context().Done()
+		}
+	}))
+	defer server.Close()
+	r := Reader{Silent: map[string]bool{}}
+	for _, ctx := range []context.Context{ctx, t.Context()} {
+		if _, why := r.fetch(ctx, server.URL); why == "" || requests.Load() != 1 {
+			t.Errorf("%q after %d requests", why, requests.Load())
+		}
 	}
 }
 
