@@ -46,6 +46,8 @@ type SourceFiles struct {
 	Files     []SpecFile
 	// Unread says that a document behind a URL could not be read, which may pass.
 	Unread bool
+	// Warnings name the files that are not read, and have those of the specs.
+	Warnings []string
 }
 
 // SpecFile is a file with the spec of a cluster.
@@ -54,6 +56,8 @@ type SpecFile struct {
 	// Spec has references in place of its documents. If there is a Problem, only the name is set, if it is known.
 	Spec    cluster.Cluster
 	Problem string
+	// Warnings are those of a valid spec.
+	Warnings cluster.Problems
 	// New says that there is no cluster of this name.
 	New bool
 }

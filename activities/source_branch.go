@@ -3,6 +3,7 @@ package activities
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -13,6 +14,8 @@ const (
 	// the activity, so that the status says that the server does not answer.
 	headTimeout  = time.Minute
 	fetchTimeout = 5 * time.Minute
+	// maxWarnings keeps the status of a source small.
+	maxWarnings = 20
 )
 
 // readBranch reads the newest commit. With again it also reads one that it knows, since the settings may have changed.
@@ -57,6 +60,10 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 		return nil
 	}
 	status.Commit, status.Accepted = found.Commit, ""
+	status.Warnings = found.Warnings
+	if more := len(found.Warnings) - maxWarnings; more > 0 {
+		status.Warnings = append(found.Warnings[:maxWarnings], fmt.Sprintf("and %d more", more))
+	}
 	return s.compareFiles(ctx, src, status, found.Files)
 }
 

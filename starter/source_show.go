@@ -178,6 +178,9 @@ func (v sourceView) write(out io.Writer) error {
 	if s.Rewritten {
 		fmt.Fprintf(out, "  remedy:   if that commit is right, follow it with: ichor source resume %s --commit %s\n", src.Name, s.Head)
 	}
+	for _, w := range s.Warnings {
+		fmt.Fprintf(out, "  warning:  %s\n", printable(w))
+	}
 	if s.Unreported != "" {
 		fmt.Fprintf(out, "  webhook:  %s\n", printable(s.Unreported))
 	}

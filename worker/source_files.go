@@ -1,8 +1,10 @@
 package worker
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"path"
@@ -60,9 +62,12 @@ func (r repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 	if err != nil {
 		return out, err
 	}
-	names, err := c.Files.List(src.Folder)
+	names, others, err := c.Files.List(src.Folder)
 	if err != nil {
 		return out, err
+	}
+	for _, name := range others {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%q is not read: it is a symbolic link or a submodule, or its name is no UTF-8", name))
 	}
 	slices.Sort(names)
 	r.silent = map[string]bool{}
@@ -74,6 +79,9 @@ func (r repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 		if err != nil {
 			return out, err
 		}
+		if bytes.HasPrefix(data, []byte("version https://git-lfs.github.com/spec/")) {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("%q is not read: it is in Git LFS", name))
+		}
 		if !specfile.IsSpec(data) {
 			continue
 		}
@@ -82,6 +90,9 @@ func (r repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 			return out, err
 		}
 		out.Files, out.Unread = append(out.Files, f), out.Unread || unread
+		for _, w := range f.Warnings {
+			out.Warnings = append(out.Warnings, name+": "+w.String())
+		}
 	}
 	return out, nil
 }
@@ -125,6 +136,7 @@ func (r repositories) spec(ctx context.Context, src cluster.GitSource, files fs.
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return f, false, err
 	}
+	f.Warnings = l.Warnings
 	f.New = rec.Ref.Name == "" || rec.Phase == cluster.PhaseDeleted
 	l.ReuseRecorded(ctx, rec, r.store)
 	f.Spec, err = l.Publish(ctx, rec, r.store)

@@ -77,6 +77,8 @@ type SourceStatus struct {
 	Since       time.Time `json:"since,omitzero"`
 	// Retry is set if the newest commit, or a document behind a URL in it, could not be read.
 	Retry CommitRetry `json:"retry,omitzero"`
+	// Warnings are about Commit: files that are not read, and warnings of its specs.
+	Warnings []string `json:"warnings,omitempty"`
 	// Clusters are sorted by name.
 	Clusters []FollowedCluster `json:"clusters,omitempty"`
 	// Ending are the statuses of clusters that went with their files before they were created. Their commits are

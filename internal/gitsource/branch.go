@@ -35,6 +35,6 @@ type Commit struct {
 type Files interface {
 	fs.FS
 	// List returns the paths of the regular files in a folder and in those below it; none if there is no such folder.
-	// The empty path is the whole repository.
-	List(folder string) ([]string, error)
+	// The empty path is the whole repository. others cannot be opened: symbolic links, submodules, and names that are no UTF-8.
+	List(folder string) (regular, others []string, err error)
 }

@@ -202,7 +202,7 @@ func (b Branch) open(s *storage, id plumbing.Hash) (Commit, error) {
 	if err != nil {
 		return Commit{}, gitFault(opRead, err)
 	}
-	return Commit{ID: id.String(), Author: c.Author.Name, Subject: firstLine(c.Message), Time: c.Committer.When.UTC(), Files: files{tree}}, nil
+	return Commit{ID: id.String(), Author: c.Author.Name, Subject: firstLine(c.Message), Time: c.Committer.When.UTC(), Files: files{s, tree}}, nil
 }
 
 func firstLine(text string) string {

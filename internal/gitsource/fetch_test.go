@@ -98,7 +98,7 @@ func TestFilesOfTheNewestCommit(t *testing.T) {
 		"clusters/prod": {"clusters/prod/b.yaml"},
 		"none":          nil,
 	} {
-		got, err := c.Files.List(folder)
+		got, _, err := c.Files.List(folder)
 		slices.Sort(got)
 		if diff := cmp.Diff(want, got); diff != "" || err != nil {
 			t.Errorf("%q: %v\n%s", folder, err, diff)
@@ -111,6 +111,36 @@ func TestFilesOfTheNewestCommit(t *testing.T) {
 	for _, name := range []string{"clusters", "none.yaml", "clusters/none.yaml", "../a", "/README"} {
 		if f, err := c.Files.Open(name); err == nil {
 			t.Errorf("%s was opened: %v", name, f)
+		}
+	}
+}
+
+func TestOddEntries(t *testing.T) {
+	s, b := serve(t)
+	id := push(t, s, map[string]string{"clusters/Icon\r": "i", "clusters/a\t.yaml": "a", "clusters/b.yaml": "b"})
+	blob := gitRun(t, s, "rev-parse", "HEAD:clusters/b.yaml")
+	gitRun(t, s, "update-index", "--add", "--cacheinfo", "120000,"+blob+",clusters/link.yaml", "--cacheinfo", "160000,"+id+",clusters/module")
+	gitRun(t, s, "commit", "--quiet", "--message", "Add a link and a submodule")
+	gitRun(t, s, "push", "--quiet", "origin", "HEAD:main")
+	c, err := b.Read(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for folder, want := range map[string][2][]string{
+		"clusters":             {{"clusters/Icon\r", "clusters/a\t.yaml", "clusters/b.yaml"}, {"clusters/link.yaml", "clusters/module"}},
+		"clusters/module/prod": {nil, {"clusters/module"}},
+	} {
+		regular, others, err := c.Files.List(folder)
+		if diff := cmp.Diff(want, [2][]string{regular, others}); diff != "" || err != nil {
+			t.Errorf("%s: %v\n%s", folder, err, diff)
+		}
+	}
+	if text, err := fs.ReadFile(c.Files, "clusters/a\t.yaml"); err != nil || string(text) != "a" {
+		t.Errorf("the file has %q, %v", text, err)
+	}
+	for _, name := range []string{"clusters/link.yaml", "clusters/module/a", "clusters/b.yaml/b.yaml"} {
+		if _, err := c.Files.Open(name); err == nil {
+			t.Errorf("%s was opened", name)
 		}
 	}
 }

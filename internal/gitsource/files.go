@@ -7,14 +7,24 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-git/go-git/v5/plumbing/filemode"
 	"github.com/go-git/go-git/v5/plumbing/object"
+	"github.com/go-git/go-git/v5/plumbing/storer"
 )
 
-// files implements Files with the tree of a commit.
-type files struct{ tree *object.Tree }
+// files implements Files with the tree of a commit. It walks the tree itself: go-git stops at names that are unsafe on a disk,
+// such as that of the Icon file of macOS, and nothing is written to one here.
+type files struct {
+	objects storer.EncodedObjectStorer
+	tree    *object.Tree
+}
+
+// maxDepth is the number of folders within each other that are read.
+const maxDepth = 100
 
 func isRegular(m filemode.FileMode) bool {
 	return m == filemode.Regular || m == filemode.Executable || m == filemode.Deprecated
@@ -26,17 +36,14 @@ func (f files) Open(name string) (fs.File, error) {
 	if !fs.ValidPath(name) {
 		return failed(fs.ErrInvalid)
 	}
-	entry, err := f.tree.FindEntry(name)
-	if errors.Is(err, object.ErrEntryNotFound) || errors.Is(err, object.ErrDirectoryNotFound) {
-		return failed(fs.ErrNotExist)
-	}
+	entry, err := f.find(name)
 	if err != nil {
 		return failed(err)
 	}
 	if !isRegular(entry.Mode) {
 		return failed(errors.New("it is no regular file"))
 	}
-	blob, err := f.tree.TreeEntryFile(entry)
+	blob, err := object.GetBlob(f.objects, entry.Hash)
 	if err != nil {
 		return failed(err)
 	}
@@ -48,32 +55,54 @@ func (f files) Open(name string) (fs.File, error) {
 }
 
 // List implements Files.
-func (f files) List(folder string) ([]string, error) {
+func (f files) List(folder string) (regular, others []string, err error) {
+	var walk func(at string, tree *object.Tree) error
+	walk = func(at string, tree *object.Tree) error {
+		for _, e := range tree.Entries {
+			name := strings.TrimPrefix(at+"/"+e.Name, "/")
+			inside := folder == "" || strings.HasPrefix(name, folder+"/")
+			switch {
+			case !inside && !strings.HasPrefix(folder+"/", name+"/"):
+			case e.Mode == filemode.Dir && strings.Count(name, "/") < maxDepth:
+				below, err := object.GetTree(f.objects, e.Hash)
+				if err == nil {
+					err = walk(name, below)
+				}
+				if err != nil {
+					return err
+				}
+			case inside && isRegular(e.Mode) && fs.ValidPath(name):
+				regular = append(regular, name)
+			default:
+				others = append(others, name)
+			}
+		}
+		return nil
+	}
+	if err := walk("", f.tree); err != nil {
+		return nil, nil, gitFault(opRead, err)
+	}
+	return regular, others, nil
+}
+
+// find returns the entry at a path.
+func (f files) find(name string) (entry object.TreeEntry, err error) {
 	tree := f.tree
-	if folder != "" {
-		var err error
-		tree, err = f.tree.Tree(folder)
-		if errors.Is(err, object.ErrDirectoryNotFound) {
-			return nil, nil
+	for part := range strings.SplitSeq(name, "/") {
+		if entry.Mode == filemode.Dir {
+			if tree, err = object.GetTree(f.objects, entry.Hash); err != nil {
+				return entry, err
+			}
+		} else if entry.Name != "" {
+			return entry, fs.ErrNotExist
 		}
-		if err != nil {
-			return nil, gitFault(opRead, err)
+		i := slices.IndexFunc(tree.Entries, func(e object.TreeEntry) bool { return e.Name == part })
+		if i < 0 {
+			return entry, fs.ErrNotExist
 		}
+		entry = tree.Entries[i]
 	}
-	var out []string
-	w := object.NewTreeWalker(tree, true, nil)
-	defer w.Close()
-	for {
-		name, entry, err := w.Next()
-		switch {
-		case errors.Is(err, io.EOF):
-			return out, nil
-		case err != nil:
-			return nil, gitFault(opRead, err)
-		case isRegular(entry.Mode):
-			out = append(out, path.Join(folder, name))
-		}
-	}
+	return entry, nil
 }
 
 // file is an open file.
