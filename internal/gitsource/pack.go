@@ -128,7 +128,7 @@ func (s *storage) resolve(deltas []packed, kept map[int64]plumbing.Hash) error {
 		}
 		deltas = later
 	}
-	return nil // what lacks its base is missed by whoever reads it
+	return nil // an object without its base is not found later
 }
 
 func (s *storage) apply(base plumbing.EncodedObject, delta []byte) (plumbing.Hash, error) {
