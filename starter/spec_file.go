@@ -94,3 +94,16 @@ func publish(ctx context.Context, st *store.Store, l loaded) (cluster.Cluster, e
 	}
 	return l.Publish(ctx, rec, st)
 }
+
+// checkRelease refuses another version of Kubernetes for a cluster if it does not exist, and warns if it may not.
+func (a *app) checkRelease(rec cluster.Record, version string) error {
+	why, never := plan.UnknownKubernetes(version)
+	switch {
+	case why == "" || version == rec.Spec.Kubernetes.Version:
+	case never:
+		return &runError{Kind: fault.Invalid, Message: "--kubernetes: " + why + "; nothing was changed"}
+	default:
+		printRefusals(a.err, "Warnings", []plan.Refusal{{Field: "--kubernetes", Reason: why}})
+	}
+	return nil
+}

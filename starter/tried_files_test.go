@@ -152,3 +152,22 @@ func TestPatchesOfWorkersThatSendOneDocument(t *testing.T) {
 		t.Errorf("the advice does not help here:\n%s", errOut)
 	}
 }
+
+func TestKubernetesThatDoesNotExist(t *testing.T) {
+	for version, tc := range map[string]struct {
+		code int
+		says string
+	}{
+		"v1.36.77": {exitInvalid, "Kubernetes has no release v1.36.77; the newest of v1.36 that this Ichor knows is v1.36."},
+		"v1.36.99": {exitInvalid, "Kubernetes has no release v1.36.99"},
+		"v1.36.29": {exitOK, "if it does not exist, nodes cannot pull its images"},
+	} {
+		file := specWithManifest(t, manifestText)
+		edit(t, file, "v1.36.3", version)
+		out, errOut := ichor(t, tc.code, "validate", "-f", file)
+		wantText(t, out+errOut, "spec.kubernetes.version", tc.says)
+	}
+	recorded(t, specWithManifest(t, manifestText))
+	_, errOut := ichor(t, exitInvalid, "upgrade", "demo", "--kubernetes", "v1.36.77", "--plan")
+	wantText(t, errOut, "Kubernetes has no release v1.36.77")
+}

@@ -72,6 +72,9 @@ Control it with ichor pause, resume, approve, skip-node and cancel.`,
 			printWithoutEffect(a.err, rec, *l)
 			printRefusals(a.err, "Warnings", warningsOf(*l))
 		}
+		if err := a.checkRelease(rec, in.KubernetesVersion); err != nil {
+			return err
+		}
 		if in.Strategy, err = u.strategy(a, spec, func() []string { return rec.GroupWorkflows }); err != nil {
 			return err
 		}

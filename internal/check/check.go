@@ -63,6 +63,7 @@ func Review(c cluster.Cluster, opt Options) cluster.Review {
 		p.Add("spec", "has %d bytes as JSON; the limit is %d; move documents into files", size, MaxSpec)
 	}
 	out := cluster.Review{Problems: p}
+	out.Add(reviewRelease(c.Spec, p))
 	out.Add(reviewContents(c, opt))
 	out.Add(reviewRendered(c, opt, p))
 	return cluster.Review{Problems: inOrder(out.Problems), Flaws: inOrder(out.Flaws), Warnings: inOrder(out.Warnings)}

@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // oldestTalos is the oldest supported minor of Talos v1. The newest one is that of Talos' machinery, with
@@ -110,14 +111,32 @@ func checkVersions(s cluster.Spec, p *cluster.Problems) {
 		return // reported as missing
 	}
 	k, why := parse(s.Kubernetes.Version, "v1.36.3")
+	unknown, never := plan.UnknownKubernetes(s.Kubernetes.Version)
 	switch {
 	case why != "":
 		p.Add("spec.kubernetes.version", "%s", why)
 	case k.Major != 1:
 		p.Add("spec.kubernetes.version", "is not a version of Kubernetes: the major version is 1")
-	case talosOK && !compatible(s.Talos.Version, s.Kubernetes.Version):
+	case !talosOK || compatible(s.Talos.Version, s.Kubernetes.Version):
+	case never && compatible(s.Talos.Version, fmt.Sprintf("v1.%d.0", k.Minor)): // Talos' ranges end before patch 99
+		p.Add("spec.kubernetes.version", "%s", unknown)
+	default:
 		p.Add("spec.kubernetes.version", "Talos v%d.%d runs Kubernetes %s%s", talos.Major, talos.Minor, kubernetesOf()[talos.Minor], talosFor(k.Minor))
 	}
+}
+
+// reviewRelease finds a version of Kubernetes that does not exist, or may not.
+func reviewRelease(s cluster.Spec, known cluster.Problems) cluster.Review {
+	const field = "spec.kubernetes.version"
+	var out cluster.Review
+	switch why, never := plan.UnknownKubernetes(s.Kubernetes.Version); {
+	case why == "" || known.Has(field):
+	case never:
+		out.Flaws.Add(field, "%s", why)
+	default:
+		out.Warnings.Add(field, "%s", why)
+	}
+	return out
 }
 
 func checkTalosVersion(version string, known minorRange, p *cluster.Problems) (cluster.Version, bool) {

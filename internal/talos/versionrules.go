@@ -19,10 +19,6 @@ const (
 	mostPatch  = 128
 )
 
-// kubernetesPatches has the newest known patch of each minor of Kubernetes that a known Talos runs. The source is
-// go list -m -versions k8s.io/api, whose v0.35.2 is released with Kubernetes v1.35.2.
-var kubernetesPatches = map[int]int{30: 14, 31: 14, 32: 13, 33: 13, 34: 13, 35: 12, 36: 8, 37: 4}
-
 // VersionRules makes the rules about versions from machinery's tables and from the
 // Kubernetes upgrade paths that Talos' makers publish, for the Talos minors that
 // machinery knows, 1.12 at least. talosReleases is what Factory.Releases returned.
@@ -35,10 +31,10 @@ func VersionRules(talosReleases []string) plan.VersionRules {
 			rules.Talos = append(rules.Talos, rule)
 		}
 	}
-	for minor := range mostMinors {
+	for minor := range uint64(mostMinors) {
 		version := fmt.Sprintf("1.%d.0", minor)
 		if path, err := upgrade.NewPath(version, version); err == nil && path.IsSupported() {
-			rules.KubernetesReleases = append(rules.KubernetesReleases, fmt.Sprintf("v1.%d.%d", minor, kubernetesPatches[minor]))
+			rules.KubernetesReleases = append(rules.KubernetesReleases, plan.NewestKubernetes(minor))
 			rules.KubernetesMax = fmt.Sprintf("1.%d", minor)
 		}
 	}
