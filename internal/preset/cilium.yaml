@@ -33,7 +33,9 @@ patches:
       apiVersion: v1alpha1
       kind: KubeFlannelCNIConfig
       $patch: delete
-      ---
+  - contract: v1.14
+    controlPlane: true
+    inline: |
       apiVersion: v1alpha1
       kind: KubeProxyConfig
       enabled: false

@@ -29,7 +29,7 @@ type Preset struct {
 	CloudValues []CloudValues `json:"cloudValues,omitempty"`
 	// With are presets that the spec must have, too.
 	With []string `json:"with,omitempty"`
-	// Patches are config patches for all nodes.
+	// Patches are config patches.
 	Patches []Patch `json:"patches,omitempty"`
 	// Ports of the nodes are opened to the cluster.
 	Ports []Port `json:"ports,omitempty"`
@@ -54,7 +54,9 @@ type Tried struct {
 // Patch is a config patch for clusters with a config contract; without one for all.
 type Patch struct {
 	Contract string `json:"contract,omitempty"`
-	Inline   string `json:"inline" text:"verbatim"`
+	// ControlPlane limits it to control planes: Talos refuses some documents on worker nodes.
+	ControlPlane bool   `json:"controlPlane,omitempty"`
+	Inline       string `json:"inline" text:"verbatim"`
 }
 
 // CloudValues are values for clusters on one cloud.
@@ -201,8 +203,12 @@ func (p Preset) into(c *cluster.Cluster, a *cluster.Addon, contract string) {
 	}
 	a.Values, a.Preset, a.Rendered.Preset = append(values, a.Values...), "", p.Name
 	for _, patch := range p.Patches {
+		list := &c.Spec.Talos.Patches
+		if patch.ControlPlane {
+			list = &c.Spec.ControlPlane.Patches
+		}
 		if patch.Contract == "" || patch.Contract == contract {
-			c.Spec.Talos.Patches = append(c.Spec.Talos.Patches, cluster.Source{Inline: names.Replace(patch.Inline)})
+			*list = append(*list, cluster.Source{Inline: names.Replace(patch.Inline)})
 		}
 	}
 	for _, port := range p.Ports {

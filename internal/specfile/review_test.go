@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/preset"
 )
 
 const (
@@ -189,6 +191,22 @@ func TestAdviceForOlderFormsWorks(t *testing.T) {
 	wantReasons(t, problems, "kind: KubeFlannelCNIConfig, $patch: delete}", "kind: KubeProxyConfig, enabled: false}", "for life")
 	problems, _ = verdict(t, Reader{}, patchedSpec(newTalos, newTalos, "machine: {kubelet: {extraMounts: [{source: /var/a, destination: /var/a}]}}"))
 	wantReasons(t, problems, "extraMounts has no form in the config contract v1.14", "contract: v1.13")
+}
+
+func TestPatchesOfPresetsAreValid(t *testing.T) {
+	for name, p := range preset.All() {
+		if len(p.Patches)+len(p.Ports) == 0 {
+			continue
+		}
+		for _, talos := range []string{oldTalos, newTalos} {
+			problems, warnings := verdict(t, Reader{}, patchedSpec(talos, workers)+"  addons: [{preset: "+name+"}]\n")
+			// Without a renderer the addon itself is refused.
+			if problems = slices.DeleteFunc(problems, func(p cluster.Problem) bool { return strings.HasPrefix(p.Field, "spec.addons") }); len(problems) > 0 {
+				t.Errorf("%s with Talos %s: %v", name, talos, problems)
+			}
+			wantReasons(t, warnings)
+		}
+	}
 }
 
 // withCluster returns a reader whose store has the cluster of a spec, whatever is wrong with it.
