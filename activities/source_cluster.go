@@ -224,11 +224,11 @@ func (f *follower) readOutcome(ctx context.Context) error {
 	if c.Cancelled && (lost || out.Kind != "") {
 		out, lost = RunOutcome{Kind: fault.Unsafe, Message: cmp.Or(out.Message, "its run was cancelled"), Stopped: true}, false
 	}
-	applied, again := c.Applying, c.Again
+	run, applied, again := c.RunID, c.Applying, c.Again
 	if f.owns() {
 		c.UID, c.New = f.rec.Ref.UID, false
 	}
-	c.LastRun, c.Left = c.RunID, f.rec.SpecDigest
+	c.LastRun, c.Left = "", ""
 	c.RunID, c.Applying, c.Again, c.Cancelled = "", "", false, false
 	if out.Kind == "" && !lost {
 		c.Applied = applied
@@ -244,10 +244,10 @@ func (f *follower) readOutcome(ctx context.Context) error {
 		f.set(cluster.FollowStopped, "%s%s", out.Message, f.resume())
 	case passes(out) && c.Failures < maxRetries:
 		c.Retry = f.Now().UTC().Add(retryPause(c.Failures))
-		c.Failures++
+		c.Failures, c.LastRun, c.Left = c.Failures+1, run, f.rec.SpecDigest
 		f.set(cluster.FollowWaiting, "failed, and is tried again at %s: %s", c.Retry.Format(time.TimeOnly), out.Message)
 	default:
-		c.Failures++
+		c.Failures, c.LastRun, c.Left = c.Failures+1, run, f.rec.SpecDigest
 		f.set(cluster.FollowFailed, "%s", out.Message)
 	}
 	return nil
@@ -302,11 +302,11 @@ func (f *follower) begin(ctx context.Context, latest ClusterRun) (*SourceChange,
 }
 
 // overtaken reports whether people have changed the cluster since the failed run that is to be repeated. What they did may be
-// the fix, and stays until the file changes.
+// the fix, and stays until the file changes or an operator resumes this cluster.
 func (f *follower) overtaken(latest ClusterRun) bool {
 	c := f.c
 	other := latest.ID != "" && latest.ID != c.LastRun && !latest.Upkeep
-	return c.Failures > 0 && c.LastRun != "" && (other || f.rec.SpecDigest != c.Left)
+	return c.LastRun != "" && (other || f.rec.SpecDigest != c.Left)
 }
 
 // permitted reports whether the cluster may get the wanted spec, and returns its deletions. If not, it sets the state that

@@ -110,7 +110,7 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 	if digest != c.Digest {
 		c.Commit, c.Digest, c.Failures, c.Retry = commit, digest, 0, time.Time{}
 		c.Removes, c.Approved = nil, nil // an approval is for one spec
-		c.Held, c.Reported = cluster.HeldState{}, ""
+		c.Held, c.Reported, c.LastRun = cluster.HeldState{}, "", ""
 	}
 	c.Changed = commit
 	c.New = c.New || f.New && c.UID == ""

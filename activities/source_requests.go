@@ -72,6 +72,9 @@ func retry(c *cluster.FollowedCluster, named bool) {
 		c.State, c.Reported = cluster.FollowWaiting, ""
 	}
 	c.Failures, c.Retry = 0, time.Time{}
+	if named {
+		c.LastRun = ""
+	}
 	if c.Drift.Run != "" { // it may be from before a pause
 		c.Drift.Run, c.Drift.Next = "", time.Time{}
 	}

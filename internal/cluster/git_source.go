@@ -155,7 +155,7 @@ type FollowedCluster struct {
 	// Again says that the cancellation of that run stops nothing: the source has cancelled it, or an operator has resumed the
 	// cluster since.
 	Again bool `json:"again,omitempty"`
-	// LastRun is the last run whose outcome was read, and Left the digest of the recorded spec at that time.
+	// LastRun is the failed run that a retry repeats, and Left the digest of the recorded spec when its outcome was read.
 	LastRun string `json:"lastRun,omitempty"`
 	Left    string `json:"left,omitempty"`
 	// Failures counts failed runs for this spec. After one that may pass by itself, the next begins after Retry.

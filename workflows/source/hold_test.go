@@ -223,3 +223,25 @@ func TestCreationsCanBeCorrected(t *testing.T) {
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
 }
+
+// The source is resumed after a pause, or for another cluster.
+func TestResumingTheSourceKeepsFixesByHand(t *testing.T) {
+	for _, kind := range []fault.Kind{fault.Capacity, fault.Quota} {
+		for _, end := range []func(*world){
+			func(w *world) { w.ask(cluster.SourceRequest{Resume: "a"}) },
+			func(w *world) { w.push("c3", known("a", largest)) },
+		} {
+			w := changing(t)
+			w.ends(file("a", larger), activities.RunOutcome{Kind: kind})
+			w.pass()
+			w.record(file("a", withoutDB), cluster.PhaseReady)
+			w.runs["a"] = activities.ClusterRun{ID: "by-hand"}
+			w.ask(cluster.SourceRequest{Retry: true})
+			w.pass()
+			w.wants("a", cluster.FollowStopped, "changed by hand")
+			end(w)
+			w.pass()
+			w.wants("a", cluster.FollowApplying, "", "a")
+		}
+	}
+}
