@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"maps"
 	"slices"
 	"time"
 
@@ -163,8 +162,8 @@ func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceRes
 	}
 	next := copyStatus(status)
 	forgetStatuses(src, &next)
-	for _, key := range slices.Sorted(maps.Keys(requests)) {
-		if err := s.grant(ctx, &next, requests[key]); err != nil {
+	for _, r := range inOrder(requests) {
+		if err := s.grant(ctx, &next, r); err != nil {
 			return out, err
 		}
 	}

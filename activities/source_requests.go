@@ -3,6 +3,8 @@ package activities
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -19,7 +21,9 @@ func (s *Sources) grant(ctx context.Context, status *cluster.SourceStatus, r clu
 	}
 	for i := range status.Clusters {
 		c := &status.Clusters[i]
-		c.Cancelled = c.Cancelled || r.Cancelled != "" && r.Cancelled == c.RunID
+		if r.Cancelled != "" && r.Cancelled == c.RunID {
+			c.Cancelled, c.Again = true, false
+		}
 		named := r.Resume != "" && r.Resume == c.Name
 		if named {
 			if err := s.resumeEnded(ctx, c); err != nil {
@@ -41,13 +45,25 @@ func (s *Sources) grant(ctx context.Context, status *cluster.SourceStatus, r clu
 	return nil
 }
 
-// resumeEnded lets a cluster go on whose run has ended and has not been read yet: it may have been cancelled a moment ago.
+// inOrder returns requests with the cancellations first. A request to resume that waits beside one is newer, since ichor cancel
+// withdraws those before it.
+func inOrder(requests map[string]cluster.SourceRequest) []cluster.SourceRequest {
+	var out []cluster.SourceRequest
+	for _, key := range slices.Sorted(maps.Keys(requests)) {
+		out = append(out, requests[key])
+	}
+	slices.SortStableFunc(out, func(a, b cluster.SourceRequest) int { return cmp.Compare(b.Cancelled, a.Cancelled) })
+	return out
+}
+
+// resumeEnded lets a cluster go on whose run is cancelled, or has ended and has not been read yet: it may have been cancelled a
+// moment ago.
 func (s *Sources) resumeEnded(ctx context.Context, c *cluster.FollowedCluster) error {
 	if c.RunID == "" {
 		return nil
 	}
 	run, err := s.Runs.Latest(ctx, c.Name)
-	if err == nil && (!run.Running || run.ID != c.RunID) {
+	if err == nil && (c.Cancelled || !run.Running || run.ID != c.RunID) {
 		c.Again = true
 	}
 	return err

@@ -71,11 +71,31 @@ func (a storeAccess) tellOwner(ctx context.Context, name, effect string) {
 func (a storeAccess) tellCancel(ctx context.Context, name string) {
 	a.withOwner(ctx, name, func(st *store.Store, o owner) {
 		a.printOwner(name, o, afterCancel)
-		if _, object := o.Object(); !object && o.run != "" {
-			// Without the request the source goes by the outcome in Temporal.
-			_ = st.AddSourceRequest(ctx, o.source, cluster.SourceRequest{Cancelled: o.run})
+		if _, object := o.Object(); object || o.run == "" {
+			return
+		}
+		if err := requestCancel(ctx, st, name, o); err != nil {
+			fmt.Fprintf(a.err, "The source goes by the end of the run, since it could not be told: %s\n", printable(err.Error()))
 		}
 	})
+}
+
+// requestCancel tells a Git source that its run was cancelled, and withdraws earlier requests to resume the cluster: a paused
+// source has not read them yet.
+func requestCancel(ctx context.Context, st *store.Store, name string, o owner) error {
+	requests, err := st.SourceRequests(ctx, o.source)
+	if err != nil {
+		return err
+	}
+	for key, r := range requests {
+		if r.Resume != name {
+			continue
+		}
+		if err := st.DeleteObject(ctx, key); err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+	}
+	return st.AddSourceRequest(ctx, o.source, cluster.SourceRequest{Cancelled: o.run})
 }
 
 func (a storeAccess) printOwner(name string, o owner, effect string) {

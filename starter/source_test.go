@@ -238,6 +238,7 @@ func TestOneClusterOfASource(t *testing.T) {
 	if _, err := s.client.ExecuteWorkflow(t.Context(), options, api.TypeApplyCluster); err != nil {
 		t.Fatal(err)
 	}
+	s.run(exitOK, nil, "source", "resume", "fleet", "--cluster", "demo") // and nothing reads that, as during a pause
 	s.run(exitOK, []string{follows}, "cancel", "demo", "--detach")
 	if r := s.requests(); len(r) != 1 || r[0].Cancelled != "r1" {
 		t.Errorf("requested %+v", r)

@@ -245,3 +245,26 @@ func TestResumingTheSourceKeepsFixesByHand(t *testing.T) {
 		}
 	}
 }
+
+func TestResumeWhileACancelledRunEnds(t *testing.T) {
+	w := changing(t)
+	w.ask(cluster.SourceRequest{Cancelled: w.followed("a").RunID})
+	w.ask(cluster.SourceRequest{Resume: "a"})
+	w.pass()
+	w.ends(file("a", larger), cancelled)
+	w.pass()
+	w.wants("a", cluster.FollowApplying, "", "a")
+}
+
+func TestACancelHoldsAfterThatOfTheSource(t *testing.T) {
+	w := changing(t)
+	w.running("a", "2 nodes failed")
+	w.push("c3", known("a"))
+	w.pass()
+	w.push("c4", known("a", larger))
+	w.pass()
+	w.ask(cluster.SourceRequest{Cancelled: w.followed("a").RunID})
+	w.ends(file("a", larger), cancelled)
+	w.pass()
+	w.wants("a", cluster.FollowStopped, "--cluster a")
+}
