@@ -176,6 +176,7 @@ func TestFindBackup(t *testing.T) {
 			backups.bodies[key] = "all"
 			unfinished := s.rec
 			unfinished.Recovery = &cluster.Recovery{ID: "earlier", Key: "another"}
+			unfinished.Owner, s.rec.Owner = cluster.Owner{Source: "first"}, cluster.Owner{Source: "last"}
 			backups.copies = []cluster.Record{unfinished}
 			b := s.backupActivities(stores, nil)
 			if err := stores.End(t.Context(), EndedBackups{Ref: testRef, Until: b.Now().Add(time.Minute)}); err != nil {
@@ -193,6 +194,10 @@ func TestFindBackup(t *testing.T) {
 				}
 			}
 			deleted := tc.phase == cluster.PhaseDeleted
+			owner := cluster.Owner{Source: map[bool]string{false: "first", true: "last"}[tc.uid == testRef.UID], Recovered: deleted}
+			if s.rec.Owner != owner {
+				t.Errorf("the owner is %#v, not %#v", s.rec.Owner, owner)
+			}
 			if want := map[bool]cluster.Phase{false: cluster.PhaseReady, true: cluster.PhaseFailed}[deleted]; s.rec.Phase != want {
 				t.Errorf("it is %s, not %s", s.rec.Phase, want)
 			}

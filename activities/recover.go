@@ -63,6 +63,7 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 		return out, err
 	}
 	var objects map[string]secrets.Value
+	last := rec
 	if out.FromCopy {
 		if err := b.Stores.Prolong(ctx, ref, b.Now().Add(whileRecovering)); err != nil {
 			return out, err
@@ -84,6 +85,7 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 		return out, err
 	}
 	out.Record.Recovery = nil // an unfinished one, during which the copy was made
+	out.Record.Owner = recoveredOwner(rec, last)
 	if deleted {
 		// Nothing but a recovery, or its deletion, may continue from here.
 		out.Record.Phase, out.Record.Failure = cluster.PhaseFailed, "it was deleted, and its recovery has not begun"
@@ -95,6 +97,17 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	}
 	_, err = b.Store.PutRecord(ctx, out.Record, rev)
 	return out, err
+}
+
+// recoveredOwner returns the owner for the copy of a record. last is the record in the store, if any: another source may have
+// adopted the cluster since the copy was made.
+func recoveredOwner(copied, last cluster.Record) cluster.Owner {
+	owner := copied.Owner
+	if last.Ref == copied.Ref {
+		owner = last.Owner
+	}
+	owner.Recovered = owner.Source != ""
+	return owner
 }
 
 // backedUp returns the cluster that a backup with a key is of.

@@ -13,6 +13,8 @@ type Owner struct {
 	Source string `json:"source"`
 	// Adopted says that the source has not created the cluster. It owns it only while its Adopt has the name.
 	Adopted bool `json:"adopted,omitempty"`
+	// Recovered says that the record has come back from a backup, so the cluster may be older than the source of that name.
+	Recovered bool `json:"recovered,omitempty"`
 }
 
 // Object returns the name of the Cluster object, if the owner is one.
@@ -58,7 +60,7 @@ func (s GitSource) Owns(rec Record, c FollowedCluster) bool {
 	case rec.Owner.Adopted:
 		return s.Adopts(rec.Ref.Name)
 	}
-	return known || c.New
+	return known || c.New && !rec.Owner.Recovered
 }
 
 // Adopts reports whether the source may take a cluster that it has not created.

@@ -92,3 +92,25 @@ func TestClustersOfEarlierReleasesAreFollowed(t *testing.T) {
 	w.wants("a", cluster.FollowApplying, "", "a")
 	w.wantsOwner(cluster.Owner{Source: "fleet"})
 }
+
+// The cluster was created by a removed source of the same name, or an earlier object, and was deleted when the file came.
+func TestAFileReservesNoRecoveredCluster(t *testing.T) {
+	w := newWorld(t, nil)
+	w.push("c1", file("a"))
+	w.pass()
+	w.ends(file("a"), activities.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
+	w.pass()
+	w.recordFor("fleet", file("a"), cluster.PhaseReady)
+	w.edit(func(r *cluster.Record) { r.Owner.Recovered = true })
+	w.push("c2", known("a", larger))
+	w.pass()
+	w.wants("a", cluster.FollowRefused, "--adopt a")
+
+	// Its own stays its own.
+	w = newWorld(t, nil)
+	w.applied(file("a"))
+	w.edit(func(r *cluster.Record) { r.Owner.Recovered = true })
+	w.push("c2", known("a", larger))
+	w.pass()
+	w.wants("a", cluster.FollowApplying, "", "a")
+}
