@@ -86,10 +86,13 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if err := f.nameOwner(ctx); err != nil {
 		return out, err
 	}
-	if f.c.State == cluster.FollowApplied && f.c.RunID == "" {
-		err = f.drift(ctx, run, &out)
-	} else {
+	switch {
+	case f.c.State != cluster.FollowApplied || f.c.RunID != "":
 		out.Apply, err = f.next(ctx, run)
+	case f.exists() && !src.MayChange(rec, *f.c): // another has its name now, or has adopted it
+		f.refuse()
+	default:
+		err = f.drift(ctx, run, &out)
 	}
 	return out, err
 }

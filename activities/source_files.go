@@ -40,11 +40,11 @@ func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, statu
 	var kept []cluster.FollowedCluster
 	for _, c := range status.Clusters {
 		if !present[nameOrFile(c)] {
-			exists, err := s.exists(ctx, c.Name)
+			owns, err := s.ownsCluster(ctx, src, c)
 			if err != nil {
 				return err
 			}
-			if !exists && c.RunID == "" {
+			if !owns && c.RunID == "" {
 				endStatus(status, c)
 				continue // nothing else is left of it
 			}
@@ -133,14 +133,14 @@ func withoutSpec(c *cluster.FollowedCluster, state cluster.FollowState, message 
 	c.State, c.Message = state, message
 }
 
-// exists reports whether there is a cluster of this name.
-func (s *Sources) exists(ctx context.Context, name string) (bool, error) {
-	if name == "" {
+// ownsCluster reports whether there is a cluster of this name, and it belongs to the source.
+func (s *Sources) ownsCluster(ctx context.Context, src cluster.GitSource, c cluster.FollowedCluster) (bool, error) {
+	if c.Name == "" {
 		return false, nil
 	}
-	rec, _, err := s.Store.Record(ctx, name)
+	rec, _, err := s.Store.Record(ctx, c.Name)
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
 	}
-	return err == nil && rec.Phase != cluster.PhaseDeleted, err
+	return err == nil && rec.Phase != cluster.PhaseDeleted && src.Owns(rec, c), err
 }

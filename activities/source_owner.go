@@ -29,13 +29,19 @@ func (f *follower) claim(ctx context.Context) (bool, error) {
 		err := f.writeOwner(ctx, true)
 		return err == nil, err
 	}
+	f.refuse()
+	return false, nil
+}
+
+// refuse sets the state for a cluster of another.
+func (f *follower) refuse() {
+	f.c.Applied, f.c.Drift = "", cluster.FollowedDrift{}
 	why := "the cluster exists, and this source has not created it"
 	if o := f.rec.Owner; o.Source != "" && o.Source != f.src.Name {
 		why = "the cluster belongs to " + o.String()
 	}
 	f.set(cluster.FollowRefused, "%s; to let the source change it: ichor source add %s --adopt %s",
 		why, f.src.Name, strings.Join(append(slices.Clone(f.src.Adopt), f.c.Name), ","))
-	return false, nil
 }
 
 // writeOwner names the source in the record. That is no change of the cluster, so the time of the record stays. Errors: Conflict

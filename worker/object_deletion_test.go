@@ -152,3 +152,12 @@ func TestAdoptionByObjectsCanBeTakenBack(t *testing.T) {
 	w.wants(metav1.ConditionFalse, reasonRefused, "--custom-resources-adopt demo", 1)
 	w.wantsClusterToStay()
 }
+
+func TestObjectsAreNotReadyByTheClusterOfAnother(t *testing.T) {
+	w := newObjectWorld(t, allowed)
+	w.created()
+	w.record(cluster.PhaseDeleted, cluster.Cluster{})
+	w.record(cluster.PhaseReady, w.applied[0].Cluster)
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonRefused, "this object has not created it", 1)
+}

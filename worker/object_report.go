@@ -67,6 +67,9 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		return verdict{reason: reason, message: fmt.Sprintf(format, args...), stuck: true}
 	}
 	const again = "delete this object and apply it again to create the cluster anew"
+	if is.State == cluster.FollowApplied && is.exists() && !is.source.MayChange(is.record, is.FollowedCluster) {
+		is.State = cluster.FollowRefused // as the source finds before its next comparison
+	}
 	switch is.State {
 	case cluster.FollowApplied:
 		if !is.exists() {

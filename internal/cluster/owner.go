@@ -63,6 +63,11 @@ func (s GitSource) Owns(rec Record, c FollowedCluster) bool {
 	return known || c.New && !rec.Owner.Recovered
 }
 
+// MayChange reports whether the source owns the cluster of a record, or may adopt it.
+func (s GitSource) MayChange(rec Record, c FollowedCluster) bool {
+	return s.Owns(rec, c) || s.Adopts(rec.Ref.Name)
+}
+
 // Adopts reports whether the source may take a cluster that it has not created.
 func (s GitSource) Adopts(clusterName string) bool { return slices.Contains(s.Adopt, clusterName) }
 

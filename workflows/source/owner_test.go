@@ -114,3 +114,21 @@ func TestAFileReservesNoRecoveredCluster(t *testing.T) {
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
 }
+
+func TestANameThatIsUsedAgain(t *testing.T) {
+	w := newWorld(t, nil)
+	w.applied(file("a"))
+	w.record(file("a"), cluster.PhaseDeleted)
+	w.recordFor("other", file("a", largest), cluster.PhaseReady)
+	w.now = w.now.Add(time.Hour)
+	if w.pass(); len(w.checked) > 0 {
+		t.Error("the cluster of another is compared")
+	}
+	w.wants("a", cluster.FollowRefused, "belongs to source other")
+
+	// Nothing advises to delete it.
+	w.push("c2")
+	if w.pass(); len(w.status().Clusters) > 0 {
+		t.Errorf("without its file there is %+v", w.status().Clusters)
+	}
+}
