@@ -31,6 +31,27 @@ func TestOnlyANewValueRetries(t *testing.T) {
 	}
 }
 
+// Earlier releases do not store the value.
+func TestOtherSettingsRepeatNoOldRetry(t *testing.T) {
+	w := newObjectWorld(t, allowed)
+	w.created()
+	w.apply(w.spec(largerMax), retry+"=1")
+	w.follow()
+	w.ends(activities.RunOutcome{Kind: fault.Unsafe, Stopped: true})
+	w.follow()
+	src := w.sources.sourceOf(w.object)
+	status, err := w.sources.SourceStatus(t.Context(), src)
+	if status.Retried = ""; err == nil {
+		err = w.sources.PutSourceStatus(t.Context(), src, status)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.sources.settings.Adopt = []string{"other"}
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonStopped, "", 2)
+}
+
 func TestSuspendedObjects(t *testing.T) {
 	w := newObjectWorld(t, allowed)
 	w.created()

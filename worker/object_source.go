@@ -144,7 +144,11 @@ func (s sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map
 	}
 	out := map[string]cluster.SourceRequest{src.Name + "/recheck": {Recheck: true}}
 	if value := o.Annotations[retry]; value != "" && value != status.Retried {
-		out[src.Name+"/retry"] = cluster.SourceRequest{Resume: o.Name, ID: value}
+		r := cluster.SourceRequest{Resume: o.Name, ID: value}
+		if strings.HasPrefix(status.Head, objectVersion(o)) { // an earlier release has seen the value, and has not stored it
+			r.Resume = ""
+		}
+		out[src.Name+"/retry"] = r
 	}
 	return out, nil
 }
