@@ -71,6 +71,31 @@ func TestRevertRepairsAnUnhealthyCluster(t *testing.T) {
 	}
 }
 
+// A gate may need more than the nodes of a stage: what is put back after them counts, too.
+func TestRevertEndsWithItsGates(t *testing.T) {
+	for name, stages := range map[string]int{"a config": 1, "extensions and a config": 2} {
+		t.Run(name, func(t *testing.T) {
+			f, in := brokenFleet(plan.Reverts, 4)
+			if stages == 2 {
+				f.to.Schematic, f.configured = "former", func() bool { return false }
+			}
+			f.wanted = func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} }
+			f.synced = activities.SyncBootstrapResult{Changed: []string{"kube-proxy"}, Workloads: []cluster.WorkloadRef{{Name: "kube-proxy"}}}
+			f.gates = func(in activities.GatesInput) error {
+				if len(in.Gates) > 0 && f.index("manifest shop") < 0 {
+					return fault.New(fault.NotYet, "wait for health gates", "gate shop")
+				}
+				return nil
+			}
+			_, err := f.run(t, in, cancelAt(100*time.Hour))
+			want := []string{"apply demo-worker-01", "sync ", "manifest shop", "gates "}
+			if diff := cmp.Diff(want, f.logged("apply", "sync", "manifest", "gates")); err != nil || diff != "" {
+				t.Errorf("%v, (-want +got):\n%s", err, diff)
+			}
+		})
+	}
+}
+
 // Settings that no node has had go no further than the first node while a gate does not hold.
 func TestCorrectionProvesItself(t *testing.T) {
 	f, in := brokenFleet(plan.Corrects, 4, 5)

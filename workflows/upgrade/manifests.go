@@ -141,11 +141,15 @@ func checksRollout(ctx workflow.Context) bool {
 
 // awaitGates follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.
 func (m *manifests) awaitGates(ctx workflow.Context) error {
-	if len(m.in.Strategy.Gates) == 0 || !checksRollout(ctx) {
+	if len(m.heldGates()) == 0 || !checksRollout(ctx) {
 		return nil
 	}
-	return runbook.Do(ctx, &m.Caller, m.Waiting("health gates", m.Timing().Joined), runbook.AKube.WaitGates,
-		activities.GatesInput{Ref: m.Ref(), Gates: m.in.Strategy.Gates, Stable: stableTime(m.in.Strategy)})
+	return m.waitGates(ctx, m.heldGates())
+}
+
+func (u *upgrade) waitGates(ctx workflow.Context, gates []plan.Gate) error {
+	return runbook.Do(ctx, &u.Caller, u.Waiting("health gates", u.Timing().Joined), runbook.AKube.WaitGates,
+		activities.GatesInput{Ref: u.Ref(), Gates: gates, Stable: stableTime(u.in.Strategy)})
 }
 
 // finishRollout repeats a syncBootstrap that has failed, before the next change.

@@ -53,7 +53,7 @@ func (s *stages) runStage(ctx workflow.Context, stage plan.Stage) error {
 	default:
 		err = runbook.Fail(fault.Internal, "a stage of kind %s is not known", stage.Kind)
 	}
-	if err != nil {
+	if err != nil || s.curesLater() { // a rollout may need what the next stage puts back
 		return err
 	}
 	return s.manifests.syncBootstrap(ctx)

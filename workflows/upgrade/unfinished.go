@@ -50,6 +50,9 @@ func (s *settings) conclude(ctx workflow.Context) error {
 			return err
 		}
 	}
+	if err := s.awaitCure(ctx); err != nil {
+		return err
+	}
 	for _, g := range s.oversized() {
 		step := "reduce group " + g.Name
 		if err := s.Step(ctx, step, func(ctx workflow.Context) error {

@@ -3,6 +3,8 @@ package upgrade
 import (
 	"slices"
 
+	"go.temporal.io/sdk/workflow"
+
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -51,27 +53,45 @@ func (u *upgrade) acceptUnhealthy() {
 	u.plan.Refusals = left
 }
 
-// relax leaves out the checks of a node that cannot hold before others are put back, too. The last node has all of them.
+// relax leaves out the checks of a node that cannot hold before others are put back, too.
 func (r *rollout) relax(n *rollingNode, in *api.NodeUpgradeInput) {
 	if r.state.Back == "" {
 		return
-	}
-	follows := func(which func(plan.UpgradeNode) bool) bool {
-		return slices.ContainsFunc(r.nodes, func(o *rollingNode) bool { return o != n && o.State == plan.RolloutPending && which(o.observed) })
 	}
 	if isBrokenControlPlane(n.observed) {
 		serves := slices.ContainsFunc(r.observed, func(o plan.UpgradeNode) bool { return o.NodeReady }) || len(r.state.Upgraded) > 0
 		in.Damage = api.Damage{
 			Broken: true, Undrained: !serves,
-			More: follows(isBrokenControlPlane),
+			More: slices.ContainsFunc(r.nodes, func(o *rollingNode) bool {
+				return o != n && o.State == plan.RolloutPending && isBrokenControlPlane(o.observed)
+			}),
 		}
 	}
 	// New settings have to prove themselves on the first node.
-	if in.Damage.More || r.state.Back == plan.Reverts && follows(func(o plan.UpgradeNode) bool { return o.Problem == "" }) {
-		in.Strategy.Gates = slices.DeleteFunc(slices.Clone(in.Strategy.Gates), func(g plan.Gate) bool {
-			return slices.Contains(r.state.Unhealthy, activities.GateField(g))
-		})
+	if in.Damage.More || r.state.Back == plan.Reverts {
+		in.Strategy.Gates = r.heldGates()
 	}
+}
+
+// heldGates are the gates that held when the upgrade began.
+func (u *upgrade) heldGates() []plan.Gate {
+	return slices.DeleteFunc(slices.Clone(u.in.Strategy.Gates), func(g plan.Gate) bool {
+		return slices.Contains(u.state.Unhealthy, activities.GateField(g))
+	})
+}
+
+// awaitCure ends a way back with the gates that did not hold at its start. Any part of it may be what they need: the last node,
+// a later stage, kube-proxy or a manifest.
+func (u *upgrade) awaitCure(ctx workflow.Context) error {
+	if u.in.PlanOnly || len(u.heldGates()) == len(u.in.Strategy.Gates) {
+		return nil
+	}
+	return u.Step(ctx, "health gates", func(ctx workflow.Context) error { return u.waitGates(ctx, u.in.Strategy.Gates) })
+}
+
+// curesLater reports whether this is the way back of an unhealthy cluster, with another stage after the current one.
+func (u *upgrade) curesLater() bool {
+	return len(u.state.Unhealthy) > 0 && u.stage+1 < len(u.plan.Stages)
 }
 
 // hasBrokenControlPlane reports whether this is a way back with a broken control plane.
