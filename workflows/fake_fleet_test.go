@@ -272,7 +272,9 @@ func (f *fakeFleet) ObserveNodes(_ context.Context, in activities.ObserveNodesIn
 	for _, t := range in.Nodes {
 		n := f.node(t)
 		if n == nil || f.out[n.Name] {
-			out.Nodes = append(out.Nodes, plan.UpgradeNode{Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role, Problem: "no answer"})
+			out.Nodes = append(out.Nodes, plan.UpgradeNode{
+				Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role, Problem: "no answer", Silent: n != nil && n.Silent,
+			})
 			continue
 		}
 		seen := n.UpgradeNode

@@ -96,6 +96,22 @@ func TestRevertEndsWithItsGates(t *testing.T) {
 	}
 }
 
+// A way back ends without a node that gives no answer, once that is skipped.
+func TestRevertSkipsASilentNode(t *testing.T) {
+	f, in := brokenFleet(plan.Reverts, 4)
+	f.out["demo-worker-02"], f.nodes[5].Silent = true, true
+	f.problems = append(f.problems, plan.Refusal{Field: "demo-worker-02", Reason: "cannot be reached", Kind: plan.RefusedUnhealthy})
+	f.wanted = func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} }
+	acts := cancelAt(100 * time.Hour)
+	acts[time.Hour] = func(env *testsuite.TestWorkflowEnvironment) {
+		env.SignalWorkflow(api.SignalSkipNode, api.UpgradeRequest{Node: "demo-worker-02"})
+	}
+	acts[50*time.Hour] = func(env *testsuite.TestWorkflowEnvironment) { t.Errorf("blocked: %s", upgradeStatus(t, env).Blocked) }
+	if _, err := f.run(t, in, acts); err != nil || f.index("manifest shop") < 0 {
+		t.Errorf("%v, %v", err, f.log)
+	}
+}
+
 // Settings that no node has had go no further than the first node while a gate does not hold.
 func TestCorrectionProvesItself(t *testing.T) {
 	f, in := brokenFleet(plan.Corrects, 4, 5)

@@ -136,11 +136,27 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	}
 	p.plan.Stages = slices.DeleteFunc(p.plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
 	// Problems of single nodes are reported together with those of the pre-flight.
-	if len(p.plan.Refusals) > 0 && !p.in.PlanOnly && len(p.plan.Stages) == 0 {
-		return p.refuse("")
+	if len(p.plan.Stages) == 0 {
+		p.acceptSkipped(ctx)
+		if len(p.plan.Refusals) > 0 && !p.in.PlanOnly {
+			return p.refuse("")
+		}
 	}
 	p.SetDetail(ctx, stepPlan, "%s", count(len(p.plan.Stages), "stage"))
 	return nil
+}
+
+// changeSkipSilent is the version marker of upgrades that end although a skipped node gives no answer.
+const changeSkipSilent = "skip-silent-nodes"
+
+// acceptSkipped drops the refusals for skipped nodes whose state is not known.
+func (p *planner) acceptSkipped(ctx workflow.Context) {
+	left := slices.DeleteFunc(slices.Clone(p.plan.Refusals), func(r plan.Refusal) bool {
+		return r.Kind == plan.RefusedUnknown && slices.Contains(p.state.Skipped, p.findObserved(r.Field).Machine)
+	})
+	if len(left) < len(p.plan.Refusals) && p.state.Begun && workflow.GetVersion(ctx, changeSkipSilent, workflow.DefaultVersion, 1) >= 1 {
+		p.plan.Refusals = left
+	}
 }
 
 // drifted reports whether nodes have the wanted versions and another config than the record
