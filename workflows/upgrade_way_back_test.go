@@ -112,6 +112,27 @@ func TestRevertSkipsASilentNode(t *testing.T) {
 	}
 }
 
+// That Kubernetes had no ready node when the run began says nothing about the day of its window.
+func TestBrokenControlPlaneIsDrainedIfKubernetesServesAgain(t *testing.T) {
+	for _, again := range []bool{false, true} {
+		f, in := brokenFleet(plan.Reverts, 0)
+		f.configsReboot = true
+		in.Strategy.Windows = []plan.Window{{Start: "22:00", Length: cluster.Duration(time.Hour)}}
+		serve := func(ready bool) {
+			for _, n := range f.nodes[1:] {
+				n.NodeReady = ready
+			}
+		}
+		f.nodes[0].NodeReady = false
+		serve(false)
+		acts := cancelAt(100 * time.Hour)
+		acts[time.Hour] = func(*testsuite.TestWorkflowEnvironment) { serve(again) }
+		if _, err := f.run(t, in, acts); err != nil || (f.index("drain demo-cp-00") >= 0) != again {
+			t.Errorf("it serves again: %t; %v, %v", again, err, f.log)
+		}
+	}
+}
+
 // Settings that no node has had go no further than the first node while a gate does not hold.
 func TestCorrectionProvesItself(t *testing.T) {
 	f, in := brokenFleet(plan.Corrects, 4, 5)

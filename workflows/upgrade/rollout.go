@@ -33,6 +33,8 @@ type rollout struct {
 	record func(workflow.Context) error
 	// proven records the part of the stage that a node has to prove first; nil if there is none left.
 	proven func(workflow.Context) error
+	// serves says that Kubernetes reported a ready node when the nodes were last read.
+	serves bool
 }
 
 // runRecorded is run for work whose result new machines get. It is recorded just before the first node starts.
@@ -77,6 +79,7 @@ func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want activities.Pi
 			return err
 		}
 		r.nodes, r.work = r.outdated(stage, work, seen), work
+		r.serves = slices.ContainsFunc(seen, func(n plan.UpgradeNode) bool { return n.NodeReady })
 		if len(r.nodes) == 0 {
 			return nil
 		}

@@ -59,7 +59,7 @@ func (r *rollout) relax(n *rollingNode, in *api.NodeUpgradeInput) {
 		return
 	}
 	if isBrokenControlPlane(n.observed) {
-		serves := slices.ContainsFunc(r.observed, func(o plan.UpgradeNode) bool { return o.NodeReady }) || len(r.state.Upgraded) > 0
+		serves := r.serves || len(r.state.Upgraded) > 0
 		in.Damage = api.Damage{
 			Broken: true, Undrained: !serves,
 			More: slices.ContainsFunc(r.nodes, func(o *rollingNode) bool {
