@@ -232,7 +232,7 @@ func (r runs) onlyWaits(ctx context.Context, id string) bool {
 	defer cancel()
 	var s api.UpgradeStatus
 	v, err := r.temporal.QueryWorkflow(ctx, id, "", api.QueryUpgrade)
-	return err == nil && v.Get(&s) == nil && s.LeavesNodesAlone()
+	return err == nil && v.Get(&s) == nil && s.AllowsRepairs()
 }
 
 // info returns nil for a workflow that does not exist.

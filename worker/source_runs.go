@@ -14,7 +14,6 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -47,16 +46,10 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (activiti
 	if p.Kind == api.TypeRollingUpgrade && out.Blocked == "" {
 		var s api.UpgradeStatus
 		if v, err := r.temporal.QueryWorkflow(asking, id, out.Current, api.QueryUpgrade); err == nil && v.Get(&s) == nil {
-			out.Waits = onlyWaits(s)
+			out.Waits = s.OnlyWaits()
 		}
 	}
 	return out, nil
-}
-
-// onlyWaits reports whether an upgrade waits for a person or a time, with no node in progress.
-func onlyWaits(s api.UpgradeStatus) bool {
-	working := slices.ContainsFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == plan.RolloutRunning })
-	return !working && (s.Paused || s.Asks != "" || !s.Until.IsZero())
 }
 
 // paused is activities.Sources.Paused. It asks the schedule, so that a pause in the Temporal UI counts, too.

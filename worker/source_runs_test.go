@@ -50,13 +50,22 @@ func TestOnlyWaits(t *testing.T) {
 		"window": {Until: time.Unix(1, 0)}, "approval": {Asks: "machine configs"}, "pause": {Paused: true},
 	} {
 		s.Nodes = node(plan.RolloutPending)
-		waits := onlyWaits(s)
-		if s.Nodes = node(plan.RolloutRunning); !waits || onlyWaits(s) {
-			t.Errorf("%s: it waits: %t, and with a node in progress: %t", name, waits, onlyWaits(s))
+		waits := s.OnlyWaits()
+		if s.Nodes = node(plan.RolloutRunning); !waits || s.OnlyWaits() {
+			t.Errorf("%s: it waits: %t, and with a node in progress: %t", name, waits, s.OnlyWaits())
 		}
 	}
-	if onlyWaits(api.UpgradeStatus{Nodes: node(plan.RolloutDone)}) {
+	if (api.UpgradeStatus{Nodes: node(plan.RolloutDone)}).OnlyWaits() {
 		t.Error("an upgrade between two steps waits")
+	}
+	// A newer spec may take over from these, but their change may be why a node is not ready.
+	for name, s := range map[string]api.UpgradeStatus{
+		"a failed node":    {Paused: true, Nodes: node(plan.RolloutFailed)},
+		"a failed rollout": {Blocked: "bootstrap manifests", State: api.UpgradeState{RolloutDue: true}},
+	} {
+		if !s.OnlyWaits() || s.AllowsRepairs() {
+			t.Errorf("%s: it waits: %t, and allows repairs: %t", name, s.OnlyWaits(), s.AllowsRepairs())
+		}
 	}
 }
 

@@ -233,7 +233,7 @@ func TestNothingIsRecordedBeforeItsTurn(t *testing.T) {
 						if got := f.logged("commit"); len(got)+len(f.told) > 0 {
 							t.Errorf("%v, groups were told %v", got, f.told)
 						}
-						if s := upgradeStatus(t, env); !s.LeavesNodesAlone() {
+						if s := upgradeStatus(t, env); !s.AllowsRepairs() {
 							t.Errorf("no node is repaired: %+v", s)
 						}
 						env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})

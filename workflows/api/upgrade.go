@@ -164,10 +164,18 @@ type UpgradeStatus struct {
 	State     UpgradeState                           `json:"state"`
 }
 
-// LeavesNodesAlone reports whether the upgrade waits for a time or a person, and has no node in progress or failed.
-func (s UpgradeStatus) LeavesNodesAlone() bool {
-	atWork := func(n NodeRoll) bool { return n.State == plan.RolloutRunning || n.State == plan.RolloutFailed }
-	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !slices.ContainsFunc(s.Nodes, atWork)
+// OnlyWaits reports whether the upgrade waits for a time or a person, with no node in progress.
+func (s UpgradeStatus) OnlyWaits() bool {
+	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !s.hasNode(plan.RolloutRunning)
+}
+
+// AllowsRepairs reports whether the upgrade only waits, and nothing suggests that it is why a node is not ready.
+func (s UpgradeStatus) AllowsRepairs() bool {
+	return s.OnlyWaits() && !s.hasNode(plan.RolloutFailed) && !s.State.RolloutDue
+}
+
+func (s UpgradeStatus) hasNode(state plan.RolloutState) bool {
+	return slices.ContainsFunc(s.Nodes, func(n NodeRoll) bool { return n.State == state })
 }
 
 // NodeRoll is one node in a rollout.
