@@ -44,7 +44,10 @@ func (r *recorder) ahead(ctx context.Context) error {
 	anyhow := func(error) bool { return true }
 	return all(ctx,
 		func(ctx context.Context) error { return r.provision(ctx, codeOK, c) },
-		r.rolling("talos-recorded", to("v1.14.1", "", plan.ApproveNode), cancelled, asksAnew, cancel),
+		// Talos is recorded at the turn of the first node, whose installer fails.
+		func(ctx context.Context) error { return r.breakInstaller(ctx, "-cp-", 7) },
+		r.rolling("talos-recorded", to("v1.14.1", "", ""), cancelled, r.rollIs(func(s api.UpgradeStatus) bool { return s.Blocked != "" }), cancel),
+		func(ctx context.Context) error { return r.breakInstaller(ctx, "-cp-", 0) },
 		r.rolling("talos-given-up", to("v1.13.9", "", ""), anyhow),
 		r.rolling("kubernetes-older", to("", "v1.35.1", ""), anyhow),
 		r.rolling("kubernetes-ahead", to("v1.13.9", "v1.36.3", plan.ApproveNode), cancelled, asksAnew, r.tell(api.SignalApprove), asksAnew, cancel),
