@@ -36,15 +36,46 @@ func (b beside) Open(name string) (fs.File, error) {
 	return b.files.Open(full)
 }
 
-// document returns a document in the form in which it is stored, or why it cannot be read. The reason has
-// neither content nor URLs, which may contain secrets. For references it returns nothing. A pinned document that the cluster
-// with the name has in the store is not downloaded again.
-func (r Reader) document(ctx context.Context, name string, s cluster.Source) (body []byte, why string) {
-	if s.URL != "" && s.SHA256 != "" && r.Stored != nil {
-		if body, err := r.Stored(ctx, cluster.Source{Ref: cluster.BodyPrefix(name) + s.SHA256, SHA256: s.SHA256}); err == nil {
-			return body, ""
+// load adds a document to a spec, or says why it cannot be read. A pinned document that the cluster has in the store is not
+// downloaded from the same URL again. Another URL is asked, since its digest may have been forgotten, but it need not answer.
+func (r Reader) load(ctx context.Context, l *Loaded, s cluster.NamedSource) (why string) {
+	stored := func(sum string) []byte {
+		if r.Stored == nil {
+			return nil
+		}
+		body, err := r.Stored(ctx, cluster.Source{Ref: cluster.BodyPrefix(l.Cluster.Metadata.Name) + sum, SHA256: sum})
+		if err != nil {
+			return nil
+		}
+		return body
+	}
+	var had, receipt []byte
+	if s.Source.URL != "" && s.Source.SHA256 != "" {
+		had = stored(s.Source.SHA256)
+		receipt = fmt.Appendf(nil, "the URL with the digest %s had the document %s\n", digestOf([]byte(s.Source.URL)), s.Source.SHA256)
+	}
+	if had != nil && stored(digestOf(receipt)) != nil {
+		l.Documents[s.Field] = had
+		return ""
+	}
+	body, why := r.document(ctx, *s.Source)
+	switch {
+	case why != "" && had != nil:
+		l.Documents[s.Field], why = had, ""
+	case why != "":
+		l.Unread = l.Unread || s.Source.URL != ""
+	case body != nil:
+		l.Documents[s.Field] = body
+		if receipt != nil {
+			l.Receipts = append(l.Receipts, receipt)
 		}
 	}
+	return why
+}
+
+// document returns a document in the form in which it is stored, or why it cannot be read. The reason has
+// neither content nor URLs, which may contain secrets. For references it returns nothing.
+func (r Reader) document(ctx context.Context, s cluster.Source) (body []byte, why string) {
 	raw, why := r.raw(ctx, s)
 	if why != "" || raw == nil || len(raw) > check.MaxBody {
 		return raw, why

@@ -109,6 +109,11 @@ func (l Loaded) Publish(ctx context.Context, rec cluster.Record, st Store) (clus
 		}
 		*s.Source = cluster.Source{Ref: ref, SHA256: sum}
 	}
+	for _, receipt := range l.Receipts {
+		if _, _, err := st.PutBody(ctx, c.Metadata.Name, secrets.NewValue(receipt)); err != nil {
+			return c, fmt.Errorf("store the origin of a document: %w", err)
+		}
+	}
 	return c, check.Error(check.Spec(c, check.Options{FromTemporal: true}))
 }
 

@@ -18,6 +18,8 @@ type Loaded struct {
 	Cluster cluster.Cluster
 	// Documents by field path; documents given by reference are not among them.
 	Documents map[string][]byte
+	// Receipts are stored with the documents. Each says that a URL had the document to which the spec pins it.
+	Receipts [][]byte
 	// Unread says that a document behind a URL could not be read, which may pass.
 	Unread bool
 	// Warnings are about what is valid and probably not meant, or only accepted since the cluster has it already.
@@ -59,13 +61,8 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 		if structure.Has(s.Field) || later.Has(s.Field) {
 			continue
 		}
-		body, why := r.document(ctx, c.Metadata.Name, *s.Source)
-		switch {
-		case why != "":
+		if why := r.load(ctx, &l, s); why != "" {
 			later.Add(s.Field, "%s", why)
-			l.Unread = l.Unread || s.Source.URL != ""
-		case body != nil:
-			l.Documents[s.Field] = body
 		}
 	}
 	later = append(later, r.addons(ctx, &l, func(field string) bool { return structure.Has(field) || later.Has(field) })...)

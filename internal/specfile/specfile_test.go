@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 const manifest = "{apiVersion: v1, kind: Namespace, metadata: {name: a}}\n"
@@ -163,6 +164,54 @@ func TestPinnedDocumentsComeFromTheStore(t *testing.T) {
 	}
 	if l, err := r.Read(t.Context(), []byte(pinned("another"))); err == nil || !l.Unread {
 		t.Errorf("another document: %v", err)
+	}
+}
+
+// bodies is a store of documents, by their digests.
+type bodies map[string][]byte
+
+func (b bodies) GetBody(_ context.Context, _, sum string) (secrets.Value, error) {
+	if b[sum] == nil {
+		return secrets.Value{}, errors.New("there is no such document")
+	}
+	return secrets.NewValue(b[sum]), nil
+}
+
+func (b bodies) PutBody(_ context.Context, name string, body secrets.Value) (ref, sum string, err error) {
+	sum = digestOf(body.Reveal())
+	b[sum] = body.Reveal()
+	return cluster.BodyPrefix(name) + sum, sum, nil
+}
+
+func TestAnotherURLWithTheFormerDigest(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		fmt.Fprint(w, manifest)
+		if r.URL.Path == "/v2" {
+			fmt.Fprint(w, "---\n", manifest)
+		}
+	}))
+	defer server.Close()
+	st := bodies{}
+	r := Reader{Stored: func(ctx context.Context, s cluster.Source) ([]byte, error) {
+		v, err := st.GetBody(ctx, s.Ref, s.SHA256)
+		return v.Reveal(), err
+	}}
+	at := func(path string) []byte {
+		return spec("url: '" + server.URL + path + "', sha256: " + digestOf([]byte(manifest)))
+	}
+	for range 2 {
+		l, err := r.Read(t.Context(), at("/v1"))
+		if err == nil {
+			_, err = l.Publish(t.Context(), cluster.Record{}, st)
+		}
+		if err != nil || requests.Load() != 1 {
+			t.Fatalf("%v after %d requests", err, requests.Load())
+		}
+	}
+	if _, err := r.Read(t.Context(), at("/v2")); err == nil || !strings.Contains(err.Error(), "sha256") {
+		t.Errorf("the newer document has another digest: %v", err)
 	}
 }
 
