@@ -54,11 +54,12 @@ func CheckNode(labels map[string]string, taints []Taint) Problems {
 	return out
 }
 
-// CheckRanges holds other ranges of pods and services against the rules for those of a spec.
+// CheckRanges holds other ranges of pods and services against the rules for those of a spec, except for the room for
+// machines, which depends on more settings.
 func (s Spec) CheckRanges(pods, services string) Problems {
 	var out Problems
 	s.Network.PodCIDR, s.Network.ServiceCIDR = pods, services
-	s.Network.validate(s.MaxMachines(), &out)
+	s.Network.validate(0, &out)
 	return out
 }
 

@@ -152,7 +152,7 @@ func (n Network) validatePods(machines int, p *Problems) netip.Prefix {
 		p.Add(field, "%s", why)
 	case !pods.Addr().Is4():
 		p.Add(field, "must be an IPv4 range")
-	case bits < 0 || 1<<min(bits, 20) < machines:
+	case machines > 0 && (bits < 0 || 1<<min(bits, 20) < machines):
 		p.Add(field, "is too small: every node takes a /%d of it, and the spec allows %d machines", podsPerNodeBits, machines)
 	case bits > maxPodSubnets:
 		p.Add(field, "is too large: Kubernetes takes at most a /%d", podsPerNodeBits-maxPodSubnets)

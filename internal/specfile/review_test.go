@@ -251,3 +251,20 @@ func TestAClusterKeepsWhatItHas(t *testing.T) {
 	problems, _ = verdict(t, r, patchedSpec(oldTalos, workers, "debug: true"))
 	wantReasons(t, problems)
 }
+
+func TestRoomOfPodsForNodes(t *testing.T) {
+	const small = "cluster: {network: {podSubnets: [10.32.0.0/23]}}"
+	for _, flag := range []string{"node-cidr-mask-size: '27'", "allocate-node-cidrs: 'false'"} {
+		problems, _ := verdict(t, Reader{}, patchedSpec(oldTalos, oldTalos, small, "cluster: {controllerManager: {extraArgs: {"+flag+"}}}"))
+		wantReasons(t, problems)
+	}
+	problems, _ := verdict(t, Reader{}, patchedSpec(newTalos, newTalos,
+		document("KubeNetworkConfig", "podSubnets: [10.32.0.0/23], nodeCIDRMaskSizeIPv4: 27")))
+	wantReasons(t, problems)
+
+	text := patchedSpec(oldTalos, oldTalos, small)
+	problems, _ = verdict(t, Reader{}, text)
+	wantReasons(t, problems, "too small")
+	problems, _ = verdict(t, withCluster(t, text), strings.Replace(text, workers, "max: 2", 1))
+	wantReasons(t, problems)
+}

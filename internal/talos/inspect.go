@@ -60,6 +60,7 @@ type inspection struct {
 }
 
 func (n *inspection) flaw(format string, args ...any) { n.found.Flaws.Add(n.field, format, args...) }
+
 func (n *inspection) warn(format string, args ...any) { n.found.Warnings.Add(n.field, format, args...) }
 
 func (n *inspection) onControlPlane() bool { return n.req.Role == cluster.RoleControlPlane }
@@ -90,13 +91,18 @@ func (n *inspection) kubeletSettings() (flags map[string]string, extra map[strin
 	if k == nil {
 		return nil, nil
 	}
-	flags = map[string]string{}
-	for name, values := range k.ExtraArgs() {
+	return lastValues(k.ExtraArgs()), k.ExtraConfig()
+}
+
+// lastValues returns flags with the value that counts.
+func lastValues(args map[string][]string) map[string]string {
+	flags := map[string]string{}
+	for name, values := range args {
 		if len(values) > 0 {
 			flags[name] = values[len(values)-1]
 		}
 	}
-	return flags, k.ExtraConfig()
+	return flags
 }
 
 // name finds what would give all nodes of a kind one name, address or machine.

@@ -1,8 +1,10 @@
 package talos
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
@@ -20,6 +22,7 @@ func (n *inspection) ranges() {
 			n.flaw("replaces the ranges of spec.network, whose rules hold for them, too: %s: %s", p.Field, p.Reason)
 		}
 		if len(found) == 0 && pods != n.net.pods {
+			n.roomForNodes(pods, k.NodeCIDRMaskSizeIPv4())
 			n.warn("gives pods another range than spec.network.podCIDR, which is the one that the firewall of nodes lets in")
 		}
 	}
@@ -32,6 +35,22 @@ func (n *inspection) ranges() {
 		if err == nil && p.Addr().Is4() && (p.Bits() < n.net.subnet.Bits() || !p.Overlaps(n.net.subnet)) {
 			n.warn("lets the kubelet or etcd choose an address in %s, but the firewall of nodes only lets the private network in", p)
 		}
+	}
+}
+
+// roomForNodes finds a range of pods that has no part for each machine. The reason does not name their number, so that a cluster
+// that has the range, and cannot change it, can still change its groups.
+func (n *inspection) roomForNodes(pods netip.Prefix, mask int) {
+	manager := n.cfg.K8sControllerManagerConfig()
+	if !n.onControlPlane() || manager == nil {
+		return
+	}
+	flags := lastValues(manager.ExtraArgs())
+	if own, err := strconv.Atoi(cmp.Or(flags["node-cidr-mask-size-ipv4"], flags["node-cidr-mask-size"])); err == nil {
+		mask = own
+	}
+	if bits := mask - pods.Bits(); flags["allocate-node-cidrs"] != "false" && (bits < 0 || 1<<min(bits, 20) < n.req.Spec.MaxMachines()) {
+		n.flaw("gives pods the range %s, which is too small for the machines that the spec allows: every node takes a /%d of it", pods, mask)
 	}
 }
 
