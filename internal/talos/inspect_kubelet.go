@@ -1,9 +1,12 @@
 package talos
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -109,19 +112,26 @@ func (n *inspection) kubeletConfig(extra map[string]any) {
 			n.warn("the kubelet's config has no field %s as far as this Ichor knows; with an unknown one the kubelet does not start", name)
 		}
 	}
-	grace := texts(extra["evictionSoftGracePeriod"])
-	for _, signal := range slices.Sorted(maps.Keys(texts(extra["evictionSoft"]))) {
+	flags, _ := n.kubeletSettings() // they win over the config
+	mapping := func(name, flag, between string) map[string]string {
+		if text, ok := flags[flag]; ok {
+			return pairs(text, between)
+		}
+		return texts(extra[name])
+	}
+	grace := mapping("evictionSoftGracePeriod", "eviction-soft-grace-period", "=")
+	for _, signal := range slices.Sorted(maps.Keys(mapping("evictionSoft", "eviction-soft", "<"))) {
 		if grace[signal] == "" {
 			n.flaw("the kubelet's evictionSoft has %s without a grace period, %s; add it to evictionSoftGracePeriod", signal, never)
 		}
 	}
-	percent := func(name string, preset int) int {
-		if v, ok := extra[name].(int); ok {
+	percent := func(name, flag string, preset int) int {
+		if v, err := strconv.Atoi(cmp.Or(flags[flag], fmt.Sprint(extra[name]))); err == nil {
 			return v
 		}
 		return preset
 	}
-	if percent("imageGCLowThresholdPercent", 80) >= percent("imageGCHighThresholdPercent", 85) {
+	if percent("imageGCLowThresholdPercent", "image-gc-low-threshold", 80) >= percent("imageGCHighThresholdPercent", "image-gc-high-threshold", 85) {
 		n.flaw("the kubelet's imageGCLowThresholdPercent (80 by default) is not below imageGCHighThresholdPercent (85), %s; set both", never)
 	}
 }
