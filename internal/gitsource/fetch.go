@@ -32,7 +32,10 @@ const maxBytes = 256 << 20
 
 // depths are the numbers of commits that are fetched, one after the other, until the history reaches back to an
 // earlier commit; zero is all of them.
-var depths = []int{1, 5, 50, 1000, 0}
+var depths = []int{1, 5, recentCommits, 1000, 0}
+
+// recentCommits is the number of commits that are fetched however large their files are.
+const recentCommits = 50
 
 func (b Branch) ref() plumbing.ReferenceName { return plumbing.NewBranchReferenceName(b.Name) }
 
@@ -92,7 +95,7 @@ func (b Branch) read(ctx context.Context, limit int64, earlier []string) (Commit
 }
 
 // follows fetches as much history as it takes to see that the commit in a storage descends from an earlier one. Most often that
-// is its parent. The files of the commits between them do not count against the limit.
+// is its parent. The files of recent commits between them do not count against the limit.
 func (b Branch) follows(ctx context.Context, auth transport.AuthMethod, s *storage, head plumbing.Hash, earlier []string, limit int64) error {
 	for i := 0; ; i++ {
 		found, whole, err := descends(s, head, earlier)
@@ -108,6 +111,9 @@ func (b Branch) follows(ctx context.Context, auth transport.AuthMethod, s *stora
 		}
 		s = newStorage(limit)
 		s.onlyCommits = true
+		if depths[i] >= recentCommits { // or a rewritten branch of a large repository would look like a server that does not answer
+			s.mostPacked = 2 * limit
+		}
 		if _, err = b.fetch(ctx, auth, depths[i+1], s); fault.Is(err, fault.Quota) {
 			return fault.New(fault.Conflict, opRead,
 				"commit %.7s does not follow %.7s within %d commits, and the whole history is too large to be read", head, earlier[0], depths[i])

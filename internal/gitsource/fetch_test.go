@@ -24,6 +24,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-git/go-git/v5/plumbing/filemode"
+	"github.com/go-git/go-git/v5/plumbing/object"
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/crypto/ssh"
 
@@ -247,6 +249,49 @@ func TestTooLargeRepositories(t *testing.T) {
 	if c, err := b.read(t.Context(), 4000, []string{first, last[:7]}); err != nil || c.ID != last {
 		t.Errorf("accepted: %+v, %v", c, err)
 	}
+}
+
+func TestALargeHistoryIsNotDownloadedToItsEnd(t *testing.T) {
+	const limit = 64 << 10
+	s, b := serve(t)
+	var noise strings.Builder
+	for noise.Len() < 8*limit {
+		noise.WriteString(rand.Text())
+	}
+	push(t, s, map[string]string{"a": "oldest"})
+	push(t, s, map[string]string{"a": noise.String(), "b": "after it in the pack"})
+	push(t, s, map[string]string{"a": "1", "b": ""})
+	for range recentCommits {
+		gitRun(t, s, "commit", "--quiet", "--allow-empty", "--message", "Change nothing")
+	}
+	last := push(t, s, map[string]string{"a": "2"})
+	_, err := b.read(t.Context(), limit, []string{strings.Repeat("0", 40)})
+	wantKind(t, "rewritten", err, fault.Conflict, "within 50 commits", last[:7])
+}
+
+// Folders with the same content are one object, so a small commit can have any number of paths.
+func TestTooManyPaths(t *testing.T) {
+	s := newStorage(maxBytes)
+	entry := object.TreeEntry{Mode: filemode.Regular, Hash: [20]byte{1}}
+	var tree *object.Tree
+	for range 5 {
+		tree = &object.Tree{}
+		for i := range 10 {
+			entry.Name = fmt.Sprint(i, strings.Repeat("x", 200))
+			tree.Entries = append(tree.Entries, entry)
+		}
+		o := s.NewEncodedObject()
+		if err := tree.Encode(o); err != nil {
+			t.Fatal(err)
+		}
+		id, err := s.SetEncodedObject(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entry = object.TreeEntry{Mode: filemode.Dir, Hash: id}
+	}
+	_, _, err := files{s, tree}.List("")
+	wantKind(t, "100000 long paths", err, fault.Quota)
 }
 
 // Azure DevOps answers 400 to a fetch without multi_ack.

@@ -26,6 +26,9 @@ type files struct {
 // maxDepth is the number of folders within each other that are read.
 const maxDepth = 100
 
+// maxPathBytes limits the paths of a listing. The size of a commit does not, since equal folders are one object.
+const maxPathBytes = 64 << 20
+
 func isRegular(m filemode.FileMode) bool {
 	return m == filemode.Regular || m == filemode.Executable || m == filemode.Deprecated
 }
@@ -56,10 +59,14 @@ func (f files) Open(name string) (fs.File, error) {
 
 // List implements Files.
 func (f files) List(folder string) (regular, others []string, err error) {
+	left := maxPathBytes
 	var walk func(at string, tree *object.Tree) error
 	walk = func(at string, tree *object.Tree) error {
 		for _, e := range tree.Entries {
 			name := strings.TrimPrefix(at+"/"+e.Name, "/")
+			if left -= len(name) + 16; left < 0 { // with the header of the string
+				return tooLarge()
+			}
 			inside := folder == "" || strings.HasPrefix(name, folder+"/")
 			switch {
 			case !inside && !strings.HasPrefix(folder+"/", name+"/"):

@@ -22,6 +22,8 @@ type storage struct {
 	left int64
 	// onlyCommits drops files and folders as they arrive.
 	onlyCommits bool
+	// mostPacked limits the size of a pack with what is dropped of it; zero is no limit.
+	mostPacked int64
 }
 
 func newStorage(limit int64) *storage { return &storage{Storage: memory.NewStorage(), left: limit} }
@@ -29,10 +31,14 @@ func newStorage(limit int64) *storage { return &storage{Storage: memory.NewStora
 // objectCost is about what an object takes beside its content, in bytes.
 const objectCost = 200
 
+func tooLarge() error {
+	return fault.New(fault.Quota, opRead, "it is too large to be read into memory; keep specs in a repository of their own")
+}
+
 // reserve counts an object against the limit, before it is in memory.
 func (s *storage) reserve(size int64) error {
 	if size < 0 || size > s.left-objectCost {
-		return fault.New(fault.Quota, opRead, "it is too large to be read into memory; keep specs in a repository of their own")
+		return tooLarge()
 	}
 	s.left -= size + objectCost
 	return nil
@@ -81,6 +87,9 @@ func (s *storage) unpack(pack *packfile.Scanner) error {
 		h, err := pack.NextObjectHeader()
 		if err != nil {
 			return err
+		}
+		if s.mostPacked > 0 && h.Offset > s.mostPacked {
+			return tooLarge()
 		}
 		_, baseKept := kept[h.OffsetReference]
 		if s.onlyCommits && h.Type != plumbing.CommitObject && h.Type != plumbing.REFDeltaObject && !baseKept {
