@@ -88,3 +88,6 @@ func ReservedTag(key string) bool { return strings.HasPrefix(strings.ToLower(key
 // BodyPrefix returns the prefix of the store keys of the documents that a cluster's spec refers to. A
 // spec may refer to no other objects, since deleting the cluster deletes them.
 func BodyPrefix(name string) string { return "clusters/" + name + "/bodies/" }
+
+// OriginKey is the key of the object that says from which URL the document with a key was downloaded.
+func OriginKey(body string) string { return body + ".origin" }

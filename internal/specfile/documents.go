@@ -39,22 +39,22 @@ func (b beside) Open(name string) (fs.File, error) {
 // load adds a document to a spec, or says why it cannot be read. A pinned document that the cluster has in the store is not
 // downloaded from the same URL again. Another URL is asked, since its digest may have been forgotten, but it need not answer.
 func (r Reader) load(ctx context.Context, l *Loaded, s cluster.NamedSource) (why string) {
-	stored := func(sum string) []byte {
+	stored := func(key, sum string) []byte {
 		if r.Stored == nil {
 			return nil
 		}
-		body, err := r.Stored(ctx, cluster.Source{Ref: cluster.BodyPrefix(l.Cluster.Metadata.Name) + sum, SHA256: sum})
+		body, err := r.Stored(ctx, cluster.Source{Ref: key, SHA256: sum})
 		if err != nil {
 			return nil
 		}
 		return body
 	}
-	var had, receipt []byte
+	var had []byte
+	key := cluster.BodyPrefix(l.Cluster.Metadata.Name) + s.Source.SHA256
 	if s.Source.URL != "" && s.Source.SHA256 != "" {
-		had = stored(s.Source.SHA256)
-		receipt = fmt.Appendf(nil, "the URL with the digest %s had the document %s\n", digestOf([]byte(s.Source.URL)), s.Source.SHA256)
+		had = stored(key, s.Source.SHA256)
 	}
-	if had != nil && stored(digestOf(receipt)) != nil {
+	if had != nil && stored(cluster.OriginKey(key), digestOf(origin(s.Source.URL))) != nil {
 		l.Documents[s.Field] = had
 		return ""
 	}
@@ -66,12 +66,15 @@ func (r Reader) load(ctx context.Context, l *Loaded, s cluster.NamedSource) (why
 		l.Unread = l.Unread || s.Source.URL != ""
 	case body != nil:
 		l.Documents[s.Field] = body
-		if receipt != nil {
-			l.Receipts = append(l.Receipts, receipt)
+		if s.Source.URL != "" {
+			l.Downloaded = append(l.Downloaded, s.Field)
 		}
 	}
 	return why
 }
+
+// origin is what the store keeps of a URL, which may contain secrets.
+func origin(url string) []byte { return []byte(digestOf([]byte(url))) }
 
 // document returns a document in the form in which it is stored, or why it cannot be read. The reason has
 // neither content nor URLs, which may contain secrets. For references it returns nothing.

@@ -21,6 +21,8 @@ type Store interface {
 	GetBody(ctx context.Context, ref, sha256 string) (secrets.Value, error)
 	// PutBody stores a document of a cluster. Safe to repeat.
 	PutBody(ctx context.Context, clusterName string, body secrets.Value) (ref, sha256 string, err error)
+	// PutObject stores an object in place of an older one.
+	PutObject(ctx context.Context, key string, v secrets.Value) (sha256 string, err error)
 }
 
 // ReuseRecorded replaces documents by the recorded ones with the same meaning: other line ends, comments or
@@ -104,15 +106,13 @@ func (l Loaded) Publish(ctx context.Context, rec cluster.Record, st Store) (clus
 			continue
 		}
 		ref, sum, err := st.PutBody(ctx, c.Metadata.Name, secrets.NewValue(body))
+		if err == nil && sum == s.Source.SHA256 && slices.Contains(l.Downloaded, s.Field) {
+			_, err = st.PutObject(ctx, cluster.OriginKey(ref), secrets.NewValue(origin(s.Source.URL)))
+		}
 		if err != nil {
 			return c, fmt.Errorf("store %s: %w", s.Field, err)
 		}
 		*s.Source = cluster.Source{Ref: ref, SHA256: sum}
-	}
-	for _, receipt := range l.Receipts {
-		if _, _, err := st.PutBody(ctx, c.Metadata.Name, secrets.NewValue(receipt)); err != nil {
-			return c, fmt.Errorf("store the origin of a document: %w", err)
-		}
 	}
 	return c, check.Error(check.Spec(c, check.Options{FromTemporal: true}))
 }

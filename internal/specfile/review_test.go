@@ -110,7 +110,7 @@ func TestPatchesGetAroundNoRule(t *testing.T) {
 		{oldTalos, workers, kubelet("extraConfig: {imageGCHighThresholdPercent: 70}"), "set both", ""},
 		{oldTalos, workers, kubelet("extraArgs: {image-gc-high-threshold: '70'}"), "set both", ""},
 		{oldTalos, workers, kubelet("extraConfig: {imageGCHighThresholdPercent: 70}, extraArgs: {image-gc-low-threshold: '50'}"), "", ""},
-		{oldTalos, workers, kubelet("extraConfig: {evictionSoft: {pid.available: 9%}}, extraArgs: {eviction-soft-grace-period: pid.available=1m}"), "", ""},
+		{oldTalos, workers, kubelet("extraConfig: {evictionSoft: {a: 9%}}, extraArgs: {eviction-soft-grace-period: a=1m}"), "", ""},
 		{oldTalos, workers, kubelet("extraConfig: {maxPods: 200, shutdownGracePeriod: 1m, kubeReserved: {cpu: '1'}, serverTLSBootstrap: true}"), "", ""},
 		{
 			oldTalos, planes, "cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {exemptions: {namespaces: [kube-system]}}}]}}",

@@ -18,8 +18,8 @@ type Loaded struct {
 	Cluster cluster.Cluster
 	// Documents by field path; documents given by reference are not among them.
 	Documents map[string][]byte
-	// Receipts are stored with the documents. Each says that a URL had the document to which the spec pins it.
-	Receipts [][]byte
+	// Downloaded are the fields whose documents have just come from their URLs.
+	Downloaded []string
 	// Unread says that a document behind a URL could not be read, which may pass.
 	Unread bool
 	// Warnings are about what is valid and probably not meant, or only accepted since the cluster has it already.

@@ -167,20 +167,25 @@ func TestPinnedDocumentsComeFromTheStore(t *testing.T) {
 	}
 }
 
-// bodies is a store of documents, by their digests.
+// bodies is a store of objects, by their keys.
 type bodies map[string][]byte
 
-func (b bodies) GetBody(_ context.Context, _, sum string) (secrets.Value, error) {
-	if b[sum] == nil {
+func (b bodies) GetBody(_ context.Context, key, sum string) (secrets.Value, error) {
+	if digestOf(b[key]) != sum {
 		return secrets.Value{}, errors.New("there is no such document")
 	}
-	return secrets.NewValue(b[sum]), nil
+	return secrets.NewValue(b[key]), nil
 }
 
-func (b bodies) PutBody(_ context.Context, name string, body secrets.Value) (ref, sum string, err error) {
-	sum = digestOf(body.Reveal())
-	b[sum] = body.Reveal()
-	return cluster.BodyPrefix(name) + sum, sum, nil
+func (b bodies) PutObject(_ context.Context, key string, v secrets.Value) (string, error) {
+	b[key] = v.Reveal()
+	return digestOf(b[key]), nil
+}
+
+func (b bodies) PutBody(ctx context.Context, name string, body secrets.Value) (ref, sum string, err error) {
+	ref = cluster.BodyPrefix(name) + digestOf(body.Reveal())
+	sum, err = b.PutObject(ctx, ref, body)
+	return ref, sum, err
 }
 
 func TestAnotherURLWithTheFormerDigest(t *testing.T) {

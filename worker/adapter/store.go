@@ -102,8 +102,10 @@ func (s Store) Forget(ctx context.Context, rec cluster.Record) error {
 		if belongs(key, cluster.BodyPrefix(rec.Ref.Name), rec.Ref) != nil {
 			continue // it belongs to another cluster
 		}
-		if err := s.DeleteObject(ctx, key); err != nil && !fault.Is(err, fault.NotFound) {
-			return err
+		for _, key := range []string{cluster.OriginKey(key), key} {
+			if err := s.DeleteObject(ctx, key); err != nil && !fault.Is(err, fault.NotFound) {
+				return err
+			}
 		}
 	}
 	return s.DeletePrefix(ctx, store.InstancePrefix(rec.Ref))

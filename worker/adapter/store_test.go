@@ -67,6 +67,9 @@ func TestKeysOfOtherClusters(t *testing.T) {
 		}
 	}
 	// A record with keys of another cluster does not delete its objects.
+	if _, err := s.PutObject(ctx, cluster.OriginKey(body), secrets.NewValue([]byte("a URL"))); err != nil {
+		t.Fatal(err)
+	}
 	if err := s.Forget(ctx, cluster.Record{Ref: mine, Documents: []string{body, bundle}}); err != nil {
 		t.Fatal(err)
 	}
@@ -75,5 +78,11 @@ func TestKeysOfOtherClusters(t *testing.T) {
 	}
 	if _, err := s.Object(ctx, prod, bundle); err != nil {
 		t.Error(err)
+	}
+	if err := s.Forget(ctx, cluster.Record{Ref: prod, Documents: []string{body}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.GetObject(ctx, cluster.OriginKey(body)); !fault.Is(err, fault.NotFound) {
+		t.Errorf("the origin of a document stays: %v", err)
 	}
 }
