@@ -36,7 +36,7 @@ func TestUpgradeTalos(t *testing.T) {
 	plane, worker := c.server(controlPlanes), c.server(workers)
 	c.deployWeb()
 
-	c.cancelInDrain(worker)
+	c.cancelInDrain(worker, "upgrade", name, "--talos", talosNew)
 	c.wantNode(plane.Name, "has the new system", func(n *corev1.Node) error { return works(n, talosNew, kubernetesOld) })
 	c.wantInstalled(plane, 1, talosOld, talosNew)
 	c.wantInstalled(worker, 0, talosOld)
@@ -60,8 +60,8 @@ func TestUpgradeTalos(t *testing.T) {
 	c.wantAnswer()
 }
 
-// cancelInDrain upgrades until a disruption budget holds the drain of a node, and cancels there.
-func (c *cluster) cancelInDrain(node stack.Resource) {
+// cancelInDrain runs a command until a disruption budget holds the drain of a node, and cancels there.
+func (c *cluster) cancelInDrain(node stack.Resource, args ...string) {
 	// The pre-flight refuses a budget that can never allow an eviction. This one does once a second pod is Ready,
 	// which no node takes.
 	second := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "nowhere", Labels: web}, Spec: shell("sleep 1000000")}
@@ -73,7 +73,7 @@ func (c *cluster) cancelInDrain(node stack.Resource) {
 		Spec:       policyv1.PodDisruptionBudgetSpec{MinAvailable: new(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: web}},
 	})
 
-	upgrade := c.begin("upgrade", name, "--talos", talosNew)
+	upgrade := c.begin(args...)
 	c.eventually(node.Name+" is being drained", func(ctx context.Context) error {
 		c.must(upgrade.runs())
 		if n, err := c.kube.CoreV1().Nodes().Get(ctx, node.Name, metav1.GetOptions{}); err != nil || !n.Spec.Unschedulable {
