@@ -16,9 +16,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeCorrects is the version marker of runs that put right what was changed without Ichor.
-const changeCorrects = "apply-corrects"
-
 // Steps that put right what was changed without Ichor.
 const (
 	stepCorrectCloud = "put right what was changed in the cloud"

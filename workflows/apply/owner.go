@@ -8,9 +8,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeOwner is the version marker of runs of a source that have found the cluster of another.
-const changeOwner = "apply-asks-owner"
-
 // source is the name of the source that has started the run; empty if a person has, whatever the input says.
 func (a *application) source(ctx workflow.Context) string {
 	if a.in.Origin == nil || workflow.GetInfo(ctx).ParentWorkflowExecution == nil {

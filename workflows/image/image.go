@@ -65,9 +65,6 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	return api.ImageResult{ID: image.ID}, nil
 }
 
-// changeBuildFirst is the version marker of buildImage.
-const changeBuildFirst = "build-image-first"
-
 // buildImage waits until the Image Factory has built an image that the cloud lacks: the import of
 // the cloud times out before a first build has ended.
 func buildImage(ctx workflow.Context, d *runbook.Caller, image cloud.ImageSpec, find runbook.FindOrCreate[cloud.Image]) error {

@@ -322,9 +322,6 @@ func proveEmpty(ctx workflow.Context, l *runbook.Runbook, releaseOthers func(wor
 	}
 }
 
-// changeTaggedImages is the version marker of deletions that release images which the record does not name.
-const changeTaggedImages = "release-tagged-images"
-
 // releaseTagged releases images that carry the cluster's uid.
 func releaseTagged(ctx workflow.Context, l *runbook.Runbook, images []cloud.Image) error {
 	if len(images) == 0 || workflow.GetVersion(ctx, changeTaggedImages, workflow.DefaultVersion, 1) < 1 {

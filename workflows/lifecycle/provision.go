@@ -30,10 +30,6 @@ const (
 	stepReady      = "nodes ready"
 )
 
-// changeOverlap is the version marker of steps that begin as soon as they can. Runs from before it
-// take them line by line.
-const changeOverlap = "overlapping-steps"
-
 // ProvisionCluster creates the cluster of a spec, or finds that it exists. It runs under
 // cluster.LifecycleID, the lock of the cluster. After a failure or a cancellation it deletes the
 // created resources, newest first, or keeps them, as the spec says.

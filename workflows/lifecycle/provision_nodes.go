@@ -65,7 +65,7 @@ func (p *provision) startGroups(ctx workflow.Context, groups ...api.GroupInput) 
 
 // restartGroups starts the group workflows of a ready cluster that do not run.
 func (p *provision) restartGroups(ctx workflow.Context, ids []string) error {
-	runbook.KeepMarker(ctx, "revive-groups")
+	runbook.KeepMarker(ctx, changeRevive)
 	var lost []string
 	for _, id := range ids {
 		if name := runbook.GroupOf(id); name != cluster.ControlPlaneGroup && !runbook.HasGroup(p.Spec, name) {

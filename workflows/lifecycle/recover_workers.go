@@ -17,8 +17,6 @@ import (
 
 const (
 	stepLeft = "worker nodes that are left"
-	// changeLeft is the version marker of recoveries with this step.
-	changeLeft = "rejoin-left-workers"
 	// readsOfLeft is how often a worker node must give no answer, with leftPause between, before it counts as lost.
 	readsOfLeft = 3
 	leftPause   = time.Minute

@@ -76,9 +76,6 @@ func (p *provision) keep(ctx workflow.Context, cause error) error {
 	return nil
 }
 
-// changeAsksRecord is the version marker of runs that have left their cluster as it is, since the record did not take their failure.
-const changeAsksRecord = "rollback-asks-record"
-
 func asksRecord(ctx workflow.Context) bool {
 	return workflow.GetVersion(ctx, changeAsksRecord, workflow.DefaultVersion, 1) >= 1
 }

@@ -11,9 +11,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeBackupNotices is the version marker of groups that tell when their cluster is not backed up any more.
-const changeBackupNotices = "notices-of-backups"
-
 // announcement publishes what people should know about the group.
 type announcement struct {
 	*group

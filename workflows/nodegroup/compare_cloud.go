@@ -58,9 +58,6 @@ func (c *comparison) compareWithCloud(now time.Time) {
 	})
 }
 
-// changeLateComparison is the version marker of comparisons that have seen a machine which was deleted before they answered.
-const changeLateComparison = "late-comparison"
-
 // deletedSince reports whether a machine was one of these members, and has been deleted since. It has not appeared again then.
 func (c *comparison) deletedSince(ctx workflow.Context, members []*api.Member, machine cloud.Machine) bool {
 	id := machine.Ref.ID

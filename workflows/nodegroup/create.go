@@ -94,7 +94,7 @@ func (c *creator) createMachine(ctx workflow.Context, id string) (*cloud.Machine
 	if runbook.KindOf(err) != fault.Capacity || !m.Evidence.Unanswered {
 		return machine, err
 	}
-	runbook.KeepMarker(ctx, "find-before-elsewhere")
+	runbook.KeepMarker(ctx, changeFindFirst)
 	// An earlier create had no answer and may have made a machine. The cloud does not recognise
 	// a create in another zone as its repetition, so look for that machine first.
 	if machine, lost := runbook.Find(ctx, d, &m.Evidence, c.ensureMachine(d, id, placement)); machine != nil || lost != nil {

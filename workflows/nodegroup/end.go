@@ -10,9 +10,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeEndAsks is the version marker of groups that ask the record before they end with their cluster, or are removed from it.
-const changeEndAsks = "end-asks-record"
-
 // ends reports whether the group is to delete its machines. A request that refers to the record counts only if the record agrees:
 // the reset of an old workflow sends the signals again that were pending at that point.
 func (r *run) ends(ctx workflow.Context) bool {

@@ -10,11 +10,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeEvidence is the version marker of deadlines that need an observation, and of draining nodes that
-// may have joined unseen. Runs from before it use the time at which an activity's result arrived, which
-// is late after an outage of all workers.
-const changeEvidence = "judge-by-evidence"
-
 // group has the members and the settings of a group, and calls activities. All parts of the workflow
 // share it.
 type group struct {

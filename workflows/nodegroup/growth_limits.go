@@ -59,9 +59,6 @@ func (l *growthLimits) enforceMax() {
 	}
 }
 
-// changeKeepMax is the version marker of max holding for replacements, retries and new configurations, too.
-const changeKeepMax = "no-replacement-beyond-max"
-
 func keepsMax(ctx workflow.Context) bool {
 	return workflow.GetVersion(ctx, changeKeepMax, workflow.DefaultVersion, 1) == 1
 }

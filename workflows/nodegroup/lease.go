@@ -64,9 +64,6 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 	return activities.LeaseResult{Held: true, Message: "until " + m.Lease.Until.UTC().Format(time.RFC3339)}, nil
 }
 
-// changeHolderChecks is the version marker of groups that ask every few minutes whether the holder of a lease still runs.
-const changeHolderChecks = "check-lease-holders"
-
 // intervalsPerHolderCheck is the time between two such checks, in node intervals. Most leases are returned before the first.
 const intervalsPerHolderCheck = 5
 

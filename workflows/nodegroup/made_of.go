@@ -5,9 +5,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeMadeOf is the version marker of groups that know which machines were made of former settings.
-const changeMadeOf = "made-of"
-
 // rememberSettings notes of which settings the existing machines were made, after the group has got others.
 func (l *memberList) rememberSettings(was string) {
 	for _, m := range l.state.Members {

@@ -11,9 +11,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// changeRepairs is the version marker of groups that start RepairNodes.
-const changeRepairs = "repair-nodes"
-
 // repairs has RepairNodes run while a node of the group is not ready. That workflow looks after all groups of the
 // cluster, so that one node is repaired at a time. Others of the groups may have started it.
 type repairs struct {

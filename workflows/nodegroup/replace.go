@@ -45,9 +45,6 @@ func (r *replacer) failMember(now time.Time, id string, err error) {
 	}
 }
 
-// changeReplaceFirst is the version marker of replaceFirst.
-const changeReplaceFirst = "replace-first-machines"
-
 // replaceFirst replaces one of a group's first machines that the cloud could not start, and reports
 // whether it did. Otherwise one of many machines would end the provisioning of the cluster. It has
 // never run, so there is no node to drain.
@@ -221,7 +218,7 @@ func (r *replacer) removeUnneededSurge(now time.Time) {
 // target does not change. If the replacement exists already, none is added.
 func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.ReplaceInput) (activities.ReplaceResult, error) {
 	var out activities.ReplaceResult
-	runbook.KeepMarker(ctx, "replace-control-planes")
+	runbook.KeepMarker(ctx, changeReplaceControlPlanes)
 	id := r.memberID(in.Machine)
 	m := r.member(id)
 	if replacement := r.replacementOf(id); replacement != nil {

@@ -34,9 +34,6 @@ func (r *run) waitAfterStartFailure(ctx workflow.Context, err error) {
 	r.receiveSignals(ctx)
 }
 
-// changeAdoptFirst is the version marker of groups that were told to end before they had adopted their machines.
-const changeAdoptFirst = "adopt-before-end"
-
 // adoptMachines adds the machines that already carry the group's tags. An earlier workflow
 // made them that was terminated or lost its history. The group creates nothing before the
 // cloud has listed its machines.

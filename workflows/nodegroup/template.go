@@ -13,10 +13,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeTemplateBasis is the version marker of groups that read what only newer workers answer about templates. The workflow
-// code of an older release may have got such an answer, too.
-const changeTemplateBasis = "template-basis"
-
 func readsBasis(ctx workflow.Context) bool {
 	return workflow.GetVersion(ctx, changeTemplateBasis, workflow.DefaultVersion, 1) >= 1
 }
@@ -48,7 +44,7 @@ func (n *nodeTemplate) matchVersion(ctx workflow.Context, t *cluster.NodeTemplat
 func (n *nodeTemplate) invalidateTemplate(ctx workflow.Context) {
 	if !n.requiresEvidence { // such runs record a version marker for each change
 		n.templateChanges++
-		if workflow.GetVersion(ctx, fmt.Sprintf("template-anew-%d", n.templateChanges), workflow.DefaultVersion, 1) < 1 {
+		if workflow.GetVersion(ctx, fmt.Sprint(changeTemplateAnew, n.templateChanges), workflow.DefaultVersion, 1) < 1 {
 			return
 		}
 	}

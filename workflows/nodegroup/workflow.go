@@ -21,8 +21,8 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	// Cancellation is ignored: without the workflow nothing would manage or delete the machines.
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
 	r := newRun(ctx, in)
-	runbook.KeepMarker(ctx, "scaling")
-	runbook.KeepMarker(ctx, "shared-looks")
+	runbook.KeepMarker(ctx, changeScaling)
+	runbook.KeepMarker(ctx, changeSharedComparison)
 	r.requiresEvidence = workflow.GetVersion(ctx, changeEvidence, workflow.DefaultVersion, 1) >= 1
 	r.limits.checkAdmissions(ctx)
 	r.template.matchVersion(ctx, r.state.Template)

@@ -22,13 +22,6 @@ const (
 	stepVoteAll = "all vote in etcd"
 )
 
-// changeKeepOld is the version marker of restorations that keep the old machines turned off until
-// the restored cluster is ready. Older ones delete them first.
-const changeKeepOld = "keep-old-control-planes"
-
-// changeReadFirst is the version marker of restorations that read the whole snapshot before they change anything.
-const changeReadFirst = "read-snapshot-first"
-
 // RestoreCluster restores a cluster whose control planes have lost etcd for good. It replaces all
 // control planes, starts a new etcd from a snapshot on one of them, and adds the others. Then the
 // old machines are deleted. It runs under cluster.LifecycleID, the lock of the cluster. Until the

@@ -10,11 +10,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-const (
-	stepRejoin = "worker nodes that are newer than the snapshot"
-	// changeRejoin is the version marker of restorations with this step.
-	changeRejoin = "rejoin-newer-nodes"
-)
+const stepRejoin = "worker nodes that are newer than the snapshot"
 
 // rejoin reboots the worker nodes that joined after the snapshot. Nodes that do not answer are left to repairs.
 func (s *restoration) rejoin(ctx workflow.Context) error {

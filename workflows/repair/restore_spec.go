@@ -13,8 +13,6 @@ import (
 
 const (
 	stepReapply = "apply what the spec has beyond the snapshot"
-	// changeReapply is the version marker of restorations with this step.
-	changeReapply = "restore-applies-spec"
 	// reapplyWithin limits each part of it. Webhooks may need worker nodes that are still broken.
 	reapplyWithin = 3 * time.Minute
 )

@@ -7,9 +7,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeDropAhead is the version marker of restorations that give up a Kubernetes which is newer than their snapshot.
-const changeDropAhead = "restore-drops-ahead"
-
 // dropAhead gives the new control planes the recorded Kubernetes if no newer one has written to the snapshot. The newer one may be
 // the reason for the restore.
 func (s *restoration) dropAhead(ctx workflow.Context) error {

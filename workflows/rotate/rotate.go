@@ -184,9 +184,6 @@ func (r *rotation) snapshot(ctx workflow.Context) error {
 	return err
 }
 
-// changeBackUp is the version marker of rotations that end with a backup. Others store a snapshot.
-const changeBackUp = "rotate-then-back-up"
-
 // backUp stores a backup. The new secrets are copied beside it, so that a recovery does not bring back the old ones.
 func (r *rotation) backUp(ctx workflow.Context) error {
 	opts := r.Waiting("back up etcd", r.Timing().Image)

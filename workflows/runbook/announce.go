@@ -16,9 +16,6 @@ import (
 // ANotices names the activities that tell people about clusters.
 var ANotices *activities.Notices
 
-// changeNotices is the version marker of runs that publish notices.
-const changeNotices = "notices"
-
 // operation is the subject of notices about the operation that changes a cluster. There is one at a time.
 const operation = "operation"
 

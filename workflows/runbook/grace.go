@@ -6,9 +6,6 @@ import (
 	"go.temporal.io/sdk/workflow"
 )
 
-// changeGrace is the version marker of cancelled runs that give up waiting.
-const changeGrace = "cancel-grace"
-
 // CancelGrace is how long a cancelled run waits for one thing that it would rather finish. A node reboots within this time.
 const CancelGrace = 5 * time.Minute
 

@@ -14,9 +14,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// changeStrict is the version marker of runs that have refused a message which older workers take or drop.
-const changeStrict = "strict-messages"
-
 // maxRefused limits the list of refused signals, and maxName the name of a signal or request in it.
 const maxRefused, maxName = 20, 64
 

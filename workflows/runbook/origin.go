@@ -9,13 +9,6 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-const (
-	// changeReset begins the version marker of a run that has ended since it comes from a reset.
-	changeReset = "end-after-reset-"
-	// changeByHand is the version marker of runs that a client has started, and that distrust an input which older workers took.
-	changeByHand = "started-by-hand"
-)
-
 // comesFromReset reports whether a reset has made this run. That is true also while the events from before the reset are
 // replayed, so no command may depend on it alone.
 func comesFromReset(ctx workflow.Context) bool {

@@ -8,9 +8,6 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// changeRefusals is the version marker of runs that are blocked while they repeat a call that keeps failing.
-const changeRefusals = "block-on-refusals"
-
 // quietAttempts is how often a Refusable call fails before people are told: for about two minutes with the default backoff.
 const quietAttempts = 10
 

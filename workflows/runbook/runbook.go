@@ -28,10 +28,6 @@ type Runbook struct {
 	Inbox *Inbox
 }
 
-// changeEarlyReports is the version marker of runs that got a group's report before they knew the cluster's uid. Older workers took
-// that group for another cluster's.
-const changeEarlyReports = "ignore-early-reports"
-
 func ignoresEarlyReports(ctx workflow.Context) bool {
 	return workflow.GetVersion(ctx, changeEarlyReports, workflow.DefaultVersion, 1) >= 1
 }

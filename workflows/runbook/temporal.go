@@ -50,7 +50,7 @@ func ForEach[T any](ctx workflow.Context, name string, limit int, items []T, f f
 // DeletesAtOnce reports whether a run deletes machines, infrastructure and images at the same time. Runs
 // that began to delete before that was possible delete one after the other.
 func DeletesAtOnce(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, "delete-at-once", workflow.DefaultVersion, 1) >= 1
+	return workflow.GetVersion(ctx, changeDeleteAtOnce, workflow.DefaultVersion, 1) >= 1
 }
 
 // KeepMarker keeps the version marker of a change that all supported runs have. Their histories

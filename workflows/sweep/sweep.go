@@ -15,10 +15,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeSweeps is the version marker of sweeps that only report orphans found by a worker of an
-// older Ichor, which did not ask every group.
-const changeSweeps = "sweep-by-evidence"
-
 // SweepOrphans finds machines of a cluster that belong to none of its groups, after a workflow was
 // terminated or Temporal lost its database. A machine is an orphan when every sweep for some time,
 // and two at least, found no group for it. Only with SweepDelete it is deleted. A sweep that cannot

@@ -12,9 +12,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeAddonsFirst is the version marker of upgrades that begin with addons before they apply manifests.
-const changeAddonsFirst = "upgrade-addons-first"
-
 // Steps for addons.
 const (
 	stepAddons      = "apply addons"

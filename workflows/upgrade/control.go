@@ -292,9 +292,6 @@ func (c *control) awaitTurn(ctx workflow.Context, what question) error {
 	return c.awaitWindow(ctx)
 }
 
-// changeAtTurn is the version marker of upgrades that record a change when its first node may get it.
-const changeAtTurn = "record-at-turn"
-
 // takesTurns reports whether nodes may have to wait for a window or an approval. Until then nothing is recorded, so that new machines
 // do not get a change that may still be withdrawn.
 func (c *control) takesTurns(ctx workflow.Context) bool {

@@ -15,13 +15,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeControlPlanes is the version marker of upgrades that add, replace and remove control planes.
-const changeControlPlanes = "upgrade-control-planes"
-
-// replaceFirst is the version marker of upgrades that replace control planes before they replace other machines and remove
-// groups.
-const replaceFirst = "upgrade-control-planes-first"
-
 // Steps of an upgrade that change which control planes there are.
 const (
 	stepGrow    = "add control planes"

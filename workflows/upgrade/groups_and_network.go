@@ -14,16 +14,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeSettings is the version marker of upgrades that add and remove node groups and change the
-// administrators of a cluster.
-const changeSettings = "upgrade-settings"
-
-// changeZones is the version marker of upgrades that make subnets for new zones of existing groups.
-const changeZones = "upgrade-zones"
-
-// changeGroupsFirst is the version marker of upgrades that create new groups before they replace machines.
-const changeGroupsFirst = "upgrade-groups-first"
-
 // Steps of an upgrade that changes more than nodes.
 const (
 	stepAdmit    = "allow new administrators"

@@ -136,7 +136,7 @@ func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 
 // checksRollout is the version gate of upgrades that go on only after a rollout of bootstrap manifests has passed the health gates.
 func checksRollout(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, "check-rollout", workflow.DefaultVersion, 1) >= 1
+	return workflow.GetVersion(ctx, changeCheckRollout, workflow.DefaultVersion, 1) >= 1
 }
 
 // awaitGates follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.

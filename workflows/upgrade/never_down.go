@@ -13,9 +13,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeNeverDown is the version marker of upgrades that mind nodes and records with other versions than their stages have.
-const changeNeverDown = "versions-never-down"
-
 func neverDown(ctx workflow.Context) bool {
 	return workflow.GetVersion(ctx, changeNeverDown, workflow.DefaultVersion, 1) >= 1
 }

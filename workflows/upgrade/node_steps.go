@@ -134,9 +134,6 @@ func drainLimit(s plan.UpgradeStrategy, t activities.Timing) time.Duration {
 	return cmp.Or(max(time.Duration(s.DrainTimeout), 0), t.Drain)
 }
 
-// changeTaints is the version marker of upgrades that evict pods before they taint a node.
-const changeTaints = "evict-for-taints"
-
 // evictForTaints evicts the pods that the node's next config would end: those that do not tolerate a new taint with the
 // effect NoExecute. The node stays cordoned until it has the taint.
 func (n *nodeSteps) evictForTaints(ctx workflow.Context) error {

@@ -10,9 +10,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeInstall is the version marker of upgrades that install after the drain.
-const changeInstall = "install-after-drain"
-
 // installBoots limits the boots of one node's upgrade: one to get rid of an earlier installation, one that
 // comes unasked during the drain, and the one into the new system.
 const installBoots = 3

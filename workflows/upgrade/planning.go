@@ -90,9 +90,6 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 	return nil
 }
 
-// changeNoControlPlane is the version marker of upgrades that refuse a cluster without a control plane.
-const changeNoControlPlane = "no-control-plane"
-
 // hasNoControlPlane reports whether all control planes have lost their machines, or their group has none. A group that does not know its machines
 // yet reports only with a failure, or while it is blocked.
 func (p *planner) hasNoControlPlane(ctx workflow.Context) bool {
@@ -145,9 +142,6 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	p.SetDetail(ctx, stepPlan, "%s", count(len(p.plan.Stages), "stage"))
 	return nil
 }
-
-// changeSkipSilent is the version marker of upgrades that end although a skipped node gives no answer.
-const changeSkipSilent = "skip-silent-nodes"
 
 // acceptSkipped drops the refusals for skipped nodes whose state is not known.
 func (p *planner) acceptSkipped(ctx workflow.Context) {

@@ -288,7 +288,7 @@ func (r *rollout) historyFull(ctx workflow.Context) bool {
 	if !info.GetContinueAsNewSuggested() {
 		return false
 	}
-	runbook.KeepMarker(ctx, "long-rolls")
+	runbook.KeepMarker(ctx, changeLongRolls)
 	return info.GetCurrentHistoryLength() > MaxRolloutEvents || info.GetCurrentHistorySize() > MaxRolloutBytes
 }
 

@@ -122,9 +122,6 @@ func (s *stages) configStage(ctx workflow.Context, stage plan.Stage, want activi
 	return s.rollout.runRecorded(ctx, stage, &want, work, record)
 }
 
-// changeAdminsProven is the version marker of upgrades that record other administrators after the first node.
-const changeAdminsProven = "prove-admins-first"
-
 // removesAdministrators reports whether a spec may lock the worker out. A node that runs takes that back, a new machine cannot.
 func removesAdministrators(ctx workflow.Context, had []string, want cluster.Spec) bool {
 	some := slices.ContainsFunc(had, func(c string) bool { return !slices.Contains(want.Network.AdminCIDRs, c) })
@@ -154,9 +151,6 @@ func (s *stages) commitAndApply(ctx workflow.Context, want *activities.PinnedSta
 	}
 	return s.manifests.apply(ctx, had)
 }
-
-// changeGroupImage is the version marker of upgrades that get the image of a group although no node installs it.
-const changeGroupImage = "image-of-empty-group"
 
 // lacksGroupImage reports whether the cloud may not have the own image of a group.
 func lacksGroupImage(ctx workflow.Context, pinned cluster.Pinned) bool {

@@ -10,12 +10,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// changeDue is the version marker of upgrades that finish what the record says is due.
-const changeDue = "upgrade-due"
-
-// changeLeftImages is the version marker of upgrades that release the images which an earlier one has left.
-const changeLeftImages = "release-left-images"
-
 // stepEarlier finishes what an upgrade has left that was stopped after it had changed the record.
 const stepEarlier = "finish the last change"
 

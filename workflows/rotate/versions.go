@@ -1,0 +1,7 @@
+package rotate
+
+// The change ids of the version gates, each with what the new side does. Histories hold them, so they never change.
+const (
+	// changeBackUp ends a rotation with a backup instead of a snapshot.
+	changeBackUp = "rotate-then-back-up"
+)
