@@ -20,6 +20,8 @@ import (
 const (
 	outputText = "text"
 	outputJSON = "json"
+	// outputMarkdown is for ichor plan only.
+	outputMarkdown = "markdown"
 )
 
 // config has the settings of the command line, with their names in the configuration file. A flag wins over
@@ -50,7 +52,7 @@ func (c *config) settings() []setting {
 		{name: "store-key", value: &c.StoreKey, usage: "URL of the store's key (default: a key file beside a file store)"},
 		{name: "task-queue", value: &c.TaskQueue, usage: "task queue of the workers"},
 		{name: "codec-keys", value: &c.CodecKeys, usage: "references of payload encryption keys, comma-separated, the first encrypts"},
-		{name: "output", short: "o", value: &c.Output, usage: "text or json"},
+		{name: "output", short: "o", value: &c.Output, usage: "text or json; for ichor plan also markdown"},
 		{name: "address", value: &c.Address, usage: "host:port of Temporal [TEMPORAL_ADDRESS]", envless: true},
 		{name: "namespace", value: &c.Namespace, usage: "namespace of Temporal [TEMPORAL_NAMESPACE]", envless: true},
 		{name: "profile", value: &c.Profile, usage: "profile of Temporal's configuration file [TEMPORAL_PROFILE]", envless: true},
@@ -102,7 +104,7 @@ func (c *config) addFlags(flags *pflag.FlagSet) func(getenv func(string) string)
 
 func (c *config) validate() []error {
 	var problems []error
-	if c.Output != outputText && c.Output != outputJSON {
+	if c.Output != outputText && c.Output != outputJSON && c.Output != outputMarkdown {
 		problems = append(problems, fmt.Errorf("output: %q is neither text nor json", c.Output))
 	}
 	if c.TaskQueue == "" {

@@ -96,9 +96,12 @@ no lock, so it also works during an upgrade.`,
 		if err != nil {
 			return err
 		}
-		if a.cfg.Output == outputJSON {
+		switch a.cfg.Output {
+		case outputJSON:
 			err = a.printJSON(answer)
-		} else {
+		case outputMarkdown:
+			err = answer.printMarkdown(a.out)
+		default:
 			err = answer.print(a.out)
 		}
 		return cmp.Or(err, missingError(answer.Lacks), answer.refusal())
@@ -254,12 +257,31 @@ func (p planAnswer) print(out io.Writer) error {
 	return nil
 }
 
-// printContent prints everything but the verdict.
+// printContent prints everything but the verdict. What is added here belongs in printMarkdown, too.
 func (p planAnswer) printContent(out io.Writer) error {
+	p.printHead(out)
+	err := cmp.Or(p.printUnready(out), printFieldChanges(out, p.Changes), printConfigs(out, p.Configs, p.wanted.Spec.Updates), printLacks(out, p.Lacks))
+	if err != nil {
+		return err
+	}
+	printAddonObjects(out, p.Addons)
+	printNeeds(out, p)
+	printRemoved(out, p.Removed)
+	printRefusals(out, "Warnings", p.Warnings)
+	p.printUnknown(out)
+	return nil
+}
+
+// printHead names the cluster and the spec.
+func (p planAnswer) printHead(out io.Writer) {
 	s := p.wanted.Spec
 	fmt.Fprintf(out, "Cluster %s on %s, zone %s: Talos %s (config contract %s), Kubernetes %s\n",
 		p.Cluster, s.Cloud.Provider, s.Cloud.Zone, s.Talos.Version, s.Talos.Contract, s.Kubernetes.Version)
 	fmt.Fprintf(out, "Spec digest %s, on failure: %s\n", p.Digest[:12], s.OnFailure)
+}
+
+// printUnready lists what is created of a cluster that is not ready, and how its record differs.
+func (p planAnswer) printUnready(out io.Writer) error {
 	if len(p.Create) > 0 {
 		fmt.Fprintln(out)
 		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
@@ -276,13 +298,11 @@ func (p planAnswer) printContent(out io.Writer) error {
 			fmt.Fprintf(out, "  differs: %s\n", d)
 		}
 	}
-	if err := cmp.Or(printFieldChanges(out, p.Changes), printConfigs(out, p.Configs, s.Updates), printLacks(out, p.Lacks)); err != nil {
-		return err
-	}
-	printAddonObjects(out, p.Addons)
-	printNeeds(out, p)
-	printRemoved(out, p.Removed)
-	printRefusals(out, "Warnings", p.Warnings)
+	return nil
+}
+
+// printUnknown says what was not asked, and which operation may still change the plan.
+func (p planAnswer) printUnknown(out io.Writer) {
 	switch {
 	case p.NotAsked != "" && p.Exists == cluster.PhaseReady:
 		fmt.Fprintf(out, "\nThe numbers of machines are not known: %s\n", printable(p.NotAsked))
@@ -290,7 +310,6 @@ func (p planAnswer) printContent(out io.Writer) error {
 		fmt.Fprintf(out, "\nThe account was not checked: %s\n", printable(p.NotAsked))
 	}
 	printRunning(out, p.Running)
-	return nil
 }
 
 // differences names the fields in which two specs differ, sorted.

@@ -74,10 +74,7 @@ func printAddonObjects(out io.Writer, objects []cluster.ObjectChange) {
 	const most = 3 // fields of an object
 	fmt.Fprintln(out, "\nObjects of addons:")
 	for _, o := range objects {
-		text := o.Change
-		if o.Change == cluster.ChangeLeft {
-			text = "stays, although no addon has it"
-		}
+		text := addonChange(o)
 		if n := len(o.Fields); n > most {
 			text += " in " + strings.Join(o.Fields[:most], ", ") + fmt.Sprintf(" and %d more", n-most)
 		} else if n > 0 {
@@ -85,6 +82,14 @@ func printAddonObjects(out io.Writer, objects []cluster.ObjectChange) {
 		}
 		fmt.Fprintf(out, "  %s: %s\n", printable(o.String()), printable(text))
 	}
+}
+
+// addonChange says what happens to an object of an addon.
+func addonChange(o cluster.ObjectChange) string {
+	if o.Change == cluster.ChangeLeft {
+		return "stays, although no addon has it"
+	}
+	return o.Change
 }
 
 // printNeeds says what new addons need beside the spec, such as rights in the cloud.

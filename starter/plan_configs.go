@@ -71,33 +71,16 @@ func (e existingCluster) Running(ctx context.Context, group string) []secrets.Va
 
 // printConfigs lists the changed paths of the machine config of each group, and then why some are refused.
 func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.UpgradeStrategy) error {
-	effects := map[cluster.ConfigEffect]string{
-		cluster.ConfigAtOnce: "at once", cluster.ConfigReboot: "reboot", cluster.ConfigNewMachine: "goes back", cluster.ConfigFixed: "goes back",
-	}
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	for _, g := range groups {
-		who, what := "node group "+g.Group, "no reboot"
-		if g.Group == cluster.ControlPlaneGroup {
-			who = "the control planes"
-		}
-		switch own, _ := updates.Of(g.Group); {
-		case len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0:
-			what = "refused"
-		case own.Surge > 0:
-			what = "each machine is replaced, as spec.updates says"
-		case g.Reboots:
-			what = "each node is drained and rebooted"
-		}
-		fmt.Fprintf(w, "\nMachine config of %s: %s\n", who, what)
+		title, _ := configTitle(g, updates)
+		fmt.Fprintf(w, "\n%s\n", title)
 		for _, c := range g.Changes {
-			effect, text := effects[c.Effect], plan.SettingChange{Field: c.Path, From: c.From, To: c.To}.String()
-			if c.Refusal != "" {
-				effect = "refused"
-			}
+			text := plan.SettingChange{Field: c.Path, From: c.From, To: c.To}.String()
 			if c.From == c.To {
 				text = c.Path + " changes " + c.To
 			}
-			fmt.Fprintf(w, "  %s\t%s\n", effect, printable(text))
+			fmt.Fprintf(w, "  %s\t%s\n", configEffect(c), printable(text))
 		}
 	}
 	if err := w.Flush(); err != nil {
@@ -109,4 +92,31 @@ func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.
 	}
 	printRefusals(out, "Refused", refusals)
 	return nil
+}
+
+// configTitle says what its changed machine config does to a group, and whether that replaces or reboots its nodes.
+func configTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title string, disrupts bool) {
+	who, what := "node group "+g.Group, "no reboot"
+	if g.Group == cluster.ControlPlaneGroup {
+		who = "the control planes"
+	}
+	switch own, _ := updates.Of(g.Group); {
+	case len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0:
+		what = "refused"
+	case own.Surge > 0:
+		what, disrupts = "each machine is replaced, as spec.updates says", true
+	case g.Reboots:
+		what, disrupts = "each node is drained and rebooted", true
+	}
+	return "Machine config of " + who + ": " + what, disrupts
+}
+
+// configEffect says when a changed path takes effect.
+func configEffect(c cluster.ConfigChange) string {
+	if c.Refusal != "" {
+		return "refused"
+	}
+	return map[cluster.ConfigEffect]string{
+		cluster.ConfigAtOnce: "at once", cluster.ConfigReboot: "reboot", cluster.ConfigNewMachine: "goes back", cluster.ConfigFixed: "goes back",
+	}[c.Effect]
 }

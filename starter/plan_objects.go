@@ -72,12 +72,14 @@ func objectID(o cluster.ObjectChange) string {
 	return strings.Join([]string{group, o.Kind, namespace, o.Name}, "/")
 }
 
+const removedTitle = "Objects of former manifests, which ichor apply --prune deletes unless another client manages them"
+
 // printRemoved lists objects that only former manifests have.
 func printRemoved(out io.Writer, objects []string) {
 	if len(objects) == 0 {
 		return
 	}
-	fmt.Fprintln(out, "\nObjects of former manifests, which ichor apply --prune deletes unless another client manages them:")
+	fmt.Fprintln(out, "\n"+removedTitle+":")
 	for _, o := range objects {
 		fmt.Fprintf(out, "  %s\n", printable(o))
 	}

@@ -1,6 +1,8 @@
 package starter
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/build"
@@ -27,7 +29,13 @@ applied), 130 interrupted (the run continues).`,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	resolve := a.cfg.addFlags(root.PersistentFlags())
-	root.PersistentPreRunE = func(*cobra.Command, []string) error { return resolve(a.getenv) }
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		err := resolve(a.getenv)
+		if err == nil && a.cfg.Output == outputMarkdown && cmd.CommandPath() != "ichor plan" {
+			return usageError{fmt.Errorf("output: only ichor plan prints markdown; use -o text or -o json with %s", cmd.CommandPath())}
+		}
+		return err
+	}
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.AddCommand(
 		newDoctor(a), newValidate(a), newCompare(a), newPlan(a), newApply(a), newProvision(a), newSpec(a), newStatus(a), newWatch(a), newResume(a), newList(a),

@@ -1,0 +1,124 @@
+package starter
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// printMarkdown prints a plan as a comment for a pull request, with what a reviewer must not miss first.
+func (p planAnswer) printMarkdown(out io.Writer) error {
+	var (
+		head     = &commentPart{open: true}
+		refused  = &commentPart{title: "Refused", open: true}
+		lacks    = &commentPart{title: "Account", open: true}
+		disrupts = &commentPart{title: "Deleted, replaced or rebooted", open: true}
+		changes  = &commentPart{title: "Changes"}
+		configs  = &commentPart{title: "Machine configs", language: "diff"}
+		objects  = &commentPart{title: "Kubernetes objects", language: "diff"}
+		needs    = &commentPart{title: "Addons"}
+		warnings = &commentPart{title: "Warnings"}
+	)
+	head.line("%s", sentence(p.Verdict))
+	p.printHead(head)
+	p.printUnknown(head)
+	for _, c := range p.Changes {
+		part := cmp.Or(map[plan.Effect]*commentPart{
+			plan.EffectRefused: refused, plan.EffectDelete: disrupts, plan.EffectReplace: disrupts, plan.EffectReboot: disrupts,
+		}[c.Effect], changes)
+		part.line("%s", c.String())
+		part.line("  → %s", effectText(c))
+	}
+	for _, r := range cluster.RefusedConfigs(p.Configs) {
+		refused.line("%s", strings.TrimPrefix(r.Field+": "+r.Reason, ": "))
+	}
+	p.diffConfigs(configs, disrupts)
+	p.diffObjects(objects, disrupts)
+	printNeeds(needs, p)
+	for _, w := range p.Warnings {
+		warnings.line("%s", strings.TrimPrefix(w.Field+": "+w.Reason, ": "))
+	}
+	if err := cmp.Or(p.printUnready(changes), printLacks(lacks, p.Lacks)); err != nil {
+		return err
+	}
+	summary := p.summary(disrupts.text.Len() > 0)
+	_, err := io.WriteString(out, comment(summary, head, refused, lacks, disrupts, changes, configs, objects, needs, warnings))
+	return err
+}
+
+// summary is the first line of a comment.
+func (p planAnswer) summary(disrupts bool) string {
+	var text string
+	switch {
+	case p.refusal() != nil:
+		text = "refused"
+	case missingError(p.Lacks) != nil:
+		text = "the account lacks what the cluster needs"
+	case len(p.Create) > 0:
+		text = "creates the cluster with " + count(p.wanted.Spec.Machines(), "machine")
+	case p.Exists != cluster.PhaseReady:
+		text = "the cluster is not ready for a change"
+	case disrupts:
+		text = count(len(p.Changes), "changed field") + "; deletes, replaces or reboots"
+	case len(p.Changes)+len(p.Configs)+len(p.Addons) > 0:
+		text = count(len(p.Changes), "changed field")
+	default:
+		text = "no changes"
+	}
+	if len(p.Warnings) > 0 {
+		text += "; " + count(len(p.Warnings), "warning")
+	}
+	return fmt.Sprintf("### Plan for `%.100s`: %s", strings.ReplaceAll(printable(p.Cluster), "`", "'"), text)
+}
+
+// diffConfigs adds the changed paths of machine configs to diff, and the groups that they replace or reboot to disrupts.
+func (p planAnswer) diffConfigs(diff, disrupts *commentPart) {
+	for _, g := range p.Configs {
+		title, disruptive := configTitle(g, p.wanted.Spec.Updates)
+		if disruptive {
+			disrupts.line("%s", title)
+		}
+		diff.line("@@ %s @@", title)
+		for _, c := range g.Changes {
+			diff.line("  %s (%s)", c.Path, configEffect(c))
+			if c.From != "" {
+				diff.line("-   %s", c.From)
+			}
+			if c.To != "" {
+				diff.line("+   %s", c.To)
+			}
+		}
+	}
+}
+
+// diffObjects adds the objects of addons and of former manifests to diff, and the numbers of the deleted ones to disrupts.
+func (p planAnswer) diffObjects(diff, disrupts *commentPart) {
+	if len(p.Removed) > 0 {
+		disrupts.line("%s: %d", removedTitle, len(p.Removed))
+		diff.line("@@ %s @@", removedTitle)
+	}
+	for _, o := range p.Removed {
+		diff.line("- %s", o)
+	}
+	if len(p.Addons) > 0 {
+		diff.line("@@ Objects of addons @@")
+	}
+	deleted := 0
+	for _, o := range p.Addons {
+		sign := map[string]string{cluster.ChangeCreated: "+", cluster.ChangeChanged: "!", cluster.ChangeDeleted: "-"}[o.Change]
+		diff.line("%1s %s: %s", sign, o.String(), addonChange(o))
+		for _, field := range o.Fields {
+			diff.line("    %s", field)
+		}
+		if o.Change == cluster.ChangeDeleted {
+			deleted++
+		}
+	}
+	if deleted > 0 {
+		disrupts.line("Objects of addons that are deleted: %d", deleted)
+	}
+}
