@@ -97,7 +97,8 @@ func TestUpgradeChecksGatesAfterTheRollout(t *testing.T) {
 		}
 	}
 	strategy := plan.UpgradeStrategy{Gates: []plan.Gate{{Name: "shop", URL: "https://shop.example.com"}}}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: strategy}, map[time.Duration]act{2 * time.Hour: resume("first"), 4 * time.Hour: resume("second")})
+	resumes := map[time.Duration]act{2 * time.Hour: resume("first"), 4 * time.Hour: resume("second")}
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: strategy}, resumes)
 	if err != nil || f.counts["gates "] != 4 {
 		t.Errorf("%v, %v", err, f.log)
 	}

@@ -143,6 +143,14 @@ func (r *run) iterate(ctx workflow.Context) (bool, error) {
 	if err := r.members.grow(ctx); err != nil {
 		return false, err
 	}
+	if len(r.plan.Stages) > 0 {
+		return true, r.runStages(ctx)
+	}
+	err := r.afterStages(ctx)
+	return r.members.changed, err
+}
+
+func (r *run) runStages(ctx workflow.Context) error {
 	for i := range r.plan.Stages {
 		r.stage = i
 		stage := r.plan.Stages[i].Stage
@@ -151,15 +159,11 @@ func (r *run) iterate(ctx workflow.Context) (bool, error) {
 			r.stepName += fmt.Sprintf(" (attempt %d)", r.state.Rounds)
 		}
 		if err := r.runStage(ctx, stage); err != nil {
-			return false, err
+			return err
 		}
 		r.stagesDone = i + 1
 	}
-	if len(r.plan.Stages) > 0 {
-		return true, nil
-	}
-	err := r.afterStages(ctx)
-	return r.members.changed, err
+	return nil
 }
 
 // runStage runs a stage. New groups and other control planes are there before machines are replaced: the pods of those find
