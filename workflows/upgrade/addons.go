@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -19,18 +20,33 @@ const (
 	stepHealth      = "wait for addons"
 )
 
+// addons applies the addons that the record says are due, and deletes the objects of former ones.
+type addons struct {
+	book    *runbook.Runbook
+	cluster *Cluster
+	state   *api.UpgradeState
+	outcome *outcome
+	// removeAll and remove confirm the removal of all addons that the spec lacks, or of some.
+	removeAll bool
+	remove    []string
+
+	// applied are the addons that this run has applied and that may not be healthy yet, tried those that it has tried, and
+	// left the entries of the record's Due for those that could not be applied.
+	applied, tried, left []string
+}
+
 // beginAddons applies the addons that are due, as far as that is possible at once, if manifests are to be applied that are not the same
 // in the spec before: these may have objects of kinds that an addon brings. Hooks run later, since they may need manifests. It fails only
 // when it is cancelled: an addon may need the manifests, too, and installAddons applies what is left.
-func (m *manifests) beginAddons(ctx workflow.Context, before cluster.Spec) error {
-	rec := m.resolved.Record
+func (a *addons) beginAddons(ctx workflow.Context, before cluster.Spec) error {
+	rec := a.cluster.Resolved.Record
 	names := activities.DueAddons(rec)
 	changed := slices.ContainsFunc(rec.Spec.Manifests, func(now cluster.Manifest) bool { return !slices.Contains(before.Manifests, now) })
 	if len(names) == 0 || !changed || workflow.GetVersion(ctx, changeAddonsFirst, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &m.Caller, m.Waiting("apply addons before manifests", m.Timing().Joined), runbook.AKube.InstallAddons,
-		activities.InstallAddonsInput{Ref: m.Ref(), Names: names, Begin: true, NoHooks: true, Patience: m.addonPatience()})
+	_, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting("apply addons before manifests", a.book.Timing().Joined), runbook.AKube.InstallAddons,
+		activities.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Begin: true, NoHooks: true, Patience: a.addonPatience()})
 	if err != nil && ctx.Err() == nil {
 		workflow.GetLogger(ctx).Warn("addons are applied after the manifests", "error", runbook.MessageOf(err))
 	}
@@ -39,111 +55,114 @@ func (m *manifests) beginAddons(ctx workflow.Context, before cluster.Spec) error
 
 // installAddons applies the addons that the record says are to be applied, and returns the entries of its Due that stay. An addon
 // that cannot be applied is a warning: the cluster itself is as wanted, and the next upgrade tries it again.
-func (m *manifests) installAddons(ctx workflow.Context) (left []string, err error) {
-	names := activities.DueAddons(m.resolved.Record)
-	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(m.triedAddons, name) })
+func (a *addons) installAddons(ctx workflow.Context) (left []string, err error) {
+	names := activities.DueAddons(a.cluster.Resolved.Record)
+	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(a.tried, name) })
 	if len(names) == 0 {
-		return m.leftAddons, nil
+		return a.left, nil
 	}
-	m.triedAddons = append(m.triedAddons, names...)
-	err = m.Step(ctx, stepAddons, func(ctx workflow.Context) error {
-		out, err := m.applyAddons(ctx, activities.InstallAddonsInput{Ref: m.Ref(), Names: names, Again: m.state.Again})
+	a.tried = append(a.tried, names...)
+	err = a.book.Step(ctx, stepAddons, func(ctx workflow.Context) error {
+		out, err := a.applyAddons(ctx, activities.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Again: a.state.Again})
 		if err != nil {
 			return err
 		}
-		m.appliedAddons = append(m.appliedAddons, out.Applied...)
-		m.warnOfAddons(out.Problems)
+		a.applied = append(a.applied, out.Applied...)
+		a.warnOfAddons(out.Problems)
 		for _, name := range names {
 			if slices.Contains(out.Applied, name) {
-				m.others = append(m.others, "addon "+name+" applied")
+				a.outcome.others = append(a.outcome.others, "addon "+name+" applied")
 			} else {
-				m.leftAddons = append(m.leftAddons, activities.DueOf([]string{name})...)
+				a.left = append(a.left, activities.DueOf([]string{name})...)
 			}
 		}
-		m.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), count(len(names), "addon"))
+		a.book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), Count(len(names), "addon"))
 		return nil
 	})
-	return m.leftAddons, err
+	return a.left, err
 }
 
 // addonPatience is how long addons may wait without any progress before people are told: three minutes with the default backoff.
-func (m *manifests) addonPatience() time.Duration { return 90 * m.Timing().Backoff }
+func (a *addons) addonPatience() time.Duration { return 90 * a.book.Timing().Backoff }
 
 // applyAddons applies addons. The upgrade is blocked while they are stuck.
-func (m *manifests) applyAddons(ctx workflow.Context, in activities.InstallAddonsInput) (out activities.InstallAddonsResult, err error) {
+func (a *addons) applyAddons(ctx workflow.Context, in activities.InstallAddonsInput) (out activities.InstallAddonsResult, err error) {
 	install := func() error {
-		out, err = runbook.Call(ctx, &m.Caller, m.Waiting(stepAddons, m.Timing().Joined), runbook.AKube.InstallAddons, in)
+		out, err = runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepAddons, a.book.Timing().Joined), runbook.AKube.InstallAddons, in)
 		return err
 	}
-	if in.Patience = m.addonPatience(); install() == nil && out.Stuck != "" {
+	if in.Patience = a.addonPatience(); install() == nil && out.Stuck != "" {
 		in.Patience = 0
-		err = m.BlockedWhile(ctx, out.Stuck, install)
+		err = a.book.BlockedWhile(ctx, out.Stuck, install)
 	}
 	return out, err
 }
 
-func (m *manifests) warnOfAddons(problems []activities.AddonProblem) {
+func (a *addons) warnOfAddons(problems []activities.AddonProblem) {
 	for _, p := range problems {
-		m.warnings = append(m.warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})
+		a.outcome.warnings = append(a.outcome.warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})
 	}
 }
 
-// concludeAddons deletes the objects that only former addons have, and waits until those that this run has applied are healthy.
-func (m *manifests) concludeAddons(ctx workflow.Context) error {
+// prune deletes the objects that only former addons have.
+func (a *addons) prune(ctx workflow.Context) error {
 	// As long as a new version is not applied completely, the objects of the former one may be needed.
-	if names := m.prunedAddons(ctx); len(names) > 0 && len(m.leftAddons) == 0 && !m.in.PlanOnly {
-		if err := m.Step(ctx, stepPruneAddons, func(ctx workflow.Context) error { return m.pruneAddons(ctx, names) }); err != nil {
-			return err
-		}
-	}
-	if len(m.appliedAddons) == 0 {
+	names := a.prunedAddons(ctx)
+	if len(names) == 0 || len(a.left) > 0 {
 		return nil
 	}
-	return m.Step(ctx, stepHealth, func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &m.Caller, m.Waiting(stepHealth, m.Timing().Joined), runbook.AKube.WaitAddons,
-			activities.WaitAddonsInput{Ref: m.Ref(), Names: m.appliedAddons})
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		m.appliedAddons = nil
-		m.warnOfAddons(out.Problems)
-		if err != nil {
-			m.warnings = append(m.warnings, plan.Refusal{Field: "addons", Reason: "it is not known whether they are healthy: " + runbook.MessageOf(err)})
-		}
-		return nil
-	})
+	return a.book.Step(ctx, stepPruneAddons, func(ctx workflow.Context) error { return a.pruneAddons(ctx, names) })
+}
+
+// wereApplied reports whether this run has applied addons that may not be healthy yet.
+func (a *addons) wereApplied(workflow.Context) bool { return len(a.applied) > 0 }
+
+// await waits until the addons that this run has applied are healthy.
+func (a *addons) await(ctx workflow.Context) error {
+	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepHealth, a.book.Timing().Joined), runbook.AKube.WaitAddons,
+		activities.WaitAddonsInput{Ref: a.book.Ref(), Names: a.applied})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	a.applied = nil
+	a.warnOfAddons(out.Problems)
+	if err != nil {
+		a.outcome.warnings = append(a.outcome.warnings,
+			plan.Refusal{Field: "addons", Reason: "it is not known whether they are healthy: " + runbook.MessageOf(err)})
+	}
+	return nil
 }
 
 // prunedAddons returns the names of the addons whose former objects are to be deleted: those that the spec has in another version, and
 // those whose removal is confirmed.
-func (m *manifests) prunedAddons(ctx workflow.Context) []string {
+func (a *addons) prunedAddons(ctx workflow.Context) []string {
 	var out []string
-	for _, f := range m.resolved.Record.FormerAddons {
+	for _, f := range a.cluster.Resolved.Record.FormerAddons {
 		name := cluster.AddonOf(f)
-		stays := slices.ContainsFunc(m.resolved.Record.Spec.Addons, func(a cluster.Addon) bool { return a.Name == name })
+		stays := slices.ContainsFunc(a.cluster.Resolved.Record.Spec.Addons, func(o cluster.Addon) bool { return o.Name == name })
 		switch {
 		case slices.Contains(out, name):
-		case stays || m.in.Prune || slices.Contains(m.in.RemoveAddons, name):
+		case stays || a.removeAll || slices.Contains(a.remove, name):
 			out = append(out, name)
-		case !m.in.PlanOnly:
-			m.Note(ctx, "addon %s is not in the spec, and its objects stay, since their deletion was not confirmed", name)
+		default:
+			a.book.Note(ctx, "addon %s is not in the spec, and its objects stay, since their deletion was not confirmed", name)
 		}
 	}
 	return out
 }
 
-func (m *manifests) pruneAddons(ctx workflow.Context, names []string) error {
-	m.state.Begun = true
-	out, err := runbook.Call(ctx, &m.Caller, m.Refusable(stepPruneAddons, m.Timing().Joined), runbook.AKube.PruneAddons,
-		activities.PruneAddonsInput{Ref: m.Ref(), Names: names})
+func (a *addons) pruneAddons(ctx workflow.Context, names []string) error {
+	a.state.Begun = true
+	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Refusable(stepPruneAddons, a.book.Timing().Joined), runbook.AKube.PruneAddons,
+		activities.PruneAddonsInput{Ref: a.book.Ref(), Names: names})
 	if err != nil {
 		return err
 	}
 	for _, object := range out.Kept {
-		m.Note(ctx, "not deleted: %s", object)
+		a.book.Note(ctx, "not deleted: %s", object)
 	}
 	if out.Count > 0 {
-		m.others = append(m.others, count(out.Count, "object")+" of former addons deleted")
+		a.outcome.others = append(a.outcome.others, Count(out.Count, "object")+" of former addons deleted")
 	}
-	return m.updateSettledRecord(ctx, activities.SettleRecordInput{PrunedAddons: out.Done})
+	return a.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{PrunedAddons: out.Done})
 }

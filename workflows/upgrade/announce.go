@@ -10,30 +10,30 @@ import (
 )
 
 // watch lets people know when the upgrade begins, ends, or needs a decision. A plan changes nothing, so it has no news.
-func (c *control) watch(ctx workflow.Context) {
-	if c.in.PlanOnly {
+func (c *Control) watch(ctx workflow.Context) {
+	if c.PlanOnly {
 		runbook.Watch(ctx, nil)
 		return
 	}
 	runbook.Watch(ctx, c.runState)
 }
 
-func (c *control) runState() runbook.RunState {
-	s := runbook.RunState{Changing: c.state.Begun, Blocked: c.Blocked, Asks: c.approvalFor.text, Unread: c.resolved.SpecDigest == ""}
-	for _, n := range c.nodes {
+func (c *Control) runState() runbook.RunState {
+	s := runbook.RunState{Changing: c.State.Begun, Blocked: c.Book.Blocked, Asks: c.approvalFor.text, Unread: c.Cluster.Resolved.SpecDigest == ""}
+	for _, n := range c.Course.nodes {
 		if s.Blocked == "" && n.Blocked {
 			s.Blocked = n.Name + ": " + n.Note
 		}
 	}
-	if c.state.Begun {
+	if c.State.Begun {
 		s.Announces = c.versionsText()
 	}
 	return s
 }
 
 // versionsText says which versions the upgrade changes; empty if it changes only settings.
-func (c *control) versionsText() string {
-	from, to := c.state.From, activities.VersionsOf(c.resolved.Pinned)
+func (c *Control) versionsText() string {
+	from, to := c.State.From, activities.VersionsOf(c.Cluster.Resolved.Pinned)
 	var out []string
 	if from.Talos != to.Talos {
 		out = append(out, "Talos "+from.Talos+" to "+to.Talos)

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -15,48 +14,28 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// upgrade has the change, the plan and the state of the nodes. All parts of the workflow share it.
-type upgrade struct {
-	runbook.Runbook
-	in       api.UpgradeInput
-	state    api.UpgradeState
-	resolved activities.ResolveUpgradeResult
-	observed []plan.UpgradeNode
-	// finalStage is the state that every node has after the upgrade.
-	finalStage activities.PinnedStage
-	plan       plan.UpgradePlan
-	stage      int // index into plan.Stages
-	stagesDone int // how many of them are
-	work       api.NodeWork
-	stepName   string // of the stage under way
-	warnings   []plan.Refusal
-	// nodes are those of the current rollout, and changed says that it has to look at them again.
-	nodes   []*rollingNode
-	changed bool
-	// others says for the report what was done beside nodes and settings.
-	others []string
-	// reduced are the groups that were reduced to their max.
-	reduced []string
-	// newControlPlanes are the ids of those that this run has added.
-	newControlPlanes []string
+// Cluster is what a run knows about its cluster: what is recorded, what is wanted, and what the nodes run.
+type Cluster struct {
+	// Book calls the activities, and has the recorded spec and the reports of the groups.
+	Book *runbook.Runbook
+	// Resolved has the record and the wanted spec.
+	Resolved activities.ResolveUpgradeResult
+	// Final is the state that every node has after the upgrade.
+	Final activities.PinnedStage
+	// Observed are the nodes as they were read for the plan.
+	Observed []plan.UpgradeNode
+	// NewControlPlanes are the ids of those that this run has added.
+	NewControlPlanes []string
 }
 
-// conflictIsFinal has the options for activities that do not repeat a Conflict: the record does not
-// change by itself.
-func (u *upgrade) conflictIsFinal(summary string) workflow.ActivityOptions {
-	opts := u.Short(summary)
-	opts.RetryPolicy.NonRetryableErrorTypes = []string{string(fault.Conflict)}
-	return opts
-}
-
-// targets are the machines that have joined, sorted by name within their groups.
-func (u *upgrade) targets(which func(api.MemberStatus) bool) []activities.UpgradeTarget {
+// Targets are the machines that have joined, sorted by name within their groups.
+func (c *Cluster) Targets(which func(api.MemberStatus) bool) []activities.UpgradeTarget {
 	var out []activities.UpgradeTarget
-	for _, name := range u.GroupNames() {
-		if !u.isWanted(name) {
+	for _, name := range c.Book.GroupNames() {
+		if !c.IsWanted(name) {
 			continue // the group is being removed
 		}
-		for _, m := range u.Groups[name].Members {
+		for _, m := range c.Book.Groups[name].Members {
 			if !m.Surge && !m.Kept && (m.Phase == api.MemberReady || m.Phase == api.MemberJoined) && (which == nil || which(m)) {
 				out = append(out, runbook.TargetOf(m))
 			}
@@ -65,16 +44,18 @@ func (u *upgrade) targets(which func(api.MemberStatus) bool) []activities.Upgrad
 	return out
 }
 
-func (u *upgrade) controlPlanes() []activities.UpgradeTarget {
-	return u.targets(func(m api.MemberStatus) bool { return m.Role == cluster.RoleControlPlane })
+// ControlPlanes are the targets that are control planes.
+func (c *Cluster) ControlPlanes() []activities.UpgradeTarget {
+	return c.Targets(func(m api.MemberStatus) bool { return m.Role == cluster.RoleControlPlane })
 }
 
-func (u *upgrade) observe(ctx workflow.Context, stage *activities.PinnedStage) ([]plan.UpgradeNode, error) {
-	out, err := runbook.Call(ctx, &u.Caller, u.Waiting("read the versions of every node", u.Timing().Joined), runbook.ATalos.ObserveNodes,
-		activities.ObserveNodesInput{Ref: u.Ref(), Nodes: u.targets(nil), Stage: stage})
+// Observe reads what all targets run, and compares their configs with those of a stage unless that is nil.
+func (c *Cluster) Observe(ctx workflow.Context, stage *activities.PinnedStage) ([]plan.UpgradeNode, error) {
+	out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("read the versions of every node", c.Book.Timing().Joined),
+		runbook.ATalos.ObserveNodes, activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: c.Targets(nil), Stage: stage})
 	former := map[string][]string{}
-	for _, g := range u.resolved.Spec.NodeGroups {
-		former[g.Name] = u.formerMachines(g.Name)
+	for _, g := range c.Resolved.Spec.NodeGroups {
+		former[g.Name] = c.FormerMachines(g.Name)
 	}
 	for i := range out.Nodes {
 		out.Nodes[i].Former = slices.Contains(former[out.Nodes[i].Group], out.Nodes[i].Machine)
@@ -82,30 +63,30 @@ func (u *upgrade) observe(ctx workflow.Context, stage *activities.PinnedStage) (
 	return out.Nodes, err
 }
 
-// formerMachines are the ids of the machines of a group that were made of other settings than it is to have.
-func (u *upgrade) formerMachines(group string) []string {
-	view := u.Groups[group]
+// FormerMachines are the ids of the machines of a group that were made of other settings than it is to have.
+func (c *Cluster) FormerMachines(group string) []string {
+	view := c.Book.Groups[group]
 	if view == nil {
 		return nil // it has not reported
 	}
 	var out []string
-	now, want := machineSettings(u.Spec, group), machineSettings(u.resolved.Spec, group)
+	now, want := MachineSettings(c.Book.Spec, group), MachineSettings(c.Resolved.Spec, group)
 	for _, m := range view.Members {
 		// A group without recorded settings has been started with the wanted ones.
-		if want != "" && cmp.Or(m.MadeOf, now, want) != want || slices.Contains(u.resolved.Former, m.ID) {
+		if want != "" && cmp.Or(m.MadeOf, now, want) != want || slices.Contains(c.Resolved.Former, m.ID) {
 			out = append(out, m.ID)
 		}
 	}
 	return out
 }
 
-// isLeftOut reports whether a node keeps its versions until its machine is replaced.
-func (u *upgrade) isLeftOut(machine string) bool {
-	return plan.LeavesOut(u.findObserved(machine), u.resolved.Pinned.KubernetesVersion)
+// IsLeftOut reports whether a node keeps its versions until its machine is replaced.
+func (c *Cluster) IsLeftOut(machine string) bool {
+	return plan.LeavesOut(c.FindObserved(machine), c.Resolved.Pinned.KubernetesVersion)
 }
 
-// machineSettings are the settings of which the machines of a group are made; empty if the spec has no such group.
-func machineSettings(s cluster.Spec, group string) string {
+// MachineSettings are the settings of which the machines of a group are made; empty if the spec has no such group.
+func MachineSettings(s cluster.Spec, group string) string {
 	for _, in := range (runbook.GroupInputs{Spec: s}).All() {
 		if in.Group == group {
 			return runbook.MachineSettings(in)
@@ -114,111 +95,81 @@ func machineSettings(s cluster.Spec, group string) string {
 	return ""
 }
 
-// addedGroups are the wanted groups without a workflow. They follow from the record alone, so a
+// AddedGroups are the wanted groups without a workflow. They follow from the record alone, so a
 // later upgrade can continue.
-func (u *upgrade) addedGroups() []cluster.NodeGroup {
-	return slices.DeleteFunc(slices.Clone(u.resolved.Spec.NodeGroups), u.groupExists)
+func (c *Cluster) AddedGroups() []cluster.NodeGroup {
+	return slices.DeleteFunc(slices.Clone(c.Resolved.Spec.NodeGroups), c.groupExists)
 }
 
 // groupExists reports whether the record names the workflow of a group.
-func (u *upgrade) groupExists(g cluster.NodeGroup) bool {
-	return slices.Contains(u.resolved.Record.GroupWorkflows, cluster.GroupID(u.Ref().Name, g.Name))
+func (c *Cluster) groupExists(g cluster.NodeGroup) bool {
+	return slices.Contains(c.Resolved.Record.GroupWorkflows, cluster.GroupID(c.Book.Ref().Name, g.Name))
 }
 
 // restoresGroup reports whether a group is wanted again whose removal had started.
-func (u *upgrade) restoresGroup() bool {
-	return slices.ContainsFunc(plan.RemovedGroups(u.resolved.Spec, u.Spec), u.groupExists)
+func (c *Cluster) restoresGroup() bool {
+	return slices.ContainsFunc(plan.RemovedGroups(c.Resolved.Spec, c.Book.Spec), c.groupExists)
 }
 
-// removedGroups are the names of groups that have a workflow and are not wanted.
-func (u *upgrade) removedGroups() []string {
+// RemovedGroups are the names of groups that have a workflow and are not wanted.
+func (c *Cluster) RemovedGroups() []string {
 	var out []string
-	for _, id := range u.resolved.Record.GroupWorkflows {
-		if name := runbook.GroupOf(id); !u.isWanted(name) {
+	for _, id := range c.Resolved.Record.GroupWorkflows {
+		if name := runbook.GroupOf(id); !c.IsWanted(name) {
 			out = append(out, name)
 		}
 	}
 	return out
 }
 
-// isWanted reports whether a group belongs to the wanted cluster.
-func (u *upgrade) isWanted(name string) bool {
-	return name == cluster.ControlPlaneGroup || runbook.HasGroup(u.resolved.Spec, name)
+// IsWanted reports whether a group belongs to the wanted cluster.
+func (c *Cluster) IsWanted(name string) bool {
+	return name == cluster.ControlPlaneGroup || runbook.HasGroup(c.Resolved.Spec, name)
 }
 
-// reportingGroups are the workflow ids of the groups that report their members. Groups that are being
+// ReportingGroups are the workflow ids of the groups that report their members. Groups that are being
 // removed are left out, since their workflows may have ended.
-func (u *upgrade) reportingGroups() []string {
-	return slices.DeleteFunc(slices.Clone(u.resolved.Record.GroupWorkflows), func(id string) bool { return !u.isWanted(runbook.GroupOf(id)) })
+func (c *Cluster) ReportingGroups() []string {
+	return slices.DeleteFunc(slices.Clone(c.Resolved.Record.GroupWorkflows), func(id string) bool { return !c.IsWanted(runbook.GroupOf(id)) })
 }
 
 // withCurrentGroups returns a spec with the groups that the cluster has now: none is added or
 // removed while nodes are changed.
-func (u *upgrade) withCurrentGroups(s cluster.Spec) cluster.Spec {
+func (c *Cluster) withCurrentGroups(s cluster.Spec) cluster.Spec {
 	s.NodeGroups = slices.DeleteFunc(slices.Clone(s.NodeGroups), func(g cluster.NodeGroup) bool {
-		return !runbook.HasGroup(u.Spec, g.Name) && !u.groupExists(g)
+		return !runbook.HasGroup(c.Book.Spec, g.Name) && !c.groupExists(g)
 	})
-	return plan.WithRemovedGroups(u.Spec, s)
+	return plan.WithRemovedGroups(c.Book.Spec, s)
 }
 
-// uncommitted reports whether the record lacks the wanted spec.
-func (u *upgrade) uncommitted() bool {
-	return u.resolved.Record.SpecDigest != u.resolved.SpecDigest
+// Uncommitted reports whether the record lacks the wanted spec.
+func (c *Cluster) Uncommitted() bool {
+	return c.Resolved.Record.SpecDigest != c.Resolved.SpecDigest
 }
 
-// updateRecord changes the record and reads it again.
-func (u *upgrade) updateRecord(ctx workflow.Context, summary string, change activities.RecordChange) error {
-	change.Ref = u.Ref()
-	rec, err := runbook.Call(ctx, &u.Caller, u.Short(summary), runbook.ARecords.UpdateRecord, change)
+// UpdateRecord changes the record and reads it again.
+func (c *Cluster) UpdateRecord(ctx workflow.Context, summary string, change activities.RecordChange) error {
+	change.Ref = c.Book.Ref()
+	rec, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Short(summary), runbook.ARecords.UpdateRecord, change)
 	if err == nil {
-		u.resolved.Record = rec
+		c.Resolved.Record = rec
 	}
 	return err
 }
 
-// updateSettledRecord removes finished entries from the record.
-func (u *upgrade) updateSettledRecord(ctx workflow.Context, in activities.SettleRecordInput) error {
-	in.Ref = u.Ref()
-	rec, err := runbook.Call(ctx, &u.Caller, u.Short("update the record"), runbook.ARecords.SettleRecord, in)
+// UpdateSettledRecord removes finished entries from the record.
+func (c *Cluster) UpdateSettledRecord(ctx workflow.Context, in activities.SettleRecordInput) error {
+	in.Ref = c.Book.Ref()
+	rec, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Short("update the record"), runbook.ARecords.SettleRecord, in)
 	if err == nil {
-		u.resolved.Record = rec
+		c.Resolved.Record = rec
 	}
 	return err
 }
 
-func (u *upgrade) running() int {
-	count := 0
-	for _, n := range u.nodes {
-		if n.State == plan.RolloutRunning {
-			count++
-		}
-	}
-	return count
-}
-
-// failedNodes names the failed nodes of the rollout and their problems.
-func (u *upgrade) failedNodes() string {
-	var out []string
-	for _, n := range u.nodes {
-		if n.State == plan.RolloutFailed {
-			out = append(out, n.Name+": "+n.Note)
-		}
-	}
-	return strings.Join(out, "; ")
-}
-
-// findNode finds a node of the rollout by machine id or name.
-func (u *upgrade) findNode(name string) *rollingNode {
-	i := slices.IndexFunc(u.nodes, func(n *rollingNode) bool { return n.Machine == name || n.Name == name })
-	if i < 0 {
-		return nil
-	}
-	return u.nodes[i]
-}
-
-// findObserved finds a node of the cluster by machine id or name. The result is empty if there is none.
-func (u *upgrade) findObserved(name string) plan.UpgradeNode {
-	for _, n := range u.observed {
+// FindObserved finds a node of the cluster by machine id or name. The result is empty if there is none.
+func (c *Cluster) FindObserved(name string) plan.UpgradeNode {
+	for _, n := range c.Observed {
 		if n.Machine == name || n.Name == name {
 			return n
 		}
@@ -226,4 +177,13 @@ func (u *upgrade) findObserved(name string) plan.UpgradeNode {
 	return plan.UpgradeNode{}
 }
 
-func (u *upgrade) nameOf(machine string) string { return cmp.Or(u.findObserved(machine).Name, machine) }
+// NameOf returns the name of a machine, or its id if it was not observed.
+func (c *Cluster) NameOf(machine string) string { return cmp.Or(c.FindObserved(machine).Name, machine) }
+
+// ConflictIsFinal has the options for activities that do not repeat a Conflict: the record does not
+// change by itself.
+func (c *Cluster) ConflictIsFinal(summary string) workflow.ActivityOptions {
+	opts := c.Book.Short(summary)
+	opts.RetryPolicy.NonRetryableErrorTypes = []string{string(fault.Conflict)}
+	return opts
+}

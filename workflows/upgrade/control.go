@@ -21,10 +21,16 @@ var controlSignals = []string{api.SignalPause, api.SignalResume, api.SignalAppro
 // Signals are all that an upgrade takes.
 var Signals = append([]string{api.SignalReport, api.SignalNode}, controlSignals...)
 
-// control applies the requests of operators, waits for their decisions and shows them the state.
-type control struct {
-	*upgrade
-	manifests *manifests
+// Control applies the requests of operators, waits for their decisions and shows them the state.
+type Control struct {
+	Book     *runbook.Runbook
+	Cluster  *Cluster
+	Course   *Course
+	State    *api.UpgradeState
+	Strategy *plan.UpgradeStrategy
+	// PlanOnly says that the run changes nothing.
+	PlanOnly bool
+
 	// approvalFor is the step that waits for an approval, and approved says that an operator gave it.
 	approvalFor question
 	approved    bool
@@ -33,18 +39,15 @@ type control struct {
 	waitUntil  time.Time
 }
 
-// handlers registers all queries, signals and updates. A refused signal leaves a note; a refused
+// Handle registers all signals and updates. A refused signal leaves a note; a refused
 // update returns the reason.
-func (c *control) handlers(ctx workflow.Context) error {
-	if err := workflow.SetQueryHandler(ctx, api.QueryUpgrade, func() (api.UpgradeStatus, error) { return c.status(), nil }); err != nil {
-		return err
-	}
+func (c *Control) Handle(ctx workflow.Context) error {
 	for _, op := range controlSignals {
 		if op != api.SignalResume { // which HandleResume receives
 			runbook.OnSignal(ctx, op, func(ctx workflow.Context, req api.UpgradeRequest) {
 				if _, err := c.apply(ctx, op, req); err != nil {
-					c.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
-					c.page(ctx)
+					c.Book.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
+					c.Page(ctx)
 				}
 			})
 		}
@@ -62,59 +65,59 @@ func (c *control) handlers(ctx workflow.Context) error {
 	c.handleResumed(ctx)
 	c.watch(ctx)
 	runbook.OnSignal(ctx, api.SignalNode, func(ctx workflow.Context, r api.NodeReport) {
-		if n := c.findNode(r.Machine); n != nil && n.State == plan.RolloutRunning {
+		if n := c.Course.findNode(r.Machine); n != nil && n.State == plan.RolloutRunning {
 			n.Blocked, n.Note = r.Blocked, r.Note
-			c.page(ctx)
+			c.Page(ctx)
 		}
 	})
 	return nil
 }
 
 // handleResumed applies resume signals, which HandleResume counts.
-func (c *control) handleResumed(ctx workflow.Context) {
+func (c *Control) handleResumed(ctx workflow.Context) {
 	workflow.GoNamed(ctx, "resumed", func(ctx workflow.Context) {
-		for seen := c.Resumed; ; {
-			if workflow.Await(ctx, func() bool { return c.Resumed > seen }) != nil {
+		for seen := c.Book.Resumed; ; {
+			if workflow.Await(ctx, func() bool { return c.Book.Resumed > seen }) != nil {
 				return
 			}
-			seen = c.Resumed // a signal that arrives during resume is applied afterwards
+			seen = c.Book.Resumed // a signal that arrives during resume is applied afterwards
 			c.resume(ctx)
 		}
 	})
 }
 
 // applyPending applies all received signals before the workflow continues as new. It never yields.
-func (c *control) applyPending(ctx workflow.Context) {
+func (c *Control) applyPending(ctx workflow.Context) {
 	for _, op := range controlSignals {
 		runbook.ApplyReceived(ctx, op, func(req api.UpgradeRequest) {
 			if op == api.SignalResume {
-				c.state.Paused, c.state.Pause = false, nil
+				c.State.Paused, c.State.Pause = false, nil
 			} else if _, err := c.apply(ctx, op, req); err != nil {
-				c.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
+				c.Book.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
 			}
 		})
 	}
 }
 
 // validate returns the reason why a request is refused now.
-func (c *control) validate(op string, req api.UpgradeRequest) error {
-	if c.Cancelled() {
-		return runbook.Fail(fault.Conflict, "the upgrade of %s is being cancelled", c.in.Cluster)
+func (c *Control) validate(op string, req api.UpgradeRequest) error {
+	if c.Book.Cancelled() {
+		return runbook.Fail(fault.Conflict, "the upgrade of %s is being cancelled", c.Book.Ref().Name)
 	}
 	switch op {
 	case api.SignalPause:
-		if c.state.Paused {
-			return runbook.Fail(fault.Conflict, "the upgrade of %s is paused already", c.in.Cluster)
+		if c.State.Paused {
+			return runbook.Fail(fault.Conflict, "the upgrade of %s is paused already", c.Book.Ref().Name)
 		}
 	case api.SignalResume:
-		if !c.state.Paused && c.snapshot().Blocked == "" {
-			return runbook.Fail(fault.Conflict, "the upgrade of %s is neither paused nor blocked", c.in.Cluster)
+		if !c.State.Paused && c.snapshot().Blocked == "" {
+			return runbook.Fail(fault.Conflict, "the upgrade of %s is neither paused nor blocked", c.Book.Ref().Name)
 		}
 	case api.SignalApprove:
 		if c.approvalFor.text == "" {
 			return runbook.Fail(fault.Conflict, "nothing waits for an approval")
 		}
-		if n := c.findNode(req.Node); req.Node != "" && (n == nil || c.approvalFor.machine != n.Machine) {
+		if n := c.Course.findNode(req.Node); req.Node != "" && (n == nil || c.approvalFor.machine != n.Machine) {
 			return runbook.Fail(fault.Conflict, "%s does not wait for an approval; this does: %s", req.Node, c.approvalFor.text)
 		}
 	case api.SignalSkipNode:
@@ -123,14 +126,14 @@ func (c *control) validate(op string, req api.UpgradeRequest) error {
 	return nil
 }
 
-func (c *control) validateSkip(req api.UpgradeRequest) error {
+func (c *Control) validateSkip(req api.UpgradeRequest) error {
 	if req.Node == "" {
 		return runbook.Fail(fault.Invalid, "node: is required")
 	}
 	if err := c.validateOlderAPI(req.Node); err != nil {
 		return err
 	}
-	if n := c.findNode(req.Node); n != nil {
+	if n := c.Course.findNode(req.Node); n != nil {
 		switch n.State {
 		case plan.RolloutDone:
 			if c.isLastWork() {
@@ -146,39 +149,39 @@ func (c *control) validateSkip(req api.UpgradeRequest) error {
 		}
 		return nil
 	}
-	if len(c.observed) == 0 {
-		return runbook.Fail(fault.Conflict, "the nodes of %s are not known yet; try again in a moment", c.in.Cluster)
+	if len(c.Cluster.Observed) == 0 {
+		return runbook.Fail(fault.Conflict, "the nodes of %s are not known yet; try again in a moment", c.Book.Ref().Name)
 	}
-	if c.findObserved(req.Node).Machine == "" {
-		return runbook.Fail(fault.Invalid, "node: cluster %s has no node %q", c.in.Cluster, req.Node)
+	if c.Cluster.FindObserved(req.Node).Machine == "" {
+		return runbook.Fail(fault.Invalid, "node: cluster %s has no node %q", c.Book.Ref().Name, req.Node)
 	}
 	return nil
 }
 
 // validateOlderAPI refuses to skip a control plane whose API server would stay older than the
 // kubelets.
-func (c *control) validateOlderAPI(name string) error {
-	n := c.findObserved(name)
+func (c *Control) validateOlderAPI(name string) error {
+	n := c.Cluster.FindObserved(name)
 	if n.Role != cluster.RoleControlPlane {
 		return nil
 	}
-	for at := c.stagesDone; at < len(c.plan.Stages); at++ {
-		stage := c.plan.Stages[at].Stage
-		if stage.Kind != plan.StageKubernetes || at == c.stage && c.work == api.WorkKubelet {
+	for at := c.Course.Done; at < len(c.Course.Plan.Stages); at++ {
+		stage := c.Course.Plan.Stages[at].Stage
+		if stage.Kind != plan.StageKubernetes || at == c.Course.stage && c.Course.work == api.WorkKubelet {
 			continue
 		}
 		if plan.ComponentOutdated(n, plan.ComponentAPIServer, stage.To.Kubernetes) {
 			return runbook.Fail(fault.Conflict, "%s is a control plane and %s follows: no kubelet may be newer than an API server; cancel the upgrade instead",
-				n.Name, describeStage(stage))
+				n.Name, DescribeStage(stage))
 		}
 	}
 	return nil
 }
 
 // isLastWork reports whether no other work on the nodes follows the current one.
-func (c *control) isLastWork() bool {
-	i := c.stage
-	return i == len(c.plan.Stages)-1 && (c.plan.Stages[i].Kind != plan.StageKubernetes || c.work == api.WorkKubelet)
+func (c *Control) isLastWork() bool {
+	i := c.Course.stage
+	return i == len(c.Course.Plan.Stages)-1 && (c.Course.Plan.Stages[i].Kind != plan.StageKubernetes || c.Course.work == api.WorkKubelet)
 }
 
 // question is a step that waits for the approval of an operator.
@@ -208,21 +211,21 @@ func aboutStage(stage plan.Stage) question {
 	case stage.Kind == plan.StageConfig:
 		key = "machine configs"
 	}
-	return question{key: key, text: describeStage(stage)}
+	return question{key: key, text: DescribeStage(stage)}
 }
 
-func (c *control) apply(ctx workflow.Context, op string, req api.UpgradeRequest) (string, error) {
+func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest) (string, error) {
 	if err := c.validate(op, req); err != nil {
 		return "", err
 	}
-	c.changed = true
-	defer c.page(ctx)
+	c.Course.changed = true
+	defer c.Page(ctx)
 	switch op {
 	case api.SignalPause:
-		c.state.Paused, c.state.Pause = true, &api.PauseStatus{Since: workflow.Now(ctx), Reason: req.Reason, By: req.By}
+		c.State.Paused, c.State.Pause = true, &api.PauseStatus{Since: workflow.Now(ctx), Reason: req.Reason, By: req.By}
 		return "paused: nodes in progress are finished, no other is started", nil
 	case api.SignalResume:
-		c.Resumed++ // handleResumed does the rest
+		c.Book.Resumed++ // handleResumed does the rest
 		return "resumed", nil
 	case api.SignalApprove:
 		c.approved = true
@@ -234,9 +237,9 @@ func (c *control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 }
 
 // resume ends a pause and retries blocked nodes.
-func (c *control) resume(ctx workflow.Context) {
-	c.state.Paused, c.state.Pause, c.changed = false, nil, true
-	for _, n := range c.nodes {
+func (c *Control) resume(ctx workflow.Context) {
+	c.State.Paused, c.State.Pause, c.Course.changed = false, nil, true
+	for _, n := range c.Course.nodes {
 		if n.State == plan.RolloutRunning && n.Blocked {
 			detached, cancel := workflow.NewDisconnectedContext(ctx)
 			// An error means that the workflow has ended in the meantime.
@@ -244,13 +247,13 @@ func (c *control) resume(ctx workflow.Context) {
 			cancel()
 		}
 	}
-	c.page(ctx)
+	c.Page(ctx)
 }
 
 // skip skips a node, in the current and all later stages.
-func (c *control) skip(name string) string {
-	id := c.findObserved(name).Machine
-	if n := c.findNode(name); n != nil {
+func (c *Control) skip(name string) string {
+	id := c.Cluster.FindObserved(name).Machine
+	if n := c.Course.findNode(name); n != nil {
 		id = n.Machine
 		switch n.State {
 		case plan.RolloutRunning:
@@ -260,53 +263,54 @@ func (c *control) skip(name string) string {
 			n.State = plan.RolloutSkipped
 		}
 	}
-	if !slices.Contains(c.state.Skipped, id) {
-		c.state.Skipped = append(c.state.Skipped, id)
+	if !slices.Contains(c.State.Skipped, id) {
+		c.State.Skipped = append(c.State.Skipped, id)
 	}
-	return c.nameOf(id) + " is skipped and keeps its system"
+	return c.Cluster.NameOf(id) + " is skipped and keeps its system"
 }
 
 // awaitApproval waits for an approval, or until over is true.
-func (c *control) awaitApproval(ctx workflow.Context, what question, over func() bool) error {
-	if slices.Contains(c.state.Approved, what.key) {
+func (c *Control) awaitApproval(ctx workflow.Context, what question, over func() bool) error {
+	if slices.Contains(c.State.Approved, what.key) {
 		return nil
 	}
 	c.approvalFor, c.approved = what, false
-	c.page(ctx)
+	c.Page(ctx)
 	err := workflow.Await(ctx, func() bool { return c.approved || over() })
 	c.approvalFor = question{}
 	if err == nil && c.approved {
-		c.state.Approved = append(c.state.Approved, what.key)
+		c.State.Approved = append(c.State.Approved, what.key)
 	}
-	c.page(ctx)
+	c.Page(ctx)
 	return err
 }
 
-// awaitTurn waits until the strategy and the operators allow a change of machines that belongs to no stage.
-func (c *control) awaitTurn(ctx workflow.Context, what question) error {
-	if c.in.Strategy.Approve != "" {
-		if err := c.awaitApproval(ctx, what, func() bool { return false }); err != nil {
+// AwaitTurn waits until the strategy and the operators allow a change of machines that belongs to no stage. The key identifies
+// its approval and never changes; the text is for people.
+func (c *Control) AwaitTurn(ctx workflow.Context, key, text string) error {
+	if c.Strategy.Approve != "" {
+		if err := c.awaitApproval(ctx, question{key: key, text: text}, func() bool { return false }); err != nil {
 			return err
 		}
 	}
 	return c.awaitWindow(ctx)
 }
 
-// takesTurns reports whether nodes may have to wait for a window or an approval. Until then nothing is recorded, so that new machines
+// TakesTurns reports whether nodes may have to wait for a window or an approval. Until then nothing is recorded, so that new machines
 // do not get a change that may still be withdrawn.
-func (c *control) takesTurns(ctx workflow.Context) bool {
-	some := len(c.in.Strategy.Windows) > 0 || c.in.Strategy.Approve != ""
+func (c *Control) TakesTurns(ctx workflow.Context) bool {
+	some := len(c.Strategy.Windows) > 0 || c.Strategy.Approve != ""
 	return some && workflow.GetVersion(ctx, changeAtTurn, workflow.DefaultVersion, 1) >= 1
 }
 
 // awaitWindow waits until a maintenance window is open and the upgrade is not paused.
-func (c *control) awaitWindow(ctx workflow.Context) error {
+func (c *Control) awaitWindow(ctx workflow.Context) error {
 	for {
-		if err := workflow.Await(ctx, func() bool { return !c.state.Paused }); err != nil {
+		if err := workflow.Await(ctx, func() bool { return !c.State.Paused }); err != nil {
 			return err
 		}
 		now := workflow.Now(ctx)
-		opens, ever := plan.NextWindow(c.in.Strategy.Windows, now)
+		opens, ever := plan.NextWindow(c.Strategy.Windows, now)
 		switch {
 		case !ever:
 			return runbook.Fail(fault.Invalid, "none of the maintenance windows can ever open")
@@ -321,62 +325,62 @@ func (c *control) awaitWindow(ctx workflow.Context) error {
 	}
 }
 
-// waitForOperator blocks the upgrade until an operator resumes it, which retries failed nodes,
+// WaitForOperator blocks the upgrade until an operator resumes it, which retries failed nodes,
 // skips the failed nodes, or cancels.
-func (c *control) waitForOperator(ctx workflow.Context, why string) error {
-	seen := c.Resumed
-	if failed := c.failedNodes(); failed != "" {
+func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
+	seen := c.Book.Resumed
+	if failed := c.Course.FailedNodes(); failed != "" {
 		why += " (" + failed + ")"
 	}
-	c.Blocked = why + " — send the signal " + api.SignalResume + " to try again, " + api.SignalSkipNode + " to skip a node, or cancel"
-	c.page(ctx)
-	skipped := len(c.state.Skipped)
+	c.Book.Blocked = why + " — send the signal " + api.SignalResume + " to try again, " + api.SignalSkipNode + " to skip a node, or cancel"
+	c.Page(ctx)
+	skipped := len(c.State.Skipped)
 	err := workflow.Await(ctx, func() bool {
 		// Skipping the last failed node also ends the wait.
-		return c.Resumed > seen || len(c.state.Skipped) > skipped && c.failedNodes() == ""
+		return c.Book.Resumed > seen || len(c.State.Skipped) > skipped && c.Course.FailedNodes() == ""
 	})
-	c.Blocked = ""
-	if err == nil && c.Resumed > seen {
-		for _, n := range c.nodes {
+	c.Book.Blocked = ""
+	if err == nil && c.Book.Resumed > seen {
+		for _, n := range c.Course.nodes {
 			if n.State == plan.RolloutFailed {
 				n.State = plan.RolloutPending
 			}
 		}
 	}
-	c.page(ctx)
+	c.Page(ctx)
 	return err
 }
 
 // showWait shows why no node is started.
-func (c *control) showWait(ctx workflow.Context, why string, until time.Time) {
+func (c *Control) showWait(ctx workflow.Context, why string, until time.Time) {
 	c.waitReason, c.waitUntil = why, until
-	c.page(ctx)
+	c.Page(ctx)
 }
 
-func (c *control) status() api.UpgradeStatus {
+// Status is the answer to the query of an upgrade, without warnings and objects.
+func (c *Control) Status() api.UpgradeStatus {
 	s := api.UpgradeStatus{
-		Cluster: c.Ref(), Phase: string(c.Progress.Phase), Plan: c.plan, Waits: c.waitReason, Until: c.waitUntil,
-		Blocked: c.snapshot().Blocked, Paused: c.state.Paused, Asks: c.approvalFor.text, Warnings: c.warnings, State: c.state,
-		Manifests: c.manifests.diff, Bootstrap: c.manifests.bootstrap,
+		Cluster: c.Book.Ref(), Phase: string(c.Book.Progress.Phase), Plan: c.Course.Plan, Waits: c.waitReason, Until: c.waitUntil,
+		Blocked: c.snapshot().Blocked, Paused: c.State.Paused, Asks: c.approvalFor.text, State: *c.State,
 	}
-	if c.state.Begun {
-		s.Stage, s.Work = c.stage+1, c.work
+	if c.State.Begun {
+		s.Stage, s.Work = c.Course.stage+1, c.Course.work
 	}
-	for _, n := range c.nodes {
+	for _, n := range c.Course.nodes {
 		s.Nodes = append(s.Nodes, n.NodeRoll)
 	}
 	return s
 }
 
 // snapshot is the progress with the reason why the upgrade or one of its nodes is blocked.
-func (c *control) snapshot() api.Progress {
-	p := c.CurrentProgress()
-	for _, n := range c.nodes {
+func (c *Control) snapshot() api.Progress {
+	p := c.Book.CurrentProgress()
+	for _, n := range c.Course.nodes {
 		if p.Blocked == "" && n.Blocked {
 			p.Blocked = n.Name + ": " + n.Note
 		}
 	}
-	if c.state.Paused && c.running() == 0 {
+	if c.State.Paused && c.Course.running() == 0 {
 		p.Steps = slices.Clone(p.Steps)
 		for i := range p.Steps {
 			if p.Steps[i].State == api.StepDoing {
@@ -387,13 +391,13 @@ func (c *control) snapshot() api.Progress {
 	return p
 }
 
-// page shows plan and nodes on the page of the run in the Temporal UI, after everything that waits
+// Page shows plan and nodes on the page of the run in the Temporal UI, after everything that waits
 // for an operator.
-func (c *control) page(ctx workflow.Context) {
+func (c *Control) Page(ctx workflow.Context) {
 	var waits []string
-	if c.state.Paused {
+	if c.State.Paused {
 		waits = append(waits, fmt.Sprintf("**Paused%s:** nodes in progress are finished, no other is started — resume with the signal `%s`",
-			runbook.Cell(c.state.Pause.String()), api.SignalResume))
+			runbook.Cell(c.State.Pause.String()), api.SignalResume))
 	}
 	if c.approvalFor.text != "" {
 		waits = append(waits, fmt.Sprintf("**Waits for approval:** %s — send the signal `%s`", runbook.Cell(c.approvalFor.text), api.SignalApprove))
@@ -403,9 +407,9 @@ func (c *control) page(ctx workflow.Context) {
 	}
 	var b strings.Builder
 	b.WriteString(runbook.ProgressMarkdown(c.snapshot(), waits...))
-	if len(c.nodes) > 0 {
+	if len(c.Course.nodes) > 0 {
 		b.WriteString("\n\n| Node | Role | State | Note |\n|---|---|---|---|\n")
-		for _, n := range c.nodes {
+		for _, n := range c.Course.nodes {
 			b.WriteString(fmt.Sprintf("| %s | %s | %s | %s |\n", n.Name, n.Role, n.State, runbook.Cell(n.Note)))
 		}
 	}

@@ -23,9 +23,17 @@ const (
 
 // membership brings the control planes to the wanted number and settings, one after the other.
 type membership struct {
-	*upgrade
-	control *control
-	stages  *stages
+	book     *runbook.Runbook
+	cluster  *Cluster
+	course   *Course
+	state    *api.UpgradeState
+	strategy *plan.UpgradeStrategy
+	control  *Control
+	stages   *Stages
+	drains   *drains
+	// hasFile says that the change comes with a whole spec.
+	hasFile bool
+
 	// joined counts the machines that this run has asked for. changed says that control planes have changed since the
 	// nodes were read.
 	joined  int
@@ -35,20 +43,20 @@ type membership struct {
 }
 
 // controlPlaneStates describes the control planes by the last reports of their group.
-func (u *upgrade) controlPlaneStates() []plan.ControlPlane {
-	former := u.formerMachines(cluster.ControlPlaneGroup)
+func (m *membership) controlPlaneStates() []plan.ControlPlane {
+	former := m.cluster.FormerMachines(cluster.ControlPlaneGroup)
 	// What the cloud says of a new machine is no reason to replace it again.
-	former = slices.DeleteFunc(former, func(id string) bool { return slices.Contains(u.newControlPlanes, id) })
+	former = slices.DeleteFunc(former, func(id string) bool { return slices.Contains(m.cluster.NewControlPlanes, id) })
 	var out []plan.ControlPlane
-	for _, m := range u.Group(cluster.ControlPlaneGroup).Members {
-		if !m.Counted() {
+	for _, s := range m.book.Group(cluster.ControlPlaneGroup).Members {
+		if !s.Counted() {
 			continue
 		}
 		c := plan.ControlPlane{
-			ID: m.ID, State: plan.ControlPlaneJoins, Former: slices.Contains(former, m.ID), NotReady: !m.Ready(), Since: m.Since,
-			Leader: u.findObserved(m.ID).Leader, LeftEtcd: u.findObserved(m.ID).LeftEtcd,
+			ID: s.ID, State: plan.ControlPlaneJoins, Former: slices.Contains(former, s.ID), NotReady: !s.Ready(), Since: s.Since,
+			Leader: m.cluster.FindObserved(s.ID).Leader, LeftEtcd: m.cluster.FindObserved(s.ID).LeftEtcd,
 		}
-		switch m.Phase {
+		switch s.Phase {
 		case api.MemberReady:
 			c.State = plan.ControlPlaneServes
 		case api.MemberFailed:
@@ -61,9 +69,9 @@ func (u *upgrade) controlPlaneStates() []plan.ControlPlane {
 
 // wantedControlPlanes is how many control planes there have to be. Without a file these are no fewer than
 // exist, since a run that was stopped may have left more than the record says.
-func (u *upgrade) wantedControlPlanes(all []plan.ControlPlane) int {
-	want := u.resolved.Spec.ControlPlane.Replicas
-	if u.in.Spec == nil {
+func (m *membership) wantedControlPlanes(all []plan.ControlPlane) int {
+	want := m.cluster.Resolved.Spec.ControlPlane.Replicas
+	if !m.hasFile {
 		want = plan.ControlPlanesToKeep(all, want)
 	}
 	return want
@@ -71,36 +79,36 @@ func (u *upgrade) wantedControlPlanes(all []plan.ControlPlane) int {
 
 // lacksControlPlanes reports whether control planes have to be added before nodes are changed. They wait while the record has
 // the wrong Talos, except for a third one, without which no stage can begin.
-func (u *upgrade) lacksControlPlanes(ctx workflow.Context) bool {
-	all := u.controlPlaneStates()
-	have, want := len(all), u.wantedControlPlanes(all)
-	some := have > 0 && want > 0 && (have < want || u.Spec.ControlPlane.Replicas < u.resolved.Spec.ControlPlane.Replicas)
-	urgent := have == 2 && len(u.plan.Stages) > 0
-	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1 && (urgent || !u.awaitsTalos(ctx))
+func (m *membership) lacksControlPlanes(ctx workflow.Context) bool {
+	all := m.controlPlaneStates()
+	have, want := len(all), m.wantedControlPlanes(all)
+	some := have > 0 && want > 0 && (have < want || m.book.Spec.ControlPlane.Replicas < m.cluster.Resolved.Spec.ControlPlane.Replicas)
+	urgent := have == 2 && len(m.course.Plan.Stages) > 0
+	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1 && (urgent || !m.awaitsTalos(ctx))
 }
 
 // changesControlPlanes reports whether there are more or fewer control planes than wanted, or one with former
 // settings. A broken one is the business of ReplaceNode.
-func (u *upgrade) changesControlPlanes() bool {
-	all := u.controlPlaneStates()
-	want := u.wantedControlPlanes(all)
+func (m *membership) changesControlPlanes() bool {
+	all := m.controlPlaneStates()
+	want := m.wantedControlPlanes(all)
 	return len(all) > 0 && want > 0 && (len(all) != want || slices.ContainsFunc(all, func(c plan.ControlPlane) bool { return c.Former }))
 }
 
 // controlPlanesLeft says for people how the control planes differ from the wanted ones; empty if they do not.
-func (u *upgrade) controlPlanesLeft() string {
-	if !u.changesControlPlanes() {
+func (m *membership) controlPlanesLeft() string {
+	if !m.changesControlPlanes() {
 		return ""
 	}
-	all := u.controlPlaneStates()
-	serve, want := 0, u.wantedControlPlanes(all)
+	all := m.controlPlaneStates()
+	serve, want := 0, m.wantedControlPlanes(all)
 	var former []string
 	for _, c := range all {
 		if c.State == plan.ControlPlaneServes {
 			serve++
 		}
-		if m, _ := u.FindMember(c.ID); c.Former {
-			former = append(former, m.Name)
+		if s, _ := m.book.FindMember(c.ID); c.Former {
+			former = append(former, s.Name)
 		}
 	}
 	out := fmt.Sprintf("%d instead of %d", serve, want)
@@ -133,22 +141,17 @@ func (m *membership) replacesFirst(ctx workflow.Context) bool {
 
 // grow adds the missing control planes. It comes before the stages: with three control planes they cause no outage.
 func (m *membership) grow(ctx workflow.Context) error {
-	if !m.lacksControlPlanes(ctx) {
-		return nil
+	if err := m.recordSettings(ctx); err != nil {
+		return err
 	}
-	return m.Step(ctx, stepGrow, func(ctx workflow.Context) error {
-		if err := m.recordSettings(ctx); err != nil {
-			return err
-		}
-		return m.change(ctx, stepGrow)
-	})
+	return m.change(ctx, stepGrow)
 }
 
 // recordSettings records of what control planes are made, so that new ones are made of the wanted settings. Their
 // number is recorded with the rest, after the last has joined: a group that starts again creates as many as the
 // record says.
 func (m *membership) recordSettings(ctx workflow.Context) error {
-	spec, want := m.Spec, m.resolved.Spec.ControlPlane
+	spec, want := m.book.Spec, m.cluster.Resolved.Spec.ControlPlane
 	cp := spec.ControlPlane
 	cp.Flavor, cp.DiskGiB, cp.Zone, cp.Zones, cp.AntiAffinity = want.Flavor, want.DiskGiB, want.Zone, want.Zones, want.AntiAffinity
 	if api.Equal(cp, spec.ControlPlane) {
@@ -158,13 +161,13 @@ func (m *membership) recordSettings(ctx workflow.Context) error {
 		return err
 	}
 	spec.ControlPlane = cp
-	stage, err := runbook.Call(ctx, &m.Caller, m.Short("render the configs of control planes"), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: m.Ref(), Spec: spec, To: activities.VersionsOf(m.resolved.Record.Pinned)})
+	stage, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("render the configs of control planes"), runbook.AVersions.FreezeLeg,
+		activities.PinStageInput{Ref: m.book.Ref(), Spec: spec, To: activities.VersionsOf(m.cluster.Resolved.Record.Pinned)})
 	if err != nil {
 		return err
 	}
 	m.state.Begun = true
-	return m.stages.commitAndApply(ctx, &stage)
+	return m.stages.CommitAndApply(ctx, &stage)
 }
 
 // finish replaces and removes control planes, after the wanted spec has been recorded.
@@ -201,11 +204,11 @@ func (m *membership) change(ctx workflow.Context, step string) error {
 			}
 		}
 		m.changed = true
-		m.SetDetail(ctx, step, "%s", what)
+		m.book.SetDetail(ctx, step, "%s", what)
 		switch next {
 		case plan.AddControlPlane:
 			key := fmt.Sprintf("%s-%d", workflow.GetInfo(ctx).OriginalRunID, m.joined)
-			err = m.add(detached, key, plan.ZoneForControlPlane(m.resolved.Spec.ControlPlane.Zones, all))
+			err = m.add(detached, key, plan.ZoneForControlPlane(m.cluster.Resolved.Spec.ControlPlane.Zones, all))
 		case plan.FinishControlPlane:
 			err = m.add(detached, id, "")
 		case plan.RemoveControlPlane:
@@ -228,21 +231,21 @@ func (m *membership) describe(next plan.ControlPlaneStep, id string, all []plan.
 	if next == plan.AddControlPlane {
 		id, verb = plan.ControlPlaneToRemove(all), "add a control plane in place of"
 	}
-	member, _ := m.FindMember(id)
+	member, _ := m.book.FindMember(id)
 	return verb + " " + member.Name
 }
 
 // read asks the group for its members, and the cloud for their zones if they are in several.
 func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
-	if err := m.AskGroups(ctx, []string{cluster.GroupID(m.Ref().Name, cluster.ControlPlaneGroup)}); err != nil {
+	if err := m.book.AskGroups(ctx, []string{cluster.GroupID(m.book.Ref().Name, cluster.ControlPlaneGroup)}); err != nil {
 		return nil, err
 	}
 	all := m.controlPlaneStates()
-	if len(m.resolved.Spec.ControlPlane.Zones) < 2 {
+	if len(m.cluster.Resolved.Spec.ControlPlane.Zones) < 2 {
 		return all, nil
 	}
-	machines, err := runbook.Call(ctx, &m.Caller, m.Short("look for the zones of control planes"), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: m.Spec.Cloud, Owner: cloud.Owner{Cluster: m.Ref(), Group: cluster.ControlPlaneGroup}})
+	machines, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("look for the zones of control planes"), runbook.ACloud.ListMachines,
+		activities.ListMachinesInput{Cloud: m.book.Spec.Cloud, Owner: cloud.Owner{Cluster: m.book.Ref(), Group: cluster.ControlPlaneGroup}})
 	for i := range all {
 		for _, machine := range machines {
 			if machine.Ref.ID == all[i].ID {
@@ -265,16 +268,15 @@ func staying(all []plan.ControlPlane, want int) []plan.ControlPlane {
 
 // awaitTurn waits until the strategy and the operators allow the next change.
 func (m *membership) awaitTurn(ctx workflow.Context, what string) error {
-	about := question{key: what, text: what}
-	if m.in.Strategy.Approve == plan.ApproveStage {
-		about = question{key: "control planes", text: "other control planes"}
+	if m.strategy.Approve == plan.ApproveStage {
+		return m.control.AwaitTurn(ctx, "control planes", "other control planes")
 	}
-	return m.control.awaitTurn(ctx, about)
+	return m.control.AwaitTurn(ctx, what, what)
 }
 
 // awaitFirstTurn waits for the turn of the next change, before the settings of new control planes are recorded.
 func (m *membership) awaitFirstTurn(ctx workflow.Context) error {
-	if !m.control.takesTurns(ctx) {
+	if !m.control.TakesTurns(ctx) {
 		return nil
 	}
 	all, err := m.read(ctx)
@@ -293,7 +295,7 @@ func (m *membership) prepare(ctx workflow.Context, next plan.ControlPlaneStep) e
 			return err
 		}
 	}
-	if err := m.stages.saveEtcd(ctx); err != nil {
+	if err := m.stages.SaveEtcd(ctx); err != nil {
 		return err
 	}
 	m.state.Begun = true
@@ -301,5 +303,5 @@ func (m *membership) prepare(ctx workflow.Context, next plan.ControlPlaneStep) e
 }
 
 func (m *membership) members(without ...string) runbook.ControlPlanes {
-	return runbook.ControlPlanes{Runbook: &m.Runbook, Without: without}
+	return runbook.ControlPlanes{Runbook: m.book, Without: without}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -20,8 +19,8 @@ import (
 // add asks the group for a control plane, or to try one again, and waits until it votes in etcd and its node is
 // ready. The record names it before it can vote, so that a restore of etcd knows all members.
 func (m *membership) add(ctx workflow.Context, key, zone string) error {
-	out, err := runbook.Call(ctx, &m.Caller, m.Short("ask for a control plane"), runbook.AGroups.JoinControlPlane,
-		activities.JoinInput{Ref: m.Ref(), Key: key, Zone: zone})
+	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("ask for a control plane"), runbook.AGroups.JoinControlPlane,
+		activities.JoinInput{Ref: m.book.Ref(), Key: key, Zone: zone})
 	if err != nil {
 		return err
 	}
@@ -30,14 +29,14 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 	if err != nil {
 		return err
 	}
-	m.newControlPlanes = append(m.newControlPlanes, member.ID)
+	m.cluster.NewControlPlanes = append(m.cluster.NewControlPlanes, member.ID)
 	if err := m.publish(ctx, m.members()); err != nil {
 		return err
 	}
-	if err := m.WaitMachineAPI(ctx, runbook.TargetOf(member)); err != nil {
+	if err := m.book.WaitMachineAPI(ctx, runbook.TargetOf(member)); err != nil {
 		return err
 	}
-	if _, err := m.members().WaitVoters(ctx, cmp.Or(max(time.Duration(m.in.Strategy.Stable), 0), DefaultStable)); err != nil {
+	if _, err := m.members().WaitVoters(ctx, StableTime(*m.strategy)); err != nil {
 		return err
 	}
 	_, err = m.await(ctx, out.By, runbook.Ready)
@@ -47,9 +46,9 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 // await waits until ok is true for a new control plane. A cancelled run does not wait for a group that creates
 // nothing.
 func (m *membership) await(ctx workflow.Context, name string, ok func(api.MemberStatus) bool) (api.MemberStatus, error) {
-	group := m.Group(cluster.ControlPlaneGroup)
+	group := m.book.Group(cluster.ControlPlaneGroup)
 	member, err := m.members().Await(ctx, name, func(s api.MemberStatus) bool {
-		return ok(s) || m.Cancelled() && group.Blocked+group.Paused != ""
+		return ok(s) || m.book.Cancelled() && group.Blocked+group.Paused != ""
 	})
 	if err == nil && !ok(member) {
 		err = runbook.Fail(fault.Conflict, "%s is not ready, and its group creates no machine: %s", name, cmp.Or(group.Blocked, group.Paused))
@@ -59,8 +58,8 @@ func (m *membership) await(ctx workflow.Context, name string, ok func(api.Member
 
 // remove takes a control plane out of etcd, and then deletes its machine and its Node object.
 func (m *membership) remove(ctx workflow.Context, id string) error {
-	member, _ := m.FindMember(id)
-	former := slices.Contains(m.formerMachines(cluster.ControlPlaneGroup), id)
+	member, _ := m.book.FindMember(id)
+	former := slices.Contains(m.cluster.FormerMachines(cluster.ControlPlaneGroup), id)
 	serves := member.Phase == api.MemberReady
 	if serves {
 		if err := m.relieve(ctx, member); err != nil {
@@ -69,8 +68,9 @@ func (m *membership) remove(ctx workflow.Context, id string) error {
 	}
 	// Even if its node is not ready, it may be a healthy member of etcd, and one of two then has to agree to leave.
 	leaves := func(nodes []activities.UpgradeTarget) error {
-		return runbook.Do(ctx, &m.Caller, m.Waiting("remove "+member.Name+" from etcd", m.Timing().Bootstrap), runbook.AEtcd.RemoveEtcdMember,
-			activities.RemoveEtcdMemberInput{Ref: m.Ref(), Nodes: nodes, Name: member.Name, Alive: true})
+		return runbook.Do(ctx, &m.book.Caller, m.book.Waiting("remove "+member.Name+" from etcd", m.book.Timing().Bootstrap),
+			runbook.AEtcd.RemoveEtcdMember,
+			activities.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: nodes, Name: member.Name, Alive: true})
 	}
 	if err := leaves(m.members().Targets()); err != nil {
 		return err
@@ -79,12 +79,13 @@ func (m *membership) remove(ctx workflow.Context, id string) error {
 	if err := m.publish(ctx, rest); err != nil {
 		return err
 	}
-	if _, err := runbook.Call(ctx, &m.Caller, m.Short("delete "+member.Name), runbook.AGroups.LeaveControlPlane,
-		activities.LeaveInput{Ref: m.Ref(), Machine: id, Out: true}); err != nil {
+	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("delete "+member.Name), runbook.AGroups.LeaveControlPlane,
+		activities.LeaveInput{Ref: m.book.Ref(), Machine: id, Out: true}); err != nil {
 		return err
 	}
-	if err := runbook.Do(ctx, &m.Caller, m.Waiting("wait until "+member.Name+" is deleted", m.Timing().Delete), runbook.AGroups.WaitReplaced,
-		activities.ReplaceInput{Ref: m.Ref(), Group: cluster.ControlPlaneGroup, Machine: id}); err != nil {
+	if err := runbook.Do(ctx, &m.book.Caller, m.book.Waiting("wait until "+member.Name+" is deleted", m.book.Timing().Delete),
+		runbook.AGroups.WaitReplaced,
+		activities.ReplaceInput{Ref: m.book.Ref(), Group: cluster.ControlPlaneGroup, Machine: id}); err != nil {
 		return err
 	}
 	if !serves && member.CloudID != "" {
@@ -96,32 +97,33 @@ func (m *membership) remove(ctx workflow.Context, id string) error {
 	if former && !slices.Contains(m.state.Upgraded, id) {
 		m.state.Upgraded = append(m.state.Upgraded, id)
 	}
-	return runbook.Do(ctx, &m.Caller, m.Short("delete the Node object "+member.Name), runbook.AKube.DeleteNode,
-		activities.DeleteNodeInput{Ref: m.Ref(), Name: member.Name})
+	return runbook.Do(ctx, &m.book.Caller, m.book.Short("delete the Node object "+member.Name), runbook.AKube.DeleteNode,
+		activities.DeleteNodeInput{Ref: m.book.Ref(), Name: member.Name})
 }
 
 // relieve drains a control plane and hands over its leadership, once etcd and the API servers of the others can do
 // without it.
 func (m *membership) relieve(ctx workflow.Context, member api.MemberStatus) error {
-	gate := activities.EtcdGateInput{Ref: m.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, ForGood: true}
-	if _, err := runbook.Call(ctx, &m.Caller, m.Waiting("etcd gate", m.Timing().Bootstrap), runbook.AEtcd.WaitEtcdGate, gate); err != nil {
+	gate := activities.EtcdGateInput{Ref: m.book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, ForGood: true}
+	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("etcd gate", m.book.Timing().Bootstrap),
+		runbook.AEtcd.WaitEtcdGate, gate); err != nil {
 		return err
 	}
-	kube, machines := activities.KubeTarget{Ref: m.Ref()}, []string(nil)
+	kube, machines := activities.KubeTarget{Ref: m.book.Ref()}, []string(nil)
 	if member.ProviderID != "" {
 		machines = []string{member.ProviderID}
 	}
-	if _, err := runbook.Call(ctx, &m.Caller, m.Short("cordon "+member.Name), runbook.AKube.CordonNode,
+	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("cordon "+member.Name), runbook.AKube.CordonNode,
 		activities.CordonNodeInput{Kube: kube, Name: member.Name, Machines: machines}); err != nil {
 		return err
 	}
-	if err := m.drainForGood(ctx, cluster.ControlPlaneGroup, member.Name, machines); err != nil {
+	if err := m.drains.forGood(ctx, cluster.ControlPlaneGroup, member.Name, machines); err != nil {
 		return err
 	}
 	if !member.Ready() {
 		return nil // it may not answer
 	}
-	return runbook.Do(ctx, &m.Caller, m.Waiting("move etcd leadership", m.Timing().Bootstrap), runbook.AEtcd.ForfeitLeadership, gate)
+	return runbook.Do(ctx, &m.book.Caller, m.book.Waiting("move etcd leadership", m.book.Timing().Bootstrap), runbook.AEtcd.ForfeitLeadership, gate)
 }
 
 // publish makes the endpoint forward to these control planes, and records them.
@@ -131,7 +133,7 @@ func (m *membership) publish(ctx workflow.Context, these runbook.ControlPlanes) 
 	}
 	rec, err := these.Record(ctx)
 	if err == nil {
-		m.resolved.Record = rec
+		m.cluster.Resolved.Record = rec
 	}
 	return err
 }
@@ -139,7 +141,7 @@ func (m *membership) publish(ctx workflow.Context, these runbook.ControlPlanes) 
 // awaitLoadBalancer waits until people have changed their own load balancer. New control planes serve by then, and
 // those that will leave still do.
 func (m *membership) awaitLoadBalancer(ctx workflow.Context, to []plan.ControlPlane) error {
-	host := m.Spec.Endpoint.Address
+	host := m.book.Spec.Endpoint.Address
 	if host == "" {
 		return nil
 	}
@@ -164,14 +166,14 @@ func (m *membership) awaitLoadBalancer(ctx workflow.Context, to []plan.ControlPl
 	if len(removed) > 0 {
 		what += "; remove " + strings.Join(removed, ", ")
 	}
-	seen := m.Resumed
-	m.Blocked = what + " — then send the signal " + api.SignalResume + ", or cancel"
-	m.control.page(ctx)
-	err := workflow.Await(ctx, func() bool { return m.Resumed > seen })
-	if m.Blocked = ""; err == nil {
+	seen := m.book.Resumed
+	m.book.Blocked = what + " — then send the signal " + api.SignalResume + ", or cancel"
+	m.control.Page(ctx)
+	err := workflow.Await(ctx, func() bool { return m.book.Resumed > seen })
+	if m.book.Blocked = ""; err == nil {
 		m.forwards = ids
 	}
-	m.control.page(ctx)
+	m.control.Page(ctx)
 	return err
 }
 
@@ -179,7 +181,7 @@ func (m *membership) awaitLoadBalancer(ctx workflow.Context, to []plan.ControlPl
 // the record has more or fewer than its number, an earlier run was stopped, and it is not known.
 func (m *membership) forwardsBefore() []string {
 	out := []string{}
-	if had := m.resolved.Record.ControlPlanes; len(had) == m.Spec.ControlPlane.Replicas {
+	if had := m.cluster.Resolved.Record.ControlPlanes; len(had) == m.book.Spec.ControlPlane.Replicas {
 		for _, n := range had {
 			out = append(out, n.MachineID)
 		}

@@ -14,7 +14,10 @@ func TestApprovalOfAnotherNodeIsRefused(t *testing.T) {
 	node := func(id, name string) *rollingNode {
 		return &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: plan.RolloutNode{Machine: id, Name: name}}}
 	}
-	c := newParts(&upgrade{nodes: []*rollingNode{node("a", "demo-cp-a"), node("b", "demo-cp-b")}}, func() bool { return false }).control
+	c := &Control{
+		Book:   &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}},
+		Course: &Course{nodes: []*rollingNode{node("a", "demo-cp-a"), node("b", "demo-cp-b")}},
+	}
 	c.approvalFor = question{machine: "a", text: "shall the work begin on demo-cp-b"}
 	for name, want := range map[string]fault.Kind{"": "", "demo-cp-a": "", "a": "", "demo-cp-b": fault.Conflict, "demo-cp-c": fault.Conflict} {
 		if got := runbook.KindOf(c.validate(api.SignalApprove, api.UpgradeRequest{Node: name})); got != want {

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -21,7 +22,15 @@ const (
 
 // manifests compares and applies the Kubernetes objects of an upgrade.
 type manifests struct {
-	*upgrade
+	book    *runbook.Runbook
+	cluster *Cluster
+	state   *api.UpgradeState
+	outcome *outcome
+	addons  *addons
+	gates   *gates
+	// mayPrune confirms that the objects of former manifests are deleted.
+	mayPrune bool
+
 	// diff is what the manifests would change.
 	diff *activities.DiffUpgradeManifestsResult
 	// bootstrap is what was done to the objects that Talos renders, and bootstrapSynced says that
@@ -33,9 +42,6 @@ type manifests struct {
 	secrets []cluster.KubeSecret
 	// covered are the digests of former manifests whose objects the current ones all have.
 	covered []string
-	// appliedAddons are the addons that this run has applied and that may not be healthy yet, triedAddons those that it has tried, and
-	// leftAddons the entries of the record's Due for those that could not be applied.
-	appliedAddons, triedAddons, leftAddons []string
 	// pruned are the objects of former manifests.
 	pruned activities.PruneManifestsResult
 }
@@ -49,38 +55,39 @@ func (m *manifests) compare(ctx workflow.Context) error {
 	if m.state.Begun {
 		return nil
 	}
-	out, err := runbook.Call(ctx, &m.Caller, m.Waiting("compare manifests with the cluster", compareWithin), runbook.AKube.DiffUpgradeManifests,
-		activities.DiffUpgradeManifestsInput{
-			Ref: m.Ref(), Stage: m.finalStage, Before: m.Spec.Manifests, Addons: m.Spec.AddonManifests(), Nodes: m.controlPlanes(),
-			ConfigChanged: m.resolved.ConfigChanged,
+	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("compare manifests with the cluster", compareWithin),
+		runbook.AKube.DiffUpgradeManifests, activities.DiffUpgradeManifestsInput{
+			Ref: m.book.Ref(), Stage: m.cluster.Final, Before: m.book.Spec.Manifests, Addons: m.book.Spec.AddonManifests(),
+			Nodes: m.cluster.ControlPlanes(), ConfigChanged: m.cluster.Resolved.ConfigChanged,
 		})
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		m.warnings = append(m.warnings, plan.Refusal{Field: "manifests", Reason: "their changes cannot be determined: " + runbook.MessageOf(err)})
+		m.outcome.warnings = append(m.outcome.warnings,
+			plan.Refusal{Field: "manifests", Reason: "their changes cannot be determined: " + runbook.MessageOf(err)})
 		return nil
 	}
 	m.diff = &out
-	m.SetDetail(ctx, stepCompare, "%s to change", count(len(out.Changes)+len(out.Bootstrap), "object"))
+	m.book.SetDetail(ctx, stepCompare, "%s to change", Count(len(out.Changes)+len(out.Bootstrap), "object"))
 	return nil
 }
 
 // apply sets the Secrets and applies the manifests of the record that are not the same in the spec before. It
 // begins with the addons that are due, and deletes nothing.
 func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
-	if changed := plan.ChangedSecrets(before.Secrets, m.resolved.Record.Spec.Secrets); len(changed) > 0 {
-		if _, err := runbook.Call(ctx, &m.Caller, m.Refusable("secrets", m.Timing().Joined), runbook.AKube.SetKubeSecrets,
-			activities.SetKubeSecretsInput{Ref: m.Ref(), Before: before.Secrets}); err != nil {
+	if changed := plan.ChangedSecrets(before.Secrets, m.cluster.Resolved.Record.Spec.Secrets); len(changed) > 0 {
+		if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("secrets", m.book.Timing().Joined), runbook.AKube.SetKubeSecrets,
+			activities.SetKubeSecretsInput{Ref: m.book.Ref(), Before: before.Secrets}); err != nil {
 			return err
 		}
 		m.secrets = append(m.secrets, changed...)
 	}
-	if err := m.beginAddons(ctx, before); err != nil {
+	if err := m.addons.beginAddons(ctx, before); err != nil {
 		return err
 	}
-	out, err := runbook.Call(ctx, &m.Caller, m.Refusable("manifests", m.Timing().Joined), runbook.AKube.ApplyUpgradeManifests,
-		activities.ApplyUpgradeManifestsInput{Ref: m.Ref(), Before: before.Manifests})
+	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("manifests", m.book.Timing().Joined), runbook.AKube.ApplyUpgradeManifests,
+		activities.ApplyUpgradeManifestsInput{Ref: m.book.Ref(), Before: before.Manifests})
 	if err == nil {
 		m.applied, m.covered = append(m.applied, out.Applied...), append(m.covered, out.Covered...)
 	}
@@ -88,28 +95,28 @@ func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 }
 
 // prunes reports whether the objects of former manifests are to be deleted.
-func (m *manifests) prunes() bool {
-	return m.in.Prune && !m.in.PlanOnly && len(m.resolved.Record.FormerManifests) > 0
+func (m *manifests) prunes(workflow.Context) bool {
+	return m.mayPrune && len(m.cluster.Resolved.Record.FormerManifests) > 0
 }
 
 // prune deletes the objects that only former manifests have.
 func (m *manifests) prune(ctx workflow.Context) error {
 	m.state.Begun = true
-	out, err := runbook.Call(ctx, &m.Caller, m.Refusable("delete objects of former manifests", m.Timing().Joined), runbook.AKube.PruneManifests,
-		activities.PruneManifestsInput{Ref: m.Ref()})
+	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("delete objects of former manifests", m.book.Timing().Joined),
+		runbook.AKube.PruneManifests, activities.PruneManifestsInput{Ref: m.book.Ref()})
 	if err != nil {
 		return err
 	}
 	for _, object := range out.Kept {
-		m.Note(ctx, "not deleted: %s", object)
+		m.book.Note(ctx, "not deleted: %s", object)
 	}
 	done := out.Done
 	out.Done = nil
 	m.pruned = out
 	if out.Count > 0 {
-		m.others = append(m.others, count(out.Count, "object")+" of former manifests deleted")
+		m.outcome.others = append(m.outcome.others, Count(out.Count, "object")+" of former manifests deleted")
 	}
-	return m.updateSettledRecord(ctx, activities.SettleRecordInput{Pruned: done})
+	return m.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Pruned: done})
 }
 
 // syncBootstrap applies Talos' bootstrap manifests, which nodes only create and never update, and
@@ -117,17 +124,17 @@ func (m *manifests) prune(ctx workflow.Context) error {
 // earlier upgrade was stopped before it.
 func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 	m.state.RolloutDue = true
-	out, err := runbook.Call(ctx, &m.Caller, m.Refusable("apply Talos' bootstrap manifests", m.Timing().Joined), runbook.AKube.SyncBootstrapManifests,
-		activities.SyncBootstrapInput{Ref: m.Ref(), Nodes: m.controlPlanes()})
+	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("apply Talos' bootstrap manifests", m.book.Timing().Joined),
+		runbook.AKube.SyncBootstrapManifests, activities.SyncBootstrapInput{Ref: m.book.Ref(), Nodes: m.cluster.ControlPlanes()})
 	if err != nil {
 		return runbook.Failed(stepRendered, err)
 	}
 	m.noteBootstrap(ctx, out)
 	if len(out.Workloads) > 0 && m.state.Begun { // otherwise no workload has changed
-		err = runbook.Do(ctx, &m.Caller, m.Waiting("rollout of Talos' bootstrap manifests", m.Timing().Joined), runbook.AKube.WaitRollout,
-			activities.WaitRolloutInput{Ref: m.Ref(), Workloads: out.Workloads})
+		err = runbook.Do(ctx, &m.book.Caller, m.book.Waiting("rollout of Talos' bootstrap manifests", m.book.Timing().Joined),
+			runbook.AKube.WaitRollout, activities.WaitRolloutInput{Ref: m.book.Ref(), Workloads: out.Workloads})
 		if err == nil {
-			err = m.awaitGates(ctx)
+			err = m.gates.afterRollout(ctx)
 		}
 	}
 	m.bootstrapSynced, m.state.RolloutDue = err == nil, err != nil
@@ -137,19 +144,6 @@ func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 // checksRollout is the version gate of upgrades that go on only after a rollout of bootstrap manifests has passed the health gates.
 func checksRollout(ctx workflow.Context) bool {
 	return workflow.GetVersion(ctx, changeCheckRollout, workflow.DefaultVersion, 1) >= 1
-}
-
-// awaitGates follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.
-func (m *manifests) awaitGates(ctx workflow.Context) error {
-	if len(m.heldGates()) == 0 || !checksRollout(ctx) {
-		return nil
-	}
-	return m.waitGates(ctx, m.heldGates())
-}
-
-func (u *upgrade) waitGates(ctx workflow.Context, gates []plan.Gate) error {
-	return runbook.Do(ctx, &u.Caller, u.Waiting("health gates", u.Timing().Joined), runbook.AKube.WaitGates,
-		activities.GatesInput{Ref: u.Ref(), Gates: gates, Stable: stableTime(u.in.Strategy)})
 }
 
 // finishRollout repeats a syncBootstrap that has failed, before the next change.
@@ -162,10 +156,10 @@ func (m *manifests) finishRollout(ctx workflow.Context) error {
 
 // syncBootstrapOnce runs syncBootstrap when no stage is left, unless a stage has done so.
 func (m *manifests) syncBootstrapOnce(ctx workflow.Context) error {
-	if m.bootstrapSynced || len(m.controlPlanes()) == 0 {
+	if m.bootstrapSynced || len(m.cluster.ControlPlanes()) == 0 {
 		return nil
 	}
-	return m.Step(ctx, stepRendered, m.syncBootstrap)
+	return m.book.Step(ctx, stepRendered, m.syncBootstrap)
 }
 
 // noteBootstrap collects the changes to objects over all stages, and notes those that an operator
@@ -188,12 +182,12 @@ func (m *manifests) noteBootstrap(ctx workflow.Context, out activities.SyncBoots
 	} {
 		for _, name := range n.now {
 			if !slices.Contains(n.was, name) {
-				m.Note(ctx, "%s: %s", name, n.text)
+				m.book.Note(ctx, "%s: %s", name, n.text)
 			}
 		}
 	}
 	if out.Reason != "" && out.Reason != before.Reason {
-		m.Note(ctx, "%s were not applied: %s", stepRendered, out.Reason)
+		m.book.Note(ctx, "%s were not applied: %s", stepRendered, out.Reason)
 	}
 }
 
@@ -206,7 +200,7 @@ func union(a, b []string) []string {
 // bootstrapText counts the changed objects of Talos' bootstrap manifests.
 func (m *manifests) bootstrapText() string {
 	if n := len(m.bootstrap.Created) + len(m.bootstrap.Changed); n > 0 {
-		return fmt.Sprintf("; %s of Talos' bootstrap manifests updated", count(n, "object"))
+		return fmt.Sprintf("; %s of Talos' bootstrap manifests updated", Count(n, "object"))
 	}
 	return ""
 }

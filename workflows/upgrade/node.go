@@ -171,7 +171,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 		return err
 	}
 	n.note = "a new machine was requested; the group continues the replacement"
-	limit := n.Timing().Joined + drainLimit(n.in.Strategy, n.Timing())
+	limit := n.Timing().Joined + DrainLimit(n.in.Strategy, n.Timing())
 	return n.steps(ctx, []nodeStep{
 		{"wait until the old machine is replaced", func(ctx workflow.Context) error {
 			return n.withRetries(ctx, "replacement", func(ctx workflow.Context) error {

@@ -82,9 +82,10 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 	})
 }
 
-func (n *nodeSteps) stableTime() time.Duration { return stableTime(n.in.Strategy) }
+func (n *nodeSteps) stableTime() time.Duration { return StableTime(n.in.Strategy) }
 
-func stableTime(s plan.UpgradeStrategy) time.Duration {
+// StableTime is how long health has to last before the next change.
+func StableTime(s plan.UpgradeStrategy) time.Duration {
 	return cmp.Or(max(time.Duration(s.Stable), 0), DefaultStable)
 }
 
@@ -122,15 +123,15 @@ func (n *nodeSteps) evict(ctx workflow.Context, opts cluster.DrainOptions) error
 		return err
 	}
 	return n.withRetries(ctx, "drain", func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("drain "+n.name(), drainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
+		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("drain "+n.name(), DrainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
 			activities.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts})
 		n.drainNote = out.Note
 		return err
 	})
 }
 
-// drainLimit is how long a drain may take before the upgrade waits for an operator.
-func drainLimit(s plan.UpgradeStrategy, t activities.Timing) time.Duration {
+// DrainLimit is how long a drain may take before the upgrade waits for an operator.
+func DrainLimit(s plan.UpgradeStrategy, t activities.Timing) time.Duration {
 	return cmp.Or(max(time.Duration(s.DrainTimeout), 0), t.Drain)
 }
 

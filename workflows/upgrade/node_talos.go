@@ -50,7 +50,7 @@ func (t talosUpgrade) wanted(n plan.UpgradeNode) bool {
 
 // ahead reports whether a node runs a newer Talos than the work would install.
 func (t talosUpgrade) ahead(ctx workflow.Context, n plan.UpgradeNode) bool {
-	return plan.Newer(n.Talos, t.want.Talos) && neverDown(ctx)
+	return plan.Newer(n.Talos, t.want.Talos) && NeverDown(ctx)
 }
 
 // prepare does all that can be cancelled, and returns the function that boots the new system.

@@ -15,63 +15,88 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
+// Steps before the first change.
+const (
+	stepResolve   = "resolve the change"
+	stepObserve   = "read the versions of every node"
+	stepPlan      = "plan"
+	stepPreflight = "pre-flight"
+)
+
 // planner reads the state of the cluster, and decides what to change and whether that is safe.
 type planner struct {
-	*upgrade
-	control  *control
+	book     *runbook.Runbook
+	cluster  *Cluster
+	course   *Course
+	state    *api.UpgradeState
+	strategy *plan.UpgradeStrategy
+	control  *Control
+	stages   *Stages
 	settings *settings
-	stages   *stages
+	members  *membership
+	outcome  *outcome
+	// name is that of the cluster, and change what is asked for.
+	name   string
+	change activities.UpgradeChange
+	// planOnly says that refusals are a part of the result, and no error.
+	planOnly bool
 }
+
+// isUnresolved reports whether the change is still to be resolved, which a run does once.
+func (p *planner) isUnresolved(workflow.Context) bool { return p.cluster.Resolved.SpecDigest == "" }
 
 // resolve determines the versions to reach. All problems of the change are one error.
 func (p *planner) resolve(ctx workflow.Context) error {
-	change := p.in.UpgradeChange
+	change := p.change
 	if p.state.Begun {
 		change.From = "" // an earlier run of this upgrade has changed the record
 	}
-	out, err := runbook.Call(ctx, &p.Caller, p.conflictIsFinal("resolve versions and check the change"), runbook.AVersions.ResolveUpgrade,
-		activities.ResolveUpgradeInput{Name: p.in.Cluster, Change: change, Strategy: p.in.Strategy, PlanOnly: p.in.PlanOnly})
+	out, err := runbook.Call(ctx, &p.book.Caller, p.cluster.ConflictIsFinal("resolve versions and check the change"),
+		runbook.AVersions.ResolveUpgrade,
+		activities.ResolveUpgradeInput{Name: p.name, Change: change, Strategy: *p.strategy, PlanOnly: p.planOnly})
 	if err != nil {
 		return err
 	}
-	out.ConfigChanged = out.ConfigChanged || p.resolved.ConfigChanged // nodes may still lack what the record has
-	p.resolved, p.Progress.Cluster, p.Progress.Endpoint = out, out.Record.Ref, out.Record.Endpoint
-	p.Spec, p.in.Strategy = out.Record.Spec, plan.StrategyOf(p.in.Strategy, out.Spec)
-	p.Spec.Cloud = out.Spec.Cloud // it may have other credentials
-	if !p.state.Begun {           // later the record already has some of the changes
+	out.ConfigChanged = out.ConfigChanged || p.cluster.Resolved.ConfigChanged // nodes may still lack what the record has
+	p.cluster.Resolved, p.book.Progress.Cluster, p.book.Progress.Endpoint = out, out.Record.Ref, out.Record.Endpoint
+	p.book.Spec, *p.strategy = out.Record.Spec, plan.StrategyOf(*p.strategy, out.Spec)
+	p.book.Spec.Cloud = out.Spec.Cloud // it may have other credentials
+	if !p.state.Begun {                // later the record already has some of the changes
 		p.state.Changes, p.state.Again = out.Changes, activities.LeftAddons(out.Record, out.Spec)
 	}
-	p.CloudContext, p.BlocksOnRefusal = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}, true
-	p.Phase(ctx, cluster.PhaseUpgrading)
+	p.book.CloudContext = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}
+	p.book.BlocksOnRefusal = !p.book.ReadsOnly // a run without the lock is never resumed
+	p.book.Phase(ctx, cluster.PhaseUpgrading)
 	return nil
 }
 
 // observeAll reads the members of all groups and the versions of their nodes.
 func (p *planner) observeAll(ctx workflow.Context) error {
-	if p.resolved.Replaces && p.state.Rounds > 0 {
+	if p.cluster.Resolved.Replaces && p.state.Rounds > 0 {
 		// A group may have created machines of its former settings until it was told others.
 		if err := p.resolve(ctx); err != nil {
 			return err
 		}
 	}
-	if err := p.AskGroups(ctx, p.reportingGroups()); err != nil {
+	if err := p.book.AskGroups(ctx, p.cluster.ReportingGroups()); err != nil {
 		return err
 	}
 	if p.hasNoControlPlane(ctx) {
-		return runbook.Fail(fault.Unsafe, "%s; %s", api.NoControlPlane, api.NoControlPlaneAdvice(p.Ref().Name))
+		return runbook.Fail(fault.Unsafe, "%s; %s", api.NoControlPlane, api.NoControlPlaneAdvice(p.book.Ref().Name))
 	}
 	var err error
-	if p.finalStage, err = p.stages.resolveStage(ctx, plan.Stage{Kind: plan.StageConfig, To: activities.VersionsOf(p.resolved.Pinned)}); err != nil {
+	final := plan.Stage{Kind: plan.StageConfig, To: activities.VersionsOf(p.cluster.Resolved.Pinned)}
+	if p.cluster.Final, err = p.stages.ResolveStage(ctx, final); err != nil {
 		return err
 	}
-	if len(p.addedGroups()) > 0 && p.settings.pending(ctx) {
+	if len(p.cluster.AddedGroups()) > 0 && p.settings.pending(ctx) {
 		// Errors in their configs are reported before anything changes.
-		if _, err := p.settings.resolveAllGroups(ctx, p.resolved.Spec); err != nil {
+		if _, err := p.settings.resolveAllGroups(ctx, p.cluster.Resolved.Spec); err != nil {
 			return err
 		}
 	}
 	for {
-		if p.observed, err = p.observe(ctx, &p.finalStage); err != nil {
+		if p.cluster.Observed, err = p.cluster.Observe(ctx, &p.cluster.Final); err != nil {
 			return err
 		}
 		silent := p.unreachableNodes()
@@ -79,21 +104,21 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 			break
 		}
 		// Without an answer it is unknown whether these nodes run the new versions.
-		if err := p.control.waitForOperator(ctx, "no answer from "+silent); err != nil {
+		if err := p.control.WaitForOperator(ctx, "no answer from "+silent); err != nil {
 			return err
 		}
 	}
 	if p.state.From == (plan.Versions{}) {
-		p.state.From = activities.VersionsOf(p.resolved.Record.Pinned)
+		p.state.From = activities.VersionsOf(p.cluster.Resolved.Record.Pinned)
 	}
-	p.SetDetail(ctx, stepObserve, "%s", count(len(p.observed), "node"))
+	p.book.SetDetail(ctx, stepObserve, "%s", Count(len(p.cluster.Observed), "node"))
 	return nil
 }
 
 // hasNoControlPlane reports whether all control planes have lost their machines, or their group has none. A group that does not know its machines
 // yet reports only with a failure, or while it is blocked.
 func (p *planner) hasNoControlPlane(ctx workflow.Context) bool {
-	v := p.Groups[cluster.ControlPlaneGroup]
+	v := p.book.Groups[cluster.ControlPlaneGroup]
 	if v == nil || !v.Full || len(v.Members) == 0 && (v.Failure != nil || v.Blocked != "") ||
 		slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return !m.HasNoMachine() }) {
 		return false
@@ -104,7 +129,7 @@ func (p *planner) hasNoControlPlane(ctx workflow.Context) bool {
 // unreachableNodes names the nodes that did not answer.
 func (p *planner) unreachableNodes() string {
 	var out []string
-	for _, n := range p.observed {
+	for _, n := range p.cluster.Observed {
 		if n.Problem != "" && !slices.Contains(p.state.Skipped, n.Machine) {
 			out = append(out, n.Name+" ("+n.Problem+")")
 		}
@@ -114,49 +139,52 @@ func (p *planner) unreachableNodes() string {
 
 // makePlan decides which stages are needed, or refuses the upgrade.
 func (p *planner) makePlan(ctx workflow.Context) error {
-	from, to := activities.VersionsOf(p.resolved.Record.Pinned), activities.VersionsOf(p.resolved.Pinned)
-	if plan.Newer(from.Kubernetes, to.Kubernetes) && !neverDown(ctx) {
+	from, to := activities.VersionsOf(p.cluster.Resolved.Record.Pinned), activities.VersionsOf(p.cluster.Resolved.Pinned)
+	if plan.Newer(from.Kubernetes, to.Kubernetes) && !NeverDown(ctx) {
 		from.Kubernetes = to.Kubernetes // older runs were refused only by what nodes run
 	}
-	p.stagesDone = 0
-	p.plan = plan.PlanUpgrade(from, to, p.observed, p.resolved.ConfigChanged || p.drifted(to), p.resolved.Rules, p.in.Strategy)
-	p.plan.Changes = p.state.Changes
+	p.course.Done = 0
+	configs := p.cluster.Resolved.ConfigChanged || p.drifted(to)
+	p.course.Plan = plan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
+	p.course.Plan.Changes = p.state.Changes
 	if !p.state.Begun {
 		p.state.Back = p.wayBack()
 	}
-	p.plan.Refusals = append(p.plan.Refusals, p.talosRefusals(ctx)...)
-	for i := range p.plan.Stages {
-		p.plan.Stages[i].Nodes = slices.DeleteFunc(p.plan.Stages[i].Nodes, func(n plan.RolloutNode) bool { return slices.Contains(p.state.Skipped, n.Machine) })
+	p.course.Plan.Refusals = append(p.course.Plan.Refusals, p.members.talosRefusals(ctx)...)
+	for i := range p.course.Plan.Stages {
+		p.course.Plan.Stages[i].Nodes = slices.DeleteFunc(p.course.Plan.Stages[i].Nodes, func(n plan.RolloutNode) bool {
+			return slices.Contains(p.state.Skipped, n.Machine)
+		})
 		if p.state.Back != "" {
-			plan.BrokenFirst(p.plan.Stages[i].Nodes, p.observed)
+			plan.BrokenFirst(p.course.Plan.Stages[i].Nodes, p.cluster.Observed)
 		}
 	}
-	p.plan.Stages = slices.DeleteFunc(p.plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
+	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
 	// Problems of single nodes are reported together with those of the pre-flight.
-	if len(p.plan.Stages) == 0 {
+	if len(p.course.Plan.Stages) == 0 {
 		p.acceptSkipped(ctx)
-		if len(p.plan.Refusals) > 0 && !p.in.PlanOnly {
+		if len(p.course.Plan.Refusals) > 0 && !p.planOnly {
 			return p.refuse("")
 		}
 	}
-	p.SetDetail(ctx, stepPlan, "%s", count(len(p.plan.Stages), "stage"))
+	p.book.SetDetail(ctx, stepPlan, "%s", Count(len(p.course.Plan.Stages), "stage"))
 	return nil
 }
 
 // acceptSkipped drops the refusals for skipped nodes whose state is not known.
 func (p *planner) acceptSkipped(ctx workflow.Context) {
-	left := slices.DeleteFunc(slices.Clone(p.plan.Refusals), func(r plan.Refusal) bool {
-		return r.Kind == plan.RefusedUnknown && slices.Contains(p.state.Skipped, p.findObserved(r.Field).Machine)
+	left := slices.DeleteFunc(slices.Clone(p.course.Plan.Refusals), func(r plan.Refusal) bool {
+		return r.Kind == plan.RefusedUnknown && slices.Contains(p.state.Skipped, p.cluster.FindObserved(r.Field).Machine)
 	})
-	if len(left) < len(p.plan.Refusals) && p.state.Begun && workflow.GetVersion(ctx, changeSkipSilent, workflow.DefaultVersion, 1) >= 1 {
-		p.plan.Refusals = left
+	if len(left) < len(p.course.Plan.Refusals) && p.state.Begun && workflow.GetVersion(ctx, changeSkipSilent, workflow.DefaultVersion, 1) >= 1 {
+		p.course.Plan.Refusals = left
 	}
 }
 
 // drifted reports whether nodes have the wanted versions and another config than the record
 // renders.
 func (p *planner) drifted(to plan.Versions) bool {
-	return p.state.Rounds == 0 && slices.ContainsFunc(p.observed, func(n plan.UpgradeNode) bool {
+	return p.state.Rounds == 0 && slices.ContainsFunc(p.cluster.Observed, func(n plan.UpgradeNode) bool {
 		return n.Problem == "" && n.Talos == to.Talos && n.Kubelet == to.Kubernetes && n.ConfigSHA256 != n.WantSHA256
 	})
 }
@@ -164,43 +192,43 @@ func (p *planner) drifted(to plan.Versions) bool {
 // preflight checks for all known problems before anything changes. It does not run again after the
 // first change.
 func (p *planner) preflight(ctx workflow.Context) error {
-	if len(p.plan.Stages) == 0 || p.state.Begun {
+	if len(p.course.Plan.Stages) == 0 || p.state.Begun {
 		return nil
 	}
 	var stages []plan.Stage
 	changesControlPlane := false
-	for _, l := range p.plan.Stages {
+	for _, l := range p.course.Plan.Stages {
 		stages = append(stages, l.Stage)
 		if slices.ContainsFunc(l.Nodes, func(n plan.RolloutNode) bool { return n.Role == cluster.RoleControlPlane }) {
 			changesControlPlane = true
 		}
 	}
-	strategy := p.in.Strategy
+	strategy := *p.strategy
 	// An outage of the Kubernetes API needs consent only if a control plane is changed.
 	if !changesControlPlane {
 		strategy.SingleControlPlane = true
 	}
-	nodes := p.targets(func(m api.MemberStatus) bool { return !p.isLeftOut(m.ID) })
-	out, err := runbook.Call(ctx, &p.Caller, p.Waiting("pre-flight checks", p.Timing().Joined), runbook.APreflight.CheckUpgrade,
+	nodes := p.cluster.Targets(func(m api.MemberStatus) bool { return !p.cluster.IsLeftOut(m.ID) })
+	out, err := runbook.Call(ctx, &p.book.Caller, p.book.Waiting("pre-flight checks", p.book.Timing().Joined), runbook.APreflight.CheckUpgrade,
 		activities.CheckUpgradeInput{
-			Ref: p.Ref(), Nodes: nodes, Stages: stages, Last: p.finalStage, Strategy: strategy, Groups: p.groupProblems(),
-			Grows: p.lacksControlPlanes(ctx), Drained: p.plan.DrainedNodes(),
+			Ref: p.book.Ref(), Nodes: nodes, Stages: stages, Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
+			Grows: p.members.lacksControlPlanes(ctx), Drained: p.course.Plan.DrainedNodes(),
 		})
 	if err != nil {
 		return err
 	}
-	p.warnings = append(out.Warnings, p.failingMachines()...)
-	known := p.plan.Refusals
+	p.outcome.warnings = append(out.Warnings, p.failingMachines()...)
+	known := p.course.Plan.Refusals
 	for _, problem := range out.Problems {
 		if !slices.ContainsFunc(known, func(r plan.Refusal) bool { return r.Field == problem.Field && r.Kind == plan.RefusedUnknown }) {
-			p.plan.Refusals = append(p.plan.Refusals, problem)
+			p.course.Plan.Refusals = append(p.course.Plan.Refusals, problem)
 		}
 	}
 	p.acceptUnhealthy()
-	if n := len(p.plan.Refusals); n > 0 && !p.in.PlanOnly {
-		return p.refuse(count(n, "problem") + ", nothing was changed: ")
+	if n := len(p.course.Plan.Refusals); n > 0 && !p.planOnly {
+		return p.refuse(Count(n, "problem") + ", nothing was changed: ")
 	}
-	p.SetDetail(ctx, stepPreflight, "%s", count(len(p.warnings), "warning"))
+	p.book.SetDetail(ctx, stepPreflight, "%s", Count(len(p.outcome.warnings), "warning"))
 	return nil
 }
 
@@ -208,15 +236,15 @@ func (p *planner) preflight(ctx workflow.Context) error {
 // members.
 func (p *planner) groupProblems() []plan.Refusal {
 	var out []plan.Refusal
-	for _, name := range p.GroupNames() {
-		if !p.isWanted(name) {
+	for _, name := range p.book.GroupNames() {
+		if !p.cluster.IsWanted(name) {
 			continue // the group is being removed
 		}
-		v := p.Groups[name]
+		v := p.book.Groups[name]
 		add := func(format string, args ...any) {
 			out = append(out, plan.Refusal{Field: name, Reason: fmt.Sprintf(format, args...)})
 		}
-		changes := name == cluster.ControlPlaneGroup && p.changesControlPlanes() // which may be the cure
+		changes := name == cluster.ControlPlaneGroup && p.members.changesControlPlanes() // which may be the cure
 		switch {
 		case v.Failure != nil && !changes:
 			add("the group fails: %s (%s); fix the cause, or reduce its size", v.Failure.Message, v.Failure.Kind)
@@ -224,7 +252,7 @@ func (p *planner) groupProblems() []plan.Refusal {
 		case v.Blocked != "":
 			add("the group is blocked: %s", v.Blocked)
 		case v.Paused != "":
-			add("the group is paused (%s); resume it first: ichor resume %s/%s", v.Paused, p.Ref().Name, name)
+			add("the group is paused (%s); resume it first: ichor resume %s/%s", v.Paused, p.book.Ref().Name, name)
 		}
 	}
 	return out
@@ -234,17 +262,17 @@ func (p *planner) groupProblems() []plan.Refusal {
 // refused.
 func (p *planner) failingMachines() []plan.Refusal {
 	var out []plan.Refusal
-	for _, name := range p.GroupNames() {
+	for _, name := range p.book.GroupNames() {
 		n, why := 0, ""
-		for _, m := range p.Groups[name].Members {
-			if m.Phase == api.MemberFailed && p.isWanted(name) {
+		for _, m := range p.book.Groups[name].Members {
+			if m.Phase == api.MemberFailed && p.cluster.IsWanted(name) {
 				n, why = n+1, m.Note
 			}
 		}
 		if n > 0 {
 			out = append(out, plan.Refusal{
 				Field:  name,
-				Reason: fmt.Sprintf("%s of the group failed: %s; see: ichor group %s/%s", count(n, "machine"), why, p.Ref().Name, name),
+				Reason: fmt.Sprintf("%s of the group failed: %s; see: ichor group %s/%s", Count(n, "machine"), why, p.book.Ref().Name, name),
 			})
 		}
 	}

@@ -14,64 +14,81 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
+// outcome collects for the report what was done beside nodes and settings.
+type outcome struct {
+	warnings Warnings
+	// reduced are the groups that were reduced to their max, and others has a phrase for each thing that was done.
+	reduced, others []string
+}
+
 // reporter describes what an upgrade has done, and what not.
 type reporter struct {
-	*upgrade
-	control   *control
+	book      *runbook.Runbook
+	cluster   *Cluster
+	course    *Course
+	state     *api.UpgradeState
+	control   *Control
 	manifests *manifests
+	members   *membership
+	sizes     *sizes
+	outcome   *outcome
+	planOnly  bool
+}
+
+// status answers the query of an upgrade.
+func (r *reporter) status() (api.UpgradeStatus, error) {
+	s := r.control.Status()
+	s.Warnings, s.Manifests, s.Bootstrap = r.outcome.warnings, r.manifests.diff, r.manifests.bootstrap
+	return s, nil
 }
 
 // finish ends an upgrade with its report. After a cancellation the report lists what was not done.
 func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, error) {
 	out := api.UpgradeResult{
-		Cluster: r.Ref(), Plan: r.plan, From: r.state.From, To: activities.VersionsOf(r.resolved.Record.Pinned),
-		Upgraded: len(r.state.Upgraded), Nodes: r.observed, Warnings: r.warnings,
-		Manifests: r.manifests.diff, Bootstrap: r.manifests.bootstrap, Pruned: r.manifests.pruned, Reduced: r.reduced, Skipped: r.skippedNames(),
+		Cluster: r.book.Ref(), Plan: r.course.Plan, From: r.state.From, To: activities.VersionsOf(r.cluster.Resolved.Record.Pinned),
+		Upgraded: len(r.state.Upgraded), Nodes: r.cluster.Observed, Warnings: r.outcome.warnings,
+		Manifests: r.manifests.diff, Bootstrap: r.manifests.bootstrap, Pruned: r.manifests.pruned,
+		Reduced: r.outcome.reduced, Skipped: r.skippedNames(),
 	}
-	r.Progress.Failure = runbook.FailureOf(err)
+	r.book.Progress.Failure = runbook.FailureOf(err)
 	switch {
 	case workflow.IsContinueAsNewError(err):
 		return out, err
-	case err == nil && r.in.PlanOnly:
-		if out.Message = planMessage(r.plan); len(r.plan.Refusals)+len(r.plan.Stages)+len(r.plan.Changes) == 0 && r.manifests.wouldChange() {
-			out.Message = "only Kubernetes objects would change"
-		}
-		if left := r.controlPlanesLeft(); left != "" && len(r.plan.Refusals)+len(r.plan.Stages)+len(r.plan.Changes) == 0 {
-			out.Message = "control planes: " + left
-		}
+	case err == nil && r.planOnly:
+		out.Message = r.planText()
 	case err == nil && len(r.state.Upgraded) == 0 && !r.state.Begun:
-		out.Message = fmt.Sprintf("cluster %q is already up to date; nothing was changed", r.Ref().Name)
+		out.Message = fmt.Sprintf("cluster %q is already up to date; nothing was changed", r.book.Ref().Name)
 	case err == nil:
-		out.Message = fmt.Sprintf("cluster %q: %s%s", r.Ref().Name, r.doneText(), r.manifests.bootstrapText()+r.skippedText())
+		out.Message = fmt.Sprintf("cluster %q: %s%s", r.book.Ref().Name, r.doneText(), r.manifests.bootstrapText()+r.skippedText())
 	case temporal.IsCanceledError(err):
-		r.Progress.Failure = &api.Failure{Message: r.report()}
+		r.book.Progress.Failure = &api.Failure{Message: r.report()}
 		err = temporal.NewCanceledError(r.report())
 	case r.state.Begun:
 		err = runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), r.report())
 	}
-	if r.Ref().UID != "" {
-		r.Phase(ctx, cluster.PhaseReady)
+	if r.book.Ref().UID != "" {
+		r.book.Phase(ctx, cluster.PhaseReady)
 	}
-	r.control.page(ctx)
+	r.control.Page(ctx)
 	return out, err
 }
 
 // doneText says what a successful upgrade has done.
 func (r *reporter) doneText() string {
 	done := []string{r.upgradedText()}
-	if len(r.state.Upgraded) == 0 && len(r.state.Changes)+len(r.others) > 0 {
+	if len(r.state.Upgraded) == 0 && len(r.state.Changes)+len(r.outcome.others) > 0 {
 		done[0] = "no node had to change"
 	}
 	for _, c := range r.state.Changes {
 		done = append(done, c.String())
 	}
-	return strings.Join(append(done, r.others...), "; ")
+	return strings.Join(append(done, r.outcome.others...), "; ")
 }
 
 func (r *reporter) skippedNames() []string {
 	var out []string
 	for _, id := range r.state.Skipped {
-		out = append(out, r.nameOf(id))
+		out = append(out, r.cluster.NameOf(id))
 	}
 	return out
 }
@@ -90,16 +107,24 @@ func (r *reporter) upgradedText() string {
 	return "1 node was upgraded"
 }
 
-func planMessage(p plan.UpgradePlan) string {
+// planText says what the upgrade would do.
+func (r *reporter) planText() string {
+	p := r.course.Plan
 	if len(p.Refusals) > 0 {
 		return "it cannot start: " + Refusals(p.Refusals)
 	}
 	if len(p.Stages)+len(p.Changes) == 0 {
+		if left := r.members.controlPlanesLeft(); left != "" {
+			return "control planes: " + left
+		}
+		if r.manifests.wouldChange() {
+			return "only Kubernetes objects would change"
+		}
 		return "nothing to do"
 	}
 	var out []string
 	for _, l := range p.Stages {
-		out = append(out, fmt.Sprintf("%s: %s", describeStage(l.Stage), count(len(l.Nodes), "node")))
+		out = append(out, fmt.Sprintf("%s: %s", DescribeStage(l.Stage), Count(len(l.Nodes), "node")))
 	}
 	for _, c := range p.Changes {
 		out = append(out, c.String())
@@ -109,26 +134,16 @@ func planMessage(p plan.UpgradePlan) string {
 
 // report lists what was and was not done.
 func (r *reporter) report() string {
-	var pending, left []string
-	for _, n := range r.nodes {
-		if n.State != plan.RolloutPending && n.State != plan.RolloutRunning {
-			continue
-		}
-		text := n.Name
-		if n.Note != "" {
-			text += " (" + n.Note + ")"
-		}
-		pending = append(pending, text)
-	}
-	for _, l := range r.plan.Stages[r.stagesDone:] {
-		left = append(left, describeStage(l.Stage))
+	var left []string
+	for _, l := range r.course.Plan.Stages[r.course.Done:] {
+		left = append(left, DescribeStage(l.Stage))
 	}
 	out := r.upgradedText()
-	if failed := r.failedNodes(); failed != "" {
+	if failed := r.course.FailedNodes(); failed != "" {
 		out += "; failed: " + failed
 	}
-	if len(pending) > 0 {
-		out += "; not done: " + strings.Join(pending, ", ")
+	if open := r.course.OpenNodes(); open != "" {
+		out += "; not done: " + open
 	}
 	if len(left) > 0 {
 		out += "; not finished: " + strings.Join(left, ", ")
@@ -136,25 +151,25 @@ func (r *reporter) report() string {
 	if left := r.settingsLeft(); len(left) > 0 {
 		out += "; still to do: " + strings.Join(left, ", ")
 	}
-	if left := r.controlPlanesLeft(); left != "" {
+	if left := r.members.controlPlanesLeft(); left != "" {
 		out += "; control planes: " + left
 	}
-	if open := r.resolved.Record.FormerAdmins; len(open) > 0 {
+	if open := r.cluster.Resolved.Record.FormerAdmins; len(open) > 0 {
 		out += "; former administrators with access until the next upgrade has ended: " + strings.Join(open, ", ")
 	}
-	return out + r.oversizedText() + r.skippedText() + "; start it again to continue"
+	return out + r.sizes.oversizedText() + r.skippedText() + "; start it again to continue"
 }
 
 // settingsLeft names the changed settings that are not recorded yet, and the groups that are not created or removed yet.
 func (r *reporter) settingsLeft() []string {
 	var out []string
-	have := r.resolved.Record.Spec
-	for _, c := range plan.SettingChanges(have, r.resolved.Spec) {
-		if !strings.HasPrefix(c.Field, "spec.controlPlane.") || !r.changesControlPlanes() { // controlPlanesLeft says more
+	have := r.cluster.Resolved.Record.Spec
+	for _, c := range plan.SettingChanges(have, r.cluster.Resolved.Spec) {
+		if !strings.HasPrefix(c.Field, "spec.controlPlane.") || !r.members.changesControlPlanes() { // controlPlanesLeft says more
 			out = append(out, c.Field)
 		}
 	}
-	for _, g := range r.addedGroups() {
+	for _, g := range r.cluster.AddedGroups() {
 		if runbook.HasGroup(have, g.Name) {
 			out = append(out, "create group "+g.Name)
 		}
@@ -162,38 +177,10 @@ func (r *reporter) settingsLeft() []string {
 	for _, name := range r.state.Joins {
 		out = append(out, "create group "+name)
 	}
-	for _, name := range r.removedGroups() {
+	for _, name := range r.cluster.RemovedGroups() {
 		if !runbook.HasGroup(have, name) {
 			out = append(out, "remove group "+name)
 		}
 	}
 	return out
-}
-
-// outdatedText names the nodes that the plan still has to change.
-func (r *reporter) outdatedText() string {
-	var out []string
-	for _, l := range r.plan.Stages {
-		for _, n := range l.Nodes {
-			out = append(out, n.Name)
-		}
-	}
-	return strings.Join(out, ", ")
-}
-
-// count is a number with its noun.
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// Refusals joins the reasons of all refusals.
-func Refusals(all []plan.Refusal) string {
-	var out []string
-	for _, r := range all {
-		out = append(out, r.Field+": "+r.Reason)
-	}
-	return strings.Join(out, "; ")
 }

@@ -27,8 +27,15 @@ type rollingNode struct {
 
 // rollout starts the workflows of nodes, as the strategy allows.
 type rollout struct {
-	*upgrade
-	control *control
+	book     *runbook.Runbook
+	cluster  *Cluster
+	course   *Course
+	state    *api.UpgradeState
+	strategy *plan.UpgradeStrategy
+	control  *Control
+	warnings *Warnings
+	// nextRun is Stages.NextRun.
+	nextRun func(workflow.Context, *api.UpgradeState) error
 	// record records the stage; nil once that is done.
 	record func(workflow.Context) error
 	// proven records the part of the stage that a node has to prove first; nil if there is none left.
@@ -43,7 +50,7 @@ func (r *rollout) runRecorded(ctx workflow.Context, stage plan.Stage, want *acti
 ) error {
 	r.record = record
 	defer func() { r.record, r.proven = nil, nil }()
-	if !r.control.takesTurns(ctx) {
+	if !r.control.TakesTurns(ctx) {
 		if err := once(ctx, &r.record); err != nil {
 			return err
 		}
@@ -71,19 +78,19 @@ func once(ctx workflow.Context, f *func(workflow.Context) error) error {
 // searches for outdated nodes that have joined meanwhile.
 func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage, work api.NodeWork) error {
 	for range maxRollouts {
-		if err := r.AskGroups(ctx, r.reportingGroups()); err != nil {
+		if err := r.book.AskGroups(ctx, r.cluster.ReportingGroups()); err != nil {
 			return err
 		}
-		seen, err := r.observe(ctx, &want)
+		seen, err := r.cluster.Observe(ctx, &want)
 		if err != nil {
 			return err
 		}
-		r.nodes, r.work = r.outdated(stage, work, seen), work
+		r.course.nodes, r.course.work = r.outdated(stage, work, seen), work
 		r.serves = slices.ContainsFunc(seen, func(n plan.UpgradeNode) bool { return n.NodeReady })
-		if len(r.nodes) == 0 {
+		if len(r.course.nodes) == 0 {
 			return nil
 		}
-		r.SetDetail(ctx, r.stepName, "%s on %s", work, count(len(r.nodes), "node"))
+		r.book.SetDetail(ctx, r.course.stepName, "%s on %s", work, Count(len(r.course.nodes), "node"))
 		if err := r.rolloutNodes(ctx, want, work); err != nil {
 			return err
 		}
@@ -96,10 +103,10 @@ const maxRollouts = 5
 
 // outdated are the nodes that still need the work, in order.
 func (r *rollout) outdated(stage plan.Stage, work api.NodeWork, seen []plan.UpgradeNode) []*rollingNode {
-	need := slices.DeleteFunc(slices.Clone(plan.StageNodes(stage, seen, r.resolved.Pinned.KubernetesVersion)), func(n plan.UpgradeNode) bool {
+	need := slices.DeleteFunc(slices.Clone(plan.StageNodes(stage, seen, r.cluster.Resolved.Pinned.KubernetesVersion)), func(n plan.UpgradeNode) bool {
 		return slices.Contains(r.state.Skipped, n.Machine) || !needsWork(n, stage, work)
 	})
-	items := plan.RolloutOrder(stage, need, r.in.Strategy)
+	items := plan.RolloutOrder(stage, need, *r.strategy)
 	if r.state.Back != "" {
 		plan.BrokenFirst(items, need)
 	}
@@ -127,13 +134,13 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	for {
-		r.changed = false // later changes are handled in the next iteration
+		r.course.changed = false // later changes are handled in the next iteration
 		var items []plan.RolloutNode
-		for _, n := range r.nodes {
+		for _, n := range r.course.nodes {
 			items = append(items, n.RolloutNode)
 		}
-		d := plan.NextNodes(items, r.in.Strategy, workflow.Now(ctx))
-		running := r.running()
+		d := plan.NextNodes(items, *r.strategy, workflow.Now(ctx))
+		running := r.course.running()
 		switch {
 		case ctx.Err() != nil && running == 0:
 			return ctx.Err()
@@ -143,7 +150,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 			r.control.showWait(ctx, "", time.Time{})
 			return nil
 		case d.Stop != "" && running == 0:
-			if err := r.control.waitForOperator(ctx, d.Stop); err != nil {
+			if err := r.control.WaitForOperator(ctx, d.Stop); err != nil {
 				return err
 			}
 			continue
@@ -164,11 +171,11 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 
 // sleepUntil waits until the given time, or until something changes.
 func (r *rollout) sleepUntil(ctx, detached workflow.Context, at time.Time) error {
-	happened := func() bool { return r.changed || ctx.Err() != nil }
+	happened := func() bool { return r.course.changed || ctx.Err() != nil }
 	if ctx.Err() != nil {
 		// Cancelled: only wait for the nodes in progress.
-		running := r.running()
-		return workflow.Await(detached, func() bool { return running == 0 || r.running() < running })
+		running := r.course.running()
+		return workflow.Await(detached, func() bool { return running == 0 || r.course.running() < running })
 	}
 	if left := at.Sub(workflow.Now(ctx)); left > 0 {
 		_, err := runbook.Await(ctx, left, "the next node may start", happened)
@@ -188,19 +195,19 @@ func ignoreCancel(err error) error {
 
 // beginNodes starts one workflow for each node.
 func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities.PinnedStage, work api.NodeWork) error {
-	if r.running() == 0 && slices.ContainsFunc(r.nodes, func(n *rollingNode) bool { return n.State == plan.RolloutDone }) {
+	if r.course.running() == 0 && slices.ContainsFunc(r.course.nodes, func(n *rollingNode) bool { return n.State == plan.RolloutDone }) {
 		if err := once(ctx, &r.proven); err != nil {
 			return err
 		}
 	}
-	targets := r.targets(nil)
+	targets := r.cluster.Targets(nil)
 	for _, id := range ids {
-		n := r.findNode(id)
-		if what := aboutNode(work, n); r.in.Strategy.Approve == plan.ApproveNode && !slices.Contains(r.state.Approved, what.key) {
+		n := r.course.findNode(id)
+		if what := aboutNode(work, n); r.strategy.Approve == plan.ApproveNode && !slices.Contains(r.state.Approved, what.key) {
 			// The wait also ends when another node is done: then the strategy may allow other nodes.
-			running := r.running()
-			err := r.control.awaitApproval(ctx, what, func() bool { return n.State != plan.RolloutPending || r.running() < running })
-			r.changed = true
+			running := r.course.running()
+			err := r.control.awaitApproval(ctx, what, func() bool { return n.State != plan.RolloutPending || r.course.running() < running })
+			r.course.changed = true
 			return ignoreCancel(err)
 		}
 		if r.record != nil {
@@ -209,17 +216,17 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 		at := slices.IndexFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if at < 0 {
 			n.State, n.Note = plan.RolloutSkipped, "its machine is deleted"
-			r.changed = true
+			r.course.changed = true
 			continue
 		}
 		does := work
-		replaces := slices.ContainsFunc(r.in.Strategy.Groups, func(g plan.GroupStrategy) bool { return g.Group == n.Group && g.Surge > 0 })
+		replaces := slices.ContainsFunc(r.strategy.Groups, func(g plan.GroupStrategy) bool { return g.Group == n.Group && g.Surge > 0 })
 		if replaces && (work == api.WorkTalos || work == api.WorkConfig) {
 			does = api.WorkReplace
 		}
 		r.start(ctx, n, api.NodeUpgradeInput{
-			Ref: r.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.controlPlanes(),
-			Strategy: r.in.Strategy, CloudContext: r.CloudContext, Roll: cluster.LifecycleID(r.Ref().Name),
+			Ref: r.book.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.cluster.ControlPlanes(),
+			Strategy: *r.strategy, CloudContext: r.book.CloudContext, Roll: cluster.LifecycleID(r.book.Ref().Name),
 			Components: plan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion),
 		})
 	}
@@ -230,10 +237,10 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 	r.relax(n, &in)
 	nodeCtx, stop := workflow.WithCancel(ctx)
 	n.State, n.Began, n.Note, n.Blocked, n.stop = plan.RolloutRunning, workflow.Now(ctx), "", false, stop
-	n.Workflow = cluster.NodeWorkID(r.Ref().Name, n.Name)
-	r.control.page(ctx)
+	n.Workflow = cluster.NodeWorkID(r.book.Ref().Name, n.Name)
+	r.control.Page(ctx)
 	workflow.GoNamed(nodeCtx, "node "+n.Name, func(ctx workflow.Context) {
-		out, err := RunNode(ctx, &r.Caller, n.Workflow, in)
+		out, err := RunNode(ctx, &r.book.Caller, n.Workflow, in)
 		detached, cancel := workflow.NewDisconnectedContext(ctx)
 		defer cancel()
 		n.Ended, n.Blocked, n.stop = workflow.Now(detached), false, nil
@@ -252,11 +259,11 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 			n.observed.Working = out.Working
 		default:
 			n.State, n.Note = plan.RolloutDone, out.Note
-			r.warnOfDrain(n.Name, out.Note)
+			r.warnings.AddDrain(n.Name, out.Note)
 			r.upgraded(n, out.By)
 		}
-		r.changed = true
-		r.control.page(detached)
+		r.course.changed = true
+		r.control.Page(detached)
 	})
 }
 
@@ -281,7 +288,7 @@ const (
 
 // historyFull reports whether the history is so long that the workflow continues as new.
 func (r *rollout) historyFull(ctx workflow.Context) bool {
-	limit, info := r.Timing().HistoryLimit, workflow.GetInfo(ctx)
+	limit, info := r.book.Timing().HistoryLimit, workflow.GetInfo(ctx)
 	if limit > 0 && info.GetCurrentHistoryLength() > 10*limit {
 		return true
 	}
@@ -297,10 +304,5 @@ func (r *rollout) historyFull(ctx workflow.Context) bool {
 func (r *rollout) continueAsNew(ctx workflow.Context) error {
 	r.control.applyPending(ctx)
 	r.state.Rounds = 0
-	if whole := r.in.Apply; whole != nil {
-		whole.State = &r.state
-		return workflow.NewContinueAsNewError(ctx, api.TypeApplyCluster, *whole)
-	}
-	r.in.State = &r.state
-	return workflow.NewContinueAsNewError(ctx, RollingUpgrade, r.in)
+	return r.nextRun(ctx, r.state)
 }

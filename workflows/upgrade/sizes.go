@@ -11,14 +11,47 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
+// sizes reduces node groups to their max.
+type sizes struct {
+	book     *runbook.Runbook
+	cluster  *Cluster
+	state    *api.UpgradeState
+	strategy *plan.UpgradeStrategy
+	control  *Control
+	outcome  *outcome
+	// confirmed says that groups are to be reduced: those in only, or all if that is empty.
+	confirmed bool
+	only      []string
+
+	// requests counts the requests to groups, for their ids.
+	requests int
+}
+
+// reduce reduces one oversized group after the other, each in a step of its own.
+func (s *sizes) reduce(ctx workflow.Context) error {
+	for _, g := range s.oversized() {
+		step := "reduce group " + g.Name
+		if err := s.book.Step(ctx, step, func(ctx workflow.Context) error {
+			if err := s.control.AwaitTurn(ctx, step, step); err != nil {
+				return err
+			}
+			return s.shrink(ctx, g)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // sizeOf is the number of machines that count towards the target of a group, according to its reports.
-func (u *upgrade) sizeOf(group string) int {
+func (s *sizes) sizeOf(group string) int {
 	n := 0
-	if v := u.Groups[group]; v != nil {
+	if v := s.book.Groups[group]; v != nil {
 		for _, m := range v.Members {
 			if m.Counted() {
 				n++
@@ -29,21 +62,20 @@ func (u *upgrade) sizeOf(group string) int {
 }
 
 // oversized are the wanted node groups that have more machines than their max and are to be reduced.
-func (u *upgrade) oversized() []cluster.NodeGroup {
-	if !u.in.Shrink || u.in.PlanOnly {
+func (s *sizes) oversized() []cluster.NodeGroup {
+	if !s.confirmed {
 		return nil
 	}
-	only := u.in.ShrinkGroups
-	return slices.DeleteFunc(slices.Clone(u.resolved.Spec.NodeGroups), func(g cluster.NodeGroup) bool {
-		return u.sizeOf(g.Name) <= g.Max || len(only) > 0 && !slices.Contains(only, g.Name)
+	return slices.DeleteFunc(slices.Clone(s.cluster.Resolved.Spec.NodeGroups), func(g cluster.NodeGroup) bool {
+		return s.sizeOf(g.Name) <= g.Max || len(s.only) > 0 && !slices.Contains(s.only, g.Name)
 	})
 }
 
 // oversizedText names the groups that were not reduced to their max; empty when there are none.
-func (u *upgrade) oversizedText() string {
+func (s *sizes) oversizedText() string {
 	var out []string
-	for _, g := range u.oversized() {
-		out = append(out, fmt.Sprintf("%s (%s, max %d)", g.Name, count(u.sizeOf(g.Name), "machine"), g.Max))
+	for _, g := range s.oversized() {
+		out = append(out, fmt.Sprintf("%s (%s, max %d)", g.Name, Count(s.sizeOf(g.Name), "machine"), g.Max))
 	}
 	if len(out) == 0 {
 		return ""
@@ -53,21 +85,21 @@ func (u *upgrade) oversizedText() string {
 
 // shrink lets a group drain and delete its machines beyond max, and waits until they are gone. The group
 // chooses them: those that are not ready first.
-func (s *settings) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
+func (s *sizes) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
 	s.state.Begun = true
-	ask := func() error { return s.AskGroups(ctx, []string{cluster.GroupID(s.Ref().Name, g.Name)}) }
+	ask := func() error { return s.book.AskGroups(ctx, []string{cluster.GroupID(s.book.Ref().Name, g.Name)}) }
 	if err := ask(); err != nil {
 		return err
 	}
-	had, before := s.sizeOf(g.Name), slices.Clone(s.Group(g.Name).Members)
+	had, before := s.sizeOf(g.Name), slices.Clone(s.book.Group(g.Name).Members)
 	for try := 1; s.sizeOf(g.Name) > g.Max; try++ {
-		switch why := s.Group(g.Name).Paused; {
+		switch why := s.book.Group(g.Name).Paused; {
 		case why != "":
 			return runbook.Fail(fault.Conflict, "the group has more machines than its max of %d, and is paused (%s); resume it first: ichor resume %s/%s",
-				g.Max, why, s.Ref().Name, g.Name)
+				g.Max, why, s.book.Ref().Name, g.Name)
 		case try > maxRequests:
 			return runbook.Fail(fault.Conflict, "the group keeps %s, more than its max of %d; see: ichor group %s/%s",
-				count(s.sizeOf(g.Name), "machine"), g.Max, s.Ref().Name, g.Name)
+				Count(s.sizeOf(g.Name), "machine"), g.Max, s.book.Ref().Name, g.Name)
 		}
 		if err := s.setTarget(ctx, g); err != nil {
 			return err
@@ -79,20 +111,20 @@ func (s *settings) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
 			break
 		}
 		// After its start, a group applies requests when it has compared itself with the cloud.
-		if err := runbook.Sleep(ctx, time.Duration(try)*s.Timing().Backoff, "wait until group "+g.Name+" takes the request"); err != nil {
+		if err := runbook.Sleep(ctx, time.Duration(try)*s.book.Timing().Backoff, "wait until group "+g.Name+" takes the request"); err != nil {
 			return err
 		}
 	}
 	for _, m := range before {
-		if !slices.ContainsFunc(s.Group(g.Name).Members, func(o api.MemberStatus) bool { return o.ID == m.ID }) {
+		if !slices.ContainsFunc(s.book.Group(g.Name).Members, func(o api.MemberStatus) bool { return o.ID == m.ID }) {
 			if err := s.waitGone(ctx, m); err != nil {
 				return err
 			}
 		}
 	}
 	if had > g.Max {
-		s.reduced = append(s.reduced, g.Name)
-		s.others = append(s.others, fmt.Sprintf("group %s was reduced from %d to %s", g.Name, had, count(g.Max, "machine")))
+		s.outcome.reduced = append(s.outcome.reduced, g.Name)
+		s.outcome.others = append(s.outcome.others, fmt.Sprintf("group %s was reduced from %d to %s", g.Name, had, Count(g.Max, "machine")))
 	}
 	return nil
 }
@@ -102,12 +134,12 @@ const maxRequests = 10
 
 // setTarget sets the size of a group to its max. Each request has an id of its own, since a group answers
 // a repeated one as before, even if that was a refusal.
-func (s *settings) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
+func (s *sizes) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
 	s.requests++
-	err := workflow.SignalExternalWorkflow(ctx, cluster.GroupID(s.Ref().Name, g.Name), "", api.SignalSetTarget, api.ScaleRequest{
+	err := workflow.SignalExternalWorkflow(ctx, cluster.GroupID(s.book.Ref().Name, g.Name), "", api.SignalSetTarget, api.ScaleRequest{
 		RequestID: fmt.Sprintf("%s-size-%s-%d", workflow.GetInfo(ctx).WorkflowExecution.RunID, g.Name, s.requests),
-		Cluster:   s.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", count(g.Max, "machine")),
-		Drain: s.in.Strategy.DrainOverride(s.Spec, g.Name),
+		Cluster:   s.book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", Count(g.Max, "machine")),
+		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name),
 	}).Get(ctx, nil)
 	if runbook.IsNotRunning(err) {
 		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: ichor provision -f FILE", g.Name)
@@ -117,12 +149,12 @@ func (s *settings) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
 
 // waitGone waits until a group has deleted a machine. When a disruption budget holds up its drain, an operator
 // is told, and the group continues.
-func (s *settings) waitGone(ctx workflow.Context, m api.MemberStatus) error {
-	in := activities.ReplaceInput{Ref: s.Ref(), Group: m.Group, Machine: m.ID}
+func (s *sizes) waitGone(ctx workflow.Context, m api.MemberStatus) error {
+	in := activities.ReplaceInput{Ref: s.book.Ref(), Group: m.Group, Machine: m.ID}
 	return runbook.WithRetries(ctx, func(ctx workflow.Context) error {
-		limit := drainLimit(s.in.Strategy, s.Timing()) + s.Timing().Delete
-		return runbook.Do(ctx, &s.Caller, s.Waiting("wait until "+m.Name+" is deleted", limit), runbook.AGroups.WaitReplaced, in)
+		limit := DrainLimit(*s.strategy, s.book.Timing()) + s.book.Timing().Delete
+		return runbook.Do(ctx, &s.book.Caller, s.book.Waiting("wait until "+m.Name+" is deleted", limit), runbook.AGroups.WaitReplaced, in)
 	}, func(ctx workflow.Context, why string) error {
-		return s.stages.control.waitForOperator(ctx, "reduce group "+m.Group+": "+why)
+		return s.control.WaitForOperator(ctx, "reduce group "+m.Group+": "+why)
 	})
 }

@@ -1,0 +1,127 @@
+package upgrade
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// change is the change of a cluster that exists: its loop, and the objects that do the work of its phases.
+type change struct {
+	name     string
+	planOnly bool
+	book     *runbook.Runbook
+	course   *Course
+	state    *api.UpgradeState
+	control  *Control
+	stages   *Stages
+
+	addons     *addons
+	gates      *gates
+	manifests  *manifests
+	members    *membership
+	network    *network
+	planner    *planner
+	reporter   *reporter
+	round      *round
+	settings   *settings
+	sizes      *sizes
+	unfinished *unfinished
+}
+
+// newChange gives each object of a change what it needs. The planner completes the strategy of the input from the spec. nextRun
+// continues the workflow as new; a plan needs none.
+func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow.Context, *api.UpgradeState) error) *change {
+	book := &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return ctx.Err() != nil }}}
+	known, course, state, strategy, out := &Cluster{Book: book}, &Course{}, &api.UpgradeState{}, &in.Strategy, &outcome{}
+	if in.State != nil { // an earlier run left it
+		*state = *in.State
+	}
+	control := &Control{Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, PlanOnly: in.PlanOnly}
+	drain := &drains{book: book, cluster: known, strategy: strategy, warnings: &out.warnings}
+
+	c := &change{name: in.Cluster, planOnly: in.PlanOnly, book: book, course: course, state: state, control: control}
+	c.gates = &gates{book: book, state: state, strategy: strategy}
+	c.addons = &addons{book: book, cluster: known, state: state, outcome: out, removeAll: in.Prune, remove: in.RemoveAddons}
+	c.manifests = &manifests{book: book, cluster: known, state: state, outcome: out, addons: c.addons, gates: c.gates, mayPrune: in.Prune}
+	c.stages = &Stages{
+		Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, Control: control, Warnings: &out.warnings,
+		ApplyObjects: c.manifests.apply, NextRun: nextRun,
+	}
+	c.network = &network{book: book, cluster: known, course: course, state: state, control: control, stages: c.stages}
+	c.settings = &settings{book: book, cluster: known, state: state, stages: c.stages, network: c.network, drains: drain}
+	c.members = &membership{
+		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages, drains: drain,
+		hasFile: in.Spec != nil,
+	}
+	c.sizes = &sizes{
+		book: book, cluster: known, state: state, strategy: strategy, control: control, outcome: out,
+		confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups,
+	}
+	c.unfinished = &unfinished{cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, addons: c.addons}
+	c.round = &round{
+		book: book, cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, members: c.members, settings: c.settings,
+	}
+	c.planner = &planner{
+		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages,
+		settings: c.settings, members: c.members, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
+	}
+	c.reporter = &reporter{
+		book: book, cluster: known, course: course, state: state, control: control, manifests: c.manifests, members: c.members, sizes: c.sizes,
+		outcome: out, planOnly: in.PlanOnly,
+	}
+	return c
+}
+
+// begin makes the run visible, with the steps of the plan as pending. Those of later phases appear when they begin.
+func (c *change) begin(ctx workflow.Context, kind string, all phases) error {
+	if err := c.book.Begin(ctx, kind, cluster.Ref{Name: c.name}, cluster.PhaseUpgrading, all.steps(planning)); err != nil {
+		return err
+	}
+	return workflow.SetQueryHandler(ctx, api.QueryUpgrade, c.reporter.status)
+}
+
+// run plans and changes under the control of operators, and ends with the report.
+func (c *change) run(ctx workflow.Context, all phases) (api.UpgradeResult, error) {
+	if err := c.begin(ctx, api.TypeRollingUpgrade, all); err != nil {
+		return api.UpgradeResult{}, err
+	}
+	c.book.Show = c.control.Page
+	if err := c.control.Handle(ctx); err != nil {
+		return api.UpgradeResult{}, err
+	}
+	return c.reporter.finish(ctx, c.loop(ctx, all))
+}
+
+// loop repeats iterate until nothing is left to do. After the first change a failure waits for
+// an operator instead of ending the run.
+func (c *change) loop(ctx workflow.Context, all phases) error {
+	for {
+		left, err := c.iterate(ctx, all)
+		switch {
+		case err != nil && c.state.Begun && ctx.Err() == nil && runbook.KindOf(err) != "" && !workflow.IsContinueAsNewError(err):
+			if err := c.control.WaitForOperator(ctx, runbook.MessageOf(err)); err != nil {
+				return err
+			}
+			c.state.Rounds = 1
+		case err != nil || !left:
+			return err
+		}
+	}
+}
+
+// iterate reads the state of all nodes, plans, and changes. It reports whether another iteration has to search for nodes
+// that have joined meanwhile; if not, it concludes.
+func (c *change) iterate(ctx workflow.Context, all phases) (bool, error) {
+	c.course.ForgetNodes()
+	c.members.changed = false
+	if err := all.run(ctx, c.book, planning); err != nil || c.planOnly {
+		return false, err
+	}
+	if err := all.run(ctx, c.book, changing); err != nil || c.round.hasStages(ctx) || c.members.changed {
+		return true, err
+	}
+	return false, all.run(ctx, c.book, concluding)
+}

@@ -1,0 +1,74 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// recordAhead records the versions that control planes have got without the record knowing it, by hand or from an older
+// release, before another control plane is created.
+func (m *membership) recordAhead(ctx workflow.Context) error {
+	rec := m.cluster.Resolved.Record
+	known := plan.Ahead(rec, cluster.Components{})
+	rec.Ahead = known
+	for _, n := range m.cluster.Observed {
+		rec.Ahead = plan.Ahead(rec, n.Components())
+	}
+	if rec.Ahead == known || !NeverDown(ctx) {
+		return nil
+	}
+	_, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("record the versions of control planes"), runbook.ARecords.UpdateRecord,
+		activities.RecordChange{Ref: m.book.Ref(), Ahead: rec.Ahead})
+	if err == nil {
+		m.cluster.Resolved.Record.Ahead = rec.Ahead
+	}
+	return err
+}
+
+// talosToRecord returns the Talos that the record needs before a control plane is made of it: the wanted one if the recorded one is
+// given up, or a newer one that a control plane runs. It is empty if the recorded one will do.
+func (m *membership) talosToRecord() string {
+	recorded, out := m.cluster.Resolved.Record.Pinned.TalosVersion, ""
+	if wanted := m.cluster.Resolved.Pinned.TalosVersion; plan.Newer(recorded, wanted) {
+		return wanted
+	}
+	for _, n := range m.cluster.Observed {
+		if n.Role == cluster.RoleControlPlane && plan.Newer(n.Talos, cmp.Or(out, recorded)) {
+			out = n.Talos
+		}
+	}
+	return out
+}
+
+// awaitsTalos reports whether new control planes have to wait until the record has the right Talos.
+func (m *membership) awaitsTalos(ctx workflow.Context) bool {
+	return m.talosToRecord() != "" && NeverDown(ctx)
+}
+
+// talosRefusals refuses a file that asks for new control planes while the record has the wrong Talos. An upgrade without a file is
+// the remedy, so it is not refused: it adds missing ones after its stages.
+func (m *membership) talosRefusals(ctx workflow.Context) []plan.Refusal {
+	talos := m.talosToRecord()
+	if talos == "" || !m.hasFile {
+		return nil
+	}
+	all, want := m.controlPlaneStates(), m.cluster.Resolved.Spec.ControlPlane.Replicas
+	adds := len(all) < want || m.book.Spec.ControlPlane.Replicas < want ||
+		slices.ContainsFunc(all, func(c plan.ControlPlane) bool { return c.Former })
+	if !adds || !NeverDown(ctx) {
+		return nil
+	}
+	return []plan.Refusal{{
+		Field: "controlPlane",
+		Reason: fmt.Sprintf("new control planes would get the recorded Talos %s instead of %s; first run: ichor upgrade %s --talos %s",
+			m.cluster.Resolved.Record.Pinned.TalosVersion, talos, m.book.Ref().Name, talos),
+	}}
+}

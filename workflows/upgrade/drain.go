@@ -1,0 +1,30 @@
+package upgrade
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// drains drains the nodes whose machines are deleted next.
+type drains struct {
+	book     *runbook.Runbook
+	cluster  *Cluster
+	strategy *plan.UpgradeStrategy
+	warnings *Warnings
+}
+
+func (d *drains) forGood(ctx workflow.Context, group, node string, machines []string) error {
+	opts := d.book.Waiting("drain "+node, DrainLimit(*d.strategy, d.book.Timing()))
+	settings := d.strategy.DrainOverride(d.book.Spec, group)
+	if _, named := d.strategy.Of(group); named && !d.cluster.IsWanted(group) {
+		settings = new(d.strategy.DrainOf(group)) // also the defaults, which the spec has for a group that it lacks
+	}
+	out, err := runbook.Call(ctx, &d.book.Caller, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
+		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: settings,
+	})
+	d.warnings.AddDrain(node, out.Note)
+	return err
+}

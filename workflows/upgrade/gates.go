@@ -1,0 +1,40 @@
+package upgrade
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+const stepGates = "health gates"
+
+// gates waits for the health gates of the strategy, where no node does.
+type gates struct {
+	book     *runbook.Runbook
+	state    *api.UpgradeState
+	strategy *plan.UpgradeStrategy
+}
+
+func (g *gates) held() []plan.Gate { return HeldGates(g.strategy.Gates, g.state) }
+
+// afterRollout follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.
+func (g *gates) afterRollout(ctx workflow.Context) error {
+	if len(g.held()) == 0 || !checksRollout(ctx) {
+		return nil
+	}
+	return g.wait(ctx, g.held())
+}
+
+// needCure reports whether some gates did not hold at the start of a way back. Any part of it may be what they need: the last node,
+// a later stage, kube-proxy or a manifest.
+func (g *gates) needCure(workflow.Context) bool { return len(g.held()) < len(g.strategy.Gates) }
+
+func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.strategy.Gates) }
+
+func (g *gates) wait(ctx workflow.Context, which []plan.Gate) error {
+	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined), runbook.AKube.WaitGates,
+		activities.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: StableTime(*g.strategy)})
+}

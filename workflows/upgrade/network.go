@@ -1,0 +1,107 @@
+package upgrade
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// Steps that change the network before nodes.
+const (
+	stepAdmit = "allow new administrators"
+	stepZones = "make subnets for new zones"
+)
+
+// network changes the administrators and the subnets of a cluster.
+type network struct {
+	book    *runbook.Runbook
+	cluster *Cluster
+	course  *Course
+	state   *api.UpgradeState
+	control *Control
+	stages  *Stages
+}
+
+// addsAdministrators reports whether the wanted spec has administrators that the recorded one
+// lacks.
+func (n *network) addsAdministrators(ctx workflow.Context) bool {
+	have := n.cluster.Resolved.Record.Spec.Network.AdminCIDRs
+	some := slices.ContainsFunc(n.cluster.Resolved.Spec.Network.AdminCIDRs, func(c string) bool { return !slices.Contains(have, c) })
+	return some && workflow.GetVersion(ctx, changeSettings, workflow.DefaultVersion, 1) >= 1
+}
+
+// addsZones reports whether machines may be in zones in which the recorded spec has none.
+func (n *network) addsZones(ctx workflow.Context) bool {
+	have := activities.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Record.Spec).Zones
+	want := activities.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Spec).Zones
+	some := slices.ContainsFunc(want, func(z string) bool { return !slices.Contains(have, z) })
+	return some && KnowsZones(ctx)
+}
+
+// open runs the step that changes the network before nodes, if one is needed.
+func (n *network) open(ctx workflow.Context) error {
+	switch {
+	case n.addsAdministrators(ctx):
+		return n.book.Step(ctx, stepAdmit, n.widen)
+	case n.addsZones(ctx):
+		return n.book.Step(ctx, stepZones, n.widen)
+	}
+	return nil
+}
+
+// widen opens the endpoint to new administrators before nodes do, and makes the subnets of
+// new zones. Former administrators lose access after all nodes were changed.
+func (n *network) widen(ctx workflow.Context) error {
+	if len(n.course.Plan.Stages) > 0 && n.control.TakesTurns(ctx) {
+		if err := n.stages.AwaitStart(ctx, n.course.Plan.Stages[0].Stage); err != nil {
+			return err
+		}
+	}
+	n.state.Begun = true
+	_, err := n.change(ctx, false)
+	return err
+}
+
+// close ends the access of former administrators.
+func (n *network) close(ctx workflow.Context) error {
+	former := n.cluster.Resolved.Record.FormerAdmins
+	if len(former) == 0 {
+		return nil
+	}
+	if _, err := n.change(ctx, true); err != nil {
+		return err
+	}
+	return n.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Admins: former})
+}
+
+// change applies the wanted changes of the cluster's network, and returns all its resources.
+func (n *network) change(ctx workflow.Context, closes bool) ([]cloud.Resource, error) {
+	out, err := runbook.Call(ctx, &n.book.Caller, n.book.Short("plan the network"), runbook.ACloud.PlanNetworkChange,
+		activities.PlanNetworkChangeInput{Ref: n.book.Ref(), Spec: n.cluster.Resolved.Spec, Close: closes})
+	if err != nil {
+		return nil, err
+	}
+	n.cluster.Resolved.Record = out.Record
+	owned, err := n.book.Owned(ctx)
+	if err != nil {
+		return nil, err
+	}
+	have := owned.Resources
+	for _, step := range out.Steps {
+		// An earlier run may have been stopped while it created this.
+		ev := plan.CreateAttempt{Unanswered: true, SentAt: workflow.Now(ctx)}
+		r, err := runbook.EnsureResource(ctx, &n.book.Caller, n.book.Spec.Cloud,
+			cloud.EnsureResourceRequest{Owner: n.book.Owner(), Step: step, Have: have}, &ev)
+		if err != nil {
+			return nil, err
+		}
+		have = append(slices.DeleteFunc(have, func(o cloud.Resource) bool { return o.Kind == r.Kind && o.ID == r.ID }), r)
+	}
+	return have, nil
+}

@@ -1,0 +1,96 @@
+package upgrade
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// order lists all phases of a change.
+func order(c *change) phases {
+	return phases{
+		{in: planning, step: stepResolve, when: c.planner.isUnresolved, do: c.planner.resolve},
+		{in: planning, step: stepObserve, do: c.planner.observeAll},
+		{in: planning, step: stepPlan, do: c.planner.makePlan},
+		{in: planning, step: stepPreflight, do: c.planner.preflight},
+		{in: planning, step: stepCompare, do: c.manifests.compare},
+
+		{in: changing, step: stepEarlier, when: c.unfinished.comesFirst, do: c.unfinished.finishEarlier},
+		{in: changing, when: c.round.isIdle, do: c.manifests.syncBootstrapOnce, last: true},
+		{in: changing, do: c.manifests.finishRollout},
+		{in: changing, do: c.round.count},
+		{in: changing, do: c.members.recordAhead},
+		{in: changing, do: c.network.open},
+		{in: changing, step: stepGrow, when: c.members.lacksControlPlanes, do: c.members.grow},
+		{in: changing, do: c.round.changeNodes}, // the stages of Talos, Kubernetes and machine configs
+		{in: changing, step: stepGroups, when: c.round.createsFirst, do: c.round.createGroups},
+		{in: changing, step: stepReplace, when: c.round.replacesFirst, do: c.round.replaceControlPlanes},
+		{in: changing, when: c.round.hasStages, do: c.round.replaceMachines, last: true}, // the rest waits for a plan without stages
+		{in: changing, do: c.round.noteControlPlanes},
+		{in: changing, step: stepSettings, when: c.settings.differ, do: c.settings.commitOnly}, // removes groups and administrators
+		{in: changing, step: stepReplace, when: c.round.leftControlPlanes, do: c.members.finish},
+
+		{in: concluding, when: c.unfinished.isDue, do: c.unfinished.finish}, // Secrets, manifests and addons
+		{in: concluding, when: c.unfinished.hasImages, do: c.stages.ReleaseFormer},
+		{in: concluding, do: c.addons.prune},
+		{in: concluding, step: stepHealth, when: c.addons.wereApplied, do: c.addons.await},
+		{in: concluding, step: stepPrune, when: c.manifests.prunes, do: c.manifests.prune},
+		{in: concluding, step: stepGates, when: c.gates.needCure, do: c.gates.awaitAll},
+		{in: concluding, do: c.sizes.reduce}, // last, so that nothing waits for its drains
+	}
+}
+
+// section names the phases that run together.
+type section int
+
+const (
+	// planning and changing are repeated until no node has changed, and after a failure that an operator resumes.
+	planning section = iota
+	changing
+	// concluding follows when all nodes and settings are as wanted.
+	concluding
+)
+
+// phase is one line in the order of a change.
+type phase struct {
+	in section
+	// step is its name in the progress; empty if it has none, or shows steps of its own.
+	step string
+	// when is asked at the phase's turn, and not earlier, since it may hold a version gate. Nil means always.
+	when func(workflow.Context) bool
+	do   func(workflow.Context) error
+	// last ends the section if the phase has run.
+	last bool
+}
+
+type phases []phase
+
+// run runs the phases of a section one after the other until one fails, and shows their steps in a runbook.
+func (all phases) run(ctx workflow.Context, book *runbook.Runbook, in section) error {
+	for _, p := range all {
+		if p.in != in || p.when != nil && !p.when(ctx) {
+			continue
+		}
+		var err error
+		if p.step == "" {
+			err = p.do(ctx)
+		} else {
+			err = book.Step(ctx, p.step, p.do)
+		}
+		if err != nil || p.last {
+			return err
+		}
+	}
+	return nil
+}
+
+// steps are the named steps of a section.
+func (all phases) steps(in section) []runbook.Phase {
+	var out []runbook.Phase
+	for _, p := range all {
+		if p.in == in && p.step != "" {
+			out = append(out, runbook.Phase{Name: p.step})
+		}
+	}
+	return out
+}
