@@ -183,13 +183,13 @@ func TestApplyContinuesAsNew(t *testing.T) {
 func TestPlanClusterTakesNoLock(t *testing.T) {
 	f := newFleet(3, 2, v13, v14)
 	f.trouble = func(r *api.GroupReport) { t.Errorf("the group %s was asked for a report", r.Group) }
-	out, err := runFleet[api.UpgradeResult](t, f, "cluster/demo/plan-1", upgrade.PlanCluster, api.UpgradeInput{Cluster: "demo"}, nil)
+	out, err := runFleet[api.UpgradeResult](t, f, "cluster/demo/plan-1", apply.PlanCluster, api.UpgradeInput{Cluster: "demo"}, nil)
 	f.log = slices.DeleteFunc(f.log, func(l string) bool { return strings.HasPrefix(l, "read ") })
 	if err != nil || len(out.Plan.Stages) != 2 || len(out.Nodes) != 5 || len(f.log) != 0 {
 		t.Errorf("%+v, %v, %v", out, err, f.log)
 	}
 	f.lost = "worker"
-	_, err = runFleet[api.UpgradeResult](t, f, "cluster/demo/plan-2", upgrade.PlanCluster, api.UpgradeInput{Cluster: "demo"}, nil)
+	_, err = runFleet[api.UpgradeResult](t, f, "cluster/demo/plan-2", apply.PlanCluster, api.UpgradeInput{Cluster: "demo"}, nil)
 	if runbook.KindOf(err) != fault.NotFound || !strings.Contains(err.Error(), "group worker does not run") {
 		t.Errorf("%v", err)
 	}

@@ -44,7 +44,7 @@ func (f *fakeFleet) members(group string) api.GroupReport {
 // run runs the upgrade, with acts at given times, and returns its outcome.
 func (f *fakeFleet) run(t *testing.T, in api.UpgradeInput, acts map[time.Duration]act) (api.UpgradeResult, error) {
 	t.Helper()
-	return runFleet[api.UpgradeResult](t, f, cluster.LifecycleID("demo"), upgrade.RollingUpgrade, in, acts)
+	return runFleet[api.UpgradeResult](t, f, cluster.LifecycleID("demo"), apply.RollingUpgrade, in, acts)
 }
 
 // runFleet runs a workflow that changes the fleet, with acts at given times, and returns its outcome.
@@ -57,8 +57,8 @@ func runFleet[Out any](t *testing.T, f *fakeFleet, id string, fn, in any, acts m
 		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
 		env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue})
 		env.RegisterWorkflow(apply.ApplyCluster)
-		env.RegisterWorkflow(upgrade.PlanCluster)
-		env.RegisterWorkflow(upgrade.RollingUpgrade)
+		env.RegisterWorkflow(apply.PlanCluster)
+		env.RegisterWorkflow(apply.RollingUpgrade)
 		env.RegisterWorkflow(upgrade.UpgradeNode)
 		env.RegisterWorkflow(image.HoldImage)
 		f.register(env)

@@ -16,7 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/upgrade"
+	"github.com/ichor-project/ichor/workflows/apply"
 )
 
 // fakeFleet is a cluster of nodes in memory with the activities of an upgrade. It tests their order, and
@@ -146,7 +146,7 @@ func (f *fakeFleet) index(entry string) int { return slices.Index(f.log, entry) 
 
 func (f *fakeFleet) ResolveUpgrade(_ context.Context, in activities.ResolveUpgradeInput) (activities.ResolveUpgradeResult, error) {
 	if r := plan.CheckStrategy(in.Strategy, []string{"worker", "batch"}); len(r) > 0 {
-		return activities.ResolveUpgradeResult{}, fault.New(fault.Invalid, "check the strategy", "%s", upgrade.Refusals(r))
+		return activities.ResolveUpgradeResult{}, fault.New(fault.Invalid, "check the strategy", "%s", apply.Refusals(r))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

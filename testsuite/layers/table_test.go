@@ -102,7 +102,7 @@ var table = []layer{
 
 	{path: "workflows/api", may: decides, never: join(kubernetes, talos, clouds, stores)},
 	{path: "workflows/runbook", may: append([]string{"workflows/api"}, decides...), never: join(kubernetes, talos, clouds, stores)},
-	// It creates clusters and upgrades them.
+	// Its phases create a cluster, and run the stages of an upgrade.
 	{
 		path: "workflows/apply", may: append([]string{"workflows/api", "workflows/lifecycle", "workflows/runbook", "workflows/upgrade"}, decides...),
 		never: join(kubernetes, talos, clouds, stores),

@@ -51,9 +51,7 @@ type UpgradeInput struct {
 	// State is carried through continue-as-new only.
 	State *UpgradeState `json:"state,omitempty"`
 
-	// Apply is the input of the run of ApplyCluster that this upgrade is a part of. A new run continues with it.
-	Apply   *ApplyInput `json:"-"`
-	Problem string      `json:"-"`
+	Problem string `json:"-"`
 }
 
 // UnmarshalJSON decodes strictly and remembers the problem.

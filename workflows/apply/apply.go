@@ -1,4 +1,5 @@
-// Package apply makes a cluster what its spec says: ApplyCluster creates it, or changes the one that exists.
+// Package apply makes a cluster what its spec says. phases.go has the order of a change; ApplyCluster, RollingUpgrade and
+// PlanCluster are the entries to it. Package upgrade does the work on nodes, and package lifecycle creates a cluster.
 package apply
 
 import (
@@ -13,7 +14,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/lifecycle"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps before the run continues as a creation or as an upgrade.
@@ -41,21 +41,27 @@ func ApplyCluster(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 	if err := a.begin(ctx); err != nil {
 		return out, err
 	}
-	if err := a.Step(ctx, stepFind, a.find); err != nil {
-		return out, err
+	c := newChange(ctx, upgradeInput(in), func(ctx workflow.Context, state *api.UpgradeState) error {
+		in.State = state
+		return workflow.NewContinueAsNewError(ctx, api.TypeApplyCluster, in)
+	})
+	all := order(a, c)
+	if err := all.run(ctx, &a.Runbook, finding); err != nil || a.isMissing(ctx) {
+		return a.created, err
 	}
-	if a.exists() {
-		return a.change(ctx)
-	}
-	return a.create(ctx)
+	return a.change(ctx, c, all)
 }
 
-// application is a run of ApplyCluster until it knows what to do. The runbook that it follows then registers its own
-// queries, signals and updates.
+// application has the phases that only ApplyCluster runs. A creation or a change registers its own queries, signals and
+// updates when it begins.
 type application struct {
 	runbook.Runbook
 	in     api.ApplyInput
 	record cluster.Record // empty if there is none
+	// created is the result of a creation.
+	created api.ApplyResult
+	// revived names the groups that were started again.
+	revived []string
 	// corrected names what was put right, since it had been changed without Ichor.
 	corrected []string
 	// warnings are about addons that could not be put right.
@@ -92,40 +98,37 @@ func (a *application) find(ctx workflow.Context) error {
 	return a.refuseOthers(ctx)
 }
 
-// exists reports whether there is a cluster to change. One whose creation has not finished is created further.
-func (a *application) exists() bool {
+// isMissing reports whether there is no cluster to change. One whose creation has not finished is created further.
+func (a *application) isMissing(workflow.Context) bool {
 	switch a.record.Phase {
 	case "", cluster.PhaseCreating, cluster.PhaseFailed, cluster.PhaseDeleted:
-		return false
+		return true
 	}
-	return true // the upgrade refuses a phase that it does not know
+	return false // the planner refuses a phase that it does not know
 }
 
-func (a *application) create(ctx workflow.Context) (api.ApplyResult, error) {
+func (a *application) create(ctx workflow.Context) error {
 	a.Inbox.TakeOnly(runbook.Signals...) // a creation cannot be paused
 	a.Phase(ctx, cluster.PhaseCreating)
 	made, err := lifecycle.ProvisionCluster(ctx, api.ProvisionInput{Cluster: a.in.Cluster, Source: a.source(ctx)})
-	out := api.ApplyResult{Created: true, Endpoint: made.Endpoint, Machines: made.Nodes}
-	out.Cluster, out.Message, out.Warnings = made.Cluster, made.Message, made.Warnings()
-	return out, err
+	a.created = api.ApplyResult{Created: true, Endpoint: made.Endpoint, Machines: made.Nodes}
+	a.created.Cluster, a.created.Message, a.created.Warnings = made.Cluster, made.Message, made.Warnings()
+	return err
 }
 
-func (a *application) change(ctx workflow.Context) (api.ApplyResult, error) {
+// change runs the sections for a cluster that exists.
+func (a *application) change(ctx workflow.Context, c *change, all phases) (api.ApplyResult, error) {
 	rec := a.record
 	a.Spec, a.Progress.Cluster, a.Progress.Endpoint = rec.Spec, rec.Ref, rec.Endpoint
 	a.Phase(ctx, cluster.PhaseUpgrading)
-	revived, err := a.revive(ctx)
-	if err == nil {
-		err = a.correctCloud(ctx)
-	}
-	if err != nil {
+	if err := all.run(ctx, &a.Runbook, correcting); err != nil {
 		a.Phase(ctx, cluster.PhaseReady)
 		return api.ApplyResult{}, err
 	}
-	changed, err := upgrade.RollingUpgrade(ctx, a.upgradeInput())
+	changed, err := c.run(ctx, all)
 	out := api.ApplyResult{UpgradeResult: changed, Endpoint: rec.Endpoint}
 	if err == nil {
-		err = a.correctNodes(ctx)
+		err = all.run(ctx, &a.Runbook, restoring)
 	}
 	if err != nil {
 		if done := strings.Join(a.corrected, ", "); done != "" {
@@ -133,8 +136,8 @@ func (a *application) change(ctx workflow.Context) (api.ApplyResult, error) {
 		}
 		return out, err
 	}
-	if len(revived) > 0 {
-		out.Message += "; groups that did not run were started again: " + strings.Join(revived, ", ")
+	if len(a.revived) > 0 {
+		out.Message += "; groups that did not run were started again: " + strings.Join(a.revived, ", ")
 	}
 	if same, err := a.isUnchanged(ctx, changed); err == nil { // otherwise the change is done all the same
 		out.Unchanged = same
@@ -155,10 +158,10 @@ func (a *application) isUnchanged(ctx workflow.Context, r api.UpgradeResult) (bo
 }
 
 // upgradeInput is the upgrade to the whole spec.
-func (a *application) upgradeInput() api.UpgradeInput {
-	return api.UpgradeInput{
-		Cluster: a.in.Metadata.Name, Strategy: plan.StrategyOf(a.in.Strategy, a.in.Spec), State: a.in.State, Apply: &a.in,
-		Shrink: a.in.Shrink, ShrinkGroups: a.in.ShrinkGroups, Prune: a.in.Prune, RemoveAddons: a.in.RemoveAddons,
-		UpgradeChange: activities.UpgradeChange{Spec: &a.in.Spec, RemoveGroups: a.in.RemoveGroups, From: a.in.From},
+func upgradeInput(in api.ApplyInput) *api.UpgradeInput {
+	return &api.UpgradeInput{
+		Cluster: in.Metadata.Name, Strategy: plan.StrategyOf(in.Strategy, in.Spec), State: in.State,
+		Shrink: in.Shrink, ShrinkGroups: in.ShrinkGroups, Prune: in.Prune, RemoveAddons: in.RemoveAddons,
+		UpgradeChange: activities.UpgradeChange{Spec: &in.Spec, RemoveGroups: in.RemoveGroups, From: in.From},
 	}
 }

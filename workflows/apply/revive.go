@@ -18,17 +18,18 @@ const maxParallelCalls = 10
 // joined are the phases of members that an upgrade works on, or reports.
 var joined = []string{string(api.MemberJoined), string(api.MemberReady), string(api.MemberFailed)}
 
-// revive starts the workflows of the cluster's groups that do not run, and returns the names of these groups. The
-// machines that they adopt have to join before the upgrade, which would leave them out.
-func (a *application) revive(ctx workflow.Context) ([]string, error) {
+// reviveGroups starts the workflows of the cluster's groups that do not run. The machines that they adopt have to join before
+// the upgrade, which would leave them out.
+func (a *application) reviveGroups(ctx workflow.Context) error {
 	if a.in.State != nil {
-		return nil, nil // the run before has done it
+		return nil // the run before has done it
 	}
 	lost, err := a.lostGroups(ctx)
 	if err != nil || len(lost) == 0 {
-		return nil, err
+		return err
 	}
-	return lost, a.Step(ctx, stepRevive, func(ctx workflow.Context) error {
+	a.revived = lost
+	return a.Step(ctx, stepRevive, func(ctx workflow.Context) error {
 		spec := a.Spec
 		spec.Secrets = nil // they are in the cluster
 		out, err := runbook.Call(ctx, &a.Caller, a.Short("resolve the cloud account"), runbook.ACloud.ResolveCloud,

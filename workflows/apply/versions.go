@@ -6,4 +6,24 @@ const (
 	changeCorrects = "apply-corrects"
 	// changeOwner stops the run of a source that has found the cluster of another.
 	changeOwner = "apply-asks-owner"
+	// changeAddonsFirst begins with addons before it applies manifests.
+	changeAddonsFirst = "upgrade-addons-first"
+	// changeControlPlanes adds, replaces and removes control planes.
+	changeControlPlanes = "upgrade-control-planes"
+	// replaceFirst replaces control planes before it replaces other machines and removes groups.
+	replaceFirst = "upgrade-control-planes-first"
+	// changeSettings adds and removes node groups, and changes the administrators of a cluster.
+	changeSettings = "upgrade-settings"
+	// changeGroupsFirst creates new groups before it replaces machines.
+	changeGroupsFirst = "upgrade-groups-first"
+	// changeCheckRollout goes on only after a rollout of bootstrap manifests has passed the health gates.
+	changeCheckRollout = "check-rollout"
+	// changeNoControlPlane refuses a cluster without a control plane.
+	changeNoControlPlane = "no-control-plane"
+	// changeSkipSilent ends an upgrade although a skipped node gives no answer.
+	changeSkipSilent = "skip-silent-nodes"
+	// changeDue finishes what the record says is due.
+	changeDue = "upgrade-due"
+	// changeLeftImages releases the images that an earlier upgrade has left.
+	changeLeftImages = "release-left-images"
 )

@@ -1,3 +1,4 @@
-// Package upgrade changes the versions and settings of a cluster that runs: RollingUpgrade
-// plans and goes from node to node, UpgradeNode works on one.
+// Package upgrade brings the nodes of a cluster to other versions and configs. Stages records one stage and rolls it out from node
+// to node, UpgradeNode works on one node, and Control applies the requests of operators meanwhile. Package apply plans the stages
+// and decides what comes before and after them.
 package upgrade

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"slices"
@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps of an upgrade that changes more than nodes.
@@ -23,9 +24,9 @@ const (
 // settings records the wanted spec, and creates and removes node groups.
 type settings struct {
 	book    *runbook.Runbook
-	cluster *Cluster
+	cluster *upgrade.Cluster
 	state   *api.UpgradeState
-	stages  *Stages
+	stages  *upgrade.Stages
 	network *network
 	drains  *drains
 }

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"slices"
@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps that change the network before nodes.
@@ -21,11 +22,11 @@ const (
 // network changes the administrators and the subnets of a cluster.
 type network struct {
 	book    *runbook.Runbook
-	cluster *Cluster
-	course  *Course
+	cluster *upgrade.Cluster
+	course  *upgrade.Course
 	state   *api.UpgradeState
-	control *Control
-	stages  *Stages
+	control *upgrade.Control
+	stages  *upgrade.Stages
 }
 
 // addsAdministrators reports whether the wanted spec has administrators that the recorded one
@@ -41,7 +42,7 @@ func (n *network) addsZones(ctx workflow.Context) bool {
 	have := activities.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Record.Spec).Zones
 	want := activities.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Spec).Zones
 	some := slices.ContainsFunc(want, func(z string) bool { return !slices.Contains(have, z) })
-	return some && KnowsZones(ctx)
+	return some && upgrade.KnowsZones(ctx)
 }
 
 // open runs the step that changes the network before nodes, if one is needed.

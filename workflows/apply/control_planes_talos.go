@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // recordAhead records the versions that control planes have got without the record knowing it, by hand or from an older
@@ -22,7 +23,7 @@ func (m *membership) recordAhead(ctx workflow.Context) error {
 	for _, n := range m.cluster.Observed {
 		rec.Ahead = plan.Ahead(rec, n.Components())
 	}
-	if rec.Ahead == known || !NeverDown(ctx) {
+	if rec.Ahead == known || !upgrade.NeverDown(ctx) {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("record the versions of control planes"), runbook.ARecords.UpdateRecord,
@@ -50,7 +51,7 @@ func (m *membership) talosToRecord() string {
 
 // awaitsTalos reports whether new control planes have to wait until the record has the right Talos.
 func (m *membership) awaitsTalos(ctx workflow.Context) bool {
-	return m.talosToRecord() != "" && NeverDown(ctx)
+	return m.talosToRecord() != "" && upgrade.NeverDown(ctx)
 }
 
 // talosRefusals refuses a file that asks for new control planes while the record has the wrong Talos. An upgrade without a file is
@@ -63,7 +64,7 @@ func (m *membership) talosRefusals(ctx workflow.Context) []plan.Refusal {
 	all, want := m.controlPlaneStates(), m.cluster.Resolved.Spec.ControlPlane.Replicas
 	adds := len(all) < want || m.book.Spec.ControlPlane.Replicas < want ||
 		slices.ContainsFunc(all, func(c plan.ControlPlane) bool { return c.Former })
-	if !adds || !NeverDown(ctx) {
+	if !adds || !upgrade.NeverDown(ctx) {
 		return nil
 	}
 	return []plan.Refusal{{

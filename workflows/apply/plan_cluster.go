@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"go.temporal.io/sdk/workflow"
@@ -15,7 +15,7 @@ func PlanCluster(ctx workflow.Context, in api.UpgradeInput) (api.UpgradeResult, 
 	in.PlanOnly, in.State = true, nil
 	c := newChange(ctx, &in, nil)
 	c.book.ReadsOnly = true
-	all := order(c)
+	all := order(nil, c)
 	if err := c.begin(ctx, api.TypePlanCluster, all); err != nil {
 		return api.UpgradeResult{}, err
 	}

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"strings"
@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // maxIterations limits the iterations: the first does the work, the second updates nodes that have
@@ -19,10 +20,10 @@ const maxIterations = 4
 // round carries out one plan: its stages, and what has to come before machines are replaced or settings are applied.
 type round struct {
 	book      *runbook.Runbook
-	cluster   *Cluster
-	course    *Course
+	cluster   *upgrade.Cluster
+	course    *upgrade.Course
 	state     *api.UpgradeState
-	stages    *Stages
+	stages    *upgrade.Stages
 	manifests *manifests
 	members   *membership
 	settings  *settings
@@ -142,7 +143,7 @@ func (r *round) replaceControlPlanes(ctx workflow.Context) error {
 		return err
 	}
 	have, want := r.book.Spec, r.cluster.Resolved.Spec
-	if MachineSettings(have, cluster.ControlPlaneGroup) != MachineSettings(want, cluster.ControlPlaneGroup) {
+	if upgrade.MachineSettings(have, cluster.ControlPlaneGroup) != upgrade.MachineSettings(want, cluster.ControlPlaneGroup) {
 		if err := r.members.awaitFirstTurn(ctx); err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"go.temporal.io/sdk/workflow"
@@ -6,9 +6,16 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// order lists all phases of a change.
-func order(c *change) phases {
+// order lists all phases of a change. ApplyCluster runs all sections. RollingUpgrade runs planning, changing and concluding, and
+// PlanCluster only planning, so a is nil for them. ProvisionCluster is the work of a.create alone.
+func order(a *application, c *change) phases {
 	return phases{
+		{in: finding, step: stepFind, do: a.find},
+		{in: finding, when: a.isMissing, do: a.create},
+
+		{in: correcting, do: a.reviveGroups},
+		{in: correcting, do: a.correctCloud},
+
 		{in: planning, step: stepResolve, when: c.planner.isUnresolved, do: c.planner.resolve},
 		{in: planning, step: stepObserve, do: c.planner.observeAll},
 		{in: planning, step: stepPlan, do: c.planner.makePlan},
@@ -37,6 +44,8 @@ func order(c *change) phases {
 		{in: concluding, step: stepPrune, when: c.manifests.prunes, do: c.manifests.prune},
 		{in: concluding, step: stepGates, when: c.gates.needCure, do: c.gates.awaitAll},
 		{in: concluding, do: c.sizes.reduce}, // last, so that nothing waits for its drains
+
+		{in: restoring, do: a.correctNodes}, // labels and taints; if asked, also all manifests, Secrets and addons
 	}
 }
 
@@ -44,11 +53,17 @@ func order(c *change) phases {
 type section int
 
 const (
+	// finding ends the run if the cluster had to be created.
+	finding section = iota
+	// correcting gives the later phases what they need of groups and cloud.
+	correcting
 	// planning and changing are repeated until no node has changed, and after a failure that an operator resumes.
-	planning section = iota
+	planning
 	changing
 	// concluding follows when all nodes and settings are as wanted.
 	concluding
+	// restoring follows when the record has the wanted spec.
+	restoring
 )
 
 // phase is one line in the order of a change.

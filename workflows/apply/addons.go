@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"slices"
@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps for addons.
@@ -23,7 +24,7 @@ const (
 // addons applies the addons that the record says are due, and deletes the objects of former ones.
 type addons struct {
 	book    *runbook.Runbook
-	cluster *Cluster
+	cluster *upgrade.Cluster
 	state   *api.UpgradeState
 	outcome *outcome
 	// removeAll and remove confirm the removal of all addons that the spec lacks, or of some.
@@ -76,7 +77,7 @@ func (a *addons) installAddons(ctx workflow.Context) (left []string, err error) 
 				a.left = append(a.left, activities.DueOf([]string{name})...)
 			}
 		}
-		a.book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), Count(len(names), "addon"))
+		a.book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), upgrade.Count(len(names), "addon"))
 		return nil
 	})
 	return a.left, err
@@ -162,7 +163,7 @@ func (a *addons) pruneAddons(ctx workflow.Context, names []string) error {
 		a.book.Note(ctx, "not deleted: %s", object)
 	}
 	if out.Count > 0 {
-		a.outcome.others = append(a.outcome.others, Count(out.Count, "object")+" of former addons deleted")
+		a.outcome.others = append(a.outcome.others, upgrade.Count(out.Count, "object")+" of former addons deleted")
 	}
 	return a.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{PrunedAddons: out.Done})
 }

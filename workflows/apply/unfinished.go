@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // stepEarlier finishes what an upgrade has left that was stopped after it had changed the record.
@@ -16,10 +17,10 @@ const stepEarlier = "finish the last change"
 
 // unfinished does what the record says is left to do, by this run or by an earlier one.
 type unfinished struct {
-	cluster   *Cluster
-	course    *Course
+	cluster   *upgrade.Cluster
+	course    *upgrade.Course
 	state     *api.UpgradeState
-	stages    *Stages
+	stages    *upgrade.Stages
 	manifests *manifests
 	addons    *addons
 }

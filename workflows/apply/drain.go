@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"go.temporal.io/sdk/workflow"
@@ -6,18 +6,19 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // drains drains the nodes whose machines are deleted next.
 type drains struct {
 	book     *runbook.Runbook
-	cluster  *Cluster
+	cluster  *upgrade.Cluster
 	strategy *plan.UpgradeStrategy
-	warnings *Warnings
+	warnings *upgrade.Warnings
 }
 
 func (d *drains) forGood(ctx workflow.Context, group, node string, machines []string) error {
-	opts := d.book.Waiting("drain "+node, DrainLimit(*d.strategy, d.book.Timing()))
+	opts := d.book.Waiting("drain "+node, upgrade.DrainLimit(*d.strategy, d.book.Timing()))
 	settings := d.strategy.DrainOverride(d.book.Spec, group)
 	if _, named := d.strategy.Of(group); named && !d.cluster.IsWanted(group) {
 		settings = new(d.strategy.DrainOf(group)) // also the defaults, which the spec has for a group that it lacks

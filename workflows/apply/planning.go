@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps before the first change.
@@ -26,12 +27,12 @@ const (
 // planner reads the state of the cluster, and decides what to change and whether that is safe.
 type planner struct {
 	book     *runbook.Runbook
-	cluster  *Cluster
-	course   *Course
+	cluster  *upgrade.Cluster
+	course   *upgrade.Course
 	state    *api.UpgradeState
 	strategy *plan.UpgradeStrategy
-	control  *Control
-	stages   *Stages
+	control  *upgrade.Control
+	stages   *upgrade.Stages
 	settings *settings
 	members  *membership
 	outcome  *outcome
@@ -111,7 +112,7 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 	if p.state.From == (plan.Versions{}) {
 		p.state.From = activities.VersionsOf(p.cluster.Resolved.Record.Pinned)
 	}
-	p.book.SetDetail(ctx, stepObserve, "%s", Count(len(p.cluster.Observed), "node"))
+	p.book.SetDetail(ctx, stepObserve, "%s", upgrade.Count(len(p.cluster.Observed), "node"))
 	return nil
 }
 
@@ -140,7 +141,7 @@ func (p *planner) unreachableNodes() string {
 // makePlan decides which stages are needed, or refuses the upgrade.
 func (p *planner) makePlan(ctx workflow.Context) error {
 	from, to := activities.VersionsOf(p.cluster.Resolved.Record.Pinned), activities.VersionsOf(p.cluster.Resolved.Pinned)
-	if plan.Newer(from.Kubernetes, to.Kubernetes) && !NeverDown(ctx) {
+	if plan.Newer(from.Kubernetes, to.Kubernetes) && !upgrade.NeverDown(ctx) {
 		from.Kubernetes = to.Kubernetes // older runs were refused only by what nodes run
 	}
 	p.course.Done = 0
@@ -167,7 +168,7 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 			return p.refuse("")
 		}
 	}
-	p.book.SetDetail(ctx, stepPlan, "%s", Count(len(p.course.Plan.Stages), "stage"))
+	p.book.SetDetail(ctx, stepPlan, "%s", upgrade.Count(len(p.course.Plan.Stages), "stage"))
 	return nil
 }
 
@@ -226,9 +227,9 @@ func (p *planner) preflight(ctx workflow.Context) error {
 	}
 	p.acceptUnhealthy()
 	if n := len(p.course.Plan.Refusals); n > 0 && !p.planOnly {
-		return p.refuse(Count(n, "problem") + ", nothing was changed: ")
+		return p.refuse(upgrade.Count(n, "problem") + ", nothing was changed: ")
 	}
-	p.book.SetDetail(ctx, stepPreflight, "%s", Count(len(p.outcome.warnings), "warning"))
+	p.book.SetDetail(ctx, stepPreflight, "%s", upgrade.Count(len(p.outcome.warnings), "warning"))
 	return nil
 }
 
@@ -272,7 +273,7 @@ func (p *planner) failingMachines() []plan.Refusal {
 		if n > 0 {
 			out = append(out, plan.Refusal{
 				Field:  name,
-				Reason: fmt.Sprintf("%s of the group failed: %s; see: ichor group %s/%s", Count(n, "machine"), why, p.book.Ref().Name, name),
+				Reason: fmt.Sprintf("%s of the group failed: %s; see: ichor group %s/%s", upgrade.Count(n, "machine"), why, p.book.Ref().Name, name),
 			})
 		}
 	}

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"go.temporal.io/sdk/workflow"
@@ -20,14 +20,10 @@ func RollingUpgrade(ctx workflow.Context, in api.UpgradeInput) (api.UpgradeResul
 		return api.UpgradeResult{}, err
 	}
 	c := newChange(ctx, &in, func(ctx workflow.Context, state *api.UpgradeState) error {
-		if whole := in.Apply; whole != nil {
-			whole.State = state
-			return workflow.NewContinueAsNewError(ctx, api.TypeApplyCluster, *whole)
-		}
 		in.State = state
 		return workflow.NewContinueAsNewError(ctx, api.TypeRollingUpgrade, in)
 	})
-	return c.run(ctx, order(c))
+	return c.run(ctx, order(nil, c))
 }
 
 func checkUpgrade(in api.UpgradeInput) error {

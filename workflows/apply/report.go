@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"fmt"
@@ -12,11 +12,12 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // outcome collects for the report what was done beside nodes and settings.
 type outcome struct {
-	warnings Warnings
+	warnings upgrade.Warnings
 	// reduced are the groups that were reduced to their max, and others has a phrase for each thing that was done.
 	reduced, others []string
 }
@@ -24,10 +25,10 @@ type outcome struct {
 // reporter describes what an upgrade has done, and what not.
 type reporter struct {
 	book      *runbook.Runbook
-	cluster   *Cluster
-	course    *Course
+	cluster   *upgrade.Cluster
+	course    *upgrade.Course
 	state     *api.UpgradeState
-	control   *Control
+	control   *upgrade.Control
 	manifests *manifests
 	members   *membership
 	sizes     *sizes
@@ -124,7 +125,7 @@ func (r *reporter) planText() string {
 	}
 	var out []string
 	for _, l := range p.Stages {
-		out = append(out, fmt.Sprintf("%s: %s", DescribeStage(l.Stage), Count(len(l.Nodes), "node")))
+		out = append(out, fmt.Sprintf("%s: %s", upgrade.DescribeStage(l.Stage), upgrade.Count(len(l.Nodes), "node")))
 	}
 	for _, c := range p.Changes {
 		out = append(out, c.String())
@@ -136,7 +137,7 @@ func (r *reporter) planText() string {
 func (r *reporter) report() string {
 	var left []string
 	for _, l := range r.course.Plan.Stages[r.course.Done:] {
-		left = append(left, DescribeStage(l.Stage))
+		left = append(left, upgrade.DescribeStage(l.Stage))
 	}
 	out := r.upgradedText()
 	if failed := r.course.FailedNodes(); failed != "" {

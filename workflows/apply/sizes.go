@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"fmt"
@@ -14,15 +14,16 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // sizes reduces node groups to their max.
 type sizes struct {
 	book     *runbook.Runbook
-	cluster  *Cluster
+	cluster  *upgrade.Cluster
 	state    *api.UpgradeState
 	strategy *plan.UpgradeStrategy
-	control  *Control
+	control  *upgrade.Control
 	outcome  *outcome
 	// confirmed says that groups are to be reduced: those in only, or all if that is empty.
 	confirmed bool
@@ -75,7 +76,7 @@ func (s *sizes) oversized() []cluster.NodeGroup {
 func (s *sizes) oversizedText() string {
 	var out []string
 	for _, g := range s.oversized() {
-		out = append(out, fmt.Sprintf("%s (%s, max %d)", g.Name, Count(s.sizeOf(g.Name), "machine"), g.Max))
+		out = append(out, fmt.Sprintf("%s (%s, max %d)", g.Name, upgrade.Count(s.sizeOf(g.Name), "machine"), g.Max))
 	}
 	if len(out) == 0 {
 		return ""
@@ -99,7 +100,7 @@ func (s *sizes) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
 				g.Max, why, s.book.Ref().Name, g.Name)
 		case try > maxRequests:
 			return runbook.Fail(fault.Conflict, "the group keeps %s, more than its max of %d; see: ichor group %s/%s",
-				Count(s.sizeOf(g.Name), "machine"), g.Max, s.book.Ref().Name, g.Name)
+				upgrade.Count(s.sizeOf(g.Name), "machine"), g.Max, s.book.Ref().Name, g.Name)
 		}
 		if err := s.setTarget(ctx, g); err != nil {
 			return err
@@ -124,7 +125,7 @@ func (s *sizes) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
 	}
 	if had > g.Max {
 		s.outcome.reduced = append(s.outcome.reduced, g.Name)
-		s.outcome.others = append(s.outcome.others, fmt.Sprintf("group %s was reduced from %d to %s", g.Name, had, Count(g.Max, "machine")))
+		s.outcome.others = append(s.outcome.others, fmt.Sprintf("group %s was reduced from %d to %s", g.Name, had, upgrade.Count(g.Max, "machine")))
 	}
 	return nil
 }
@@ -138,7 +139,7 @@ func (s *sizes) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
 	s.requests++
 	err := workflow.SignalExternalWorkflow(ctx, cluster.GroupID(s.book.Ref().Name, g.Name), "", api.SignalSetTarget, api.ScaleRequest{
 		RequestID: fmt.Sprintf("%s-size-%s-%d", workflow.GetInfo(ctx).WorkflowExecution.RunID, g.Name, s.requests),
-		Cluster:   s.book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", Count(g.Max, "machine")),
+		Cluster:   s.book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", upgrade.Count(g.Max, "machine")),
 		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name),
 	}).Get(ctx, nil)
 	if runbook.IsNotRunning(err) {
@@ -152,7 +153,7 @@ func (s *sizes) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
 func (s *sizes) waitGone(ctx workflow.Context, m api.MemberStatus) error {
 	in := activities.ReplaceInput{Ref: s.book.Ref(), Group: m.Group, Machine: m.ID}
 	return runbook.WithRetries(ctx, func(ctx workflow.Context) error {
-		limit := DrainLimit(*s.strategy, s.book.Timing()) + s.book.Timing().Delete
+		limit := upgrade.DrainLimit(*s.strategy, s.book.Timing()) + s.book.Timing().Delete
 		return runbook.Do(ctx, &s.book.Caller, s.book.Waiting("wait until "+m.Name+" is deleted", limit), runbook.AGroups.WaitReplaced, in)
 	}, func(ctx workflow.Context, why string) error {
 		return s.control.WaitForOperator(ctx, "reduce group "+m.Group+": "+why)

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // add asks the group for a control plane, or to try one again, and waits until it votes in etcd and its node is
@@ -36,7 +37,7 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 	if err := m.book.WaitMachineAPI(ctx, runbook.TargetOf(member)); err != nil {
 		return err
 	}
-	if _, err := m.members().WaitVoters(ctx, StableTime(*m.strategy)); err != nil {
+	if _, err := m.members().WaitVoters(ctx, upgrade.StableTime(*m.strategy)); err != nil {
 		return err
 	}
 	_, err = m.await(ctx, out.By, runbook.Ready)

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 // manifests compares and applies the Kubernetes objects of an upgrade.
 type manifests struct {
 	book    *runbook.Runbook
-	cluster *Cluster
+	cluster *upgrade.Cluster
 	state   *api.UpgradeState
 	outcome *outcome
 	addons  *addons
@@ -69,7 +70,7 @@ func (m *manifests) compare(ctx workflow.Context) error {
 		return nil
 	}
 	m.diff = &out
-	m.book.SetDetail(ctx, stepCompare, "%s to change", Count(len(out.Changes)+len(out.Bootstrap), "object"))
+	m.book.SetDetail(ctx, stepCompare, "%s to change", upgrade.Count(len(out.Changes)+len(out.Bootstrap), "object"))
 	return nil
 }
 
@@ -114,7 +115,7 @@ func (m *manifests) prune(ctx workflow.Context) error {
 	out.Done = nil
 	m.pruned = out
 	if out.Count > 0 {
-		m.outcome.others = append(m.outcome.others, Count(out.Count, "object")+" of former manifests deleted")
+		m.outcome.others = append(m.outcome.others, upgrade.Count(out.Count, "object")+" of former manifests deleted")
 	}
 	return m.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Pruned: done})
 }
@@ -200,7 +201,7 @@ func union(a, b []string) []string {
 // bootstrapText counts the changed objects of Talos' bootstrap manifests.
 func (m *manifests) bootstrapText() string {
 	if n := len(m.bootstrap.Created) + len(m.bootstrap.Changed); n > 0 {
-		return fmt.Sprintf("; %s of Talos' bootstrap manifests updated", Count(n, "object"))
+		return fmt.Sprintf("; %s of Talos' bootstrap manifests updated", upgrade.Count(n, "object"))
 	}
 	return ""
 }

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"go.temporal.io/sdk/workflow"
@@ -6,6 +6,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // change is the change of a cluster that exists: its loop, and the objects that do the work of its phases.
@@ -13,10 +14,10 @@ type change struct {
 	name     string
 	planOnly bool
 	book     *runbook.Runbook
-	course   *Course
+	course   *upgrade.Course
 	state    *api.UpgradeState
-	control  *Control
-	stages   *Stages
+	control  *upgrade.Control
+	stages   *upgrade.Stages
 
 	addons     *addons
 	gates      *gates
@@ -35,18 +36,18 @@ type change struct {
 // continues the workflow as new; a plan needs none.
 func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow.Context, *api.UpgradeState) error) *change {
 	book := &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return ctx.Err() != nil }}}
-	known, course, state, strategy, out := &Cluster{Book: book}, &Course{}, &api.UpgradeState{}, &in.Strategy, &outcome{}
+	known, course, state, strategy, out := &upgrade.Cluster{Book: book}, &upgrade.Course{}, &api.UpgradeState{}, &in.Strategy, &outcome{}
 	if in.State != nil { // an earlier run left it
 		*state = *in.State
 	}
-	control := &Control{Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, PlanOnly: in.PlanOnly}
+	control := &upgrade.Control{Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, PlanOnly: in.PlanOnly}
 	drain := &drains{book: book, cluster: known, strategy: strategy, warnings: &out.warnings}
 
 	c := &change{name: in.Cluster, planOnly: in.PlanOnly, book: book, course: course, state: state, control: control}
 	c.gates = &gates{book: book, state: state, strategy: strategy}
 	c.addons = &addons{book: book, cluster: known, state: state, outcome: out, removeAll: in.Prune, remove: in.RemoveAddons}
 	c.manifests = &manifests{book: book, cluster: known, state: state, outcome: out, addons: c.addons, gates: c.gates, mayPrune: in.Prune}
-	c.stages = &Stages{
+	c.stages = &upgrade.Stages{
 		Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, Control: control, Warnings: &out.warnings,
 		ApplyObjects: c.manifests.apply, NextRun: nextRun,
 	}

@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"go.temporal.io/sdk/workflow"
@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 const stepGates = "health gates"
@@ -18,7 +19,7 @@ type gates struct {
 	strategy *plan.UpgradeStrategy
 }
 
-func (g *gates) held() []plan.Gate { return HeldGates(g.strategy.Gates, g.state) }
+func (g *gates) held() []plan.Gate { return upgrade.HeldGates(g.strategy.Gates, g.state) }
 
 // afterRollout follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.
 func (g *gates) afterRollout(ctx workflow.Context) error {
@@ -36,5 +37,5 @@ func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.stra
 
 func (g *gates) wait(ctx workflow.Context, which []plan.Gate) error {
 	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined), runbook.AKube.WaitGates,
-		activities.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: StableTime(*g.strategy)})
+		activities.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.strategy)})
 }

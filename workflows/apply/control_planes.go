@@ -1,4 +1,4 @@
-package upgrade
+package apply
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // Steps of an upgrade that change which control planes there are.
@@ -24,12 +25,12 @@ const (
 // membership brings the control planes to the wanted number and settings, one after the other.
 type membership struct {
 	book     *runbook.Runbook
-	cluster  *Cluster
-	course   *Course
+	cluster  *upgrade.Cluster
+	course   *upgrade.Course
 	state    *api.UpgradeState
 	strategy *plan.UpgradeStrategy
-	control  *Control
-	stages   *Stages
+	control  *upgrade.Control
+	stages   *upgrade.Stages
 	drains   *drains
 	// hasFile says that the change comes with a whole spec.
 	hasFile bool
