@@ -54,11 +54,11 @@ func (a upgradeCommands) drift(ctx context.Context, name string) error {
 		return err
 	}
 	var d drift
-	has, err := a.workerHas(ctx, t, api.TypeCheckDrift)
+	older, err := a.workersLack(ctx, t, api.TypeCheckDrift)
 	if err != nil {
 		return err
 	}
-	if has {
+	if !older {
 		r, err := a.checkDrift(ctx, t, name)
 		if err != nil {
 			return err

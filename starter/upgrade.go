@@ -332,9 +332,9 @@ func (a upgradeCommands) planUpgrade(ctx context.Context, t client.Client, rec c
 // returned with the error.
 func (a upgradeCommands) planOnly(ctx context.Context, t client.Client, rec cluster.Record, in api.UpgradeInput) (api.UpgradeResult, error) {
 	in.PlanOnly = true
-	if has, err := a.workerHas(ctx, t, api.TypePlanCluster); err != nil {
+	if older, err := a.workersLack(ctx, t, api.TypePlanCluster); err != nil {
 		return api.UpgradeResult{}, err
-	} else if has {
+	} else if !older {
 		return a.planCluster(ctx, t, in)
 	}
 	// Workers of earlier releases plan under the cluster's lock.

@@ -21,10 +21,10 @@ import (
 // release never answer.
 const workerAnswerTimeout = 10 * time.Second
 
-// workerHas reports whether a worker runs and has one of api.LaterTypes. All that name their store can say so, and their silence is
-// an error: it does not mean that they are of an older release.
+// workerHas reports whether a worker has one of api.LaterTypes. Unless Temporal shows that all workers are too old to say so, no
+// answer is an error: it does not mean that they are of an older release.
 func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool, error) {
-	limit, canAnswer := workerAnswerTimeout, a.workerNamesStore(ctx, t)
+	limit, canAnswer := workerAnswerTimeout, !a.noWorkerNamesStore(ctx, t)
 	if canAnswer {
 		limit = accountCheckTimeout
 	}
@@ -41,11 +41,14 @@ func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool
 		"none has answered within %s; check that ichor-worker runs, then run the command again", limit)
 }
 
-func (a *app) workerNamesStore(ctx context.Context, t client.Client) bool {
+// noWorkerNamesStore reports whether Temporal lists workers, and none of them names its store.
+func (a *app) noWorkerNamesStore(ctx context.Context, t client.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	q, err := t.DescribeTaskQueue(ctx, a.cfg.TaskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
-	return err == nil && slices.ContainsFunc(activeWorkers(q), func(p *taskqueue.PollerInfo) bool { return installation.NamesStore(p.GetIdentity()) })
+	workers := activeWorkers(q)
+	return err == nil && len(workers) > 0 &&
+		!slices.ContainsFunc(workers, func(p *taskqueue.PollerInfo) bool { return installation.NamesStore(p.GetIdentity()) })
 }
 
 // workersLack reports whether workers run and none has one of api.LaterTypes.

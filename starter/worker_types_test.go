@@ -44,6 +44,31 @@ func (w lateWorker) Get(ctx context.Context, out any) error {
 	}
 }
 
+// fadingTemporal lists its worker once, and then gives no answer.
+type fadingTemporal struct {
+	lateWorker
+	asked bool
+}
+
+func (f *fadingTemporal) DescribeTaskQueue(ctx context.Context, q string, k enumspb.TaskQueueType,
+) (*workflowservice.DescribeTaskQueueResponse, error) {
+	if f.asked {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	f.asked = true
+	return f.lateWorker.DescribeTaskQueue(ctx, q, k)
+}
+
+func TestSilentTemporalChoosesNoWorkflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fading := &fadingTemporal{lateWorker: lateWorker{identity: installation.Identity("ichor-worker", "s3://clusters"), types: api.LaterTypes}}
+		if lack, err := new(app).workersLack(t.Context(), fading, api.TypeApplyCluster); lack || !fault.Is(err, fault.Unavailable) {
+			t.Errorf("lack %v, error %v", lack, err)
+		}
+	})
+}
+
 // Commands take the way of older workers only after an answer, or for workers of the first release.
 func TestSilenceChoosesNoWorkflow(t *testing.T) {
 	later := installation.Identity("ichor-worker", "s3://clusters")
