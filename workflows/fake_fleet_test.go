@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
@@ -298,8 +299,17 @@ func (f *fakeFleet) SnapshotEtcd(_ context.Context, in activities.SnapshotInput)
 	return activities.SnapshotResult{Key: in.Name}, f.act("snapshot", in.Target, nil)
 }
 
-func (f *fakeFleet) PullImage(_ context.Context, in activities.PullImageInput) error {
-	return f.act("pull", in.Target, nil)
+func (f *fakeFleet) PullImage(ctx context.Context, in activities.PullImageInput) error {
+	if activity.GetInfo(ctx).WorkflowType.Name == api.TypeUpgradeNode {
+		return f.act("pull", in.Target, nil)
+	}
+	// A pull before the node's turn has no fixed place in the log.
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.refuse == nil {
+		return nil
+	}
+	return f.refuse("pull ahead", in.Target.Node.Name, 0)
 }
 
 func (f *fakeFleet) PullComponentImages(_ context.Context, in activities.PullComponentsInput) error {

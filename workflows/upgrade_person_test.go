@@ -144,7 +144,8 @@ func (a *personAt) ExecuteActivity(ctx context.Context, in *interceptor.ExecuteA
 	}
 	is := func(moment string) bool {
 		words := strings.Fields(moment)
-		return len(words) > 0 && words[0] == info.ActivityType.Name &&
+		ahead := info.ActivityType.Name == "PullImage" && info.WorkflowType.Name != api.TypeUpgradeNode
+		return len(words) > 0 && words[0] == info.ActivityType.Name && !ahead &&
 			!slices.ContainsFunc(words[1:], func(w string) bool { return !strings.Contains(string(body), `"`+w+`"`) })
 	}
 	p.mu.Lock()

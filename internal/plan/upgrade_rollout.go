@@ -175,6 +175,23 @@ func NextNodes(items []RolloutNode, s UpgradeStrategy, now time.Time) RolloutDec
 	return d
 }
 
+// NextInLine returns the machines that start when those in progress have succeeded; none if no node is in progress.
+// Maintenance windows and the soak of the canary are left aside.
+func NextInLine(items []RolloutNode, s UpgradeStrategy) []string {
+	if countIn(items, RolloutRunning) == 0 {
+		return nil
+	}
+	then := slices.Clone(items)
+	for i := range then {
+		if then[i].State == RolloutRunning {
+			then[i].State = RolloutDone
+		}
+		then[i].Ended = time.Time{}
+	}
+	s.Soak = 0
+	return nextOutsideWindows(then, s, time.Time{}).Start
+}
+
 // nextOutsideWindows is NextNodes without maintenance windows; Wait is the end of the canary's soak.
 func nextOutsideWindows(items []RolloutNode, s UpgradeStrategy, now time.Time) RolloutDecision {
 	controlPlanes, workers := splitByRole(items)

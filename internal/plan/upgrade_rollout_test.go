@@ -267,3 +267,28 @@ func TestNextNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestNextInLine(t *testing.T) {
+	two := UpgradeStrategy{MaxUnavailable: "2"}
+	for _, c := range []struct {
+		name  string
+		items string
+		s     UpgradeStrategy
+		want  string
+	}{
+		{"nothing before the first node", "c1::p w1:a:p", two, ""},
+		{"the next control plane", "c1::r c2::p c3::p w1:a:p", two, "c2"},
+		{"the first workers after the last control plane", "c1::r w1:a:p w2:a:p w3:a:p", two, "w1 w2"},
+		{"a whole window", "w1:a:d w2:a:r w3:a:r w4:a:p w5:a:p w6:a:p", two, "w4 w5"},
+		{"the next group", "w1:a:r w2:b:p", two, "w2"},
+		{"no skipped node", "w1:a:r w2:a:s w3:a:p", two, "w3"},
+		{"nothing once the rollout stops", "w1:a:f w2:a:r w3:a:p", two, ""},
+		{"the canary alone", "c1::r w1:a:p w2:a:p", UpgradeStrategy{MaxUnavailable: "2", Canary: true}, "w1"},
+		{"those after the canary", "w1:a:r w2:a:p", UpgradeStrategy{Canary: true, Soak: cluster.Duration(time.Hour)}, "w2"},
+		{"nothing after the last", "w1:a:d w2:a:r", two, ""},
+	} {
+		if got := strings.Join(NextInLine(roster(c.items), c.s), " "); got != c.want {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}

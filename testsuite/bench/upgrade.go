@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"slices"
 	"strconv"
@@ -54,8 +55,11 @@ func (n upgraded) waited() (sum time.Duration) {
 	return sum
 }
 
+// pull is the activity that pulls an installer.
+const pull = "PullImage"
+
 // machineWaits are the activities of upgraded.waits. A node has all of them.
-var machineWaits = []string{"PullImage", "InstallTalos", "DrainForWork", "RebootNode", "WaitBooted", "WaitGates"}
+var machineWaits = []string{pull, "InstallTalos", "DrainForWork", "RebootNode", "WaitBooted", "WaitGates"}
 
 // wall is the time from the beginning of the first worker to the end of the last.
 func (r rollout) wall() time.Duration {
@@ -80,6 +84,15 @@ func (r rollout) leastWait() time.Duration {
 		waits = append(waits, n.waited())
 	}
 	return leastTime(waits, r.window)
+}
+
+// pullShare is the part of the waits that is spent on pulls, which alone can precede a node's turn.
+func (r rollout) pullShare() float64 {
+	var pulls, all time.Duration
+	for _, n := range r.nodes {
+		pulls, all = pulls+n.waits[pull], all+n.waited()
+	}
+	return pulls.Seconds() / all.Seconds()
 }
 
 // most is how many workers were worked on at once.
@@ -155,21 +168,34 @@ func (s settings) measureUpgrade(ctx context.Context, workers int) (out rollout,
 	if out.spent, err = meter.read(ctx); err != nil {
 		return out, err
 	}
-	err = sys.eachHistory(ctx, "WorkflowType = '"+api.TypeUpgradeNode+"'", func(e *workflowpb.WorkflowExecutionInfo, events []*historypb.HistoryEvent) error {
+	if out.nodes, err = sys.upgradedWorkers(ctx); err != nil {
+		return out, err
+	}
+	return out, out.check()
+}
+
+// upgradedWorkers reads the histories of an upgrade. Of a node's pulls, before its turn and in it, the longer one counts.
+func (s *system) upgradedWorkers(ctx context.Context) (nodes []upgraded, err error) {
+	ahead := map[string]time.Duration{}
+	err = s.eachHistory(ctx, "WorkflowType = '"+api.TypeRollingUpgrade+"'", func(_ *workflowpb.WorkflowExecutionInfo, events []*historypb.HistoryEvent) error {
+		return readPulls(events, ahead)
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.eachHistory(ctx, "WorkflowType = '"+api.TypeUpgradeNode+"'", func(e *workflowpb.WorkflowExecutionInfo, events []*historypb.HistoryEvent) error {
 		n, worker, err := readNode(events)
-		if worker {
-			out.nodes = append(out.nodes, n)
-		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", e.GetExecution().GetWorkflowId(), err)
 		}
+		if worker {
+			n.waits[pull] = max(n.waits[pull], ahead[n.name])
+			nodes = append(nodes, n)
+		}
 		return nil
 	})
-	if err != nil {
-		return out, err
-	}
-	slices.SortFunc(out.nodes, func(a, b upgraded) int { return a.began.Compare(b.began) })
-	return out, out.check()
+	slices.SortFunc(nodes, func(a, b upgraded) int { return a.began.Compare(b.began) })
+	return nodes, err
 }
 
 // upgrade runs RollingUpgrade to its end, or until it is blocked.
@@ -206,15 +232,32 @@ func (s *system) upgrade(ctx context.Context, nodes int, strategy plan.UpgradeSt
 	}
 }
 
-// readNode reads the history of an UpgradeNode. The time of an activity is from its start to its end, without the time
-// that it waited for a worker.
-func readNode(events []*historypb.HistoryEvent) (n upgraded, worker bool, err error) {
-	var in struct {
-		Target struct {
-			Node struct{ Name string } `json:"node"`
-			Role cluster.Role          `json:"role"`
-		} `json:"target"`
+// targeted is the part of an input that names a node.
+type targeted struct {
+	Target struct {
+		Node struct{ Name string } `json:"node"`
+		Role cluster.Role          `json:"role"`
+	} `json:"target"`
+}
+
+// readPulls adds the pulls in the history of a RollingUpgrade to their nodes.
+func readPulls(events []*historypb.HistoryEvent, byNode map[string]time.Duration) error {
+	for activity, took := range completed(events) {
+		if activity.GetActivityType().GetName() != pull {
+			continue
+		}
+		var in targeted
+		if err := converter.GetDefaultDataConverter().FromPayloads(activity.GetInput(), &in); err != nil {
+			return err
+		}
+		byNode[in.Target.Node.Name] += took
 	}
+	return nil
+}
+
+// readNode reads the history of an UpgradeNode.
+func readNode(events []*historypb.HistoryEvent) (n upgraded, worker bool, err error) {
+	var in targeted
 	first, last := events[0], events[len(events)-1]
 	if err := converter.GetDefaultDataConverter().FromPayloads(first.GetWorkflowExecutionStartedEventAttributes().GetInput(), &in); err != nil {
 		return n, false, err
@@ -223,21 +266,33 @@ func readNode(events []*historypb.HistoryEvent) (n upgraded, worker bool, err er
 	if last.GetEventType() != enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED {
 		return n, false, fmt.Errorf("its history ends with %s", last.GetEventType())
 	}
-	names, starts := map[int64]string{}, map[int64]time.Time{}
-	for _, ev := range events {
-		switch ev.GetEventType() {
-		case enumspb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED:
-			names[ev.GetEventId()] = ev.GetActivityTaskScheduledEventAttributes().GetActivityType().GetName()
-		case enumspb.EVENT_TYPE_ACTIVITY_TASK_STARTED:
-			starts[ev.GetActivityTaskStartedEventAttributes().GetScheduledEventId()] = ev.GetEventTime().AsTime()
-		case enumspb.EVENT_TYPE_ACTIVITY_TASK_COMPLETED:
-			id := ev.GetActivityTaskCompletedEventAttributes().GetScheduledEventId()
-			if slices.Contains(machineWaits, names[id]) {
-				n.waits[names[id]] += ev.GetEventTime().AsTime().Sub(starts[id])
-			}
+	for activity, took := range completed(events) {
+		if name := activity.GetActivityType().GetName(); slices.Contains(machineWaits, name) {
+			n.waits[name] += took
 		}
 	}
 	return n, in.Target.Role == cluster.RoleWorker, nil
+}
+
+// completed yields the completed activities of a history, each with the time from its start to its end, which is
+// without the time that it waited for a worker.
+func completed(events []*historypb.HistoryEvent) iter.Seq2[*historypb.ActivityTaskScheduledEventAttributes, time.Duration] {
+	return func(yield func(*historypb.ActivityTaskScheduledEventAttributes, time.Duration) bool) {
+		scheduled, starts := map[int64]*historypb.ActivityTaskScheduledEventAttributes{}, map[int64]time.Time{}
+		for _, ev := range events {
+			switch ev.GetEventType() {
+			case enumspb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED:
+				scheduled[ev.GetEventId()] = ev.GetActivityTaskScheduledEventAttributes()
+			case enumspb.EVENT_TYPE_ACTIVITY_TASK_STARTED:
+				starts[ev.GetActivityTaskStartedEventAttributes().GetScheduledEventId()] = ev.GetEventTime().AsTime()
+			case enumspb.EVENT_TYPE_ACTIVITY_TASK_COMPLETED:
+				id := ev.GetActivityTaskCompletedEventAttributes().GetScheduledEventId()
+				if !yield(scheduled[id], ev.GetEventTime().AsTime().Sub(starts[id])) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func upgradeText(s settings, host string, all []rollout) string {
@@ -249,12 +304,14 @@ func upgradeText(s settings, host string, all []rollout) string {
 	t.row("First worker begun to last worker done", func(r rollout) string { return seconds(r.wall()) })
 	t.row("Waits for the machines", func(r rollout) string { return seconds(r.leastWait()) })
 	t.row("**Ratio**", func(r rollout) string { return fmt.Sprintf("**%.2f**", r.wall().Seconds()/r.leastWait().Seconds()) })
+	t.row("Share of the pulls in these waits", func(r rollout) string { return fmt.Sprintf("%.2f", r.pullShare()) })
+	t.row("Most workers in progress at once", func(r rollout) string { return strconv.Itoa(r.most()) })
 	t.row("One worker, median", func(r rollout) string { return seconds(of(r.nodes, upgraded.took)) })
 	t.row("The whole upgrade, with checks and control plane", func(r rollout) string { return seconds(r.whole) })
 	t.row("Temporal actions per node", func(r rollout) string { return fmt.Sprintf("%.1f", float64(r.spent.actions)/float64(r.workers+1)) })
 	return introduction("Rolling upgrade",
 		fmt.Sprintf("-only upgrade -rolls %s -window %d -roll-speed %g", strings.Join(counts, ","), s.window, s.rollSpeed), host,
 		fmt.Sprintf(`Each worker gets another Talos image, %d at the same time. The waits for the machines are image pull, installation, drain,
-reboot and health checks, always with %d machines at work. The cloud and Ichor's waits run %g times faster than real time.`, s.window, s.window, s.rollSpeed)) +
+reboot and health checks, one after the other, always with %d machines at work. The cloud and Ichor's waits run %g times faster than real time.`, s.window, s.window, s.rollSpeed)) +
 		t.String()
 }

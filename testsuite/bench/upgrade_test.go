@@ -70,7 +70,9 @@ func TestReadNode(t *testing.T) {
 	activity := func(name string, scheduled, started, completed int) {
 		s := add(scheduled, enumspb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED)
 		s.Attributes = &historypb.HistoryEvent_ActivityTaskScheduledEventAttributes{
-			ActivityTaskScheduledEventAttributes: &historypb.ActivityTaskScheduledEventAttributes{ActivityType: &commonpb.ActivityType{Name: name}},
+			ActivityTaskScheduledEventAttributes: &historypb.ActivityTaskScheduledEventAttributes{
+				ActivityType: &commonpb.ActivityType{Name: name}, Input: input,
+			},
 		}
 		add(started, enumspb.EVENT_TYPE_ACTIVITY_TASK_STARTED).Attributes = &historypb.HistoryEvent_ActivityTaskStartedEventAttributes{
 			ActivityTaskStartedEventAttributes: &historypb.ActivityTaskStartedEventAttributes{ScheduledEventId: s.GetEventId(), Attempt: 2},
@@ -80,6 +82,7 @@ func TestReadNode(t *testing.T) {
 		}
 	}
 	activity("LeaseMember", 10, 11, 14)
+	activity(pull, 14, 14, 15)
 	activity("InstallTalos", 15, 16, 20)
 	activity("WaitGates", 20, 22, 23)
 	activity("WaitGates", 24, 25, 26)
@@ -89,8 +92,12 @@ func TestReadNode(t *testing.T) {
 	if err != nil || !worker || n.name != "w1" || n.took() != 20*time.Second {
 		t.Errorf("%+v, worker %t, %v", n, worker, err)
 	}
-	if diff := cmp.Diff(map[string]time.Duration{"InstallTalos": 4 * time.Second, "WaitGates": 2 * time.Second}, n.waits); diff != "" {
+	if diff := cmp.Diff(map[string]time.Duration{pull: time.Second, "InstallTalos": 4 * time.Second, "WaitGates": 2 * time.Second}, n.waits); diff != "" {
 		t.Error(diff)
+	}
+	pulls := map[string]time.Duration{}
+	if err := readPulls(events, pulls); err != nil || !cmp.Equal(pulls, map[string]time.Duration{"w1": time.Second}) {
+		t.Errorf("pulls %v, %v", pulls, err)
 	}
 	if _, _, err := readNode(events[:len(events)-1]); err == nil {
 		t.Error("a node that is not done is read")

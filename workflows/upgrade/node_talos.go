@@ -58,9 +58,8 @@ func (t talosUpgrade) prepare(ctx workflow.Context) (boot func(workflow.Context)
 	if err := t.step(ctx, "etcd has quorum without it", t.waitQuorumWithout); err != nil {
 		return nil, err
 	}
-	// Talos before 1.13 has one call that pulls the image, installs it and reboots the node.
 	boot = func(ctx workflow.Context) error { return t.restart(ctx, t.upgradeWhole, t.want) }
-	if v, ok := cluster.ParseVersion(t.in.Seen.Talos); !ok || v.Major > 1 || v.Minor >= 13 {
+	if installsApart(t.in.Seen.Talos) {
 		if err := t.step(ctx, "pull the installer", t.pull); err != nil {
 			return nil, err
 		}
@@ -78,6 +77,12 @@ func (t talosUpgrade) prepare(ctx workflow.Context) (boot func(workflow.Context)
 		{"move etcd leadership", t.moveLeadership},
 		{"etcd still has quorum without it", t.waitQuorumWithout},
 	})
+}
+
+// installsApart reports whether a version of Talos pulls, installs and reboots by separate calls. Before 1.13 one call does it all.
+func installsApart(talos string) bool {
+	v, ok := cluster.ParseVersion(talos)
+	return !ok || v.Major > 1 || v.Minor >= 13
 }
 
 // installAndBoot installs the new system and boots it. A node can install only once in a boot without losing the

@@ -23,6 +23,8 @@ type rollingNode struct {
 	stop workflow.CancelFunc
 	// skip says that an operator skips the node.
 	skip bool
+	// pulled says that the node was told to pull its installer before its turn.
+	pulled bool
 }
 
 // rollout starts the workflows of nodes, as the strategy allows.
@@ -133,13 +135,11 @@ func needsWork(n plan.UpgradeNode, stage plan.Stage, work api.NodeWork) bool {
 func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage, work api.NodeWork) error {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
+	pulls, endPulls := workflow.WithCancel(ctx)
+	defer endPulls()
 	for {
 		r.course.changed = false // later changes are handled in the next iteration
-		var items []plan.RolloutNode
-		for _, n := range r.course.nodes {
-			items = append(items, n.RolloutNode)
-		}
-		d := plan.NextNodes(items, *r.strategy, workflow.Now(ctx))
+		d := plan.NextNodes(r.items(), *r.strategy, workflow.Now(ctx))
 		running := r.course.running()
 		switch {
 		case ctx.Err() != nil && running == 0:
@@ -161,12 +161,27 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 			if err := r.beginNodes(ctx, d.Start, want, work); err != nil || unrecorded && r.record == nil {
 				return err // once the stage is recorded, the nodes are read again: the wait may have taken days
 			}
+			r.pullAhead(pulls, want, work)
 		}
 		r.control.showWait(ctx, d.Reason, d.Wait)
 		if err := r.sleepUntil(ctx, detached, d.Wait); err != nil {
 			return err
 		}
 	}
+}
+
+// items are the nodes of the rollout, for its decisions.
+func (r *rollout) items() []plan.RolloutNode {
+	var items []plan.RolloutNode
+	for _, n := range r.course.nodes {
+		items = append(items, n.RolloutNode)
+	}
+	return items
+}
+
+// replaces reports whether the nodes of a group get new machines instead of an upgrade in place.
+func (r *rollout) replaces(group string) bool {
+	return slices.ContainsFunc(r.strategy.Groups, func(g plan.GroupStrategy) bool { return g.Group == group && g.Surge > 0 })
 }
 
 // sleepUntil waits until the given time, or until something changes.
@@ -220,8 +235,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 			continue
 		}
 		does := work
-		replaces := slices.ContainsFunc(r.strategy.Groups, func(g plan.GroupStrategy) bool { return g.Group == n.Group && g.Surge > 0 })
-		if replaces && (work == api.WorkTalos || work == api.WorkConfig) {
+		if r.replaces(n.Group) && (work == api.WorkTalos || work == api.WorkConfig) {
 			does = api.WorkReplace
 		}
 		r.start(ctx, n, api.NodeUpgradeInput{
@@ -279,7 +293,7 @@ func (r *rollout) upgraded(n *rollingNode, by string) {
 
 // MaxRolloutEvents and MaxRolloutBytes limit the history of one run. A new run costs more than a long
 // history: it begins only when no node is in progress, and reads the versions of every node first. With
-// 16 events and about 18 KB for each node, a run has space for about 700 nodes. Temporal ends runs at
+// 22 events and about 20 KB for each node, a run has space for about 500 nodes. Temporal ends runs at
 // 51,200 events or 50 MB (limit.historyCount.error and limit.historySize.error).
 const (
 	MaxRolloutEvents = 12_000

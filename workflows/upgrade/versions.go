@@ -12,6 +12,8 @@ const (
 	changeTaints = "evict-for-taints"
 	// changeInstall installs Talos after the drain.
 	changeInstall = "install-after-drain"
+	// changePullAhead lets the next nodes pull their installer while others are in progress.
+	changePullAhead = "pull-ahead"
 	// changeAdminsProven records other administrators after the first node.
 	changeAdminsProven = "prove-admins-first"
 	// changeGroupImage gets the image of a group although no node installs it.

@@ -1,0 +1,40 @@
+package upgrade
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// pullAhead lets the nodes whose turn comes next pull their installer while others are in progress. Nothing waits for
+// these pulls, and each is tried once: in its turn a node pulls what it lacks, and reports a failure.
+func (r *rollout) pullAhead(ctx workflow.Context, want activities.PinnedStage, work api.NodeWork) {
+	if work != api.WorkTalos || r.state.Paused || ctx.Err() != nil {
+		return
+	}
+	targets := r.cluster.Targets(nil)
+	for _, id := range plan.NextInLine(r.items(), *r.strategy) {
+		n := r.course.findNode(id)
+		at := slices.IndexFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == id })
+		if n.pulled || at < 0 || r.replaces(n.Group) || !installsApart(n.observed.Talos) {
+			continue
+		}
+		if workflow.GetVersion(ctx, changePullAhead, workflow.DefaultVersion, 1) < 1 {
+			return
+		}
+		n.pulled = true
+		opts := r.book.Waiting("pull the installer on "+n.Name+" before its turn", r.book.Timing().Image)
+		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}
+		workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.ATalos.PullImage, activities.PullImageInput{
+			NodeWorkInput: activities.NodeWorkInput{Ref: r.book.Ref(), Target: targets[at]},
+			Image:         want.Pinned.ForGroup(n.Group).InstallerImage, Space: cluster.SystemImage,
+		})
+	}
+}
