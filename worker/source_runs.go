@@ -46,7 +46,7 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (activiti
 	if p.Kind == api.TypeRollingUpgrade && out.Blocked == "" {
 		var s api.UpgradeStatus
 		if v, err := r.temporal.QueryWorkflow(asking, id, out.Current, api.QueryUpgrade); err == nil && v.Get(&s) == nil {
-			out.Waits = s.OnlyWaits()
+			out.Blocked, out.Waits = s.Blocked, s.OnlyWaits() // the progress does not tell of a blocked node
 		}
 	}
 	return out, nil

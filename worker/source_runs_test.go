@@ -8,6 +8,7 @@ import (
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/converter"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -39,6 +40,25 @@ func TestSizes(t *testing.T) {
 				t.Errorf("%d machines, %v; want %d, kind %q", n, err, tc.want, tc.kind)
 			}
 		})
+	}
+}
+
+// blockedNodeServer has an upgrade with a blocked node, of which only the query for upgrades tells.
+type blockedNodeServer struct{ stateServer }
+
+func (*blockedNodeServer) QueryWorkflow(_ context.Context, _, _, query string, _ ...any) (converter.EncodedValue, error) {
+	var answer any = api.Progress{Kind: api.TypeRollingUpgrade}
+	if query == api.QueryUpgrade {
+		answer = api.UpgradeStatus{Blocked: "a: drain", Nodes: []api.NodeRoll{{RolloutNode: plan.RolloutNode{State: plan.RolloutRunning}, Blocked: true}}}
+	}
+	p, err := converter.GetDefaultDataConverter().ToPayloads(answer)
+	return client.NewValue(p), err
+}
+
+func TestABlockedNodeBlocksItsRun(t *testing.T) {
+	server := &blockedNodeServer{stateServer{status: enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING}}
+	if run, err := (lifecycleRuns{server}).Latest(t.Context(), "demo"); err != nil || run.Blocked != "a: drain" {
+		t.Errorf("%+v, %v; want a blocked run", run, err)
 	}
 }
 
