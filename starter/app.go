@@ -29,6 +29,7 @@ type app struct {
 	in       io.Reader
 	out, err io.Writer
 	getenv   func(string) string
+	systems  Systems
 	// payloads decodes the payloads of workflows. It is set by dial.
 	payloads converter.DataConverter
 	// specFile is the file that a command reads; for messages.
@@ -57,6 +58,7 @@ func (a *app) dial(ctx context.Context) (client.Client, error) {
 		opts.HostPort = client.DefaultHostPort
 	}
 	opts.Identity = identity()
+	opts.ConnectionOptions.DialOptions = append(opts.ConnectionOptions.DialOptions, a.systems.Temporal...)
 	opts.Logger = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 	keys, err := codec.LoadKeys(ctx, resolve.New(resolve.Options{}), a.cfg.codecKeys())
 	if err != nil {

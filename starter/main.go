@@ -9,6 +9,10 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"google.golang.org/grpc"
+
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // Main is the command.
@@ -21,7 +25,20 @@ func Main() {
 
 // run executes one command and returns its exit code.
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	a := &app{in: in, getenv: os.Getenv}
+	return Systems{}.Run(ctx, args, in, out, errOut)
+}
+
+// Systems say how commands reach Temporal and nodes. The zero value uses the network.
+type Systems struct {
+	// Temporal are more options for the connection.
+	Temporal []grpc.DialOption
+	// NodeConfig returns the machine config that a node runs.
+	NodeConfig func(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
+}
+
+// Run executes one command with these systems, and returns its exit code.
+func (s Systems) Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
+	a := &app{in: in, getenv: os.Getenv, systems: s}
 	isJSON := func() bool { return a.cfg.Output == outputJSON }
 	a.out, a.err = cleanWriter{out, isJSON}, cleanWriter{errOut, isJSON}
 	root := newRoot(a)

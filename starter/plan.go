@@ -141,7 +141,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	case p.Exists == cluster.PhaseReady:
 		p.compare(ctx, a, rec, l, via)
 		p.Changes = slices.DeleteFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == "spec.onFailure" }) // only for creations
-		if err := p.compareConfigs(ctx, rec, l, st); err != nil {
+		if err := p.compareConfigs(ctx, a.systems, rec, l, st); err != nil {
 			return p, err
 		}
 	}

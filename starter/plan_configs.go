@@ -19,8 +19,8 @@ import (
 )
 
 // compareConfigs adds to a plan what its patches change in machine configs, as a worker will check them.
-func (p *planAnswer) compareConfigs(ctx context.Context, rec cluster.Record, l loaded, st *store.Store) (err error) {
-	from := existingCluster{st: st, rec: rec, documents: l.Documents, addresses: p.addresses}
+func (p *planAnswer) compareConfigs(ctx context.Context, via Systems, rec cluster.Record, l loaded, st *store.Store) (err error) {
+	from := existingCluster{via: via, st: st, rec: rec, documents: l.Documents, addresses: p.addresses}
 	if p.Configs, err = compare.Patches(ctx, rec, p.wanted.Spec, from); err != nil {
 		return err
 	}
@@ -33,6 +33,7 @@ func (p *planAnswer) compareConfigs(ctx context.Context, rec cluster.Record, l l
 
 // existingCluster implements compare.Existing. documents are those of a spec that is not published.
 type existingCluster struct {
+	via       Systems
 	st        *store.Store
 	rec       cluster.Record
 	documents map[string][]byte
@@ -63,10 +64,17 @@ func (e existingCluster) Running(ctx context.Context, group string) []secrets.Va
 	var all sync.WaitGroup
 	for i, address := range e.addresses[group] {
 		// A node that does not answer is left out.
-		all.Go(func() { configs[i], _ = talos.ProbeConfig(ctx, talos.DialOptions{Bundle: bundle, Address: address}) })
+		all.Go(func() { configs[i], _ = e.via.nodeConfig(ctx, bundle, address) })
 	}
 	all.Wait()
 	return slices.DeleteFunc(configs, secrets.Value.Empty)
+}
+
+func (s Systems) nodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
+	if s.NodeConfig != nil {
+		return s.NodeConfig(ctx, bundle, address)
+	}
+	return talos.ProbeConfig(ctx, talos.DialOptions{Bundle: bundle, Address: address})
 }
 
 // printConfigs lists the changed paths of the machine config of each group, and then why some are refused.

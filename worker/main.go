@@ -11,14 +11,11 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/connect"
@@ -26,7 +23,6 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/internal/telemetry"
-	"github.com/ichor-project/ichor/workflows"
 )
 
 // Main is the command.
@@ -66,12 +62,12 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
 	seen.Readiness("store", st.Ready)
-	resolver := seen.Redact.Watch(newResolver(c, st))
-	from, objects, err := newSources(c, st, resolver)
+	sys := newSystems(c, st, seen)
+	from, objects, err := newSources(c, st, sys.Secrets)
 	if err != nil {
 		return err
 	}
-	temporal, namespace, err := dial(ctx, c, st.Location(), seen.Redact.Watch(settingsResolver(st)), seen)
+	temporal, namespace, err := dial(ctx, c, st.Location(), sys.Own, seen)
 	if err != nil {
 		return err
 	}
@@ -89,15 +85,7 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	// Histories name the version then. Otherwise the SDK reads the whole program at each start to name its MD5 sum.
 	worker.SetBinaryChecksum(build.Version())
-	w := worker.New(temporal, c.TaskQueue, worker.Options{
-		MaxConcurrentActivityExecutionSize: c.Activities,
-		WorkerStopTimeout:                  10 * time.Second,
-		StickyScheduleToStartTimeout:       2 * time.Second, // limits the pause after a worker is lost
-		Interceptors: []interceptor.WorkerInterceptor{
-			&activities.Boundary{Observe: seen.ActivityDone}, newResetRuns(temporal.WorkflowService()), &ownSignals{},
-		},
-	})
-	workflows.Register(w, newActivities(c, st, resolver, from, temporal, seen))
+	w := newWorker(context.WithoutCancel(ctx), c, st, sys, from, temporal)
 	if err := w.Start(); err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/settings"
-	"github.com/ichor-project/ichor/internal/telemetry"
 	"github.com/ichor-project/ichor/worker/adapter"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -65,9 +64,9 @@ func (s notifySettings) keys() []secrets.Ref {
 }
 
 // newNotices creates the activities that send messages to people.
-func newNotices(c config, st *store.Store, specs secrets.Resolver, temporal client.Client, seen *telemetry.Telemetry) *activities.Notices {
+func newNotices(c config, st *store.Store, sys Systems, temporal client.Client) *activities.Notices {
 	return &activities.Notices{
-		Store: adapter.Store{Store: st}, Receivers: c.Notify.Receivers, Lasting: c.Notify.Lasting, Secrets: specs, Own: seen.Redact.Watch(settingsResolver(st)),
+		Store: adapter.Store{Store: st}, Receivers: c.Notify.Receivers, Lasting: c.Notify.Lasting, Secrets: sys.Secrets, Own: sys.Own,
 		Queue: noticeQueue{temporal, c.TaskQueue}, Post: postJSON, Now: time.Now,
 	}
 }

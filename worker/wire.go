@@ -8,13 +8,10 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/check"
-	"github.com/ichor-project/ichor/internal/etcd"
 	"github.com/ichor-project/ichor/internal/gitsource"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
-	"github.com/ichor-project/ichor/internal/telemetry"
 	"github.com/ichor-project/ichor/worker/adapter"
 	"github.com/ichor-project/ichor/workflows"
 )
@@ -49,16 +46,11 @@ func list(s string) []string {
 }
 
 // newActivities creates the activities with clients of all outside systems.
-func newActivities(
-	c config, st *store.Store, resolver secrets.Resolver, from sources, temporal client.Client, seen *telemetry.Telemetry,
-) workflows.Activities {
-	kept := adapter.Store{Store: st}
-	accounts, stores := accounts(c, resolver, seen), newBackupStores(c, st)
-	files := etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}
-	factory := factoryAdapter{talos.Factory{URL: c.FactoryURL}}
-	machines, configs := adapter.Machines{}, adapter.Configs{}
+func newActivities(c config, st *store.Store, sys Systems, from sources, temporal client.Client) workflows.Activities {
+	kept, stores, configs := adapter.Store{Store: st}, newBackupStores(c, st), sys.Configs
+	accounts, resolver, files, factory, machines := sys.Clouds, sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
 	kube := &activities.Kube{
-		Store: kept, Kube: kubeAdapter{}, Secrets: resolver, Machines: machines, Configs: configs, Clouds: accounts, Runs: runs{temporal}, Timing: c.Timing,
+		Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Configs: configs, Clouds: accounts, Runs: runs{temporal}, Timing: c.Timing,
 	}
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &activities.Backups{
@@ -66,7 +58,7 @@ func newActivities(
 	}
 	return workflows.Activities{
 		Records: &activities.Records{
-			Store: kept, Checker: check.Checker{}, Configs: configs, Secrets: adapter.Rotating{}, Backups: stores, Clouds: accounts, Now: time.Now,
+			Store: kept, Checker: check.Checker{}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Clouds: accounts, Now: time.Now,
 		},
 		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Timing: c.Timing, Secrets: resolver},
 		Watch: &activities.Watch{
@@ -86,12 +78,12 @@ func newActivities(
 			Secrets: resolver, Timing: c.Timing,
 		},
 		Preflight: &activities.Preflight{
-			Store: kept, Configs: configs, Machines: machines, Kube: kube, Factory: factory, Releases: factory, Inspect: inspector(factory), Now: time.Now,
+			Store: kept, Configs: configs, Machines: machines, Kube: kube, Factory: factory, Releases: factory, Inspect: sys.Inspect, Now: time.Now,
 		},
 		Groups: &activities.Groups{Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Timing: c.Timing},
 		Locks:  &activities.Locks{Runs: runs{temporal}},
 		Rotations: &activities.Rotations{
-			Store: kept, Configs: configs, Secrets: adapter.Rotating{}, Machines: machines, Kube: kube, Objects: kubeAdapter{}, Timing: c.Timing, Now: time.Now,
+			Store: kept, Configs: configs, Secrets: sys.Rotating, Machines: machines, Kube: kube, Objects: sys.Kube, Timing: c.Timing, Now: time.Now,
 		},
 		Sweeps: &activities.Sweeps{
 			Store: kept, Clouds: accounts, Schedules: schedules{temporal, c.TaskQueue}, Owners: groups{temporal},
@@ -102,6 +94,6 @@ func newActivities(
 			Store: from, Git: from, Runs: lifecycleRuns{temporal}, Secrets: resolver, Post: postJSON, SetStatus: gitsource.SetStatus,
 			Paused: lifecycleRuns{temporal}.paused, Now: time.Now,
 		},
-		Notices: newNotices(c, st, resolver, temporal, seen),
+		Notices: newNotices(c, st, sys, temporal),
 	}
 }

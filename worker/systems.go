@@ -1,0 +1,79 @@
+package worker
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/interceptor"
+	"go.temporal.io/sdk/worker"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/etcd"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/telemetry"
+	"github.com/ichor-project/ichor/worker/adapter"
+	"github.com/ichor-project/ichor/workflows"
+)
+
+// Systems are the clients of what a worker calls, apart from Temporal, the store and Git.
+type Systems struct {
+	Clouds   activities.Clouds
+	Machines interface {
+		activities.Machines
+		activities.Completer
+	}
+	Kube interface {
+		activities.Kubernetes
+		activities.RotationObjects
+	}
+	Factory  talos.Factory
+	Configs  activities.MachineConfigs
+	Rotating activities.RotatingSecrets
+	Inspect  activities.Inspector
+	Files    activities.SnapshotFiles
+	// Secrets resolves the references in specs, and Own those in the worker's settings.
+	Secrets, Own secrets.Resolver
+	// Boundary is around each activity.
+	Boundary activities.Boundary
+}
+
+// newSystems returns the clients that the settings describe.
+func newSystems(c config, st *store.Store, seen *telemetry.Telemetry) Systems {
+	resolver, factory := seen.Redact.Watch(newResolver(c, st)), talos.Factory{URL: c.FactoryURL}
+	return Systems{
+		Clouds: accounts(c, resolver, seen), Machines: adapter.Machines{}, Kube: kubeAdapter{}, Factory: factory, Inspect: inspector{factory},
+		Configs: adapter.Configs{}, Rotating: adapter.Rotating{},
+		Files: etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}, Secrets: resolver, Own: seen.Redact.Watch(settingsResolver(st)),
+		Boundary: activities.Boundary{Observe: seen.ActivityDone},
+	}
+}
+
+// New returns a worker with the flags of the command that calls these systems. It is not started, and follows no Cluster
+// objects. Its activities end with ctx.
+func New(ctx context.Context, flags []string, st *store.Store, sys Systems, temporal client.Client) (worker.Worker, error) {
+	c, err := parseConfig(flags, func(string) string { return "" }, io.Discard)
+	if err != nil {
+		return nil, err
+	}
+	from, _, err := newSources(c, st, sys.Secrets)
+	if err != nil {
+		return nil, err
+	}
+	return newWorker(ctx, c, st, sys, from, temporal), nil
+}
+
+func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from sources, temporal client.Client) worker.Worker {
+	w := worker.New(temporal, c.TaskQueue, worker.Options{
+		BackgroundActivityContext:          ctx,
+		MaxConcurrentActivityExecutionSize: c.Activities,
+		WorkerStopTimeout:                  10 * time.Second,
+		StickyScheduleToStartTimeout:       2 * time.Second, // limits the pause after a worker is lost
+		Interceptors:                       []interceptor.WorkerInterceptor{&sys.Boundary, newResetRuns(temporal.WorkflowService()), &ownSignals{}},
+	})
+	workflows.Register(w, newActivities(c, st, sys, from, temporal))
+	return w
+}
