@@ -1,0 +1,133 @@
+package world
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	machinery "github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// config is what a node reads from a machine config. It never changes.
+type config struct {
+	trust
+	text, digest string
+	broken       bool
+	images       cluster.Images
+	// versions are those of the kubelet and of the static pods, by component.
+	versions      map[string]string
+	settings      plan.NodeSettings
+	registersWith []cluster.Taint
+	// fixed is the part that Talos 1.13 changes only with a reboot.
+	fixed string
+	// encrypts says which system volumes a new machine encrypts.
+	encrypts map[string]bool
+	// tokenKeys are the ids of the keys of service accounts, the signing one first.
+	tokenKeys []string
+}
+
+func (c *configs) parse(text secrets.Value) (*config, error) {
+	return cached(c, keyOf("parse", text), func() (*config, error) {
+		cfg, err := configloader.NewFromBytes(text.Reveal())
+		if err != nil {
+			return nil, fault.Wrap(fault.Invalid, "read a machine config", err)
+		}
+		out := &config{text: string(text.Reveal()), versions: map[string]string{}, encrypts: map[string]bool{}}
+		out.broken = strings.Contains(out.text, Broken)
+		if out.digest, err = c.Digest(text); err != nil {
+			return nil, err
+		}
+		if out.images, err = c.Images(text); err != nil {
+			return nil, err
+		}
+		if out.settings, err = c.NodeSettings(text); err != nil {
+			return nil, err
+		}
+		for name, image := range map[string]string{
+			plan.ComponentKubelet: out.images.Kubelet, plan.ComponentAPIServer: out.images.APIServer,
+			plan.ComponentControllerManager: out.images.ControllerManager, plan.ComponentScheduler: out.images.Scheduler,
+		} {
+			if image != "" {
+				out.versions[name] = cluster.ImageTag(image)
+			}
+		}
+		out.readSecrets(cfg)
+		return out, out.readMachine(cfg)
+	})
+}
+
+func (c *config) readSecrets(cfg coreconfig.Provider) {
+	security := cfg.Machine().Security()
+	c.talosCAs = authoritiesOf(security.IssuingCA().Crt)
+	for _, ca := range security.AcceptedCAs() {
+		c.talosCAs = append(c.talosCAs, authoritiesOf(ca.Crt)...)
+	}
+	for _, ca := range cfg.K8sAPIServerCAConfig().AcceptedCAs() {
+		c.kubeCAs = append(c.kubeCAs, authoritiesOf(ca.Crt)...)
+	}
+	if cfg.Machine().Type().IsControlPlane() {
+		for _, key := range cfg.K8sServiceAccountConfig().AcceptedKeys() {
+			sum := sha256.Sum256([]byte(authoritiesOf(key.Key)[0]))
+			c.tokenKeys = append(c.tokenKeys, base64.RawURLEncoding.EncodeToString(sum[:]))
+		}
+	}
+}
+
+// readMachine reads the rest. Source of fixed: CanApplyImmediate of machined, Talos 1.13.
+func (c *config) readMachine(cfg coreconfig.Provider) error {
+	for _, id := range []string{"STATE", "EPHEMERAL"} {
+		volume, _ := cfg.Volumes().ByName(id)
+		c.encrypts[id] = volume.Encryption() != nil || cfg.Machine().SystemDiskEncryption().Get(id) != nil
+	}
+	m := cfg.RawV1Alpha1().MachineConfig
+	fixed, err := yaml.Marshal([]any{m.MachineToken, m.MachineDisks, m.MachineFiles, m.MachineEnv, m.MachineSystemDiskEncryption, m.MachineUdev})
+	if err != nil {
+		return err
+	}
+	c.fixed = string(fixed)
+	taints, err := json.Marshal(cfg.K8sKubeletConfig().ExtraConfig()["registerWithTaints"])
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(taints, &c.registersWith)
+}
+
+// staticPods returns the annotations of the static pods by their names. Every change of the config restarts them.
+func (c *config) staticPods() map[string]map[string]string {
+	out := map[string]map[string]string{}
+	for name := range c.versions {
+		if name != plan.ComponentKubelet {
+			out[name] = map[string]string{"talos.dev/config-version": c.digest}
+		}
+	}
+	return out
+}
+
+func (c *config) bootstrapManifests() []byte {
+	return fmt.Appendf(nil, `apiVersion: apps/v1
+kind: DaemonSet
+metadata: {namespace: kube-system, name: kube-proxy}
+spec: {template: {spec: {containers: [{name: kube-proxy, image: %q}]}}}
+`, c.images.Proxy)
+}
+
+// client returns the authorities of a client with a PKI bundle.
+func (c *configs) client(bundle secrets.Value) (trust, error) {
+	return cached(c, keyOf("client", bundle), func() (trust, error) {
+		var b machinery.Bundle
+		if err := yaml.Unmarshal(bundle.Reveal(), &b); err != nil || b.Certs == nil {
+			return trust{}, fault.New(fault.Internal, "read the PKI bundle", "it is none")
+		}
+		return trust{authoritiesOf(b.Certs.OS.Crt), authoritiesOf(b.Certs.K8s.Crt)}, nil
+	})
+}

@@ -1,0 +1,79 @@
+package world
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// Snapshot writes a description of the data, whose revision is its place in the world's list of snapshots.
+func (a machineAPI) Snapshot(ctx context.Context, bundle secrets.Value, address string, to io.Writer) error {
+	var s cluster.EtcdSnapshot
+	if err := a.read(ctx, bundle, address, func(m *machine) error {
+		if m.etcd == nil || !m.etcd.has(m) {
+			return fault.New(fault.Unavailable, "take a snapshot", "%s runs no etcd", address)
+		}
+		state := m.etcd.state.clone()
+		a.w.snapshots = append(a.w.snapshots, state)
+		s = cluster.EtcdSnapshot{Revision: int64(len(a.w.snapshots)), Keys: len(state.nodes) + len(state.objects), Size: 1 << 20}
+		for _, o := range m.etcd.members {
+			s.Members = append(s.Members, o.Name)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return json.NewEncoder(to).Encode(s)
+}
+
+func (a machineAPI) Recover(ctx context.Context, bundle secrets.Value, address string, from io.Reader) error {
+	s, err := readSnapshot(from)
+	if err != nil {
+		return err
+	}
+	return a.write(ctx, bundle, address, func(m *machine) error {
+		if m.etcd != nil {
+			return fault.New(fault.Unsafe, "recover etcd", "its data directory is not empty")
+		}
+		a.w.note(callerOf(ctx), Restored, m)
+		a.w.startEtcd(m, a.w.snapshots[s.Revision-1].clone())
+		return nil
+	})
+}
+
+func readSnapshot(from io.Reader) (s cluster.EtcdSnapshot, err error) {
+	err = json.NewDecoder(from).Decode(&s)
+	return s, fault.Wrap(fault.Invalid, "read a snapshot of etcd", err)
+}
+
+// Files returns what reads the snapshots of this world.
+func (*World) Files() activities.SnapshotFiles { return snapshotFiles{} }
+
+type snapshotFiles struct{}
+
+func (f snapshotFiles) Check(ctx context.Context, write func(io.Writer) error) (out cluster.EtcdSnapshot, err error) {
+	err = f.Raise(ctx, write, func(r io.Reader) (err error) {
+		out, err = readSnapshot(r)
+		return err
+	})
+	return out, err
+}
+
+func (snapshotFiles) Raise(_ context.Context, write func(io.Writer) error, use func(io.Reader) error) error {
+	var b bytes.Buffer
+	if err := write(&b); err != nil {
+		return err
+	}
+	return use(&b)
+}
+
+func (f snapshotFiles) Start(ctx context.Context, write func(io.Writer) error) error {
+	_, err := f.Check(ctx, write)
+	return err
+}

@@ -1,0 +1,53 @@
+package world
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
+)
+
+// Factory returns the product's client of the Image Factory of testsuite/devcloud. Its requests are calls of a function.
+func (w *World) Factory() talos.Factory {
+	return talos.Factory{URL: "https://factory.invalid", HTTP: &http.Client{Transport: inProcess{w.factory}}}
+}
+
+type inProcess struct{ http.Handler }
+
+func (h inProcess) RoundTrip(req *http.Request) (*http.Response, error) {
+	answer := httptest.NewRecorder()
+	h.ServeHTTP(answer, req.Clone(req.Context()))
+	resp := answer.Result()
+	resp.Request = req
+	return resp, nil
+}
+
+// Inspector returns what the checks before an upgrade read.
+func (w *World) Inspector() activities.Inspector { return inspector{w.Factory(), machineAPI{w}} }
+
+type inspector struct {
+	talos.Factory
+	nodes machineAPI
+}
+
+func (inspector) Authorities(bundle secrets.Value) ([]cluster.Certificate, error) {
+	return talos.Authorities(bundle)
+}
+
+func (i inspector) Node(ctx context.Context, bundle secrets.Value, address string) (cluster.Inspection, error) {
+	f, err := i.nodes.Facts(ctx, bundle, address)
+	return cluster.Inspection{FreeBytes: f.FreeBytes, DiskBytes: diskBytes}, err
+}
+
+func (inspector) Flags(config secrets.Value) ([]cluster.ComponentFlags, error) {
+	return talos.ReadFlags(config)
+}
+
+func (inspector) RemovedFlags(ctx context.Context, from, to string, flags []cluster.ComponentFlags) ([]cluster.RemovedFlag, error) {
+	return kube.RemovedFlags(ctx, from, to, flags)
+}

@@ -1,0 +1,61 @@
+package world
+
+import "time"
+
+// Fault is a condition that lasts until it is turned off.
+type Fault string
+
+// Faults.
+const (
+	CloudAway Fault = "the cloud is away"
+	StoreAway Fault = "the store is away"
+	GitAway   Fault = "the Git server is away"
+	// NoCapacity refuses new machines.
+	NoCapacity Fault = "the cloud has no capacity"
+	// CreatesUnanswered loses the answers to creates of machines, which appear later.
+	CreatesUnanswered Fault = "the cloud does not answer creates"
+	// BudgetBlocks refuses the eviction of pods that are ready.
+	BudgetBlocks Fault = "the disruption budget allows no eviction"
+	GatesFail    Fault = "no health gate holds"
+)
+
+// Broken marks what does harm. A node is not Ready while the config that it runs has this text, and Kubernetes refuses an
+// object with it.
+const Broken = "breaks-the-node"
+
+// Set turns a fault on or off.
+func (w *World) Set(f Fault, on bool) { w.change(func() { w.faults[f] = on }) }
+
+// Heal turns all faults off. Machines that were killed stay so.
+func (w *World) Heal() { w.change(func() { clear(w.faults) }) }
+
+func (w *World) has(f Fault) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.faults[f]
+}
+
+// Kill makes a machine hang. The cloud still shows it as running.
+func (w *World) Kill(name string) { w.strike(name, w.halt) }
+
+// Crash makes a machine reboot by itself. It also brings back one that was killed.
+func (w *World) Crash(name string) { w.strike(name, w.restart) }
+
+// Vanish deletes a machine, as a person does in the cloud's panel.
+func (w *World) Vanish(name string) {
+	w.strike(name, func(m *machine) {
+		w.halt(m)
+		m.gone = true
+	})
+}
+
+func (w *World) strike(name string, f func(*machine)) {
+	w.change(func() {
+		for _, m := range w.existing() {
+			if m.Name == name && m.running() {
+				m.struck = time.Now()
+				f(m)
+			}
+		}
+	})
+}

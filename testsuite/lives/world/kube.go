@@ -1,0 +1,110 @@
+package world
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// Kube opens the Kubernetes APIs of all clusters.
+type Kube interface {
+	activities.Kubernetes
+	activities.RotationObjects
+}
+
+// Kube returns it.
+func (w *World) Kube() Kube { return kubeClients{w} }
+
+type kubeClients struct{ w *World }
+
+func (k kubeClients) Open(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.KubeAPI, error) {
+	client, err := k.w.configs.client(bundle)
+	return kubeAPI{k.w, rec.Ref, client, node}, err
+}
+
+func (k kubeClients) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.RotationAPI, error) {
+	client, err := k.w.configs.client(bundle)
+	return kubeAPI{k.w, rec.Ref, client, node}, err
+}
+
+func (kubeClients) OpenKubeconfig(context.Context, secrets.Value) (activities.KubeAPI, error) {
+	return nil, fault.New(fault.Invalid, "read kubeconfig", "only clusters that Ichor has created are simulated")
+}
+
+// kubeAPI is a client of the endpoint of a cluster, or of the control plane with an address.
+type kubeAPI struct {
+	w       *World
+	of      cluster.Ref
+	client  trust
+	address string
+}
+
+// server returns the control plane that answers.
+func (k kubeAPI) server() (*machine, error) {
+	const op = "call the Kubernetes API"
+	servers := k.w.behindEndpoint(k.of)
+	if k.address != "" {
+		servers = slices.DeleteFunc(k.w.apiServers(k.of), func(m *machine) bool { return m.Public != k.address && m.Private != k.address })
+	}
+	if len(servers) == 0 {
+		return nil, fault.New(fault.Unavailable, op, "connection refused")
+	}
+	if !servers[0].services.kubeCAs.admit(k.client.kubeCAs) {
+		return nil, fault.New(fault.Unauthorized, op, "it has another certificate authority")
+	}
+	return servers[0], nil
+}
+
+func (k kubeAPI) on(f func(*kubeState) error) func() error {
+	return func() error {
+		m, err := k.server()
+		if err != nil {
+			return err
+		}
+		return f(m.etcd.state)
+	}
+}
+
+func (k kubeAPI) read(ctx context.Context, f func(*kubeState) error) error {
+	return k.w.read(ctx, k.on(f))
+}
+
+// write reports a lost answer as Unavailable, since every call of the client may be repeated.
+func (k kubeAPI) write(ctx context.Context, f func(*kubeState) error) error {
+	err := k.w.write(ctx, k.on(f))
+	if fault.Is(err, fault.Ambiguous) {
+		return fault.Wrap(fault.Unavailable, "call the Kubernetes API", err)
+	}
+	return err
+}
+
+func (k kubeAPI) Ready(ctx context.Context) error {
+	return k.read(ctx, func(*kubeState) error { return nil })
+}
+
+func (k kubeAPI) Gate(ctx context.Context, g plan.Gate) error {
+	return k.read(ctx, func(*kubeState) error {
+		if k.w.faults[GatesFail] {
+			return fault.New(fault.NotYet, "evaluate gate "+g.Name, "it does not hold")
+		}
+		return nil
+	})
+}
+
+// StuckBudgets finds none: a budget that blocks does so as if it waited for a pod, which no check can foresee.
+func (k kubeAPI) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
+	return nil, k.Ready(ctx)
+}
+
+func (k kubeAPI) RemovedAPIs(ctx context.Context, _, _ string) ([]plan.Refusal, error) {
+	return nil, k.Ready(ctx)
+}
+
+func (k kubeAPI) RolledOut(ctx context.Context, _ cluster.WorkloadRef) error { return k.Ready(ctx) }
+func (k kubeAPI) TouchAPIEndpoints(ctx context.Context) error                { return k.Ready(ctx) }
+func (k kubeAPI) AutoscalerVersion(ctx context.Context) (string, error)      { return "", k.Ready(ctx) }

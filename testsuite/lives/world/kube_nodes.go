@@ -1,0 +1,166 @@
+package world
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// podTime is how long the successor of an evicted pod takes to be ready. The budget allows one such pod.
+const podTime = 4 * time.Second
+
+// node returns a Node object. Its provider ID serves as its uid.
+func (s *kubeState) node(id cluster.NodeID) (*nodeObject, error) {
+	n := s.nodes[id.Name]
+	if n == nil || len(id.Machines) > 0 && !slices.Contains(id.Machines, n.ProviderID) {
+		return nil, fault.New(fault.NotFound, "read node "+id.Name, "there is none")
+	}
+	return n, nil
+}
+
+func (k kubeAPI) readNode(ctx context.Context, name string, f func(*nodeObject)) error {
+	return k.read(ctx, func(s *kubeState) error {
+		n, err := s.node(cluster.NodeID{Name: name})
+		if err == nil {
+			f(n)
+		}
+		return err
+	})
+}
+
+func (k kubeAPI) changeNode(ctx context.Context, id cluster.NodeID, f func(*kubeState, *nodeObject) error) error {
+	return k.write(ctx, func(s *kubeState) error {
+		n, err := s.node(id)
+		if err != nil {
+			return err
+		}
+		return f(s, n)
+	})
+}
+
+func unlessAbsent(err error) error {
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	}
+	return err
+}
+
+func (k kubeAPI) note(ctx context.Context, kind Kind, name string) {
+	alive := slices.ContainsFunc(k.w.machines, func(m *machine) bool { return m.Name == name && m.up() })
+	k.w.events = append(k.w.events, Event{At: time.Now(), Kind: kind, Cluster: k.of, Machine: name, Alive: alive, By: callerOf(ctx)})
+}
+
+func (k kubeAPI) Nodes(ctx context.Context) (out []cluster.KubeNode, err error) {
+	err = k.read(ctx, func(s *kubeState) error {
+		for _, name := range slices.Sorted(maps.Keys(s.nodes)) {
+			out = append(out, s.nodes[name].KubeNode)
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (k kubeAPI) GetNode(ctx context.Context, name string) (out cluster.KubeNode, err error) {
+	err = k.readNode(ctx, name, func(n *nodeObject) { out = n.KubeNode })
+	return out, err
+}
+
+// SetProviderID changes nothing, since every node has one.
+func (k kubeAPI) SetProviderID(ctx context.Context, name, _ string) error {
+	return k.readNode(ctx, name, func(*nodeObject) {})
+}
+
+func (k kubeAPI) DeleteNode(ctx context.Context, id cluster.NodeID) error {
+	return unlessAbsent(k.changeNode(ctx, id, func(s *kubeState, n *nodeObject) error {
+		delete(s.nodes, n.Name)
+		return nil
+	}))
+}
+
+func (k kubeAPI) CordonNode(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+	err = k.changeNode(ctx, id, func(_ *kubeState, n *nodeObject) error {
+		if !n.Cordoned {
+			k.note(ctx, Cordoned, n.Name)
+		}
+		n.Cordoned, n.Deleting, uid = true, true, n.ProviderID
+		return nil
+	})
+	return uid, err
+}
+
+func (k kubeAPI) HoldNode(ctx context.Context, name, holder string, cordon bool) error {
+	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+		if n.Holder != "" && n.Holder != holder && !cluster.HolderYields(n.Holder) {
+			return fault.New(fault.Conflict, "hold node "+name, "it is held by %s", n.Holder)
+		}
+		if n.Holder = holder; cordon && !n.Cordoned {
+			k.note(ctx, Cordoned, name)
+			n.Cordoned, n.HolderCordoned = true, true
+		}
+		return nil
+	})
+}
+
+func (k kubeAPI) ReleaseNode(ctx context.Context, name, holder string) error {
+	return unlessAbsent(k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+		if n.Holder == holder {
+			n.Cordoned = n.Cordoned && (n.Deleting || !n.HolderCordoned)
+			n.Holder, n.HolderCordoned = "", false
+		}
+		return nil
+	}))
+}
+
+// DrainRound evicts a pod that is not ready whatever the budget allows, as the policy AlwaysAllow does.
+func (k kubeAPI) DrainRound(ctx context.Context, d cluster.Drain) (out cluster.DrainState, err error) {
+	err = k.changeNode(ctx, d.Node, func(s *kubeState, n *nodeObject) error {
+		switch {
+		case !n.pod:
+		case n.Ready && (k.w.faults[BudgetBlocks] || time.Now().Before(s.disrupted)):
+			out.Pods = []cluster.RemainingPod{{Namespace: "default", Name: "web-" + n.Name, Why: "PodDisruptionBudget default/web allows no eviction"}}
+		default:
+			k.note(ctx, Evicted, n.Name)
+			n.pod, s.disrupted = false, time.Now().Add(podTime)
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (k kubeAPI) SetTaints(ctx context.Context, name string, off, on []cluster.Taint) error {
+	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+		n.Taints = append(slices.DeleteFunc(slices.Clone(n.Taints), func(t cluster.Taint) bool {
+			return slices.Contains(off, t) || slices.ContainsFunc(on, func(o cluster.Taint) bool { return o.Key == t.Key && o.Effect == t.Effect })
+		}), on...)
+		return nil
+	})
+}
+
+func (k kubeAPI) SetLabels(ctx context.Context, name string, labels []cluster.Tag) error {
+	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+		n.label(nil, labels)
+		return nil
+	})
+}
+
+func (k kubeAPI) StaticPod(ctx context.Context, node, component string) (out cluster.StaticPod, err error) {
+	err = k.readNode(ctx, node, func(n *nodeObject) { out = cluster.StaticPod{Version: n.config.versions[component], Ready: n.Ready} })
+	if err == nil && out.Version == "" {
+		err = fault.New(fault.NotFound, "read the pod of "+component, "%s has none", node)
+	}
+	return out, err
+}
+
+func (k kubeAPI) SystemPods(ctx context.Context, node string) (out []cluster.SystemPod, err error) {
+	err = k.readNode(ctx, node, func(n *nodeObject) {
+		out = []cluster.SystemPod{{Of: "DaemonSet kube-system/kube-proxy", Lacks: n.Reason, Started: n.started}}
+		for name, annotations := range n.config.staticPods() {
+			out = append(out, cluster.SystemPod{Of: name, Static: true, Lacks: n.Reason, Started: n.started, Annotations: annotations})
+		}
+	})
+	return out, unlessAbsent(err)
+}

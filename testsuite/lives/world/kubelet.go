@@ -1,0 +1,131 @@
+package world
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// nodeGrace is for how long a Node object keeps the status of a kubelet that has stopped.
+const nodeGrace = 50 * time.Second
+
+// kubeState is what Kubernetes keeps in etcd. Maps and lists in its values are replaced, never changed, so that copies can share them.
+type kubeState struct {
+	nodes   map[string]*nodeObject
+	objects map[string]map[string]string
+	// newest is the newest version of the API server that has written.
+	newest string
+	// disrupted is when the successor of the last evicted pod is ready.
+	disrupted time.Time
+}
+
+// nodeObject is a Node with its pods.
+type nodeObject struct {
+	cluster.KubeNode
+	// config is that of its static pods and of the labels that Talos has set, and started when these pods started.
+	config  *config
+	started time.Time
+	// pod says that it runs a pod of the workload. Each worker that is ready and not cordoned gets one.
+	pod bool
+}
+
+func (s *kubeState) clone() *kubeState {
+	out := &kubeState{nodes: map[string]*nodeObject{}, objects: maps.Clone(s.objects), newest: s.newest}
+	for name, n := range s.nodes {
+		out.nodes[name] = new(*n)
+	}
+	return out
+}
+
+// apiServers returns the control planes of a cluster whose API server works.
+func (w *World) apiServers(of cluster.Ref) (out []*machine) {
+	for _, m := range w.machines {
+		if m.cluster() == of && m.services != nil && m.serves() {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// nodeObject returns that of a machine; nil if it has none or no API server works.
+func (w *World) nodeObject(m *machine) *nodeObject {
+	if servers := w.apiServers(m.cluster()); len(servers) > 0 {
+		return servers[0].etcd.state.nodes[m.Name]
+	}
+	return nil
+}
+
+// runKubelet does for a machine what its kubelet, the scheduler and the controllers of nodes and of the cloud do.
+func (w *World) runKubelet(m *machine) {
+	servers := w.apiServers(m.cluster())
+	if len(servers) == 0 {
+		return
+	}
+	state := servers[0].etcd.state
+	n := state.nodes[m.Name]
+	switch {
+	case m.services != nil && (!m.controlPlane() || m.etcd != nil):
+		if !slices.Contains(m.services.kubeCAs, m.kubeletCA) {
+			m.kubeletCA = servers[0].services.kubeCAs[0]
+		}
+		if n == nil {
+			n = w.register(state, m)
+		}
+		n.report(m)
+		if version := m.services.versions[plan.ComponentAPIServer]; version != "" && (state.newest == "" || plan.Newer(version, state.newest)) {
+			state.newest = version
+		}
+	case n == nil || n.ProviderID != m.ProviderID || time.Since(m.halted) < nodeGrace:
+	case m.gone:
+		delete(state.nodes, m.Name)
+	default:
+		n.Ready, n.Reason = false, "NodeStatusUnknown: Kubelet stopped posting node status."
+	}
+}
+
+func (w *World) register(state *kubeState, m *machine) *nodeObject {
+	if m.boots == 1 && m.services == m.first {
+		w.notDown(m, "the API server of the cluster", state.newest, m.services.versions[plan.ComponentAPIServer])
+	}
+	n := &nodeObject{KubeNode: cluster.KubeNode{Name: m.Name, ProviderID: m.ProviderID, Taints: m.services.settings.Taints}}
+	for _, f := range flavors {
+		if f.Name == m.Flavor {
+			n.Capacity = cluster.NodeResources{MilliCPU: int64(f.VCPUs) * 1000, MemoryBytes: int64(f.MemoryMiB) << 20, StorageBytes: diskBytes, Pods: 110}
+		}
+	}
+	n.Allocatable = n.Capacity
+	state.nodes[m.Name] = n
+	return n
+}
+
+func (n *nodeObject) report(m *machine) {
+	n.Ready, n.Reason = m.healthy(), ""
+	if !n.Ready {
+		n.Reason = "KubeletNotReady: its config breaks it"
+	}
+	n.pod = n.pod || n.Ready && !n.Cordoned && !m.controlPlane()
+	if n.config == m.services && n.BootID == m.bootID() {
+		return
+	}
+	var former []cluster.Tag
+	if n.config != nil {
+		former = n.config.settings.Labels
+	}
+	n.label(former, m.services.settings.Labels)
+	n.config, n.started, n.BootID, n.Version = m.services, time.Now(), m.bootID(), m.services.versions[plan.ComponentKubelet]
+}
+
+func (n *nodeObject) label(off, on []cluster.Tag) {
+	labels := map[string]string{}
+	maps.Copy(labels, n.Labels)
+	for _, l := range off {
+		delete(labels, l.Key)
+	}
+	for _, l := range on {
+		labels[l.Key] = l.Value
+	}
+	n.Labels = labels
+}

@@ -1,0 +1,106 @@
+package world
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// Times of a node.
+const (
+	// bootTime ends when Talos answers, and serviceTime when kubelet and static pods run with the config.
+	bootTime    = 20 * time.Second
+	serviceTime = 6 * time.Second
+)
+
+// machine is a machine of the cloud with the Talos on it.
+type machine struct {
+	cloud.Machine
+	node
+	gone bool
+	// struck is when a fault has last hit it.
+	struck time.Time
+}
+
+// system is what a slot of the boot loader has; the zero value is an empty one.
+type system struct{ version, schematic string }
+
+type node struct {
+	system, other system
+	// switches says that the next boot is that of the other slot, and installing that an installer runs.
+	switches, installing bool
+	pulled               map[string]bool
+
+	// first is the user data, booted the config of this boot's start, and saved that of the next boot. services is the one with
+	// which kubelet and static pods run; nil until they do.
+	first, booted, active, saved, services *config
+	// savedNow says that a config was saved in this boot: Talos reports no other.
+	savedNow bool
+	// trial is the number of the config that is being tried; 0 for none.
+	trial int
+
+	boots int
+	// life changes whenever the machine stops, which ends all that was to happen later.
+	life int
+	// since is when this boot began, and zero while Talos does not answer. halted is when it last stopped.
+	since, halted time.Time
+
+	// etcd is the cluster whose data the node has. left says that it has left one in this boot, and does not join again.
+	etcd *etcd
+	left bool
+	// kubeletCA is the authority that has signed the kubelet's certificate.
+	kubeletCA string
+}
+
+func (m *machine) cluster() cluster.Ref { return m.Ref.Owner.Cluster }
+func (m *machine) controlPlane() bool   { return m.Role == cluster.RoleControlPlane }
+func (m *machine) running() bool        { return m.State == cloud.MachineRunning }
+func (m *machine) up() bool             { return !m.since.IsZero() }
+func (m *machine) healthy() bool        { return m.services != nil && !m.services.broken }
+func (m *machine) bootID() string       { return fmt.Sprintf("%s-boot-%d", m.Ref.ID, m.boots) }
+
+func (m *machine) of(o cloud.Owner) bool {
+	return m.cluster().UID == o.Cluster.UID && (o.Group == "" || o.Group == m.Ref.Owner.Group)
+}
+
+// later does something unless the machine stops before.
+func (w *World) later(m *machine, d time.Duration, f func()) {
+	life := m.life
+	w.after(d, func() {
+		if m.life == life {
+			f()
+		}
+	})
+}
+
+// halt stops a machine at once.
+func (w *World) halt(m *machine) {
+	if m.up() {
+		m.halted = time.Now()
+		w.after(nodeGrace, func() {})
+	}
+	m.life++
+	m.since, m.services, m.installing, m.trial = time.Time{}, nil, false, 0
+}
+
+// restart stops a machine, and boots its default slot with the saved config.
+func (w *World) restart(m *machine) {
+	w.halt(m)
+	w.later(m, bootTime, func() {
+		if m.switches {
+			m.system, m.other, m.switches = m.other, m.system, false
+		}
+		m.boots++
+		m.since, m.booted, m.savedNow, m.left = time.Now(), m.saved, false, false
+		w.activate(m, m.saved)
+	})
+}
+
+// activate makes a config the running one.
+func (w *World) activate(m *machine, c *config) {
+	w.componentsNotDown(m, m.active, c)
+	m.active = c
+	w.later(m, serviceTime, func() { m.services = m.active })
+}

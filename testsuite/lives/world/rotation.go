@@ -1,0 +1,88 @@
+package world
+
+import (
+	"context"
+	"encoding/pem"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/worker/adapter"
+)
+
+// authorities are certificates of authorities: the one that signs, and further ones that are accepted.
+type authorities []string
+
+func authoritiesOf(texts ...[]byte) (out authorities) {
+	for _, text := range texts {
+		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+			out = append(out, string(block.Bytes))
+		}
+	}
+	return out
+}
+
+// admit reports whether both sides of a connection accept the other's certificate.
+func (a authorities) admit(peer authorities) bool {
+	return len(a) > 0 && len(peer) > 0 && slices.Contains(a, peer[0]) && slices.Contains(peer, a[0])
+}
+
+// trust has the authorities of a node or of a client.
+type trust struct{ talosCAs, kubeCAs authorities }
+
+// Rotating returns the product's way to replace secrets, with the nodes of this world.
+func (w *World) Rotating() activities.RotatingSecrets { return rotating{w: w} }
+
+type rotating struct {
+	adapter.Rotating
+	w *World
+}
+
+func (r rotating) KubeletSigned(ctx context.Context, bundle secrets.Value, address string) (bool, error) {
+	client, err := r.w.configs.client(bundle)
+	if err != nil {
+		return false, err
+	}
+	return look(ctx, machineAPI{r.w}, bundle, address, func(m *machine) bool { return slices.Contains(client.kubeCAs, m.kubeletCA) })
+}
+
+func (k kubeAPI) RootPublished(ctx context.Context, authority []byte) error {
+	return k.read(ctx, func(*kubeState) error {
+		for _, m := range k.w.apiServers(k.of) {
+			if !slices.Contains(m.services.kubeCAs, authoritiesOf(authority)[0]) {
+				return fault.New(fault.NotYet, "look for the new authority", "%s does not publish it", m.Name)
+			}
+		}
+		return nil
+	})
+}
+
+func (k kubeAPI) TokenKeys(ctx context.Context) (accepted []string, signing string, err error) {
+	err = k.w.read(ctx, func() error {
+		m, err := k.server()
+		if err == nil {
+			accepted, signing = m.services.tokenKeys, m.services.tokenKeys[0]
+		}
+		return err
+	})
+	return accepted, signing, err
+}
+
+func (k kubeAPI) RestartClients(ctx context.Context, _ time.Time) ([]cluster.WorkloadRef, error) {
+	return nil, k.Ready(ctx)
+}
+
+func (k kubeAPI) TokenLife(ctx context.Context) (time.Duration, error) {
+	return time.Hour, k.Ready(ctx)
+}
+
+func (k kubeAPI) RenewTokens(ctx context.Context, _ string) ([]string, error) {
+	return nil, k.Ready(ctx)
+}
+
+func (k kubeAPI) RewriteSecrets(ctx context.Context, _ func(string)) (int, error) {
+	return 0, k.Ready(ctx)
+}

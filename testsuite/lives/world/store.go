@@ -1,0 +1,76 @@
+package world
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"gocloud.dev/blob"
+
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// Hosts in the URLs of the store. Both have the same objects, and only the first is ever away.
+const (
+	storeScheme  = "world"
+	usedHost     = "store"
+	observedHost = "observed"
+)
+
+type stores struct {
+	objects        *objects
+	used, observed *store.Store
+}
+
+// current is the world whose store the URLs name: gocloud takes one opener for a scheme in a process.
+var (
+	current        atomic.Pointer[World]
+	registerScheme = sync.OnceFunc(func() { blob.DefaultURLMux().RegisterBucket(storeScheme, opener{}) })
+)
+
+type opener struct{}
+
+func (opener) OpenBucketURL(_ context.Context, u *url.URL) (*blob.Bucket, error) {
+	w := current.Load()
+	if u.Host != usedHost && u.Host != observedHost {
+		return nil, errors.New("no such bucket")
+	}
+	return blob.NewBucket(bucket{objects: w.stores.objects, away: func() bool { return u.Host == usedHost && w.has(StoreAway) }}), nil
+}
+
+func (w *World) openStores() {
+	registerScheme()
+	w.stores.objects = &objects{all: map[string]stored{}}
+	current.Store(w)
+	o := w.StoreOptions()
+	var err error
+	w.stores.used, err = store.Create(w.t.Context(), o)
+	w.must(err)
+	o.URL = storeScheme + "://" + observedHost
+	w.stores.observed, err = store.Open(w.t.Context(), o)
+	w.must(err)
+}
+
+// StoreOptions open the store, as commands do.
+func (*World) StoreOptions() store.Options {
+	return store.Options{URL: storeScheme + "://" + usedHost, Key: "base64key://" + base64.URLEncoding.EncodeToString(make([]byte, 32))}
+}
+
+// Store returns the store for workers.
+func (w *World) Store() *store.Store { return w.stores.used }
+
+// Observed returns the store for the test. It is never away.
+func (w *World) Observed() *store.Store { return w.stores.observed }
+
+// StoreKeys returns the keys of all objects in the store, sorted.
+func (w *World) StoreKeys() []string {
+	o := w.stores.objects
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Sorted(maps.Keys(o.all))
+}

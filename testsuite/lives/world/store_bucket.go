@@ -1,0 +1,119 @@
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"gocloud.dev/blob/driver"
+	"gocloud.dev/gcerrors"
+)
+
+type objects struct {
+	mu  sync.Mutex
+	all map[string]stored
+}
+
+type stored struct {
+	body []byte
+	at   time.Time
+}
+
+// bucket is an object store in memory that can be away. It has the methods of driver.Bucket that the store calls.
+type bucket struct {
+	driver.Bucket
+	objects *objects
+	away    func() bool
+}
+
+func (b bucket) with(ctx context.Context, f func(all map[string]stored) error) error {
+	if b.away() {
+		return errors.New("connection refused")
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	b.objects.mu.Lock()
+	defer b.objects.mu.Unlock()
+	return f(b.objects.all)
+}
+
+func (bucket) ErrorCode(err error) gcerrors.ErrorCode {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return gcerrors.NotFound
+	case errors.Is(err, fs.ErrExist):
+		return gcerrors.FailedPrecondition
+	}
+	return gcerrors.Unknown
+}
+
+func (bucket) Close() error { return nil }
+
+func (b bucket) ListPaged(ctx context.Context, opts *driver.ListOptions) (*driver.ListPage, error) {
+	var page driver.ListPage
+	err := b.with(ctx, func(all map[string]stored) error {
+		for key, o := range all {
+			if strings.HasPrefix(key, opts.Prefix) {
+				page.Objects = append(page.Objects, &driver.ListObject{Key: key, ModTime: o.at, Size: int64(len(o.body))})
+			}
+		}
+		return nil
+	})
+	slices.SortFunc(page.Objects, func(a, b *driver.ListObject) int { return strings.Compare(a.Key, b.Key) })
+	return &page, err
+}
+
+func (b bucket) Delete(ctx context.Context, key string, _ *driver.DeleteOptions) error {
+	return b.with(ctx, func(all map[string]stored) error {
+		delete(all, key)
+		return nil
+	})
+}
+
+func (b bucket) NewRangeReader(ctx context.Context, key string, _, _ int64, _ *driver.ReaderOptions) (r driver.Reader, err error) {
+	err = b.with(ctx, func(all map[string]stored) error {
+		o, ok := all[key]
+		if !ok {
+			return fs.ErrNotExist
+		}
+		r = reader{bytes.NewBuffer(o.body), driver.ReaderAttributes{ModTime: o.at, Size: int64(len(o.body))}}
+		return nil
+	})
+	return r, err
+}
+
+type reader struct {
+	*bytes.Buffer
+	attributes driver.ReaderAttributes
+}
+
+func (r reader) Attributes() *driver.ReaderAttributes { return &r.attributes }
+func (reader) As(any) bool                            { return false }
+func (reader) Close() error                           { return nil }
+
+func (b bucket) NewTypedWriter(ctx context.Context, key, _ string, opts *driver.WriterOptions) (driver.Writer, error) {
+	w := &writer{}
+	w.close = func() error {
+		return b.with(ctx, func(all map[string]stored) error {
+			if _, exists := all[key]; exists && opts.IfNotExist {
+				return fs.ErrExist
+			}
+			all[key] = stored{w.Bytes(), time.Now()}
+			return nil
+		})
+	}
+	return w, nil
+}
+
+type writer struct {
+	bytes.Buffer
+	close func() error
+}
+
+func (w *writer) Close() error { return w.close() }

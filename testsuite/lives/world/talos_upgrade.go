@@ -1,0 +1,105 @@
+package world
+
+import (
+	"context"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// Times of an upgrade.
+const (
+	pullTime    = 8 * time.Second
+	installTime = 12 * time.Second
+)
+
+func (a machineAPI) Pull(ctx context.Context, bundle secrets.Value, address, image string, _ cluster.ImageSpace, _ func(string)) error {
+	has, err := look(ctx, a, bundle, address, func(m *machine) bool { return m.pulled[image] })
+	if has || err != nil {
+		return err
+	}
+	if err := sleep(ctx, pullTime); err != nil {
+		return fault.Wrap(fault.Unavailable, "pull "+image, err)
+	}
+	return a.read(ctx, bundle, address, func(m *machine) error {
+		m.pulled[image] = true
+		return nil
+	})
+}
+
+// Install continues when its caller is gone.
+func (a machineAPI) Install(
+	ctx context.Context, bundle secrets.Value, address, image, bootID string, _ func(string),
+) (out cluster.Installation, err error) {
+	const op = "install"
+	var to system
+	to.schematic, to.version, _ = strings.Cut(path.Base(image), ":")
+	done := false
+	err = a.write(ctx, bundle, address, func(m *machine) error {
+		switch {
+		case m.installing:
+			return fault.New(fault.Conflict, op, "an installer runs")
+		case m.switches && m.other.version != m.system.version:
+			out = cluster.Installation{Earlier: true, Version: m.other.version}
+		case m.switches || bootID != "" && bootID != m.bootID():
+			out.Earlier = true
+		case !m.pulled[image]:
+			return fault.New(fault.NotFound, op, "the node does not have %s", image)
+		default:
+			a.w.note(callerOf(ctx), Installed, m)
+			a.w.notDown(m, "Talos", m.system.version, to.version)
+			m.installing = true
+			a.w.later(m, installTime, func() { m.other, m.switches, m.installing, done = to, true, false, true })
+		}
+		return nil
+	})
+	if err != nil || out.Earlier {
+		return out, err
+	}
+	_ = sleep(ctx, installTime) // an installer that has not ended by then has no exit code
+	a.w.mu.Lock()
+	defer a.w.mu.Unlock()
+	if !done {
+		return out, fault.New(fault.Ambiguous, op, "the installer's stream ended without an exit code")
+	}
+	return out, nil
+}
+
+func (machineAPI) UpgradeWhole(context.Context, secrets.Value, string, string) error {
+	return fault.New(fault.Invalid, "upgrade", "Talos before 1.13 is not simulated")
+}
+
+func (a machineAPI) Reboot(ctx context.Context, bundle secrets.Value, address string, _ cluster.RebootMode) error {
+	return a.write(ctx, bundle, address, func(m *machine) error {
+		a.w.stops(ctx, Rebooted, m)
+		a.w.restart(m)
+		return nil
+	})
+}
+
+// Rollback swaps the default of the boot loader, which is the running system again after an installation that was not booted.
+func (a machineAPI) Rollback(ctx context.Context, bundle secrets.Value, address string) error {
+	return a.write(ctx, bundle, address, func(m *machine) error {
+		if m.other == (system{}) {
+			return fault.New(fault.Unsafe, "roll back", "the other slot is empty")
+		}
+		a.w.stops(ctx, RolledBack, m)
+		m.switches = !m.switches
+		a.w.restart(m)
+		return nil
+	})
+}
+
+func (a machineAPI) Shutdown(ctx context.Context, bundle secrets.Value, address string) error {
+	return a.write(ctx, bundle, address, func(m *machine) error {
+		a.w.stops(ctx, ShutDown, m)
+		a.w.halt(m)
+		m.State = cloud.MachineStopped
+		return nil
+	})
+}

@@ -1,0 +1,115 @@
+package world
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
+)
+
+// World is safe for concurrent use. Nobody waits while holding its lock, since simulated time would stand still.
+type World struct {
+	t       testing.TB
+	stores  stores
+	factory *factory.Factory
+	configs *configs
+
+	mu           sync.Mutex
+	faults       map[Fault]bool
+	serial       int
+	machines     []*machine // oldest first, with those that are gone
+	resources    []*resource
+	images       []*image
+	snapshots    []*kubeState
+	repositories map[string]*Repository
+	events       []Event
+	violations   []string
+}
+
+// New returns an empty world. It must be called in the bubble.
+func New(t testing.TB) *World {
+	t.Helper()
+	w := &World{t: t, configs: &configs{}, faults: map[Fault]bool{}, repositories: map[string]*Repository{}}
+	var err error
+	w.factory, err = factory.New(nil)
+	w.must(err)
+	w.openStores()
+	w.serveGit()
+	return w
+}
+
+func (w *World) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// next returns a number that nothing else has.
+func (w *World) next() int {
+	w.serial++
+	return w.serial
+}
+
+// change changes the world, and lets nodes, etcd and Kubernetes react.
+func (w *World) change(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+	for _, m := range w.machines {
+		w.runEtcd(m)
+	}
+	for _, m := range w.machines {
+		w.runKubelet(m)
+	}
+}
+
+// after changes the world later.
+func (w *World) after(d time.Duration, f func()) { time.AfterFunc(d, func() { w.change(f) }) }
+
+// read answers a call that changes nothing.
+func (w *World) read(ctx context.Context, f func() error) error {
+	if err := ctx.Err(); err != nil {
+		return fault.Wrap(fault.Unavailable, "call", err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return f()
+}
+
+// answerTime is how long the answer to a change takes, so that a worker can be killed between the effect and its report.
+const answerTime = 300 * time.Millisecond
+
+// write answers a call that changes something.
+func (w *World) write(ctx context.Context, f func() error) error {
+	err := fault.Wrap(fault.Unavailable, "call", ctx.Err())
+	if err == nil {
+		w.change(func() { err = f() })
+	}
+	if err != nil {
+		return err
+	}
+	return fault.Wrap(fault.Ambiguous, "call", sleep(ctx, answerTime))
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Secrets returns a resolver that has a value for every reference.
+func (*World) Secrets() secrets.Resolver { return anySecret{} }
+
+type anySecret struct{}
+
+func (anySecret) Resolve(_ context.Context, ref secrets.Ref) (secrets.Value, error) {
+	return secrets.NewValue([]byte("value-of-" + ref)), nil
+}
