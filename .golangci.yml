@@ -451,7 +451,7 @@ linters:
       - path: ^(testsuite|internal/cloud/cloudtest)/
         linters: [forbidigo, gosec, noctx]
       # The stand-in serves what old clients still read.
-      - path: ^testsuite/devcloud/talosnode/
+      - path: ^testsuite/(devcloud/talosnode/|lives/world/config\.go)
         text: SA1019
         linters: [staticcheck]
       # A command's main may print.
