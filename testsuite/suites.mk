@@ -53,6 +53,8 @@ BASE   ?= $(shell git rev-parse --abbrev-ref '@{upstream}' 2>/dev/null || echo H
 ROUNDS ?= 10
 PAUSE  ?= 3s
 .PHONY: soak
+# Seeds of testsuite/lives in each round.
+soak: export LIVES ?= 20
 soak: runner_flags = -soak $(ROUNDS) -pause $(PAUSE) $(if $(SEED),-seed $(SEED)) $(if $(PACKAGES),,-since '$(BASE)')
 soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under load and with new seeds; BASE=commit or PACKAGES=./folder
 	$(call suite,-parallel 4 $(or $(PACKAGES),$(units)))

@@ -1,0 +1,172 @@
+package lives
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// putRight ends all faults, and does what the manual says until the cluster has the last good file. A run for another file gets
+// no help: the newer file has to take its place.
+func (l *life) putRight() {
+	l.say("The faults end, and people put things right.")
+	l.heal()
+	l.replaceDead()
+	if f := l.lastGood(); f != l.file || !l.followed && !l.calm {
+		l.deliver(f)
+	}
+	helped := time.Time{}
+	l.await("the cluster gets the last good file", func() bool {
+		if !l.arrived() && time.Since(helped) > 10*time.Minute {
+			helped = time.Now()
+			l.help()
+		}
+		return l.arrived()
+	})
+	l.stopped = nil
+	if !l.within(time.Hour, func() bool { return l.unhealthy() == "" }) {
+		l.t.Fatalf("the cluster has its file, but %s", l.unhealthy())
+	}
+	if !l.try("status", demo, "--drift") { // groups compare themselves with the cloud every 15 minutes
+		l.pass(20 * time.Minute)
+		l.ichor("status", demo, "--drift")
+	}
+	l.settled()
+}
+
+// lastGood is the newest file if that needs nobody, and otherwise the last one that the cluster has got. Its versions are not
+// older than those of the record or a node.
+func (l *life) lastGood() file {
+	f := l.file
+	if f.flaws != (flaws{}) || f.waits != "" {
+		f = l.good
+	}
+	f.waits = ""
+	spec := l.record().Spec
+	for _, m := range append(l.world.Machines(), world.Machine{Talos: spec.Talos.Version, Kubelet: spec.Kubernetes.Version}) {
+		f.talos = max(f.talos, slices.Index(talosVersions, m.Talos))
+		f.kubernetes = max(f.kubernetes, slices.Index(kubernetesVersions, m.Kubelet), slices.Index(kubernetesVersions, m.APIServer))
+	}
+	return f
+}
+
+// help does what the source or the run of the newest file asks for.
+func (l *life) help() {
+	status, c := l.source()
+	source, f := l.origin(l.latest())
+	switch {
+	case status.Rewritten:
+		l.ichor("source", "resume", fleet, "--commit", l.head)
+	case c.State == cluster.FollowApproval:
+		l.approveDeletions()
+	case c.State == cluster.FollowStopped, c.State == cluster.FollowFailed:
+		l.resumeCluster()
+	case l.busy() && (source == "" || f == l.file):
+		l.try("resume", demo)
+	case l.idle() && !l.followed:
+		l.deliver(l.file)
+	}
+}
+
+// replaceDead replaces the machines that have died, unless Ichor has done so.
+func (l *life) replaceDead() {
+	for _, name := range slices.Sorted(maps.Keys(l.dead)) {
+		if l.followed {
+			l.ichor("source", "pause", fleet, "--cluster", demo)
+			l.pass(time.Minute)
+		}
+		if l.busy() {
+			l.cancel()
+		}
+		l.pass(5 * time.Minute)
+		switch {
+		case !l.world.Quorum(demo):
+			l.restoreEtcd()
+		case l.try("replace", demo, name, "--detach"):
+			l.await("the replacement ends", l.idle)
+		}
+		delete(l.dead, name)
+		if l.followed {
+			l.resumeCluster()
+		}
+	}
+}
+
+// succeeds waits for the operation that people have just started.
+func (l *life) succeeds() {
+	l.t.Helper()
+	run := l.latest()
+	l.await(run.Type+" ends", func() bool {
+		all := l.operations()
+		run = all[slices.IndexFunc(all, func(r temporal.Run) bool { return r.RunID == run.RunID })]
+		return !api.Running(run.Status)
+	})
+	if run.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED {
+		l.t.Fatalf("%s ends as %s: %s", run.Type, run.Status, l.failure(run))
+	}
+}
+
+// arrived reports whether Ichor says that the cluster has the newest file.
+func (l *life) arrived() bool {
+	run := l.latest()
+	if !l.followed {
+		return run.Status == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED && run.Type == api.TypeApplyCluster && l.seen.applying.Equal(run.Started)
+	}
+	status, c := l.source()
+	return l.idle() && status.Commit.ID == l.head && c.State == cluster.FollowApplied
+}
+
+// settled notes that the cluster is healthy and has the newest file.
+func (l *life) settled() {
+	l.calm, l.poisoned, l.leaving = true, false, false
+	l.good, l.floor = l.file, l.sizes()
+}
+
+// unhealthy says what is wrong with a cluster that is left alone; it is empty if nothing is.
+func (l *life) unhealthy() string {
+	for _, m := range l.world.Machines() {
+		if !m.Ready || m.Cordoned || m.ControlPlane != m.EtcdMember {
+			return fmt.Sprintf("%s is ready: %t, cordoned: %t, in etcd: %t", m.Name, m.Ready, m.Cordoned, m.EtcdMember)
+		}
+	}
+	for g, n := range l.sizes() {
+		if most := l.file.most(g); n > most || n < most && (g != workers || n == 0) {
+			return fmt.Sprintf("group %s has %d machines", g, n)
+		}
+	}
+	if got, want := l.world.Objects(demo)["ConfigMap default/settings"]["data.edition"], fmt.Sprint("e", l.file.manifest); !strings.Contains(got, want) {
+		return fmt.Sprintf("its ConfigMap has %q, and not %q", got, want)
+	}
+	return l.differs()
+}
+
+// differs says how a node differs from the newest file; it is empty if none does.
+func (l *life) differs() string {
+	f := l.file
+	for _, m := range l.world.Machines() {
+		lacks := slices.DeleteFunc(f.settings(m.Group), func(s string) bool { return strings.Contains(m.Config, s) })
+		switch {
+		case !m.Alive:
+		case m.Talos != talosVersions[f.talos] || m.Kubelet != kubernetesVersions[f.kubernetes]:
+			return fmt.Sprintf("%s has Talos %s and kubelet %s", m.Name, m.Talos, m.Kubelet)
+		case len(lacks) > 0:
+			return fmt.Sprintf("the config of %s lacks %s", m.Name, lacks)
+		case m.NextConfig != m.Config:
+			return m.Name + " gets another config at its next boot"
+		case m.Group == workers && !strings.Contains(m.BootConfig, f.settings(workers)[1]):
+			return m.Name + " has not booted with its environment"
+		case m.Group == workers && m.Flavor != flavors[f.flavor]:
+			return m.Name + " has the flavor " + m.Flavor
+		}
+	}
+	return ""
+}

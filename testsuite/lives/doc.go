@@ -1,0 +1,15 @@
+// Package lives tests whole lives of a cluster. Each is a random sequence of what people and faults do to it, drawn from a seed.
+// The commands, the worker, its workflows and its activities are the product's own. They run in one process and in simulated time,
+// over the stand-ins in the packages temporal and world.
+//
+// After every step the invariants hold. At the end the faults go, the last good file converges, nothing has drifted, and a
+// deletion leaves nothing.
+//
+// To add to it, write
+//   - a step: a row in steps (steps_test.go), and a method that calls ichor or causes a fault;
+//   - a setting of the spec: a field of file, and a row in edits (file_test.go);
+//   - an invariant: a method that check calls (invariants_test.go).
+//
+// Without settings a few fixed seeds run. LIVES=200 runs the seeds 1 to 200, and FIRST or RAPID_SEED names another first one.
+// A seed fixes the draws, but not the order of goroutines, so a failure may need several runs to come again.
+package lives

@@ -1,0 +1,139 @@
+package lives
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+)
+
+const (
+	planes  = cluster.ControlPlaneGroup
+	workers = "worker"
+	batch   = "batch"
+)
+
+var (
+	groups             = []string{planes, workers, batch}
+	talosVersions      = []string{"v1.13.5", "v1.13.9", "v1.14.1"}
+	kubernetesVersions = []string{"v1.35.2", "v1.36.3"}
+	flavors            = []string{"flex-4-2", "flex-8-4"}
+)
+
+// Values of file.waits.
+const (
+	forApproval = "approve: stage"
+	forWindow   = `windows: [{days: [fri], start: "12:00", length: 2h}]`
+)
+
+// file is a spec of the cluster.
+type file struct {
+	// Indexes of talosVersions, kubernetesVersions, and of flavors for the worker nodes.
+	talos, kubernetes, flavor int
+	planes, max               int
+	batch                     bool
+	// Values in a patch that takes effect at once, in one for worker nodes that needs a reboot, and in a manifest.
+	sysctl, env, manifest int
+	// waits is a setting of spec.updates.
+	waits string
+	flaws
+}
+
+// flaws keep a file from converging.
+type flaws struct {
+	// breaks is the group whose nodes a patch breaks.
+	breaks string
+	// typo is invalid, domain is fixed for the life of a cluster, and the cloud has no such flavor.
+	typo, domain, noSuchFlavor bool
+}
+
+// edit is a change of a file.
+type edit struct {
+	text   string
+	weight func(*life) int
+	change func(*file)
+}
+
+var edits = []edit{
+	{"another sysctl", always(3), func(f *file) { f.sysctl++ }},
+	{"another environment of the worker nodes", func(l *life) int { return 4 + when(l.faults[world.BudgetBlocks], 20) }, func(f *file) { f.env++ }},
+	{"another manifest", always(1), func(f *file) { f.manifest++ }},
+	{"another flavor", always(2), func(f *file) { f.flavor = 1 - f.flavor }},
+	{"1 control plane for 3, or 3 for 1", always(2), func(f *file) { f.planes = 4 - f.planes }},
+	{"a node group comes or goes", always(3), func(f *file) { f.batch = !f.batch }},
+	{"a max of 2 for 3, or 3 for 2", always(1), func(f *file) { f.max = 5 - f.max }},
+	// Only a healthy cluster gets newer versions.
+	{"a newer Talos", func(l *life) int { return when(!l.poisoned && l.file.talos+1 < len(talosVersions), 2) }, func(f *file) { f.talos++ }},
+	{"a newer Kubernetes", func(l *life) int { return when(!l.poisoned && l.file.kubernetes == 0, 2) }, func(f *file) { f.kubernetes++ }},
+	{"another sysctl, after an approval", always(2), func(f *file) { f.sysctl, f.waits = f.sysctl+1, forApproval }},
+	{"another sysctl, on Friday", always(2), func(f *file) { f.sysctl, f.waits = f.sysctl+1, forWindow }},
+	{"a patch that breaks worker nodes", mayBreak, func(f *file) { f.breaks = workers }},
+	{"a patch that breaks control planes", mayBreak, func(f *file) { f.breaks = planes }},
+	{"another DNS domain", always(1), func(f *file) { f.domain = true }},
+}
+
+// mayBreak keeps broken patches and dead machines apart, since people would have to choose which to mend first.
+func mayBreak(l *life) int { return when(len(l.dead) == 0 && !l.poisoned, 2) }
+
+// most returns how many machines a file allows a group.
+func (f file) most(group string) int {
+	return map[string]int{planes: f.planes, workers: f.max, batch: when(f.batch, 1)}[group]
+}
+
+// settings are texts that the machine configs of a group have.
+func (f file) settings(group string) []string {
+	out := []string{fmt.Sprintf(`vm.max_map_count: "%d"`, 262144+f.sysctl)}
+	if group == workers {
+		out = append(out, fmt.Sprintf("EDITION: e%d", f.env))
+	}
+	return out
+}
+
+func (f file) patches(group string) string {
+	settings := f.settings(group)
+	out := []string{"machine: {sysctls: {" + settings[0] + "}}"}
+	if group == workers {
+		out = append(out, "machine: {env: {"+settings[1]+"}}")
+	}
+	if f.breaks == group {
+		out = append(out, "machine: {kubelet: {extraArgs: {cgroup-root: /"+world.Broken+"}}}")
+	}
+	if f.domain {
+		out = append(out, "cluster: {network: {dnsDomain: other.local}}")
+	}
+	return "[{inline: '" + strings.Join(out, "'}, {inline: '") + "'}]"
+}
+
+func (f file) String() string {
+	flavor := flavors[f.flavor]
+	if f.noSuchFlavor {
+		flavor = "flex-3-3"
+	}
+	text := fmt.Sprintf(`apiVersion: ichor.dev/v1alpha1
+kind: Cluster
+metadata: {name: demo}
+spec:
+  cloud: {provider: cloudscale, zone: lpg1, credentials: "env:TOKEN"}
+  talos: {version: %s, contract: v1.13}
+  kubernetes: {version: %s}
+  network: {cidr: 10.200.0.0/24, adminCIDRs: [127.0.0.0/8]}
+  endpoint: {loadBalancer: {}}
+  updates:
+    singleControlPlane: true
+    %s
+  manifests:
+    - name: settings
+      inline: '{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: default}, data: {edition: e%d}}'
+  controlPlane: {replicas: %d, flavor: flex-4-2, patches: %s}
+  nodeGroups:
+    - {name: worker, flavor: %s, min: 1, max: %d, count: 2, patches: %s}
+`, talosVersions[f.talos], kubernetesVersions[f.kubernetes], f.waits, f.manifest, f.planes, f.patches(planes), flavor, f.max, f.patches(workers))
+	if f.batch {
+		text += "    - {name: batch, flavor: flex-4-2, min: 1, max: 1, patches: " + f.patches(batch) + "}\n"
+	}
+	if f.typo {
+		text += "  nodeGruops: []\n"
+	}
+	return text
+}

@@ -1,0 +1,92 @@
+package lives
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+)
+
+// seen is how far the invariants have been checked.
+type seen struct {
+	events, operations int
+	// machines exist and have not died.
+	machines map[string]bool
+	// applying is when people started the run for the newest file.
+	applying time.Time
+	// paused says that the source has had time to notice its pause.
+	paused bool
+}
+
+// check checks the invariants. The world itself watches quorum, evictions, versions and the machines of each member.
+func (l *life) check() {
+	if broken := l.world.Violations(); len(broken) > 0 {
+		l.t.Fatal(strings.Join(broken, "\n"))
+	}
+	events, operations := l.world.Events(), l.operations()
+	for _, e := range events[l.seen.events:] {
+		l.checkDeletion(e)
+	}
+	for i := l.seen.operations; i < len(operations); i++ {
+		if i == 0 || operations[i-1].Status != enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW {
+			l.checkStart(operations[i], i == 0)
+		}
+	}
+	l.seen.events, l.seen.operations = len(events), len(operations)
+	l.checkBudget()
+	l.checkForecast()
+}
+
+// checkDeletion lets a machine go if it has died, if another has taken its place, or if people have agreed to fewer.
+func (l *life) checkDeletion(e world.Event) {
+	if e.Kind == world.Created {
+		l.seen.machines[e.Machine] = true
+	}
+	if e.Kind != world.Deleted || !l.seen.machines[e.Machine] {
+		return
+	}
+	delete(l.seen.machines, e.Machine)
+	group, left := groupOf(e.Machine), 0
+	for name := range l.seen.machines {
+		left += when(groupOf(name) == group, 1)
+	}
+	if left < l.floor[group] {
+		l.t.Fatalf("group %s is left with %d machines, and nobody has agreed to fewer than %d: %s", group, left, l.floor[group], e)
+	}
+}
+
+// checkStart checks the right of a source to a run that it has started.
+func (l *life) checkStart(r temporal.Run, first bool) {
+	source, f := l.origin(r)
+	switch {
+	case source == "":
+	case source == rival:
+		if !first {
+			l.t.Fatal("a source has started a run on a cluster that it has neither created nor adopted")
+		}
+	case l.stopped != nil:
+		l.t.Fatal("the source has started a run again that people had ended")
+	case l.seen.paused:
+		l.t.Fatal("the source has started a run during its pause")
+	case !l.approved[f]:
+		for _, g := range []string{planes, batch} {
+			if n := len(l.machines(g)); n > f.most(g) {
+				l.t.Fatalf("without an approval, the source has started a run that leaves %d of the %d machines of group %s", f.most(g), n, g)
+			}
+		}
+	}
+}
+
+// checkBudget lets a change reboot one node of a group at a time.
+func (l *life) checkBudget() {
+	for _, g := range groups {
+		down := slices.DeleteFunc(l.machines(g), func(m world.Machine) bool { return m.Alive || m.Holder == "" })
+		if len(down) > 1 {
+			l.t.Fatalf("%s and %s are down at the same time", down[0].Name, down[1].Name)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package lives
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"go.temporal.io/sdk/client"
+	sdk "go.temporal.io/sdk/worker"
+	"google.golang.org/grpc"
+	"pgregory.net/rapid"
+
+	"github.com/ichor-project/ichor/internal/codec"
+	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/starter"
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/worker"
+)
+
+// Names of the cluster, of its source, and of a source that has no right to it.
+const (
+	demo  = "demo"
+	fleet = "fleet"
+	rival = "rival"
+)
+
+const (
+	// readEvery is the time between two reads of a repository.
+	readEvery = 3 * time.Minute
+	// patience is how long people wait for what needs nobody.
+	patience = 3 * time.Hour
+)
+
+// life is the systems of one test, and the model: what people have asked for, and which faults there are.
+type life struct {
+	t        *testing.T
+	random   *rapid.T
+	temporal *temporal.Server
+	world    *world.World
+	worker   *temporal.Worker
+	options  client.Options
+	diary    []entry
+	taken    int // steps
+
+	// file is the newest one, and good the last one that the cluster has got.
+	file, good file
+	// followed says that fleet owns the cluster. Otherwise people apply files by hand.
+	followed, hasRival bool
+	commits            map[string]file
+	head               string
+	// approved are the files whose deletions people have approved.
+	approved map[file]bool
+	// stopped is the file whose run people have ended, until they let the source go on.
+	stopped *file
+	// floor is the least number of machines to which people have agreed, by group.
+	floor map[string]int
+	// forecast is the plan of the newest file, as long as nothing else has happened that changes machines.
+	forecast *forecast
+	// calm says that the cluster has the newest file, and nothing has happened to it since.
+	calm bool
+	// leaving says that people have agreed to remove the group batch. No file takes that back: Ichor would leave the group paused
+	// and its nodes cordoned, and call the file applied.
+	leaving bool
+	// poisoned says that nodes may have a patch that breaks them.
+	poisoned bool
+	faults   map[world.Fault]bool
+	dead     map[string]bool
+
+	seen seen
+}
+
+func newLife(t *testing.T, random *rapid.T) *life {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	l := &life{
+		t: t, random: random, temporal: temporal.New(t), world: world.New(t),
+		commits: map[string]file{}, approved: map[file]bool{}, faults: map[world.Fault]bool{}, dead: map[string]bool{},
+		seen: seen{machines: map[string]bool{}},
+	}
+	l.options.Identity = installation.Identity("ichor-worker", l.world.Store().Location())
+	l.must(codec.StrictOptions(&l.options, nil, codec.Accept))
+	l.startWorker()
+	return l
+}
+
+func (l *life) must(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *life) startWorker() {
+	w := l.world
+	systems := worker.Systems{
+		Clouds: w.Clouds(), Machines: w.Talos(), Kube: w.Kube(), Factory: w.Factory(), Inspect: w.Inspector(), Files: w.Files(),
+		Configs: w.Configs(), Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(),
+	}
+	l.worker = l.temporal.StartWorker(l.options, func(c client.Client, life context.Context) sdk.Worker {
+		out, err := worker.New(life, []string{"--poll", "5s", "--sweep", "delete"}, w.Store(), systems, c)
+		l.must(err)
+		return out
+	})
+}
+
+// answer is what a command has printed, with its exit code.
+type answer struct {
+	code        int
+	out, errOut string
+}
+
+// run runs a command with the newest file as its input.
+func (l *life) run(args ...string) answer {
+	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
+	defer cancel()
+	var out, errOut strings.Builder
+	store := l.world.StoreOptions()
+	systems := starter.Systems{Temporal: []grpc.DialOption{l.temporal.DialOption()}, NodeConfig: l.world.Talos().Config}
+	args = append([]string{"--store", store.URL, "--store-key", store.Key, "--address", "127.0.0.1:1", "--namespace", "default"}, args...)
+	code := systems.Run(ctx, args, strings.NewReader(l.file.String()), &out, &errOut)
+	return answer{code, out.String(), errOut.String()}
+}
+
+// try runs a command that may be refused, and reports whether it was not.
+func (l *life) try(args ...string) bool {
+	at := l.say("  ichor %s", strings.Join(args, " "))
+	a := l.run(args...)
+	if a.code != 0 {
+		lines := strings.Split(strings.TrimSpace(a.errOut), "\n")
+		l.diary[at].text += fmt.Sprintf(": exit code %d, %s", a.code, lines[len(lines)-1])
+	}
+	return a.code == 0
+}
+
+// ichor runs a command that has to succeed.
+func (l *life) ichor(args ...string) {
+	l.t.Helper()
+	l.say("  ichor %s", strings.Join(args, " "))
+	if a := l.run(args...); a.code != 0 {
+		l.t.Fatalf("ichor %s exits with %d:\n%s%s", strings.Join(args, " "), a.code, a.out, a.errOut)
+	}
+}
+
+// within lets time pass until done reports true or the limit is reached, and checks the invariants meanwhile.
+func (l *life) within(limit time.Duration, done func() bool) bool {
+	for end := time.Now().Add(limit); ; time.Sleep(min(15*time.Second, time.Until(end))) {
+		l.check()
+		if done() {
+			return true
+		}
+		if !time.Now().Before(end) {
+			return false
+		}
+	}
+}
+
+func (l *life) pass(d time.Duration) { l.within(d, func() bool { return false }) }
+
+func (l *life) await(what string, done func() bool) {
+	l.t.Helper()
+	if !l.within(patience, done) {
+		l.t.Fatalf("not after %s: %s", patience, what)
+	}
+}
+
+// draw returns a number below n. It is made of bits, since the numbers of rapid favour the ends of their range.
+func (l *life) draw(n int) int {
+	sum := 0
+	for _, bit := range rapid.SliceOfN(rapid.Bool(), 16, 16).Draw(l.random, "bits") {
+		sum *= 2
+		if bit {
+			sum++
+		}
+	}
+	return sum * n >> 16
+}
+
+func oneOf[T any](l *life, all ...T) T { return all[l.draw(len(all))] }
+
+// weighted draws one of all, each as often as its weight says.
+func weighted[T any](l *life, all []T, weight func(T) int) T {
+	var pool []T
+	for _, x := range all {
+		for range weight(x) {
+			pool = append(pool, x)
+		}
+	}
+	return oneOf(l, pool...)
+}
+
+// when is a weight that only counts under a condition.
+func when(condition bool, weight int) int {
+	if condition {
+		return weight
+	}
+	return 0
+}

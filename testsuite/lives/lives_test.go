@@ -1,0 +1,72 @@
+package lives
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"strconv"
+	"testing"
+	"testing/synctest"
+
+	"pgregory.net/rapid"
+)
+
+// fixedSeeds run without LIVES.
+var fixedSeeds = []uint64{1, 2, 3}
+
+// leastSteps is the length of the shortest life.
+const leastSteps = 14
+
+func TestLives(t *testing.T) {
+	for _, seed := range seeds(t) {
+		// Not in parallel: all workers of a process share one cache of workflows.
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			for name, value := range map[string]any{"rapid.seed": seed, "rapid.checks": 1, "rapid.steps": 2} {
+				if err := flag.Set(name, fmt.Sprint(value)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			// Failures go to t, so rapid does not shrink: a life takes seconds, and its second run may differ.
+			rapid.Check(t, func(random *rapid.T) {
+				synctest.Test(t, func(t *testing.T) { live(t, random, seed) })
+			})
+		})
+	}
+}
+
+func live(t *testing.T, random *rapid.T, seed uint64) {
+	l := newLife(t, random)
+	defer func() {
+		if t.Failed() || testing.Verbose() {
+			t.Logf("%s\nTo repeat it: LIVES=1 FIRST=%d go test ./testsuite/lives", l.story(), seed)
+		}
+	}()
+	l.begin()
+	for l.taken < leastSteps {
+		random.Repeat(map[string]func(*rapid.T){
+			"step": func(*rapid.T) { l.step() },
+			"":     func(*rapid.T) { l.check() },
+		})
+	}
+	l.putRight()
+	l.delete()
+}
+
+func seeds(t *testing.T) []uint64 {
+	number := func(name string) uint64 {
+		n, err := strconv.ParseUint(os.Getenv(name), 10, 64)
+		if err != nil && os.Getenv(name) != "" {
+			t.Fatalf("%s: %v", name, err)
+		}
+		return n
+	}
+	if number("LIVES") == 0 {
+		return fixedSeeds
+	}
+	var out []uint64
+	for i := range number("LIVES") {
+		out = append(out, cmp.Or(number("FIRST"), number("RAPID_SEED"), 1)+i)
+	}
+	return out
+}

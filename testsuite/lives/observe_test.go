@@ -1,0 +1,93 @@
+package lives
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// operations are the runs that have held the lock of the cluster, oldest first.
+func (l *life) operations() []temporal.Run {
+	id := cluster.LifecycleID(demo)
+	return slices.DeleteFunc(l.temporal.Runs(), func(r temporal.Run) bool { return r.ID != id })
+}
+
+func (l *life) latest() temporal.Run {
+	all := l.operations()
+	if len(all) == 0 {
+		return temporal.Run{}
+	}
+	return all[len(all)-1]
+}
+
+func (l *life) busy() bool { return api.Running(l.latest().Status) }
+
+func (l *life) idle() bool { return !l.busy() }
+
+// origin returns the source that has started a run, with its file. It is empty for the runs of people.
+func (l *life) origin(r temporal.Run) (source string, f file) {
+	if r.Type != api.TypeApplyCluster {
+		return "", f
+	}
+	var in api.ApplyInput
+	l.must(l.options.DataConverter.FromPayloads(l.temporal.History(r.RunID)[0].GetWorkflowExecutionStartedEventAttributes().GetInput(), &in))
+	if in.Origin == nil {
+		return "", f
+	}
+	return in.Origin.Source, l.commits[in.Origin.Commit]
+}
+
+// failure returns the message of a run that has failed.
+func (l *life) failure(r temporal.Run) string {
+	events := l.temporal.History(r.RunID)
+	return events[len(events)-1].GetWorkflowExecutionFailedEventAttributes().GetFailure().GetMessage()
+}
+
+// source returns what fleet has found, and the state of the cluster in it.
+func (l *life) source() (status cluster.SourceStatus, c cluster.FollowedCluster) {
+	if !l.followed {
+		return status, c
+	}
+	src, err := l.world.Observed().Source(l.t.Context(), fleet)
+	l.must(err)
+	status, err = l.world.Observed().SourceStatus(l.t.Context(), src)
+	l.must(err)
+	if len(status.Clusters) > 0 {
+		c = status.Clusters[0]
+	}
+	return status, c
+}
+
+func (l *life) state() cluster.FollowState {
+	_, c := l.source()
+	return c.State
+}
+
+func (l *life) record() cluster.Record {
+	rec, _, err := l.world.Observed().Record(l.t.Context(), demo)
+	if !fault.Is(err, fault.NotFound) {
+		l.must(err)
+	}
+	return rec
+}
+
+// machines returns those of a group that have not died.
+func (l *life) machines(group string) []world.Machine {
+	return slices.DeleteFunc(l.world.Machines(), func(m world.Machine) bool { return m.Group != group || l.dead[m.Name] })
+}
+
+func (l *life) sizes() map[string]int {
+	out := map[string]int{}
+	for _, g := range groups {
+		out[g] = len(l.machines(g))
+	}
+	return out
+}
+
+// groupOf returns the group in the name of a machine.
+func groupOf(machine string) string { return strings.Split(machine, "-")[1] }

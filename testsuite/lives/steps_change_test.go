@@ -1,0 +1,119 @@
+package lives
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+)
+
+// edit also takes a harmful patch out. If a later change ended with that patch, Ichor would refuse the cure for the node's health.
+func (l *life) edit() {
+	e, f := weighted(l, edits, func(e edit) int { return e.weight(l) }), l.file
+	f.flaws = flaws{}
+	e.change(&f)
+	l.say("The file is edited: %s.", e.text)
+	l.deliver(f)
+}
+
+func (l *life) revert() {
+	l.say("The file is reverted to the last one that the cluster has got.")
+	l.deliver(l.good)
+}
+
+// deliver plans a file, and commits or applies it. It returns when its run may have begun.
+func (l *life) deliver(f file) {
+	if !l.followed && l.busy() {
+		l.cancel()
+	}
+	if f.batch && l.leaving {
+		l.say("  The node group stays out of the file, since its removal may have begun.")
+		f.batch = false
+	}
+	l.file, l.poisoned = f, l.poisoned || f.breaks != ""
+	l.forecast, l.calm = l.plan(), false
+	if l.followed {
+		l.commit(l.world.Repository(fleet).Commit)
+		before := l.latest().RunID
+		l.within(readEvery, func() bool { return l.latest().RunID != before })
+		return
+	}
+	l.consent(f)
+	l.seen.applying = time.Time{}
+	if l.try("apply", "-f", "-", "--yes", "--detach") {
+		l.seen.applying = l.latest().Started
+	}
+}
+
+// consent notes that people agree to the deletions of a file.
+func (l *life) consent(f file) {
+	l.approved[f] = true
+	l.leaving = l.leaving || !f.batch && slices.Contains(l.record().GroupWorkflows, cluster.GroupID(demo, batch))
+	for g := range l.floor {
+		l.floor[g] = min(l.floor[g], f.most(g))
+	}
+}
+
+func (l *life) cancel() {
+	l.say("The operation is cancelled.")
+	l.end(func() bool { return l.try("cancel", demo, "--detach") })
+}
+
+func (l *life) terminate() {
+	l.say("The operation is terminated in the Temporal UI.")
+	l.end(func() bool {
+		return l.temporal.Dial(l.options).TerminateWorkflow(l.t.Context(), cluster.LifecycleID(demo), "", "by a person") == nil
+	})
+}
+
+// end ends the running operation, which takes a bounded time. Only a second control plane waits for the third.
+func (l *life) end(how func() bool) {
+	l.disturb()
+	run := l.latest()
+	if !how() {
+		return
+	}
+	if source, f := l.origin(run); source == fleet && f == l.file {
+		l.stopped = &f
+	}
+	if l.faults[world.NoCapacity] && len(l.machines(planes)) == 2 {
+		l.heal()
+		l.try("resume", demo)
+	}
+	l.await("the operation ends", func() bool { return l.idle() || l.latest().RunID != run.RunID })
+	// A group finishes the replacement that it has begun. A revert during it would succeed, and leave a machine of the other flavor.
+	l.within(2*time.Minute, func() bool {
+		want := l.record().Spec.NodeGroups
+		return !slices.ContainsFunc(l.machines(workers), func(m world.Machine) bool {
+			return !slices.ContainsFunc(want, func(g cluster.NodeGroup) bool { return g.Name == workers && g.Flavor == m.Flavor })
+		})
+	})
+}
+
+func (l *life) pause() {
+	l.say("The operation is paused.")
+	l.try("pause", demo)
+}
+
+func (l *life) resume() {
+	l.say("The operation is resumed.")
+	l.try("resume", demo)
+}
+
+func (l *life) approveStage() {
+	l.say("What waits is approved.")
+	if _, c := l.source(); c.State == cluster.FollowApproval {
+		l.consent(l.commits[c.Commit])
+	}
+	l.try("approve", demo)
+}
+
+func (l *life) scale() {
+	to := 1 + l.draw(l.file.max)
+	l.say("The worker nodes are scaled.")
+	l.disturb()
+	l.floor[workers] = min(l.floor[workers], to)
+	l.try("scale", demo+"/"+workers, "--to", strconv.Itoa(to))
+}

@@ -1,0 +1,82 @@
+package lives
+
+import (
+	"strings"
+	"time"
+)
+
+func (l *life) backup() {
+	l.say("A backup is made.")
+	l.try("backup", demo)
+}
+
+func (l *life) rotate() {
+	l.say("Secrets are rotated.")
+	l.heal()
+	l.disturb()
+	l.ichor("rotate", demo, oneOf(l, "talos-ca", "kubernetes-ca"), "--yes", "--detach")
+	l.pass(oneOf(l, 0, 20*time.Second, time.Minute))
+	if oneOf(l, true, false) {
+		l.killWorker()
+	}
+	l.succeeds()
+	l.putRight()
+}
+
+func (l *life) restore() {
+	l.say("After a backup, etcd loses its quorum and is restored.")
+	l.heal()
+	l.ichor("backup", demo)
+	all := l.machines(planes)
+	for _, m := range all[:len(all)/2+1] {
+		l.dies(m.Name, l.world.Vanish)
+	}
+	l.pass(time.Minute)
+	l.restoreEtcd()
+	l.putRight()
+}
+
+func (l *life) restoreEtcd() {
+	l.floor[planes] = 0
+	l.ichor("restore", demo, "--snapshot", "latest", "--unreachable-is-lost", "--yes", "--detach")
+	l.succeeds()
+	for name := range l.dead {
+		if groupOf(name) == planes {
+			delete(l.dead, name)
+		}
+	}
+}
+
+func (l *life) deleteAndRecover() {
+	l.heal()
+	l.ichor("backup", demo)
+	l.delete()
+	l.say("The cluster is recovered.")
+	l.ichor("recover", demo, "--yes")
+	l.putRight()
+}
+
+// delete deletes the cluster, of which only backups may be left.
+func (l *life) delete() {
+	l.say("The cluster is deleted.")
+	if l.hasRival { // it may create the next cluster of this name
+		l.hasRival = false
+		l.ichor("source", "remove", rival)
+	}
+	l.disturb()
+	clear(l.floor)
+	l.ichor("delete", demo, "--yes")
+	l.pass(2 * readEvery)
+	left := l.world.Resources()
+	for _, m := range l.world.Machines() {
+		left = append(left, m.Name)
+	}
+	for _, r := range l.temporal.Runs() {
+		if r.Closed.IsZero() && strings.HasPrefix(r.ID, "cluster/") && !strings.HasSuffix(r.ID, "/notices") {
+			left = append(left, "workflow "+r.ID)
+		}
+	}
+	if len(left) > 0 {
+		l.t.Fatalf("the deletion has left: %s", strings.Join(left, ", "))
+	}
+}

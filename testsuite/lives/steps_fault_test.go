@@ -1,0 +1,86 @@
+package lives
+
+import (
+	"time"
+
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+)
+
+func lasting(f world.Fault) func(*life) {
+	return func(l *life) {
+		l.say("From now on %s.", f)
+		if f == world.NoCapacity {
+			l.disturb()
+		}
+		l.faults[f] = true
+		l.world.Set(f, true)
+	}
+}
+
+func (l *life) heal() {
+	clear(l.faults)
+	l.world.Heal()
+}
+
+func (l *life) outage() {
+	f, d := oneOf(l, world.StoreAway, world.CloudAway, world.GitAway, world.CreatesUnanswered), oneOf(l, time.Minute, 12*time.Minute)
+	l.say("For %s %s.", d, f)
+	l.world.Set(f, true)
+	l.pass(d)
+	l.world.Set(f, false)
+}
+
+func (l *life) killWorker() {
+	time.Sleep(time.Duration(l.draw(20000)) * time.Millisecond)
+	l.say("The worker is killed, and another one starts.")
+	l.worker.Kill()
+	l.pass(oneOf(l, 0, 2*time.Minute))
+	l.startWorker()
+}
+
+// weekPasses ends in the window. Temporal forgets the runs that have ended. No worker runs, since a week of its checks takes
+// too long to compute.
+func (l *life) weekPasses() {
+	l.say("A week passes without a worker.")
+	l.disturb()
+	l.worker.Stop()
+	end := time.Now().UTC().Add(4 * 24 * time.Hour).Truncate(time.Hour)
+	for end.Weekday() != time.Friday || end.Hour() != 12 {
+		end = end.Add(time.Hour)
+	}
+	time.Sleep(time.Until(end))
+	l.startWorker()
+	l.pass(readEvery)
+}
+
+func (l *life) workerNodeDies() { l.oneDies(workers, 2) }
+
+func (l *life) controlPlaneDies() { l.oneDies(planes, 3) }
+
+// oneDies kills a machine of a group that has so many ready ones.
+func (l *life) oneDies(group string, least int) {
+	var ready []string
+	for _, m := range l.machines(group) {
+		if m.Ready {
+			ready = append(ready, m.Name)
+		}
+	}
+	if len(ready) < least {
+		return
+	}
+	name, strike := oneOf(l, ready...), l.world.Kill
+	text := "hangs"
+	if oneOf(l, true, false) {
+		text, strike = "is deleted in the cloud's panel", l.world.Vanish
+	}
+	l.say("Machine %s %s.", name, text)
+	l.dies(name, strike)
+}
+
+func (l *life) dies(name string, strike func(string)) {
+	l.disturb()
+	l.dead[name] = true
+	l.floor[groupOf(name)]--
+	delete(l.seen.machines, name)
+	strike(name)
+}

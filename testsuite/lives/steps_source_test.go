@@ -1,0 +1,100 @@
+package lives
+
+import "fmt"
+
+func (l *life) addSource(name string, flags ...string) {
+	l.ichor(append([]string{
+		"source", "add", name, "--repository", l.world.Repository(name).URL, "--allow", "env:TOKEN", "--every", readEvery.String(),
+	}, flags...)...)
+}
+
+// commit pushes the newest file. Another valid one ends a stop.
+func (l *life) commit(push func(map[string]string) string) {
+	l.head = push(map[string]string{"demo.yaml": l.file.String(), "README.md": fmt.Sprint("commit ", len(l.commits))})
+	l.commits[l.head] = l.file
+	if l.stopped != nil && *l.stopped != l.file && !l.file.typo {
+		l.stopped = nil
+	}
+}
+
+func (l *life) approveDeletions() {
+	l.say("The deletions of a commit are approved.")
+	_, c := l.source()
+	l.consent(l.commits[c.Commit])
+	if l.try("approve", demo, "--commit", c.Commit) {
+		l.within(readEvery, l.busy)
+	}
+}
+
+func (l *life) forcePush() {
+	l.say("The history is replaced by a force push.")
+	l.commit(l.world.Repository(fleet).ForcePush)
+	l.pass(readEvery)
+	if oneOf(l, true, false) {
+		l.ichor("source", "resume", fleet, "--commit", l.head)
+	}
+}
+
+func (l *life) pauseSource() {
+	l.say("The source is paused, and the file is edited meanwhile.")
+	scope := oneOf(l, nil, []string{"--cluster", demo})
+	l.ichor(append([]string{"source", "pause", fleet}, scope...)...)
+	l.pass(readEvery)
+	l.seen.paused = true
+	l.edit()
+	l.seen.paused = false
+	if scope != nil {
+		l.stopped = nil
+	}
+	l.ichor(append([]string{"source", "resume", fleet}, scope...)...)
+}
+
+// disturbSource does what is not meant for the cluster.
+func (l *life) disturbSource() {
+	l.pass(readEvery)
+	switch l.draw(3) {
+	case 0:
+		l.say("The source is allowed another secret.")
+		l.addSource(fleet, "--allow", "env:OTHER")
+	case 1:
+		l.say("The whole source is resumed.")
+		l.ichor("source", "resume", fleet)
+	default:
+		l.say("A typo is committed, and taken back.")
+		l.forecast = nil
+		for _, l.file.typo = range []bool{true, false} {
+			l.commit(l.world.Repository(fleet).Commit)
+			l.pass(readEvery)
+		}
+	}
+	l.pass(readEvery)
+}
+
+func (l *life) resumeCluster() {
+	l.say("The source may go on with the cluster.")
+	l.stopped = nil
+	l.ichor("source", "resume", fleet, "--cluster", demo)
+}
+
+func (l *life) adopt() {
+	l.say("A source adopts the cluster.")
+	l.addSource(fleet, "--adopt", demo)
+	l.followed = true
+	l.deliver(l.file)
+}
+
+func (l *life) secondOwner() {
+	l.say("Another source gets a file for the cluster.")
+	l.commitRival(flaws{})
+	l.pass(readEvery)
+}
+
+func (l *life) commitRival(with flaws) {
+	f := l.file
+	f.sysctl, f.flaws = 1000+l.taken, with
+	l.world.Repository(rival).Commit(map[string]string{"demo.yaml": f.String()})
+	if !l.hasRival {
+		l.hasRival = true
+		l.addSource(rival)
+	}
+}

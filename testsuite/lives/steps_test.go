@@ -1,0 +1,78 @@
+package lives
+
+import (
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+)
+
+// step is something that people or faults do. Its weight is 0 where it makes no sense, and high where it meets what earlier
+// steps have left: features fail together.
+type step struct {
+	weight func(*life) int
+	do     func(*life)
+}
+
+func always(weight int) func(*life) int { return func(*life) int { return weight } }
+
+var steps = []step{
+	{func(l *life) int { return 8 + when(l.idle(), 16) }, (*life).edit},
+	{func(l *life) int { return when(l.file != l.good, 4+when(l.busy(), 8)) }, (*life).revert},
+	{func(l *life) int { return when(!l.calm, 4) }, (*life).putRight},
+	{func(l *life) int { return when(l.busy(), 6) }, (*life).cancel},
+	{func(l *life) int { return when(l.busy(), 2) }, (*life).terminate},
+	{func(l *life) int { return when(l.busy(), 2) }, (*life).pause},
+	{func(l *life) int { return when(l.busy(), 2) }, (*life).resume},
+	{func(l *life) int { return when(l.busy() && l.file.waits == forApproval, 10) }, (*life).approveStage},
+	{always(2), (*life).scale},
+
+	{func(l *life) int { return when(l.state() == cluster.FollowApproval, 30) }, (*life).approveDeletions},
+	{func(l *life) int { return when(l.followed, 1) }, (*life).forcePush},
+	{func(l *life) int { return when(l.followed, 1) }, (*life).pauseSource},
+	{func(l *life) int { return when(l.followed, 1+when(l.stopped != nil, 15)) }, (*life).disturbSource},
+	{func(l *life) int { return when(l.stopped != nil, 3) }, (*life).resumeCluster},
+	{func(l *life) int { return when(!l.followed && l.idle(), 2) }, (*life).adopt},
+	{func(l *life) int { return 1 + when(l.hasRival, 3) }, (*life).secondOwner},
+
+	{func(l *life) int { return when(!l.poisoned && len(l.dead) == 0, 2) }, (*life).workerNodeDies},
+	{func(l *life) int { return when(!l.poisoned && len(l.dead) == 0 && l.file.planes == 3, 2) }, (*life).controlPlaneDies},
+	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).killWorker},
+	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).outage},
+	{func(l *life) int { return when(!l.faults[world.BudgetBlocks], 5) }, lasting(world.BudgetBlocks)},
+	{func(l *life) int { return when(!l.faults[world.NoCapacity], 1) }, lasting(world.NoCapacity)},
+	{func(l *life) int { return 1 + when(l.file.waits == forWindow, 2) }, (*life).weekPasses},
+
+	{always(1), (*life).backup},
+	{func(l *life) int { return when(l.calm, 2) }, (*life).rotate},
+	{func(l *life) int { return when(l.calm, 2) }, (*life).restore},
+	{func(l *life) int { return when(l.calm, 2) }, (*life).deleteAndRecover},
+}
+
+// step takes a step, and lets some time pass.
+func (l *life) step() {
+	l.taken++
+	weighted(l, steps, func(s step) int { return s.weight(l) }).do(l)
+	l.pass(oneOf(l, 0, 10*time.Second, 40*time.Second, 2*time.Minute, 6*time.Minute, 15*time.Minute))
+}
+
+// disturb notes that machines may change in ways that no plan has shown.
+func (l *life) disturb() { l.calm, l.forecast = false, nil }
+
+// begin creates the cluster, from Git or by hand. Another source may have had its name first.
+func (l *life) begin() {
+	l.file = file{planes: oneOf(l, 1, 3, 3), max: 3, batch: oneOf(l, true, false)}
+	if oneOf(l, true, false, false) {
+		l.say("Another source fails to create a cluster of this name.")
+		l.commitRival(flaws{noSuchFlavor: true})
+		l.await("its creation ends", func() bool { return !l.latest().Closed.IsZero() })
+		l.pass(2 * readEvery)
+	}
+	l.say("The cluster is created.")
+	if oneOf(l, true, true, true, false) {
+		l.followed = true
+		l.addSource(fleet)
+	}
+	l.deliver(l.file)
+	l.await("the cluster is ready", func() bool { return l.calm })
+}
