@@ -96,18 +96,23 @@ func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 	if err != nil {
 		c.unknown(name, err)
 	}
-	c.objects(name+", ", plan.Difference{Remedy: plan.RemedyRestore}, changes)
+	d := plan.Difference{Remedy: plan.RemedyRestore}
+	if cluster.AddonOf(m) == "" {
+		d.Manifest = m.Name
+	}
+	c.objects(name+", ", d, changes)
 }
 
-// objects adds the objects that would be created or changed.
-func (c *objectComparison) objects(of string, d plan.Difference, changes []cluster.ObjectChange) {
+// objects adds the objects that would be created or changed. Controllers set fields, and delete Jobs and Pods that have ended.
+func (c *objectComparison) objects(of string, base plan.Difference, changes []cluster.ObjectChange) {
 	for _, o := range changes {
+		d := base
 		d.Where = of + o.String()
 		switch o.Change {
 		case cluster.ChangeCreated:
-			d.What = "is missing"
+			d.What, d.Tolerated, d.Manifest = "is missing", cluster.RunsOnce(o.Kind), ""
 		case cluster.ChangeChanged:
-			d.What = "differs in " + strings.Join(firstOf(o.Fields, shownFields), ", ")
+			d.What, d.Tolerated = "differs in "+strings.Join(firstOf(o.Fields, shownFields), ", "), true
 		default:
 			continue
 		}
@@ -140,7 +145,7 @@ func (c *objectComparison) secret(ctx context.Context, s cluster.KubeSecret) {
 	for _, o := range changes {
 		d := plan.Difference{Where: "Secret " + s.Namespace + "/" + s.Name, What: "is missing", Remedy: plan.RemedyRestore}
 		if o.Change == cluster.ChangeChanged {
-			d.What = "has another value of " + s.Key
+			d.What, d.Tolerated = "has another value of "+s.Key, true
 		}
 		// A manifest may have other fields of the same Secret.
 		ofKey := slices.ContainsFunc(o.Fields, func(f string) bool { return f == "data" || f == "data."+s.Key || f == "data["+s.Key+"]" })

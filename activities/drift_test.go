@@ -168,6 +168,9 @@ func TestCompareObjects(t *testing.T) {
 	if diff := cmp.Diff(want, driftLines(out.Differences)); diff != "" || err != nil || len(out.Unknown) != 1 {
 		t.Errorf("(-want +got):\n%s%q, %v", diff, out.Unknown, err)
 	}
+	if diff := cmp.Diff([]string{want[0], want[3]}, driftLines(plan.Unmet(out.Differences))); diff != "" || out.Differences[1].Manifest != "cni" {
+		t.Errorf("other values are tolerated, and what is missing is not (-want +got):\n%s%+v", diff, out.Differences)
+	}
 	s.kubeErr = fault.New(fault.Unavailable, "list", "no answer")
 	if _, err := act(t, u.CompareObjects, CompareObjectsInput{Ref: testRef}); err == nil {
 		t.Error("an API that does not answer has no drift")

@@ -50,6 +50,8 @@ type ReadGroupInput struct {
 	Group string      `json:"group"`
 	// Until are the phases that members may have when the activity returns; empty means any.
 	Until []string `json:"until,omitempty"`
+	// AtLeast is how many members must have one of these phases; 0 means all. With it, a group that cannot work ends the wait, too.
+	AtLeast int `json:"atLeast,omitempty"`
 }
 
 // ReadGroup returns the state of a node group as soon as the group knows its machines, and these are in the
@@ -61,6 +63,10 @@ func (g *Groups) ReadGroup(ctx context.Context, in ReadGroupInput) (GroupState, 
 		var err error
 		if out, err = g.States.GroupState(ctx, in.Ref, in.Group); err != nil || len(in.Until) == 0 {
 			return err == nil, "", err
+		}
+		if in.AtLeast > 0 {
+			n := len(slices.DeleteFunc(slices.Clone(out.Members), func(m GroupMember) bool { return m.Surge || m.Kept || !slices.Contains(in.Until, m.Phase) }))
+			return n >= in.AtLeast || out.Failure+out.Blocked+out.Paused != "", fmt.Sprintf("%d of %d machines", n, in.AtLeast), nil
 		}
 		for _, m := range out.Members {
 			if !slices.Contains(in.Until, m.Phase) {

@@ -32,6 +32,7 @@ func TestReadGroup(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		until []string
+		least int
 		group groupAnswers
 		want  GroupState
 		asked int
@@ -44,13 +45,25 @@ func TestReadGroup(t *testing.T) {
 			group: groupAnswers{states: []GroupState{{}, in("booting"), in("failed")}, errs: []error{later, nil, nil}},
 		},
 		{
+			name: "grows to its min", until: []string{"ready"}, least: 2, want: in("ready"), asked: 2,
+			group: groupAnswers{states: []GroupState{{}, in("ready")}, errs: []error{nil, nil}},
+		},
+		{
+			name: "grows above its min", until: []string{"ready"}, least: 1, want: in("booting"), asked: 1,
+			group: groupAnswers{states: []GroupState{in("booting")}, errs: []error{nil}},
+		},
+		{
+			name: "cannot grow", until: []string{"ready"}, least: 1, want: GroupState{Paused: "why"}, asked: 1,
+			group: groupAnswers{states: []GroupState{{Paused: "why"}}, errs: []error{nil}},
+		},
+		{
 			name: "does not run", kind: fault.NotFound, asked: 1,
 			group: groupAnswers{states: []GroupState{{}}, errs: []error{fault.New(fault.NotFound, op, "its workflow does not run")}},
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			g := &Groups{States: &tc.group, Timing: quick}
-			got, err := act(t, g.ReadGroup, ReadGroupInput{Ref: testRef, Group: "worker", Until: tc.until})
+			got, err := act(t, g.ReadGroup, ReadGroupInput{Ref: testRef, Group: "worker", Until: tc.until, AtLeast: tc.least})
 			wantType(t, err, tc.kind)
 			if diff := cmp.Diff(tc.want, got); diff != "" || tc.group.asked != tc.asked {
 				t.Errorf("asked %d times (-want +got):\n%s", tc.group.asked, diff)

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -64,15 +65,34 @@ func (r lifecycleRuns) paused(ctx context.Context, source string) (bool, error) 
 	return d.Schedule.State != nil && d.Schedule.State.Paused, nil
 }
 
+// runResult has the fields of results that sources need; see api.ApplyResult.
+type runResult struct {
+	Message     string            `json:"message"`
+	Differences []plan.Difference `json:"differences"`
+	Unknown     []string          `json:"unknown"`
+}
+
+// outcome is a failure unless the cluster was seen to be as its spec says. It may pass, unless people may have wanted a difference:
+// another run would upgrade a node that they have skipped.
+func (r runResult) outcome() activities.RunOutcome {
+	out := activities.RunOutcome{Message: r.Message}
+	switch {
+	case api.ApplyResult{Differences: r.Differences, Unknown: r.Unknown}.IsMet():
+	case slices.ContainsFunc(r.Differences, func(d plan.Difference) bool { return d.Blocks }):
+		out.Kind = fault.Unsafe
+	default:
+		out.Kind = fault.Unavailable
+	}
+	return out
+}
+
 // Outcome implements activities.LifecycleRuns.
 func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (activities.RunOutcome, error) {
 	const op = "read how an operation has ended"
-	var result struct {
-		Message string `json:"message"`
-	}
+	var result runResult
 	err := r.temporal.GetWorkflow(ctx, cluster.LifecycleID(clusterName), runID).Get(ctx, &result)
 	if err == nil {
-		return activities.RunOutcome{Message: result.Message}, nil
+		return result.outcome(), nil
 	}
 	if _, ok := errors.AsType[*serviceerror.NotFound](err); ok {
 		return activities.RunOutcome{}, fault.New(fault.NotFound, op, "Temporal does not know run %s", runID)

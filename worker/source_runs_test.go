@@ -130,3 +130,20 @@ func TestPausedSources(t *testing.T) {
 		}
 	}
 }
+
+// A run after which the cluster is not as its spec says has not applied it. It is repeated unless people may want the difference.
+func TestOutcomeOfAComparison(t *testing.T) {
+	for name, tc := range map[string]struct {
+		result runResult
+		want   fault.Kind
+	}{
+		"met":            {runResult{Differences: []plan.Difference{{Tolerated: true}}}, ""},
+		"silence":        {runResult{Unknown: []string{"the cloud: no answer"}}, fault.Unavailable},
+		"no capacity":    {runResult{Differences: []plan.Difference{{Where: "group a"}}}, fault.Unavailable},
+		"a skipped node": {runResult{Differences: []plan.Difference{{Where: "node a", Blocks: true}}}, fault.Unsafe},
+	} {
+		if got := tc.result.outcome().Kind; got != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+	}
+}

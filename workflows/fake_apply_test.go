@@ -71,6 +71,9 @@ func (f *fakeFleet) ReadGroup(_ context.Context, in activities.ReadGroupInput) (
 		return out, fault.New(fault.NotFound, "read group", "it does not run")
 	}
 	f.counts["read "+in.Group]++
+	if in.AtLeast > 0 && f.drift.grows != nil {
+		f.drift.grows()
+	}
 	for _, n := range f.nodes {
 		phase := api.MemberReady
 		if f.counts["read "+in.Group] == 1 && len(in.Until) > 0 {

@@ -14,6 +14,8 @@ type fakeDrift struct {
 	objects activities.CompareObjectsResult
 	// nodes are those that lack labels or taints.
 	nodes []string
+	// grows is called when a workflow waits for the min of a group, and compared after each comparison of the objects.
+	grows, compared func()
 }
 
 // CompareCloud checks its input: every member that is ready is one of the fleet.
@@ -30,6 +32,9 @@ func (f *fakeFleet) CompareCloud(_ context.Context, in activities.CompareCloudIn
 func (f *fakeFleet) CompareObjects(context.Context, activities.CompareObjectsInput) (activities.CompareObjectsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.drift.compared != nil {
+		defer f.drift.compared()
+	}
 	return f.drift.objects, f.silent
 }
 

@@ -20,6 +20,12 @@ type Difference struct {
 	// Blocks says that a Git source puts nothing right while it is there: people may have wanted it, such as a node that
 	// was rolled back, or an upgrade that was cancelled.
 	Blocks bool `json:"blocks,omitempty"`
+	// Early says that ApplyCluster puts it right before its pre-flight, which may fail until then.
+	Early bool `json:"early,omitempty"`
+	// Tolerated says that controllers cause it in healthy clusters, so that the cluster still counts as what its spec says.
+	Tolerated bool `json:"tolerated,omitempty"`
+	// Manifest names the one of spec.manifests whose object has other values.
+	Manifest string `json:"manifest,omitempty"`
 }
 
 func (d Difference) String() string { return d.Where + ": " + d.What }
@@ -36,6 +42,11 @@ func Correctable(all []Difference) []Difference {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(d Difference) bool { return !d.Correctable })
+}
+
+// Unmet returns the differences by which a cluster is not what its spec says.
+func Unmet(all []Difference) []Difference {
+	return slices.DeleteFunc(slices.Clone(all), func(d Difference) bool { return d.Tolerated })
 }
 
 // NodeDrift compares a node of a cluster with the recorded versions, and with the machine config that follows from the
@@ -87,7 +98,7 @@ func NodeObjectDrift(node string, s cluster.Spec, group string, labels map[strin
 		text := taintsText([]cluster.Taint{t})
 		d := Difference{Where: "node " + node, What: "lacks the taint " + text, Remedy: RemedyApply, Correctable: true}
 		if !IsRestored(t) {
-			d.Correctable, d.Remedy = false, fmt.Sprintf("unless a controller has removed it: kubectl taint node %s %s", node, text)
+			d.Correctable, d.Tolerated, d.Remedy = false, true, fmt.Sprintf("unless a controller has removed it: kubectl taint node %s %s", node, text)
 		}
 		out = append(out, d)
 	}
@@ -149,9 +160,11 @@ type CloudMachine struct {
 // the spec.
 func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupMachine, machines []CloudMachine) []Difference {
 	var out []Difference
-	size := map[string]int{}
+	size, joined := map[string]int{}, map[string]int{}
 	for _, m := range members {
-		size[m.Group]++
+		if size[m.Group]++; m.Joined {
+			joined[m.Group]++
+		}
 		d := Difference{Where: "node " + m.Name, Remedy: fmt.Sprintf("ichor replace %s %s", name, m.Name)}
 		i := slices.IndexFunc(machines, func(c CloudMachine) bool { return c.ID == m.ID })
 		switch {
@@ -176,13 +189,13 @@ func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupM
 		out = append(out, d)
 	}
 	for _, g := range groups {
-		out = append(out, sizeDrift(s, g, size[g])...)
+		out = append(out, sizeDrift(name, s, g, size[g], joined[g])...)
 	}
 	return out
 }
 
-// sizeDrift compares the number of machines of a group with the spec.
-func sizeDrift(s cluster.Spec, group string, size int) []Difference {
+// sizeDrift compares the number of machines of a group with the spec. Only those that have joined count towards its min.
+func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Difference {
 	d := Difference{Where: "group " + group, Remedy: RemedyApply}
 	g, _ := groupNamed(s, group)
 	switch want := s.ControlPlane.Replicas; {
@@ -191,12 +204,15 @@ func sizeDrift(s cluster.Spec, group string, size int) []Difference {
 		d.Remedy = RemedyApply + ", which asks before it deletes any"
 	case group == cluster.ControlPlaneGroup && size != want:
 		d.What, d.Correctable = fmt.Sprintf("%s instead of %d", countOf(size, "control plane"), want), true
+	case group == cluster.ControlPlaneGroup && joined < want:
+		d.What, d.Remedy = fmt.Sprintf("%s instead of %d", countOf(joined, "joined control plane"), want), "see: ichor status "+name
 	case group == cluster.ControlPlaneGroup:
 		return nil
 	case size > g.Max:
 		d.What, d.Remedy = fmt.Sprintf("%s, more than its max of %d", countOf(size, "machine"), g.Max), RemedyApply+", which asks before it deletes any"
-	case size < g.Min:
-		d.What, d.Remedy = fmt.Sprintf("%s, fewer than its min of %d", countOf(size, "machine"), g.Min), "its group creates them soon"
+	case joined < g.Min:
+		d.What = fmt.Sprintf("%s, fewer than its min of %d", countOf(joined, "machine"), g.Min)
+		d.Remedy = "its group creates them; if it cannot, see why: ichor status " + name
 	default:
 		return nil
 	}

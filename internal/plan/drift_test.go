@@ -104,7 +104,10 @@ func TestMachineDrift(t *testing.T) {
 		"stopped and resized": {member, []CloudMachine{there[0], {ID: "w1", Stopped: true}, {ID: "w2", Flavor: "large", Zone: "z1"}}, []string{
 			"node w1: its machine was stopped", "node w2: its machine is a large, which its group does not have",
 		}},
-		"still being made": {[]GroupMachine{member[0], member[1], {ID: "w3", Group: "web"}}, there, nil},
+		"still being made": {append(slices.Clone(member), GroupMachine{ID: "w3", Group: "web"}), there, nil},
+		"needed and not joined": {[]GroupMachine{{ID: "c", Group: cluster.ControlPlaneGroup}, member[1], {ID: "w3", Group: "web"}}, there, []string{
+			"group cp: 0 joined control planes instead of 1", "group web: 1 machine, fewer than its min of 2",
+		}},
 		"too few and too many": {append(slices.Clone(member), joined("w3", "web"), joined("w4", "web"))[1:], append(slices.Clone(there),
 			CloudMachine{ID: "w3"}, CloudMachine{ID: "w4"}), []string{
 			"group cp: 0 control planes instead of 1 (correctable)", "group web: 4 machines, more than its max of 3",

@@ -102,9 +102,10 @@ var table = []layer{
 
 	{path: "workflows/api", may: decides, never: join(kubernetes, talos, clouds, stores)},
 	{path: "workflows/runbook", may: append([]string{"workflows/api"}, decides...), never: join(kubernetes, talos, clouds, stores)},
-	// Its phases create a cluster, and run the stages of an upgrade.
+	// Its phases create a cluster, run the stages of an upgrade, and compare the cluster afterwards.
 	{
-		path: "workflows/apply", may: append([]string{"workflows/api", "workflows/lifecycle", "workflows/runbook", "workflows/upgrade"}, decides...),
+		path:  "workflows/apply",
+		may:   append([]string{"workflows/api", "workflows/drift", "workflows/lifecycle", "workflows/runbook", "workflows/upgrade"}, decides...),
 		never: join(kubernetes, talos, clouds, stores),
 	},
 	// A repair can upgrade a node.

@@ -37,6 +37,8 @@ type ApplyInput struct {
 	// Restore applies all manifests and Secrets again. Without it they stay as people and controllers
 	// have changed them in the cluster.
 	Restore bool `json:"restore,omitempty"`
+	// DriftOnly refuses the run if it would change versions, configs or machines of existing nodes (Conflict).
+	DriftOnly bool `json:"driftOnly,omitempty"`
 	// From is the digest of the recorded spec for which the change was reviewed. If the cluster has
 	// another one, nothing is changed (Conflict). It is ignored for a cluster that does not exist.
 	From string `json:"from,omitempty"`
@@ -97,4 +99,10 @@ type ApplyResult struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Corrected names what had been changed without Ichor and was put right.
 	Corrected []string `json:"corrected,omitempty"`
+	// Differences are those that a comparison has found after the change. Unknown says what gave no answer to it.
+	Differences []plan.Difference `json:"differences,omitempty"`
+	Unknown     []string          `json:"unknown,omitempty"`
 }
+
+// IsMet reports whether the cluster was seen to be as its spec says. Runs of earlier releases have not looked, and count as met.
+func (r ApplyResult) IsMet() bool { return len(plan.Unmet(r.Differences))+len(r.Unknown) == 0 }

@@ -45,11 +45,16 @@ func ApplyCluster(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 		in.State = state
 		return workflow.NewContinueAsNewError(ctx, api.TypeApplyCluster, in)
 	})
+	c.planner.driftOnly = in.DriftOnly
 	all := order(a, c)
-	if err := all.run(ctx, &a.Runbook, finding); err != nil || a.isMissing(ctx) {
-		return a.created, err
+	err := all.run(ctx, &a.Runbook, finding)
+	if err == nil && !a.isMissing(ctx) {
+		a.result, err = a.change(ctx, c, all)
 	}
-	return a.change(ctx, c, all)
+	if err == nil {
+		err = all.run(ctx, &a.Runbook, comparing)
+	}
+	return a.result, err
 }
 
 // application has the phases that only ApplyCluster runs. A creation or a change registers its own queries, signals and
@@ -58,8 +63,7 @@ type application struct {
 	runbook.Runbook
 	in     api.ApplyInput
 	record cluster.Record // empty if there is none
-	// created is the result of a creation.
-	created api.ApplyResult
+	result api.ApplyResult
 	// revived names the groups that were started again.
 	revived []string
 	// corrected names what was put right, since it had been changed without Ichor.
@@ -111,8 +115,8 @@ func (a *application) create(ctx workflow.Context) error {
 	a.Inbox.TakeOnly(runbook.Signals...) // a creation cannot be paused
 	a.Phase(ctx, cluster.PhaseCreating)
 	made, err := lifecycle.ProvisionCluster(ctx, api.ProvisionInput{Cluster: a.in.Cluster, Source: a.source(ctx)})
-	a.created = api.ApplyResult{Created: true, Endpoint: made.Endpoint, Machines: made.Nodes}
-	a.created.Cluster, a.created.Message, a.created.Warnings = made.Cluster, made.Message, made.Warnings()
+	a.result = api.ApplyResult{Created: true, Endpoint: made.Endpoint, Machines: made.Nodes}
+	a.result.Cluster, a.result.Message, a.result.Warnings = made.Cluster, made.Message, made.Warnings()
 	return err
 }
 

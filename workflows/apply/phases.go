@@ -46,6 +46,8 @@ func order(a *application, c *change) phases {
 		{in: concluding, do: c.sizes.reduce}, // last, so that nothing waits for its drains
 
 		{in: restoring, do: a.correctNodes}, // labels and taints; if asked, also all manifests, Secrets and addons
+
+		{in: comparing, do: a.verify},
 	}
 }
 
@@ -53,7 +55,7 @@ func order(a *application, c *change) phases {
 type section int
 
 const (
-	// finding ends the run if the cluster had to be created.
+	// finding is followed by comparing if the cluster had to be created.
 	finding section = iota
 	// correcting gives the later phases what they need of groups and cloud.
 	correcting
@@ -64,6 +66,8 @@ const (
 	concluding
 	// restoring follows when the record has the wanted spec.
 	restoring
+	// comparing follows a creation or a change that has succeeded.
+	comparing
 )
 
 // phase is one line in the order of a change.

@@ -41,6 +41,8 @@ type planner struct {
 	change activities.UpgradeChange
 	// planOnly says that refusals are a part of the result, and no error.
 	planOnly bool
+	// driftOnly refuses every stage. Nodes differ for a reason that the comparison of a source has not seen, such as a rollback since then.
+	driftOnly bool
 }
 
 // isUnresolved reports whether the change is still to be resolved, which a run does once.
@@ -161,6 +163,10 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 		}
 	}
 	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
+	if p.driftOnly && len(p.course.Plan.Stages) > 0 {
+		return runbook.Fail(fault.Conflict, "a correction of drift changes no nodes, and they need: %s; to do that: ichor apply -f FILE",
+			upgrade.DescribeStage(p.course.Plan.Stages[0].Stage))
+	}
 	// Problems of single nodes are reported together with those of the pre-flight.
 	if len(p.course.Plan.Stages) == 0 {
 		p.acceptSkipped(ctx)

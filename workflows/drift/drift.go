@@ -2,10 +2,12 @@
 package drift
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
+	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
@@ -22,7 +24,23 @@ const readTimeout = 5 * time.Minute
 // CheckDrift compares a cluster with its record: groups, machines and network in the cloud, the versions and configs of
 // nodes, and the objects in Kubernetes. A part that does not answer is not known, and stops no other.
 func CheckDrift(ctx workflow.Context, in api.CheckDriftInput) (api.DriftReport, error) {
-	c := &check{}
+	out, err := Compare(ctx, in)
+	return out.DriftReport, err
+}
+
+// Comparison is a report with what it is based on.
+type Comparison struct {
+	api.DriftReport
+	Groups runbook.AnsweredGroups
+	// Gone are the machines of node groups that were deleted without Ichor.
+	Gone []plan.GroupMachine
+	// Unjoined are the entries of Unknown for machines that are no nodes yet, or have failed to become one.
+	Unjoined []string
+}
+
+// Compare is CheckDrift as a part of another workflow.
+func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
+	c := &check{within: time.Duration(in.Within)}
 	rec, err := runbook.Call(ctx, &c.Caller, c.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster})
 	if err != nil {
 		return c.out, err
@@ -32,16 +50,19 @@ func CheckDrift(ctx workflow.Context, in api.CheckDriftInput) (api.DriftReport, 
 	}
 	c.rec, c.out.Cluster, c.out.Want = rec, rec.Ref, activities.VersionsOf(rec.Pinned)
 	c.unfinished()
-	c.AnsweredGroups, err = runbook.ReadAllGroups(ctx, &c.Caller, rec)
-	if err != nil {
-		return c.out, err
+	limited, stop := c.limit(ctx)
+	defer stop()
+	if c.AnsweredGroups, err = runbook.ReadAllGroups(limited, &c.Caller, rec); err != nil {
+		c.out.Unknown = failed("the node groups", err).unknown
+		return c.out, ctx.Err()
 	}
+	c.out.Groups = c.AnsweredGroups
 	c.groups()
 	var parts [3]part
 	wg := workflow.NewWaitGroup(ctx)
 	for i, f := range []func(workflow.Context) part{c.cloud, c.nodes, c.objects} {
 		wg.Add(1)
-		workflow.GoNamed(ctx, fmt.Sprint("compare ", i+1), func(ctx workflow.Context) {
+		workflow.GoNamed(limited, fmt.Sprint("compare ", i+1), func(ctx workflow.Context) {
 			defer wg.Done()
 			parts[i] = f(ctx)
 		})
@@ -60,7 +81,29 @@ type check struct {
 	runbook.Caller
 	runbook.AnsweredGroups
 	rec cluster.Record
-	out api.DriftReport
+	out Comparison
+	// within is the limit that the caller has set, if any.
+	within time.Duration
+}
+
+// limit returns a context that ends soon after the caller's limit, also if no worker takes an activity.
+func (c *check) limit(ctx workflow.Context) (workflow.Context, func()) {
+	if c.within <= 0 {
+		return ctx, func() {}
+	}
+	limited, cancel := workflow.WithCancel(ctx)
+	workflow.GoNamed(limited, "limit", func(ctx workflow.Context) {
+		_ = runbook.Sleep(ctx, c.within+c.within/4, "limit of the comparison") // or it has ended
+		cancel()
+	})
+	return limited, cancel
+}
+
+// reading has the options for one comparison.
+func (c *check) reading(summary string) workflow.ActivityOptions {
+	opts := c.Waiting(summary, cmp.Or(max(c.within, 0), readTimeout))
+	opts.HeartbeatTimeout = c.Short(summary).HeartbeatTimeout // so that a lost worker leaves time for another
+	return opts
 }
 
 // part is the result of comparing one part of a cluster.
@@ -71,6 +114,9 @@ type part struct {
 
 // failed is the result of a comparison without an answer.
 func failed(what string, err error) part {
+	if temporal.IsCanceledError(err) {
+		return part{unknown: []string{what + ": no answer in time"}}
+	}
 	return part{unknown: []string{what + ": " + runbook.MessageOf(err)}}
 }
 
@@ -91,21 +137,26 @@ func (c *check) unfinished() {
 func (c *check) groups() {
 	for _, name := range c.Lost {
 		c.out.Differences = append(c.out.Differences, plan.Difference{
-			Where: "group " + name, What: "its workflow does not run", Remedy: plan.RemedyApply, Correctable: true,
+			Where: "group " + name, What: "its workflow does not run", Remedy: plan.RemedyApply, Correctable: true, Early: true,
 		})
 	}
 	c.out.Unknown = append(c.out.Unknown, c.Silent...)
 	for _, m := range c.Members {
 		if phase := api.MemberPhase(m.Phase); !m.Surge && !m.Kept && phase != api.MemberReady && phase != api.MemberJoined {
-			c.out.Unknown = append(c.out.Unknown, fmt.Sprintf("node %s: it is %s", m.Name, strings.TrimSuffix(m.Phase+": "+m.Note, ": ")))
+			c.out.Unjoined = append(c.out.Unjoined, fmt.Sprintf("node %s: it is %s", m.Name, strings.TrimSuffix(m.Phase+": "+m.Note, ": ")))
 		}
 	}
+	c.out.Unknown = append(c.out.Unknown, c.out.Unjoined...)
 }
 
 func (c *check) cloud(ctx workflow.Context) part {
-	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("compare the cloud with the record", readTimeout), runbook.ACloud.CompareCloud, c.CompareInput(c.rec))
+	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare the cloud with the record"), runbook.ACloud.CompareCloud, c.CompareInput(c.rec))
 	if err != nil {
 		return failed("the cloud", err)
+	}
+	c.out.Gone = out.Gone
+	for i, d := range out.Differences {
+		out.Differences[i].Early = d.Correctable
 	}
 	return part{out.Differences, out.Unknown}
 }
@@ -115,7 +166,7 @@ func (c *check) nodes(ctx workflow.Context) part {
 	if len(targets) == 0 {
 		return part{}
 	}
-	seen, err := runbook.Call(ctx, &c.Caller, c.Waiting("read the versions of every node", readTimeout), runbook.ATalos.ObserveNodes,
+	seen, err := runbook.Call(ctx, &c.Caller, c.reading("read the versions of every node"), runbook.ATalos.ObserveNodes,
 		activities.ObserveNodesInput{Ref: c.rec.Ref, Nodes: targets})
 	if err != nil {
 		return failed("the versions of all nodes", err)
@@ -132,7 +183,7 @@ func (c *check) nodes(ctx workflow.Context) part {
 }
 
 func (c *check) objects(ctx workflow.Context) part {
-	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("compare objects with the record", readTimeout), runbook.AKube.CompareObjects,
+	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare objects with the record"), runbook.AKube.CompareObjects,
 		activities.CompareObjectsInput{
 			Ref:           c.rec.Ref,
 			ControlPlanes: c.Targets(func(m runbook.AnsweredMember) bool { return m.Role == cluster.RoleControlPlane }),

@@ -56,7 +56,7 @@ func TestDriftIsPutRightOnce(t *testing.T) {
 	w.compares(nil, closed)
 	w.wants("a", cluster.FollowApplied, "done", "a")
 	if in := w.started[0]; in.Spec.NodeGroups[0].Max != 20 || in.From != file("a", largest).Spec.Digest() || in.Shrink || in.Prune || in.Restore ||
-		len(in.RemoveGroups) > 0 {
+		len(in.RemoveGroups) > 0 || !in.DriftOnly {
 		t.Errorf("the run gets %+v", in)
 	}
 	run := w.followed("a").Drift.Correcting

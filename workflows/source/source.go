@@ -96,7 +96,7 @@ func follow(ctx workflow.Context, d *runbook.Caller, source, name string) (clust
 		return out.Cluster, err
 	}
 	c := out.Cluster
-	runID, err := apply(ctx, source, c, *out.Apply)
+	runID, err := apply(ctx, source, c, *out.Apply, out.Corrects)
 	if out.Corrects {
 		return correcting(c, runID, err)
 	}
@@ -113,7 +113,7 @@ func follow(ctx workflow.Context, d *runbook.Caller, source, name string) (clust
 }
 
 // apply starts ApplyCluster, which outlives this workflow, and returns its run.
-func apply(ctx workflow.Context, source string, c cluster.FollowedCluster, change activities.SourceChange) (string, error) {
+func apply(ctx workflow.Context, source string, c cluster.FollowedCluster, change activities.SourceChange, corrects bool) (string, error) {
 	origin := &api.SpecOrigin{Source: source, Repository: change.Repository, Path: c.File, Commit: change.Commit}
 	phase := cluster.PhaseCreating
 	if change.From != "" {
@@ -133,7 +133,7 @@ func apply(ctx workflow.Context, source string, c cluster.FollowedCluster, chang
 		),
 	}), api.TypeApplyCluster, api.ApplyInput{
 		Cluster: change.Spec, From: change.From, RemoveGroups: change.RemoveGroups, Shrink: change.Removals || change.Shrink,
-		ShrinkGroups: change.ShrinkGroups, Prune: change.Removals, RemoveAddons: change.RemoveAddons, Origin: origin,
+		ShrinkGroups: change.ShrinkGroups, Prune: change.Removals, RemoveAddons: change.RemoveAddons, Origin: origin, DriftOnly: corrects,
 	})
 	var run workflow.Execution
 	err := child.GetChildWorkflowExecution().Get(detached, &run)

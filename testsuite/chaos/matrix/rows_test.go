@@ -97,7 +97,6 @@ func (r *registry) RegisterDynamicWorkflow(any, workflow.DynamicRegisterOptions)
 
 // notInApply are activities on existing clusters that TestKillMatrixApply does not need, with their purpose.
 var notInApply = map[string]string{
-	"CompareObjects":    "for comparisons of a cluster with its record",
 	"UpgradeTalosWhole": "for Talos before 1.13, see TestUpgradeOldPath of testsuite/e2e",
 	"RollbackNode":      "for repairs",
 	"RestoreEtcd":       "for repairs, see TestKillMatrixRestore",

@@ -1,0 +1,120 @@
+package apply
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/drift"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+const (
+	// comparisons is how often a cluster is compared before a difference counts: nodes come and go meanwhile.
+	comparisons = 3
+	// comparisonWithin limits each of them.
+	comparisonWithin = 2 * time.Minute
+	// mostNamed limits the differences in the message of a result.
+	mostNamed = 5
+)
+
+// verify compares the cluster with its spec after the change, and adds what is left to the result. The run succeeds all the same: the
+// change is done, and its report is wanted.
+func (a *application) verify(ctx workflow.Context) error {
+	if workflow.GetVersion(ctx, changeCompares, workflow.DefaultVersion, 1) < 1 {
+		return nil
+	}
+	out := &a.result
+	a.Progress.Cluster = out.Cluster
+	for n := 1; ; n++ {
+		found, err := drift.Compare(ctx, api.CheckDriftInput{Cluster: a.in.Metadata.Name, Within: cluster.Duration(comparisonWithin)})
+		// Machines that are no nodes count only as missing from the min of their group.
+		out.Unknown = slices.DeleteFunc(found.Unknown, func(u string) bool { return slices.Contains(found.Unjoined, u) })
+		if out.Differences = a.withChangedBack(found.Differences); err != nil {
+			out.Unknown = []string{"the whole cluster: " + runbook.MessageOf(err)}
+		}
+		if out.IsMet() {
+			return nil
+		}
+		if n == comparisons || !a.settle(ctx, found, n) {
+			reportUnmet(out)
+			return nil
+		}
+	}
+}
+
+// withChangedBack tolerates no other values in the objects of manifests that this run has changed.
+func (a *application) withChangedBack(all []plan.Difference) []plan.Difference {
+	for i, d := range all {
+		named := func(m cluster.Manifest) bool { return m.Name == d.Manifest }
+		now := slices.IndexFunc(a.in.Spec.Manifests, named)
+		if now < 0 || a.result.Created {
+			continue
+		}
+		had := slices.ContainsFunc(a.record.Spec.Manifests, func(m cluster.Manifest) bool { return named(m) && m.SHA256 == a.in.Spec.Manifests[now].SHA256 })
+		if !had || a.in.Restore {
+			all[i].Tolerated = false
+			all[i].Remedy = "another client has changed it after it was applied; remove these fields from the manifest, or stop that client"
+		}
+	}
+	return all
+}
+
+// settle waits for what groups do by themselves after the nth comparison: they replace machines that are gone, and grow to their min. It
+// returns false when it is cancelled. Other errors do not count, since the next comparison shows what is left.
+func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int) bool {
+	if n == 1 && len(found.Gone) > 0 {
+		_ = a.replaceGone(ctx, found.Groups, found.Gone)
+	}
+	short := map[string]int{}
+	var names []string
+	for _, g := range a.in.Spec.NodeGroups {
+		has := found.Groups.Targets(func(m runbook.AnsweredMember) bool { return m.Group == g.Name })
+		if len(has) < g.Min && slices.Contains(found.Groups.Names, g.Name) {
+			short[g.Name], names = g.Min, append(names, g.Name)
+		}
+	}
+	_ = runbook.ForEach(ctx, "grow", maxParallelCalls, names, func(ctx workflow.Context, group string) error {
+		_, _ = runbook.Call(ctx, &a.Caller, a.Waiting("wait until group "+group+" has its min", a.Timing().Joined), runbook.AGroups.ReadGroup,
+			activities.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined, AtLeast: short[group]})
+		return nil
+	})
+	if len(names) > 0 {
+		return ctx.Err() == nil
+	}
+	return runbook.Sleep(ctx, time.Duration(n)*a.Timing().Backoff, "compare again") == nil
+}
+
+// reportUnmet begins the message of a result with what the cluster lacks.
+func reportUnmet(out *api.ApplyResult) {
+	var left []string
+	for _, d := range plan.Unmet(out.Differences) {
+		left = append(left, d.String())
+	}
+	verdict := "is not as its spec says"
+	if len(left) == 0 {
+		verdict = "could not be compared with its spec"
+	}
+	for _, u := range out.Unknown {
+		left = append(left, "not known: "+u)
+	}
+	if more := len(left) - mostNamed; more > 0 {
+		left = append(left[:mostNamed], fmt.Sprintf("and %d more", more))
+	}
+	done := out.Message
+	out.Message = fmt.Sprintf("cluster %q %s: %s", out.Cluster.Name, verdict, strings.Join(left, "; "))
+	switch {
+	case len(out.Corrected) > 0 && out.Upgraded == 0:
+		out.Message += "; put right: " + strings.Join(out.Corrected, ", ")
+	case !out.Unchanged && !out.Created:
+		out.Message += "; the change of " + done
+	}
+	out.Unchanged = false
+}
