@@ -36,6 +36,8 @@ type app struct {
 	specFile string
 	// isStrategy is true if the file is the strategy of an upgrade and no spec.
 	isStrategy bool
+	// workerTypes are the workflow types that workers have named; nil until a command has asked them.
+	workerTypes *[]string
 }
 
 // dialTimeout bounds the first contact with Temporal.

@@ -23,7 +23,9 @@ it changes the cluster to what the spec says, node by node, as ichor upgrade doe
 shows what will be created or changed, and asks; --yes answers where standard input is no
 terminal. Then it shows the progress. Ctrl-C only stops watching.
 
-Applied again, it finishes what an earlier run has left, and otherwise changes nothing.
+Applied again, it finishes what an earlier run has left, puts right what was changed without
+Ichor, and otherwise changes nothing. At the end it compares nodes, cloud and objects with the
+spec. The exit code is 1 if something is missing or does not answer.
 
 With --plan it does what was reviewed, without a question: it refuses if the cluster or the
 spec has changed since ichor plan -o json wrote that file.`,
@@ -124,6 +126,11 @@ func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed pla
 		return fmt.Errorf("%w; nothing was changed, run the command again", p.unread)
 	}
 	in.Shrink, in.Prune = p.shrinks(), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
+	if p.Exists == cluster.PhaseReady && p.refusal() == nil {
+		if err := p.compareCluster(ctx, a, t); err != nil {
+			return err
+		}
+	}
 	if reviewed.PlanDigest != "" {
 		if err := p.refuseStale(reviewed); err != nil {
 			return err
@@ -146,7 +153,7 @@ func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed pla
 		return err
 	}
 	switch {
-	case yes || len(p.Create)+len(p.Addons) == 0 && !p.hasEffects() && !in.Prune:
+	case yes || len(p.Create)+len(p.Addons) == 0 && !p.hasEffects() && !in.Prune && !p.asksForDrift(a.isInteractive()):
 		return nil
 	case len(p.Create) > 0:
 		return a.confirmed("apply "+a.specName(), fmt.Sprintf("This creates cluster %q.", p.Cluster), p.Cluster)

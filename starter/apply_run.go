@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -53,20 +55,59 @@ func (u *upgradeFlags) applyCluster(
 func (a *app) followApply(ctx context.Context, t client.Client, name string, run client.WorkflowRun) error {
 	var r api.ApplyResult
 	err := a.follow(ctx, t, name, api.TypeApplyCluster, run, &r)
-	_, failed := errors.AsType[*runError](err)
-	switch {
-	case err == nil && a.cfg.Output == outputJSON:
-		return a.printResult(r)
-	case err == nil && r.Created:
-		return a.provisioned(name, api.ProvisionResult{Cluster: r.Cluster, Endpoint: r.Endpoint, Nodes: r.Machines, Message: r.Message}, r.Warnings)
-	case err == nil:
-		return upgradeCommands{a}.upgraded(r.UpgradeResult)
-	case failed && a.cfg.Output != outputJSON:
+	if err == nil {
+		return cmp.Or(a.printApplied(name, r), unmetError(name, r))
+	}
+	if _, failed := errors.AsType[*runError](err); failed && a.cfg.Output != outputJSON {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil { // it changed a cluster
 			printRefusals(a.err, "Problems", s.Plan.Refusals)
 		}
 	}
 	return err
+}
+
+// printApplied prints the result of ApplyCluster, and what its comparison has found.
+func (a *app) printApplied(name string, r api.ApplyResult) (err error) {
+	switch {
+	case a.cfg.Output == outputJSON:
+		return a.printResult(r)
+	case r.Created:
+		err = a.provisioned(name, api.ProvisionResult{Cluster: r.Cluster, Endpoint: r.Endpoint, Nodes: r.Machines, Message: r.Message}, r.Warnings)
+	default:
+		err = upgradeCommands{a}.upgraded(r.UpgradeResult)
+	}
+	return cmp.Or(err, drift{Differences: r.Differences, Unknown: r.Unknown}.printDifferences(a.out))
+}
+
+// unmetError is the error of a run after which the cluster was not seen to be as its spec says.
+func unmetError(name string, r api.ApplyResult) error {
+	if r.IsMet() {
+		return nil
+	}
+	return &runError{Message: fmt.Sprintf(
+		"the run has ended, and cluster %q was not seen to be as its spec says: %s; to compare again: ichor status %s --drift",
+		name, foundText(len(plan.Unmet(r.Differences)), len(r.Unknown)), name)}
+}
+
+// unmetProblems returns what the comparison at the end of a completed run of ApplyCluster has found missing. It needs no worker.
+func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]problem, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	var r api.ApplyResult
+	if err := t.GetWorkflow(ctx, cluster.LifecycleID(name), runID).Get(ctx, &r); err != nil {
+		return nil, temporalFault("ask what the last apply has left", err)
+	}
+	var out []problem
+	for _, d := range plan.Unmet(r.Differences) {
+		out = append(out, problem{"after the last apply: " + d.String(), d.Remedy})
+	}
+	for _, u := range r.Unknown {
+		out = append(out, problem{"not known after the last apply: " + u, "compare again: ichor status " + name + " --drift"})
+	}
+	if more := len(out) - mostNamed; more > 0 {
+		out = append(out[:mostNamed], problem{fmt.Sprintf("after the last apply: %d more", more), "list all: ichor status " + name + " --drift"})
+	}
+	return out, nil
 }
 
 // originOf returns where the spec of a run of ApplyCluster comes from; nil if that is not known.

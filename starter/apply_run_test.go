@@ -44,6 +44,11 @@ func runFakeApply(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 		}
 	}
 	name := in.Metadata.Name
+	if name == "drifted" {
+		out := api.ApplyResult{Differences: []plan.Difference{rolledBack, byController}, Unknown: []string{"the cloud: no answer"}}
+		out.Cluster.Name, out.Message = name, "a node was skipped"
+		return out, nil
+	}
 	if name != "fresh" {
 		r, err := runFakeUpgrade(ctx, api.UpgradeInput{Cluster: name, Strategy: in.Strategy})
 		return api.ApplyResult{UpgradeResult: r}, err

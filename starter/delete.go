@@ -143,7 +143,7 @@ func (a *app) confirm(name string) error {
 
 // confirmed asks for a name before something is deleted for good. Without a terminal only --yes confirms.
 func (a *app) confirmed(op, text, name string) error {
-	if in, ok := a.in.(interface{ Fd() uintptr }); !ok || !isTerminal(in) {
+	if !a.isInteractive() {
 		return usageError{fmt.Errorf("%s: %s Standard input is no terminal; confirm with --yes", op, text)}
 	}
 	fmt.Fprint(a.err, text+" Type its name to confirm: ")
@@ -152,6 +152,12 @@ func (a *app) confirmed(op, text, name string) error {
 		return fault.New(fault.Unsafe, op, "not confirmed; nothing was done")
 	}
 	return nil
+}
+
+// isInteractive reports whether a person can answer questions.
+func (a *app) isInteractive() bool {
+	in, ok := a.in.(interface{ Fd() uintptr })
+	return ok && isTerminal(in)
 }
 
 func validName(name string) error {

@@ -16,6 +16,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -59,7 +60,10 @@ func (a upgradeCommands) drift(ctx context.Context, name string) error {
 		return err
 	}
 	if !older {
-		r, err := a.checkDrift(ctx, t, name)
+		if why := noWorkers(ctx, t, a.cfg.TaskQueue); why != "" {
+			return fault.New(fault.Unavailable, "compare "+name+" with its record", "%s", why)
+		}
+		r, err := a.checkDrift(ctx, t, name, 0)
 		if err != nil {
 			return err
 		}
@@ -80,29 +84,34 @@ func (a upgradeCommands) drift(ctx context.Context, name string) error {
 	if err != nil || len(failing)+len(d.Unknown) == 0 {
 		return err
 	}
-	found := count(len(failing), "difference")
-	if n := len(d.Unknown); n > 0 {
-		found += fmt.Sprintf(", %d not known", n)
-	}
 	advice := "see what puts them right above"
 	if d.Running != nil {
 		advice = d.Running.Type + " is changing the cluster; watch it with: ichor watch " + name
 	}
-	return &runError{Message: fmt.Sprintf("cluster %q is not as recorded: %s; %s", name, found, advice)}
+	return &runError{Message: fmt.Sprintf("cluster %q is not as recorded: %s; %s", name, foundText(len(failing), len(d.Unknown)), advice)}
 }
 
-// checkDrift runs CheckDrift.
-func (a upgradeCommands) checkDrift(ctx context.Context, t client.Client, name string) (api.DriftReport, error) {
+// foundText counts what a comparison has found.
+func foundText(differences, unknown int) string {
+	if unknown == 0 {
+		return count(differences, "difference")
+	}
+	return fmt.Sprintf("%s, %d not known", count(differences, "difference"), unknown)
+}
+
+// checkDrift runs CheckDrift. within limits the time for each part of the cluster; 0 is the workflow's default.
+func (a upgradeCommands) checkDrift(ctx context.Context, t client.Client, name string, within time.Duration) (api.DriftReport, error) {
 	var r api.DriftReport
+	limit := cmp.Or(2*within, planTimeout)
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.DriftID(name) + "-" + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: planTimeout,
+		ID: cluster.DriftID(name) + "-" + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: limit,
 		TypedSearchAttributes: temporal.NewSearchAttributes(api.AttrCluster.ValueSet(name), api.AttrKind.ValueSet("drift")),
 		StaticSummary:         name + ": compare the cluster with its record",
-	}, api.TypeCheckDrift, api.CheckDriftInput{Cluster: name})
+	}, api.TypeCheckDrift, api.CheckDriftInput{Cluster: name, Within: cluster.Duration(within)})
 	if err != nil {
 		return r, temporalFault("start "+api.TypeCheckDrift, err)
 	}
-	err = outcomeWithin(ctx, planTimeout, run, &r)
+	err = outcomeWithin(ctx, limit, run, &r)
 	if err != nil && ctx.Err() != nil {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
 		defer cancel()

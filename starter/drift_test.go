@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// fakeDrift finds differences in the cluster "refused" only.
+// fakeDrift finds differences in the clusters "refused" and "drifted" only.
 func fakeDrift(_ workflow.Context, in api.CheckDriftInput) (api.DriftReport, error) {
 	out := api.DriftReport{Cluster: cluster.Ref{Name: in.Cluster, UID: "u1"}, Want: oldVersions, Nodes: fakeNodes(in.Cluster)}
 	if in.Cluster == "refused" {
@@ -22,6 +22,9 @@ func fakeDrift(_ workflow.Context, in api.CheckDriftInput) (api.DriftReport, err
 			{Where: "listener refused-api", What: "does not admit 192.0.2.0/24 to the Kubernetes API", Remedy: plan.RemedyApply, Correctable: true},
 		}
 		out.Unknown = []string{"the objects in Kubernetes: no answer"}
+	}
+	if in.Cluster == "drifted" {
+		out.Differences = []plan.Difference{rolledBack, byController}
 	}
 	return out, nil
 }

@@ -52,6 +52,14 @@ type planAnswer struct {
 	Removed []string `json:"removed,omitempty"`
 	// Addons are the objects that a change of the addons of a ready cluster creates, changes and deletes.
 	Addons []cluster.ObjectChange `json:"addons,omitempty"`
+	// Objects are those that changed manifests of a ready cluster create and change.
+	Objects []cluster.ObjectChange `json:"objects,omitempty"`
+	// Drift is how a ready cluster differs from its record. Unknown says what could not be compared or checked, and why.
+	Drift   []plan.Difference `json:"drift,omitempty"`
+	Unknown []string          `json:"unknown,omitempty"`
+	// Stages name the nodes that are changed, and Problems are the reasons for which a worker refuses the change. Only ichor plan has them.
+	Stages   []plan.StagePlan `json:"stages,omitempty"`
+	Problems []plan.Refusal   `json:"problems,omitempty"`
 	// Running is the operation that changes the cluster now.
 	Running *lifecycle `json:"running,omitempty"`
 	Verdict string     `json:"verdict"`
@@ -68,6 +76,8 @@ type planAnswer struct {
 	addresses map[string][]string
 	// unread is why the size of a group is not known although Temporal was reached. Changes may lack its deletions.
 	unread error
+	// refused is the error with which apply would end for Problems.
+	refused error
 }
 
 func newPlan(a *app) *cobra.Command {
@@ -80,21 +90,38 @@ it says that the account was not checked. The exit code is 3 when something is m
 without which provisioning would fail.
 
 If the cluster exists, plan lists the changed fields, and what each of them does to its
-machines; for patches, the changed paths of machine configs and whether nodes reboot. The
-exit code is 3 when the cluster cannot change one of them. plan changes nothing and takes
-no lock, so it also works during an upgrade.`,
+machines; for patches, the changed paths of machine configs and whether nodes reboot; and what
+was changed without Ichor. A worker makes the checks of ichor apply, so give plan the same
+strategy flags. The exit code is 3 when the cluster cannot change a field, and 4 when the
+pre-flight finds problems. plan changes no cluster and takes no lock, so it also works during
+an upgrade.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
 	offline := c.Flags().Bool("offline", false, "do not ask Temporal or the account")
+	var flags strategyFlags
+	flags.add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		l, err := a.loadSpec(cmd.Context(), *file)
+		ctx := cmd.Context()
+		l, err := a.loadSpec(ctx, *file)
 		if err != nil {
 			return err
 		}
-		answer, err := a.planSpec(cmd.Context(), l, planTemporal{offline: *offline})
+		strategy, err := flags.strategy(a, l.Cluster.Spec, storeAccess{a}.groupWorkflows(ctx, l.Cluster.Metadata.Name))
 		if err != nil {
 			return err
+		}
+		a.specFile, a.isStrategy = *file, false
+		via := planTemporal{offline: *offline}
+		answer, err := a.planSpec(ctx, l, via)
+		if err != nil {
+			return err
+		}
+		if answer.Exists == cluster.PhaseReady && answer.refusal() == nil {
+			storeAccess{a}.tellOwner(ctx, answer.Cluster, afterChange)
+			if err := answer.askWorker(ctx, a, l, strategy, via); err != nil {
+				return err
+			}
 		}
 		switch a.cfg.Output {
 		case outputJSON:
@@ -126,6 +153,9 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 		l.ReuseRecorded(ctx, rec, st)
 		if rec.Phase == cluster.PhaseReady {
 			p.Removed = removedObjects(ctx, rec, l, st)
+			if p.Objects, err = manifestObjects(ctx, rec, l, st); err != nil {
+				p.Unknown = append(p.Unknown, "the objects of changed manifests: "+err.Error())
+			}
 			if p.Addons, err = addonObjects(ctx, rec, l, st); err != nil {
 				return p, err
 			}
@@ -264,9 +294,13 @@ func (p planAnswer) printContent(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	printAddonObjects(out, p.Addons)
+	printStageNodes(out, p.Stages)
+	printObjectChanges(out, "Objects of manifests", p.Objects)
+	printObjectChanges(out, "Objects of addons", p.Addons)
 	printNeeds(out, p)
 	printRemoved(out, p.Removed)
+	p.printDrift(out)
+	printRefusals(out, "Problems", p.Problems)
 	printRefusals(out, "Warnings", p.Warnings)
 	p.printUnknown(out)
 	return nil
@@ -308,6 +342,12 @@ func (p planAnswer) printUnknown(out io.Writer) {
 		fmt.Fprintf(out, "\nThe numbers of machines are not known: %s\n", printable(p.NotAsked))
 	case p.NotAsked != "":
 		fmt.Fprintf(out, "\nThe account was not checked: %s\n", printable(p.NotAsked))
+	}
+	if len(p.Unknown) > 0 {
+		fmt.Fprintln(out, "\nNot known:")
+	}
+	for _, u := range p.Unknown {
+		fmt.Fprintf(out, "  %s\n", printable(u))
 	}
 	printRunning(out, p.Running)
 }

@@ -66,13 +66,13 @@ func addonObjects(ctx context.Context, rec cluster.Record, l loaded, st *store.S
 	return slices.DeleteFunc(objects, func(o cluster.ObjectChange) bool { return lost(o) && stay[objectID(o)] }), nil
 }
 
-// printAddonObjects lists the objects that a change of addons creates, changes and deletes.
-func printAddonObjects(out io.Writer, objects []cluster.ObjectChange) {
+// printObjectChanges lists the objects that a change creates, changes and deletes.
+func printObjectChanges(out io.Writer, title string, objects []cluster.ObjectChange) {
 	if len(objects) == 0 {
 		return
 	}
 	const most = 3 // fields of an object
-	fmt.Fprintln(out, "\nObjects of addons:")
+	fmt.Fprintf(out, "\n%s:\n", title)
 	for _, o := range objects {
 		text := addonChange(o)
 		if n := len(o.Fields); n > most {

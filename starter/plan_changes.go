@@ -76,7 +76,7 @@ func (p planAnswer) refusal() error {
 		}
 	}
 	if refused == 0 {
-		return nil
+		return p.refused
 	}
 	return &runError{Kind: fault.Invalid, Message: fmt.Sprintf("cluster %q cannot be changed in this way: %s; nothing was changed", p.Cluster,
 		count(refused, "refused field"))}

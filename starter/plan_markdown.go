@@ -20,6 +20,7 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 		changes  = &commentPart{title: "Changes"}
 		configs  = &commentPart{title: "Machine configs", language: "diff"}
 		objects  = &commentPart{title: "Kubernetes objects", language: "diff"}
+		drifted  = &commentPart{title: "Drift"}
 		needs    = &commentPart{title: "Addons"}
 		warnings = &commentPart{title: "Warnings"}
 	)
@@ -36,6 +37,15 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 	for _, r := range cluster.RefusedConfigs(p.Configs) {
 		refused.line("%s", strings.TrimPrefix(r.Field+": "+r.Reason, ": "))
 	}
+	for _, r := range p.Problems {
+		refused.line("%s", strings.TrimPrefix(r.Field+": "+r.Reason, ": "))
+	}
+	for _, s := range p.Stages {
+		if part := map[bool]*commentPart{true: disrupts, false: changes}[s.Drains()]; len(s.Nodes) > 0 {
+			part.line("%s", stageNodesText(s))
+		}
+	}
+	p.printDrift(drifted)
 	p.diffConfigs(configs, disrupts)
 	p.diffObjects(objects, disrupts)
 	printNeeds(needs, p)
@@ -46,7 +56,7 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 		return err
 	}
 	summary := p.summary(disrupts.text.Len() > 0)
-	_, err := io.WriteString(out, comment(summary, head, refused, lacks, disrupts, changes, configs, objects, needs, warnings))
+	_, err := io.WriteString(out, comment(summary, head, refused, lacks, disrupts, changes, configs, objects, drifted, needs, warnings))
 	return err
 }
 
@@ -66,8 +76,15 @@ func (p planAnswer) summary(disrupts bool) string {
 		text = count(len(p.Changes), "changed field") + "; deletes, replaces or reboots"
 	case len(p.Changes)+len(p.Configs)+len(p.Addons) > 0:
 		text = count(len(p.Changes), "changed field")
+	case len(p.Unknown) > 0:
+		text = "no changed field; the cluster was not compared in full"
+	case len(p.Drift) > 0:
+		text = "no changed field"
 	default:
 		text = "no changes"
+	}
+	if len(p.Drift) > 0 {
+		text += "; drift: " + count(len(p.Drift), "difference")
 	}
 	if len(p.Warnings) > 0 {
 		text += "; " + count(len(p.Warnings), "warning")
@@ -95,7 +112,7 @@ func (p planAnswer) diffConfigs(diff, disrupts *commentPart) {
 	}
 }
 
-// diffObjects adds the objects of addons and of former manifests to diff, and the numbers of the deleted ones to disrupts.
+// diffObjects adds the objects of manifests, of addons and of former manifests to diff, and the numbers of the deleted ones to disrupts.
 func (p planAnswer) diffObjects(diff, disrupts *commentPart) {
 	if len(p.Removed) > 0 {
 		disrupts.line("%s: %d", removedTitle, len(p.Removed))
@@ -104,11 +121,18 @@ func (p planAnswer) diffObjects(diff, disrupts *commentPart) {
 	for _, o := range p.Removed {
 		diff.line("- %s", o)
 	}
-	if len(p.Addons) > 0 {
-		diff.line("@@ Objects of addons @@")
+	diffList(diff, "Objects of manifests", p.Objects)
+	if deleted := diffList(diff, "Objects of addons", p.Addons); deleted > 0 {
+		disrupts.line("Objects of addons that are deleted: %d", deleted)
 	}
-	deleted := 0
-	for _, o := range p.Addons {
+}
+
+// diffList adds objects to diff, and returns how many of them are deleted.
+func diffList(diff *commentPart, title string, objects []cluster.ObjectChange) (deleted int) {
+	if len(objects) > 0 {
+		diff.line("@@ %s @@", title)
+	}
+	for _, o := range objects {
 		sign := map[string]string{cluster.ChangeCreated: "+", cluster.ChangeChanged: "!", cluster.ChangeDeleted: "-"}[o.Change]
 		diff.line("%1s %s: %s", sign, o.String(), addonChange(o))
 		for _, field := range o.Fields {
@@ -118,7 +142,5 @@ func (p planAnswer) diffObjects(diff, disrupts *commentPart) {
 			deleted++
 		}
 	}
-	if deleted > 0 {
-		disrupts.line("Objects of addons that are deleted: %d", deleted)
-	}
+	return deleted
 }

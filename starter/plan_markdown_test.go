@@ -105,7 +105,7 @@ func TestOnlyPlanPrintsMarkdown(t *testing.T) {
 	file := specWithManifest(t, manifestText)
 	recorded(t, file)
 	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline", "-o", "markdown")
-	wantText(t, out, "`: no changes")
+	wantText(t, out, "`: no changed field; the cluster was not compared in full")
 
 	edit(t, file, "replicas: 3\n", "replicas: 3\n    patches:\n      - inline: 'cluster: {secretboxEncryptionSecret: "+key+"}'\n")
 	out, _ = ichor(t, exitInvalid, "plan", "-f", file, "--offline", "-o", "markdown")

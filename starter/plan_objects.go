@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -57,6 +58,37 @@ func removedObjects(ctx context.Context, rec cluster.Record, l loaded, st *store
 	}
 	slices.Sort(out)
 	return out
+}
+
+// manifestObjects returns the objects that the changed manifests of a cluster create and change, by what it had of them. Those that they
+// lack are left to removedObjects.
+func manifestObjects(ctx context.Context, rec cluster.Record, l loaded, st *store.Store) ([]cluster.ObjectChange, error) {
+	from, want := existingCluster{st: st, documents: l.Documents}, l.WithDigests().Spec.Manifests
+	only := func(these, others []cluster.Manifest) (bodies [][]byte, err error) {
+		for _, m := range these {
+			if slices.ContainsFunc(others, func(o cluster.Manifest) bool { return o.SHA256 == m.SHA256 }) {
+				continue
+			}
+			v, err := from.Document(ctx, m.Source)
+			if err != nil {
+				return nil, fmt.Errorf("read manifest %s: %w", m.Name, err)
+			}
+			bodies = append(bodies, v.Reveal())
+		}
+		return bodies, nil
+	}
+	after, err := only(want, rec.Spec.Manifests)
+	if err != nil || len(after) == 0 {
+		return nil, err
+	}
+	before, err := only(rec.Spec.Manifests, want)
+	if err != nil {
+		return nil, err
+	}
+	objects, err := compare.Objects(before, after)
+	return slices.DeleteFunc(objects, func(o cluster.ObjectChange) bool {
+		return o.Change == cluster.ChangeDeleted || o.Change == cluster.ChangeLeft
+	}), err
 }
 
 // objectID is the same for an object in whatever version of its API. Without a namespace it may be in the default one.

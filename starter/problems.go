@@ -65,7 +65,7 @@ func (s state) problems(now time.Time) []problem {
 	case s.Progress != nil && s.Progress.Blocked != "" && (s.Lifecycle == nil || s.Lifecycle.Running):
 		out = append(out, problem{"Blocked: " + s.Progress.Blocked, "resume it with: ichor resume " + name})
 	}
-	out = slices.Concat(out, s.lostGroups(), s.leftWork(), s.cutOff, s.backupProblem(now))
+	out = slices.Concat(out, s.unmet, s.lostGroups(), s.leftWork(), s.cutOff, s.backupProblem(now))
 	silent := false // for all groups alike
 	if s.lacksControlPlanes() {
 		return out // no group can work

@@ -70,6 +70,8 @@ type state struct {
 	brief bool
 	// cutOff are the problems of querySteps.
 	cutOff []problem
+	// unmet is what the last run has left, if that was an apply.
+	unmet []problem
 	// misplaced are the cluster's runs that wait on a task queue without a worker for them.
 	misplaced []*stranded
 }
@@ -141,6 +143,11 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 	if l := s.Lifecycle; l != nil {
 		if l.Type == api.TypeApplyCluster {
 			l.Origin = a.originOf(ctx, t, name, l.RunID)
+		}
+		if l.Type == api.TypeApplyCluster && l.Status == completed {
+			if s.unmet, err = unmetProblems(ctx, t, name, l.RunID); err != nil {
+				s.Unknown = append(s.Unknown, err.Error())
+			}
 		}
 		if l.runsAs() == api.TypeRollingUpgrade && !l.Running && !l.ChangedNothing {
 			s.LastUpgrade = lastUpgrade(ctx, t, name, l.RunID)

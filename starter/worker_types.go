@@ -24,6 +24,9 @@ const workerAnswerTimeout = 10 * time.Second
 // workerHas reports whether a worker has one of api.LaterTypes. Unless Temporal shows that all workers are too old to say so, no
 // answer is an error: it does not mean that they are of an older release.
 func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool, error) {
+	if a.workerTypes != nil {
+		return slices.Contains(*a.workerTypes, kind), nil
+	}
 	limit, canAnswer := workerAnswerTimeout, !a.noWorkerNamesStore(ctx, t)
 	if canAnswer {
 		limit = accountCheckTimeout
@@ -33,6 +36,9 @@ func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool
 	answer, err := a.askAccount(ctx, t, "", cluster.Spec{})
 	switch {
 	case err == nil || !canAnswer:
+		if err == nil {
+			a.workerTypes = &answer.Workflows
+		}
 		return slices.Contains(answer.Workflows, kind), nil
 	case !errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return false, fmt.Errorf("ask the workers for their workflows: %w", err)

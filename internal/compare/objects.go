@@ -1,6 +1,9 @@
 package compare
 
 import (
+	"bytes"
+	"errors"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,7 +26,7 @@ type object struct {
 }
 
 // Objects returns the objects that manifests after a change create, change, and lack, in the order of the manifests. Of the
-// values of fields only images are named, since others may be secrets. It is not known here what the cluster has.
+// values of fields only images, replicas and resources are named, since others may be secrets. It is not known here what the cluster has.
 func Objects(before, after [][]byte) ([]cluster.ObjectChange, error) {
 	was, err := objectsIn(before)
 	if err != nil {
@@ -69,14 +72,11 @@ func (o object) id() string {
 func objectsIn(manifests [][]byte) ([]object, error) {
 	var out []object
 	for _, body := range manifests {
-		for text := range strings.SplitSeq(string(body), "\n---\n") {
-			var content map[string]any
-			if err := yaml.Unmarshal([]byte(text), &content); err != nil {
-				return nil, fault.New(fault.Invalid, "compare manifests", "one of them is not YAML")
-			}
-			if len(content) == 0 {
-				continue
-			}
+		contents, err := documentsIn(body)
+		if err != nil {
+			return nil, err
+		}
+		for _, content := range contents {
 			o := object{fields: fields{}}
 			o.fields.add("", content)
 			for path, to := range map[string]*string{
@@ -93,6 +93,43 @@ func objectsIn(manifests [][]byte) ([]object, error) {
 	return out, nil
 }
 
+// documentsIn returns the objects of a manifest, also those in lists.
+func documentsIn(body []byte) ([]map[string]any, error) {
+	var out []map[string]any
+	for d := yaml.NewDecoder(bytes.NewReader(body)); ; {
+		var content map[string]any
+		if err := d.Decode(&content); errors.Is(err, io.EOF) {
+			return out, nil
+		} else if err != nil {
+			return nil, fault.New(fault.Invalid, "compare manifests", "one of them is not YAML")
+		}
+		out = append(out, itemsOf(content)...)
+	}
+}
+
+func itemsOf(content map[string]any) []map[string]any {
+	kind, _ := content["kind"].(string)
+	items, isList := content["items"].([]any)
+	switch {
+	case len(content) == 0:
+		return nil
+	case !isList || !strings.HasSuffix(kind, "List"):
+		return []map[string]any{content}
+	}
+	var out []map[string]any
+	for _, item := range items {
+		inner, _ := item.(map[string]any)
+		out = append(out, itemsOf(inner)...)
+	}
+	return out
+}
+
+// plainSetting matches the paths of numbers and quantities that Kubernetes defines, and plainValue their values.
+var (
+	plainSetting = regexp.MustCompile(`^spec\.(replicas|m(in|ax)Replicas|minAvailable|maxUnavailable)$|\.resources\.(requests|limits)\.\w+$`)
+	plainValue   = regexp.MustCompile(`^[0-9.]{1,12}([a-zA-Z]i?|%)?$`)
+)
+
 // containerImage matches the paths of the images of containers.
 var containerImage = regexp.MustCompile(`[cC]ontainers\[[^\]]*\]\.image$`)
 
@@ -104,7 +141,11 @@ func changedPaths(was, will fields) []string {
 			continue
 		}
 		before, after := was.at(path), will.at(path)
-		if before != nil && after != nil && containerImage.MatchString(path) {
+		if before == nil || after == nil {
+			out = append(out, path)
+			continue
+		}
+		if containerImage.MatchString(path) || plainSetting.MatchString(path) && plainValue.MatchString(before.text) && plainValue.MatchString(after.text) {
 			path += ": " + before.text + " -> " + after.text
 		}
 		out = append(out, path)

@@ -90,7 +90,8 @@ func (d demo) editOnce(ctx context.Context, sys *system, w *watch, file string, 
 	}
 	fmt.Printf("\nEdit %d: %s\n\n%s\n", number, e.what, diff)
 	reviewed := d.path("plan.json")
-	raw, err := d.output(ctx, sys, "plan", "-f", file, "-o", "json")
+	flags := append([]string{"-f", file, "--strategy", filepath.Join("examples", "upgrade", "demo-strategy.yaml")}, e.flags...)
+	raw, err := d.output(ctx, sys, append([]string{"plan", "-o", "json"}, flags...)...)
 	if err == nil {
 		err = os.WriteFile(reviewed, raw, 0o600)
 	}
@@ -106,8 +107,7 @@ func (d demo) editOnce(ctx context.Context, sys *system, w *watch, file string, 
 	}
 	w.begin()
 	started := time.Now()
-	command := []string{"apply", "-f", file, "--plan", reviewed, "--strategy", filepath.Join("examples", "upgrade", "demo-strategy.yaml")}
-	if err := d.plain(ctx, sys, append(command, e.flags...)...); err != nil {
+	if err := d.plain(ctx, sys, append([]string{"apply", "--plan", reviewed}, flags...)...); err != nil {
 		return o, err
 	}
 	o.took = time.Since(started)

@@ -18,7 +18,7 @@ type edit struct {
 	what string
 	// texts are pairs: lines of the file, and those that take their place.
 	texts []string
-	flags []string // of ichor apply
+	flags []string // of ichor plan and ichor apply
 }
 
 // edits are the changes of the file, in order.

@@ -60,7 +60,9 @@ func TestDrift(t *testing.T) {
 		promise.NoSurplus.If(len(now) > 1).Errorf(t, "reading the drift has changed the machines to %v", now)
 	}
 
-	s.Ichor(e2e.OK, []string{"put right: ", "machine " + gone, "node " + changed}, "apply", "-f", file)
+	s.Ichor(e2e.Failed, []string{
+		"Drift that apply puts right:", "put right: ", "machine " + gone, "node " + changed, "ConfigMap default/kept: is missing", "says: 1 difference;",
+	}, "apply", "-f", file)
 	s.WantNodes(name, 3)
 	if open, err := s.OpenTo(t.Context(), s.Provider, admins); err != nil || !open {
 		t.Errorf("%s is admitted again: %t, %v", admins, open, err)

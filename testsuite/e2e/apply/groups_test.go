@@ -161,7 +161,8 @@ func soldOut(e *e2e.Edited) {
 		e.T.Error("no request was refused")
 	}
 	e.Until("the plan says that no machine has to be replaced", func() bool {
-		return strings.Contains(e.Ichor(e2e.OK, nil, "plan", "-f", e.Path).Stdout, "replaces 0 machines")
+		r := <-e.Background("plan", "-f", e.Path) // it is refused while the group fails
+		return r.Code == e2e.OK && strings.Contains(r.Stdout, "replaces 0 machines")
 	})
 	e.Apply(nil)
 	e.WantKept(before, boots)

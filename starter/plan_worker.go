@@ -1,0 +1,165 @@
+package starter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// driftWithin is how long a plan waits for a part of a cluster. The change may be what makes it answer again.
+const driftWithin = 30 * time.Second
+
+// askWorker adds to the plan of a ready cluster what only a worker can find: drift, and what apply would refuse. It fails only when it is
+// interrupted.
+func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy plan.UpgradeStrategy, via planTemporal) error {
+	t, done, err := via.reach(ctx, a)
+	if err != nil {
+		p.Unknown = append(p.Unknown, "drift, and what the pre-flight would find: "+err.Error())
+		return nil
+	}
+	defer done()
+	if err := p.compareCluster(ctx, a, t); err != nil {
+		return err
+	}
+	err = p.preflight(ctx, a, t, l, strategy)
+	if _, stopped := errors.AsType[interrupted](err); err == nil || stopped {
+		return err
+	}
+	p.Unknown = append(p.Unknown, "what the pre-flight would find: "+err.Error())
+	return nil
+}
+
+// needWorker returns why no worker can run a workflow type now; nil if one can.
+func (a *app) needWorker(ctx context.Context, t client.Client, kind string) error {
+	if why := noWorkers(ctx, t, a.cfg.TaskQueue); why != "" {
+		return errors.New(why)
+	}
+	has, err := a.workerHas(ctx, t, kind)
+	if err == nil && !has {
+		return errors.New("the workers are of an earlier release")
+	}
+	return err
+}
+
+// compareCluster adds to a plan how a ready cluster differs from its record. It fails only when it is interrupted.
+func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client) error {
+	var r api.DriftReport
+	err := a.needWorker(ctx, t, api.TypeCheckDrift)
+	if err == nil {
+		r, err = upgradeCommands{a}.checkDrift(ctx, t, p.Cluster, driftWithin)
+	}
+	if ctx.Err() != nil {
+		return interrupted{}
+	}
+	if err != nil {
+		r.Unknown = []string{"drift: " + err.Error()}
+	}
+	p.Drift, p.Unknown = r.Differences, append(p.Unknown, r.Unknown...)
+	if len(p.Changes) == 0 && len(p.Drift) > 0 {
+		p.Verdict = "the spec is the recorded one, and the cluster differs from it"
+	}
+	return nil
+}
+
+// preflight lets a worker plan the change with the code that applies it. The error says why it has not.
+func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.UpgradeStrategy) error {
+	switch {
+	case p.Running != nil:
+		return errors.New("another operation changes the cluster")
+	case slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early }):
+		return errors.New("it runs after apply has put right groups and the cloud")
+	}
+	if err := a.needWorker(ctx, t, api.TypePlanCluster); err != nil {
+		return err
+	}
+	st, err := storeAccess{a}.openStore(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	published, err := publish(ctx, st, l)
+	if err != nil {
+		return err
+	}
+	in := api.UpgradeInput{Cluster: p.Cluster, Strategy: strategy, PlanOnly: true}
+	in.Spec = &published.Spec
+	r, err := upgradeCommands{a}.planCluster(ctx, t, in)
+	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
+	kind := fault.Unsafe
+	if failed, ok := errors.AsType[*runError](err); ok && failed.Kind != "" && (!failed.Kind.Retryable() || failed.Kind == fault.Conflict) {
+		if kind = failed.Kind; len(p.Problems) == 0 {
+			p.Problems = []plan.Refusal{{Reason: failed.Message}}
+		}
+	}
+	if len(p.Problems) == 0 {
+		return err
+	}
+	p.Verdict = "apply would refuse this spec now"
+	p.refused = &runError{Kind: kind, Message: fmt.Sprintf("cluster %q cannot be changed now: %s; nothing was changed", p.Cluster,
+		count(len(p.Problems), "problem"))}
+	return nil
+}
+
+// isCorrected reports whether apply puts a difference right.
+func isCorrected(d plan.Difference) bool { return d.Correctable || d.Remedy == plan.RemedyApply }
+
+// asksForDrift reports whether drift is a reason to ask. Scripts need consent only for what people may have wanted, and may reboot nodes.
+func (p planAnswer) asksForDrift(interactive bool) bool {
+	return slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return isCorrected(d) && (interactive || d.Blocks) })
+}
+
+// printDrift lists the differences that apply puts right, and the others with their remedies.
+func (p planAnswer) printDrift(out io.Writer) {
+	var corrected, others []plan.Refusal
+	for _, d := range p.Drift {
+		if isCorrected(d) {
+			corrected = append(corrected, plan.Refusal{Field: d.Where, Reason: d.What})
+		} else {
+			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + d.Remedy})
+		}
+	}
+	printRefusals(out, "Drift that apply puts right", corrected)
+	printRefusals(out, "Other drift", others)
+}
+
+// printStageNodes names the nodes that each stage changes.
+func printStageNodes(out io.Writer, stages []plan.StagePlan) {
+	var lines []plan.Refusal
+	for _, s := range stages {
+		if len(s.Nodes) > 0 {
+			lines = append(lines, plan.Refusal{Reason: stageNodesText(s)})
+		}
+	}
+	printRefusals(out, "Nodes, in order", lines)
+}
+
+// stageNodesText says what a stage does to which nodes.
+func stageNodesText(s plan.StagePlan) string {
+	var names []string
+	for _, n := range s.Nodes[:min(len(s.Nodes), mostNamed)] {
+		names = append(names, n.Name)
+	}
+	text := strings.Join(names, ", ")
+	if more := len(s.Nodes) - mostNamed; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	verb := "changes"
+	switch s.Kind {
+	case plan.StageTalos:
+		verb = "drains and reboots"
+	case plan.StageMachines:
+		verb = "replaces"
+	case plan.StageConfig, plan.StageKubernetes:
+	}
+	return stageText(s.Stage) + ": " + verb + " " + text
+}
