@@ -132,9 +132,6 @@ func (c *connection) pollActivity(_ context.Context, in *api.PollActivityTaskQue
 	}
 	a.token, a.worker, a.started, a.beaten = c.token(a), c.identity, time.Now(), time.Now()
 	a.watch()
-	if c.observe != nil {
-		c.observe(Attempt{Run: a.run.summary(), Activity: a.options.GetActivityType().GetName(), Number: int(a.attempt), Input: a.options.GetInput()})
-	}
 	return fill(&api.PollActivityTaskQueueResponse{
 		TaskToken: []byte(a.token), WorkflowNamespace: in.GetNamespace(), WorkflowType: a.run.began.GetWorkflowType(), WorkflowExecution: a.run.execution(),
 		Attempt: a.attempt, HeartbeatDetails: a.details,

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	commonpb "go.temporal.io/api/common/v1"
 	enumspb "go.temporal.io/api/enums/v1"
 	historypb "go.temporal.io/api/history/v1"
 )
@@ -15,15 +14,6 @@ type Run struct {
 	Status          enumspb.WorkflowExecutionStatus
 	// CancelRequested and Closed are zero until that happens.
 	Started, CancelRequested, Closed time.Time
-}
-
-// Attempt is an attempt of an activity that a worker has taken.
-type Attempt struct {
-	Run      Run
-	Activity string
-	// Number counts from 1.
-	Number int
-	Input  *commonpb.Payloads
 }
 
 func (r *run) summary() Run {
@@ -57,6 +47,3 @@ func (s *Server) History(runID string) []*historypb.HistoryEvent {
 	}
 	return nil
 }
-
-// Observe calls f for each attempt of an activity, before it runs. f must neither wait nor call the server.
-func (s *Server) Observe(f func(Attempt)) { s.change(func() { s.observe = f }) }

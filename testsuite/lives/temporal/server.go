@@ -44,7 +44,6 @@ type Server struct {
 	started map[string]any // by task token: *run, *activity or *query
 
 	connections []*connection
-	observe     func(Attempt)
 }
 
 // New returns an empty server, which ends with the test.

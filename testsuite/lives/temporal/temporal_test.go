@@ -175,12 +175,10 @@ func busy(ctx workflow.Context, each int) (done int, err error) {
 
 func TestActivitiesAreRetriedUntilTheirTimeIsUp(t *testing.T) {
 	play(t, func(ctx context.Context, s *stage) {
-		var attempts []int
-		s.server.Observe(func(a temporal.Attempt) { attempts = append(attempts, a.Number) })
 		var out string
 		began := time.Now()
 		require.NoError(s, s.start(ctx, "a", call, job{Failures: 3}).Get(ctx, &out))
-		require.Equal(s, []int{1, 2, 3, 4}, attempts)
+		require.Equal(s, "attempt 4, resumed: false", out)
 		require.Equal(s, (1+2+4)*time.Second, time.Since(began).Round(time.Second))
 
 		require.ErrorContains(s, s.start(ctx, "a", call, job{Failures: 1000}).Get(ctx, nil), "not yet")
