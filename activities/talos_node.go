@@ -114,6 +114,13 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 	report, stop := progress(ctx, "installing "+in.Image)
 	defer stop()
 	pulled, calls := false, 0
+	failed := func(what string, err error) (bool, string, error) {
+		if calls++; calls < installCalls {
+			return false, what + ": " + reasonOf(err), nil
+		}
+		return false, "", fault.New(fault.Unsafe, op, "%d calls have failed: %s; check the node's free space and the connection to it, or replace the node",
+			calls, reasonOf(err))
+	}
 	err = poll(ctx, op, a.Timing.Poll, func(ctx context.Context) (_ bool, _ string, err error) {
 		out, err = a.Machines.Install(ctx, bundle, in.Target.Node.Address, in.Image, in.BootID, report)
 		switch {
@@ -121,15 +128,13 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 			return false, "an installer runs there", err
 		case fault.Is(err, fault.NotFound) && !pulled:
 			err = a.Machines.Pull(ctx, bundle, in.Target.Node.Address, in.Image, cluster.SystemImage, report)
-			pulled = err == nil
+			if pulled = err == nil; !pulled && calls > 0 { // what has stopped the installer, such as a full disk, may stop the pull
+				return failed("the image cannot be pulled again", err)
+			}
 			return false, "pulling the image again", err
 		case fault.Is(err, fault.Ambiguous):
 			pulled = false // the image may have been removed as damaged
-			if calls++; calls < installCalls {
-				return false, "the installer's result is not known: " + reasonOf(err), nil
-			}
-			return false, "", fault.New(fault.Unsafe, op, "%d calls have failed: %s; check the node's free space and the connection to it, or replace the node",
-				calls, reasonOf(err))
+			return failed("the installer's result is not known", err)
 		case err == nil && in.BootID == "" && out.Version != "" && out.Version != tagOf(in.Image):
 			return false, "", fault.New(fault.Unsafe, op, "it has installed %s and not booted it; resume the upgrade, which takes that back", out.Version)
 		}
