@@ -21,7 +21,7 @@ func (l *life) putRight() {
 	l.say("The faults end, and people put things right.")
 	l.heal()
 	l.replaceDead()
-	if f := l.lastGood(); f != l.file || !l.followed && !l.calm {
+	if f := l.lastGood(); f != l.file || !l.followed && !l.steady {
 		l.deliver(f)
 	}
 	helped := time.Time{}
@@ -43,7 +43,7 @@ func (l *life) putRight() {
 	l.settled()
 }
 
-// lastGood is the newest file if that needs nobody, and otherwise the last one that the cluster has got. Its versions are not
+// lastGood is the newest file if that needs no help, and otherwise the last one that the cluster has got. Its versions are not
 // older than those of the record or a node.
 func (l *life) lastGood() file {
 	f := l.file
@@ -127,7 +127,7 @@ func (l *life) arrived() bool {
 
 // settled notes that the cluster is healthy and has the newest file.
 func (l *life) settled() {
-	l.calm, l.poisoned, l.leaving = true, false, false
+	l.steady, l.poisoned, l.leaving = true, false, false
 	l.good, l.floor = l.file, l.sizes()
 }
 

@@ -1,6 +1,6 @@
 // Package lives tests whole lives of a cluster. Each is a random sequence of what people and faults do to it, drawn from a seed.
 // The commands, the worker, its workflows and its activities are the product's own. They run in one process and in simulated time,
-// over the stand-ins in the packages temporal and world.
+// over the simulators in the packages temporal and world.
 //
 // After every step the invariants hold. At the end the faults go, the last good file converges, nothing has drifted, and a
 // deletion leaves nothing.

@@ -73,7 +73,7 @@ var edits = []edit{
 	{"another DNS domain", always(1), func(f *file) { f.domain = true }},
 }
 
-// mayBreak keeps broken patches and dead machines apart, since people would have to choose which to mend first.
+// mayBreak keeps broken patches and dead machines apart, since people would have to choose which to repair first.
 func mayBreak(l *life) int { return when(len(l.dead) == 0 && !l.poisoned, 2) }
 
 // most returns how many machines a file allows a group.

@@ -55,7 +55,7 @@ func (l *life) checkDeletion(e world.Event) {
 		left += when(groupOf(name) == group, 1)
 	}
 	if left < l.floor[group] {
-		l.t.Fatalf("group %s is left with %d machines, and nobody has agreed to fewer than %d: %s", group, left, l.floor[group], e)
+		l.t.Fatalf("group %s is left with %d machines, and people have not agreed to fewer than %d: %s", group, left, l.floor[group], e)
 	}
 }
 

@@ -30,7 +30,7 @@ const (
 const (
 	// readEvery is the time between two reads of a repository.
 	readEvery = 3 * time.Minute
-	// patience is how long people wait for what needs nobody.
+	// patience is how long people wait for what needs no help.
 	patience = 3 * time.Hour
 )
 
@@ -59,8 +59,8 @@ type life struct {
 	floor map[string]int
 	// forecast is the plan of the newest file, as long as nothing else has happened that changes machines.
 	forecast *forecast
-	// calm says that the cluster has the newest file, and nothing has happened to it since.
-	calm bool
+	// steady says that the cluster has the newest file, and nothing has happened to it since.
+	steady bool
 	// leaving says that people have agreed to remove the group batch. No file takes that back: Ichor would leave the group paused
 	// and its nodes cordoned, and call the file applied.
 	leaving bool

@@ -38,7 +38,7 @@ func (l *life) plan() *forecast {
 	if a.code != 0 && a.code != exitInvalid || json.Unmarshal([]byte(a.out), &p) != nil {
 		l.t.Fatalf("ichor plan exits with %d:\n%s%s", a.code, a.out, a.errOut)
 	}
-	out := &forecast{refused: a.code == exitInvalid, exact: l.calm || len(p.Create) > 0, events: len(l.world.Events())}
+	out := &forecast{refused: a.code == exitInvalid, exact: l.steady || len(p.Create) > 0, events: len(l.world.Events())}
 	e := &out.effects
 	for _, c := range p.Create {
 		e.Created += when(c.Kind == "control plane" || c.Kind == "worker", c.Count)

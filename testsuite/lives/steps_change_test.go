@@ -33,7 +33,7 @@ func (l *life) deliver(f file) {
 		f.batch = false
 	}
 	l.file, l.poisoned = f, l.poisoned || f.breaks != ""
-	l.forecast, l.calm = l.plan(), false
+	l.forecast, l.steady = l.plan(), false
 	if l.followed {
 		l.commit(l.world.Repository(fleet).Commit)
 		before := l.latest().RunID

@@ -19,7 +19,7 @@ func always(weight int) func(*life) int { return func(*life) int { return weight
 var steps = []step{
 	{func(l *life) int { return 8 + when(l.idle(), 16) }, (*life).edit},
 	{func(l *life) int { return when(l.file != l.good, 4+when(l.busy(), 8)) }, (*life).revert},
-	{func(l *life) int { return when(!l.calm, 4) }, (*life).putRight},
+	{func(l *life) int { return when(!l.steady, 4) }, (*life).putRight},
 	{func(l *life) int { return when(l.busy(), 6) }, (*life).cancel},
 	{func(l *life) int { return when(l.busy(), 2) }, (*life).terminate},
 	{func(l *life) int { return when(l.busy(), 2) }, (*life).pause},
@@ -44,9 +44,9 @@ var steps = []step{
 	{func(l *life) int { return 1 + when(l.file.waits == forWindow, 2) }, (*life).weekPasses},
 
 	{always(1), (*life).backup},
-	{func(l *life) int { return when(l.calm, 2) }, (*life).rotate},
-	{func(l *life) int { return when(l.calm, 2) }, (*life).restore},
-	{func(l *life) int { return when(l.calm, 2) }, (*life).deleteAndRecover},
+	{func(l *life) int { return when(l.steady, 2) }, (*life).rotate},
+	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
+	{func(l *life) int { return when(l.steady, 2) }, (*life).deleteAndRecover},
 }
 
 // step takes a step, and lets some time pass.
@@ -57,7 +57,7 @@ func (l *life) step() {
 }
 
 // disturb notes that machines may change in ways that no plan has shown.
-func (l *life) disturb() { l.calm, l.forecast = false, nil }
+func (l *life) disturb() { l.steady, l.forecast = false, nil }
 
 // begin creates the cluster, from Git or by hand. Another source may have had its name first.
 func (l *life) begin() {
@@ -74,5 +74,5 @@ func (l *life) begin() {
 		l.addSource(fleet)
 	}
 	l.deliver(l.file)
-	l.await("the cluster is ready", func() bool { return l.calm })
+	l.await("the cluster is ready", func() bool { return l.steady })
 }

@@ -27,7 +27,7 @@ func (c *connection) dial(opts client.Options) client.Client {
 	}
 	out, err := client.Dial(opts)
 	if err != nil {
-		c.t.Fatalf("connect to the stand-in for Temporal: %v", err)
+		c.t.Fatalf("connect to the simulator for Temporal: %v", err)
 	}
 	c.t.Cleanup(out.Close)
 	return out

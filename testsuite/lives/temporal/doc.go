@@ -1,4 +1,4 @@
-// Package temporal is a stand-in for the Temporal server that runs in simulated time (testing/synctest). The real client and worker
+// Package temporal is a simulator for the Temporal server that runs in simulated time (testing/synctest). The real client and worker
 // of the SDK use it through a gRPC interceptor, so nothing reaches the network.
 //
 //	s := temporal.New(t) // in the bubble

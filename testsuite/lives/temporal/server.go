@@ -85,7 +85,7 @@ func (s *Server) token(task any) string {
 
 // unsupported fails the test, and returns an error for the caller.
 func (s *Server) unsupported(format string, args ...any) error {
-	text := "the stand-in for Temporal does not support " + fmt.Sprintf(format, args...)
+	text := "the simulator for Temporal does not support " + fmt.Sprintf(format, args...)
 	s.t.Error(text)
 	return serviceerror.NewUnimplemented(text)
 }

@@ -141,7 +141,7 @@ func parent(ctx workflow.Context, id string, policy enumspb.ParentClosePolicy) e
 		return err
 	}
 	if workflow.SignalExternalWorkflow(ctx, "nobody", "", "one", nil).Get(ctx, nil) == nil {
-		return errors.New("a signal has reached nobody")
+		return errors.New("a signal has reached no run")
 	}
 	if err := workflow.SignalExternalWorkflow(ctx, id, "", "one", nil).Get(ctx, nil); err != nil {
 		return err

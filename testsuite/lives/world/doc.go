@@ -3,7 +3,7 @@
 // process, so that it can run in a bubble of testing/synctest. A process has one World at a time.
 //
 // The store, the clients of the Image Factory and of Git, and all work on machine configs are the product's own. Cloud, nodes
-// and Kubernetes are stand-ins behind the interfaces of package activities; testsuite/devcloud has those behind the protocols.
+// and Kubernetes are simulators behind the interfaces of package activities; testsuite/devcloud has those behind the protocols.
 //
 // A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these
 // have broken (promises.go).

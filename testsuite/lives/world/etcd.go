@@ -93,7 +93,7 @@ func (a machineAPI) Bootstrap(ctx context.Context, bundle secrets.Value, address
 }
 
 func (a machineAPI) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
-	return look(ctx, a, bundle, address, func(m *machine) cluster.EtcdHealth {
+	return readNode(ctx, a, bundle, address, func(m *machine) cluster.EtcdHealth {
 		e := m.etcd
 		switch {
 		case !m.controlPlane():
@@ -148,7 +148,7 @@ func (a machineAPI) RemoveMember(ctx context.Context, bundle secrets.Value, addr
 }
 
 func (a machineAPI) Leave(ctx context.Context, bundle secrets.Value, address string) error {
-	if left, err := look(ctx, a, bundle, address, func(m *machine) bool { return m.left }); left || err != nil {
+	if left, err := readNode(ctx, a, bundle, address, func(m *machine) bool { return m.left }); left || err != nil {
 		return err
 	}
 	return a.withLeader(ctx, bundle, address, func(e *etcd, m *machine) error {

@@ -46,7 +46,7 @@ func (r rotating) KubeletSigned(ctx context.Context, bundle secrets.Value, addre
 	if err != nil {
 		return false, err
 	}
-	return look(ctx, machineAPI{r.w}, bundle, address, func(m *machine) bool { return slices.Contains(client.kubeCAs, m.kubeletCA) })
+	return readNode(ctx, machineAPI{r.w}, bundle, address, func(m *machine) bool { return slices.Contains(client.kubeCAs, m.kubeletCA) })
 }
 
 func (k kubeAPI) RootPublished(ctx context.Context, authority []byte) error {

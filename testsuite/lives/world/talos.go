@@ -64,8 +64,8 @@ func (a machineAPI) write(ctx context.Context, bundle secrets.Value, address str
 	return a.call(ctx, a.w.write, bundle, address, f)
 }
 
-// look reads something of a node that it always has.
-func look[T any](ctx context.Context, a machineAPI, bundle secrets.Value, address string, f func(*machine) T) (out T, err error) {
+// readNode reads something of a node that it always has.
+func readNode[T any](ctx context.Context, a machineAPI, bundle secrets.Value, address string, f func(*machine) T) (out T, err error) {
 	err = a.read(ctx, bundle, address, func(m *machine) error {
 		out = f(m)
 		return nil
@@ -88,7 +88,7 @@ func (a machineAPI) Probe(ctx context.Context, bundle secrets.Value, address str
 const diskBytes = 40 << 30
 
 func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
-	return look(ctx, a, bundle, address, func(m *machine) cluster.NodeFacts {
+	return readNode(ctx, a, bundle, address, func(m *machine) cluster.NodeFacts {
 		c := m.active
 		f := cluster.NodeFacts{
 			Version: m.system.version, Schematic: m.system.schematic, BootID: m.bootID(), Stage: "running", FreeBytes: diskBytes / 2,
@@ -112,15 +112,15 @@ func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address str
 }
 
 func (a machineAPI) Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
-	return look(ctx, a, bundle, address, func(m *machine) secrets.Value { return secrets.NewValue([]byte(m.active.text)) })
+	return readNode(ctx, a, bundle, address, func(m *machine) secrets.Value { return secrets.NewValue([]byte(m.active.text)) })
 }
 
 func (a machineAPI) Encryption(ctx context.Context, bundle secrets.Value, address string) (map[string]bool, error) {
-	return look(ctx, a, bundle, address, func(m *machine) map[string]bool { return maps.Clone(m.first.encrypts) })
+	return readNode(ctx, a, bundle, address, func(m *machine) map[string]bool { return maps.Clone(m.first.encrypts) })
 }
 
 func (a machineAPI) Boot(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeBoot, error) {
-	return look(ctx, a, bundle, address, func(m *machine) cluster.NodeBoot {
+	return readNode(ctx, a, bundle, address, func(m *machine) cluster.NodeBoot {
 		return cluster.NodeBoot{ID: m.bootID(), Since: m.since, StaticPods: m.active.staticPods()}
 	})
 }

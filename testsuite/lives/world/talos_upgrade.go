@@ -19,7 +19,7 @@ const (
 )
 
 func (a machineAPI) Pull(ctx context.Context, bundle secrets.Value, address, image string, _ cluster.ImageSpace, _ func(string)) error {
-	has, err := look(ctx, a, bundle, address, func(m *machine) bool { return m.pulled[image] })
+	has, err := readNode(ctx, a, bundle, address, func(m *machine) bool { return m.pulled[image] })
 	if has || err != nil {
 		return err
 	}

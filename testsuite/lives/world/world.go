@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
 )
 
-// World is safe for concurrent use. Nobody waits while holding its lock, since simulated time would stand still.
+// World is safe for concurrent use. No call waits while holding its lock, since simulated time would stand still.
 type World struct {
 	t       testing.TB
 	stores  stores
