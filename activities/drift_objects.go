@@ -26,6 +26,8 @@ type CompareObjectsResult struct {
 	Unknown []string `json:"unknown,omitempty"`
 	// Omitted counts the differences beyond the size limit.
 	Omitted int `json:"omitted,omitempty"`
+	// OmittedTolerated counts those of them that are tolerated.
+	OmittedTolerated int `json:"omittedTolerated,omitempty"`
 }
 
 // shownFields limits the fields that are named for an object.
@@ -71,7 +73,9 @@ type objectComparison struct {
 func (c *objectComparison) add(found ...plan.Difference) {
 	for _, d := range found {
 		if len(c.out.Differences) >= mostObjects {
-			c.out.Omitted++
+			if c.out.Omitted++; d.Tolerated {
+				c.out.OmittedTolerated++
+			}
 			continue
 		}
 		d.What = cut(d.What)

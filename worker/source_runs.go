@@ -73,12 +73,12 @@ type runResult struct {
 }
 
 // outcome is a failure unless the cluster was seen to be as its spec says. It may pass, unless people may have wanted a difference:
-// another run would upgrade a node that they have skipped.
+// another run would upgrade a node that they have skipped, and would not create an object that they have deleted.
 func (r runResult) outcome() activities.RunOutcome {
 	out := activities.RunOutcome{Message: r.Message}
 	switch {
 	case api.ApplyResult{Differences: r.Differences, Unknown: r.Unknown}.IsMet():
-	case slices.ContainsFunc(r.Differences, func(d plan.Difference) bool { return d.Blocks }):
+	case slices.ContainsFunc(plan.Unmet(r.Differences), func(d plan.Difference) bool { return d.Blocks || d.Remedy == plan.RemedyRestore }):
 		out.Kind = fault.Unsafe
 	default:
 		out.Kind = fault.Unavailable

@@ -140,6 +140,7 @@ func TestOutcomeOfAComparison(t *testing.T) {
 		"met":            {runResult{Differences: []plan.Difference{{Tolerated: true}}}, ""},
 		"silence":        {runResult{Unknown: []string{"the cloud: no answer"}}, fault.Unavailable},
 		"no capacity":    {runResult{Differences: []plan.Difference{{Where: "group a"}}}, fault.Unavailable},
+		"object deleted": {runResult{Differences: []plan.Difference{{Where: "ConfigMap a", Remedy: plan.RemedyRestore}}}, fault.Unsafe},
 		"a skipped node": {runResult{Differences: []plan.Difference{{Where: "node a", Blocks: true}}}, fault.Unsafe},
 	} {
 		if got := tc.result.outcome().Kind; got != tc.want {

@@ -4,6 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -51,6 +55,10 @@ func TestApplyComparesAfterwards(t *testing.T) {
 		}},
 		"a group cannot grow":      {func(f *fakeFleet, _ *api.ApplyInput) { f.drift.cloud.Differences = short }, "fewer than its min"},
 		"a controller sets fields": {prepare: func(f *fakeFleet, _ *api.ApplyInput) { f.drift.objects.Differences = scaled }},
+		"more of those than are listed": {prepare: func(f *fakeFleet, _ *api.ApplyInput) {
+			f.drift.objects.Omitted, f.drift.objects.OmittedTolerated = 2, 2
+		}},
+		"others are not listed": {func(f *fakeFleet, _ *api.ApplyInput) { f.drift.objects.Omitted = 2 }, "2 more differences"},
 		"a changed object is changed back": {
 			func(f *fakeFleet, in *api.ApplyInput) {
 				in.Spec.Manifests = []cluster.Manifest{{Name: "cni", Source: cluster.Source{Ref: "new", SHA256: strings.Repeat("a", 64)}}}
@@ -68,6 +76,17 @@ func TestApplyComparesAfterwards(t *testing.T) {
 				t.Errorf("%q, %+v, %q, %v", out.Message, out.Differences, out.Unknown, err)
 			}
 		})
+	}
+}
+
+// A source would try again what completes with differences.
+func TestCancelEndsTheComparison(t *testing.T) {
+	f := settled()
+	f.drift.objects.Differences = []plan.Difference{{Where: "ConfigMap a", What: "is missing"}}
+	_, err := runFleet[api.ApplyResult](t, f, cluster.LifecycleID("demo"), apply.ApplyCluster, api.ApplyInput{Cluster: demoSpec()},
+		map[time.Duration]act{time.Second: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
+	if !temporal.IsCanceledError(err) {
+		t.Errorf("it ends with %v", err)
 	}
 }
 

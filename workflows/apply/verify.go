@@ -25,8 +25,8 @@ const (
 	mostNamed = 5
 )
 
-// verify compares the cluster with its spec after the change, and adds what is left to the result. The run succeeds all the same: the
-// change is done, and its report is wanted.
+// verify compares the cluster with its spec after the change, and adds what is left to the result. Unless it is cancelled, the run
+// succeeds all the same: the change is done, and its report is wanted.
 func (a *application) verify(ctx workflow.Context) error {
 	if workflow.GetVersion(ctx, changeCompares, workflow.DefaultVersion, 1) < 1 {
 		return nil
@@ -36,7 +36,7 @@ func (a *application) verify(ctx workflow.Context) error {
 	for n := 1; ; n++ {
 		found, err := drift.Compare(ctx, api.CheckDriftInput{Cluster: a.in.Metadata.Name, Within: cluster.Duration(comparisonWithin)})
 		// Machines that are no nodes count only as missing from the min of their group.
-		out.Unknown = slices.DeleteFunc(found.Unknown, func(u string) bool { return slices.Contains(found.Unjoined, u) })
+		out.Unknown = slices.DeleteFunc(found.Unknown, func(u string) bool { return slices.Contains(found.Harmless, u) })
 		if out.Differences = a.withChangedBack(found.Differences); err != nil {
 			out.Unknown = []string{"the whole cluster: " + runbook.MessageOf(err)}
 		}
@@ -45,7 +45,7 @@ func (a *application) verify(ctx workflow.Context) error {
 		}
 		if n == comparisons || !a.settle(ctx, found, n) {
 			reportUnmet(out)
-			return nil
+			return ctx.Err()
 		}
 	}
 }
@@ -77,7 +77,7 @@ func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int
 	var names []string
 	for _, g := range a.in.Spec.NodeGroups {
 		has := found.Groups.Targets(func(m runbook.AnsweredMember) bool { return m.Group == g.Name })
-		if len(has) < g.Min && slices.Contains(found.Groups.Names, g.Name) {
+		if n == 1 && len(has) < g.Min && slices.Contains(found.Groups.Names, g.Name) {
 			short[g.Name], names = g.Min, append(names, g.Name)
 		}
 	}

@@ -34,8 +34,8 @@ type Comparison struct {
 	Groups runbook.AnsweredGroups
 	// Gone are the machines of node groups that were deleted without Ichor.
 	Gone []plan.GroupMachine
-	// Unjoined are the entries of Unknown for machines that are no nodes yet, or have failed to become one.
-	Unjoined []string
+	// Harmless are the entries of Unknown that fail no change: machines that are no nodes, and tolerated differences that are not listed.
+	Harmless []string
 }
 
 // Compare is CheckDrift as a part of another workflow.
@@ -143,10 +143,10 @@ func (c *check) groups() {
 	c.out.Unknown = append(c.out.Unknown, c.Silent...)
 	for _, m := range c.Members {
 		if phase := api.MemberPhase(m.Phase); !m.Surge && !m.Kept && phase != api.MemberReady && phase != api.MemberJoined {
-			c.out.Unjoined = append(c.out.Unjoined, fmt.Sprintf("node %s: it is %s", m.Name, strings.TrimSuffix(m.Phase+": "+m.Note, ": ")))
+			c.out.Harmless = append(c.out.Harmless, fmt.Sprintf("node %s: it is %s", m.Name, strings.TrimSuffix(m.Phase+": "+m.Note, ": ")))
 		}
 	}
-	c.out.Unknown = append(c.out.Unknown, c.out.Unjoined...)
+	c.out.Unknown = append(c.out.Unknown, c.out.Harmless...)
 }
 
 func (c *check) cloud(ctx workflow.Context) part {
@@ -192,7 +192,10 @@ func (c *check) objects(ctx workflow.Context) part {
 		return failed("the objects in Kubernetes", err)
 	}
 	if out.Omitted > 0 {
-		out.Unknown = append(out.Unknown, fmt.Sprintf("%d more differences of objects are not listed", out.Omitted))
+		more := fmt.Sprintf("%d more differences of objects are not listed", out.Omitted)
+		if out.Unknown = append(out.Unknown, more); out.OmittedTolerated == out.Omitted {
+			c.out.Harmless = append(c.out.Harmless, more)
+		}
 	}
 	return part{out.Differences, out.Unknown}
 }
