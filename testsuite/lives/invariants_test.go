@@ -3,6 +3,7 @@ package lives
 import (
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
@@ -24,6 +25,7 @@ type seen struct {
 
 // check checks the invariants. The world itself watches quorum, evictions, versions and the machines of each member.
 func (l *life) check() {
+	synctest.Wait() // for all that has woken at this instant
 	if broken := l.world.Violations(); len(broken) > 0 {
 		l.t.Fatal(strings.Join(broken, "\n"))
 	}

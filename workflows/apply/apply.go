@@ -70,6 +70,8 @@ type application struct {
 	corrected []string
 	// warnings are about addons that could not be put right.
 	warnings []plan.Refusal
+	// waitedForMin says that groups have had their time to grow after the change.
+	waitedForMin bool
 }
 
 // begin makes the run visible.

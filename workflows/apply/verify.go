@@ -77,7 +77,7 @@ func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int
 	var names []string
 	for _, g := range a.in.Spec.NodeGroups {
 		has := found.Groups.Targets(func(m runbook.AnsweredMember) bool { return m.Group == g.Name })
-		if n == 1 && len(has) < g.Min && slices.Contains(found.Groups.Names, g.Name) {
+		if !a.waitedForMin && len(has) < g.Min && slices.Contains(found.Groups.Names, g.Name) {
 			short[g.Name], names = g.Min, append(names, g.Name)
 		}
 	}
@@ -87,6 +87,7 @@ func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int
 		return nil
 	})
 	if len(names) > 0 {
+		a.waitedForMin = true
 		return ctx.Err() == nil
 	}
 	return runbook.Sleep(ctx, time.Duration(n)*a.Timing().Backoff, "compare again") == nil
