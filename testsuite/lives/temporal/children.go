@@ -31,7 +31,7 @@ func (c *completion) startChild(a *commandpb.StartChildWorkflowExecutionCommandA
 			return
 		}
 		ch.first = c.begin(fill(&beginning{
-			ParentWorkflowExecution: parent.execution(), ParentWorkflowNamespace: a.GetNamespace(), ParentInitiatedEventId: ch.initiated,
+			ParentWorkflowExecution: parent.execution(), ParentInitiatedEventId: ch.initiated,
 			RootWorkflowExecution: cmp.Or(parent.began.GetRootWorkflowExecution(), parent.execution()),
 		}, a), func(last *run) { parent.childEnded(ch, last) })
 		parent.children = append(parent.children, ch)
