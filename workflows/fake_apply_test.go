@@ -43,10 +43,15 @@ func (f *fakeFleet) GetRecord(_ context.Context, in activities.GetRecordInput) (
 	return rec, nil
 }
 
-// FindHolder finds every group but a lost one that was not started again.
+// FindHolder finds every group but a lost one that was not started again, and the workflows of nodes that are worked on.
 func (f *fakeFleet) FindHolder(_ context.Context, in activities.FindHolderInput) (activities.FindHolderResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	for _, n := range f.nodes {
+		if in.WorkflowID == cluster.NodeWorkID("demo", n.Name) && !n.worked {
+			return activities.FindHolderResult{}, nil
+		}
+	}
 	if name := runbook.GroupOf(in.WorkflowID); name == f.lost && f.index("start "+name) < 0 {
 		return activities.FindHolderResult{}, nil
 	}

@@ -83,6 +83,7 @@ type fakeNode struct {
 	awaited    []string // the DaemonSets of its last health gates
 	held       bool
 	leased     string
+	worked     bool   // by the workflow of another run
 	returnedBy string // the run that has returned its lease
 	// made are the settings of which its machine was made, empty if they are the first of its group. zone is empty in
 	// clusters of one zone.

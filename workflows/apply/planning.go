@@ -102,6 +102,9 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 		if p.cluster.Observed, err = p.cluster.Observe(ctx, &p.cluster.Final); err != nil {
 			return err
 		}
+		if err := p.awaitNodeWork(ctx); err != nil {
+			return err
+		}
 		silent := p.unreachableNodes()
 		if silent == "" || !p.state.Begun {
 			break

@@ -22,6 +22,8 @@ const (
 	changeCheckRollout = "check-rollout"
 	// changeNoControlPlane refuses a cluster without a control plane.
 	changeNoControlPlane = "no-control-plane"
+	// changeNodeWork plans only when the workflows of nodes that other runs have started have ended.
+	changeNodeWork = "await-node-work"
 	// changeSkipSilent ends an upgrade although a skipped node gives no answer.
 	changeSkipSilent = "skip-silent-nodes"
 	// changeDue finishes what the record says is due.
