@@ -32,6 +32,8 @@ type DrainNodeInput struct {
 type DrainResult struct {
 	// Note names the volumes that were still attached when the wait for them was over.
 	Note string `json:"note,omitempty"`
+	// Terminating says that the drain has returned early, as its input allowed, and has to be repeated before the node reboots.
+	Terminating bool `json:"terminating,omitempty"`
 }
 
 // DrainNode evicts the pods of a node by the rules of kubectl drain, and then waits a while until their volumes
@@ -46,7 +48,7 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	d := cluster.Drain{
 		Node: cluster.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
 	}
-	return k.drain(ctx, in.Kube, d, in.Replacement, func(recorded cluster.Record) cluster.DrainOptions {
+	return k.drain(ctx, in.Kube, d, drainExtras{replacement: in.Replacement}, func(recorded cluster.Record) cluster.DrainOptions {
 		if in.Drain != nil {
 			return in.Drain.Options()
 		}
@@ -58,6 +60,8 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 type DrainForWorkInput struct {
 	NodeWorkInput
 	Options cluster.DrainOptions `json:"options"`
+	// Early returns as soon as no pod can hold up the drain, while the evicted ones still terminate.
+	Early bool `json:"early,omitempty"`
 }
 
 // DrainForWork is DrainNode before maintenance. If the kubelet does not answer, pods count as running.
@@ -67,18 +71,25 @@ func (k *Kube) DrainForWork(ctx context.Context, in DrainForWorkInput) (DrainRes
 	if len(in.Options.Taints) > 0 {
 		d.ID += "/taints" // the same run may drain the whole node later
 	}
-	return k.drain(ctx, KubeTarget{Ref: in.Ref}, d, "", func(cluster.Record) cluster.DrainOptions { return in.Options })
+	return k.drain(ctx, KubeTarget{Ref: in.Ref}, d, drainExtras{early: in.Early}, func(cluster.Record) cluster.DrainOptions { return in.Options })
 }
 
 // volumesTimeout limits the wait for the volumes of evicted pods. It is half the time after which Kubernetes detaches a volume by force.
 const volumesTimeout = 3 * time.Minute
 
+// drainExtras are DrainNodeInput.Replacement and DrainForWorkInput.Early.
+type drainExtras struct {
+	replacement string
+	early       bool
+}
+
 // drain requests evictions until no pod remains or the node is absent, and waits for volumes as long as volumesTimeout and the
 // activity's time allow. The options are chosen anew in each round.
 func (k *Kube) drain(
-	ctx context.Context, t KubeTarget, d cluster.Drain, replacement string, options func(recorded cluster.Record) cluster.DrainOptions,
+	ctx context.Context, t KubeTarget, d cluster.Drain, extras drainExtras, options func(recorded cluster.Record) cluster.DrainOptions,
 ) (DrainResult, error) {
 	var attached []string
+	var terminating bool
 	emptied := stable{need: volumesTimeout}
 	err := poll(ctx, "drain node "+d.Node.Name, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		api, recorded, err := k.openWithRecord(ctx, t)
@@ -93,21 +104,22 @@ func (k *Kube) drain(
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return false, "", err
 		}
-		if replacement != "" && len(left.Pods)+len(left.Volumes) > 0 {
+		if extras.replacement != "" && len(left.Pods)+len(left.Volumes) > 0 {
 			// No state of the new node may hold up the drain, and the next round tries again.
-			if err := api.HoldNode(ctx, replacement, cluster.ReplacementHolder(d.Node.Name), false); err != nil {
-				activity.GetLogger(ctx).Debug("the replacement was not held", "node", replacement, "error", err)
+			if err := api.HoldNode(ctx, extras.replacement, cluster.ReplacementHolder(d.Node.Name), false); err != nil {
+				activity.GetLogger(ctx).Debug("the replacement was not held", "node", extras.replacement, "error", err)
 			}
 		}
 		if attached = left.Volumes; len(attached) == 0 {
 			emptied.broken()
-			return len(left.Pods) == 0, leftText(left.Pods), nil
+			terminating = extras.early && left.Terminating
+			return len(left.Pods) == 0 || terminating, leftText(left.Pods), nil
 		}
 		over, _ := emptied.holds()
 		return over, "no pod is left; volumes are still attached: " + namedFew(attached, ", "), nil
 	})
 	if len(attached) == 0 || err != nil && !fault.Is(err, fault.NotYet) {
-		return DrainResult{}, err
+		return DrainResult{Terminating: terminating}, err
 	}
 	activity.GetLogger(ctx).Warn("volumes are still attached after the drain", "node", d.Node.Name, "volumes", attached)
 	return DrainResult{Note: "volumes were still attached after the drain: " + namedFew(attached, ", ")}, nil

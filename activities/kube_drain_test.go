@@ -86,6 +86,30 @@ func TestDrainWaitsForVolumes(t *testing.T) {
 	}
 }
 
+// A budget holds the last pod for a minute, and it terminates for another.
+func TestDrainReturnsEarly(t *testing.T) {
+	for early, want := range map[bool]time.Duration{true: time.Minute, false: 2 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			k, begun := (&groupFixture{}).kube(), time.Now()
+			k.Timing.Poll = 10 * time.Second
+			k.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
+				if since := time.Since(begun); since < 2*time.Minute {
+					return cluster.DrainState{Pods: []cluster.RemainingPod{{Name: "db"}}, Terminating: since >= time.Minute}, nil
+				}
+				return cluster.DrainState{}, nil
+			}}
+			var out DrainResult
+			wantType(t, execute(t, nil, func(ctx context.Context) (err error) {
+				out, err = k.DrainForWork(ctx, DrainForWorkInput{NodeWorkInput: workOn(workers[0]), Early: early})
+				return err
+			}), "")
+			if took := time.Since(begun); took != want || out.Terminating != early {
+				t.Errorf("early %t: %+v after %s, want %s", early, out, took, want)
+			}
+		})
+	}
+}
+
 // All attempts of a drain have one id. The drain for new taints has another than that of the whole node.
 func TestDrainsHaveTheirOwnIDs(t *testing.T) {
 	s, ids := &groupFixture{}, map[string]int{}

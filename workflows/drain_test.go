@@ -43,8 +43,10 @@ func (f *fakeFleet) DrainForWork(_ context.Context, in activities.DrainForWorkIn
 	f.mu.Lock()
 	in.Options.Taints = nil
 	f.drains = append(f.drains, in.Options)
+	out := f.drained
+	out.Terminating = out.Terminating && in.Early
 	f.mu.Unlock()
-	return f.drained, f.act("drain", in.Target, nil)
+	return out, f.act("drain", in.Target, nil)
 }
 
 func (f *fakeFleet) DrainNode(_ context.Context, in activities.DrainNodeInput) (activities.DrainResult, error) {

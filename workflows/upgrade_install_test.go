@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -79,6 +80,34 @@ func TestUpgradeInstallsOnce(t *testing.T) {
 				t.Errorf("it runs %s %s", n.Talos, n.Schematic)
 			}
 		})
+	}
+}
+
+// A worker installs while its evicted pods terminate, and does not reboot before they are gone.
+func TestUpgradeInstallsWhilePodsTerminate(t *testing.T) {
+	for _, stuck := range []bool{false, true} {
+		f := newFleet(1, 1, v13, onlyTalos)
+		cp, n := f.nodes[0], f.nodes[1]
+		f.drained.Terminating = true
+		f.refuse = func(action, node string, _ int) error {
+			if stuck && action == "drain" && node == n.Name && f.counts["installer "+node] > 0 {
+				return fault.New(fault.NotYet, "drain", "web is ending")
+			}
+			return nil
+		}
+		_, err := f.run(t, alone, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "web is ending") || f.counts["reboot "+n.Name] > 0 {
+				t.Errorf("blocked: %q, after %s", s.Blocked, f.stepsOn(n.Name))
+			}
+			stuck = false
+			env.SignalWorkflow(api.SignalResume, nil)
+		}})
+		if got := f.stepsOn(n.Name); err != nil || !regexp.MustCompile(`^pull, drain, install, (drain, )+reboot$`).MatchString(got) {
+			t.Errorf("the worker: %s, %v", got, err)
+		}
+		if got := f.stepsOn(cp.Name); got != "pull, drain, install, reboot" {
+			t.Errorf("the control plane: %s", got)
+		}
 	}
 }
 

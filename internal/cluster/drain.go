@@ -102,6 +102,8 @@ type Drain struct {
 type DrainState struct {
 	// Pods are sorted by namespace and name.
 	Pods []RemainingPod
+	// Terminating says that pods are left, and that none can hold up the drain: all are evicted, and their kubelet ends them soon.
+	Terminating bool
 	// Volumes are attached to the node although their pods are gone, sorted. They are read only when no pod is left.
 	Volumes []string
 }

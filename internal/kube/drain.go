@@ -84,6 +84,7 @@ func (c *Client) DrainRound(ctx context.Context, d cluster.Drain) (cluster.Drain
 	out.Pods = slices.SortedFunc(slices.Values(append(left, protected...)), func(a, b cluster.RemainingPod) int {
 		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
 	})
+	out.Terminating = len(chosen)+len(protected) == 0 && len(out.Pods) > 0 && readiness(n) == corev1.ConditionTrue && c.endSoon(ending)
 	silent := readiness(n) == corev1.ConditionUnknown
 	if silent && !d.Final {
 		for i := range out.Pods {
@@ -112,6 +113,18 @@ func (c *Client) podsToLeave(d cluster.Drain, n *corev1.Node, all []corev1.Pod) 
 		}
 	}
 	return running, ending
+}
+
+// shortGrace is the longest rest of a grace period for which the end of a pod is relied on: four times Kubernetes' default.
+const shortGrace = 2 * time.Minute
+
+// endSoon reports whether a working kubelet removes all of these terminating pods within shortGrace. A finalizer may keep a pod
+// for ever, and one that has outlasted its grace period is stuck.
+func (c *Client) endSoon(pods []corev1.Pod) bool {
+	return !slices.ContainsFunc(pods, func(p corev1.Pod) bool {
+		left := p.DeletionTimestamp.Sub(c.now())
+		return len(p.Finalizers) > 0 || left < 0 || left > shortGrace
+	})
 }
 
 // podsOf reads a node and its pods. Errors: NotFound when there is no such node.

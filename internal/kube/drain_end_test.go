@@ -133,6 +133,35 @@ func TestDrainLeavesFinishedPodsOfDaemonSets(t *testing.T) {
 	}
 }
 
+// Only pods that nothing but their own shutdown keeps count as terminating.
+func TestDrainKnowsWhenNoPodCanHoldItUp(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	endsIn := func(d time.Duration, finalizers ...string) func(*corev1.Pod) {
+		return func(p *corev1.Pod) { p.DeletionTimestamp, p.Finalizers = &metav1.Time{Time: now.Add(d)}, finalizers }
+	}
+	for name, tc := range map[string]struct {
+		ready corev1.ConditionStatus
+		pod   func(*corev1.Pod)
+		want  bool
+	}{
+		"in its grace period": {corev1.ConditionTrue, endsIn(shortGrace), true},
+		"a long grace period": {corev1.ConditionTrue, endsIn(shortGrace + time.Second), false},
+		"overdue":             {corev1.ConditionTrue, endsIn(-time.Second), false},
+		"a finalizer":         {corev1.ConditionTrue, endsIn(time.Second, "example.com/keep"), false},
+		"not evicted yet":     {corev1.ConditionTrue, func(*corev1.Pod) {}, false},
+		"node not ready":      {corev1.ConditionFalse, endsIn(time.Second), false},
+		"node unreachable":    {corev1.ConditionUnknown, endsIn(time.Second), false},
+	} {
+		api := fake.NewSimpleClientset(nodeNamed("n", tc.ready), podOn("n", "a", "ReplicaSet", endsIn(time.Second)), podOn("n", "b", "ReplicaSet", tc.pod))
+		evicting(api)
+		c := holding(api)
+		c.now = func() time.Time { return now }
+		if left, err := c.DrainRound(t.Context(), drainOf(false)); err != nil || len(left.Pods) != 2 || left.Terminating != tc.want {
+			t.Errorf("%s: %+v, %v", name, left, err)
+		}
+	}
+}
+
 func TestDrainOfPodsThatAreBeingDeleted(t *testing.T) {
 	grace := func(seconds int64) func(*corev1.Pod) {
 		return func(p *corev1.Pod) { p.DeletionGracePeriodSeconds, p.Finalizers = &seconds, nil }

@@ -21,6 +21,8 @@ type nodeSteps struct {
 	cordoned bool
 	// drainNote is what people should know about a drain that has ended.
 	drainNote string
+	// terminating says that the drain has returned while evicted pods still ran.
+	terminating bool
 	// booted is the node as waitBooted has last seen it.
 	booted plan.UpgradeNode
 }
@@ -112,9 +114,22 @@ func (n *nodeSteps) cordon(ctx workflow.Context, cordon bool) error {
 // drain cordons the node and evicts its pods. When a PodDisruptionBudget blocks the drain until its
 // timeout, the node stays cordoned and waits for an operator; it is never rebooted before the drain
 // has ended.
-func (n *nodeSteps) drain(ctx workflow.Context) error { return n.evict(ctx, n.drainOptions()) }
+func (n *nodeSteps) drain(ctx workflow.Context) error { return n.evict(ctx, n.drainOptions(), false) }
 
-func (n *nodeSteps) evict(ctx workflow.Context, opts cluster.DrainOptions) error {
+// drainEarly is drain, which returns when no pod can hold it up any more. finishDrain has to follow.
+func (n *nodeSteps) drainEarly(ctx workflow.Context) error {
+	return n.evict(ctx, n.drainOptions(), true)
+}
+
+// finishDrain waits for what drainEarly has left.
+func (n *nodeSteps) finishDrain(ctx workflow.Context) error {
+	if !n.terminating {
+		return nil
+	}
+	return n.step(ctx, "wait for the evicted pods", func(ctx workflow.Context) error { return n.awaitDrain(ctx, n.drainOptions(), false) })
+}
+
+func (n *nodeSteps) evict(ctx workflow.Context, opts cluster.DrainOptions, early bool) error {
 	if n.in.Damage.Undrained {
 		n.drainNote = "it was not drained: it was broken, and Kubernetes reported no ready node"
 		return nil
@@ -122,10 +137,14 @@ func (n *nodeSteps) evict(ctx workflow.Context, opts cluster.DrainOptions) error
 	if err := n.cordon(ctx, true); err != nil {
 		return err
 	}
+	return n.awaitDrain(ctx, opts, early)
+}
+
+func (n *nodeSteps) awaitDrain(ctx workflow.Context, opts cluster.DrainOptions, early bool) error {
 	return n.withRetries(ctx, "drain", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("drain "+n.name(), DrainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
-			activities.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts})
-		n.drainNote = out.Note
+			activities.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts, Early: early})
+		n.drainNote, n.terminating = out.Note, out.Terminating
 		return err
 	})
 }
@@ -143,7 +162,7 @@ func (n *nodeSteps) evictForTaints(ctx workflow.Context) error {
 	}
 	opts := n.drainOptions()
 	opts.Taints = n.in.Seen.EvictFor
-	return n.step(ctx, "evict pods that do not tolerate its new taints", func(ctx workflow.Context) error { return n.evict(ctx, opts) })
+	return n.step(ctx, "evict pods that do not tolerate its new taints", func(ctx workflow.Context) error { return n.evict(ctx, opts, false) })
 }
 
 func (n *nodeSteps) drainOptions() cluster.DrainOptions {

@@ -59,6 +59,7 @@ func (t talosUpgrade) prepare(ctx workflow.Context) (boot func(workflow.Context)
 		return nil, err
 	}
 	boot = func(ctx workflow.Context) error { return t.restart(ctx, t.upgradeWhole, t.want) }
+	drain := t.drain
 	if installsApart(t.in.Seen.Talos) {
 		if err := t.step(ctx, "pull the installer", t.pull); err != nil {
 			return nil, err
@@ -69,10 +70,12 @@ func (t talosUpgrade) prepare(ctx workflow.Context) (boot func(workflow.Context)
 			if _, err := t.install(ctx, ""); err != nil {
 				return nil, err
 			}
+		} else if !t.controlPlane() { // a control plane's checks of etcd follow its drain
+			drain = t.drainEarly // the installer runs while the evicted pods terminate
 		}
 	}
 	return boot, t.steps(ctx, []nodeStep{
-		{"drain", t.drain},
+		{"drain", drain},
 		// A drain may take hours, so etcd is checked again.
 		{"move etcd leadership", t.moveLeadership},
 		{"etcd still has quorum without it", t.waitQuorumWithout},
@@ -92,6 +95,9 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 	for range installBoots {
 		found, err := t.install(ctx, t.in.Seen.BootID)
 		if err != nil {
+			return err
+		}
+		if err := t.finishDrain(ctx); err != nil {
 			return err
 		}
 		// An installation takes minutes.
