@@ -20,6 +20,7 @@ import (
 
 const (
 	clusterName = "bench"
+	workerGroup = "workers"
 	// clusterTimeout bounds one run; the largest takes minutes.
 	clusterTimeout = 20 * time.Minute
 	// nodeNetwork has an address for each machine of the largest cluster, and podNetwork the /24 that each
@@ -185,7 +186,7 @@ func shaped(c cluster.Cluster, sh shape) cluster.Cluster {
 	s.ControlPlane.Replicas = sh.controlPlanes
 	s.NodeGroups = s.NodeGroups[:1:1]
 	g := &s.NodeGroups[0]
-	g.Name, g.Min, g.Max, g.Count, g.Zones = "workers", 0, sh.workers, &sh.workers, s.ControlPlane.Zones
+	g.Name, g.Min, g.Max, g.Count, g.Zones = workerGroup, 0, sh.workers, &sh.workers, s.ControlPlane.Zones
 	return c
 }
 

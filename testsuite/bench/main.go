@@ -46,6 +46,7 @@ type settings struct {
 
 	rolls     []int
 	window    int
+	podStop   time.Duration
 	rollSpeed float64
 
 	peer peerSettings
@@ -137,8 +138,9 @@ func parse(args []string) (s settings, err error) {
 	fs.DurationVar(&s.idleEvery, "idle-every", time.Minute, "reconcile interval of the idle groups")
 	fs.IntVar(&s.idleRounds, "idle-rounds", 3, "reconcile intervals for which the idle worker is watched")
 	large := fs.String("large", "2x500", "groups x workers in each of the largest clusters, comma-separated")
-	rolls := fs.String("rolls", "100,500", "workers of the clusters that are upgraded, comma-separated")
+	rolls := fs.String("rolls", "100", "workers of the clusters that are upgraded, comma-separated")
 	fs.IntVar(&s.window, "window", 10, "maxUnavailable of the upgrades")
+	fs.DurationVar(&s.podStop, "pod-stop", 10*time.Second, "how long the pod on each worker of an upgrade takes to terminate")
 	fs.Float64Var(&s.rollSpeed, "roll-speed", 4, "how many times faster than real time the cloud of upgrades runs")
 	s.peer.flags(fs)
 	if err := fs.Parse(args); err != nil {

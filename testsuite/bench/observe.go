@@ -142,10 +142,10 @@ func (w *observer) watchCluster(ctx context.Context) error {
 const credentialsInterval = time.Second
 
 // kubeconfig asks the product for credentials until its record has them.
-func (w *observer) kubeconfig(ctx context.Context) (*rest.Config, error) {
-	file := filepath.Join(w.dir, "kubeconfig")
+func (s *system) kubeconfig(ctx context.Context) (*rest.Config, error) {
+	file := filepath.Join(s.dir, "kubeconfig")
 	err := until(ctx, credentialsInterval, "the cluster has credentials", func(ctx context.Context) (bool, error) {
-		r, err := w.Ichor(ctx, "kubeconfig", clusterName, "--write", file)
+		r, err := s.Ichor(ctx, "kubeconfig", clusterName, "--write", file)
 		return err == nil && r.Code == 0, err
 	})
 	if err != nil {

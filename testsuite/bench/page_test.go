@@ -82,6 +82,7 @@ func TestParseSections(t *testing.T) {
 func TestTexts(t *testing.T) {
 	sec := time.Second
 	s := settings{runs: 1, speed: 10, calls: 100, burst: 10, idle: 100, idleEvery: time.Minute, idleRounds: 3, window: 2, rollSpeed: 4}
+	s.rolls, s.podStop = []int{3}, 10*time.Second
 	calls := func(n int) []request { return make([]request, n) }
 	run := func(last time.Duration) burst {
 		return burst{lastCreate: last, running: last + 30*sec, callsBefore: 20, spent: spending{actions: 23, requests: calls(25)}}
@@ -155,7 +156,7 @@ func TestTexts(t *testing.T) {
 		"upgrade": {
 			upgradeText(s, "a machine", []rollout{someRollout(), someRollout()}),
 			[]string{
-				"-only upgrade -rolls 3,3 -window 2 -roll-speed 4 -out", "| First worker begun to last worker done | 13.00 s | 13.00 s |",
+				"-only upgrade -rolls 3 -window 2 -pod-stop 10s -roll-speed 4 -out", "| First worker begun to last worker done | 13.00 s | 13.00 s |",
 				"| Waits for the machines | 12.00 s | 12.00 s |",
 				"| **Ratio** | **1.08** | **1.08** |", "| One worker, median | 6.00 s | 6.00 s |", "| Temporal actions per node | 7.5 | 7.5 |",
 			},

@@ -33,6 +33,7 @@ const (
 // rollout is one upgrade of a cluster with many workers.
 type rollout struct {
 	workers, window int
+	podStop         time.Duration // how long the pod of each worker takes to terminate, in simulated time; 0 without pods
 	nodes           []upgraded    // workers, in the order of their beginning
 	whole           time.Duration // of RollingUpgrade, with everything before and after the workers
 	spent           spending
@@ -55,11 +56,18 @@ func (n upgraded) waited() (sum time.Duration) {
 	return sum
 }
 
-// pull is the activity that pulls an installer.
-const pull = "PullImage"
+// The activities that pull an installer and drain a node.
+const pull, drain = "PullImage", "DrainForWork"
 
 // machineWaits are the activities of upgraded.waits. A node has all of them.
-var machineWaits = []string{pull, "InstallTalos", "DrainForWork", "RebootNode", "WaitBooted", "WaitGates"}
+var machineWaits = []string{pull, "InstallTalos", drain, "RebootNode", "WaitBooted", "WaitGates"}
+
+func (r rollout) title() string {
+	if r.podStop == 0 {
+		return fmt.Sprintf("%d workers without pods", r.workers)
+	}
+	return fmt.Sprintf("%d workers with pods", r.workers)
+}
 
 // wall is the time from the beginning of the first worker to the end of the last.
 func (r rollout) wall() time.Duration {
@@ -132,21 +140,24 @@ func upgrades(ctx context.Context, s settings) (string, error) {
 	host := watchHost()
 	var all []rollout
 	for _, n := range s.rolls {
-		one, err := s.measureUpgrade(ctx, n)
-		if err != nil {
-			return "", fmt.Errorf("%d workers: %w", n, err)
+		for _, stop := range []time.Duration{s.podStop, 0} {
+			one, err := s.measureUpgrade(ctx, n, stop)
+			if err != nil {
+				return "", fmt.Errorf("%s: %w", one.title(), err)
+			}
+			fmt.Fprintf(os.Stderr, "upgrade of %s, %d at a time: %s, waits for machines %s\n", one.title(), s.window, seconds(one.wall()), seconds(one.leastWait()))
+			all = append(all, one)
 		}
-		fmt.Fprintf(os.Stderr, "upgrade of %d workers, %d at a time: %s, waits for machines %s\n", n, s.window, seconds(one.wall()), seconds(one.leastWait()))
-		all = append(all, one)
 	}
 	return upgradeText(s, host(), all), nil
 }
 
 // measureUpgrade provisions a cluster and gives its nodes another extension, which installs, drains and reboots each.
-func (s settings) measureUpgrade(ctx context.Context, workers int) (out rollout, err error) {
+func (s settings) measureUpgrade(ctx context.Context, workers int, podStop time.Duration) (out rollout, err error) {
+	out = rollout{workers: workers, window: s.window, podStop: podStop}
 	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
 	defer cancel()
-	sys, err := s.begin(ctx, "upgrade-"+strconv.Itoa(workers), s.rollSpeed, waits(s.rollSpeed, onCloudscale))
+	sys, err := s.begin(ctx, fmt.Sprintf("upgrade-%d-%s", workers, podStop), s.rollSpeed, waits(s.rollSpeed, onCloudscale))
 	if err != nil {
 		return out, err
 	}
@@ -154,13 +165,18 @@ func (s settings) measureUpgrade(ctx context.Context, workers int) (out rollout,
 	if err := sys.provision(ctx, onCloudscale, shape{1, workers}); err != nil {
 		return out, err
 	}
+	if podStop > 0 {
+		if err := sys.startPods(ctx, podStop); err != nil {
+			return out, err
+		}
+	}
 	meter, err := sys.startMeter(ctx)
 	if err != nil {
 		return out, err
 	}
-	out = rollout{workers: workers, window: s.window}
 	if err := sys.upgrade(ctx, workers+1, plan.UpgradeStrategy{
 		MaxUnavailable: strconv.Itoa(s.window), Stable: cluster.Duration(float64(stable) / s.rollSpeed), SingleControlPlane: true,
+		Groups: []plan.GroupStrategy{{Group: workerGroup, Force: true}},
 	}); err != nil {
 		return out, err
 	}
@@ -168,14 +184,15 @@ func (s settings) measureUpgrade(ctx context.Context, workers int) (out rollout,
 	if out.spent, err = meter.read(ctx); err != nil {
 		return out, err
 	}
-	if out.nodes, err = sys.upgradedWorkers(ctx); err != nil {
+	if out.nodes, err = sys.upgradedWorkers(ctx, time.Duration(float64(podStop)/s.rollSpeed)); err != nil {
 		return out, err
 	}
 	return out, out.check()
 }
 
 // upgradedWorkers reads the histories of an upgrade. Of a node's pulls, before its turn and in it, the longer one counts.
-func (s *system) upgradedWorkers(ctx context.Context) (nodes []upgraded, err error) {
+// A drain lasts at least as long as its pod terminates, also if the node installs meanwhile.
+func (s *system) upgradedWorkers(ctx context.Context, podStop time.Duration) (nodes []upgraded, err error) {
 	ahead := map[string]time.Duration{}
 	err = s.eachHistory(ctx, "WorkflowType = '"+api.TypeRollingUpgrade+"'", func(_ *workflowpb.WorkflowExecutionInfo, events []*historypb.HistoryEvent) error {
 		return readPulls(events, ahead)
@@ -189,7 +206,7 @@ func (s *system) upgradedWorkers(ctx context.Context) (nodes []upgraded, err err
 			return fmt.Errorf("%s: %w", e.GetExecution().GetWorkflowId(), err)
 		}
 		if worker {
-			n.waits[pull] = max(n.waits[pull], ahead[n.name])
+			n.waits[pull], n.waits[drain] = max(n.waits[pull], ahead[n.name]), max(n.waits[drain], podStop)
 			nodes = append(nodes, n)
 		}
 		return nil
@@ -297,10 +314,10 @@ func completed(events []*historypb.HistoryEvent) iter.Seq2[*historypb.ActivityTa
 
 func upgradeText(s settings, host string, all []rollout) string {
 	var counts []string
-	for _, r := range all {
-		counts = append(counts, strconv.Itoa(r.workers))
+	for _, n := range s.rolls {
+		counts = append(counts, strconv.Itoa(n))
 	}
-	t := newTable(all, func(r rollout) string { return fmt.Sprintf("%d workers", r.workers) })
+	t := newTable(all, rollout.title)
 	t.row("First worker begun to last worker done", func(r rollout) string { return seconds(r.wall()) })
 	t.row("Waits for the machines", func(r rollout) string { return seconds(r.leastWait()) })
 	t.row("**Ratio**", func(r rollout) string { return fmt.Sprintf("**%.2f**", r.wall().Seconds()/r.leastWait().Seconds()) })
@@ -310,8 +327,10 @@ func upgradeText(s settings, host string, all []rollout) string {
 	t.row("The whole upgrade, with checks and control plane", func(r rollout) string { return seconds(r.whole) })
 	t.row("Temporal actions per node", func(r rollout) string { return fmt.Sprintf("%.1f", float64(r.spent.actions)/float64(r.workers+1)) })
 	return introduction("Rolling upgrade",
-		fmt.Sprintf("-only upgrade -rolls %s -window %d -roll-speed %g", strings.Join(counts, ","), s.window, s.rollSpeed), host,
+		fmt.Sprintf("-only upgrade -rolls %s -window %d -pod-stop %s -roll-speed %g", strings.Join(counts, ","), s.window, s.podStop, s.rollSpeed), host,
 		fmt.Sprintf(`Each worker gets another Talos image, %d at the same time. The waits for the machines are image pull, installation, drain,
-reboot and health checks, one after the other, always with %d machines at work. The cloud and Ichor's waits run %g times faster than real time.`, s.window, s.window, s.rollSpeed)) +
+reboot and health checks, one after the other, always with %d machines at work. Ichor pulls before a node's turn, and installs
+while evicted pods terminate. With pods, each worker has one that takes %s for that; without, only the pull is saved.
+The cloud and Ichor's waits run %g times faster than real time, and Ichor's own work does not.`, s.window, s.window, s.podStop, s.rollSpeed)) +
 		t.String()
 }
