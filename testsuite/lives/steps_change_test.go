@@ -9,10 +9,9 @@ import (
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
-// edit also takes a harmful patch out. If a later change ended with that patch, Ichor would refuse the cure for the node's health.
 func (l *life) edit() {
 	e, f := weighted(l, edits, func(e edit) int { return e.weight(l) }), l.file
-	f.flaws = flaws{}
+	f.flaws = flaws{breaks: f.breaks}
 	e.change(&f)
 	l.say("The file is edited: %s.", e.text)
 	l.deliver(f)
