@@ -52,7 +52,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		}
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
-		rec.FormerNodeSettings = formerNodeSettings(*rec)
+		rec.HealthySettings = healthySettings(*rec)
 		rec.Due = dueAfter(*rec, in.Spec)
 		rec.FormerAdmins = formerAdmins(*rec, in.Spec)
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
@@ -227,6 +227,8 @@ type SettleRecordInput struct {
 	Admins []string `json:"admins,omitempty"`
 	// Done are entries of the record's Due.
 	Done []string `json:"done,omitempty"`
+	// Unhealthy are the groups with a node that is not known to work. A change that Done finishes has not proven their settings.
+	Unhealthy []string `json:"unhealthy,omitempty"`
 	// Pruned are the digests of former manifests whose objects are deleted.
 	Pruned []string `json:"pruned,omitempty"`
 	// PrunedAddons are the digests of former addons whose objects are deleted.
@@ -253,6 +255,9 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 		addons := slices.DeleteFunc(slices.Clone(rec.FormerAddons), func(m cluster.Manifest) bool { return slices.Contains(in.PrunedAddons, m.SHA256) })
 		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.FormerAdmins) || len(due) != len(rec.Due) ||
 			len(manifests) != len(rec.FormerManifests) || len(addons) != len(rec.FormerAddons)
+		if isUnfinished(*rec) && slices.Contains(in.Done, dueGroups) {
+			rec.HealthySettings = provenSettings(*rec, in.Unhealthy)
+		}
 		rec.GroupWorkflows, rec.FormerAdmins, rec.Due, rec.FormerManifests, rec.FormerAddons = groups, admins, due, manifests, addons
 		rec.FormerDrains = cluster.FormerDrains(*rec, rec.Spec)
 		return changed, nil

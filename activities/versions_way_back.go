@@ -8,45 +8,76 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
-// mostNodeSettings limits a record's FormerNodeSettings.
-const mostNodeSettings = 10
+// mostHealthySettings limits a record's HealthySettings of each group.
+const mostHealthySettings = 10
 
-// nodeSettings returns a short digest of what a spec says about nodes, apart from their versions and their number: configs,
-// systems and machines.
-func nodeSettings(s cluster.Spec) string {
-	out, cp := configOnly(s, s), s.ControlPlane
-	out.Talos.Schematic, out.Talos.Extensions = s.Talos.Schematic, s.Talos.Extensions
-	out.ControlPlane.Flavor, out.ControlPlane.DiskGiB = cp.Flavor, cp.DiskGiB
-	for _, g := range s.NodeGroups {
-		o := &out.NodeGroups[slices.IndexFunc(out.NodeGroups, func(o cluster.NodeGroup) bool { return o.Name == g.Name })]
-		o.Schematic, o.Extensions, o.Image, o.Flavor, o.DiskGiB, o.Networks = g.Schematic, g.Extensions, g.Image, g.Flavor, g.DiskGiB, g.Networks
+// nodeSettings returns for each group a short digest of what a spec says about its nodes, apart from their versions and their
+// number: configs, systems and machines.
+func nodeSettings(s cluster.Spec) map[string]string {
+	configs := configOnly(s, s)
+	digest := func(group string, own ...any) string {
+		shared, talos := configs.Talos, s.TalosOf(group)
+		shared.Schematic, shared.Extensions = talos.Schematic, talos.Extensions
+		text, _ := json.Marshal([]any{shared, configs.Network, own}) // a spec can always be encoded
+		return digestOf(string(text))[:12]
 	}
-	text, _ := json.Marshal(out) // a spec can always be encoded
-	return digestOf(string(text))[:12]
+	cp := configs.ControlPlane
+	cp.Flavor, cp.DiskGiB = s.ControlPlane.Flavor, s.ControlPlane.DiskGiB
+	out := map[string]string{cluster.ControlPlaneGroup: digest(cluster.ControlPlaneGroup, cp)}
+	for _, config := range configs.NodeGroups {
+		g, _ := nodeGroup(s, config.Name)
+		out[g.Name] = digest(g.Name, config, plan.MachineSettings(g))
+	}
+	return out
 }
 
 // isUnfinished reports whether nodes may lack what a record has.
 func isUnfinished(rec cluster.Record) bool { return slices.Contains(rec.Due, dueGroups) }
 
-// formerNodeSettings returns the FormerNodeSettings of a record once another stage is recorded. The recorded settings count if they have
-// reached all nodes, also if they stay for now: a later stage of the same change may replace them.
-func formerNodeSettings(rec cluster.Record) []string {
-	if isUnfinished(rec) {
-		return rec.FormerNodeSettings
+// healthySettings returns the HealthySettings of a record's groups. A group that no change has judged counts as healthy with its
+// recorded settings, if those have reached its nodes.
+func healthySettings(rec cluster.Record) map[string][]string {
+	out := map[string][]string{}
+	for group, has := range nodeSettings(rec.Spec) {
+		if known, judged := rec.HealthySettings[group]; judged {
+			out[group] = known
+		} else if !isUnfinished(rec) {
+			out[group] = []string{has}
+		}
 	}
-	had := []string{nodeSettings(rec.Spec)}
-	out := append(had, except(rec.FormerNodeSettings, had)...)
-	return out[:min(len(out), mostNodeSettings)]
+	return out
 }
 
-// wayBack returns how a spec takes back an earlier change of a cluster.
+// provenSettings returns the HealthySettings of a record whose change finishes while the nodes of some groups are not healthy.
+func provenSettings(rec cluster.Record, unhealthy []string) map[string][]string {
+	out := map[string][]string{}
+	for group, has := range nodeSettings(rec.Spec) {
+		known := rec.HealthySettings[group]
+		if !slices.Contains(unhealthy, group) {
+			known = append([]string{has}, except(known, []string{has})...)
+		}
+		out[group] = known[:min(len(known), mostHealthySettings)]
+	}
+	return out
+}
+
+// wayBack returns how a spec takes back an earlier change of a cluster. Groups that come or go have no part in it.
 func wayBack(rec cluster.Record, spec cluster.Spec) plan.WayBack {
-	want := nodeSettings(spec)
-	changes := want != nodeSettings(rec.Spec)
+	healthy, wanted, unfinished := healthySettings(rec), nodeSettings(spec), isUnfinished(rec)
+	var touches, untried, corrects bool
+	for group, has := range nodeSettings(rec.Spec) {
+		want, stays := wanted[group]
+		if !stays || want == has && !unfinished {
+			continue
+		}
+		touches = true
+		untried = untried || !slices.Contains(healthy[group], want)
+		corrects = corrects || want != has && (unfinished || !slices.Contains(healthy[group], has))
+	}
 	switch {
-	case slices.Contains(rec.FormerNodeSettings, want) && (changes || isUnfinished(rec)):
+	case touches && !untried:
 		return plan.Reverts
-	case changes && isUnfinished(rec):
+	case corrects:
 		return plan.Corrects
 	}
 	return ""

@@ -1,6 +1,8 @@
 package activities
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -8,31 +10,78 @@ import (
 )
 
 func TestWayBack(t *testing.T) {
-	s := newFixture()
-	records := s.upgrades().Records
-	good := s.rec.Spec
-	bad, other := good, good
-	bad.Talos.Patches, other.Talos.Extensions = []cluster.Source{source("bad", "1")}, []string{"siderolabs/zfs"}
-	commit := func(spec cluster.Spec) {
-		t.Helper()
-		_, err := act(t, records.CommitLeg, CommitStageInput{Ref: testRef, Spec: spec, SpecDigest: nodeSettings(spec), Pinned: s.rec.Pinned})
-		wantType(t, err, "")
+	type edit func(*cluster.Spec)
+	var (
+		bad     edit = func(s *cluster.Spec) { s.ControlPlane.Patches = []cluster.Source{source("bad", "1")} }
+		other   edit = func(s *cluster.Spec) { s.Talos.Extensions = []string{"siderolabs/zfs"} }
+		label   edit = func(s *cluster.Spec) { s.NodeGroups[0].Labels = map[string]string{"tier": "web"} }
+		batch   edit = func(s *cluster.Spec) { s.NodeGroups = append(s.NodeGroups, cluster.NodeGroup{Name: "later"}) }
+		noGroup edit = func(s *cluster.Spec) { s.NodeGroups = nil }
+	)
+	// change is recorded, and finishes unless it is stopped. released is one whose worker knew no healthy settings.
+	type change struct {
+		file                      []edit
+		stopped, broken, released bool
 	}
-	want := func(when string, toGood, toBad, toOther plan.WayBack) {
-		t.Helper()
-		got := [3]plan.WayBack{wayBack(s.rec, good), wayBack(s.rec, bad), wayBack(s.rec, other)}
-		if want := [3]plan.WayBack{toGood, toBad, toOther}; got != want {
-			t.Errorf("%s: %q, want %q", when, got, want)
-		}
+	of := func(all ...edit) []edit { return all }
+	stoppedBad := change{file: of(bad), stopped: true}
+	overBroken := []change{stoppedBad, {file: of(bad, noGroup), broken: true}}
+	for _, c := range []struct {
+		name    string
+		earlier []change
+		file    []edit
+		want    plan.WayBack
+	}{
+		{"no change", nil, nil, ""},
+		{"the first change", nil, of(bad), ""},
+		{"revert of a stopped change", []change{stoppedBad}, nil, plan.Reverts},
+		{"a stopped change again", []change{stoppedBad}, of(bad), ""},
+		{"others during a stopped change", []change{stoppedBad}, of(other), plan.Corrects},
+		{"a stopped revert again", []change{stoppedBad, {stopped: true}}, nil, plan.Reverts},
+		{"the bad change during its revert", []change{stoppedBad, {stopped: true}}, of(bad), plan.Corrects},
+		{"the bad change after its revert", []change{stoppedBad, {}}, of(bad), ""},
+		{"revert of a finished change", []change{{file: of(bad)}}, nil, plan.Reverts},
+		{"others after a finished change", []change{{file: of(bad)}}, of(other), ""},
+		{"revert with a new group", []change{{file: of(bad)}}, of(batch), plan.Reverts},
+		{"revert after a change of another group", []change{{file: of(bad)}, {file: of(bad, label)}}, of(label), plan.Reverts},
+		{"a revert does not cover new settings", []change{{file: of(label)}}, of(bad), ""},
+		{"nor those of a stopped change", []change{{file: of(label)}, {file: of(label, bad), stopped: true}}, of(bad), plan.Corrects},
+		{"revert after a success over broken nodes", overBroken, of(noGroup), plan.Reverts},
+		{"others after it", overBroken, of(noGroup, other), plan.Corrects},
+		{"that success has proven nothing", append(slices.Clone(overBroken), change{file: of(noGroup)}), of(noGroup, bad), ""},
+		{"new settings for a healthy group beside broken nodes", []change{{file: of(bad), broken: true}}, of(bad, label), ""},
+		{"a release has stopped", []change{{file: of(bad), stopped: true, released: true}}, nil, plan.Corrects},
+		{"and a success follows", []change{{file: of(bad), stopped: true, released: true}, {file: of(bad, batch), broken: true}}, nil, plan.Corrects},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newFixture()
+			records, first := s.upgrades().Records, s.rec.Spec
+			specOf := func(file []edit) cluster.Spec {
+				spec := first
+				spec.NodeGroups = slices.Clone(spec.NodeGroups)
+				for _, e := range file {
+					e(&spec)
+				}
+				return spec
+			}
+			for i, e := range c.earlier {
+				_, err := act(t, records.CommitLeg, CommitStageInput{Ref: testRef, Spec: specOf(e.file), SpecDigest: fmt.Sprint(i), Pinned: s.rec.Pinned})
+				wantType(t, err, "")
+				end := SettleRecordInput{Ref: testRef, Done: s.rec.Due}
+				if e.broken {
+					end.Unhealthy = []string{cluster.ControlPlaneGroup}
+				}
+				if !e.stopped {
+					_, err = act(t, records.SettleRecord, end)
+					wantType(t, err, "")
+				}
+				if e.released {
+					s.rec.HealthySettings = nil
+				}
+			}
+			if got := wayBack(s.rec, specOf(c.file)); got != c.want {
+				t.Errorf("%q, want %q", got, c.want)
+			}
+		})
 	}
-	want("at first", "", "", "")
-	commit(bad)
-	want("during the bad change", plan.Reverts, "", plan.Corrects)
-	commit(good)
-	want("during its revert", plan.Reverts, plan.Corrects, plan.Corrects)
-	s.rec.Due = nil
-	want("after its revert", "", "", "")
-	commit(bad)
-	s.rec.Due = nil
-	want("after a bad change that has finished", plan.Reverts, "", "")
 }

@@ -75,8 +75,9 @@ type Record struct {
 	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced. An upgrade that was
 	// stopped leaves it to the next one.
 	Due []string `json:"due,omitempty"`
-	// FormerNodeSettings are short digests of the settings that all nodes had before earlier changes, the latest first.
-	FormerNodeSettings []string `json:"formerNodeSettings,omitempty"`
+	// HealthySettings has for each group short digests of the settings with which its nodes were healthy, the latest first. A group
+	// without an entry has not been judged; one with an empty entry has never been seen healthy.
+	HealthySettings map[string][]string `json:"healthySettings,omitempty"`
 	// Repair is the setting of groups whose spec has none; see RepairOf.
 	Repair string `json:"repair,omitempty"`
 	// Recovery is set while the cluster is created again from a backup.

@@ -11,9 +11,9 @@ type WayBack string
 
 // Ways back.
 const (
-	// Reverts gives the nodes settings that all of them have had.
+	// Reverts gives the nodes that it changes settings with which their groups were healthy.
 	Reverts WayBack = "reverts"
-	// Corrects replaces the settings of a change that has not finished by new ones.
+	// Corrects replaces the settings of a change that has not finished, or has left their nodes unhealthy, by new ones.
 	Corrects WayBack = "corrects"
 )
 
@@ -24,6 +24,20 @@ func (p UpgradePlan) RaisesVersions() bool {
 
 // Broken reports whether a node has said itself that it does not work.
 func (n UpgradeNode) Broken() bool { return n.Problem == "" && (!n.Ready || n.LeftEtcd) }
+
+// Works reports whether a node and Kubernetes both say that it works.
+func (n UpgradeNode) Works() bool { return n.Problem == "" && !n.Broken() && n.NodeReady }
+
+// UnhealthyGroups returns the groups with a node that is not known to work.
+func UnhealthyGroups(nodes []UpgradeNode) []string {
+	var out []string
+	for _, n := range nodes {
+		if !n.Works() && !slices.Contains(out, n.Group) {
+			out = append(out, n.Group)
+		}
+	}
+	return out
+}
 
 // BrokenFirst sorts the nodes of a rollout for a way back. Control planes stay before workers. Of both, the most broken go first,
 // since the others wait for their health, and those without an answer last, since they block the rollout.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -89,5 +90,7 @@ func (u *unfinished) finishDue(ctx workflow.Context, done []string) error {
 		return err
 	}
 	done = slices.DeleteFunc(slices.Clone(done), func(due string) bool { return slices.Contains(left, due) })
-	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Done: done, Pruned: run.covered})
+	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{
+		Done: done, Pruned: run.covered, Unhealthy: plan.UnhealthyGroups(u.cluster.Observed),
+	})
 }
