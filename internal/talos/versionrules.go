@@ -2,6 +2,8 @@ package talos
 
 import (
 	"fmt"
+	"slices"
+	"sync"
 
 	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -25,12 +27,7 @@ const (
 // KubernetesReleases are the newest known patches of each minor up to the highest known
 // one.
 func VersionRules(talosReleases []string) plan.VersionRules {
-	rules := plan.VersionRules{TalosReleases: talosReleases}
-	for minor := firstMinor; minor < mostMinors; minor++ {
-		if rule, ok := ruleOf(minor); ok {
-			rules.Talos = append(rules.Talos, rule)
-		}
-	}
+	rules := plan.VersionRules{TalosReleases: talosReleases, Talos: slices.Clone(talosRules())}
 	for minor := range uint64(mostMinors) {
 		version := fmt.Sprintf("1.%d.0", minor)
 		if path, err := upgrade.NewPath(version, version); err == nil && path.IsSupported() {
@@ -40,6 +37,16 @@ func VersionRules(talosReleases []string) plan.VersionRules {
 	}
 	return rules
 }
+
+// talosRules asks the tables once, since that takes thousands of calls.
+var talosRules = sync.OnceValue(func() (out []plan.TalosRule) {
+	for minor := firstMinor; minor < mostMinors; minor++ {
+		if rule, ok := ruleOf(minor); ok {
+			out = append(out, rule)
+		}
+	}
+	return out
+})
 
 // ruleOf asks the tables about one minor.
 func ruleOf(minor int) (plan.TalosRule, bool) {
