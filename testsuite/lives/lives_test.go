@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -19,6 +20,7 @@ var fixedSeeds = []uint64{1, 2, 3}
 const leastSteps = 14
 
 func TestLives(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a life keeps little, and makes much garbage
 	for _, seed := range seeds(t) {
 		// Not in parallel: all workers of a process share one cache of workflows.
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -3,6 +3,7 @@ package world
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"maps"
 	"sync"
 	"time"
 
@@ -72,4 +73,9 @@ func (c *configs) NodeSettings(config secrets.Value) (plan.NodeSettings, error) 
 
 func (c *configs) NeedsReboot(from, to secrets.Value, talos string) (bool, error) {
 	return cached(c, keyOf("reboot", from, to, talos), func() (bool, error) { return c.Configs.NeedsReboot(from, to, talos) })
+}
+
+func (c *configs) EncryptionChanges(from, to secrets.Value) (map[string]bool, error) {
+	out, err := cached(c, keyOf("encryption", from, to), func() (map[string]bool, error) { return c.Configs.EncryptionChanges(from, to) })
+	return maps.Clone(out), err
 }
