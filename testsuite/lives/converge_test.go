@@ -119,10 +119,16 @@ func (l *life) succeeds() {
 func (l *life) arrived() bool {
 	run := l.latest()
 	if !l.followed {
-		return run.Status == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED && run.Type == api.TypeApplyCluster && l.seen.applying.Equal(run.Started)
+		return l.seen.applying.Equal(run.Started) && l.isMet(run)
 	}
 	status, c := l.source()
-	return l.idle() && status.Commit.ID == l.head && c.State == cluster.FollowApplied
+	if l.busy() || status.Commit.ID != l.head || c.State != cluster.FollowApplied {
+		return false
+	}
+	if source, f := l.origin(run); source == fleet && f == l.file && !l.isMet(run) {
+		l.t.Fatal("the source calls a file applied whose run has not seen the cluster as the file says")
+	}
+	return true
 }
 
 // settled notes that the cluster is healthy and has the newest file.

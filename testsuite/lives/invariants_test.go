@@ -64,6 +64,9 @@ func (l *life) checkDeletion(e world.Event) {
 // checkStart checks the right of a source to a run that it has started.
 func (l *life) checkStart(r temporal.Run, first bool) {
 	source, f := l.origin(r)
+	if l.forecast != nil && source != "" && f != l.file {
+		l.forecast.stale, l.forecast.exact = true, false
+	}
 	switch {
 	case source == "":
 	case source == rival:

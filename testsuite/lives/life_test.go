@@ -42,6 +42,7 @@ type life struct {
 	world    *world.World
 	worker   *temporal.Worker
 	options  client.Options
+	client   client.Client
 	diary    []entry
 	taken    int // steps
 
@@ -57,8 +58,12 @@ type life struct {
 	stopped *file
 	// floor is the least number of machines to which people have agreed, by group.
 	floor map[string]int
-	// forecast is the plan of the newest file, as long as nothing else has happened that changes machines.
+	// forecast is the plan of the newest file, until that has arrived.
 	forecast *forecast
+	// unplanned is how many machines may come, and how many may go, for other reasons than that file.
+	unplanned int
+	// hasty says that people do not wait for the pre-flight of their file, and away that the worker or a system is away.
+	hasty, away bool
 	// steady says that the cluster has the newest file, and nothing has happened to it since.
 	steady bool
 	// leaving says that people have agreed to remove the group batch. No file takes that back: Ichor would leave the group paused
@@ -81,6 +86,7 @@ func newLife(t *testing.T, random *rapid.T) *life {
 	}
 	l.options.Identity = installation.Identity("ichor-worker", l.world.Store().Location())
 	l.must(codec.StrictOptions(&l.options, nil, codec.Accept))
+	l.client = l.temporal.Dial(l.options)
 	l.startWorker()
 	return l
 }
@@ -124,14 +130,17 @@ func (l *life) run(args ...string) answer {
 }
 
 // try runs a command that may be refused, and reports whether it was not.
-func (l *life) try(args ...string) bool {
+func (l *life) try(args ...string) bool { return l.tell(args...).code == 0 }
+
+// tell runs a command, and adds it to the story.
+func (l *life) tell(args ...string) answer {
 	at := l.say("  ichor %s", strings.Join(args, " "))
 	a := l.run(args...)
 	if a.code != 0 {
 		lines := strings.Split(strings.TrimSpace(a.errOut), "\n")
 		l.diary[at].text += fmt.Sprintf(": exit code %d, %s", a.code, lines[len(lines)-1])
 	}
-	return a.code == 0
+	return a
 }
 
 // ichor runs a command that has to succeed.

@@ -4,6 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	enumspb "go.temporal.io/api/enums/v1"
+	historypb "go.temporal.io/api/history/v1"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
@@ -44,8 +47,42 @@ func (l *life) origin(r temporal.Run) (source string, f file) {
 
 // failure returns the message of a run that has failed.
 func (l *life) failure(r temporal.Run) string {
-	events := l.temporal.History(r.RunID)
-	return events[len(events)-1].GetWorkflowExecutionFailedEventAttributes().GetFailure().GetMessage()
+	return l.lastEvent(r).GetWorkflowExecutionFailedEventAttributes().GetFailure().GetMessage()
+}
+
+func (l *life) lastEvent(r temporal.Run) *historypb.HistoryEvent {
+	if events := l.temporal.History(r.RunID); len(events) > 0 {
+		return events[len(events)-1]
+	}
+	return nil
+}
+
+// isMet reports whether a run of ApplyCluster has completed, and has seen the cluster as its file says.
+func (l *life) isMet(r temporal.Run) bool {
+	if r.Type != api.TypeApplyCluster || r.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED {
+		return false
+	}
+	var result api.ApplyResult
+	l.must(l.options.DataConverter.FromPayloads(l.lastEvent(r).GetWorkflowExecutionCompletedEventAttributes().GetResult(), &result))
+	return result.IsMet()
+}
+
+// progress asks the running change how far it is. Other operations have no answer.
+func (l *life) progress() (s api.UpgradeStatus) {
+	if run := l.latest(); l.busy() && run.Type == api.TypeApplyCluster {
+		if v, err := l.client.QueryWorkflow(l.t.Context(), run.ID, run.RunID, api.QueryUpgrade); err == nil {
+			l.must(v.Get(&s))
+		}
+	}
+	return s
+}
+
+// lostGroups are the workflows of recorded groups that do not run.
+func (l *life) lostGroups() []string {
+	runs := l.temporal.Runs()
+	return slices.DeleteFunc(l.record().GroupWorkflows, func(id string) bool {
+		return slices.ContainsFunc(runs, func(r temporal.Run) bool { return r.ID == id && r.Closed.IsZero() })
+	})
 }
 
 // source returns what fleet has found, and the state of the cluster in it.

@@ -2,44 +2,70 @@ package lives
 
 import (
 	"encoding/json"
+	"slices"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
-// exitInvalid is the exit code for a file that is refused.
-const exitInvalid = 3
+// Exit codes for a file that is refused for good, and for one that is refused now.
+const (
+	exitInvalid  = 3
+	exitConflict = 4
+)
 
 // forecast is what ichor plan has said about a file.
 type forecast struct {
-	refused bool
+	code    int
 	effects effects
-	// exact says that the plan was made for a cluster at rest. Otherwise a run that goes on may do a part of it, or leave more.
+	// exact says that the plan was made for a cluster at rest, to which nothing else has happened since. Otherwise it is a limit.
 	exact bool
-	// events is how many there were before.
+	// stale says that another operation has changed the cluster since, so that a new plan is due when it has ended.
+	stale bool
+	// early says that the plan has had no pre-flight, since apply puts groups or the cloud right before it.
+	early bool
+	// at is when it was made, and events how many there were before.
+	at     time.Time
 	events int
 }
+
+func (f *forecast) refused() bool { return f.code != 0 }
 
 // effects are numbers of machines.
 type effects struct{ Rebooted, Created, Deleted int }
 
+// planned is the output of ichor plan.
+type planned struct {
+	Create []struct {
+		Kind  string
+		Count int
+	}
+	Changes []plan.FieldChange
+	Configs []cluster.GroupConfig
+	Drift   []plan.Difference
+}
+
 // plan runs ichor plan for the newest file.
 func (l *life) plan() *forecast {
+	out := &forecast{at: time.Now(), events: len(l.world.Events()), stale: l.busy()}
 	a := l.run("plan", "-f", "-", "-o", "json")
-	var p struct {
-		Create []struct {
-			Kind  string
-			Count int
-		}
-		Changes []plan.FieldChange
-		Configs []cluster.GroupConfig
-	}
-	if a.code != 0 && a.code != exitInvalid || json.Unmarshal([]byte(a.out), &p) != nil {
+	var p planned
+	if !slices.Contains([]int{0, exitInvalid, exitConflict}, a.code) || json.Unmarshal([]byte(a.out), &p) != nil {
 		l.t.Fatalf("ichor plan exits with %d:\n%s%s", a.code, a.out, a.errOut)
 	}
-	out := &forecast{refused: a.code == exitInvalid, exact: l.steady || len(p.Create) > 0, events: len(l.world.Events())}
-	e := &out.effects
+	out.code, out.exact = a.code, l.steady || len(p.Create) > 0
+	out.early = slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early })
+	out.effects = l.effectsOf(p)
+	if l.unplanned++; out.exact { // otherwise a group may finish a machine for an earlier file
+		l.unplanned = 0
+	}
+	l.say("  ichor plan: exit code %d, %+v", out.code, out.effects)
+	return out
+}
+
+func (l *life) effectsOf(p planned) (e effects) {
 	for _, c := range p.Create {
 		e.Created += when(c.Kind == "control plane" || c.Kind == "worker", c.Count)
 	}
@@ -53,8 +79,7 @@ func (l *life) plan() *forecast {
 			e.Deleted += when(c.Effect == plan.EffectDelete || c.Effect == plan.EffectReplace, *c.Machines)
 		}
 	}
-	l.say("  ichor plan: refused: %t, %+v", out.refused, *e)
-	return out
+	return e
 }
 
 // checkForecast compares the outcome of the newest file with its plan, and the cluster with a file that is said to have arrived.
@@ -63,24 +88,47 @@ func (l *life) checkForecast() {
 	if f == nil {
 		return
 	}
-	status, c := l.source()
+	if !f.stale {
+		l.checkLimits(f)
+	}
 	switch {
 	case l.arrived():
 		l.forecast = nil
-		if f.refused {
-			l.t.Fatal("the cluster has got a file that its plan refuses")
+		l.checkArrival(f)
+	case f.stale && l.idle() && !l.away:
+		l.forecast = l.plan()
+	case f.exact && !f.refused():
+		status, c := l.source()
+		if status.Commit.ID == l.head && (c.State == cluster.FollowRefused || c.State == cluster.FollowInvalid) {
+			l.t.Fatalf("the source refuses a file that its plan accepts: %s", c.Message)
 		}
-		if did := l.effectsSince(f.events); f.exact && did != f.effects {
-			l.t.Fatalf("the plan says %+v, and the run did %+v", f.effects, did)
+		if run := l.latest(); !run.Started.Before(f.at) && l.wasRefused(run) && len(l.world.Events()) == f.events && !l.away {
+			l.t.Fatalf("the run refuses a file that its plan accepts: %s", l.failure(run))
 		}
-		if how := l.differs(); how != "" && len(l.dead) == 0 && !l.poisoned {
-			l.t.Fatalf("the file is said to be applied, but %s", how)
-		}
-		if len(l.dead) == 0 && l.file.flaws == (flaws{}) && l.unhealthy() == "" {
-			l.settled()
-		}
-	case f.exact && !f.refused && status.Commit.ID == l.head && (c.State == cluster.FollowRefused || c.State == cluster.FollowInvalid):
-		l.t.Fatalf("the source refuses a file that its plan accepts: %s", c.Message)
+	}
+}
+
+func (l *life) checkArrival(f *forecast) {
+	if f.code == exitInvalid || f.refused() && f.exact {
+		l.t.Fatal("the cluster has got a file that its plan refuses")
+	}
+	if did := l.effectsSince(f.events); f.exact && did != f.effects {
+		l.t.Fatalf("the plan says %+v, and the run did %+v", f.effects, did)
+	}
+	if how := l.differs(); how != "" && len(l.dead) == 0 && !l.poisoned {
+		l.t.Fatalf("the file is said to be applied, but %s", how)
+	}
+	if len(l.dead) == 0 && l.file.flaws == (flaws{}) && l.unhealthy() == "" && len(l.lostGroups()) == 0 {
+		l.settled()
+	}
+}
+
+// checkLimits lets a change create and delete only what its plan has named, also if it is disturbed or never ends.
+func (l *life) checkLimits(f *forecast) {
+	// Groups replace the nodes that a patch breaks, again and again.
+	did := l.effectsSince(f.events)
+	if !l.poisoned && (did.Created > f.effects.Created+l.unplanned || did.Deleted > f.effects.Deleted+l.unplanned) {
+		l.t.Fatalf("the plan says %+v, faults and people explain %d more machines, and the run did %+v", f.effects, l.unplanned, did)
 	}
 }
 

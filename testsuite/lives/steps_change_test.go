@@ -32,6 +32,7 @@ func (l *life) deliver(f file) {
 		f.batch = false
 	}
 	l.file, l.poisoned = f, l.poisoned || f.breaks != ""
+	planned := l.scene()
 	l.forecast, l.steady = l.plan(), false
 	if l.followed {
 		l.commit(l.world.Repository(fleet).Commit)
@@ -40,10 +41,7 @@ func (l *life) deliver(f file) {
 		return
 	}
 	l.consent(f)
-	l.seen.applying = time.Time{}
-	if l.try("apply", "-f", "-", "--yes", "--detach") {
-		l.seen.applying = l.latest().Started
-	}
+	l.applyByHand(planned)
 }
 
 // consent notes that people agree to the deletions of a file.
@@ -63,7 +61,7 @@ func (l *life) cancel() {
 func (l *life) terminate() {
 	l.say("The operation is terminated in the Temporal UI.")
 	l.end(func() bool {
-		return l.temporal.Dial(l.options).TerminateWorkflow(l.t.Context(), cluster.LifecycleID(demo), "", "by a person") == nil
+		return l.client.TerminateWorkflow(l.t.Context(), cluster.LifecycleID(demo), "", "by a person") == nil
 	})
 }
 
@@ -91,6 +89,16 @@ func (l *life) end(how func() bool) {
 	})
 }
 
+// editInHaste meets a run in its first instant.
+func (l *life) editInHaste() {
+	l.hasty = true
+	l.edit()
+	l.hasty = false
+	if l.busy() {
+		oneOf(l, l.pause, l.cancel, l.terminate)()
+	}
+}
+
 func (l *life) pause() {
 	l.say("The operation is paused.")
 	l.try("pause", demo)
@@ -114,5 +122,6 @@ func (l *life) scale() {
 	l.say("The worker nodes are scaled.")
 	l.disturb()
 	l.floor[workers] = min(l.floor[workers], to)
+	l.unplanned += 2
 	l.try("scale", demo+"/"+workers, "--to", strconv.Itoa(to))
 }

@@ -37,7 +37,7 @@ func (l *life) restore() {
 }
 
 func (l *life) restoreEtcd() {
-	l.floor[planes] = 0
+	l.floor[planes], l.forecast = 0, nil
 	l.ichor("restore", demo, "--snapshot", "latest", "--unreachable-is-lost", "--yes", "--detach")
 	l.succeeds()
 	for name := range l.dead {
@@ -64,6 +64,7 @@ func (l *life) delete() {
 		l.ichor("source", "remove", rival)
 	}
 	l.disturb()
+	l.forecast = nil
 	clear(l.floor)
 	l.ichor("delete", demo, "--yes")
 	l.pass(2 * readEvery)

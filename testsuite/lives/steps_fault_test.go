@@ -26,15 +26,22 @@ func (l *life) outage() {
 	f, d := oneOf(l, world.StoreAway, world.CloudAway, world.GitAway, world.CreatesUnanswered), oneOf(l, time.Minute, 12*time.Minute)
 	l.say("For %s %s.", d, f)
 	l.world.Set(f, true)
-	l.pass(d)
+	l.without(d)
 	l.world.Set(f, false)
+}
+
+// without lets time pass in which commands may fail.
+func (l *life) without(d time.Duration) {
+	l.away = true
+	l.pass(d)
+	l.away = false
 }
 
 func (l *life) killWorker() {
 	time.Sleep(time.Duration(l.draw(20000)) * time.Millisecond)
 	l.say("The worker is killed, and another one starts.")
 	l.worker.Kill()
-	l.pass(oneOf(l, 0, 2*time.Minute))
+	l.without(oneOf(l, 0, 2*time.Minute))
 	l.startWorker()
 }
 
@@ -80,6 +87,7 @@ func (l *life) oneDies(group string, least int) {
 func (l *life) dies(name string, strike func(string)) {
 	l.disturb()
 	l.dead[name] = true
+	l.unplanned++
 	l.floor[groupOf(name)]--
 	delete(l.seen.machines, name)
 	strike(name)

@@ -25,6 +25,7 @@ var steps = []step{
 	{func(l *life) int { return when(l.busy(), 2) }, (*life).pause},
 	{func(l *life) int { return when(l.busy(), 2) }, (*life).resume},
 	{func(l *life) int { return when(l.busy() && l.file.waits == forApproval, 10) }, (*life).approveStage},
+	{func(l *life) int { return when(!l.followed, 2) }, (*life).editInHaste},
 	{always(2), (*life).scale},
 
 	{func(l *life) int { return when(l.state() == cluster.FollowApproval, 30) }, (*life).approveDeletions},
@@ -57,7 +58,12 @@ func (l *life) step() {
 }
 
 // disturb notes that machines may change in ways that no plan has shown.
-func (l *life) disturb() { l.steady, l.forecast = false, nil }
+func (l *life) disturb() {
+	l.steady = false
+	if l.forecast != nil {
+		l.forecast.exact = false
+	}
+}
 
 // begin creates the cluster, from Git or by hand. Another source may have had its name first.
 func (l *life) begin() {
