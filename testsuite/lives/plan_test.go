@@ -7,7 +7,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // Exit codes for a file that is refused for good, and for one that is refused now.
@@ -20,6 +22,8 @@ const (
 type forecast struct {
 	code    int
 	effects effects
+	// reboots are the groups whose nodes it reboots.
+	reboots map[string]bool
 	// exact says that the plan was made for a cluster at rest, to which nothing else has happened since. Otherwise it is a limit.
 	exact bool
 	// stale says that another operation has changed the cluster since, so that a new plan is due when it has ended.
@@ -44,12 +48,13 @@ type planned struct {
 	}
 	Changes []plan.FieldChange
 	Configs []cluster.GroupConfig
+	Stages  []plan.StagePlan
 	Drift   []plan.Difference
 }
 
 // plan runs ichor plan for the newest file.
 func (l *life) plan() *forecast {
-	out := &forecast{at: time.Now(), events: len(l.world.Events()), stale: l.busy()}
+	out := &forecast{at: time.Now(), events: len(l.world.Events()), stale: l.busy(), reboots: map[string]bool{}}
 	a := l.run("plan", "-f", "-", "-o", "json")
 	var p planned
 	if !slices.Contains([]int{0, exitInvalid, exitConflict}, a.code) || json.Unmarshal([]byte(a.out), &p) != nil {
@@ -58,6 +63,17 @@ func (l *life) plan() *forecast {
 	out.code, out.exact = a.code, l.steady || len(p.Create) > 0
 	out.early = slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early })
 	out.effects = l.effectsOf(p)
+	for _, c := range p.Configs {
+		out.reboots[c.Group] = c.Reboots
+	}
+	for _, s := range p.Stages {
+		for _, n := range s.Nodes {
+			out.reboots[n.Group] = out.reboots[n.Group] || s.Kind == plan.StageTalos
+		}
+	}
+	if slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool { return c.Effect == plan.EffectReboot }) {
+		out.reboots = map[string]bool{planes: true, workers: true, batch: true}
+	}
 	if l.unplanned++; out.exact { // otherwise a group may finish a machine for an earlier file
 		l.unplanned = 0
 	}
@@ -123,8 +139,17 @@ func (l *life) checkArrival(f *forecast) {
 	}
 }
 
-// checkLimits lets a change create and delete only what its plan has named, also if it is disturbed or never ends.
+// checkLimits lets a change reboot, create and delete only what its plan has named, also if it is disturbed or never ends.
 func (l *life) checkLimits(f *forecast) {
+	for _, e := range l.world.Events()[f.events:] {
+		if e.Kind != world.Rebooted || e.By.WorkflowType != api.TypeUpgradeNode || f.reboots[groupOf(e.Machine)] {
+			continue
+		}
+		// The work on a node can outlast an earlier operation.
+		if slices.ContainsFunc(l.temporal.Runs(), func(r temporal.Run) bool { return r.RunID == e.By.RunID && !r.Started.Before(f.at) }) {
+			l.t.Fatalf("the plan reboots no node of this group: %s", e)
+		}
+	}
 	// Groups replace the nodes that a patch breaks, again and again.
 	did := l.effectsSince(f.events)
 	if !l.poisoned && (did.Created > f.effects.Created+l.unplanned || did.Deleted > f.effects.Deleted+l.unplanned) {
