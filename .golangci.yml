@@ -454,6 +454,10 @@ linters:
       - path: ^testsuite/(devcloud/talosnode/|lives/world/config\.go)
         text: SA1019
         linters: [staticcheck]
+      # Configs of the contract v1.13 have these settings in their older form.
+      - path: ^internal/talos/machine_settings\.go$
+        text: SA1019
+        linters: [staticcheck]
       # A command's main may print.
       - path: ^(starter|worker|grpcprovider)/main\.go$
         text: "print: log through"

@@ -109,8 +109,8 @@ func (fixtureConfigs) Patches(context.Context, cluster.Record, cluster.Spec, Exi
 
 func (fixtureConfigs) NeedsReboot(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
 
-func (fixtureConfigs) EncryptionChanges(_, _ secrets.Value) (map[string]bool, error) {
-	return map[string]bool{}, nil
+func (fixtureConfigs) Fit(_, wanted secrets.Value, _ map[string]bool) (secrets.Value, []string, error) {
+	return wanted, nil, nil
 }
 
 // WithFirewall has another firewall while access of administrators is removed, until a node has tried it.

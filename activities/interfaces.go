@@ -105,8 +105,9 @@ type MachineConfigs interface {
 	Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from ExistingCluster) ([]cluster.GroupConfig, error)
 	// NeedsReboot reports whether a node with a version of Talos needs a reboot to get from one config to another.
 	NeedsReboot(from, to secrets.Value, talos string) (bool, error)
-	// EncryptionChanges returns the ids of the volumes that only one of two configs encrypts, and whether the second one does.
-	EncryptionChanges(from, to secrets.Value) (map[string]bool, error)
+	// Fit returns the config that a machine can take in place of the one that it runs, and the paths of the wanted one that only a
+	// new machine gets. encrypted is the result of Machines.Encryption, or nil.
+	Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secrets.Value, lacks []string, err error)
 	// WithFirewall returns a config with the firewall of another one, and whether that differs from its own.
 	WithFirewall(config, of secrets.Value) (out secrets.Value, differs bool, err error)
 	// Images reads the images of Kubernetes from a complete config.
@@ -122,8 +123,8 @@ type ExistingCluster interface {
 	Object(ctx context.Context, key string) (secrets.Value, error)
 	// Document reads a patch.
 	Document(ctx context.Context, src cluster.Source) (secrets.Value, error)
-	// Running returns the configs of those nodes of a group that answer.
-	Running(ctx context.Context, group string) []secrets.Value
+	// Running returns the configs of the nodes of a group by their names; empty ones of those that do not answer.
+	Running(ctx context.Context, group string) map[string]secrets.Value
 }
 
 // UserDataRequest describes the config of one machine.

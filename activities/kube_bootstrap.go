@@ -128,11 +128,12 @@ func (k *Kube) rendering(ctx context.Context, in SyncBootstrapInput) (manifest s
 		if err != nil {
 			return manifest, "", "", err
 		}
-		want, err := k.Configs.Digest(config)
+		want, err := r.fit(ctx, k.Machines, t.Node.Address, f.ConfigSHA256, config)
 		if err != nil {
-			return manifest, "", "", err
+			silent = fault.New(fault.KindOf(err), "ask "+t.Node.Name, "%v", err)
+			continue
 		}
-		if f.ConfigSHA256 != want || f.Version != r.rec.Pinned.TalosVersion {
+		if f.ConfigSHA256 != want.sha256 || f.Version != r.rec.Pinned.TalosVersion {
 			behind = append(behind, t.Node.Name)
 			continue
 		}

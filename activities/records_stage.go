@@ -22,6 +22,8 @@ type CommitStageInput struct {
 	// UnusedTalos is the recorded version of Talos, if all nodes were seen to run none newer than that of the stage. Only then
 	// it gives way to an older one.
 	UnusedTalos string `json:"unusedTalos,omitempty"`
+	// Renewed are added to those of the record.
+	Renewed []string `json:"renewed,omitempty"`
 }
 
 // CommitLeg records a stage, so that new machines get its versions, and returns the record. The
@@ -54,6 +56,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		keepDocuments(rec, in.Spec)
 		rec.HealthySettings = healthySettings(*rec)
 		rec.Due = dueAfter(*rec, in.Spec)
+		rec.Renewed = sorted(slices.Concat(rec.Renewed, in.Renewed))
 		rec.FormerAdmins = formerAdmins(*rec, in.Spec)
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -43,9 +41,10 @@ type ApplyConfigResult struct {
 // at once, unless Talos or the changed paths demand a reboot: then the config is staged, so that the node differs from it until
 // it has booted. It updates the taints of the Node object, too, and returns when the node reports a config that it got at once.
 // Another firewall is tried alone first, and kept only if this worker can still connect. A component that is newer
-// on the node keeps its version, and the record learns the versions of a control plane before that does. Safe to repeat.
+// on the node keeps its version, and the record learns the versions of a control plane before that does. Settings that only a new
+// machine gets are left out. Safe to repeat.
 // Errors: Invalid, naming the field, when the config cannot be rendered or the node refuses it;
-// Unsafe when the worker could not connect and the node restored its previous config, or when the config does not fit its volumes.
+// Unsafe when the worker could not connect and the node restored its previous config.
 func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (ApplyConfigResult, error) {
 	r, bundle, err := openRenderer(ctx, a.Store, a.Configs, in.Ref, in.Stage)
 	if err != nil {
@@ -58,13 +57,13 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		}
 	}
 	g := configChange{
-		control: a.Machines, configs: a.Configs, bundle: bundle, cluster: in.Ref.Name, node: t.Node, undrained: in.Undrained,
+		control: a.Machines, configs: a.Configs, bundle: bundle, node: t.Node, undrained: in.Undrained,
 		onTrial: len(r.rec.FormerAdmins) > 0 || !calledBefore(ctx).IsZero(),
 	}
 	if err := g.render(ctx, r, t, in.Components); err != nil {
 		return ApplyConfigResult{}, err
 	}
-	settings, err := a.Configs.NodeSettings(g.config)
+	settings, err := a.Configs.NodeSettings(g.wanted)
 	if err != nil {
 		return ApplyConfigResult{}, err
 	}
@@ -88,9 +87,14 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		if err := g.keepNewer(ctx, r, t, f); err != nil {
 			return false, "its versions cannot be kept", err
 		}
+		fit, err := r.fit(ctx, a.Machines, t.Node.Address, f.ConfigSHA256, g.wanted)
+		if err != nil {
+			return false, "does not tell its config or its volumes", err
+		}
+		g.config, g.out.SHA256 = fit.config, fit.sha256
 		ctx, cancel := within(ctx, 2*factsTimeout)
 		defer cancel()
-		return g.advance(ctx, f)
+		return g.advance(ctx, f, fit.running)
 	})
 	g.takeBack(ctx, r, err)
 	return g.out, err
@@ -123,10 +127,10 @@ type configChange struct {
 	control Machines
 	configs MachineConfigs
 	bundle  secrets.Value
-	cluster string
 	node    cluster.NodeAddress
-	config  secrets.Value
-	out     ApplyConfigResult
+	// wanted is the rendered config, and config what the node can take of it.
+	wanted, config secrets.Value
+	out            ApplyConfigResult
 	// taint gives the Node object the taints of the config, once.
 	taint func(context.Context, cluster.NodeFacts) error
 	// undrained is that of the input. refusedAtOnce means that Talos has asked for a reboot.
@@ -143,12 +147,8 @@ type configChange struct {
 // render makes the config with some versions.
 func (g *configChange) render(ctx context.Context, r *renderer, t UpgradeTarget, versions cluster.Components) error {
 	config, _, err := r.config(ctx, t.Role, t.Group, t.Node.Name, versions)
-	if err != nil {
-		return err
-	}
-	sum, err := r.configs.Digest(config)
 	if err == nil {
-		g.config, g.out.SHA256, g.versions = config, sum, versions
+		g.wanted, g.versions = config, versions
 	}
 	return err
 }
@@ -202,7 +202,7 @@ func (g *configChange) takeBack(ctx context.Context, r *renderer, result error) 
 
 // advance does the next step for a node that has just answered. Each call has a new connection, so that answer proves that the
 // running firewall lets this worker in.
-func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts) (done bool, saw string, err error) {
+func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts, running secrets.Value) (done bool, saw string, err error) {
 	if f.ConfigSHA256 == g.out.SHA256 {
 		g.undo, g.out.Changed = nil, g.out.Changed || f.NextConfigSHA256 != ""
 		if err := g.taint(ctx, f); err != nil {
@@ -211,13 +211,6 @@ func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts) (done b
 		return true, "has it", g.keep(ctx, f, g.config)
 	}
 	g.out.BootID = f.BootID
-	running, err := g.control.Config(ctx, g.bundle, g.node.Address)
-	if err != nil {
-		return false, "does not tell its config", err
-	}
-	if err := g.fitsVolumes(ctx, running); err != nil {
-		return false, "does not tell how its volumes are encrypted", err
-	}
 	if firewall, differs, err := g.configs.WithFirewall(running, g.config); err != nil {
 		return false, "", err
 	} else if differs {
@@ -235,31 +228,6 @@ func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts) (done b
 		return false, "the taints of its Node object cannot be set", err
 	}
 	return g.send(ctx, reboot)
-}
-
-// fitsVolumes refuses to turn the encryption of a volume on or off unless the volume is so already. The machines of a group may
-// differ in that, since each was formatted by the config with which it was created.
-func (g *configChange) fitsVolumes(ctx context.Context, running secrets.Value) error {
-	wanted, err := g.configs.EncryptionChanges(running, g.config)
-	if err != nil || len(wanted) == 0 {
-		return err
-	}
-	encrypted, err := g.control.Encryption(ctx, g.bundle, g.node.Address)
-	if err != nil {
-		return err
-	}
-	for _, id := range slices.Sorted(maps.Keys(wanted)) {
-		if is, open := encrypted[id]; open && is != wanted[id] {
-			state := "not encrypted"
-			if is {
-				state = "encrypted"
-			}
-			return fault.New(fault.Unsafe, "apply the config of "+g.node.Name,
-				"its volume %s is %s, and with this config Talos would not mount it after the next boot; the node keeps its config. "+
-					"Cancel the operation, then replace the machine: ichor replace %s %s", id, state, g.cluster, g.node.Name)
-		}
-	}
-	return nil
 }
 
 // try gives the node its running config with another firewall, for a limited time.

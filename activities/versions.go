@@ -51,6 +51,8 @@ type ResolveUpgradeResult struct {
 	Former []string `json:"former,omitempty"`
 	// Replaces says that the change replaces machines. Until it is recorded, groups create more of the former ones.
 	Replaces bool `json:"replaces,omitempty"`
+	// Renewed is that of the record after the upgrade.
+	Renewed []string `json:"renewed,omitempty"`
 	// Back says how the change takes back an earlier one.
 	Back plan.WayBack `json:"back,omitempty"`
 
@@ -90,10 +92,12 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if err != nil {
 		return out, err
 	}
-	if err := v.checkPatches(ctx, rec, spec, machines); err != nil {
+	renewed, replaced, err := v.checkPatches(ctx, rec, spec, machines)
+	if err != nil {
 		return out, err
 	}
-	if err := checkCloud(ctx, p, rec, spec, moreMachines(rec.Spec, spec, machines, plan.StrategyOf(in.Strategy, spec))); err != nil {
+	replaced = append(replaced, plan.ReplacedGroups(rec.Spec, spec)...)
+	if err := checkCloud(ctx, p, rec, spec, moreMachines(rec.Spec, spec, replaced, machines, plan.StrategyOf(in.Strategy, spec))); err != nil {
 		return out, err
 	}
 	if rec.SpecDigest == digest && !plan.SameSpec(rec.Spec, spec) {
@@ -101,7 +105,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	}
 	out = ResolveUpgradeResult{
 		Record: rec, Spec: spec, SpecDigest: digest, ConfigChanged: !sameConfig(rec.Spec, spec), Changes: plan.SettingChanges(rec.Spec, spec),
-		Former: formerMachines(rec, spec, machines), Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0,
+		Former: formerMachines(rec, spec, machines), Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: renewed,
 		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec),
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {

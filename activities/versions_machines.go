@@ -40,8 +40,7 @@ func nodeGroup(s cluster.Spec, name string) (cluster.NodeGroup, bool) {
 
 // moreMachines are those that a change needs beside the present ones: new control planes, the first machines of new
 // groups, and as many of each group as are replaced at the same time, since the new ones come first.
-func moreMachines(was, want cluster.Spec, have []cloud.Machine, s plan.UpgradeStrategy) []cloud.MachineNeeds {
-	replaced := plan.ReplacedGroups(was, want)
+func moreMachines(was, want cluster.Spec, replaced []string, have []cloud.Machine, s plan.UpgradeStrategy) []cloud.MachineNeeds {
 	needs := needsOf("", want).Machines
 	sizeOf := func(group string) (n int) {
 		for _, m := range have {

@@ -10,13 +10,25 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// checkPatches returns an error (Invalid) if the patches of a spec change what the cluster or its machines have to keep.
-func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cluster.Spec, machines []cloud.Machine) error {
+// checkPatches returns the groups that are Renewed once a spec is recorded, and those in which its patches may replace a machine.
+// Errors: Invalid if they change what the cluster has to keep.
+func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cluster.Spec,
+	machines []cloud.Machine,
+) (renewed, replaced []string, err error) {
 	groups, err := v.Configs.Patches(ctx, rec, want, existing{Versions: v, rec: rec, machines: machines})
 	if refused := cluster.RefusedConfigs(groups); len(refused) > 0 {
-		return fault.Wrap(fault.Invalid, "check the patches", problemList(refused))
+		return nil, nil, fault.Wrap(fault.Invalid, "check the patches", problemList(refused))
 	}
-	return err
+	renewed = slices.Clone(rec.Renewed)
+	for _, g := range groups {
+		if g.Replaces != nil {
+			renewed = append(renewed, g.Group)
+		}
+		if g.Replaces.Any() {
+			replaced = append(replaced, g.Group)
+		}
+	}
+	return sorted(renewed), replaced, err
 }
 
 // existing implements ExistingCluster.
@@ -34,7 +46,7 @@ func (e existing) Document(ctx context.Context, src cluster.Source) (secrets.Val
 	return e.Store.Body(ctx, e.rec.Ref, src.Ref, src.SHA256)
 }
 
-func (e existing) Running(ctx context.Context, group string) []secrets.Value {
+func (e existing) Running(ctx context.Context, group string) map[string]secrets.Value {
 	bundle, err := e.Object(ctx, e.rec.Pinned.Bundle)
 	if err != nil {
 		return nil // no node can be asked
@@ -42,11 +54,17 @@ func (e existing) Running(ctx context.Context, group string) []secrets.Value {
 	ctx, cancel := within(ctx, factsTimeout)
 	defer cancel()
 	configs := make([]secrets.Value, len(e.machines))
-	_ = each(e.machines, func(i int, m cloud.Machine) (err error) { // a node that does not answer is left out
+	_ = each(e.machines, func(i int, m cloud.Machine) (err error) { // a node that does not answer has none
 		if m.Ref.Owner.Group == group && m.Public != "" {
 			configs[i], err = e.Machines.Config(ctx, bundle, m.Public)
 		}
 		return err
 	})
-	return slices.DeleteFunc(configs, secrets.Value.Empty)
+	out := map[string]secrets.Value{}
+	for i, m := range e.machines {
+		if m.Ref.Owner.Group == group {
+			out[m.Name] = configs[i]
+		}
+	}
+	return out
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -158,5 +159,9 @@ func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed pla
 	case len(p.Create) > 0:
 		return a.confirmed("apply "+a.specName(), fmt.Sprintf("This creates cluster %q.", p.Cluster), p.Cluster)
 	}
-	return a.confirmed("apply "+a.specName(), fmt.Sprintf("This changes cluster %q.", p.Cluster), p.Cluster)
+	question := fmt.Sprintf("This changes cluster %q.", p.Cluster)
+	if p.replacesMachines() {
+		question += " It replaces machines: " + plan.DataIsLost + "."
+	}
+	return a.confirmed("apply "+a.specName(), question, p.Cluster)
 }

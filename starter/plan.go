@@ -72,8 +72,8 @@ type planAnswer struct {
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 
 	wanted cluster.Cluster
-	// addresses are those of the nodes of each group that has answered.
-	addresses map[string][]string
+	// addresses are those of the nodes of each group that has answered, by their names.
+	addresses map[string]map[string]string
 	// unread is why the size of a group is not known although Temporal was reached. Changes may lack its deletions.
 	unread error
 	// refused is the error with which apply would end for Problems.
@@ -90,9 +90,9 @@ it says that the account was not checked. The exit code is 3 when something is m
 without which provisioning would fail.
 
 If the cluster exists, plan lists the changed fields, and what each of them does to its
-machines; for patches, the changed paths of machine configs and whether nodes reboot; and what
-was changed without Ichor. A worker makes the checks of ichor apply, so give plan the same
-strategy flags. The exit code is 3 when the cluster cannot change a field, and 4 when the
+machines; for patches, the changed paths of machine configs and whether nodes reboot or are replaced;
+and what was changed without Ichor. A worker makes the checks of ichor apply, so give plan the
+same strategy flags. The exit code is 3 when the cluster cannot change a field, and 4 when the
 pre-flight finds problems. plan changes no cluster and takes no lock, so it also works during
 an upgrade.`,
 		Args: cobra.NoArgs,
@@ -176,6 +176,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 		}
 	}
 	p.PlanDigest = p.contentDigest(rec)
+	p.Changes = append(p.Changes, replacements(p.Configs)...) // they depend on which nodes answer, so the digest has only their patches
 	return p, nil
 }
 

@@ -38,12 +38,17 @@ func nameRemoved(changes []plan.FieldChange, machines map[string][]string) {
 		if !isGroup || c.Effect != plan.EffectDelete || c.To != "" {
 			continue
 		}
-		names := machines[strings.TrimSuffix(group, "]")]
-		changes[i].Note = strings.Join(names[:min(len(names), mostNamed)], ", ")
-		if more := len(names) - mostNamed; more > 0 {
-			changes[i].Note += fmt.Sprintf(" and %d more", more)
-		}
+		changes[i].Note = someNames(machines[strings.TrimSuffix(group, "]")])
 	}
+}
+
+// someNames lists the first of some names, and says how many more there are.
+func someNames(names []string) string {
+	text := strings.Join(names[:min(len(names), mostNamed)], ", ")
+	if more := len(names) - mostNamed; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
 }
 
 // hasEffects reports whether a changed field does more than change the record.
@@ -94,7 +99,7 @@ func (p *planAnswer) askGroups(
 	}
 	defer done()
 	sizes, madeOf, machines = map[string]int{}, map[string][]string{}, map[string][]string{}
-	p.addresses = map[string][]string{}
+	p.addresses = map[string]map[string]string{}
 	groups := groupsOf(rec.Ref.Name, rec)
 	for _, g := range groups {
 		_, memo, err := (groupCommands{a}).memo(ctx, t, g)
@@ -115,12 +120,13 @@ func (p *planAnswer) askGroups(
 		if settings, known := machineSettings(v, rec); known {
 			madeOf[group] = settings
 		}
+		p.addresses[group] = map[string]string{}
 		for _, m := range v.Members {
 			if m.Name != "" {
 				machines[group] = append(machines[group], m.Name)
 			}
 			if m.Address != "" {
-				p.addresses[group] = append(p.addresses[group], m.Address)
+				p.addresses[group][m.Name] = m.Address
 			}
 		}
 		slices.Sort(machines[group])

@@ -1,12 +1,14 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"text/tabwriter"
 
@@ -31,13 +33,46 @@ func (p *planAnswer) compareConfigs(ctx context.Context, via Systems, rec cluste
 	return nil
 }
 
+// replacements are the changes of machine configs that replace machines, one for each group.
+func replacements(groups []cluster.GroupConfig) []plan.FieldChange {
+	var out []plan.FieldChange
+	for _, g := range groups {
+		r := g.Replaces
+		if !r.Any() {
+			continue
+		}
+		c := plan.FieldChange{Effect: plan.EffectReplace, Note: someNames(r.Nodes)}
+		c.Field = "spec.nodeGroups[" + g.Group + "]"
+		if g.Group == cluster.ControlPlaneGroup {
+			c.Field = "spec.controlPlane"
+		}
+		c.From, c.To = r.For.Path+": "+cmp.Or(r.For.From, "none"), r.For.Path+": "+cmp.Or(r.For.To, "none")
+		if r.Exact {
+			c.Machines = new(len(r.Nodes))
+		} else {
+			c.Note = strings.TrimPrefix(c.Note+", as far as they lack it", ", ")
+		}
+		c.Note += "; " + plan.DataIsLost
+		out = append(out, c)
+	}
+	return out
+}
+
+// replacesMachines reports whether a plan replaces machines, for a changed field or since an earlier change has left them.
+func (p planAnswer) replacesMachines() bool {
+	lacks := func(d plan.Difference) bool { return d.Replaces }
+	return slices.ContainsFunc(p.Drift, lacks) || slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool {
+		return c.Effect == plan.EffectReplace && (c.Machines == nil || *c.Machines > 0)
+	})
+}
+
 // existingCluster implements compare.Existing. documents are those of a spec that is not published.
 type existingCluster struct {
 	via       Systems
 	st        *store.Store
 	rec       cluster.Record
 	documents map[string][]byte
-	addresses map[string][]string // of nodes, by group
+	addresses map[string]map[string]string // of nodes, by group and name
 }
 
 func (e existingCluster) Object(ctx context.Context, key string) (secrets.Value, error) {
@@ -53,21 +88,26 @@ func (e existingCluster) Document(ctx context.Context, src cluster.Source) (secr
 	return e.st.GetBody(ctx, src.Ref, src.SHA256)
 }
 
-func (e existingCluster) Running(ctx context.Context, group string) []secrets.Value {
+func (e existingCluster) Running(ctx context.Context, group string) map[string]secrets.Value {
 	bundle, err := e.Object(ctx, e.rec.Pinned.Bundle)
 	if err != nil {
 		return nil // no node can be asked
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	configs := make([]secrets.Value, len(e.addresses[group]))
+	configs := map[string]secrets.Value{}
 	var all sync.WaitGroup
-	for i, address := range e.addresses[group] {
-		// A node that does not answer is left out.
-		all.Go(func() { configs[i], _ = e.via.nodeConfig(ctx, bundle, address) })
+	var mu sync.Mutex
+	for name, address := range e.addresses[group] {
+		all.Go(func() {
+			config, _ := e.via.nodeConfig(ctx, bundle, address) // a node that does not answer has none
+			mu.Lock()
+			defer mu.Unlock()
+			configs[name] = config
+		})
 	}
 	all.Wait()
-	return slices.DeleteFunc(configs, secrets.Value.Empty)
+	return configs
 }
 
 func (s Systems) nodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
@@ -88,7 +128,7 @@ func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.
 			if c.From == c.To {
 				text = c.Path + " changes " + c.To
 			}
-			fmt.Fprintf(w, "  %s\t%s\n", configEffect(c), printable(text))
+			fmt.Fprintf(w, "  %s\t%s\n", configEffect(g, c), printable(text))
 		}
 	}
 	if err := w.Flush(); err != nil {
@@ -111,6 +151,8 @@ func configTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title
 	switch own, _ := updates.Of(g.Group); {
 	case len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0:
 		what = "refused"
+	case g.Replaces.Any():
+		what, disrupts = "replaces machines", true
 	case own.Surge > 0:
 		what, disrupts = "each machine is replaced, as spec.updates says", true
 	case g.Reboots:
@@ -120,9 +162,12 @@ func configTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title
 }
 
 // configEffect says when a changed path takes effect.
-func configEffect(c cluster.ConfigChange) string {
+func configEffect(g cluster.GroupConfig, c cluster.ConfigChange) string {
 	if c.Refusal != "" {
 		return "refused"
+	}
+	if c.Effect == cluster.ConfigNewMachine && g.Replaces.Any() {
+		return "new machine"
 	}
 	return map[cluster.ConfigEffect]string{
 		cluster.ConfigAtOnce: "at once", cluster.ConfigReboot: "reboot", cluster.ConfigNewMachine: "goes back", cluster.ConfigFixed: "goes back",

@@ -17,6 +17,10 @@ func TestPlanComparesMachineConfigs(t *testing.T) {
 			"reboot  cluster.etcd.extraArgs.quota-backend-bytes is new: 8589934592",
 		}},
 		{"a secret", "machine: {env: {A: " + key + "}}", exitOK, []string{"machine.env.A is new: (not shown)"}},
+		{"a new machine", "machine: {kubelet: {registerWithFQDN: true}}", exitOK, []string{
+			"Machine config of the control planes: replaces machines", "new machine  machine.kubelet.registerWithFQDN is new: true",
+			"replaces machines: as far as they lack it; the data on the volumes of a replaced machine is lost",
+		}},
 		{"the key of Secrets", "cluster: {secretboxEncryptionSecret: " + key + "}", exitInvalid, []string{
 			"refused  cluster.secretboxEncryptionSecret changes (not shown)",
 			"spec.controlPlane.patches[0]: its line 1 changes cluster.secretboxEncryptionSecret, which is fixed", "it cannot take these patches",

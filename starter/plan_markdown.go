@@ -101,7 +101,7 @@ func (p planAnswer) diffConfigs(diff, disrupts *commentPart) {
 		}
 		diff.line("@@ %s @@", title)
 		for _, c := range g.Changes {
-			diff.line("  %s (%s)", c.Path, configEffect(c))
+			diff.line("  %s (%s)", c.Path, configEffect(g, c))
 			if c.From != "" {
 				diff.line("-   %s", c.From)
 			}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -146,12 +145,8 @@ func printStageNodes(out io.Writer, stages []plan.StagePlan) {
 // stageNodesText says what a stage does to which nodes.
 func stageNodesText(s plan.StagePlan) string {
 	var names []string
-	for _, n := range s.Nodes[:min(len(s.Nodes), mostNamed)] {
+	for _, n := range s.Nodes {
 		names = append(names, n.Name)
-	}
-	text := strings.Join(names, ", ")
-	if more := len(s.Nodes) - mostNamed; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
 	}
 	verb := "changes"
 	switch s.Kind {
@@ -161,5 +156,5 @@ func stageNodesText(s plan.StagePlan) string {
 		verb = "replaces"
 	case plan.StageConfig, plan.StageKubernetes:
 	}
-	return stageText(s.Stage) + ": " + verb + " " + text
+	return stageText(s.Stage) + ": " + verb + " " + someNames(names)
 }

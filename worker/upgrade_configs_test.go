@@ -100,15 +100,15 @@ func TestConfigHasToFitTheVolumesOfANode(t *testing.T) {
 		}
 		return config
 	}
-	refused := func(node int, stage *activities.PinnedStage, text string) {
+	keeps := func(node int, stage *activities.PinnedStage) {
 		t.Helper()
-		before := f.observe(node, nil).ConfigSHA256
-		_, err := act(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(node), Stage: stage})
-		if !fault.Is(err, fault.Unsafe) || !strings.Contains(err.Error(), text) || f.observe(node, nil).ConfigSHA256 != before {
-			t.Errorf("%s: %v", text, err)
+		before := f.observe(node, stage)
+		out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(node), Stage: stage})
+		if len(before.Lacks) == 0 || before.WantSHA256 != before.ConfigSHA256 || out.Changed || out.SHA256 != before.ConfigSHA256 {
+			t.Errorf("node %d: %+v, %+v", node, before, out)
 		}
 	}
-	refused(0, f.patched(patch), "EPHEMERAL is not encrypted")
+	keeps(0, f.patched(patch))
 
 	first := f.targets[0].Node
 	if err := (adapter.Machines{}).Apply(t.Context(), f.bundle(), first.Address, encrypting(first.Name), false); err != nil {
@@ -124,7 +124,7 @@ func TestConfigHasToFitTheVolumesOfANode(t *testing.T) {
 	born.Node.Address = s.Loopback.String()
 	f.nodes, f.targets = append(f.nodes, f.lab.Boot(s)), append(f.targets, born)
 	f.bootstrapped(1)
-	refused(1, nil, "EPHEMERAL is encrypted")
+	keeps(1, nil)
 }
 
 // asWritten accepts every spec.

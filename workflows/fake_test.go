@@ -464,8 +464,8 @@ func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activ
 
 func (w *fakeWorld) NeedsReboot(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
 
-func (w *fakeWorld) EncryptionChanges(_, _ secrets.Value) (map[string]bool, error) {
-	return map[string]bool{}, nil
+func (w *fakeWorld) Fit(_, wanted secrets.Value, _ map[string]bool) (secrets.Value, []string, error) {
+	return wanted, nil, nil
 }
 
 func (w *fakeWorld) WithFirewall(config, _ secrets.Value) (secrets.Value, bool, error) {

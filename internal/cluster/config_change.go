@@ -31,7 +31,21 @@ type GroupConfig struct {
 	Changes []ConfigChange `json:"changes"`
 	// Reboots says that its nodes are drained and rebooted.
 	Reboots bool `json:"reboots,omitempty"`
+	// Replaces is set if a change needs new machines.
+	Replaces *Replacement `json:"replaces,omitempty"`
 }
+
+// Replacement says which machines of a group a changed machine config replaces.
+type Replacement struct {
+	// For is the first change that needs new machines.
+	For ConfigChange `json:"for"`
+	// Nodes are the names of those that were not seen to have the wanted settings. Exact says that all nodes have answered.
+	Nodes []string `json:"nodes,omitempty"`
+	Exact bool     `json:"exact,omitempty"`
+}
+
+// Any reports whether a machine may have to be replaced. r may be nil.
+func (r *Replacement) Any() bool { return r != nil && (len(r.Nodes) > 0 || !r.Exact) }
 
 // RefusedConfigs returns the refused changes of all groups, each once.
 func RefusedConfigs(groups []GroupConfig) Problems {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"go.yaml.in/yaml/v4"
@@ -20,14 +21,15 @@ type Existing interface {
 	Object(ctx context.Context, key string) (secrets.Value, error)
 	// Document reads a patch of the recorded or of the wanted spec.
 	Document(ctx context.Context, src cluster.Source) (secrets.Value, error)
-	// Running returns the machine configs of those nodes of a group that answer.
-	Running(ctx context.Context, group string) []secrets.Value
+	// Running returns the machine configs of the nodes of a group by their names; empty ones of those that do not answer.
+	Running(ctx context.Context, group string) map[string]secrets.Value
 }
 
 // Patches returns what the patches of a wanted spec change in the machine configs of a cluster, for each group in which they change
 // something, the control planes first. Both sides are rendered from the recorded base configs, so what Ichor itself changes is
-// not among it. A change that is fixed or needs a new machine is refused, unless it goes back to what a node runs; only then are
-// nodes asked. Of a new group only refused changes are listed. Errors: Invalid when a patch cannot be applied; those of from.
+// not among it. A change that no machine can get is refused, unless it goes back to what a node runs. Nodes are asked only then, and
+// when machines are replaced. Of a new group only refused changes are listed.
+// Errors: Invalid when a patch cannot be applied; those of from.
 func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Existing) ([]cluster.GroupConfig, error) {
 	k := patchCheck{rec: rec, want: want, from: from, isRun: map[string]bool{}}
 	var all []groupChange
@@ -38,8 +40,8 @@ func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Ex
 		}
 		all = append(all, g)
 	}
-	for _, g := range all {
-		if err := k.ask(ctx, g); err != nil {
+	for i := range all {
+		if err := k.ask(ctx, &all[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -55,7 +57,7 @@ func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Ex
 			}
 		}
 		if len(changes) > 0 {
-			out = append(out, cluster.GroupConfig{Group: g.group, Changes: changes, Reboots: reboots(changes)})
+			out = append(out, cluster.GroupConfig{Group: g.group, Changes: changes, Reboots: reboots(changes), Replaces: g.replaces})
 		}
 	}
 	return out, nil
@@ -78,10 +80,12 @@ type groupChange struct {
 	after   []cluster.Patch
 	will    fields
 	changes []cluster.ConfigChange
+	// replaces is nil unless a change needs new machines.
+	replaces *cluster.Replacement
 }
 
 func (g groupChange) refuses(c cluster.ConfigChange) bool {
-	return c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine && !g.isNew
+	return c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine && !g.isNew && !replaces(c)
 }
 
 // wish identifies a path with its wanted value. What is fixed belongs to the whole cluster, the rest to the group.
@@ -157,19 +161,32 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string
 	return out, req.Patches, err
 }
 
-// ask finds out which of the refused values of a group its nodes run. For a new group it asks those of the other node groups.
-func (k *patchCheck) ask(ctx context.Context, g groupChange) error {
-	if !slices.ContainsFunc(g.changes, g.refuses) {
+// ask finds out which of the refused values of a group its nodes run, and which nodes have to be replaced. For a new group it asks
+// those of the other node groups.
+func (k *patchCheck) ask(ctx context.Context, g *groupChange) error {
+	var r cluster.Replacement
+	if i := slices.IndexFunc(g.changes, replaces); i >= 0 && !g.isNew {
+		r.For, g.replaces = g.changes[i], &r
+	} else if !slices.ContainsFunc(g.changes, g.refuses) {
 		return nil
 	}
-	running := k.from.Running(ctx, g.group)
+	running := map[string]secrets.Value{}
+	maps.Copy(running, k.from.Running(ctx, g.group))
 	for i := 0; g.isNew && i < len(k.rec.Spec.NodeGroups); i++ {
-		running = append(running, k.from.Running(ctx, k.rec.Spec.NodeGroups[i].Name)...)
+		maps.Copy(running, k.from.Running(ctx, k.rec.Spec.NodeGroups[i].Name))
 	}
-	for _, config := range running {
-		runs, err := configFields(config)
+	r.Exact = len(running) > 0
+	for _, name := range slices.Sorted(maps.Keys(running)) {
+		if running[name].Empty() {
+			r.Nodes, r.Exact = append(r.Nodes, name), false
+			continue
+		}
+		runs, err := configFields(running[name])
 		if err != nil {
 			return err
+		}
+		if slices.ContainsFunc(configChanges(runs, g.will, ""), replaces) {
+			r.Nodes = append(r.Nodes, name)
 		}
 		for _, c := range g.changes {
 			if !differ(runs, g.will, c.Path) {
@@ -194,11 +211,7 @@ func (k *patchCheck) refusal(g groupChange, c cluster.ConfigChange) (patch, reas
 	if rule.Instead != "" {
 		return patch, fmt.Sprintf("%s %s, but %s; %s", does, c.Path, why, rule.Instead)
 	}
-	if c.Effect == cluster.ConfigFixed {
-		return patch, fmt.Sprintf("%s %s, which is fixed for the life of the cluster: %s; %s, or create a second cluster", does, c.Path, why, undo)
-	}
-	return patch, fmt.Sprintf("%s %s, which needs new machines: %s; %s, then add a node group with this setting in its own patches and remove "+
-		"the former group; for control planes, create a second cluster", does, c.Path, why, undo)
+	return patch, fmt.Sprintf("%s %s, which is fixed for the life of the cluster: %s; %s, or create a second cluster", does, c.Path, why, undo)
 }
 
 // setBy returns the last patch, and the line in it, that sets or deletes a path. Patches that others has, too, are left out.

@@ -17,7 +17,7 @@ import (
 // patched is a cluster whose patches have their text as their digest.
 type patched struct {
 	bundle  secrets.Value
-	running map[string][]secrets.Value
+	running map[string]map[string]secrets.Value
 }
 
 func (p patched) Object(context.Context, string) (secrets.Value, error) { return p.bundle, nil }
@@ -26,7 +26,9 @@ func (patched) Document(_ context.Context, src cluster.Source) (secrets.Value, e
 	return secrets.NewValue([]byte(src.SHA256)), nil
 }
 
-func (p patched) Running(_ context.Context, group string) []secrets.Value { return p.running[group] }
+func (p patched) Running(_ context.Context, group string) map[string]secrets.Value {
+	return p.running[group]
+}
 
 func sourcesOf(patch string) []cluster.Source {
 	if patch == "" {
@@ -58,7 +60,7 @@ func patchedCluster(t *testing.T, version, recorded, runs string) (cluster.Recor
 	if err != nil {
 		t.Fatal(err)
 	}
-	return rec, patched{bundle, map[string][]secrets.Value{cluster.ControlPlaneGroup: {samples[0].Config}}}
+	return rec, patched{bundle, map[string]map[string]secrets.Value{cluster.ControlPlaneGroup: {"a": samples[0].Config}}}
 }
 
 const (
@@ -109,7 +111,7 @@ func TestEffectsOfPatches(t *testing.T) {
 			for _, g := range groups {
 				for _, c := range g.Changes {
 					got = append(got, string(c.Effect))
-					refused := c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine
+					refused := c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine && strings.HasPrefix(c.Path, "machine.install")
 					if refused != strings.HasPrefix(c.Refusal, "its line ") {
 						t.Errorf("%+v", c)
 					}
@@ -125,18 +127,83 @@ func TestEffectsOfPatches(t *testing.T) {
 	}
 }
 
-func TestEncryptionChanges(t *testing.T) {
-	for _, tc := range []struct{ from, to, want string }{
-		{olderForm, "", "map[EPHEMERAL:false]"},
-		{olderForm, ephemeral + oneKey, "map[]"},
-		{userVolume, userVolume + oneKey, "map[u-a:true]"},
-		{userVolume + oneKey, "", "map[]"},
+// configWith returns the config of a control plane with a patch.
+func configWith(t *testing.T, rec cluster.Record, from patched, patch string) secrets.Value {
+	t.Helper()
+	set := talos.PatchSet{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, Patches: []cluster.Patch{{Body: []byte(patch)}}}
+	samples, err := talos.Preview(rec, from.bundle, []talos.PatchSet{set})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return samples[0].Config
+}
+
+// A machine gets all other changes, and keeps what it was made with.
+func TestFit(t *testing.T) {
+	const (
+		none, fqdn = "machine: {}", "machine: {kubelet: {registerWithFQDN: true}}"
+		size       = "provisioning: {maxSize: 8GiB}\n"
+		other      = "---\n" + kindIs + "StaticHostConfig\nname: 192.0.2.7\nhostnames: [a]\n"
+	)
+	plain, encrypted := map[string]bool{"EPHEMERAL": false, "u-a": false}, map[string]bool{"EPHEMERAL": true}
+	for _, tc := range []struct {
+		name, version, runs, wanted string
+		volumes                     map[string]bool
+		lacks                       int
+	}{
+		{"encryption", v13, none, ephemeral + oneKey, plain, 2},
+		{"its older form", v13, none, olderForm, plain, 2},
+		{"its end", v13, olderForm, none, encrypted, 2},
+		{"another form with a size", v13, olderForm, ephemeral + oneKey + size, encrypted, 1},
+		{"another key", v13, olderForm, strings.Replace(olderForm, "nodeID: {}", "static: {passphrase: a}", 1), encrypted, 1},
+		{"a user volume", v13, userVolume, userVolume + oneKey, plain, 2},
+		{"a user volume that is not open", v13, userVolume, userVolume + oneKey, encrypted, 2},
+		{"the name", v13, none, fqdn, plain, 1},
+		{"the name in its document", v14, kindIs + "KubeNodeConfig\nregisterWithFQDN: true", none, plain, 1},
+		{"volumes that are not known", v13, olderForm, none, nil, 2},
+		{"an encryption that never took effect", v13, olderForm, none, plain, 0},
+		{"one that keeps the volume from opening", v13, olderForm, none, map[string]bool{}, 0},
+		{"another form", v13, olderForm, ephemeral + oneKey, encrypted, 0},
+		{"a user volume goes", v13, userVolume + oneKey, none, plain, 0},
+		{"the installer", v13, none, "machine: {install: {disk: /dev/sdb}}", plain, 0},
 	} {
-		_, from := patchedCluster(t, v13, "", tc.from)
-		_, to := patchedCluster(t, v13, "", tc.to)
-		got, err := EncryptionChanges(from.running[cluster.ControlPlaneGroup][0], to.running[cluster.ControlPlaneGroup][0])
-		if err != nil || fmt.Sprint(got) != tc.want {
-			t.Errorf("%+v: %v, %v", tc, got, err)
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			rec, from := patchedCluster(t, tc.version, "", "")
+			got, lacks, err := Fit(configWith(t, rec, from, tc.runs), configWith(t, rec, from, tc.wanted+"\n"+other), tc.volumes)
+			if err != nil || len(lacks) != tc.lacks {
+				t.Fatalf("it lacks %v, want %d paths: %v", lacks, tc.lacks, err)
+			}
+			has := tc.wanted
+			if tc.lacks > 0 {
+				has = tc.runs
+			}
+			want, _ := talos.Digest(configWith(t, rec, from, has+"\n"+other))
+			if sum, err := talos.Digest(got); err != nil || sum != want {
+				t.Errorf("it gets another config than its own with the other change: %v", err)
+			}
+		})
+	}
+}
+
+func TestPatchesNameTheMachinesToReplace(t *testing.T) {
+	rec, from := patchedCluster(t, v13, "", "")
+	want := rec.Spec
+	want.ControlPlane.Patches = sourcesOf(olderForm)
+	lacks, has := from.running[cluster.ControlPlaneGroup]["a"], configWith(t, rec, from, olderForm)
+	for text, nodes := range map[string]map[string]secrets.Value{
+		"[a] exact: true, any: true":  {"a": lacks, "b": has},
+		"[] exact: true, any: false":  {"b": has},
+		"[a] exact: false, any: true": {"a": {}, "b": has},
+		"[] exact: false, any: true":  nil,
+	} {
+		from.running[cluster.ControlPlaneGroup] = nodes
+		groups, err := Patches(t.Context(), rec, want, from)
+		if err != nil || len(groups) != 1 || groups[0].Replaces == nil {
+			t.Fatalf("%+v, %v", groups, err)
+		}
+		if r := groups[0].Replaces; fmt.Sprintf("%v exact: %t, any: %t", r.Nodes, r.Exact, r.Any()) != text {
+			t.Errorf("%+v, want %s", r, text)
 		}
 	}
 }

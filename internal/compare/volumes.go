@@ -6,7 +6,9 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
 )
 
 // asDocument turns a path of the older form of the encryption of system volumes into that of the newer one.
@@ -24,29 +26,50 @@ func (f fields) inDocuments() fields {
 	return out
 }
 
-// providerPath is the field that turns on the encryption of a volume. idPrefix is what Talos puts before the name of a volume.
+// encryptionPath is the encryption of a volume. idPrefix is what Talos puts before the name of a volume.
 var (
-	providerPath = regexp.MustCompile(`^(\w*)VolumeConfig\[([^\]]*)\]\.encryption\.provider$`)
-	idPrefix     = map[string]string{"User": constants.UserVolumePrefix, "Raw": constants.RawVolumePrefix, "Swap": constants.SwapVolumePrefix}
+	encryptionPath = regexp.MustCompile(`^(\w*)VolumeConfig\[([^\]]*)\]\.encryption`)
+	idPrefix       = map[string]string{"User": constants.UserVolumePrefix, "Raw": constants.RawVolumePrefix, "Swap": constants.SwapVolumePrefix}
 )
 
-// EncryptionChanges returns the ids of the volumes that only one of two machine configs encrypts, and whether the second one does.
-// User volumes that the second one lacks are left out. Error: Internal when one cannot be read.
-func EncryptionChanges(from, to secrets.Value) (map[string]bool, error) {
-	was, err := configFields(from)
+// Fit returns the config that a machine can take in place of the one that it runs, and the paths of the wanted one that only a new
+// machine gets. If there are any, it keeps all such settings. encrypted says which of its open volumes are so; it is nil if that is
+// not known. Error: Internal when a config cannot be read.
+func Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secrets.Value, lacks []string, err error) {
+	was, err := configFields(running)
 	if err != nil {
-		return nil, err
+		return config, nil, err
 	}
-	will, err := configFields(to)
+	will, err := configFields(wanted)
 	if err != nil {
-		return nil, err
+		return config, nil, err
 	}
-	was, will = was.inDocuments(), will.inDocuments()
-	out := map[string]bool{}
-	for _, path := range keys(was, will) {
-		if m := providerPath.FindStringSubmatch(path); m != nil && differ(was, will, path) && (m[1] == "" || will.has(documentOf(path))) {
-			out[idPrefix[m[1]]+m[2]] = will.at(path) != nil
+	for _, c := range configChanges(was, will, "") {
+		if replaces(c) && !followsVolume(was.inDocuments(), will.inDocuments(), asDocument(c.Path), encrypted) {
+			lacks = append(lacks, c.Path)
 		}
 	}
-	return out, nil
+	if len(lacks) == 0 {
+		return wanted, nil, nil
+	}
+	config, err = talos.WithMachineSettings(wanted, running)
+	return config, lacks, err
+}
+
+// replaces reports whether a change is made by replacing machines.
+func replaces(c cluster.ConfigChange) bool {
+	return c.Effect == cluster.ConfigNewMachine && talos.RuleOf(c.Path, "").Why == ""
+}
+
+// followsVolume reports whether a path turns the encryption of a volume on or off that is so already, or that of a system volume
+// which the running config has failed to open. An older release may have given the node a config that does not fit it.
+func followsVolume(was, will fields, path string, encrypted map[string]bool) bool {
+	m := encryptionPath.FindStringSubmatch(path)
+	if m == nil || encrypted == nil || was.has(m[0]) == will.has(m[0]) {
+		return false
+	}
+	if is, open := encrypted[idPrefix[m[1]]+m[2]]; open {
+		return is == will.has(m[0])
+	}
+	return m[2] == constants.StatePartitionLabel || m[2] == constants.EphemeralPartitionLabel
 }

@@ -22,8 +22,11 @@ type Difference struct {
 	Blocks bool `json:"blocks,omitempty"`
 	// Early says that ApplyCluster puts it right before its pre-flight, which may fail until then.
 	Early bool `json:"early,omitempty"`
-	// Tolerated says that controllers cause it in healthy clusters, so that the cluster still counts as what its spec says.
+	// Tolerated says that the cluster still counts as what its spec says: controllers cause it in healthy clusters, or no file has asked
+	// for its remedy.
 	Tolerated bool `json:"tolerated,omitempty"`
+	// Replaces says that ichor apply replaces a machine for a setting of its config.
+	Replaces bool `json:"replaces,omitempty"`
 	// Manifest names the one of spec.manifests whose object has other values.
 	Manifest string `json:"manifest,omitempty"`
 }
@@ -84,6 +87,23 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 		out = append(out, Difference{Where: "node " + n.Name, What: "another machine config", Remedy: RemedyApply, Blocks: true})
 	}
 	return out
+}
+
+// DataIsLost is what people have to know before machines are replaced.
+const DataIsLost = "the data on the volumes of a replaced machine is lost"
+
+// LackingDrift names a setting of the recorded machine config that a node gets only with a new machine.
+func LackingDrift(rec cluster.Record, n UpgradeNode) []Difference {
+	if len(n.Lacks) == 0 {
+		return nil
+	}
+	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + DataIsLost}
+	if slices.Contains(rec.Renewed, n.Group) {
+		d.Remedy, d.Blocks, d.Replaces = RemedyApply, true, true
+	} else {
+		d.Remedy, d.Tolerated = fmt.Sprintf("ichor replace %s %s", rec.Ref.Name, n.Name), true
+	}
+	return []Difference{d}
 }
 
 // NodeObjectDrift compares the labels and taints of a Node object with those that a spec has for its group. Others are

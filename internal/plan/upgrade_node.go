@@ -40,9 +40,11 @@ type UpgradeNode struct {
 	ControllerManager string `json:"controllerManager,omitempty"`
 	Scheduler         string `json:"scheduler,omitempty"`
 	// ConfigSHA256 is the digest of the running machine config, or of a staged one if the running one is
-	// right. WantSHA256 is that of the config which the record gives for this node.
+	// right. WantSHA256 is that of the config which the record gives for this node, without Lacks.
 	ConfigSHA256 string `json:"configSHA256,omitempty"`
 	WantSHA256   string `json:"wantSHA256,omitempty"`
+	// Lacks are the paths of that config which only a new machine would get.
+	Lacks []string `json:"lacks,omitempty"`
 	// Cordoned and NodeReady are read from the Node object.
 	Cordoned  bool `json:"cordoned,omitempty"`
 	NodeReady bool `json:"nodeReady,omitempty"`

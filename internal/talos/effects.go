@@ -10,7 +10,7 @@ import (
 // PathRule says what a change of a path of a machine config needs.
 type PathRule struct {
 	Effect cluster.ConfigEffect
-	// Why is the reason for a new machine, or why the path is fixed.
+	// Why is the reason for a refusal. Without one, a path that needs a new machine gets one; see WithMachineSettings.
 	Why string
 	// Existing means that the rule is for changes within a document. A whole document comes and goes at once.
 	Existing bool
@@ -33,7 +33,8 @@ type PathRule struct {
 //
 // Source: machined of Talos v1.13.5 and v1.14. What a controller watches takes effect at once. What only the boot sequence reads,
 // or a service when it starts, needs a reboot: Talos v1.13 asks for some of these (CanApplyImmediate), v1.14 for none. Volumes
-// are encrypted and formatted only while they are empty (controllers/block).
+// are sized, encrypted and formatted only while they are empty, and opened only by one of their present keys (controllers/block).
+// With registerWithFQDN a node may register under another name.
 var pathRules = []PathRule{
 	{Effect: cluster.ConfigAtOnce, paths: `debug
 		machine.acceptedCAs machine.certSANs machine.controlPlane machine.install machine.kernel machine.kubelet machine.logging
@@ -71,16 +72,16 @@ var pathRules = []PathRule{
 	{Effect: cluster.ConfigReboot, Existing: true, paths: `ExistingVolumeConfig ExternalVolumeConfig LVMLogicalVolumeConfig LVMVolumeGroupConfig
 		RAIDArrayConfig RawVolumeConfig SwapVolumeConfig UserVolumeConfig
 		UserVolumeConfig.encryption.allowDiscards UserVolumeConfig.encryption.options UserVolumeConfig.filesystem.projectQuotaSupport`},
-	{Effect: cluster.ConfigReboot, KeepOne: true, Why: whyKeys, paths: `VolumeConfig.encryption.keys
+	{Effect: cluster.ConfigReboot, KeepOne: true, paths: `VolumeConfig.encryption.keys
 		machine.systemDiskEncryption.ephemeral.keys machine.systemDiskEncryption.state.keys`},
-	{Effect: cluster.ConfigReboot, KeepOne: true, Existing: true, Why: whyKeys, paths: `RawVolumeConfig.encryption.keys
+	{Effect: cluster.ConfigReboot, KeepOne: true, Existing: true, paths: `RawVolumeConfig.encryption.keys
 		SwapVolumeConfig.encryption.keys UserVolumeConfig.encryption.keys`},
 
-	{Effect: cluster.ConfigNewMachine, Why: whyEncrypted, paths: `machine.systemDiskEncryption VolumeConfig.encryption`},
-	{Effect: cluster.ConfigNewMachine, Why: whyEncrypted, Existing: true, paths: `RawVolumeConfig.encryption SwapVolumeConfig.encryption
+	{Effect: cluster.ConfigNewMachine, paths: `machine.systemDiskEncryption VolumeConfig.encryption`},
+	{Effect: cluster.ConfigNewMachine, Existing: true, paths: `RawVolumeConfig.encryption SwapVolumeConfig.encryption
 		UserVolumeConfig.encryption`},
-	{Effect: cluster.ConfigNewMachine, Why: whyCreated, paths: `VolumeConfig.filesystem VolumeConfig.provisioning`},
-	{Effect: cluster.ConfigNewMachine, Why: whyCreated, Existing: true, paths: `RAIDArrayConfig.level RawVolumeConfig.provisioning
+	{Effect: cluster.ConfigNewMachine, paths: `VolumeConfig.filesystem VolumeConfig.provisioning`},
+	{Effect: cluster.ConfigNewMachine, Existing: true, paths: `RAIDArrayConfig.level RawVolumeConfig.provisioning
 		SwapVolumeConfig.provisioning UserVolumeConfig.filesystem UserVolumeConfig.provisioning.diskSelector UserVolumeConfig.volumeType`},
 	{
 		Effect: cluster.ConfigNewMachine, Removable: true, Why: "machines boot an image that is installed already",
@@ -88,7 +89,7 @@ var pathRules = []PathRule{
 		paths: `machine.install.disk machine.install.diskSelector machine.install.extensions machine.install.extraKernelArgs
 		UnattendedInstallConfig.provisioning`,
 	},
-	{Effect: cluster.ConfigNewMachine, Why: "the node may register under another name", paths: `machine.kubelet.registerWithFQDN
+	{Effect: cluster.ConfigNewMachine, paths: `machine.kubelet.registerWithFQDN
 		KubeNodeConfig.registerWithFQDN`},
 
 	{Effect: cluster.ConfigFixed, Why: "Kubernetes could no longer read its Secrets", paths: `cluster.aescbcEncryptionSecret
@@ -116,12 +117,6 @@ var pathRules = []PathRule{
 		cluster.apiServer.extraArgs.etcd-servers KubeAPIServerConfig.extraArgs.etcd-prefix KubeAPIServerConfig.extraArgs.etcd-servers`},
 	{Effect: cluster.ConfigFixed, Why: "a node keeps its role", paths: `machine.type`},
 }
-
-const (
-	whyEncrypted = "Talos encrypts only empty volumes, and does not mount one that is encrypted otherwise than its config says"
-	whyCreated   = "Talos reads it only when it creates the volume"
-	whyKeys      = "Talos needs one of the present keys to open the volume"
-)
 
 // elementName is the name of a document or of an element of a list in a path.
 var elementName = regexp.MustCompile(`\[[^\]]*\]`)

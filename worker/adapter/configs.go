@@ -68,9 +68,9 @@ func (Configs) NeedsReboot(from, to secrets.Value, version string) (bool, error)
 	return compare.NeedsReboot(from, to, version)
 }
 
-// EncryptionChanges implements activities.MachineConfigs.
-func (Configs) EncryptionChanges(from, to secrets.Value) (map[string]bool, error) {
-	return compare.EncryptionChanges(from, to)
+// Fit implements activities.MachineConfigs.
+func (Configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) (secrets.Value, []string, error) {
+	return compare.Fit(running, wanted, encrypted)
 }
 
 // WithFirewall implements activities.MachineConfigs.

@@ -46,8 +46,10 @@ type membership struct {
 // controlPlaneStates describes the control planes by the last reports of their group.
 func (m *membership) controlPlaneStates() []plan.ControlPlane {
 	former := m.cluster.FormerMachines(cluster.ControlPlaneGroup)
-	// What the cloud says of a new machine is no reason to replace it again.
-	former = slices.DeleteFunc(former, func(id string) bool { return slices.Contains(m.cluster.NewControlPlanes, id) })
+	// What the cloud says of a new machine is no reason to replace it again. It may have been added before its patches were recorded.
+	former = slices.DeleteFunc(former, func(id string) bool {
+		return slices.Contains(m.cluster.NewControlPlanes, id) && !m.cluster.NeedsNewMachine(cluster.ControlPlaneGroup, id)
+	})
 	var out []plan.ControlPlane
 	for _, s := range m.book.Group(cluster.ControlPlaneGroup).Members {
 		if !s.Counted() {

@@ -99,7 +99,7 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 		}
 	}
 	for {
-		if p.cluster.Observed, err = p.cluster.Observe(ctx, &p.cluster.Final); err != nil {
+		if err := p.cluster.ObserveFinal(ctx); err != nil {
 			return err
 		}
 		if err := p.awaitNodeWork(ctx); err != nil {

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"slices"
 	"strings"
 
 	"go.temporal.io/sdk/workflow"
@@ -143,7 +144,8 @@ func (r *round) replaceControlPlanes(ctx workflow.Context) error {
 		return err
 	}
 	have, want := r.book.Spec, r.cluster.Resolved.Spec
-	if upgrade.MachineSettings(have, cluster.ControlPlaneGroup) != upgrade.MachineSettings(want, cluster.ControlPlaneGroup) {
+	patched := r.cluster.Uncommitted() && slices.Contains(r.cluster.Resolved.Renewed, cluster.ControlPlaneGroup)
+	if patched || upgrade.MachineSettings(have, cluster.ControlPlaneGroup) != upgrade.MachineSettings(want, cluster.ControlPlaneGroup) {
 		if err := r.members.awaitFirstTurn(ctx); err != nil {
 			return err
 		}

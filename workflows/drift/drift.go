@@ -178,6 +178,7 @@ func (c *check) nodes(ctx workflow.Context) part {
 			out.unknown = append(out.unknown, "node "+n.Name+": no answer: "+n.Problem)
 		}
 		out.found = append(out.found, plan.NodeDrift(c.rec.Ref.Name, n, c.out.Want)...)
+		out.found = append(out.found, plan.LackingDrift(c.rec, n)...)
 	}
 	return out
 }

@@ -63,6 +63,20 @@ func (c *Cluster) Observe(ctx workflow.Context, stage *activities.PinnedStage) (
 	return out.Nodes, err
 }
 
+// ObserveFinal reads the nodes for a plan. Only the final configs tell which machines have to be replaced for a patch.
+func (c *Cluster) ObserveFinal(ctx workflow.Context) (err error) {
+	c.Observed, err = c.Observe(ctx, &c.Final)
+	for i, n := range c.Observed {
+		c.Observed[i].Former = n.Former || n.Role != cluster.RoleControlPlane && c.NeedsNewMachine(n.Group, n.Machine)
+	}
+	return err
+}
+
+// NeedsNewMachine reports whether a node was seen to lack a setting of its final config that only a new machine gets.
+func (c *Cluster) NeedsNewMachine(group, machine string) bool {
+	return slices.Contains(c.Resolved.Renewed, group) && len(c.FindObserved(machine).Lacks) > 0
+}
+
 // FormerMachines are the ids of the machines of a group that were made of other settings than it is to have.
 func (c *Cluster) FormerMachines(group string) []string {
 	view := c.Book.Groups[group]
@@ -73,7 +87,7 @@ func (c *Cluster) FormerMachines(group string) []string {
 	now, want := MachineSettings(c.Book.Spec, group), MachineSettings(c.Resolved.Spec, group)
 	for _, m := range view.Members {
 		// A group without recorded settings has been started with the wanted ones.
-		if want != "" && cmp.Or(m.MadeOf, now, want) != want || slices.Contains(c.Resolved.Former, m.ID) {
+		if want != "" && cmp.Or(m.MadeOf, now, want) != want || slices.Contains(c.Resolved.Former, m.ID) || c.NeedsNewMachine(group, m.ID) {
 			out = append(out, m.ID)
 		}
 	}

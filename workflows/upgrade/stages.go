@@ -253,7 +253,7 @@ func (s *Stages) commit(ctx workflow.Context, want activities.PinnedStage) error
 	rec, err := runbook.Call(ctx, &s.Book.Caller, opts, runbook.ARecords.CommitLeg,
 		activities.CommitStageInput{
 			Ref: s.Book.Ref(), From: s.Cluster.Resolved.Record.SpecDigest, Spec: want.Spec, SpecDigest: want.SpecDigest, Pinned: want.Pinned,
-			UnusedTalos: unused,
+			UnusedTalos: unused, Renewed: s.Cluster.Resolved.Renewed,
 		})
 	if err != nil {
 		return err

@@ -71,6 +71,18 @@ func (c *configs) NodeSettings(config secrets.Value) (plan.NodeSettings, error) 
 	return cached(c, keyOf("settings", config), func() (plan.NodeSettings, error) { return c.Configs.NodeSettings(config) })
 }
 
+func (c *configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) (secrets.Value, []string, error) {
+	type fitted struct {
+		config secrets.Value
+		lacks  []string
+	}
+	out, err := cached(c, keyOf("fit", running, wanted, encrypted), func() (f fitted, err error) {
+		f.config, f.lacks, err = c.Configs.Fit(running, wanted, encrypted)
+		return f, err
+	})
+	return out.config, out.lacks, err
+}
+
 func (c *configs) NeedsReboot(from, to secrets.Value, talos string) (bool, error) {
 	return cached(c, keyOf("reboot", from, to, talos), func() (bool, error) { return c.Configs.NeedsReboot(from, to, talos) })
 }

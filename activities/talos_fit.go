@@ -1,0 +1,45 @@
+package activities
+
+import (
+	"context"
+
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// fitted is a wanted machine config as a node can take it.
+type fitted struct {
+	config secrets.Value
+	sha256 string
+	// lacks are the paths of the wanted config that only a new machine gets.
+	lacks []string
+	// running is the node's present config. It is not read if it is the wanted one.
+	running secrets.Value
+}
+
+// fit leaves a node, whose running config has the digest runs, the settings with which its machine was made. Without an answer of
+// the node the result is the wanted config, with the error.
+func (r *renderer) fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (out fitted, err error) {
+	out.config = wanted
+	if out.sha256, err = r.configs.Digest(wanted); err != nil || out.sha256 == runs {
+		return out, err
+	}
+	ctx, cancel := within(ctx, factsTimeout)
+	defer cancel()
+	if out.running, err = m.Config(ctx, r.bundle, address); err != nil {
+		return out, err
+	}
+	if _, lacks, err := r.configs.Fit(out.running, wanted, nil); err != nil || len(lacks) == 0 {
+		return out, err
+	}
+	encrypted, err := m.Encryption(ctx, r.bundle, address)
+	if err != nil {
+		return out, err
+	}
+	config, lacks, err := r.configs.Fit(out.running, wanted, encrypted)
+	if err != nil {
+		return out, err
+	}
+	out.config, out.lacks = config, lacks
+	out.sha256, err = r.configs.Digest(config)
+	return out, err
+}
