@@ -118,14 +118,16 @@ type answer struct {
 }
 
 // run runs a command with the newest file as its input.
-func (l *life) run(args ...string) answer {
+func (l *life) run(args ...string) answer { return l.runWith(l.file.String(), args...) }
+
+func (l *life) runWith(input string, args ...string) answer {
 	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
 	defer cancel()
 	var out, errOut strings.Builder
 	store := l.world.StoreOptions()
 	systems := starter.Systems{Temporal: []grpc.DialOption{l.temporal.DialOption()}, NodeConfig: l.world.Talos().Config}
 	args = append([]string{"--store", store.URL, "--store-key", store.Key, "--address", "127.0.0.1:1", "--namespace", "default"}, args...)
-	code := systems.Run(ctx, args, strings.NewReader(l.file.String()), &out, &errOut)
+	code := systems.Run(ctx, args, strings.NewReader(input), &out, &errOut)
 	return answer{code, out.String(), errOut.String()}
 }
 
