@@ -1,15 +1,22 @@
 package realcluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"google.golang.org/grpc/codes"
+
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestConfigEffects makes one change of each kind that does not take effect at once; TestChangeConfig has those that do.
@@ -25,15 +32,10 @@ func TestConfigEffects(t *testing.T) {
 	const without, with = "      labels: {", "      patches: [{file: work.yaml}]\n      labels: {"
 	c.edit("cluster.yaml", without, with)
 
-	for _, refused := range []string{
-		"cluster: {network: {dnsDomain: other.local}}\n",
-		"machine: {systemDiskEncryption: {ephemeral: {provider: luks2, keys: [{slot: 0, nodeID: {}}]}}}\n",
-	} {
-		patch(refused)
-		err := c.begin(apply...).wait()
-		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 3 {
-			t.Fatalf("%s: got %v, want exit code 3", refused, err)
-		}
+	patch("cluster: {network: {dnsDomain: other.local}}\n")
+	err := c.begin(apply...).wait()
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 3 {
+		t.Fatalf("another DNS domain: got %v, want exit code 3", err)
 	}
 
 	c.deployWeb()
@@ -52,6 +54,43 @@ func TestConfigEffects(t *testing.T) {
 	c.edit("cluster.yaml", without, with)
 	c.wantBoot(worker, talosOld, func() { c.ichor(apply...) })
 	c.wantFile(config, worker, "/var/good", "good")
+
+	// Talos sizes a volume only when it creates it. Encryption would need cryptsetup, which these machines lack.
+	const maxSize = 8 << 30
+	if size := c.ephemeralSize(config, worker); size <= maxSize {
+		t.Fatalf("EPHEMERAL has only %d bytes before the patch", size)
+	}
+	patch(writes("good") + "---\napiVersion: v1alpha1\nkind: VolumeConfig\nname: EPHEMERAL\nprovisioning: {maxSize: 8GiB}\n")
+	c.ichor(apply...)
+	c.wantNodes(2, talosOld, kubernetesOld)
+	next := c.server(workers)
+	if size := c.ephemeralSize(config, next); next.ID == worker.ID || size > maxSize {
+		t.Errorf("%s is in the place of %s, and its EPHEMERAL has %d bytes", next.Name, worker.Name, size)
+	}
 	c.wantFile(config, plane, "/proc/sys/kernel/random/boot_id", planeBoot)
 	c.ichor("status", name, "--drift")
+}
+
+// ephemeralSize reads the size of that volume in bytes from Talos' own status.
+func (c *cluster) ephemeralSize(talosconfig string, server stack.Resource) (size uint64) {
+	c.t.Helper()
+	c.eventually("the volume of "+server.Name+" is read", func(ctx context.Context) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		api, err := client.New(ctx, client.WithConfigFromFile(talosconfig), client.WithEndpoints(server.Address))
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, api.Close()) }()
+		volume, err := safe.StateGetByID[*block.VolumeStatus](ctx, api.COSI, constants.EphemeralPartitionLabel)
+		if err != nil {
+			return err
+		}
+		if size = volume.TypedSpec().Size; size == 0 {
+			return errors.New("it has no size yet")
+		}
+		return nil
+	})
+	c.logf("EPHEMERAL of %s has %d MiB", server.Name, size>>20)
+	return size
 }
