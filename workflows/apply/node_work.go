@@ -17,7 +17,7 @@ const nodeWorkLimit = 2 * runbook.CancelGrace
 
 // awaitNodeWork waits for the workflows of nodes that are out of service, and then reads all nodes again. The workflow of a node
 // outlives a terminated upgrade and finishes its reboot, so such a node is no reason to refuse the next change.
-func (p *planner) awaitNodeWork(ctx workflow.Context) (err error) {
+func (p *planner) awaitNodeWork(ctx workflow.Context) error {
 	serves := slices.ContainsFunc(p.cluster.Observed, func(n plan.UpgradeNode) bool { return n.NodeReady })
 	out := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n plan.UpgradeNode) bool {
 		return n.Problem == "" && !n.Cordoned && (n.NodeReady || !serves)
@@ -32,8 +32,7 @@ func (p *planner) awaitNodeWork(ctx workflow.Context) (err error) {
 		}
 	}
 	// Also without a wait: a workflow may have ended since its node was read.
-	p.cluster.Observed, err = p.cluster.Observe(ctx, &p.cluster.Final)
-	return err
+	return p.cluster.ObserveFinal(ctx)
 }
 
 // awaitNode waits until a node has no workflow, but not beyond a time.
