@@ -3,7 +3,6 @@ package world
 import (
 	"crypto/sha256"
 	"encoding/json"
-	"maps"
 	"sync"
 	"time"
 
@@ -85,9 +84,4 @@ func (c *configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) 
 
 func (c *configs) NeedsReboot(from, to secrets.Value, talos string) (bool, error) {
 	return cached(c, keyOf("reboot", from, to, talos), func() (bool, error) { return c.Configs.NeedsReboot(from, to, talos) })
-}
-
-func (c *configs) EncryptionChanges(from, to secrets.Value) (map[string]bool, error) {
-	out, err := cached(c, keyOf("encryption", from, to), func() (map[string]bool, error) { return c.Configs.EncryptionChanges(from, to) })
-	return maps.Clone(out), err
 }
