@@ -43,3 +43,12 @@ func (r *renderer) fit(ctx context.Context, m Machines, address, runs string, wa
 	out.sha256, err = r.configs.Digest(config)
 	return out, err
 }
+
+// needsReboot reports whether a node is known to need a reboot for a config, once it runs the Talos that the config is for.
+func (r *renderer) needsReboot(f fitted) bool {
+	if f.running.Empty() {
+		return false
+	}
+	needs, err := r.configs.NeedsReboot(f.running, f.config, r.rec.Pinned.TalosVersion)
+	return err == nil && needs
+}

@@ -90,7 +90,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		if n.Problem == "" && n.ConfigSHA256 != n.WantSHA256 {
 			// Without an answer the node only has another config, which is no reason for a new machine.
 			fit, _ := r.fit(ctx, a.Machines, t.Node.Address, n.ConfigSHA256, config)
-			n.WantSHA256, n.Lacks = fit.sha256, fit.lacks
+			n.WantSHA256, n.Lacks, n.NeedsReboot = fit.sha256, fit.lacks, r.needsReboot(fit)
 		}
 		if n.ConfigSHA256 == n.WantSHA256 { // a node that has another one staged would lose it at its next boot
 			n.ConfigSHA256 = cmp.Or(f.NextConfigSHA256, n.ConfigSHA256)

@@ -156,7 +156,7 @@ func configTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title
 	case own.Surge > 0:
 		what, disrupts = "each machine is replaced, as spec.updates says", true
 	case g.Reboots:
-		what, disrupts = "each node is drained and rebooted", true
+		what, disrupts = "each node is drained and rebooted, unless it runs this already", true
 	}
 	return "Machine config of " + who + ": " + what, disrupts
 }

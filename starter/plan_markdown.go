@@ -41,8 +41,13 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 		refused.line("%s", strings.TrimPrefix(r.Field+": "+r.Reason, ": "))
 	}
 	for _, s := range p.Stages {
-		if part := map[bool]*commentPart{true: disrupts, false: changes}[s.Drains()]; len(s.Nodes) > 0 {
+		if part := map[bool]*commentPart{true: disrupts, false: changes}[s.Drains() || len(s.Rebooted()) > 0]; len(s.Nodes) > 0 {
 			part.line("%s", stageNodesText(s))
+		}
+	}
+	for _, d := range p.Drift {
+		if d.Reboots && len(p.Stages) == 0 { // stages know what the new spec needs
+			disrupts.line("%s", d.String())
 		}
 	}
 	p.printDrift(drifted)

@@ -155,6 +155,12 @@ func stageNodesText(s plan.StagePlan) string {
 	case plan.StageMachines:
 		verb = "replaces"
 	case plan.StageConfig, plan.StageKubernetes:
+		if rebooted := s.Rebooted(); len(rebooted) == len(names) {
+			verb = "drains and reboots"
+		} else if len(rebooted) > 0 {
+			verb = "drains and reboots " + someNames(rebooted) + "; changes"
+			names = slices.DeleteFunc(names, func(n string) bool { return slices.Contains(rebooted, n) })
+		}
 	}
 	return stageText(s.Stage) + ": " + verb + " " + someNames(names)
 }

@@ -10,6 +10,16 @@ import (
 // Drains reports whether a stage drains each of its nodes. A machine config needs a drain only for some changes.
 func (s Stage) Drains() bool { return s.Kind == StageTalos || s.Kind == StageMachines }
 
+// Rebooted returns the names of the nodes that a stage drains and reboots for their machine configs.
+func (s StagePlan) Rebooted() (names []string) {
+	for _, n := range s.Nodes {
+		if n.Reboots {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
 // DrainedNodes returns the names of the nodes that a plan certainly drains; never nil.
 func (p UpgradePlan) DrainedNodes() []string {
 	out := []string{}

@@ -27,6 +27,8 @@ type Difference struct {
 	Tolerated bool `json:"tolerated,omitempty"`
 	// Replaces says that ichor apply replaces a machine for a setting of its config.
 	Replaces bool `json:"replaces,omitempty"`
+	// Reboots says that the node is drained and rebooted to get the recorded config.
+	Reboots bool `json:"reboots,omitempty"`
 	// Manifest names the one of spec.manifests whose object has other values.
 	Manifest string `json:"manifest,omitempty"`
 }
@@ -83,8 +85,12 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 	if n.LacksVariant {
 		out = append(out, Difference{Where: "node " + n.Name, What: "lacks the schematic of its group", Remedy: RemedyApply, Blocks: true})
 	}
-	if len(out) == 0 && n.ConfigSHA256 != n.WantSHA256 { // another version alone makes another config
-		out = append(out, Difference{Where: "node " + n.Name, What: "another machine config", Remedy: RemedyApply, Blocks: true})
+	config := Difference{Where: "node " + n.Name, What: "another machine config", Remedy: RemedyApply, Blocks: true, Reboots: n.NeedsReboot}
+	if n.NeedsReboot {
+		config.What += "; the recorded one needs a reboot"
+	}
+	if n.NeedsReboot || len(out) == 0 && n.ConfigSHA256 != n.WantSHA256 { // another version alone makes another config
+		out = append(out, config)
 	}
 	return out
 }

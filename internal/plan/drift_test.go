@@ -46,6 +46,9 @@ func TestNodeDrift(t *testing.T) {
 		"other extensions": {func(n *UpgradeNode) { n.Schematic = "bbbbbbbbbbbbbbbb" }, []string{
 			"node n: schematic bbbbbbbbbbbb instead of aaaaaaaaaaaa (blocks)",
 		}},
+		"older, and a missed reboot": {func(n *UpgradeNode) { n.Talos, n.ConfigSHA256, n.NeedsReboot = "v1.13.8", "2", true }, []string{
+			"node n: Talos v1.13.8 instead of v1.13.9 (blocks)", "node n: another machine config; the recorded one needs a reboot (blocks)",
+		}},
 		"config": {func(n *UpgradeNode) { n.ConfigSHA256 = "2" }, []string{"node n: another machine config (blocks)"}},
 	} {
 		n := good

@@ -45,6 +45,8 @@ type UpgradeNode struct {
 	WantSHA256   string `json:"wantSHA256,omitempty"`
 	// Lacks are the paths of that config which only a new machine would get.
 	Lacks []string `json:"lacks,omitempty"`
+	// NeedsReboot says that it was seen to run a config from which it gets to the wanted one only with a reboot.
+	NeedsReboot bool `json:"needsReboot,omitempty"`
 	// Cordoned and NodeReady are read from the Node object.
 	Cordoned  bool `json:"cordoned,omitempty"`
 	NodeReady bool `json:"nodeReady,omitempty"`

@@ -54,9 +54,14 @@ func PlanUpgrade(from, to Versions, nodes []UpgradeNode, configChanged bool, rul
 		if len(items) == 0 && !manifests {
 			continue
 		}
-		for _, item := range items {
+		// Without a stage of their own, the wanted configs come with the next version of Kubernetes.
+		configures := stage.Kind == StageConfig || stage.Kind == StageKubernetes && !configChanged
+		for j, item := range items {
 			touched[item.Machine] = true
 			i := slices.IndexFunc(then, func(n UpgradeNode) bool { return n.Machine == item.Machine })
+			if configures {
+				items[j].Reboots, then[i].NeedsReboot = then[i].NeedsReboot, false
+			}
 			if stage.Kind == StageKubernetes && then[i].Former {
 				then[i].Kubelet = stage.To.Kubernetes // it may be left out from here on
 			}

@@ -34,6 +34,8 @@ type RolloutNode struct {
 	// GroupSize is the number of all nodes of its group, of which percentages are taken; 0 means those
 	// in the rollout.
 	GroupSize int `json:"groupSize,omitempty"`
+	// Reboots says in a plan that the stage drains and reboots it for its machine config.
+	Reboots bool `json:"reboots,omitempty"`
 }
 
 // RolloutDecision is the next step of a rollout.

@@ -3,6 +3,7 @@ package lives
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -68,7 +69,12 @@ func (l *life) plan() *forecast {
 	}
 	for _, s := range p.Stages {
 		for _, n := range s.Nodes {
-			out.reboots[n.Group] = out.reboots[n.Group] || s.Kind == plan.StageTalos
+			out.reboots[n.Group] = out.reboots[n.Group] || s.Kind == plan.StageTalos || n.Reboots
+		}
+	}
+	for _, d := range p.Drift {
+		if d.Reboots && len(p.Stages) == 0 {
+			out.reboots[groupOf(strings.TrimPrefix(d.Where, "node "))] = true
 		}
 	}
 	if slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool { return c.Effect == plan.EffectReboot }) {
@@ -87,6 +93,9 @@ func (l *life) effectsOf(p planned) (e effects) {
 	}
 	for _, c := range p.Configs {
 		e.Rebooted += when(c.Reboots, len(l.machines(c.Group)))
+	}
+	for _, s := range p.Stages {
+		e.Rebooted = max(e.Rebooted, len(s.Rebooted()))
 	}
 	for _, c := range p.Changes {
 		if c.Machines != nil {
