@@ -20,7 +20,7 @@ func (s StagePlan) Rebooted() (names []string) {
 	return names
 }
 
-// DrainedNodes returns the names of the nodes that a plan certainly drains; never nil.
+// DrainedNodes returns the names of the nodes that a plan drains whatever their configs need; never nil.
 func (p UpgradePlan) DrainedNodes() []string {
 	out := []string{}
 	for _, s := range p.Stages {

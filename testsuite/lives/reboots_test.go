@@ -3,6 +3,8 @@ package lives
 import (
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
 // The record has the spec of a cancelled change, so only the nodes can say which of them still have to reboot.
@@ -39,5 +41,22 @@ func TestPlanNamesTheRebootsThatAreLeft(t *testing.T) {
 		if a := l.runWith(f.String(), "plan", "-f", "-"); a.code != 0 || strings.Contains(a.out, "reboots") {
 			l.t.Errorf("the plan of a change that needs no reboot exits with %d:\n%s", a.code, a.out)
 		}
+	})
+}
+
+func TestPreflightKnowsTheDrainsForConfigs(t *testing.T) {
+	afterCreation(t, "with a stuck budget", file{planes: 1, max: 3}, func(l *life) {
+		v, first := volumes{life: l}, l.file
+		f := first
+		f.env++
+		l.applyNow(f)
+		l.world.Set(world.BudgetIsStuck, true)
+		budget := ":\n  default/web: " + string(world.BudgetIsStuck)
+
+		v.with(first.String(), 0, "plan -f -", "Warnings"+budget, "drains and reboots")
+		f.sysctl++
+		v.with(f.String(), 0, "plan -f -", "Warnings"+budget)
+		f.env++
+		v.with(f.String(), exitConflict, "plan -f -", "Problems"+budget)
 	})
 }

@@ -206,9 +206,12 @@ func (p *planner) preflight(ctx workflow.Context) error {
 		return nil
 	}
 	var stages []plan.Stage
-	changesControlPlane := false
+	changesControlPlane, drained := false, p.course.Plan.DrainedNodes()
 	for _, l := range p.course.Plan.Stages {
 		stages = append(stages, l.Stage)
+		if p.state.Back == "" { // a way back cures the nodes that it can before a budget blocks it
+			drained = append(drained, l.Rebooted()...)
+		}
 		if slices.ContainsFunc(l.Nodes, func(n plan.RolloutNode) bool { return n.Role == cluster.RoleControlPlane }) {
 			changesControlPlane = true
 		}
@@ -222,7 +225,7 @@ func (p *planner) preflight(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &p.book.Caller, p.book.Waiting("pre-flight checks", p.book.Timing().Joined), runbook.APreflight.CheckUpgrade,
 		activities.CheckUpgradeInput{
 			Ref: p.book.Ref(), Nodes: nodes, Stages: stages, Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
-			Grows: p.members.lacksControlPlanes(ctx), Drained: p.course.Plan.DrainedNodes(),
+			Grows: p.members.lacksControlPlanes(ctx), Drained: drained,
 		})
 	if err != nil {
 		return err

@@ -16,7 +16,9 @@ const (
 	CreatesUnanswered Fault = "the cloud does not answer creates"
 	// BudgetBlocks refuses the eviction of pods that are ready.
 	BudgetBlocks Fault = "the disruption budget allows no eviction"
-	GatesFail    Fault = "no health gate holds"
+	// BudgetIsStuck does the same in a way that the pre-flight can foresee.
+	BudgetIsStuck Fault = "the disruption budget can never allow an eviction"
+	GatesFail     Fault = "no health gate holds"
 )
 
 // Broken marks what does harm. A node is not Ready while the config that it runs has this text, and Kubernetes refuses an

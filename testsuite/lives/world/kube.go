@@ -96,9 +96,21 @@ func (k kubeAPI) Gate(ctx context.Context, g plan.Gate) error {
 	})
 }
 
-// StuckBudgets finds none: a budget that blocks does so as if it waited for a pod, which no check can foresee.
-func (k kubeAPI) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
-	return nil, k.Ready(ctx)
+// StuckBudgets does not find the one of BudgetBlocks: it blocks as if it waited for a pod, which no check can foresee.
+func (k kubeAPI) StuckBudgets(ctx context.Context) (out []plan.StuckBudget, err error) {
+	err = k.read(ctx, func(s *kubeState) error {
+		b := plan.StuckBudget{Refusal: plan.Refusal{Field: "default/web", Reason: string(BudgetIsStuck)}}
+		for name, n := range s.nodes {
+			if n.pod {
+				b.Nodes = append(b.Nodes, name)
+			}
+		}
+		if slices.Sort(b.Nodes); k.w.faults[BudgetIsStuck] {
+			out = append(out, b)
+		}
+		return nil
+	})
+	return out, err
 }
 
 func (k kubeAPI) RemovedAPIs(ctx context.Context, _, _ string) ([]plan.Refusal, error) {

@@ -120,7 +120,7 @@ func (k kubeAPI) DrainRound(ctx context.Context, d cluster.Drain) (out cluster.D
 	err = k.changeNode(ctx, d.Node, func(s *kubeState, n *nodeObject) error {
 		switch {
 		case !n.pod:
-		case n.Ready && (k.w.faults[BudgetBlocks] || time.Now().Before(s.disrupted)):
+		case n.Ready && (k.w.faults[BudgetBlocks] || k.w.faults[BudgetIsStuck] || time.Now().Before(s.disrupted)):
 			out.Pods = []cluster.RemainingPod{{Namespace: "default", Name: "web-" + n.Name, Why: "PodDisruptionBudget default/web allows no eviction"}}
 		default:
 			k.note(ctx, Evicted, n.Name)
