@@ -133,7 +133,7 @@ func (l *life) arrived() bool {
 
 // settled notes that the cluster is healthy and has the newest file.
 func (l *life) settled() {
-	l.steady, l.poisoned, l.leaving = true, false, false
+	l.steady, l.poisoned = true, false
 	l.good, l.floor = l.file, l.sizes()
 }
 

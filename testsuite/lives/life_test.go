@@ -66,9 +66,6 @@ type life struct {
 	hasty, away bool
 	// steady says that the cluster has the newest file, and nothing has happened to it since.
 	steady bool
-	// leaving says that people have agreed to remove the group batch. No file takes that back: Ichor would leave the group paused
-	// and its nodes cordoned, and call the file applied.
-	leaving bool
 	// poisoned says that nodes may have a patch that breaks them.
 	poisoned bool
 	faults   map[world.Fault]bool

@@ -27,10 +27,6 @@ func (l *life) deliver(f file) {
 	if !l.followed && l.busy() {
 		l.cancel()
 	}
-	if f.batch && l.leaving {
-		l.say("  The node group stays out of the file, since its removal may have begun.")
-		f.batch = false
-	}
 	l.file, l.poisoned = f, l.poisoned || f.breaks != ""
 	planned := l.scene()
 	l.forecast, l.steady = l.plan(), false
@@ -47,7 +43,6 @@ func (l *life) deliver(f file) {
 // consent notes that people agree to the deletions of a file.
 func (l *life) consent(f file) {
 	l.approved[f] = true
-	l.leaving = l.leaving || !f.batch && slices.Contains(l.record().GroupWorkflows, cluster.GroupID(demo, batch))
 	for g := range l.floor {
 		l.floor[g] = min(l.floor[g], f.most(g))
 	}
