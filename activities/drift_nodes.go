@@ -14,6 +14,8 @@ type RestoreNodesInput struct {
 	Ref cluster.Ref `json:"ref"`
 	// AllTaints sets the taints of any effect, since etcd has returned to a time when the nodes may not have had them.
 	AllTaints bool `json:"allTaints,omitempty"`
+	// Uncordon names nodes whose removal is taken back. With it nothing else is changed.
+	Uncordon []string `json:"uncordon,omitempty"`
 }
 
 // RestoreNodesResult names the nodes that had to change. A long list is cut, and ends with the number of the others.
@@ -22,11 +24,14 @@ type RestoreNodesResult struct {
 }
 
 // RestoreNodes gives Node objects the labels and taints of their groups that they lack, as far as plan.IsRestored
-// allows, and releases those that ended workflows have left held. It needs the lock of the cluster, so that no
-// holder starts again meanwhile. Safe to repeat.
+// allows, and releases those that ended workflows have left held, or cordoned for the removal of a node group that the record has
+// again. It needs the lock of the cluster, so that no holder starts again meanwhile. Safe to repeat.
 func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreNodesResult, error) {
 	defer heartbeat(ctx, "restoring labels and taints")()
 	var out RestoreNodesResult
+	if len(in.Uncordon) > 0 {
+		return out, k.uncordon(ctx, in.Ref, in.Uncordon)
+	}
 	api, rec, err := k.api(ctx, in.Ref)
 	if err != nil {
 		return out, err
@@ -46,25 +51,12 @@ func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreN
 		if err != nil {
 			return out, err
 		}
-		if len(labels)+len(taints) == 0 && !left {
+		// Whether a control plane can stay depends on etcd.
+		r := restoration{uncordon: n.Removal && group != cluster.ControlPlaneGroup, release: left, labels: labels, taints: taints}
+		if len(labels)+len(taints) == 0 && !left && !r.uncordon {
 			continue
 		}
-		err = k.node(ctx, KubeTarget{Ref: in.Ref}, func(ctx context.Context, api KubeAPI) error {
-			if left {
-				if err := api.ReleaseNode(ctx, n.Name, n.Holder); err != nil {
-					return err
-				}
-			}
-			if len(labels) > 0 {
-				if err := api.SetLabels(ctx, n.Name, labels); err != nil {
-					return err
-				}
-			}
-			if len(taints) > 0 {
-				return api.SetTaints(ctx, n.Name, nil, taints)
-			}
-			return nil
-		})
+		err = k.node(ctx, KubeTarget{Ref: in.Ref}, func(ctx context.Context, api KubeAPI) error { return r.apply(ctx, api, n) })
 		if err != nil {
 			return out, fault.Wrap(fault.KindOf(err), "restore node "+n.Name, err)
 		}
@@ -73,4 +65,42 @@ func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreN
 	slices.Sort(out.Changed)
 	out.Changed = firstOf(out.Changed, mostNames)
 	return out, nil
+}
+
+// restoration is what one Node object needs.
+type restoration struct {
+	uncordon, release bool
+	labels            []cluster.Tag
+	taints            []cluster.Taint
+}
+
+func (r restoration) apply(ctx context.Context, api KubeAPI, n cluster.KubeNode) error {
+	if r.uncordon {
+		if err := api.UncordonNode(ctx, n.Name); err != nil {
+			return err
+		}
+	}
+	if r.release {
+		if err := api.ReleaseNode(ctx, n.Name, n.Holder); err != nil {
+			return err
+		}
+	}
+	if len(r.labels) > 0 {
+		if err := api.SetLabels(ctx, n.Name, r.labels); err != nil {
+			return err
+		}
+	}
+	if len(r.taints) > 0 {
+		return api.SetTaints(ctx, n.Name, nil, r.taints)
+	}
+	return nil
+}
+
+func (k *Kube) uncordon(ctx context.Context, ref cluster.Ref, names []string) error {
+	for _, name := range names {
+		if err := k.node(ctx, KubeTarget{Ref: ref}, func(ctx context.Context, api KubeAPI) error { return api.UncordonNode(ctx, name) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -241,6 +241,10 @@ type KubeAPI interface {
 	// CordonNode cordons a node that will be deleted: it also sets a taint, which no autoscaler
 	// removes. It returns the uid of the Node object. Errors: NotFound.
 	CordonNode(ctx context.Context, node cluster.NodeID) (uid string, err error)
+	// CordonForRemoval is CordonNode for a deletion that UncordonNode can take back, unless CordonNode comes before or after it.
+	CordonForRemoval(ctx context.Context, node cluster.NodeID) (uid string, err error)
+	// UncordonNode undoes CordonForRemoval, and nothing else. Errors: NotFound.
+	UncordonNode(ctx context.Context, name string) error
 	// HoldNode protects a node from the autoscaler during maintenance (annotation
 	// cluster-autoscaler.kubernetes.io/scale-down-disabled), and cordons it if asked to. An
 	// annotation records the holder and the previous settings, which ReleaseNode restores.

@@ -35,7 +35,7 @@ func (w *Watch) seeHolds(ctx context.Context, in WatchNodesInput, all []cluster.
 			continue
 		}
 		if n.Deleting {
-			out = append(out, cluster.LeftHold{Node: n.Name, Cordoned: true})
+			out = append(out, cluster.LeftHold{Node: n.Name, Cordoned: true, Removal: n.Removal})
 			continue
 		}
 		switch left, err := w.Kube.holdIsLeft(ctx, n, all); {

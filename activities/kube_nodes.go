@@ -98,6 +98,8 @@ type CordonNodeInput struct {
 	Machines []string `json:"machines,omitempty"`
 	// Replacement is the node that takes its pods. It may be empty for long, so it is protected from the autoscaler until DeleteNode.
 	Replacement string `json:"replacement,omitempty"`
+	// Removal says that a spec lacks the node, so that RestoreNodes can uncordon it for another spec.
+	Removal bool `json:"removal,omitempty"`
 }
 
 // CordonNodeResult identifies the cordoned Node object.
@@ -116,7 +118,11 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 		return out, err
 	}
 	err := k.node(ctx, in.Kube, func(ctx context.Context, api KubeAPI) (err error) {
-		out.UID, err = api.CordonNode(ctx, cluster.NodeID{Name: in.Name, Machines: in.Machines})
+		cordon := api.CordonNode
+		if in.Removal {
+			cordon = api.CordonForRemoval
+		}
+		out.UID, err = cordon(ctx, cluster.NodeID{Name: in.Name, Machines: in.Machines})
 		return err
 	})
 	return out, err

@@ -150,7 +150,7 @@ func (c *findings) nodes(ctx context.Context) {
 		case !found:
 			c.unhealthy(name, "has no Node object: its kubelet has not joined, or the object was deleted; restart the kubelet "+
 				"(talosctl -n %s service kubelet restart)", t.Node.Address)
-		case o.Cordoned && !o.HolderCordoned: // Ichor ends its own cordons
+		case o.Cordoned && !o.HolderCordoned && !o.RemovalCordoned: // Ichor ends its own cordons
 			c.warning(name, "is cordoned, and stays so; nothing is scheduled there after the upgrade, unless you run: kubectl uncordon %s", name)
 		case !o.Ready:
 			c.warning(name, "its node is not Ready: %s; see: kubectl describe node %s", o.Reason, name)

@@ -72,7 +72,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 			n.EvictFor = evicting(without(taintsOf(r.rec.Spec, t.Group), f.Taints))
 		}
 		if o, ok := objects[t.Node.Name]; ok {
-			n.Cordoned, n.NodeReady = o.Cordoned, o.Ready
+			n.Cordoned, n.NodeReady, n.Removal = o.Cordoned, o.Ready, o.Removal
 			if in.Pods {
 				var err error
 				if n.Working, err = a.Kube.workingDaemonSets(ctx, in.Ref, t.Node.Name); err != nil {

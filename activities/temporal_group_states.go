@@ -23,6 +23,9 @@ type GroupState struct {
 	Kind    fault.Kind `json:"kind,omitempty"` // of the failure
 	Blocked string     `json:"blocked,omitempty"`
 	Paused  string     `json:"paused,omitempty"`
+	// Removal says that the pause is only for the removal of the group, and Ending that it deletes all its machines.
+	Removal bool `json:"removal,omitempty"`
+	Ending  bool `json:"ending,omitempty"`
 	// Members are sorted by name.
 	Members []GroupMember `json:"members,omitempty"`
 }

@@ -23,6 +23,7 @@ func (p *planAnswer) compare(ctx context.Context, a *app, rec cluster.Record, l 
 	p.Changes = plan.WithMadeOf(plan.ChangedFields(rec.Spec, l.Wanted(), sizes), rec.Spec, l.Wanted(), madeOf)
 	p.Changes = plan.WithWithdrawnTalos(p.Changes, rec)
 	nameRemoved(p.Changes, machines)
+	keepRestored(p.Changes, machines)
 	if len(p.Changes) == 0 && p.unread == nil { // no number is missing
 		p.NotAsked = ""
 	}
@@ -49,6 +50,17 @@ func someNames(names []string) string {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
+}
+
+// keepRestored corrects the changes that add groups which still have their machines, since their removal has not finished.
+func keepRestored(changes []plan.FieldChange, machines map[string][]string) {
+	for i, c := range changes {
+		group, isGroup := strings.CutPrefix(c.Field, "spec.nodeGroups[")
+		if n := len(machines[strings.TrimSuffix(group, "]")]); isGroup && c.Effect == plan.EffectCreate && n > 0 {
+			changes[i].Effect, changes[i].Machines = plan.EffectNow, nil
+			changes[i].Note = "its removal is taken back, and it keeps " + count(n, "machine")
+		}
+	}
 }
 
 // hasEffects reports whether a changed field does more than change the record.
@@ -122,7 +134,7 @@ func (p *planAnswer) askGroups(
 		}
 		p.addresses[group] = map[string]string{}
 		for _, m := range v.Members {
-			if m.Name != "" {
+			if m.Name != "" && !v.Ending {
 				machines[group] = append(machines[group], m.Name)
 			}
 			if m.Address != "" {

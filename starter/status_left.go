@@ -142,6 +142,13 @@ func (s state) leftNodes() []problem {
 			switch {
 			case !slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Name == h.Node && m.Phase == api.MemberReady }):
 			case slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Leaving() && cluster.ReplacementHolder(m.Name) == h.Holder }):
+			case h.Removal:
+				if !released {
+					out = append(out, problem{
+						"node " + h.Node + " is cordoned for a removal that has not finished",
+						"finish it, or take it back, with the cluster's file: ichor apply -f FILE",
+					})
+				}
 			case h.Holder == "":
 				out = append(out, problem{
 					"node " + h.Node + " is cordoned for a deletion that does not continue", "replace it: ichor replace " + s.Cluster.Name + " " + h.Node,

@@ -161,12 +161,12 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 			Failure: fmt.Sprintf("its workflow belongs to an earlier cluster of this name, uid %s", s.Cluster.UID),
 		}
 	}
-	out := activities.GroupState{Blocked: s.Blocked}
+	out := activities.GroupState{Blocked: s.Blocked, Ending: s.Ending}
 	if s.Failure != nil {
 		out.Failure, out.Kind = s.Failure.Message, s.Failure.Kind
 	}
 	if s.Paused != nil {
-		out.Paused = cmp.Or(s.Paused.Reason, "no reason given")
+		out.Paused, out.Removal = cmp.Or(s.Paused.Reason, "no reason given"), s.Paused.Removal
 	}
 	for _, m := range s.Members {
 		if m.Leaving() {

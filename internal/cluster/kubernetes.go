@@ -26,6 +26,9 @@ type KubeNode struct {
 	Deleting bool   `json:"-"`
 	// HolderCordoned says that the cordon is the holder's, which ends with the hold.
 	HolderCordoned bool `json:"-"`
+	// Removal says that it is Deleting for a change of the spec, which another one can take back, and RemovalCordoned that the cordon ends then.
+	Removal         bool `json:"-"`
+	RemovalCordoned bool `json:"-"`
 }
 
 // LeftHold is a node that a workflow has not released before its end.
@@ -34,6 +37,8 @@ type LeftHold struct {
 	// Holder is that of the KubeNode. It is empty for a node that was cordoned to be deleted.
 	Holder   string `json:"holder,omitempty"`
 	Cordoned bool   `json:"cordoned,omitempty"`
+	// Removal is that of the KubeNode.
+	Removal bool `json:"removal,omitempty"`
 }
 
 // NodeID identifies the Node object of a machine: a later machine may have the same name. Empty fields

@@ -116,9 +116,7 @@ func (c *Client) ReleaseNode(ctx context.Context, name, holder string) error {
 
 // isBeingDeleted reports whether a node is to stay cordoned for good.
 func isBeingDeleted(n *corev1.Node) bool {
-	return slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool {
-		return t.Key == TaintDeleting && t.Effect == corev1.TaintEffectNoSchedule
-	})
+	return slices.ContainsFunc(n.Spec.Taints, isDeleting)
 }
 
 func heldBy(op string, n *corev1.Node) (*hold, error) {

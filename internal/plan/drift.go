@@ -92,6 +92,14 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 	if n.NeedsReboot || len(out) == 0 && n.ConfigSHA256 != n.WantSHA256 { // another version alone makes another config
 		out = append(out, config)
 	}
+	if n.Removal {
+		d := Difference{Where: "node " + n.Name, What: "is cordoned for a removal that has not finished", Remedy: RemedyApply, Blocks: true}
+		if n.LeftEtcd {
+			d.What = "has left etcd for a removal that has not finished"
+			d.Remedy = fmt.Sprintf("to finish that: %s; to keep the number of control planes: ichor replace %s %s", RemedyApply, name, n.Name)
+		}
+		out = append(out, d)
+	}
 	return out
 }
 

@@ -50,6 +50,8 @@ type UpgradeNode struct {
 	// Cordoned and NodeReady are read from the Node object.
 	Cordoned  bool `json:"cordoned,omitempty"`
 	NodeReady bool `json:"nodeReady,omitempty"`
+	// Removal says that it was cordoned because a spec lacked it.
+	Removal bool `json:"removal,omitempty"`
 	// Working are the DaemonSets of the system that were seen to work on it, if they were asked for.
 	Working []string `json:"working,omitempty"`
 	// EvictFor are taints that the node will get and that end pods which do not tolerate them (NoExecute).

@@ -199,7 +199,7 @@ type GroupReport struct {
 	Members []MemberStatus `json:"members,omitempty"`
 	Failure *Failure       `json:"failure,omitempty"`
 	Blocked string         `json:"parked,omitempty"`
-	// Paused is why the group creates and deletes no machines; empty while it does.
+	// Paused is why the group creates and deletes no machines; empty while it does, and during its removal.
 	Paused string `json:"paused,omitempty"`
 	// Restarted says that the group was reset or started by hand, and has dropped its first target.
 	Restarted bool `json:"restarted,omitempty"`

@@ -64,6 +64,8 @@ type ScaleRequest struct {
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// Cancel is the id of the request to cancel.
 	Cancel string `json:"cancel,omitempty"`
+	// Removal says that a pause is for the removal of the group; see PauseStatus.
+	Removal bool `json:"removal,omitempty"`
 	// Reason is shown to operators. By is the name that the sender gives.
 	Reason string `json:"reason,omitempty"`
 	By     string `json:"by,omitempty"`
@@ -129,6 +131,9 @@ type PauseStatus struct {
 	Reason string    `json:"reason,omitempty"`
 	// By is the name that the requester gives.
 	By string `json:"by,omitempty"`
+	// Removal says that a group is paused only because the spec lacks it. SignalConfigure ends such a pause: it is sent to the groups
+	// that the recorded spec has.
+	Removal bool `json:"removal,omitempty"`
 }
 
 // BackoffStatus says until when the group creates no machines by itself, after Failures failures in a

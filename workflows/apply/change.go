@@ -25,6 +25,7 @@ type change struct {
 	members    *membership
 	network    *network
 	planner    *planner
+	removals   *removals
 	reporter   *reporter
 	round      *round
 	settings   *settings
@@ -57,6 +58,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages, drains: drain,
 		hasFile: in.Spec != nil,
 	}
+	c.removals = &removals{book: book, cluster: known, members: c.members, outcome: out}
 	c.sizes = &sizes{
 		book: book, cluster: known, state: state, strategy: strategy, control: control, outcome: out,
 		confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups,
@@ -67,7 +69,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 	}
 	c.planner = &planner{
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages,
-		settings: c.settings, members: c.members, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
+		settings: c.settings, members: c.members, removals: c.removals, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
 	}
 	c.reporter = &reporter{
 		book: book, cluster: known, course: course, state: state, control: control, manifests: c.manifests, members: c.members, sizes: c.sizes,

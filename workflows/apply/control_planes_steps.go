@@ -115,7 +115,7 @@ func (m *membership) relieve(ctx workflow.Context, member api.MemberStatus) erro
 		machines = []string{member.ProviderID}
 	}
 	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("cordon "+member.Name), runbook.AKube.CordonNode,
-		activities.CordonNodeInput{Kube: kube, Name: member.Name, Machines: machines}); err != nil {
+		activities.CordonNodeInput{Kube: kube, Name: member.Name, Machines: machines, Removal: true}); err != nil {
 		return err
 	}
 	if err := m.drains.forGood(ctx, cluster.ControlPlaneGroup, member.Name, machines); err != nil {

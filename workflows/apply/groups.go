@@ -135,6 +135,7 @@ func (s *settings) startGroups(ctx workflow.Context, step string, have []cloud.R
 		if _, err := runbook.Launch(ctx, inputs.Worker(g)); err != nil {
 			return err
 		}
+		s.cluster.Ended = slices.DeleteFunc(s.cluster.Ended, func(name string) bool { return name == g.Name })
 	}
 	if len(s.state.Joins) == 0 {
 		return nil
@@ -156,6 +157,7 @@ func (s *settings) removeGroup(ctx workflow.Context, name string) error {
 	id := cluster.GroupID(s.book.Ref().Name, name)
 	err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalPause, api.ScaleRequest{
 		RequestID: workflow.GetInfo(ctx).OriginalRunID + "-remove-" + name, Cluster: s.book.Ref(), Reason: "the group is being removed",
+		Removal: true,
 	}).Get(ctx, nil)
 	if err != nil && !runbook.IsNotRunning(err) {
 		return err
@@ -248,7 +250,7 @@ func (s *settings) cordon(ctx workflow.Context, machines []cloud.Machine) ([]act
 			n.Machines = []string{m.ProviderID}
 		}
 		node, err := runbook.Call(ctx, &s.book.Caller, s.book.Short("cordon "+m.Name), runbook.AKube.CordonNode,
-			activities.CordonNodeInput{Kube: activities.KubeTarget{Ref: n.Ref}, Name: n.Name, Machines: n.Machines})
+			activities.CordonNodeInput{Kube: activities.KubeTarget{Ref: n.Ref}, Name: n.Name, Machines: n.Machines, Removal: true})
 		if err != nil {
 			return nil, err
 		}

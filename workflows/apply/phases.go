@@ -22,6 +22,8 @@ func order(a *application, c *change) phases {
 		{in: planning, step: stepPreflight, do: c.planner.preflight},
 		{in: planning, step: stepCompare, do: c.manifests.compare},
 
+		{in: changing, do: c.removals.awaitEnded},
+		{in: changing, do: c.removals.uncordon},
 		{in: changing, step: stepEarlier, when: c.unfinished.comesFirst, do: c.unfinished.finishEarlier},
 		{in: changing, when: c.round.isIdle, do: c.manifests.syncBootstrapOnce, last: true},
 		{in: changing, do: c.manifests.finishRollout},

@@ -35,6 +35,7 @@ type planner struct {
 	stages   *upgrade.Stages
 	settings *settings
 	members  *membership
+	removals *removals
 	outcome  *outcome
 	// name is that of the cluster, and change what is asked for.
 	name   string
@@ -80,6 +81,9 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 		if err := p.resolve(ctx); err != nil {
 			return err
 		}
+	}
+	if err := p.removals.findEnded(ctx); err != nil {
+		return err
 	}
 	if err := p.book.AskGroups(ctx, p.cluster.ReportingGroups()); err != nil {
 		return err

@@ -6,6 +6,8 @@ const (
 	changeCompares = "apply-compares"
 	// changeCorrects puts right what was changed without Ichor.
 	changeCorrects = "apply-corrects"
+	// changeEndedGroups creates a group anew that is wanted again after its removal has ended its workflow.
+	changeEndedGroups = "upgrade-ended-groups"
 	// changeOwner stops the run of a source that has found the cluster of another.
 	changeOwner = "apply-asks-owner"
 	// changeAddonsFirst begins with addons before it applies manifests.

@@ -4,6 +4,7 @@ package drift
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -140,6 +141,14 @@ func (c *check) groups() {
 			Where: "group " + name, What: "its workflow does not run", Remedy: plan.RemedyApply, Correctable: true, Early: true,
 		})
 	}
+	for _, name := range c.Removals {
+		c.out.Differences = append(c.out.Differences, plan.Difference{
+			Where: "group " + name, What: "is paused for a removal that has not finished, which cordons its nodes", Remedy: plan.RemedyApply, Blocks: true,
+		})
+	}
+	// The record has nothing with which to compare their machines.
+	c.Names = slices.DeleteFunc(slices.Clone(c.Names), func(name string) bool { return slices.Contains(c.Removals, name) })
+	c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m runbook.AnsweredMember) bool { return slices.Contains(c.Removals, m.Group) })
 	c.out.Unknown = append(c.out.Unknown, c.Silent...)
 	for _, m := range c.Members {
 		if phase := api.MemberPhase(m.Phase); !m.Surge && !m.Kept && phase != api.MemberReady && phase != api.MemberJoined {

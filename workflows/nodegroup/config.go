@@ -23,6 +23,10 @@ func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest
 			return "", err
 		}
 		c.nameImage(req.Input)
+		if p := c.state.Paused; p != nil && p.Removal && takesRemovalBack(ctx) {
+			c.state.Paused = nil
+			c.state.Generation++
+		}
 		was, had := runbook.MachineSettings(c.in), c.in.Cloud.Credentials
 		changed := c.applyConfig(req.Input)
 		if changed {
@@ -41,6 +45,10 @@ func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest
 		c.state.Generation++
 		return "configured; it applies to new machines", nil
 	})
+}
+
+func takesRemovalBack(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, changeRemovalPause, workflow.DefaultVersion, 1) >= 1
 }
 
 // nameImage completes the input of a group that an older worker has started, which has only the id of its image.

@@ -30,8 +30,8 @@ func (p *reporter) report(ctx workflow.Context) {
 	}
 	r := api.GroupReport{Cluster: p.in.Cluster, Group: p.in.Group, Target: p.state.Target, Full: p.fullReportDue, Failure: p.state.Failure, Blocked: p.Blocked}
 	r.Restarted = p.lostTarget
-	if p.state.Paused != nil {
-		r.Paused = reasonOrNone(p.state.Paused.Reason)
+	if pause := p.state.Paused; pause != nil && !pause.Removal { // that one holds up no change that wants the group
+		r.Paused = reasonOrNone(pause.Reason)
 	}
 	for _, m := range p.state.Members {
 		if (p.fullReportDue || p.reported[m.ID] != m.MemberStatus) && !m.Leaving() {

@@ -190,8 +190,8 @@ func (q *requests) applyRequest(now time.Time, op string, req api.ScaleRequest, 
 	case api.SignalDeleteNodes:
 		return q.deleteNodes(now, req), nil
 	case api.SignalPause:
-		if q.state.Paused == nil {
-			q.state.Paused = &api.PauseStatus{Since: now, Reason: req.Reason, By: req.By}
+		if p := q.state.Paused; p == nil || p.Removal && !req.Removal {
+			q.state.Paused = &api.PauseStatus{Since: now, Reason: req.Reason, By: req.By, Removal: req.Removal}
 		}
 		return "paused: operations in progress are finished, and no other begins", nil
 	case api.SignalResume:

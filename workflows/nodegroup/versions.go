@@ -16,6 +16,8 @@ const (
 	changeHolderChecks = "check-lease-holders"
 	// changeMadeOf remembers which machines were made of former settings.
 	changeMadeOf = "made-of"
+	// changeRemovalPause ends the pause for a removal when the group is configured again.
+	changeRemovalPause = "configure-ends-removal"
 	// changeRepairs starts RepairNodes.
 	changeRepairs = "repair-nodes"
 	// changeReplaceFirst replaces one of a group's first machines that the cloud could not start.

@@ -26,6 +26,8 @@ type AnsweredGroups struct {
 	Members []AnsweredMember
 	Names   []string
 	Paused  []string
+	// Removals are those that are paused for their removal.
+	Removals []string
 	// Lost are the groups whose workflows do not run. Silent says which did not answer, and why.
 	Lost   []string
 	Silent []string
@@ -61,12 +63,15 @@ func ReadAllGroups(ctx workflow.Context, d *Caller, rec cluster.Record) (Answere
 		if s.Paused+s.Blocked+s.Failure != "" {
 			out.Paused = append(out.Paused, name)
 		}
+		if s.Removal {
+			out.Removals = append(out.Removals, name)
+		}
 		for _, m := range s.Members {
 			out.Members = append(out.Members, AnsweredMember{m, name})
 		}
 		return nil
 	})
-	for _, list := range []*[]string{&out.Names, &out.Paused, &out.Lost, &out.Silent} {
+	for _, list := range []*[]string{&out.Names, &out.Paused, &out.Removals, &out.Lost, &out.Silent} {
 		slices.Sort(*list)
 	}
 	slices.SortFunc(out.Members, func(a, b AnsweredMember) int {

@@ -34,7 +34,10 @@ func groupLost(name string) error {
 
 // viewOf returns a group that was read in the form of one that has reported all its members.
 func viewOf(group string, s activities.GroupState) GroupView {
-	v := GroupView{Full: true, Blocked: s.Blocked, Paused: s.Paused}
+	v := GroupView{Full: true, Blocked: s.Blocked}
+	if !s.Removal {
+		v.Paused = s.Paused
+	}
 	if s.Failure != "" {
 		v.Failure = &api.Failure{Kind: s.Kind, Message: s.Failure}
 	}

@@ -26,6 +26,8 @@ type Cluster struct {
 	Observed []plan.UpgradeNode
 	// NewControlPlanes are the ids of those that this run has added.
 	NewControlPlanes []string
+	// Ended are wanted groups whose workflows the record names, although their removal has ended them.
+	Ended []string
 }
 
 // Targets are the machines that have joined, sorted by name within their groups.
@@ -115,14 +117,14 @@ func (c *Cluster) AddedGroups() []cluster.NodeGroup {
 	return slices.DeleteFunc(slices.Clone(c.Resolved.Spec.NodeGroups), c.groupExists)
 }
 
-// groupExists reports whether the record names the workflow of a group.
+// groupExists reports whether the record names the workflow of a group, and no removal has ended it.
 func (c *Cluster) groupExists(g cluster.NodeGroup) bool {
-	return slices.Contains(c.Resolved.Record.GroupWorkflows, cluster.GroupID(c.Book.Ref().Name, g.Name))
+	return slices.Contains(c.Resolved.Record.GroupWorkflows, cluster.GroupID(c.Book.Ref().Name, g.Name)) && !slices.Contains(c.Ended, g.Name)
 }
 
-// restoresGroup reports whether a group is wanted again whose removal had started.
-func (c *Cluster) restoresGroup() bool {
-	return slices.ContainsFunc(plan.RemovedGroups(c.Resolved.Spec, c.Book.Spec), c.groupExists)
+// RestoredGroups are wanted again after their removal had started.
+func (c *Cluster) RestoredGroups() []cluster.NodeGroup {
+	return slices.DeleteFunc(plan.RemovedGroups(c.Resolved.Spec, c.Book.Spec), func(g cluster.NodeGroup) bool { return !c.groupExists(g) })
 }
 
 // RemovedGroups are the names of groups that have a workflow and are not wanted.
@@ -144,7 +146,9 @@ func (c *Cluster) IsWanted(name string) bool {
 // ReportingGroups are the workflow ids of the groups that report their members. Groups that are being
 // removed are left out, since their workflows may have ended.
 func (c *Cluster) ReportingGroups() []string {
-	return slices.DeleteFunc(slices.Clone(c.Resolved.Record.GroupWorkflows), func(id string) bool { return !c.IsWanted(runbook.GroupOf(id)) })
+	return slices.DeleteFunc(slices.Clone(c.Resolved.Record.GroupWorkflows), func(id string) bool {
+		return !c.IsWanted(runbook.GroupOf(id)) || slices.Contains(c.Ended, runbook.GroupOf(id))
+	})
 }
 
 // withCurrentGroups returns a spec with the groups that the cluster has now: none is added or

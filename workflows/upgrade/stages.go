@@ -148,7 +148,7 @@ func (s *Stages) CommitAndApply(ctx workflow.Context, want *activities.PinnedSta
 	for _, f := range s.Cluster.Resolved.Record.Pinned.Images() {
 		want.Pinned = want.Pinned.WithImageID(f.Image, f.ImageID)
 	}
-	mayNeedImage := s.Cluster.restoresGroup() || len(plan.ReplacedGroups(s.Book.Spec, s.Cluster.Resolved.Spec)) > 0
+	mayNeedImage := len(s.Cluster.RestoredGroups()) > 0 || len(plan.ReplacedGroups(s.Book.Spec, s.Cluster.Resolved.Spec)) > 0
 	// The record gets another Talos without a stage for it if all nodes have that already.
 	other := want.Pinned.Image != s.Cluster.Resolved.Record.Pinned.Image
 	if slices.ContainsFunc(want.Pinned.Images(), func(f cluster.Pinned) bool { return f.ImageID == "" }) &&

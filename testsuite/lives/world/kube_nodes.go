@@ -82,7 +82,28 @@ func (k kubeAPI) DeleteNode(ctx context.Context, id cluster.NodeID) error {
 }
 
 func (k kubeAPI) CordonNode(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+	return k.cordon(ctx, id, false)
+}
+
+func (k kubeAPI) CordonForRemoval(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+	return k.cordon(ctx, id, true)
+}
+
+func (k kubeAPI) UncordonNode(ctx context.Context, name string) error {
+	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+		if n.Removal {
+			n.Cordoned = n.Cordoned && !n.RemovalCordoned
+			n.Deleting, n.Removal, n.RemovalCordoned = false, false, false
+		}
+		return nil
+	})
+}
+
+func (k kubeAPI) cordon(ctx context.Context, id cluster.NodeID, removal bool) (uid string, err error) {
 	err = k.changeNode(ctx, id, func(_ *kubeState, n *nodeObject) error {
+		if !n.Deleting || !removal {
+			n.Removal, n.RemovalCordoned = removal, removal && (!n.Cordoned || n.HolderCordoned)
+		}
 		if !n.Cordoned {
 			k.note(ctx, Cordoned, n.Name)
 		}

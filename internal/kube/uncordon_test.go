@@ -1,0 +1,45 @@
+package kube
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+func TestOnlyARemovalIsTakenBack(t *testing.T) {
+	id := cluster.NodeID{Name: "n"}
+	remove := func(c *Client) error { _, err := c.CordonForRemoval(t.Context(), id); return err }
+	scaleDown := func(c *Client) error { _, err := c.CordonNode(t.Context(), id); return err }
+	hold := func(c *Client) error { return c.HoldNode(t.Context(), "n", "upgrade", true) }
+	release := func(c *Client) error { return c.ReleaseNode(t.Context(), "n", "upgrade") }
+	uncordon := func(c *Client) error { return c.UncordonNode(t.Context(), "n") }
+	type steps []func(*Client) error
+	for name, tc := range map[string]struct {
+		byPerson           bool
+		steps              steps
+		cordoned, deleting bool
+	}{
+		"a removal":            {steps: steps{remove, remove}},
+		"a person's cordon":    {byPerson: true, cordoned: true},
+		"a person came first":  {byPerson: true, steps: steps{remove, remove}, cordoned: true},
+		"a hold came first":    {steps: steps{hold, remove, release}},
+		"its group came first": {steps: steps{scaleDown, remove}, cordoned: true, deleting: true},
+		"its group came later": {steps: steps{remove, scaleDown}, cordoned: true, deleting: true},
+	} {
+		n := nodeNamed("n", corev1.ConditionTrue)
+		n.Spec.Unschedulable, n.Spec.Taints = tc.byPerson, []corev1.Taint{{Key: "own", Effect: corev1.TaintEffectNoSchedule}}
+		c := holding(fake.NewClientset(n))
+		for _, step := range append(tc.steps, uncordon, uncordon) {
+			if err := step(c); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+		got, err := c.GetNode(t.Context(), "n")
+		if err != nil || got.Cordoned != tc.cordoned || got.Deleting != tc.deleting || got.Removal || got.Taints[0].Key != "own" {
+			t.Errorf("%s: %+v, %v", name, got, err)
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package apply
+
+import (
+	"strings"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
+)
+
+// removals takes back the removals of groups and control planes that an earlier run has begun, as far as the wanted spec has them again.
+// It goes by what groups and nodes say, since that run may have been terminated. A group ends its pause by itself when it is
+// configured, which follows the commit of a spec that has it.
+type removals struct {
+	book    *runbook.Runbook
+	cluster *upgrade.Cluster
+	members *membership
+	outcome *outcome
+
+	// ending are the ended groups that still delete their machines.
+	ending []string
+}
+
+// findEnded notes the wanted groups whose removal has ended their workflows. They count as new ones.
+func (r *removals) findEnded(ctx workflow.Context) error {
+	for _, g := range r.cluster.RestoredGroups() {
+		if workflow.GetVersion(ctx, changeEndedGroups, workflow.DefaultVersion, 1) < 1 {
+			return nil
+		}
+		s, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("read group "+g.Name), runbook.AGroups.ReadGroup,
+			activities.ReadGroupInput{Ref: r.book.Ref(), Group: g.Name})
+		switch {
+		case runbook.KindOf(err) == fault.NotFound:
+		case err != nil:
+			return err
+		case s.Ending:
+			r.ending = append(r.ending, g.Name)
+		default:
+			continue
+		}
+		r.cluster.Ended = append(r.cluster.Ended, g.Name)
+	}
+	return nil
+}
+
+// awaitEnded waits until ended groups have deleted their machines, so that their workflows can start again.
+func (r *removals) awaitEnded(ctx workflow.Context) error {
+	for _, name := range r.ending {
+		if err := r.book.Step(ctx, "wait until the former group "+name+" has ended", func(ctx workflow.Context) error {
+			return r.book.EndGroup(ctx, name, "it was removed from the cluster's spec")
+		}); err != nil {
+			return err
+		}
+		delete(r.book.Groups, name)
+	}
+	r.ending = nil
+	return nil
+}
+
+// uncordon lets the wanted nodes run pods again, before others are drained. Control planes wait until it is known which of them stay.
+func (r *removals) uncordon(ctx workflow.Context) error {
+	var names []string
+	for _, n := range r.cluster.Observed {
+		if n.Removal && (n.Role != cluster.RoleControlPlane || !n.LeftEtcd && !r.members.changesControlPlanes()) {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.AKube.RestoreNodes,
+		activities.RestoreNodesInput{Ref: r.book.Ref(), Uncordon: names})
+	if err == nil {
+		r.outcome.others = append(r.outcome.others, "the removal of "+upgrade.Count(len(names), "node")+" was taken back")
+	}
+	return runbook.Failed("uncordon "+strings.Join(names, ", "), err)
+}
