@@ -142,6 +142,8 @@ func (a *app) sendUpdate(ctx context.Context, t client.Client, u updateRequest, 
 		case err == nil:
 			return nil
 		case isRetryable(err):
+		case errors.As(err, &refusal) && refusal.Type() == "":
+			// Every refusal of Ichor has a kind. This one is the SDK's, for a run that has not registered the update yet.
 		case errors.As(err, &refusal):
 			return &runError{Kind: fault.Kind(refusal.Type()), Message: u.refused + ": " + refusal.Message()}
 		case ended(err):
@@ -157,6 +159,9 @@ func (a *app) sendUpdate(ctx context.Context, t client.Client, u updateRequest, 
 		if ctx.Err() != nil {
 			fmt.Fprintf(a.err, "\nStopped waiting for an answer. Request %s may still be applied;\n%s\n", u.id, u.afterInterrupt)
 			return interrupted{}
+		}
+		if refusal != nil {
+			return fault.New(fault.Conflict, u.op+" "+u.receiver, "its run does not take this request yet; nothing was changed; repeat the command later")
 		}
 		return unanswered{receiver: u.receiver, requestID: u.id, waited: wait, why: a.noAnswerReason(context.WithoutCancel(ctx), t, u.workflowID, err)}
 	}

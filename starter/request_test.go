@@ -60,6 +60,7 @@ func TestEveryAttemptHasTheSameID(t *testing.T) {
 		serviceerror.NewNotFound("workflow execution already completed"),
 		client.NewWorkflowUpdateServiceTimeoutOrCanceledError(context.DeadlineExceeded),
 		temporal.NewApplicationError("Workflow Update failed because the Workflow completed before the Update completed.", updateRunClosed),
+		temporal.NewApplicationError("unknown update set-target. KnownUpdates=[]", ""),
 	} {
 		f := &flaky{errs: []error{err}}
 		a := &app{out: io.Discard, err: io.Discard}
