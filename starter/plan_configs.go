@@ -144,10 +144,7 @@ func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.
 
 // configTitle says what its changed machine config does to a group, and whether that replaces or reboots its nodes.
 func configTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title string, disrupts bool) {
-	who, what := "node group "+g.Group, "no reboot"
-	if g.Group == cluster.ControlPlaneGroup {
-		who = "the control planes"
-	}
+	what := "no reboot"
 	switch own, _ := updates.Of(g.Group); {
 	case len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0:
 		what = "refused"
@@ -158,7 +155,14 @@ func configTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title
 	case g.Reboots:
 		what, disrupts = "each node is drained and rebooted, unless it runs this already", true
 	}
-	return "Machine config of " + who + ": " + what, disrupts
+	return "Machine config of " + groupText(g.Group) + ": " + what, disrupts
+}
+
+func groupText(group string) string {
+	if group == cluster.ControlPlaneGroup {
+		return "the control planes"
+	}
+	return "node group " + group
 }
 
 // configEffect says when a changed path takes effect.

@@ -35,7 +35,8 @@ the nodes that differ from the cluster's record. --plan only prints the plan; th
 is 4 when the upgrade would be refused.
 
 With -f the cluster gets the spec of the file: new node groups are created, and those that
-the file lacks are drained and deleted, after a question or with --yes.
+the file lacks are drained and deleted, after a question or with --yes. It asks, too,
+before a patch replaces machines.
 
 Control it with ichor pause, resume, approve, skip-node and cancel.`,
 		Example: `  ichor upgrade demo --talos v1.14.1 --kubernetes v1.37.0 --plan
@@ -87,6 +88,9 @@ Control it with ichor pause, resume, approve, skip-node and cancel.`,
 			if err := a.checkUnlocked(ctx, t, name); err != nil {
 				return err
 			}
+		}
+		if err := u.consentPatches(ctx, a, t, st, rec, l, in.TalosVersion); err != nil {
+			return err
 		}
 		return u.start(ctx, a, t, st, rec, l, in)
 	}
@@ -144,8 +148,8 @@ func (u *upgradeFlags) add(c *cobra.Command) {
 	f.BoolVar(&u.plan, "plan", false, "check every node and print the plan, without changing anything")
 	f.BoolVar(&u.detach, "detach", false, "start the workflow and return")
 	f.BoolVarP(&u.yes, "yes", "y", false,
-		"do not ask before node groups that the file lacks are deleted, or before new adminCIDRs lock out this host; required where standard input is "+
-			"no terminal")
+		"do not ask before node groups that the file lacks are deleted, a patch replaces machines, or new adminCIDRs lock out this host; "+
+			"required where standard input is no terminal")
 	u.strategyFlags.add(c)
 	u.given = f.Changed
 }

@@ -103,6 +103,7 @@ func TestPatchReplacesMachines(t *testing.T) {
 		v.with(text, 0, "plan -f -", "replaces 1 machine: "+v.machines(planes)[0].Name, "replaces 2 machines: ", v.machines(workers)[1].Name,
 			"new machine  machine.systemDiskEncryption.ephemeral.provider", plan.DataIsLost)
 		v.with(text, 2, "apply -f -", "It replaces machines: "+plan.DataIsLost, "--yes")
+		v.with(text, 2, "upgrade demo -f -", "replace machines of the control planes, node group worker", plan.DataIsLost, "--yes")
 		v.apply(text, 3)
 		v.apply(text, 0)
 
