@@ -22,7 +22,7 @@ type CommitStageInput struct {
 	// UnusedTalos is the recorded version of Talos, if all nodes were seen to run none newer than that of the stage. Only then
 	// it gives way to an older one.
 	UnusedTalos string `json:"unusedTalos,omitempty"`
-	// Renewed are added to those of the record.
+	// Renewed are those of the resolved change. They become due with the stage that has their patches.
 	Renewed []string `json:"renewed,omitempty"`
 }
 
@@ -55,8 +55,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
 		rec.HealthySettings = healthySettings(*rec)
-		rec.Due = dueAfter(*rec, in.Spec)
-		rec.Renewed = sorted(slices.Concat(rec.Renewed, in.Renewed))
+		rec.Due = sorted(append(dueAfter(*rec, in.Spec), dueRenewals(rec.Spec, in)...))
 		rec.FormerAdmins = formerAdmins(*rec, in.Spec)
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
@@ -114,6 +113,24 @@ func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
 		out = append(out, dueReplace+what)
 	}
 	return sorted(out)
+}
+
+// dueRenewals returns the entries of a record's Due for the renewed groups whose patches a stage changes.
+func dueRenewals(was cluster.Spec, in CommitStageInput) (out []string) {
+	same := func(a, b cluster.NamedSource) bool { return a.Source.SHA256 == b.Source.SHA256 }
+	for _, group := range in.Renewed {
+		if role := roleOfGroup(group); !slices.EqualFunc(was.PatchesOf(role, group), in.Spec.PatchesOf(role, group), same) {
+			out = append(out, cluster.DueRenewal(group))
+		}
+	}
+	return out
+}
+
+func roleOfGroup(group string) cluster.Role {
+	if group == cluster.ControlPlaneGroup {
+		return cluster.RoleControlPlane
+	}
+	return cluster.RoleWorker
 }
 
 // DueManifests returns the entries of a record's Due for manifests.

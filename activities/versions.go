@@ -51,7 +51,7 @@ type ResolveUpgradeResult struct {
 	Former []string `json:"former,omitempty"`
 	// Replaces says that the change replaces machines. Until it is recorded, groups create more of the former ones.
 	Replaces bool `json:"replaces,omitempty"`
-	// Renewed is that of the record after the upgrade.
+	// Renewed are the groups whose machines are replaced if they lack a setting that only new ones get; see cluster.DueRenewal.
 	Renewed []string `json:"renewed,omitempty"`
 	// Back says how the change takes back an earlier one.
 	Back plan.WayBack `json:"back,omitempty"`

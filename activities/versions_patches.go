@@ -2,6 +2,7 @@ package activities
 
 import (
 	"context"
+	"path"
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -10,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// checkPatches returns the groups that are Renewed once a spec is recorded, and those in which its patches may replace a machine.
+// checkPatches returns the groups that a spec or an unfinished change renews, and those in which its patches may replace a machine.
 // Errors: Invalid if they change what the cluster has to keep.
 func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cluster.Spec,
 	machines []cloud.Machine,
@@ -19,7 +20,11 @@ func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cl
 	if refused := cluster.RefusedConfigs(groups); len(refused) > 0 {
 		return nil, nil, fault.Wrap(fault.Invalid, "check the patches", problemList(refused))
 	}
-	renewed = slices.Clone(rec.Renewed)
+	for _, id := range rec.GroupWorkflows {
+		if group := path.Base(id); slices.Contains(rec.Due, cluster.DueRenewal(group)) {
+			renewed = append(renewed, group)
+		}
+	}
 	for _, g := range groups {
 		if g.Replaces != nil {
 			renewed = append(renewed, g.Group)

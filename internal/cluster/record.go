@@ -72,15 +72,12 @@ type Record struct {
 	Policies []RolePolicy `json:"policies,omitempty"`
 	// Due is what the recorded spec demands and no upgrade has confirmed: "groups" have to be told their
 	// settings, "manifest/NAME" has to be applied, as has "addon/NAME", "secret/NAMESPACE/NAME#KEY" has to be set, and machines
-	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced. An upgrade that was
+	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced; see DueRenewal, too. An upgrade that was
 	// stopped leaves it to the next one.
 	Due []string `json:"due,omitempty"`
 	// HealthySettings has for each group short digests of the settings with which its nodes were healthy, the latest first. A group
 	// without an entry has not been judged; one with an empty entry has never been seen healthy.
 	HealthySettings map[string][]string `json:"healthySettings,omitempty"`
-	// Renewed are the groups in which a patch has changed a setting that only new machines get. From then on each change replaces
-	// their machines that lack such a setting. Other groups keep them: an older release has recorded such patches without asking.
-	Renewed []string `json:"renewed,omitempty"`
 	// Repair is the setting of groups whose spec has none; see RepairOf.
 	Repair string `json:"repair,omitempty"`
 	// Recovery is set while the cluster is created again from a backup.

@@ -112,7 +112,7 @@ func LackingDrift(rec cluster.Record, n UpgradeNode) []Difference {
 		return nil
 	}
 	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + DataIsLost}
-	if slices.Contains(rec.Renewed, n.Group) {
+	if slices.Contains(rec.Due, cluster.DueRenewal(n.Group)) {
 		d.Remedy, d.Blocks, d.Replaces = RemedyApply, true, true
 	} else {
 		d.Remedy, d.Tolerated = fmt.Sprintf("ichor replace %s %s", rec.Ref.Name, n.Name), true

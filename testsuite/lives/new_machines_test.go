@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -135,7 +136,7 @@ func TestRecordedPatchOfAnOlderReleaseReplacesNothing(t *testing.T) {
 		v.cancelAfterOne(withEncryption(v.file))
 		rec, revision, err := v.world.Observed().Record(v.t.Context(), demo)
 		v.must(err)
-		rec.Renewed = nil
+		rec.Due = activities.DueBeforeNodes(rec)
 		_, err = v.world.Observed().PutRecord(v.t.Context(), rec, revision)
 		v.must(err)
 
@@ -143,6 +144,28 @@ func TestRecordedPatchOfAnOlderReleaseReplacesNothing(t *testing.T) {
 		v.file.env++
 		v.with(withEncryption(v.file), 0, "apply -f - --yes", "needs a new machine", "ichor replace demo demo-worker-")
 		v.watch(v.idle)
+		if did := v.effectsSince(before); did != (effects{Rebooted: 2}) {
+			v.t.Errorf("the change did %+v", did)
+		}
+	})
+}
+
+func TestFinishedPatchReplacesNoMore(t *testing.T) {
+	tellOfVolumes(t, file{planes: 1, max: 3}, func(v volumes) {
+		plain, _, err := v.world.Observed().Record(v.t.Context(), demo)
+		v.must(err)
+		v.with(withEncryption(v.file), 0, "upgrade demo -f - --single-control-plane --yes")
+
+		v.say("The nodes come to differ from the record in such a setting, as after an edit by hand.")
+		rec, revision, err := v.world.Observed().Record(v.t.Context(), demo)
+		v.must(err)
+		rec.Spec, rec.SpecDigest = plain.Spec, plain.SpecDigest
+		_, err = v.world.Observed().PutRecord(v.t.Context(), rec, revision)
+		v.must(err)
+
+		before := len(v.world.Events())
+		v.file.env++
+		v.with(v.file.String(), 0, "apply -f - --yes", "needs a new machine", "ichor replace demo demo-worker-")
 		if did := v.effectsSince(before); did != (effects{Rebooted: 2}) {
 			v.t.Errorf("the change did %+v", did)
 		}
