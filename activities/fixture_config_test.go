@@ -85,7 +85,7 @@ func (c fixtureConfigs) NodeSettings(secrets.Value) (plan.NodeSettings, error) {
 func (c fixtureConfigs) UserData(req UserDataRequest) (secrets.Value, string, error) {
 	var patches []string
 	for _, b := range req.Bodies {
-		if strings.Contains(string(b.Body), "bad") {
+		if strings.Contains(string(b.Body), "bad") || req.First && strings.Contains(string(b.Body), "VolumeConfig") {
 			return secrets.Value{}, "", fault.New(fault.Invalid, "render", "%s: does not fit", b.Field)
 		}
 		patches = append(patches, string(b.Body))

@@ -95,7 +95,11 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (PinnedStage,
 		}
 		view.Pinned = out.Pinned
 	}
-	if err := v.tryConfigs(ctx, newRenderer(v.Store, v.Configs, view, bundle)); err != nil {
+	r := newRenderer(v.Store, v.Configs, view, bundle)
+	if err = v.tryConfigs(ctx, r); err == nil && p.Capabilities().UserDataFirst {
+		err = tryFirstDocuments(ctx, newRenderer(v.Store, v.Configs, rec, bundle), r)
+	}
+	if err != nil {
 		return PinnedStage{}, err
 	}
 	return out, nil
@@ -170,6 +174,24 @@ func (v *Versions) tryConfigs(ctx context.Context, r *renderer) error {
 	for _, g := range r.rec.Spec.NodeGroups {
 		if err := try(cluster.RoleWorker, g.Name); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// tryFirstDocuments returns an error if a stage would leave a group without a first document to boot its machines with. A group that
+// has none already takes all changes: its machines may be older than that setting of the worker.
+func tryFirstDocuments(ctx context.Context, recorded, stage *renderer) error {
+	groups := []string{cluster.ControlPlaneGroup}
+	for _, g := range stage.rec.Spec.NodeGroups {
+		groups = append(groups, g.Name)
+	}
+	for _, group := range groups {
+		req := UserDataRequest{Role: roleOfGroup(group), Group: group, Machine: cluster.MachineName(stage.rec.Ref.Name, group, "check"), First: true}
+		if _, _, err := stage.render(ctx, req); err != nil {
+			if _, _, had := recorded.render(ctx, req); !fault.Is(had, fault.Invalid) {
+				return err
+			}
 		}
 	}
 	return nil
