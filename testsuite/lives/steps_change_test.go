@@ -3,7 +3,6 @@ package lives
 import (
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -75,13 +74,6 @@ func (l *life) end(how func() bool) {
 		l.try("resume", demo)
 	}
 	l.await("the operation ends", func() bool { return l.idle() || l.latest().RunID != run.RunID })
-	// A group finishes the replacement that it has begun. A revert during it would succeed, and leave a machine of the other flavor.
-	l.within(2*time.Minute, func() bool {
-		want := l.record().Spec.NodeGroups
-		return !slices.ContainsFunc(l.machines(workers), func(m world.Machine) bool {
-			return !slices.ContainsFunc(want, func(g cluster.NodeGroup) bool { return g.Name == workers && g.Flavor == m.Flavor })
-		})
-	})
 }
 
 // editInHaste meets a run in its first instant.

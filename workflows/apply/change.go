@@ -27,6 +27,7 @@ type change struct {
 	planner    *planner
 	removals   *removals
 	reporter   *reporter
+	replacing  *replacements
 	round      *round
 	settings   *settings
 	sizes      *sizes
@@ -64,6 +65,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 		confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups,
 	}
 	c.unfinished = &unfinished{cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, addons: c.addons}
+	c.replacing = &replacements{book: book, cluster: known, state: state, strategy: strategy}
 	c.round = &round{
 		book: book, cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, members: c.members, settings: c.settings,
 	}
@@ -123,7 +125,11 @@ func (c *change) iterate(ctx workflow.Context, all phases) (bool, error) {
 	if err := all.run(ctx, c.book, planning); err != nil || c.planOnly {
 		return false, err
 	}
+	planned := c.replacing.cluster.ReportingGroups()
 	if err := all.run(ctx, c.book, changing); err != nil || c.round.hasStages(ctx) || c.members.changed {
+		return true, err
+	}
+	if again, err := c.replacing.await(ctx, planned); again || err != nil {
 		return true, err
 	}
 	return false, all.run(ctx, c.book, concluding)

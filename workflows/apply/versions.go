@@ -26,6 +26,8 @@ const (
 	changeNoControlPlane = "no-control-plane"
 	// changeNodeWork plans only when the workflows of nodes that other runs have started have ended.
 	changeNodeWork = "await-node-work"
+	// changeReplacements waits for machines with former settings that join or leave, and plans again.
+	changeReplacements = "await-replacements"
 	// changeSkipSilent ends an upgrade although a skipped node gives no answer.
 	changeSkipSilent = "skip-silent-nodes"
 	// changeDue finishes what the record says is due.

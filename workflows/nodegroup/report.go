@@ -37,6 +37,9 @@ func (p *reporter) report(ctx workflow.Context) {
 		if (p.fullReportDue || p.reported[m.ID] != m.MemberStatus) && !m.Leaving() {
 			r.Members = append(r.Members, m.MemberStatus)
 		}
+		if m.MadeOf != "" && m.Leaving() && m.Phase != api.MemberGone {
+			r.FormerLeaving = append(r.FormerLeaving, m.Name)
+		}
 	}
 	if len(r.Members) == 0 && !p.fullReportDue {
 		return
