@@ -145,7 +145,8 @@ func upgrades(ctx context.Context, s settings) (string, error) {
 			if err != nil {
 				return "", fmt.Errorf("%s: %w", one.title(), err)
 			}
-			fmt.Fprintf(os.Stderr, "upgrade of %s, %d at a time: %s, waits for machines %s\n", one.title(), s.window, seconds(one.wall()), seconds(one.leastWait()))
+			fmt.Fprintf(os.Stderr, "upgrade of %s, %d at a time: %s, waits for machines %s\n",
+				one.title(), s.window, seconds(one.wall()), seconds(one.leastWait()))
 			all = append(all, one)
 		}
 	}

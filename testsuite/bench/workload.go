@@ -31,9 +31,10 @@ func (s *system) startPods(ctx context.Context, stop time.Duration) error {
 		return err
 	}
 	pods := api.CoreV1().Pods(metav1.NamespaceDefault)
+	annotations := map[string]string{kubelet.StopAnnotation: strconv.FormatFloat(stop.Seconds(), 'f', -1, 64)}
 	for _, n := range workers.Items {
 		_, err := pods.Create(ctx, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: n.Name, Annotations: map[string]string{kubelet.StopAnnotation: strconv.FormatFloat(stop.Seconds(), 'f', -1, 64)}},
+			ObjectMeta: metav1.ObjectMeta{Name: n.Name, Annotations: annotations},
 			Spec:       corev1.PodSpec{NodeName: n.Name, Containers: []corev1.Container{{Name: "web", Image: "web"}}},
 		}, metav1.CreateOptions{})
 		if err != nil {
