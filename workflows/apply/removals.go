@@ -69,7 +69,7 @@ func (r *removals) uncordon(ctx workflow.Context) error {
 			names = append(names, n.Name)
 		}
 	}
-	if len(names) == 0 {
+	if len(names) == 0 || workflow.GetVersion(ctx, changeEndedGroups, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.AKube.RestoreNodes,

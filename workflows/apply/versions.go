@@ -6,7 +6,8 @@ const (
 	changeCompares = "apply-compares"
 	// changeCorrects puts right what was changed without Ichor.
 	changeCorrects = "apply-corrects"
-	// changeEndedGroups creates a group anew that is wanted again after its removal has ended its workflow.
+	// changeEndedGroups creates a group anew that is wanted again after its removal has ended its workflow,
+	// and uncordons the nodes whose removal is taken back.
 	changeEndedGroups = "upgrade-ended-groups"
 	// changeOwner stops the run of a source that has found the cluster of another.
 	changeOwner = "apply-asks-owner"
