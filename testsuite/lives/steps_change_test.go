@@ -1,7 +1,6 @@
 package lives
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/ichor-project/ichor/internal/cluster"
