@@ -192,6 +192,7 @@ func (s *Stages) stageSpec(stage plan.Stage) cluster.Spec {
 		return s.Cluster.withCurrentGroups(s.Cluster.Resolved.Spec)
 	}
 	spec, to := s.Book.Spec, stage.Recorded()
+	spec.NodeGroups = append(slices.Clip(spec.NodeGroups), s.Cluster.RestoredGroups()...)
 	spec.Talos.Version, spec.Kubernetes.Version = to.Talos, to.Kubernetes
 	if to.Schematic == s.Cluster.Resolved.Pinned.Schematic {
 		spec.Talos.Schematic, spec.Talos.Extensions = s.Cluster.Resolved.Spec.Talos.Schematic, s.Cluster.Resolved.Spec.Talos.Extensions
