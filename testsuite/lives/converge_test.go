@@ -68,6 +68,8 @@ func (l *life) help() {
 		l.ichor("source", "resume", fleet, "--commit", l.head)
 	case c.State == cluster.FollowApproval:
 		l.approveDeletions()
+	case c.State == cluster.FollowRefused && l.lastGood() != l.file: // nodes have got a newer version since the revert was written
+		l.deliver(l.lastGood())
 	case c.State == cluster.FollowStopped, c.State == cluster.FollowFailed:
 		l.resumeCluster()
 	case l.busy() && (source == "" || f == l.file):
@@ -161,7 +163,7 @@ func (l *life) differs() string {
 	for _, m := range l.world.Machines() {
 		lacks := slices.DeleteFunc(f.settings(m.Group), func(s string) bool { return strings.Contains(m.Config, s) })
 		switch {
-		case !m.Alive:
+		case !m.Alive, l.isLeaving(m):
 		case m.Talos != talosVersions[f.talos] || m.Kubelet != kubernetesVersions[f.kubernetes]:
 			return fmt.Sprintf("%s has Talos %s and kubelet %s", m.Name, m.Talos, m.Kubelet)
 		case len(lacks) > 0:
@@ -175,4 +177,11 @@ func (l *life) differs() string {
 		}
 	}
 	return ""
+}
+
+// isLeaving reports whether a group drains a machine to delete it.
+func (l *life) isLeaving(m world.Machine) bool {
+	return m.Cordoned && slices.ContainsFunc(l.world.Events(), func(e world.Event) bool {
+		return e.Machine == m.Name && e.Kind == world.Cordoned && e.By.WorkflowType == api.TypeScaleNodeGroup
+	})
 }
