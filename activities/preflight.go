@@ -58,6 +58,8 @@ type CheckUpgradeInput struct {
 	Drained []string `json:"drained,omitzero"`
 	// Grows means that the upgrade first adds control planes, so that there are at least three.
 	Grows bool `json:"grows,omitempty"`
+	// Leaving names the failed control planes that the upgrade first takes out of etcd.
+	Leaving []string `json:"leaving,omitempty"`
 	// Groups are problems of node groups that the caller found.
 	Groups []plan.Refusal `json:"groups,omitempty"`
 }
@@ -185,6 +187,7 @@ func (c *findings) etcd(ctx context.Context) {
 	if len(v.seen) == 0 {
 		return
 	}
+	v.voters, v.learners = except(v.voters, c.in.Leaving), except(v.learners, c.in.Leaving)
 	var unknown, absent []string
 	if len(v.voters)+len(v.learners) > 0 { // without a leader the members are not known
 		unknown, absent = v.compare(names(nodes))

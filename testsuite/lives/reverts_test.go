@@ -50,3 +50,30 @@ func TestCureAfterALaterSuccess(t *testing.T) {
 		})
 	}
 }
+
+func TestCureComesBeforeMoreControlPlanes(t *testing.T) {
+	for name, tc := range map[string]struct {
+		grown  bool
+		planes int
+	}{
+		"the revert asks for three":                  {planes: 3},
+		"a second has failed, and three are wanted":  {grown: true, planes: 3},
+		"a second has failed, and one is wanted too": {grown: true, planes: 1},
+	} {
+		afterCreation(t, name, file{planes: 1, max: 3}, func(l *life) {
+			f := l.file
+			f.breaks = planes
+			l.deliver(f)
+			l.await("the control plane is broken", func() bool { return !l.machines(planes)[0].Ready })
+			l.cancel()
+			if tc.grown {
+				f.planes = 3
+				l.deliver(f)
+				l.await("a second one votes", func() bool { return len(l.machines(planes)) == 2 && l.machines(planes)[1].EtcdMember })
+				l.cancel()
+			}
+			f.breaks, f.planes = "", tc.planes
+			l.applyNow(f)
+		})
+	}
+}

@@ -81,13 +81,13 @@ func (m *membership) wantedControlPlanes(all []plan.ControlPlane) int {
 }
 
 // lacksControlPlanes reports whether control planes have to be added before nodes are changed. They wait while the record has
-// the wrong Talos, except for a third one, without which no stage can begin.
+// the wrong Talos or a harmful config, except for a third one, without which no stage can begin.
 func (m *membership) lacksControlPlanes(ctx workflow.Context) bool {
 	all := m.controlPlaneStates()
 	have, want := len(all), m.wantedControlPlanes(all)
 	some := have > 0 && want > 0 && (have < want || m.book.Spec.ControlPlane.Replicas < m.cluster.Resolved.Spec.ControlPlane.Replicas)
-	urgent := have == 2 && len(m.course.Plan.Stages) > 0
-	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1 && (urgent || !m.awaitsTalos(ctx))
+	urgent := have == 2 && len(m.course.Plan.Stages) > 0 && !m.hasFailedAdditions(ctx)
+	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1 && (urgent || !m.awaitsTalos(ctx) && !m.curesFirst())
 }
 
 // changesControlPlanes reports whether there are more or fewer control planes than wanted, or one with former

@@ -30,6 +30,7 @@ func order(a *application, c *change) phases {
 		{in: changing, do: c.round.count},
 		{in: changing, do: c.members.recordAhead},
 		{in: changing, do: c.network.open},
+		{in: changing, step: stepRemoveFailed, when: c.members.hasFailedAdditions, do: c.members.removeFailedAdditions},
 		{in: changing, step: stepGrow, when: c.members.lacksControlPlanes, do: c.members.grow},
 		{in: changing, do: c.round.changeNodes}, // the stages of Talos, Kubernetes and machine configs
 		{in: changing, step: stepGroups, when: c.round.createsFirst, do: c.round.createGroups},

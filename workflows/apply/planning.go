@@ -226,10 +226,11 @@ func (p *planner) preflight(ctx workflow.Context) error {
 		strategy.SingleControlPlane = true
 	}
 	nodes := p.cluster.Targets(func(m api.MemberStatus) bool { return !p.cluster.IsLeftOut(m.ID) })
+	_, leaving := p.members.failedAdditions()
 	out, err := runbook.Call(ctx, &p.book.Caller, p.book.Waiting("pre-flight checks", p.book.Timing().Joined), runbook.APreflight.CheckUpgrade,
 		activities.CheckUpgradeInput{
 			Ref: p.book.Ref(), Nodes: nodes, Stages: stages, Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
-			Grows: p.members.lacksControlPlanes(ctx), Drained: drained,
+			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Drained: drained,
 		})
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want activitie
 		return want, err
 	}
 	// A broken control plane may give no snapshot, and the change that is taken back has stored one.
-	if (stage.Kind == plan.StageTalos || stage.Kind == plan.StageKubernetes) && !s.hasBrokenControlPlane() {
+	if (stage.Kind == plan.StageTalos || stage.Kind == plan.StageKubernetes) && !s.HasBrokenControlPlane() {
 		err = s.SaveEtcd(ctx)
 	}
 	return want, err
@@ -189,7 +189,11 @@ func (s *Stages) ResolveStage(ctx workflow.Context, stage plan.Stage) (activitie
 func (s *Stages) stageSpec(stage plan.Stage) cluster.Spec {
 	own := slices.ContainsFunc(s.Course.Plan.Stages, func(l plan.StagePlan) bool { return l.Kind == plan.StageConfig })
 	if !own || stage.Kind == plan.StageConfig || stage.Kind == plan.StageMachines {
-		return s.Cluster.withCurrentGroups(s.Cluster.Resolved.Spec)
+		spec := s.Cluster.withCurrentGroups(s.Cluster.Resolved.Spec)
+		if have := max(s.Book.Spec.ControlPlane.Replicas, len(s.Cluster.ControlPlanes())); s.HasBrokenControlPlane() && have < spec.ControlPlane.Replicas {
+			spec.ControlPlane.Replicas = s.Book.Spec.ControlPlane.Replicas // the others are added later
+		}
+		return spec
 	}
 	spec, to := s.Book.Spec, stage.Recorded()
 	spec.NodeGroups = append(slices.Clip(spec.NodeGroups), s.Cluster.RestoredGroups()...)

@@ -34,8 +34,8 @@ func HeldGates(all []plan.Gate, state *api.UpgradeState) []plan.Gate {
 	return slices.DeleteFunc(slices.Clone(all), func(g plan.Gate) bool { return slices.Contains(state.Unhealthy, activities.GateField(g)) })
 }
 
-// hasBrokenControlPlane reports whether this is a way back with a broken control plane.
-func (s *Stages) hasBrokenControlPlane() bool {
+// HasBrokenControlPlane reports whether this is a way back with a broken control plane.
+func (s *Stages) HasBrokenControlPlane() bool {
 	return s.State.Back != "" && slices.ContainsFunc(s.Cluster.Observed, isBrokenControlPlane)
 }
 

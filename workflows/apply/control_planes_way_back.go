@@ -1,0 +1,57 @@
+package apply
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+const stepRemoveFailed = "remove failed control planes"
+
+// curesFirst reports whether the stages of a way back come before more control planes, which would get the recorded config that
+// has broken the others. Older histories have no way back, so it needs no version marker.
+func (m *membership) curesFirst() bool {
+	return len(m.course.Plan.Stages) > 0 && m.stages.HasBrokenControlPlane()
+}
+
+// failedAdditions names the control planes beyond the recorded number that have failed before a way back. They may vote in etcd,
+// and no stage reaches them.
+func (m *membership) failedAdditions() (ids, names []string) {
+	all := m.controlPlaneStates()
+	if !m.curesFirst() || !slices.ContainsFunc(all, func(c plan.ControlPlane) bool { return c.State == plan.ControlPlaneServes }) {
+		return nil, nil
+	}
+	for _, c := range all {
+		if c.State == plan.ControlPlaneFailed && len(all)-len(ids) > m.book.Spec.ControlPlane.Replicas {
+			member, _ := m.book.FindMember(c.ID)
+			ids, names = append(ids, c.ID), append(names, member.Name)
+		}
+	}
+	return ids, names
+}
+
+func (m *membership) hasFailedAdditions(workflow.Context) bool {
+	ids, _ := m.failedAdditions()
+	return len(ids) > 0
+}
+
+// removeFailedAdditions takes them out of etcd, and deletes them.
+func (m *membership) removeFailedAdditions(ctx workflow.Context) error {
+	ids, names := m.failedAdditions()
+	if err := m.prepare(ctx, plan.RemoveControlPlane); err != nil {
+		return err
+	}
+	detached, cancel := workflow.NewDisconnectedContext(ctx)
+	defer cancel()
+	m.changed = true
+	for i, id := range ids {
+		if err := m.remove(detached, id); err != nil {
+			return runbook.Failed("remove "+names[i], err)
+		}
+	}
+	_, err := m.read(ctx)
+	return err
+}
