@@ -110,10 +110,16 @@ func VersionsOf(f cluster.Pinned) plan.Versions {
 	return plan.Versions{Talos: f.TalosVersion, Schematic: f.Schematic, Kubernetes: f.KubernetesVersion}
 }
 
-// stageSpec returns the recorded spec with the versions of an intermediate stage, and with the wanted credentials.
+// stageSpec returns the recorded spec with the versions of an intermediate stage, and with the wanted credentials. It has the
+// groups whose removal is taken back, since their nodes take part.
 func stageSpec(rec cluster.Record, want cluster.Spec, final cluster.Pinned, to plan.Versions) cluster.Spec {
 	spec := rec.Spec
 	spec.Cloud = want.Cloud
+	for _, g := range plan.RemovedGroups(want, rec.Spec) {
+		if slices.Contains(rec.GroupWorkflows, cluster.GroupID(rec.Ref.Name, g.Name)) {
+			spec.NodeGroups = append(slices.Clip(spec.NodeGroups), g)
+		}
+	}
 	spec.Talos.Version, spec.Kubernetes.Version = to.Talos, to.Kubernetes
 	switch to.Schematic {
 	case rec.Pinned.Schematic: // as in the recorded spec

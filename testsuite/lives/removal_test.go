@@ -70,19 +70,20 @@ func (l *life) isPaused(group string) bool {
 
 func TestRemovalOfGroupIsTakenBack(t *testing.T) {
 	for name, tc := range map[string]struct {
-		end           func(*life)
-		sysctl, talos int
+		end                       func(*life)
+		sysctl, talos, kubernetes int
 	}{
 		"cancelled":                         {end: (*life).cancel},
 		"terminated, with a patch for them": {end: (*life).terminate, sysctl: 1},
 		"with a patch and a newer Talos":    {end: (*life).cancel, sysctl: 1, talos: 1},
+		"with a newer Talos and Kubernetes": {end: (*life).cancel, talos: 1, kubernetes: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			byHand(t, file{planes: 1, max: 3, batch: true}, func(l *life) {
 				f, node := l.file, l.machines(batch)[0].Name
 				l.removeUntilDrain()
 				tc.end(l)
-				f.sysctl, f.talos = tc.sysctl, tc.talos
+				f.sysctl, f.talos, f.kubernetes = tc.sysctl, tc.talos, tc.kubernetes
 				l.takeBack(f, "its removal is taken back", "group batch: is paused for a removal")
 				if l.isPaused(batch) || l.machines(batch)[0].Name != node {
 					l.t.Errorf("the group is paused: %t, and has %s in place of %s", l.isPaused(batch), l.machines(batch)[0].Name, node)
