@@ -203,8 +203,10 @@ type GroupReport struct {
 	Paused string `json:"paused,omitempty"`
 	// Restarted says that the group was reset or started by hand, and has dropped its first target.
 	Restarted bool `json:"restarted,omitempty"`
-	// FormerLeaving names all machines with former settings that are being drained or deleted.
-	FormerLeaving []string `json:"formerLeaving,omitempty"`
+	// FormerLeaving has id and name of all machines with former settings that are being drained or deleted.
+	FormerLeaving []MemberStatus `json:"formerLeaving,omitempty"`
+	// SurgeFor has, by the id of each surge machine, the id of the machine that it will replace.
+	SurgeFor map[string]string `json:"surgeFor,omitempty"`
 	// Ended says that all machines are deleted and the group has ended. No report follows.
 	Ended bool `json:"ended,omitempty"`
 	// Removed counts the machines that were deleted; only with Ended.

@@ -65,7 +65,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 		confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups,
 	}
 	c.unfinished = &unfinished{cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, addons: c.addons}
-	c.replacing = &replacements{book: book, cluster: known, state: state, strategy: strategy}
+	c.replacing = &replacements{book: book, cluster: known, state: state, strategy: strategy, outcome: out}
 	c.round = &round{
 		book: book, cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, members: c.members, settings: c.settings,
 	}
@@ -129,7 +129,7 @@ func (c *change) iterate(ctx workflow.Context, all phases) (bool, error) {
 	if err := all.run(ctx, c.book, changing); err != nil || c.round.hasStages(ctx) || c.members.changed {
 		return true, err
 	}
-	if again, err := c.replacing.await(ctx, planned); again || err != nil {
+	if again, err := c.replacing.awaitJoining(ctx, planned); again || err != nil {
 		return true, err
 	}
 	return false, all.run(ctx, c.book, concluding)

@@ -45,6 +45,7 @@ func order(a *application, c *change) phases {
 		{in: concluding, do: c.addons.prune},
 		{in: concluding, step: stepHealth, when: c.addons.wereApplied, do: c.addons.await},
 		{in: concluding, step: stepPrune, when: c.manifests.prunes, do: c.manifests.prune},
+		{in: concluding, do: c.replacing.awaitLeaving}, // after the prunes, which may delete a budget that blocks a drain
 		{in: concluding, step: stepGates, when: c.gates.needCure, do: c.gates.awaitAll},
 		{in: concluding, do: c.sizes.reduce}, // last, so that nothing waits for its drains
 

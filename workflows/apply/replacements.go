@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -14,7 +15,10 @@ import (
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
-const stepReplacements = "wait for machines that join or leave"
+const (
+	stepJoining = "wait for machines that join"
+	stepLeaving = "wait for machines that leave"
+)
 
 // replacements waits for what node groups have begun with former settings. A plan has only nodes, and a group finishes a boot or a
 // replacement whatever it is told meanwhile.
@@ -23,40 +27,65 @@ type replacements struct {
 	cluster  *upgrade.Cluster
 	state    *api.UpgradeState
 	strategy *plan.UpgradeStrategy
+	outcome  *outcome
 }
 
-// await is called when all groups know the wanted settings. It reports whether the last plan may have missed a node. planned
+// selection returns the machines of a group that are in progress.
+type selection func(group string, view *runbook.GroupView) []api.MemberStatus
+
+// awaitJoining is called when all groups know the wanted settings. It reports whether the last plan may have missed a node. planned
 // are the workflow ids of the groups that the plan has seen; later ones have never had other settings.
-func (r *replacements) await(ctx workflow.Context, planned []string) (bool, error) {
-	groups, _ := r.inProgress()
-	if !r.state.Begun && len(groups) == 0 && !r.missedNode() || workflow.GetVersion(ctx, changeReplacements, workflow.DefaultVersion, 1) < 1 {
+func (r *replacements) awaitJoining(ctx workflow.Context, planned []string) (bool, error) {
+	groups, _ := r.inProgress(r.joining)
+	if !r.state.Begun && len(groups) == 0 && !r.missedNode() || !awaitsReplacements(ctx) {
 		return false, nil
 	}
 	if err := r.book.AskGroups(ctx, planned); err != nil {
 		return false, err
 	}
-	if groups, _ = r.inProgress(); len(groups) == 0 {
+	if groups, _ = r.inProgress(r.joining); len(groups) == 0 {
 		return r.missedNode(), nil
 	}
-	return true, r.book.Step(ctx, stepReplacements, r.poll)
+	return true, r.book.Step(ctx, stepJoining, func(ctx workflow.Context) error { return r.poll(ctx, stepJoining, r.joining) })
+}
+
+// awaitLeaving waits until machines with former settings are deleted, which needs no new plan. It warns of those in paused groups.
+func (r *replacements) awaitLeaving(ctx workflow.Context) error {
+	if groups, _ := r.inProgress(leaving); len(groups) > 0 && awaitsReplacements(ctx) {
+		if err := r.book.Step(ctx, stepLeaving, func(ctx workflow.Context) error { return r.poll(ctx, stepLeaving, leaving) }); err != nil {
+			return err
+		}
+	}
+	for _, g := range r.cluster.Resolved.Spec.NodeGroups {
+		if view := r.book.Groups[g.Name]; view != nil && view.Paused != "" && len(view.FormerLeaving) > 0 {
+			r.outcome.warnings = append(r.outcome.warnings, plan.Refusal{Field: g.Name, Reason: fmt.Sprintf(
+				"the group is paused (%s), and has not deleted %s; resume it with: ichor resume %s/%s",
+				view.Paused, someNames(view.FormerLeaving), r.book.Ref().Name, g.Name)})
+		}
+	}
+	return nil
+}
+
+func awaitsReplacements(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, changeReplacements, workflow.DefaultVersion, 1) >= 1
 }
 
 // poll asks the groups until nothing is in progress, for as long as a replacement may take. Groups do not report a deletion unasked.
-func (r *replacements) poll(ctx workflow.Context) error {
+func (r *replacements) poll(ctx workflow.Context, step string, which selection) error {
 	timing := r.book.Timing()
 	until := workflow.Now(ctx).Add(timing.Provision + timing.Joined + upgrade.DrainLimit(*r.strategy, timing))
 	for pause := timing.Backoff; ; pause = min(2*pause, 15*timing.Backoff) {
-		groups, machines := r.inProgress()
+		groups, machines := r.inProgress(which)
 		if len(groups) == 0 {
 			return nil
 		}
-		names := strings.Join(machines[:min(len(machines), mostNamed)], ", ")
+		r.cluster.Awaited = append(slices.DeleteFunc(r.cluster.Awaited, func(m api.MemberStatus) bool { return !r.isSkipped(m.ID) }), machines...)
 		if workflow.Now(ctx).After(until) {
-			return runbook.Fail(fault.Conflict, "still joining or leaving: %s; for the cause, run: ichor group %s/%s",
-				names, r.book.Ref().Name, runbook.GroupOf(groups[0]))
+			return runbook.Fail(fault.Conflict, "still in progress: %s; for the cause, run: ichor group %s/%s",
+				someNames(machines), r.book.Ref().Name, runbook.GroupOf(groups[0]))
 		}
-		r.book.SetDetail(ctx, stepReplacements, "%s", names)
-		if err := runbook.Sleep(ctx, pause, stepReplacements); err != nil {
+		r.book.SetDetail(ctx, step, "%s", someNames(machines))
+		if err := runbook.Sleep(ctx, pause, step); err != nil {
 			return err
 		}
 		if err := r.book.AskGroups(ctx, groups); err != nil {
@@ -65,31 +94,60 @@ func (r *replacements) poll(ctx workflow.Context) error {
 	}
 }
 
-// inProgress returns the names of the machines to wait for, and the workflow ids of their groups. A surge machine counts with any
-// settings, since it may also have the versions or the config of a change that was taken back.
-func (r *replacements) inProgress() (groups, machines []string) {
+func someNames(machines []api.MemberStatus) string {
+	var names []string
+	for _, m := range machines[:min(len(machines), mostNamed)] {
+		names = append(names, m.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// inProgress returns the machines to wait for, and the workflow ids of their groups. It leaves out skipped ones and their surge machines.
+func (r *replacements) inProgress(which selection) (groups []string, machines []api.MemberStatus) {
 	for _, g := range r.cluster.Resolved.Spec.NodeGroups {
 		view := r.book.Groups[g.Name]
 		if view == nil {
 			continue
 		}
-		names, former := slices.Clone(view.FormerLeaving), r.cluster.FormerMachines(g.Name)
-		for _, m := range view.Members {
-			boots := m.Phase == api.MemberBooting || m.Phase == api.MemberCreating && view.Paused == ""
-			if m.Surge && (boots || m.Phase == api.MemberJoined) || boots && slices.Contains(former, m.ID) {
-				names = append(names, m.Name)
-			}
-		}
-		if len(names) > 0 {
-			groups, machines = append(groups, cluster.GroupID(r.book.Ref().Name, g.Name)), append(machines, names...)
+		found := slices.DeleteFunc(which(g.Name, view), func(m api.MemberStatus) bool { return r.isSkipped(m.ID) || r.isSkipped(view.SurgeFor[m.ID]) })
+		if len(found) > 0 {
+			groups, machines = append(groups, cluster.GroupID(r.book.Ref().Name, g.Name)), append(machines, found...)
 		}
 	}
 	return groups, machines
 }
 
-// missedNode reports whether a worker node with former settings has joined since the last plan.
+func (r *replacements) isSkipped(id string) bool { return slices.Contains(r.state.Skipped, id) }
+
+// joining selects machines that will be nodes and may have former settings. A surge machine counts with any settings, since it may
+// also have the versions or the config of a change that was taken back.
+func (r *replacements) joining(group string, view *runbook.GroupView) (out []api.MemberStatus) {
+	former := r.cluster.FormerMachines(group)
+	for _, m := range view.Members {
+		boots := m.Phase == api.MemberBooting || m.Phase == api.MemberCreating && view.Paused == ""
+		if m.Surge && (boots || m.Phase == api.MemberJoined) || boots && (r.isRenewed(group) || slices.Contains(former, m.ID)) {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// leaving selects machines with former settings that are being deleted. A paused group starts no deletion.
+func leaving(_ string, view *runbook.GroupView) []api.MemberStatus {
+	if view.Paused != "" {
+		return nil
+	}
+	return slices.Clone(view.FormerLeaving)
+}
+
+// isRenewed reports whether a patch needs new machines in a group. Only a node tells whether its machine was made with that patch.
+func (r *replacements) isRenewed(group string) bool {
+	return slices.Contains(r.cluster.Resolved.Renewed, group)
+}
+
+// missedNode reports whether a worker node that may have former settings has joined since the last plan.
 func (r *replacements) missedNode() bool {
 	return len(r.cluster.Targets(func(m api.MemberStatus) bool {
-		return m.Role == cluster.RoleWorker && m.MadeOf != "" && r.cluster.FindObserved(m.ID).Machine == ""
+		return m.Role == cluster.RoleWorker && (m.MadeOf != "" || r.isRenewed(m.Group)) && r.cluster.FindObserved(m.ID).Machine == ""
 	})) > 0
 }

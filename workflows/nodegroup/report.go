@@ -29,7 +29,7 @@ func (p *reporter) report(ctx workflow.Context) {
 		return
 	}
 	r := api.GroupReport{Cluster: p.in.Cluster, Group: p.in.Group, Target: p.state.Target, Full: p.fullReportDue, Failure: p.state.Failure, Blocked: p.Blocked}
-	r.Restarted = p.lostTarget
+	r.Restarted, r.SurgeFor = p.lostTarget, map[string]string{}
 	if pause := p.state.Paused; pause != nil && !pause.Removal { // that one holds up no change that wants the group
 		r.Paused = reasonOrNone(pause.Reason)
 	}
@@ -38,7 +38,10 @@ func (p *reporter) report(ctx workflow.Context) {
 			r.Members = append(r.Members, m.MemberStatus)
 		}
 		if m.MadeOf != "" && m.Leaving() && m.Phase != api.MemberGone {
-			r.FormerLeaving = append(r.FormerLeaving, m.Name)
+			r.FormerLeaving = append(r.FormerLeaving, api.MemberStatus{ID: m.ID, Name: m.Name})
+		}
+		if m.Surge {
+			r.SurgeFor[m.ID] = m.For
 		}
 	}
 	if len(r.Members) == 0 && !p.fullReportDue {

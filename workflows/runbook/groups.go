@@ -120,7 +120,7 @@ func (l *Runbook) merge(r api.GroupReport) {
 	}
 	v.Blocked, v.Paused, v.otherUID = r.Blocked, r.Paused, ""
 	v.Failure, v.ended, v.Removed, v.restarted = r.Failure, r.Ended, r.Removed, r.Restarted
-	v.FormerLeaving = r.FormerLeaving
+	v.FormerLeaving, v.SurgeFor = r.FormerLeaving, r.SurgeFor
 	if r.Full {
 		v.Full, v.Members = true, nil
 	}
@@ -145,8 +145,9 @@ type GroupView struct {
 	Removed   int
 	Blocked   string
 	Paused    string // the reason, empty while the group is not paused
-	// FormerLeaving is that of the last report.
-	FormerLeaving []string
+	// FormerLeaving and SurgeFor are those of the last report.
+	FormerLeaving []api.MemberStatus
+	SurgeFor      map[string]string
 	// Full is true once the group has reported all members since the last request.
 	Full bool
 	// otherUID is the uid of another cluster that the running group belongs to.

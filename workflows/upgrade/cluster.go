@@ -24,6 +24,8 @@ type Cluster struct {
 	Final activities.PinnedStage
 	// Observed are the nodes as they were read for the plan.
 	Observed []plan.UpgradeNode
+	// Awaited are the machines for which the run has waited while they joined or left. No plan has them, but they can be skipped.
+	Awaited []api.MemberStatus
 	// NewControlPlanes are the ids of those that this run has added.
 	NewControlPlanes []string
 	// Ended are wanted groups whose workflows the record names, although their removal has ended them.
@@ -195,8 +197,22 @@ func (c *Cluster) FindObserved(name string) plan.UpgradeNode {
 	return plan.UpgradeNode{}
 }
 
-// NameOf returns the name of a machine, or its id if it was not observed.
-func (c *Cluster) NameOf(machine string) string { return cmp.Or(c.FindObserved(machine).Name, machine) }
+// identify returns id and name of a machine that was observed or awaited. They are empty for others.
+func (c *Cluster) identify(idOrName string) (id, name string) {
+	for _, m := range c.Awaited {
+		if m.ID == idOrName || m.Name == idOrName {
+			return m.ID, m.Name
+		}
+	}
+	n := c.FindObserved(idOrName)
+	return n.Machine, n.Name
+}
+
+// NameOf returns the name of a machine, or its id if that is not known.
+func (c *Cluster) NameOf(machine string) string {
+	_, name := c.identify(machine)
+	return cmp.Or(name, machine)
+}
 
 // ConflictIsFinal has the options for activities that do not repeat a Conflict: the record does not
 // change by itself.

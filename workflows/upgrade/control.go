@@ -152,7 +152,7 @@ func (c *Control) validateSkip(req api.UpgradeRequest) error {
 	if len(c.Cluster.Observed) == 0 {
 		return runbook.Fail(fault.Conflict, "the nodes of %s are not known yet; try again in a moment", c.Book.Ref().Name)
 	}
-	if c.Cluster.FindObserved(req.Node).Machine == "" {
+	if id, _ := c.Cluster.identify(req.Node); id == "" {
 		return runbook.Fail(fault.Invalid, "node: cluster %s has no node %q", c.Book.Ref().Name, req.Node)
 	}
 	return nil
@@ -252,7 +252,7 @@ func (c *Control) resume(ctx workflow.Context) {
 
 // skip skips a node, in the current and all later stages.
 func (c *Control) skip(name string) string {
-	id := c.Cluster.FindObserved(name).Machine
+	id, _ := c.Cluster.identify(name)
 	if n := c.Course.findNode(name); n != nil {
 		id = n.Machine
 		switch n.State {
