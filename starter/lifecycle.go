@@ -157,6 +157,8 @@ func (a *app) locked(ctx context.Context, c client.Client, name, runID string) e
 	blocked := ""
 	if s, err := upgradeOf(ctx, c, name, ""); err == nil && s.Blocked != "" {
 		blocked = "; it is blocked, and ends at a safe point with: ichor cancel " + name
+	} else if err == nil && s.OnlyWaits() {
+		blocked = "; it only waits, and ends with: ichor cancel " + name
 	}
 	return fault.New(fault.Conflict, "lock cluster "+name,
 		"%s holds the lock (workflow %s, run %s); watch it with: ichor watch %s%s", who, cluster.LifecycleID(name), runID, name, blocked)
