@@ -177,6 +177,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	}
 	p.PlanDigest = p.contentDigest(rec)
 	p.Changes = append(p.Changes, replacements(p.Configs)...) // they depend on which nodes answer, so the digest has only their patches
+	p.markWaiting()
 	return p, nil
 }
 

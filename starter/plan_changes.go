@@ -63,6 +63,17 @@ func keepRestored(changes []plan.FieldChange, machines map[string][]string) {
 	}
 }
 
+// markWaiting marks the changes that would apply at once, if the spec also changes nodes: it is not recorded before their turn.
+func (p *planAnswer) markWaiting() {
+	rolls := len(p.Stages) > 0 || slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool {
+		grows := c.Effect == plan.EffectCreate && c.Field == "spec.controlPlane.replicas"
+		return grows || c.Effect == plan.EffectConfig || c.Effect == plan.EffectReboot || c.Effect == plan.EffectReplace
+	})
+	for i, c := range p.Changes {
+		p.Changes[i].WithNodes = rolls && c.Effect == plan.EffectNow && c.Field != "spec.updates" // the run itself follows these
+	}
+}
+
 // hasEffects reports whether a changed field does more than change the record.
 func (p planAnswer) hasEffects() bool {
 	return slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool { return c.Effect != plan.EffectNone })
@@ -238,6 +249,9 @@ func effectText(c plan.FieldChange) string {
 		plan.EffectReplace: affects("replaces", "machine"),
 		plan.EffectCreate:  affects("creates", "machine"), plan.EffectDelete: affects("drains and deletes", "machine"),
 	}[c.Effect]
+	if c.WithNodes {
+		text = "with the change of the nodes (sooner if applied alone)"
+	}
 	if c.Note != "" {
 		text += ": " + c.Note
 	}

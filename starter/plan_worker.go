@@ -94,6 +94,7 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 	in.Spec = &published.Spec
 	r, err := upgradeCommands{a}.planCluster(ctx, t, in)
 	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
+	p.markWaiting()
 	kind := fault.Unsafe
 	if failed, ok := errors.AsType[*runError](err); ok && failed.Kind != "" && (!failed.Kind.Retryable() || failed.Kind == fault.Conflict) {
 		if kind = failed.Kind; len(p.Problems) == 0 {

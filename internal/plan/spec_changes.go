@@ -37,6 +37,8 @@ func (c SettingChange) String() string {
 type FieldChange struct {
 	SettingChange
 	Effect Effect `json:"effect"`
+	// WithNodes says that a change with EffectNow waits for the turn of the nodes that the same spec changes.
+	WithNodes bool `json:"withNodes,omitempty"`
 	// Machines is how many machines the change affects. It is nil when it affects none, and when their
 	// number is not known.
 	Machines *int `json:"machines,omitempty"`
