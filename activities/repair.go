@@ -44,9 +44,7 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 	if _, out.Busy, err = w.Runs.Holder(ctx, cluster.LifecycleID(rec.Ref.Name)); err != nil {
 		return out, err
 	}
-	if out.Busy != "" && w.OnlyWaits != nil && w.OnlyWaits(ctx, cluster.LifecycleID(rec.Ref.Name)) {
-		out.Busy, out.Waiting = "", out.Busy
-	}
+	w.askHolder(ctx, &out.RepairView)
 	if in.Machine != "" { // read before the groups, which do not have it any more once it is gone
 		out.Replacement = w.replacement(ctx, in)
 	}
@@ -76,6 +74,16 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 		out.Groups = append(out.Groups, w.repairGroup(rec, groupNameOf(id), *states[i], nodes))
 	}
 	return out, nil
+}
+
+// askHolder finds out whether the operation that holds the lock only waits.
+func (w *Watch) askHolder(ctx context.Context, v *plan.RepairView) {
+	if v.Busy == "" || w.OnlyWaits == nil {
+		return
+	}
+	if waits, spared := w.OnlyWaits(ctx, cluster.LifecycleID(v.Cluster)); waits {
+		v.Busy, v.Waiting, v.Changed = "", v.Busy, spared
+	}
 }
 
 // groupNameOf returns the group of a workflow id.

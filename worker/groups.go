@@ -227,12 +227,14 @@ func (r runs) Holder(ctx context.Context, id string) (runID, kind string, err er
 }
 
 // onlyWaits asks an upgrade whether it leaves the nodes alone. Other operations, and those without an answer, do not.
-func (r runs) onlyWaits(ctx context.Context, id string) bool {
+func (r runs) onlyWaits(ctx context.Context, id string) (waits bool, spared []string) {
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	var s api.UpgradeStatus
-	v, err := r.temporal.QueryWorkflow(ctx, id, "", api.QueryUpgrade)
-	return err == nil && v.Get(&s) == nil && s.AllowsRepairs()
+	if v, err := r.temporal.QueryWorkflow(ctx, id, "", api.QueryUpgrade); err != nil || v.Get(&s) != nil {
+		return false, nil
+	}
+	return s.AllowsRepairs()
 }
 
 // info returns nil for a workflow that does not exist.

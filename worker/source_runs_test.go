@@ -83,8 +83,27 @@ func TestOnlyWaits(t *testing.T) {
 		"a failed node":    {Paused: true, Nodes: node(plan.RolloutFailed)},
 		"a failed rollout": {Blocked: "bootstrap manifests", State: api.UpgradeState{RolloutDue: true}},
 	} {
-		if !s.OnlyWaits() || s.AllowsRepairs() {
-			t.Errorf("%s: it waits: %t, and allows repairs: %t", name, s.OnlyWaits(), s.AllowsRepairs())
+		if allows, _ := s.AllowsRepairs(); !s.OnlyWaits() || allows {
+			t.Errorf("%s: it waits: %t, and allows repairs: %t", name, s.OnlyWaits(), allows)
+		}
+	}
+}
+
+func TestRepairsBesideABlockedDrain(t *testing.T) {
+	running := plan.RolloutNode{State: plan.RolloutRunning}
+	drain := api.NodeRoll{RolloutNode: running, Blocked: true, InDrain: true}
+	for name, c := range map[string]struct {
+		other api.NodeRoll
+		want  bool
+	}{
+		"another blocked drain": {drain, true},
+		"a node in progress":    {api.NodeRoll{RolloutNode: running}, false},
+		"a blocked health gate": {api.NodeRoll{RolloutNode: running, Blocked: true}, false},
+		"a failed node":         {api.NodeRoll{RolloutNode: plan.RolloutNode{State: plan.RolloutFailed}}, false},
+	} {
+		s := api.UpgradeStatus{Blocked: "a: drain", Nodes: []api.NodeRoll{drain, c.other}}
+		if allows, _ := s.AllowsRepairs(); allows != c.want {
+			t.Errorf("with %s it allows repairs: %t", name, allows)
 		}
 	}
 }

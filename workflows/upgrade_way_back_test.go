@@ -233,7 +233,8 @@ func TestNothingIsRecordedBeforeItsTurn(t *testing.T) {
 						if got := f.logged("commit"); len(got)+len(f.told) > 0 {
 							t.Errorf("%v, groups were told %v", got, f.told)
 						}
-						if s := upgradeStatus(t, env); !s.AllowsRepairs() {
+						s := upgradeStatus(t, env)
+						if allows, _ := s.AllowsRepairs(); !allows {
 							t.Errorf("no node is repaired: %+v", s)
 						}
 						env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})

@@ -124,6 +124,10 @@ func (s *RepairState) current(v RepairView) string {
 
 func (c repairCase) rebooted() bool { return !c.record.Rebooted.IsZero() }
 
+func (c repairCase) changed() bool {
+	return slices.Contains(c.view.Changed, c.node.ID) || slices.Contains(c.view.Changed, c.node.Name)
+}
+
 // rank puts a node first whose repair has begun.
 func (c repairCase) rank() int {
 	if c.rebooted() || c.record.Silent > 0 {
@@ -165,7 +169,7 @@ func (c repairCase) forecast(spared string) string {
 // People have to know when a group has no ready node left, whatever else is going on there.
 func (c repairCase) spared() (why, do string) {
 	g, down := c.group, len(c.group.NotReady)
-	replace, examine := "ichor replace "+c.view.Cluster+" "+c.node.Name, c.view.groupCommand(g.Name)
+	replace, cancel, examine := "ichor replace "+c.view.Cluster+" "+c.node.Name, "ichor cancel "+c.view.Cluster, c.view.groupCommand(g.Name)
 	switch {
 	case !g.ControlPlanes && g.Size > 1 && down == g.Size:
 		return fmt.Sprintf("all %d nodes of its group are not ready, so check the network first", g.Size), examine
@@ -176,7 +180,9 @@ func (c repairCase) spared() (why, do string) {
 	case c.view.Busy != "":
 		return c.view.Busy + " works on the cluster", ""
 	case c.view.Waiting != "" && g.ControlPlanes:
-		return c.view.Waiting + " waits, and no control plane is replaced before it has ended", "ichor cancel " + c.view.Cluster
+		return c.view.Waiting + " waits, and no control plane is replaced before it has ended, so first run: " + cancel, cancel
+	case c.changed():
+		return c.view.Waiting + " has changed it, which may be the cause; to revert that or to replace it, first run: " + cancel, cancel
 	case g.Held != "":
 		return "its group " + g.Held, ""
 	case c.record.Attempts >= maxRepairAttempts:

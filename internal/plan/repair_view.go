@@ -12,6 +12,8 @@ type RepairView struct {
 	Busy string `json:"busy,omitempty"`
 	// Waiting names it instead while it only waits. It holds the lock, which only the repair of a control plane needs.
 	Waiting string `json:"waiting,omitempty"`
+	// Changed are the machine ids or names of nodes that the waiting operation has changed and may have broken.
+	Changed []string `json:"changed,omitempty"`
 	// Groups are those that have answered, Silent the names of the others.
 	Groups []RepairGroup `json:"groups,omitempty"`
 	Silent []string      `json:"silent,omitempty"`

@@ -154,7 +154,8 @@ func planeNotices(s GroupStatus) []cluster.Notice {
 		}
 		out = append(out, cluster.Notice{
 			ID: "node " + m.Name, Type: cluster.NoticeControlPlane, What: "control plane " + m.Name + " is down: " + why,
-			Means: means, Do: "if it does not come back: ichor replace " + name + " " + m.Name, Passing: true, Since: m.NotReady,
+			Means: means, Passing: true, Since: m.NotReady,
+			Do: "if it does not come back: ichor replace " + name + " " + m.Name + "; if a change waits, first: ichor cancel " + name,
 		})
 	}
 	if !s.Silent.IsZero() {

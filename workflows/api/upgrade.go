@@ -167,9 +167,17 @@ func (s UpgradeStatus) OnlyWaits() bool {
 	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !s.hasNode(plan.RolloutRunning)
 }
 
-// AllowsRepairs reports whether the upgrade only waits, and nothing suggests that it is why a node is not ready.
-func (s UpgradeStatus) AllowsRepairs() bool {
-	return s.OnlyWaits() && !s.hasNode(plan.RolloutFailed) && !s.State.RolloutDue
+// AllowsRepairs reports whether the upgrade only waits, also in blocked drains, and nothing suggests that it is why a node is not ready.
+// A drain may be blocked because the upgrade has broken a node, so the machine ids and names of those that it has changed are spared then.
+func (s UpgradeStatus) AllowsRepairs() (allows bool, spared []string) {
+	works := func(n NodeRoll) bool { return n.State == plan.RolloutRunning && (!n.Blocked || !n.InDrain) }
+	switch {
+	case s.hasNode(plan.RolloutFailed), s.State.RolloutDue, slices.ContainsFunc(s.Nodes, works):
+		return false, nil
+	case s.hasNode(plan.RolloutRunning):
+		return true, slices.Concat(s.State.Upgraded, s.State.Replaced)
+	}
+	return s.OnlyWaits(), nil
 }
 
 func (s UpgradeStatus) hasNode(state plan.RolloutState) bool {
@@ -185,12 +193,15 @@ type NodeRoll struct {
 	// Note says why the node is blocked or has failed.
 	Note    string `json:"note,omitempty"`
 	Blocked bool   `json:"parked,omitempty"`
+	// InDrain says that it is its drain that is blocked.
+	InDrain bool `json:"inDrain,omitempty"`
 }
 
 // NodeReport tells the upgrade that a node is blocked or continues.
 type NodeReport struct {
 	Machine string `json:"machine"`
 	Blocked bool   `json:"parked,omitempty"`
+	InDrain bool   `json:"inDrain,omitempty"`
 	Note    string `json:"note,omitempty"`
 }
 

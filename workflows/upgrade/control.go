@@ -66,7 +66,7 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	c.watch(ctx)
 	runbook.OnSignal(ctx, api.SignalNode, func(ctx workflow.Context, r api.NodeReport) {
 		if n := c.Course.findNode(r.Machine); n != nil && n.State == plan.RolloutRunning {
-			n.Blocked, n.Note = r.Blocked, r.Note
+			n.Blocked, n.InDrain, n.Note = r.Blocked, r.InDrain, r.Note
 			c.Page(ctx)
 		}
 	})

@@ -200,6 +200,8 @@ type leasedNode struct {
 	// returnsLease says that the lease is returned while the node is blocked.
 	returnsLease bool
 	leased       bool
+	// inDrain says that the node is being drained.
+	inDrain bool
 	// stopped returns the error of a cancelled run. Steps after the reboot ignore the cancellation,
 	// but do not wait for an operator.
 	stopped func() error

@@ -105,9 +105,9 @@ func (n *leasedNode) reportBlocked(ctx workflow.Context) {
 	n.page(ctx)
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
+	report := api.NodeReport{Machine: n.in.Target.Node.MachineID, Blocked: n.Blocked != "", InDrain: n.Blocked != "" && n.inDrain, Note: n.Blocked}
 	// An error means that the upgrade has ended.
-	_ = workflow.SignalExternalWorkflow(detached, n.in.Roll, "", api.SignalNode,
-		api.NodeReport{Machine: n.in.Target.Node.MachineID, Blocked: n.Blocked != "", Note: n.Blocked}).Get(detached, nil)
+	_ = workflow.SignalExternalWorkflow(detached, n.in.Roll, "", api.SignalNode, report).Get(detached, nil)
 }
 
 // release uncordons the node and returns its lease, also after a failure.

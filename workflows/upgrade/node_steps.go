@@ -141,6 +141,8 @@ func (n *nodeSteps) evict(ctx workflow.Context, opts cluster.DrainOptions, early
 }
 
 func (n *nodeSteps) awaitDrain(ctx workflow.Context, opts cluster.DrainOptions, early bool) error {
+	n.inDrain = true
+	defer func() { n.inDrain = false }()
 	return n.withRetries(ctx, "drain", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("drain "+n.name(), DrainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
 			activities.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts, Early: early})
