@@ -28,6 +28,9 @@ Applied again, it finishes what an earlier run has left, puts right what was cha
 Ichor, and otherwise changes nothing. At the end it compares nodes, cloud and objects with the
 spec. The exit code is 1 if something is missing or does not answer.
 
+A run for another file that is blocked or only waits is canceled first, unless a source has
+started it; the plan says so. While any other operation runs, apply refuses.
+
 With --plan it does what was reviewed, without a question: it refuses if the cluster or the
 spec has changed since ichor plan -o json wrote that file.`,
 		Example: `  ichor apply -f demo.yaml
@@ -81,12 +84,17 @@ spec has changed since ichor plan -o json wrote that file.`,
 			return err
 		}
 		defer t.Close()
-		if err := a.checkUnlocked(ctx, t, in.Cluster); err != nil {
+		if _, err := a.checkIdle(ctx, t, in.Cluster); err != nil {
 			return err
 		}
-		if err := a.agree(ctx, t, l, reviewed, u.yes, &in); err != nil {
+		p, err := a.agree(ctx, t, l, reviewed, u.yes, in.Prune)
+		if err == nil && p.Supersedes != "" {
+			rec, p, err = u.takeOver(ctx, a, t, st, rec, l, p, in.Prune, *planFile != "")
+		}
+		if err != nil {
 			return err
 		}
+		in.Shrink, in.Prune = p.shrinks(), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
 		return u.apply(ctx, a, t, st, rec, l, in)
 	}
 	return c
@@ -116,27 +124,72 @@ func (u *upgradeFlags) applyByOlder(ctx context.Context, a *app, t client.Client
 	return u.start(ctx, a, t, st, rec, l, in)
 }
 
+// takeOver ends the run that a confirmed plan supersedes, and returns the record and the plan after that. All questions come before the
+// cancellation, and again only if the plan has grown.
+func (u *upgradeFlags) takeOver(
+	ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, confirmed planAnswer, prune, isReviewed bool,
+) (cluster.Record, planAnswer, error) {
+	if _, err := u.consent(a, rec, &l); err != nil {
+		return rec, confirmed, err
+	}
+	if err := a.supersede(ctx, t, confirmed); err != nil {
+		return rec, confirmed, err
+	}
+	rec, _, err := st.Record(ctx, confirmed.Cluster)
+	if err != nil {
+		return rec, confirmed, err
+	}
+	p, err := a.planToApply(ctx, t, l)
+	switch {
+	case err != nil:
+	case p.Running != nil:
+		err = a.locked(ctx, t, p.Cluster, p.Running.RunID)
+	case p.refusal() == nil && !p.exceeds(confirmed):
+		u.yes = true
+	case isReviewed:
+		err = fault.New(fault.Conflict, "apply the plan for cluster "+p.Cluster, stalePlan)
+	default:
+		fmt.Fprintln(a.err, "The earlier run has ended, and the plan has changed.")
+		err = a.confirmPlan(p, u.yes, prune)
+	}
+	if err != nil {
+		err = fmt.Errorf("run %s has ended, and the spec is not applied: %w", confirmed.Supersedes, err)
+	}
+	return rec, p, err
+}
+
+// planToApply returns what a spec creates, changes and puts right. It fails if that is not known, or if a run is in the way.
+func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planAnswer, error) {
+	p, err := a.planSpec(ctx, l, planTemporal{connected: t})
+	switch {
+	case err != nil:
+		return p, err
+	case p.unread != nil:
+		return p, fmt.Errorf("%w; nothing was changed, run the command again", p.unread)
+	case p.Exists != cluster.PhaseReady || p.refusal() != nil:
+		return p, nil
+	case p.Running != nil && p.Supersedes == "":
+		return p, a.locked(ctx, t, p.Cluster, p.Running.RunID)
+	}
+	err = p.compareCluster(ctx, a, t)
+	return p, err
+}
+
 // agree shows what a spec creates or changes, and asks whether to do it. It returns an error if that is
 // not possible or not wanted, or if it is not the reviewed plan. Without a digest there is no such plan.
-func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed planAnswer, yes bool, in *api.UpgradeInput) error {
-	p, err := a.planSpec(ctx, l, planTemporal{connected: t})
+func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed planAnswer, yes, prune bool) (planAnswer, error) {
+	p, err := a.planToApply(ctx, t, l)
+	if err == nil && reviewed.PlanDigest != "" {
+		err = p.refuseStale(reviewed)
+	}
 	if err != nil {
-		return err
+		return p, err
 	}
-	if p.unread != nil {
-		return fmt.Errorf("%w; nothing was changed, run the command again", p.unread)
-	}
-	in.Shrink, in.Prune = p.shrinks(), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
-	if p.Exists == cluster.PhaseReady && p.refusal() == nil {
-		if err := p.compareCluster(ctx, a, t); err != nil {
-			return err
-		}
-	}
-	if reviewed.PlanDigest != "" {
-		if err := p.refuseStale(reviewed); err != nil {
-			return err
-		}
-	}
+	return p, a.confirmPlan(p, yes, prune)
+}
+
+// confirmPlan shows a plan, and asks if it has effects.
+func (a *app) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 	if a.cfg.Output == outputJSON {
 		err = json.NewEncoder(a.out).Encode(map[string]any{"event": "plan", "plan": p})
 	} else {
@@ -153,13 +206,17 @@ func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed pla
 	if err := p.refusal(); err != nil {
 		return err
 	}
+	ends := p.Supersedes != "" || prune && len(p.Removed) > 0
 	switch {
-	case yes || len(p.Create)+len(p.Addons) == 0 && !p.hasEffects() && !in.Prune && !p.asksForDrift(a.isInteractive()):
+	case yes || len(p.Create)+len(p.Addons) == 0 && !p.hasEffects() && !ends && !p.asksForDrift(a.isInteractive()):
 		return nil
 	case len(p.Create) > 0:
 		return a.confirmed("apply "+a.specName(), fmt.Sprintf("This creates cluster %q.", p.Cluster), p.Cluster)
 	}
 	question := fmt.Sprintf("This changes cluster %q.", p.Cluster)
+	if p.Supersedes != "" {
+		question += " It cancels the running " + p.Running.Type + "."
+	}
 	if p.replacesMachines() {
 		question += " It replaces machines: " + plan.DataIsLost + "."
 	}

@@ -62,7 +62,9 @@ type planAnswer struct {
 	Problems []plan.Refusal   `json:"problems,omitempty"`
 	// Running is the operation that changes the cluster now.
 	Running *lifecycle `json:"running,omitempty"`
-	Verdict string     `json:"verdict"`
+	// Supersedes is the id of that run if apply cancels it.
+	Supersedes string `json:"supersedes,omitempty"`
+	Verdict    string `json:"verdict"`
 	// Lacks is what the account does not have and the cluster needs. NotAsked says why
 	// the account was not asked; then it may lack anything. For a ready cluster it says why the numbers
 	// of its machines are not known.
@@ -174,6 +176,9 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 		if err := p.compareConfigs(ctx, a.systems, rec, l, st); err != nil {
 			return p, err
 		}
+	}
+	if p.refusal() != nil {
+		p.Supersedes = ""
 	}
 	p.PlanDigest = p.contentDigest(rec)
 	p.Changes = append(p.Changes, replacements(p.Configs)...) // they depend on which nodes answer, so the digest has only their patches
@@ -351,7 +356,7 @@ func (p planAnswer) printUnknown(out io.Writer) {
 	for _, u := range p.Unknown {
 		fmt.Fprintf(out, "  %s\n", printable(u))
 	}
-	printRunning(out, p.Running)
+	p.printRunning(out)
 }
 
 // differences names the fields in which two specs differ, sorted.

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -156,6 +155,9 @@ func (p *planAnswer) askGroups(
 	}
 	if l, err := describe(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {
 		p.Running = l
+		if a.isSupersededBy(ctx, t, l, p.wanted) {
+			p.Supersedes = l.RunID
+		}
 	}
 	return sizes, madeOf, machines
 }
@@ -202,12 +204,18 @@ func readPlan(file string) (planAnswer, error) {
 	return p, nil
 }
 
+const stalePlan = "the reviewed plan is stale: the cluster or the spec has changed since; make and review a new one"
+
 // refuseStale returns an error if a plan is not the reviewed one. It lists the changes that only one of them has.
 func (p planAnswer) refuseStale(reviewed planAnswer) error {
-	if p.PlanDigest == reviewed.PlanDigest {
+	unreviewed := p.Supersedes != "" && p.Supersedes != reviewed.Supersedes
+	if p.PlanDigest == reviewed.PlanDigest && !unreviewed {
 		return nil
 	}
-	text := "the reviewed plan is stale: the cluster or the spec has changed since; make and review a new one"
+	text := stalePlan
+	if unreviewed {
+		text += "\n  not reviewed: the cancellation of run " + p.Supersedes
+	}
 	for _, side := range []struct {
 		title     string
 		has, less []plan.FieldChange
@@ -256,12 +264,4 @@ func effectText(c plan.FieldChange) string {
 		text += ": " + c.Note
 	}
 	return text
-}
-
-// printRunning says which operation runs. The plan is of the record as it is, which that operation may change.
-func printRunning(out io.Writer, l *lifecycle) {
-	if l != nil {
-		fmt.Fprintf(out, "\n%s has been running since %s. Other changes can begin when it has ended, and the plan may be another one then.\n", l.Type,
-			l.Started.Local().Format(time.DateTime))
-	}
 }

@@ -151,8 +151,9 @@ func soldOut(e *e2e.Edited) {
 	e.UntilBlocked(changed, words[e.Provider.Name])
 	e.WantKept(before, boots)
 	e.WantNodes(changed, len(before))
-	e.Save(was)
 	e.Ichor(e2e.Conflict, []string{"it is blocked", "ichor cancel " + changed}, e.Command()...)
+	e.Save(was)
+	e.Ichor(e2e.OK, []string{"apply cancels it"}, "plan", "-f", e.Path)
 	e.Ichor(e2e.OK, nil, "cancel", changed)
 	if r := <-run; r.Code == e2e.OK {
 		e.T.Errorf("the cancelled run succeeded: %s", r)

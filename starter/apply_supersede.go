@@ -1,0 +1,183 @@
+package starter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// idleSpec returns the spec of a run that another file may supersede: a change by a file that people have started, and that is blocked
+// or only waits. It is nil for any other run, and without an answer.
+func (a *app) idleSpec(ctx context.Context, t client.Client, name string, run *lifecycle) *cluster.Spec {
+	if run.runsAs() != api.TypeRollingUpgrade {
+		return nil
+	}
+	spec := a.specByHand(ctx, t, name, run)
+	if spec == nil {
+		return nil
+	}
+	p, err := progressOf(ctx, t, name, run.RunID)
+	if err != nil || p.Kind == api.TypeProvisionCluster { // the cancellation of a creation may delete the cluster
+		return nil
+	}
+	if p.Blocked != "" {
+		return spec
+	}
+	if s, err := upgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits()) {
+		return spec
+	}
+	return nil
+}
+
+// specByHand returns the spec in the input of a change; nil if it has none, belongs to a source, or cannot be read.
+func (a *app) specByHand(ctx context.Context, t client.Client, name string, run *lifecycle) *cluster.Spec {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	events := t.GetWorkflowHistory(ctx, cluster.LifecycleID(name), run.RunID, false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
+	if !events.HasNext() {
+		return nil
+	}
+	first, err := events.Next()
+	if err != nil {
+		return nil
+	}
+	input := first.GetWorkflowExecutionStartedEventAttributes().GetInput()
+	if run.Type == api.TypeRollingUpgrade {
+		var in api.UpgradeInput
+		if a.payloads.FromPayloads(input, &in) != nil || in.Problem != "" {
+			return nil
+		}
+		return in.Spec
+	}
+	var in api.ApplyInput
+	if a.payloads.FromPayloads(input, &in) != nil || in.Problem != "" || in.Origin != nil && in.Origin.Source != "" {
+		return nil
+	}
+	return &in.Spec
+}
+
+// isSupersededBy reports whether a run is idle, and has another spec than the wanted one.
+func (a *app) isSupersededBy(ctx context.Context, t client.Client, run *lifecycle, wanted cluster.Cluster) bool {
+	spec := a.idleSpec(ctx, t, wanted.Metadata.Name, run)
+	if spec == nil {
+		return false
+	}
+	its := wanted
+	its.Spec = *spec
+	its = its.Normalise()
+	return its.Digest() != wanted.Digest() || !plan.SameSpec(its.Spec, wanted.Spec)
+}
+
+// checkIdle is checkUnlocked, but accepts a run that another file may supersede. It returns that run, or nil if none runs.
+func (a *app) checkIdle(ctx context.Context, t client.Client, name string) (*lifecycle, error) {
+	run, err := describe(ctx, t, name)
+	if err != nil || run == nil || !run.Running {
+		return nil, err
+	}
+	if a.idleSpec(ctx, t, name, run) == nil {
+		return nil, a.locked(ctx, t, name, run.RunID)
+	}
+	return run, nil
+}
+
+// supersede cancels the run that a confirmed plan names, and waits for its end. A run that has gone on since the plan is left alone.
+func (a *app) supersede(ctx context.Context, t client.Client, p planAnswer) error {
+	name, id := p.Cluster, cluster.LifecycleID(p.Cluster)
+	run, err := a.checkIdle(ctx, t, name)
+	switch {
+	case err != nil || run == nil:
+		return err
+	case run.RunID != p.Supersedes:
+		return a.locked(ctx, t, name, run.RunID)
+	}
+	if err := t.CancelWorkflow(ctx, id, run.RunID); err != nil && !ended(err) {
+		return temporalFault("cancel "+run.Type, err)
+	}
+	fmt.Fprintf(a.err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, cancelEffects[run.runsAs()])
+	ending := singleRun{t.GetWorkflow(ctx, id, run.RunID)}
+	err = watchRun(ctx, question(t, name, run.Type, run.RunID), ending, nil, &quietView{out: a.err}, watched{a, t, id})
+	if ctx.Err() != nil {
+		fmt.Fprintf(a.err, "\nStopped waiting; the run ends at its next safe point, and %s is not applied. Run the command again.\n", a.specName())
+		return interrupted{}
+	}
+	if _, failed := errors.AsType[*runError](err); err != nil && !failed {
+		return err
+	}
+	return a.checkUnlocked(ctx, t, name)
+}
+
+// singleRun ends with its run, also if the workflow continues in a new one, which has got no cancellation.
+type singleRun struct{ client.WorkflowRun }
+
+// Get implements client.WorkflowRun.
+func (r singleRun) Get(ctx context.Context, result any) error {
+	return r.GetWithOptions(ctx, result, client.WorkflowRunGetOptions{DisableFollowingRuns: true})
+}
+
+// extent lists what a plan does, each with the number of machines that it affects at most.
+func (p planAnswer) extent() map[string]int {
+	out := map[string]int{}
+	for _, c := range p.Changes {
+		n := math.MaxInt
+		if c.Machines != nil {
+			n = *c.Machines
+		}
+		if c.Effect != plan.EffectNone {
+			out[fmt.Sprintln("field", c.Field, c.To, c.Effect)] = n
+		}
+	}
+	for _, c := range p.Configs {
+		if c.Reboots {
+			out["reboot "+c.Group] = 1
+		}
+	}
+	for _, d := range p.Drift {
+		if isCorrected(d) {
+			out[fmt.Sprintln("drift", d.Where, d.Manifest, d.Reboots, d.Replaces)] = 1
+		}
+	}
+	for _, c := range p.Create {
+		out[fmt.Sprintln("create", c.Kind, c.Name)] = c.Count
+	}
+	for _, o := range slices.Concat(p.Objects, p.Addons) {
+		out[fmt.Sprintln("object", o.Kind, o.Namespace, o.Name, o.Change)] = 1
+	}
+	for _, o := range p.Removed {
+		out["prune "+o] = 1
+	}
+	return out
+}
+
+// exceeds reports whether a plan does something that a confirmed one does not, or to more machines.
+func (p planAnswer) exceeds(confirmed planAnswer) bool {
+	limits := confirmed.extent()
+	for what, n := range p.extent() {
+		if n > limits[what] {
+			return true
+		}
+	}
+	return false
+}
+
+// printRunning says which operation runs. The plan is of the record as it is, which that operation may change.
+func (p planAnswer) printRunning(out io.Writer) {
+	if p.Running == nil {
+		return
+	}
+	next := "Other changes can begin when it has ended, and the plan may be another one then."
+	if p.Supersedes != "" {
+		next = "It is blocked or only waits, and has another spec: apply cancels it (run " + p.Supersedes + ") and begins when it has ended."
+	}
+	fmt.Fprintf(out, "\n%s has been running since %s. %s\n", p.Running.Type, p.Running.Started.Local().Format(time.DateTime), next)
+}

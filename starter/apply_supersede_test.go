@@ -1,0 +1,32 @@
+package starter
+
+import (
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+func TestPlanExceedsTheConfirmedOne(t *testing.T) {
+	changes := func(effect plan.Effect, machines int) planAnswer {
+		flavor := plan.SettingChange{Field: "flavor", To: "large"}
+		return planAnswer{Changes: []plan.FieldChange{{SettingChange: flavor, Effect: effect, Machines: &machines}}}
+	}
+	for name, tc := range map[string]struct {
+		now  planAnswer
+		want bool
+	}{
+		"the same":       {now: changes(plan.EffectReplace, 2)},
+		"fewer machines": {now: changes(plan.EffectReplace, 1)},
+		"nothing":        {},
+		"more machines":  {changes(plan.EffectReplace, 3), true},
+		"another effect": {changes(plan.EffectDelete, 1), true},
+		"a reboot":       {planAnswer{Configs: []cluster.GroupConfig{{Group: "db", Reboots: true}}}, true},
+		"drift":          {planAnswer{Drift: []plan.Difference{{Where: "node a", Remedy: plan.RemedyApply}}}, true},
+		"an object":      {planAnswer{Removed: []string{"Namespace shop"}}, true},
+	} {
+		if got := tc.now.exceeds(changes(plan.EffectReplace, 2)); got != tc.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
