@@ -147,6 +147,7 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 	} else if err := a.backupTable(own); err != nil {
 		return err
 	}
+	a.printUpgradeSnapshot(ctx, st, rec.Ref)
 	if len(former) > 0 {
 		fmt.Fprintf(a.out, "\nOf deleted clusters with this name, for: ichor recover %s --backup KEY\n", name)
 		if err := a.backupTable(former); err != nil {
@@ -154,6 +155,18 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 		}
 	}
 	return a.printMoved(moved)
+}
+
+// printUpgradeSnapshot names the newest snapshot that an upgrade has stored. It is no backup, but a restore may choose it.
+func (a *app) printUpgradeSnapshot(ctx context.Context, st *store.Store, ref cluster.Ref) {
+	found, at, err := st.NewestStream(ctx, store.InstancePrefix(ref)+snapshotFolder, api.SecondChoice)
+	switch {
+	case err == nil:
+		fmt.Fprintf(a.out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: ichor restore %s --snapshot latest\n",
+			printable(chosen{Stream: found, at: at}.String()), ref.Name)
+	case !fault.Is(err, fault.NotFound):
+		fmt.Fprintf(a.out, "\nThe snapshots of upgrades cannot be read: %s\n", printable(err.Error()))
+	}
 }
 
 // listedBackup is a backup and, if that is not the present one, its store.

@@ -49,6 +49,8 @@ func TestRestoreFromFormerStores(t *testing.T) {
 	if _, err := own.EnsureStream(t.Context(), upgrade, write); err != nil {
 		t.Fatal(err)
 	}
+	listed, _ := ichor(t, exitOK, "backups", "demo")
+	wantText(t, listed, "has no backups", upgrade, "ichor restore demo --snapshot latest")
 	backup := func(st *store.Store, name string) string { // later than the snapshot of the upgrade
 		t.Helper()
 		b, err := st.EnsureBackup(t.Context(), rec.Ref, name, write)
