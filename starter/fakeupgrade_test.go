@@ -76,6 +76,8 @@ func (u *fakeUpgrade) refused(op string, req api.UpgradeRequest) error {
 		return refuse(fault.Conflict, "it is neither paused nor blocked")
 	case op == api.SignalApprove && u.Asks == "":
 		return refuse(fault.Conflict, "nothing waits for an approval")
+	case op == api.SignalApprove && req.By != "" && (req.Asks == nil || *req.Asks != u.Asks): // as ichor sends it
+		return refuse(fault.Conflict, "the approval does not name the step that waits")
 	case op == api.SignalSkipNode && !slices.ContainsFunc(u.Nodes, func(n api.NodeRoll) bool { return n.Name == req.Node }):
 		return refuse(fault.Invalid, "node: there is no node %q", req.Node)
 	}

@@ -93,13 +93,14 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 		return fault.New(fault.Conflict, op+" cluster "+name, "%s runs (run %s), and only upgrades accept this request; watch it with: ichor watch %s", l.Type,
 			l.RunID, name)
 	}
-	run := ""
+	run, req := "", api.UpgradeRequest{RequestID: flags.id, Node: node, Reason: flags.reason, By: currentUser()}
 	if op == api.SignalApprove {
-		// A later run asks for something else.
-		run = l.RunID
+		run = l.RunID // a later run asks for something else
+		if req.Asks, err = askedStep(ctx, t, name, run, flags.timeout); err != nil {
+			return err
+		}
 	}
-	res, err := a.requestUpgrade(ctx, t, name, run, op, api.UpgradeRequest{RequestID: flags.id, Node: node, Reason: flags.reason, By: currentUser()},
-		flags.timeout)
+	res, err := a.requestUpgrade(ctx, t, name, run, op, req, flags.timeout)
 	if err != nil {
 		return err
 	}
@@ -108,6 +109,30 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 	}
 	fmt.Fprintf(a.out, "%s: %s\n", name, printable(res.Message))
 	return nil
+}
+
+// askedStep reads which step of a run waits for an approval; it is empty if none does. Like a request, it waits for a worker.
+func askedStep(ctx context.Context, t client.Client, name, runID string, wait time.Duration) (*string, error) {
+	waiting, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for {
+		s, err := upgradeOf(waiting, t, name, runID)
+		if fault.Is(err, fault.Unauthorized) {
+			return nil, err
+		}
+		if err == nil || waiting.Err() == nil && !fault.Is(err, fault.Unavailable) { // a run that has not begun its upgrade refuses the query
+			return &s.Asks, nil
+		}
+		select {
+		case <-waiting.Done():
+			if ctx.Err() != nil {
+				return nil, interrupted{}
+			}
+			return nil, fault.New(fault.Unavailable, "approve cluster "+name,
+				"no answer within %s which step waits, so nothing was approved; check that ichor-worker runs, then run the command again", wait)
+		case <-time.After(pollEvery):
+		}
+	}
 }
 
 // requestUpgrade sends a request to an upgrade and waits for its answer. A later run does not know the

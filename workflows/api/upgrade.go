@@ -129,8 +129,10 @@ type UpgradeRequest struct {
 	RequestID string `json:"requestID,omitempty"`
 	// Node is the name or the machine id of a node. For approve it may be empty, which approves the
 	// current question.
-	Node   string `json:"node,omitempty"`
-	Reason string `json:"reason,omitempty"`
+	Node string `json:"node,omitempty"`
+	// Asks is UpgradeStatus.Asks as the sender of an approval has read it. If it is set, no other step is approved.
+	Asks   *string `json:"asks,omitempty"`
+	Reason string  `json:"reason,omitempty"`
 	// By is the name that the requester gives.
 	By string `json:"by,omitempty"`
 }

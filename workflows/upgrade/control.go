@@ -117,6 +117,9 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 		if c.approvalFor.text == "" {
 			return runbook.Fail(fault.Conflict, "nothing waits for an approval")
 		}
+		if req.Asks != nil && *req.Asks != c.approvalFor.text {
+			return runbook.Fail(fault.Conflict, "another step waits for an approval by now: %s; nothing was approved", c.approvalFor.text)
+		}
 		if n := c.Course.findNode(req.Node); req.Node != "" && (n == nil || c.approvalFor.machine != n.Machine) {
 			return runbook.Fail(fault.Conflict, "%s does not wait for an approval; this does: %s", req.Node, c.approvalFor.text)
 		}

@@ -26,6 +26,16 @@ func TestApprovalOfAnotherNodeIsRefused(t *testing.T) {
 	}
 }
 
+func TestApprovalOfAnotherStepIsRefused(t *testing.T) {
+	c := &Control{Book: &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}}, Course: &Course{}}
+	c.approvalFor = question{text: "Kubernetes"}
+	for read, want := range map[string]fault.Kind{"Kubernetes": "", "Talos": fault.Conflict, "": fault.Conflict} {
+		if got := runbook.KindOf(c.validate(api.SignalApprove, api.UpgradeRequest{Asks: &read})); got != want {
+			t.Errorf("%q: %q, want %q", read, got, want)
+		}
+	}
+}
+
 // The state of running upgrades contains the keys of approvals, so they never change.
 func TestKeysOfApprovals(t *testing.T) {
 	from, to := plan.Versions{Talos: "v1.13.5", Kubernetes: "v1.35.1"}, plan.Versions{Talos: "v1.14.1", Kubernetes: "v1.36.3"}
