@@ -35,13 +35,13 @@ func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool
 	defer cancel()
 	answer, err := a.askAccount(ctx, t, "", cluster.Spec{})
 	switch {
-	case err == nil || !canAnswer:
-		if err == nil {
-			a.workerTypes = &answer.Workflows
-		}
+	case err == nil:
+		a.workerTypes = &answer.Workflows
 		return slices.Contains(answer.Workflows, kind), nil
 	case !errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return false, fmt.Errorf("ask the workers for their workflows: %w", err)
+	case !canAnswer:
+		return false, nil
 	}
 	return false, fault.New(fault.Unavailable, "ask the workers for their workflows",
 		"none has answered within %s; check that ichor-worker runs, then run the command again", limit)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/taskqueue/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
@@ -24,6 +25,8 @@ type lateWorker struct {
 	identity string
 	delay    time.Duration
 	types    []string
+	// refusal is Temporal's answer to the question.
+	refusal error
 }
 
 func (w lateWorker) DescribeTaskQueue(context.Context, string, enumspb.TaskQueueType) (*workflowservice.DescribeTaskQueueResponse, error) {
@@ -31,7 +34,7 @@ func (w lateWorker) DescribeTaskQueue(context.Context, string, enumspb.TaskQueue
 }
 
 func (w lateWorker) ExecuteWorkflow(context.Context, client.StartWorkflowOptions, any, ...any) (client.WorkflowRun, error) {
-	return w, nil
+	return w, w.refusal
 }
 
 func (w lateWorker) Get(ctx context.Context, out any) error {
@@ -80,6 +83,7 @@ func TestSilenceChoosesNoWorkflow(t *testing.T) {
 		"busy":          {worker: lateWorker{identity: later, delay: 3 * workerAnswerTimeout, types: api.LaterTypes}},
 		"silent":        {worker: lateWorker{identity: later, delay: time.Hour}, want: fault.Unavailable},
 		"older":         {worker: lateWorker{identity: later}, lack: true},
+		"not asked":     {worker: lateWorker{identity: "ichor-worker@host/1", refusal: serviceerror.NewUnavailable("away")}, want: fault.Unavailable},
 		"first release": {worker: lateWorker{identity: "ichor-worker@host/1", delay: time.Hour}, lack: true},
 	} {
 		t.Run(name, func(t *testing.T) {
