@@ -30,7 +30,7 @@ func (r *run) registerHandlers(ctx workflow.Context) error {
 	}
 	for _, op := range ScaleOps {
 		err := handleUpdate(ctx, r, op, func(ctx workflow.Context, req api.ScaleRequest) (api.ScaleResult, error) {
-			out := r.requests.handleRequest(workflow.Now(ctx), op, withUpdateID(ctx, req), true)
+			out := r.requests.receive(ctx, op, withUpdateID(ctx, req), true)
 			// Write the memo in the same workflow task as the answer: without a worker,
 			// readers cannot see the effect of an update in the history.
 			r.limits.enforceMax()

@@ -166,12 +166,13 @@ func (l *memberList) freeSlot() int {
 
 // deletionCandidates describes the members that count towards the target, so that package
 // plan can choose which to delete.
-func (l *memberList) deletionCandidates() []plan.RemovalCandidate {
+func (l *memberList) deletionCandidates(mindsNotReady bool) []plan.RemovalCandidate {
 	var out []plan.RemovalCandidate
 	for _, m := range l.state.Members {
 		if m.Counted() {
+			down := mindsNotReady && !m.NotReady.IsZero()
 			out = append(out, plan.RemovalCandidate{
-				ID: m.ID, HasMachine: m.CloudID != "", Joined: m.Phase == api.MemberJoined, Ready: m.Phase == api.MemberReady,
+				ID: m.ID, HasMachine: m.CloudID != "", Joined: m.Phase == api.MemberJoined || down, Ready: m.Phase == api.MemberReady && !down,
 				Failed: m.Phase == api.MemberFailed, RequestedAt: m.Accepted,
 			})
 		}

@@ -21,6 +21,8 @@ import (
 type requests struct {
 	*group
 	limits *growthLimits
+	// mindsNotReady makes a lower target remove nodes that are not ready any more before those that are.
+	mindsNotReady bool
 }
 
 // ScaleOps lists the scaling requests in the order in which those that arrive together are
@@ -38,6 +40,14 @@ const maxStoredResults = 256
 // spec allows.
 const maxPerRequest = 500
 
+// receive asks for the version gate that a request needs, and applies the request.
+func (q *requests) receive(ctx workflow.Context, op string, req api.ScaleRequest, asked bool) api.ScaleResult {
+	if op == api.SignalSetTarget && slices.ContainsFunc(q.state.Members, func(m *api.Member) bool { return !m.NotReady.IsZero() }) {
+		q.mindsNotReady = workflow.GetVersion(ctx, changeNotReadyFirst, workflow.DefaultVersion, 1) >= 1
+	}
+	return q.handleRequest(workflow.Now(ctx), op, req, asked)
+}
+
 // handleRequest applies one request, whether it came as a signal or an update. asked says that the
 // sender waits for the answer. It never yields.
 func (q *requests) handleRequest(now time.Time, op string, req api.ScaleRequest, asked bool) api.ScaleResult {
@@ -54,7 +64,7 @@ func (q *requests) handleRequest(now time.Time, op string, req api.ScaleRequest,
 // handleSignal applies a request that came as a signal. A group with max 0 does not scale, and enforceMax leaves it alone, so there
 // an increase is refused as an update would be.
 func (q *requests) handleSignal(ctx workflow.Context, op string, req api.ScaleRequest) {
-	q.handleRequest(workflow.Now(ctx), op, req, op == api.SignalIncreaseSize && q.in.Max == 0 && keepsMax(ctx))
+	q.receive(ctx, op, req, op == api.SignalIncreaseSize && q.in.Max == 0 && keepsMax(ctx))
 }
 
 // applyOnce applies a request and stores the result for repetitions, which get it without an effect. A
@@ -233,7 +243,7 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 	if want > have {
 		q.increaseSize(now, req, want-have)
 	} else {
-		for _, id := range plan.MembersToRemove(q.deletionCandidates(), have-want) {
+		for _, id := range plan.MembersToRemove(q.deletionCandidates(q.mindsNotReady), have-want) {
 			m := q.member(id)
 			m.DrainWith = req.Drain
 			q.removeMember(now, m, q.needsDrain(now, m, req))
@@ -244,7 +254,7 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 
 // decreaseTarget removes members that have no machine yet.
 func (q *requests) decreaseTarget(now time.Time, req api.ScaleRequest) (string, error) {
-	victims := plan.MembersWithoutMachine(q.deletionCandidates(), req.Delta)
+	victims := plan.MembersWithoutMachine(q.deletionCandidates(false), req.Delta)
 	if len(victims) == 0 {
 		return "", runbook.Fail(fault.Conflict, "all %d machines of group %s exist; delete nodes instead", q.targetSize(), q.in.Group)
 	}

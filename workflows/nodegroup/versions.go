@@ -16,6 +16,8 @@ const (
 	changeHolderChecks = "check-lease-holders"
 	// changeMadeOf remembers which machines were made of former settings.
 	changeMadeOf = "made-of"
+	// changeNotReadyFirst makes a lower target remove nodes that have been ready, and are not any more, before ready ones.
+	changeNotReadyFirst = "remove-not-ready-first"
 	// changeRemovalPause ends the pause for a removal when the group is configured again.
 	changeRemovalPause = "configure-ends-removal"
 	// changeRepairs starts RepairNodes.
