@@ -214,8 +214,12 @@ func (s *Stages) SaveEtcd(ctx workflow.Context) error {
 	if len(planes) == 0 {
 		return runbook.Fail(fault.Unsafe, "no control plane has joined the cluster")
 	}
+	member := slices.IndexFunc(planes, func(t activities.UpgradeTarget) bool {
+		n := s.Cluster.FindObserved(t.Node.Name)
+		return n.Problem == "" && !n.LeftEtcd
+	})
 	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Refusable("snapshot of etcd", s.Book.Timing().Image), runbook.AEtcd.SnapshotEtcd,
-		activities.SnapshotInput{NodeWorkInput: s.nodeWork(planes[0]), Name: name})
+		activities.SnapshotInput{NodeWorkInput: s.nodeWork(planes[max(member, 0)]), Name: name})
 	if err != nil {
 		return err
 	}
