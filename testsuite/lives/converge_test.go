@@ -93,6 +93,7 @@ func (l *life) replaceDead() {
 		switch {
 		case !l.world.Quorum(demo):
 			l.restoreEtcd()
+		case groupOf(name) == planes && !strings.Contains(l.run("status", demo).out, name): // a change has removed it
 		case l.try("replace", demo, name, "--detach"):
 			l.await("the replacement ends", l.idle)
 		}

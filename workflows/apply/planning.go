@@ -265,7 +265,8 @@ func (p *planner) groupProblems() []plan.Refusal {
 		changes := name == cluster.ControlPlaneGroup && p.members.changesControlPlanes() // which may be the cure
 		switch {
 		case v.Failure != nil && !changes:
-			add("the group fails: %s (%s); fix the cause, or reduce its size", v.Failure.Message, v.Failure.Kind)
+			add("the group fails: %s (%s); fix the cause and run: ichor resume %s/%s, or reduce its size",
+				v.Failure.Message, v.Failure.Kind, p.book.Ref().Name, name)
 			out[len(out)-1].Kind = plan.RefusedUnhealthy
 		case v.Blocked != "":
 			add("the group is blocked: %s", v.Blocked)
