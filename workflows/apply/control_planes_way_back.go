@@ -2,6 +2,7 @@ package apply
 
 import (
 	"slices"
+	"strings"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -38,12 +39,16 @@ func (m *membership) hasFailedAdditions(workflow.Context) bool {
 	return len(ids) > 0
 }
 
-// removeFailedAdditions takes them out of etcd, and deletes them.
+// removeFailedAdditions takes them out of etcd, and deletes them. Only a second one does not wait for its turn. There is no snapshot,
+// which a broken control plane may not give: the run that added them has stored one.
 func (m *membership) removeFailedAdditions(ctx workflow.Context) error {
 	ids, names := m.failedAdditions()
-	if err := m.prepare(ctx, plan.RemoveControlPlane); err != nil {
-		return err
+	if len(m.controlPlaneStates()) != 2 {
+		if err := m.awaitTurn(ctx, "remove "+strings.Join(names, ", ")); err != nil {
+			return err
+		}
 	}
+	m.state.Begun = true
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	m.changed = true
