@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -20,6 +21,9 @@ func upgradeOf(ctx context.Context, c client.Client, name, runID string) (api.Up
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	v, err := c.QueryWorkflow(ctx, cluster.LifecycleID(name), runID, api.QueryUpgrade)
+	if callCode(err) == codes.FailedPrecondition { // no worker has polled lately
+		return s, fault.New(fault.Unavailable, "ask the upgrade", "%v", temporalMessage(err))
+	}
 	if err != nil {
 		return s, temporalFault("ask the upgrade", err)
 	}
