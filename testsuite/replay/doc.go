@@ -25,6 +25,8 @@
 //	lenient        the same messages, taken by the released commit 7630e8e9
 //	ahead          a recorded Talos and a newer API server that are given up, and a deletion with an early report
 //	behind         the same requests, answered by the released commit 7630e8e9
+//	comparing      some runs of apply, upgrade, phases and repair, since a change is recorded at its turn, pulls images ahead,
+//	               and ends with a comparison
 //	checking       a check of an account before a cluster is created
 //	running        waiting runs of the released commit f8892d5; see released
 //
