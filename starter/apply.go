@@ -166,13 +166,18 @@ func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planA
 		return p, err
 	case p.unread != nil:
 		return p, fmt.Errorf("%w; nothing was changed, run the command again", p.unread)
-	case p.Exists != cluster.PhaseReady || p.refusal() != nil:
+	case !p.changesReadyCluster():
 		return p, nil
 	case p.Running != nil && p.Supersedes == "":
 		return p, a.locked(ctx, t, p.Cluster, p.Running.RunID)
 	}
 	err = p.compareCluster(ctx, a, t)
 	return p, err
+}
+
+// changesReadyCluster reports whether the cluster is ready, and the plan is not refused.
+func (p planAnswer) changesReadyCluster() bool {
+	return p.Exists == cluster.PhaseReady && p.refusal() == nil
 }
 
 // agree shows what a spec creates or changes, and asks whether to do it. It returns an error if that is
