@@ -83,7 +83,8 @@ func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int
 	}
 	_ = runbook.ForEach(ctx, "grow", maxParallelCalls, names, func(ctx workflow.Context, group string) error {
 		if slices.Contains(found.Groups.Paused, group) { // a new group does not retry its first machines by itself
-			_ = workflow.SignalExternalWorkflow(ctx, cluster.GroupID(a.Ref().Name, group), "", api.SignalAttach, api.GroupMessage{Cluster: a.Ref()}).Get(ctx, nil)
+			id := cluster.GroupID(a.Ref().Name, group)
+			_ = workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAttach, api.GroupMessage{Cluster: a.Ref()}).Get(ctx, nil)
 		}
 		_, _ = runbook.Call(ctx, &a.Caller, a.Waiting("wait until group "+group+" has its min", a.Timing().Joined), runbook.AGroups.ReadGroup,
 			activities.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined, AtLeast: short[group]})
