@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/kube/kubelet"
 )
@@ -21,7 +22,7 @@ func (s *system) startPods(ctx context.Context, stop time.Duration) error {
 	if err != nil {
 		return err
 	}
-	config.QPS = -1
+	config.QPS, config.WarningHandler = -1, rest.NoWarnings{} // Pod Security warns of each pod
 	api, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return err
