@@ -47,6 +47,10 @@ func (m *membership) removeFailedAdditions(ctx workflow.Context) error {
 		if err := m.awaitTurn(ctx, "remove "+strings.Join(names, ", ")); err != nil {
 			return err
 		}
+		if _, err := m.read(ctx); err != nil { // one may have recovered meanwhile
+			return err
+		}
+		ids, names = m.failedAdditions()
 	}
 	m.state.Begun = true
 	detached, cancel := workflow.NewDisconnectedContext(ctx)

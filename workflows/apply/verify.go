@@ -40,12 +40,26 @@ func (a *application) verify(ctx workflow.Context) error {
 		if out.Differences = a.withChangedBack(found.Differences); err != nil {
 			out.Unknown = []string{"the whole cluster: " + runbook.MessageOf(err)}
 		}
+		if n == 1 {
+			a.retryFirstMachines(ctx, found.Groups.Failed)
+		}
 		if out.IsMet() {
 			return nil
 		}
 		if n == comparisons || !a.settle(ctx, found, n) {
 			reportUnmet(out)
 			return ctx.Err()
+		}
+	}
+}
+
+// retryFirstMachines lets new node groups try their failed machines again, which they do not by themselves. Errors do not count,
+// since a comparison shows what is missing.
+func (a *application) retryFirstMachines(ctx workflow.Context, failed []string) {
+	for _, group := range failed {
+		if runbook.HasGroup(a.in.Spec, group) {
+			id := cluster.GroupID(a.Ref().Name, group)
+			_ = workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAttach, api.GroupMessage{Cluster: a.Ref()}).Get(ctx, nil)
 		}
 	}
 }
@@ -82,10 +96,6 @@ func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int
 		}
 	}
 	_ = runbook.ForEach(ctx, "grow", maxParallelCalls, names, func(ctx workflow.Context, group string) error {
-		if slices.Contains(found.Groups.Paused, group) { // a new group does not retry its first machines by itself
-			id := cluster.GroupID(a.Ref().Name, group)
-			_ = workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAttach, api.GroupMessage{Cluster: a.Ref()}).Get(ctx, nil)
-		}
 		_, _ = runbook.Call(ctx, &a.Caller, a.Waiting("wait until group "+group+" has its min", a.Timing().Joined), runbook.AGroups.ReadGroup,
 			activities.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined, AtLeast: short[group]})
 		return nil

@@ -26,6 +26,8 @@ type AnsweredGroups struct {
 	Members []AnsweredMember
 	Names   []string
 	Paused  []string
+	// Failed are those that wait until their failed machines are tried again.
+	Failed []string
 	// Removals are those that are paused for their removal.
 	Removals []string
 	// Lost are the groups whose workflows do not run. Silent says which did not answer, and why.
@@ -63,6 +65,9 @@ func ReadAllGroups(ctx workflow.Context, d *Caller, rec cluster.Record) (Answere
 		if s.Paused+s.Blocked+s.Failure != "" {
 			out.Paused = append(out.Paused, name)
 		}
+		if s.Failure != "" {
+			out.Failed = append(out.Failed, name)
+		}
 		if s.Removal {
 			out.Removals = append(out.Removals, name)
 		}
@@ -71,7 +76,7 @@ func ReadAllGroups(ctx workflow.Context, d *Caller, rec cluster.Record) (Answere
 		}
 		return nil
 	})
-	for _, list := range []*[]string{&out.Names, &out.Paused, &out.Removals, &out.Lost, &out.Silent} {
+	for _, list := range []*[]string{&out.Names, &out.Paused, &out.Failed, &out.Removals, &out.Lost, &out.Silent} {
 		slices.Sort(*list)
 	}
 	slices.SortFunc(out.Members, func(a, b AnsweredMember) int {
