@@ -170,6 +170,9 @@ func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceRes
 	if err := s.readBranch(ctx, src, &next, len(requests) > 0); err != nil {
 		return out, err
 	}
+	if err := s.noteAdoption(ctx, src, &next); err != nil {
+		return out, err
+	}
 	if err := s.save(ctx, src, status, next); err != nil {
 		return out, err
 	}

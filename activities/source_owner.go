@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // owns reports whether there is a cluster, and it belongs to the source.
@@ -16,7 +17,27 @@ func (f *follower) nameOwner(ctx context.Context) error {
 	if f.rec.Owner != (cluster.Owner{}) || !f.owns() {
 		return nil
 	}
-	return f.writeOwner(ctx, f.src.Adopts(f.c.Name) && !f.c.Opened(f.rec))
+	return f.writeOwner(ctx, cluster.Owner{Source: f.src.Name, Adopted: f.src.Adopts(f.c.Name) && !f.c.Opened(f.rec)})
+}
+
+// noteAdoption notes from whom a Cluster object may take its cluster, when the workers begin to list it. For a Git source,
+// ichor source add does that.
+func (s *Sources) noteAdoption(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus) error {
+	name, object := cluster.Owner{Source: src.Name}.Object()
+	if !object || len(status.Clusters) == 0 {
+		return nil
+	}
+	switch c := &status.Clusters[0]; {
+	case !src.Adopts(name):
+		c.AdoptFrom = ""
+	case c.AdoptFrom == "":
+		rec, _, err := s.Store.Record(ctx, name)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return err
+		}
+		c.AdoptFrom = rec.Tenure()
+	}
+	return nil
 }
 
 // claim reports whether the source may change the cluster that exists, which it adopts if it has to and may. If not, it sets
@@ -25,8 +46,8 @@ func (f *follower) claim(ctx context.Context) (bool, error) {
 	switch {
 	case f.owns():
 		return true, nil
-	case f.src.Adopts(f.c.Name):
-		err := f.writeOwner(ctx, true)
+	case f.src.MayChange(f.rec, *f.c):
+		err := f.writeOwner(ctx, cluster.Owner{Source: f.src.Name, Adopted: true, Adoptions: f.rec.Owner.Adoptions + 1})
 		return err == nil, err
 	}
 	f.refuse()
@@ -40,15 +61,21 @@ func (f *follower) refuse() {
 	if o := f.rec.Owner; o.Source != "" && o.Source != f.src.Name {
 		why = "the cluster belongs to " + o.String()
 	}
-	f.set(cluster.FollowRefused, "%s; to let the source change it: ichor source add %s --adopt %s",
-		why, f.src.Name, strings.Join(append(slices.Clone(f.src.Adopt), f.c.Name), ","))
+	others := slices.DeleteFunc(slices.Clone(f.src.Adopt), func(name string) bool { return name == f.c.Name })
+	add, without, with := "ichor source add "+f.src.Name, strings.Join(others, ","), strings.Join(append(others, f.c.Name), ",")
+	if f.src.Adopts(f.c.Name) {
+		f.set(cluster.FollowRefused, "%s, which got it after --adopt was given here; to take it: %s --adopt=%s && %s --adopt=%s",
+			why, add, without, add, with)
+		return
+	}
+	f.set(cluster.FollowRefused, "%s; to let the source change it: %s --adopt %s", why, add, with)
 }
 
 // writeOwner names the source in the record. That is no change of the cluster, so the time of the record stays. Errors: Conflict
 // when the record has changed since it was read; the next attempt decides again.
-func (f *follower) writeOwner(ctx context.Context, adopted bool) error {
+func (f *follower) writeOwner(ctx context.Context, owner cluster.Owner) error {
 	rec := f.rec
-	rec.Owner = cluster.Owner{Source: f.src.Name, Adopted: adopted}
+	rec.Owner = owner
 	rev, err := f.Store.PutRecord(ctx, rec, f.rev)
 	if err == nil {
 		f.rec, f.rev = rec, rev

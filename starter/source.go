@@ -107,7 +107,11 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 			return err
 		}
 	}
+	listed := src.Adopt
 	if err := f.settings(&src, changed); err != nil {
+		return err
+	}
+	if src.AdoptFrom, err = adoptFrom(ctx, st, src, listed); err != nil {
 		return err
 	}
 	t, err := a.dial(ctx)

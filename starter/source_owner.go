@@ -3,6 +3,7 @@ package starter
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -52,6 +53,24 @@ func ownerOf(ctx context.Context, st *store.Store, rec cluster.Record) (*owner, 
 		}
 	}
 	return nil, err
+}
+
+// adoptFrom returns from whom a source may take the clusters of its list. Those that were listed before are not asked for again:
+// the flag repeats the whole list, also to add one name.
+func adoptFrom(ctx context.Context, st *store.Store, src cluster.GitSource, listed []string) (map[string]string, error) {
+	out := map[string]string{}
+	for _, name := range src.Adopt {
+		if slices.Contains(listed, name) {
+			out[name] = src.AdoptFrom[name]
+			continue
+		}
+		rec, _, err := st.Record(ctx, name)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return nil, fmt.Errorf("--adopt %q: %w", name, err)
+		}
+		out[name] = rec.Tenure()
+	}
+	return out, nil
 }
 
 // What a source does after a command.

@@ -153,6 +153,33 @@ func TestAdoptionByObjectsCanBeTakenBack(t *testing.T) {
 	w.wantsClusterToStay()
 }
 
+func TestObjectsTakeAClusterOnce(t *testing.T) {
+	w := newObjectWorld(t, allowed)
+	w.sources.settings.Adopt = []string{"demo"}
+	w.recordFor("fleet", cluster.PhaseReady, cluster.Cluster{Spec: w.spec()})
+	w.created()
+	rec, rev, err := w.sources.Record(t.Context(), "demo")
+	if err == nil {
+		rec.Owner = cluster.Owner{Source: "fleet", Adopted: true, Adoptions: rec.Owner.Adoptions + 1}
+		_, err = w.sources.PutRecord(t.Context(), rec, rev)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonRefused, "belongs to source fleet", 1)
+	w.apply(w.spec(largerMax), "ichor.dev/retry=1")
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonRefused, "removes demo from the worker's --custom-resources-adopt", 1)
+
+	w.sources.settings.Adopt = nil
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonRefused, "--custom-resources-adopt demo", 1)
+	w.sources.settings.Adopt = []string{"demo"}
+	w.follow()
+	w.wants(metav1.ConditionUnknown, reasonApplying, "", 2)
+}
+
 func TestObjectsAreNotReadyByTheClusterOfAnother(t *testing.T) {
 	w := newObjectWorld(t, allowed)
 	w.created()

@@ -86,8 +86,7 @@ func explain(o *kube.ClusterObject, is found) verdict {
 			annotate(o), removeGroups, strings.Join(is.Removes, ","))
 	case cluster.FollowRefused:
 		if is.exists() && !is.source.Owns(is.record, is.FollowedCluster) {
-			return stuck(reasonRefused, "the cluster exists, and this object has not created it; who administers Ichor can allow it to change the cluster, "+
-				"with the worker's --custom-resources-adopt %s", name)
+			return stuck(reasonRefused, "%s", notOwned(name, is))
 		}
 		if is.record.Phase != cluster.PhaseReady {
 			return stuck(reasonRefused, "%s; to go on: %s", is.Message, tryAgain)
@@ -106,6 +105,19 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		return stuck(reasonSuspended, "the spec is applied once the object is not suspended: %s%s-", annotate(o), suspend)
 	}
 	return verdict{reason: reasonWaiting, message: cmp.Or(is.Message, "the cluster is changed soon")}
+}
+
+// notOwned says whose the cluster of an object is, and how the object gets it.
+func notOwned(name string, is found) string {
+	why := "the cluster exists, and this object has not created it"
+	if o := is.record.Owner; o.Source != "" && o.Source != is.source.Name {
+		why = "the cluster belongs to " + o.String()
+	}
+	if is.source.Adopts(name) {
+		return fmt.Sprintf("%s, which got it after this object was allowed to; to take it, who administers Ichor removes %s from the worker's "+
+			"--custom-resources-adopt, waits until this message changes, and adds it again", why, name)
+	}
+	return why + "; who administers Ichor can allow this object to change the cluster, with the worker's --custom-resources-adopt " + name
 }
 
 // stepText names the step that an operation is at.

@@ -37,6 +37,8 @@ type GitSource struct {
 	URLs       []string `json:"urls,omitempty"`
 	// Adopt are the names of clusters that the source may change although it has not created them, as long as they are here.
 	Adopt []string `json:"adopt,omitempty"`
+	// AdoptFrom has the Record.Tenure of each of them when its name was added.
+	AdoptFrom map[string]string `json:"adoptFrom,omitempty"`
 	// Paused are the names of clusters for which no run begins or is cancelled.
 	Paused []string `json:"paused,omitempty"`
 	// Removals allows to delete node groups, control planes, surplus machines and objects of manifests without an approval.
@@ -144,6 +146,8 @@ type FollowedCluster struct {
 	// owned; GitSource.Owns says whether it still does.
 	New bool   `json:"new,omitempty"`
 	UID string `json:"uid,omitempty"`
+	// AdoptFrom is that of GitSource for a Cluster object, whose settings are not stored.
+	AdoptFrom string `json:"adoptFrom,omitempty"`
 	// Before is the latest operation on a cluster of this name when the file came, or "none".
 	Before string `json:"before,omitempty"`
 	// RunID is the run of ApplyCluster whose outcome is not known yet, and Applying the digest of its spec.

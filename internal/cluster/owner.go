@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -15,7 +17,12 @@ type Owner struct {
 	Adopted bool `json:"adopted,omitempty"`
 	// Recovered says that the record has come back from a backup, so the cluster may be older than the source of that name.
 	Recovered bool `json:"recovered,omitempty"`
+	// Adoptions counts how often a source has taken the cluster.
+	Adoptions int `json:"adoptions,omitempty"`
 }
+
+// Tenure identifies the time of a cluster with its present owner: an adoption ends it. An empty record has one, too.
+func (r Record) Tenure() string { return fmt.Sprintf("%s/%d", r.Ref.UID, r.Owner.Adoptions) }
 
 // Object returns the name of the Cluster object, if the owner is one.
 func (o Owner) Object() (name string, ok bool) {
@@ -65,10 +72,23 @@ func (s GitSource) Owns(rec Record, c FollowedCluster) bool {
 
 // MayChange reports whether the source owns the cluster of a record, or may adopt it.
 func (s GitSource) MayChange(rec Record, c FollowedCluster) bool {
-	return s.Owns(rec, c) || s.Adopts(rec.Ref.Name)
+	return s.Owns(rec, c) || s.Adopts(rec.Ref.Name) && s.mayTake(rec, c)
 }
 
-// Adopts reports whether the source may take a cluster that it has not created.
+// mayTake reports whether an adoption was meant for the present owner. It takes a cluster from people, or from the owner that
+// had it when the adoption was asked for.
+func (s GitSource) mayTake(rec Record, c FollowedCluster) bool {
+	from := cmp.Or(s.AdoptFrom[rec.Ref.Name], c.AdoptFrom)
+	switch {
+	case rec.Owner.Source == "", rec.Owner.Source == s.Name:
+		return true
+	case from == "": // an earlier release has asked, before any adoption was counted
+		return rec.Owner.Adoptions == 0
+	}
+	return from == rec.Tenure()
+}
+
+// Adopts reports whether the source lists a cluster for adoption.
 func (s GitSource) Adopts(clusterName string) bool { return slices.Contains(s.Adopt, clusterName) }
 
 // Pauses reports whether an operator has paused a cluster of the source.

@@ -46,11 +46,27 @@ func TestAdoptionCanBeTakenBack(t *testing.T) {
 	w := newWorld(t, func(s *cluster.GitSource) { s.Adopt = []string{"a"} })
 	w.recordFor("other", file("a"), cluster.PhaseReady)
 	w.applied(known("a"))
-	w.wantsOwner(cluster.Owner{Source: "fleet", Adopted: true})
+	w.wantsOwner(cluster.Owner{Source: "fleet", Adopted: true, Adoptions: 1})
 	w.source(cluster.GitSource{Name: "fleet", UID: "u1"})
 	w.push("c2", known("a", larger))
 	w.pass()
 	w.wants("a", cluster.FollowRefused, "--adopt a")
+}
+
+// Earlier releases do not store from whom a source may take a cluster.
+func TestAdoptionOfAnEarlierReleaseTakesAClusterOnce(t *testing.T) {
+	w := newWorld(t, func(s *cluster.GitSource) { s.Adopt = []string{"a"} })
+	w.recordFor("other", file("a"), cluster.PhaseReady)
+	w.applied(known("a"))
+	later := cluster.Owner{Source: "later", Adopted: true, Adoptions: 2}
+	w.edit(func(r *cluster.Record) { r.Owner = later })
+	w.now = w.now.Add(time.Hour)
+	w.pass()
+	w.wants("a", cluster.FollowRefused, "belongs to source later")
+	w.push("c2", known("a", larger))
+	w.pass()
+	w.wants("a", cluster.FollowRefused, "ichor source add fleet --adopt= && ichor source add fleet --adopt=a")
+	w.wantsOwner(later)
 }
 
 func TestAdoptedClustersLeaveTheirCreator(t *testing.T) {
