@@ -51,3 +51,19 @@ func TestRemovalGoesOnAfterItsNodeHasLeftEtcd(t *testing.T) {
 		l.applyNow(l.file)
 	})
 }
+
+func TestKubeProxyFollowsAnUpgradeThatStoppedAtItsLastNode(t *testing.T) {
+	byHand(t, file{planes: 1, max: 3}, func(l *life) {
+		f := l.file
+		f.kubernetes = 1
+		l.deliver(f)
+		l.soon("all kubelets are new", func() bool {
+			return !slices.ContainsFunc(l.world.Machines(), func(m world.Machine) bool { return m.Kubelet != kubernetesVersions[1] })
+		})
+		l.terminate()
+		l.pass(5 * time.Minute)
+		f.max = 2
+		l.applyNow(f)
+		l.ichor("status", demo, "--drift")
+	})
+}

@@ -24,6 +24,7 @@ func order(a *application, c *change) phases {
 
 		{in: changing, do: c.removals.awaitEnded},
 		{in: changing, do: c.removals.uncordon},
+		{in: changing, when: c.unfinished.leftBootstrap, do: c.manifests.syncBootstrapOnce},
 		{in: changing, step: stepEarlier, when: c.unfinished.comesFirst, do: c.unfinished.finishEarlier},
 		{in: changing, when: c.round.isIdle, do: c.manifests.syncBootstrapOnce, last: true},
 		{in: changing, do: c.manifests.finishRollout},

@@ -24,6 +24,7 @@ type unfinished struct {
 	stages    *upgrade.Stages
 	manifests *manifests
 	addons    *addons
+	round     *round
 }
 
 // isDue reports whether the recorded spec demands something that no upgrade has confirmed.
@@ -35,6 +36,14 @@ func (u *unfinished) isDue(ctx workflow.Context) bool {
 // manifest that the cluster refuses. A way back begins with the nodes.
 func (u *unfinished) comesFirst(ctx workflow.Context) bool {
 	return !u.state.Begun && u.state.Back == "" && !u.cluster.Uncommitted() && u.isDue(ctx)
+}
+
+// leftBootstrap reports whether an earlier change has stopped after its last node, perhaps before Talos' bootstrap manifests, while
+// this one has settings or control planes to change and no stage that would apply them.
+func (u *unfinished) leftBootstrap(ctx workflow.Context) bool {
+	return !u.state.Begun && len(u.cluster.Resolved.Record.Due) > 0 && len(u.course.Plan.Stages) == 0 &&
+		!slices.ContainsFunc(u.cluster.Observed, func(n plan.UpgradeNode) bool { return n.Role == cluster.RoleControlPlane && !n.Works() }) &&
+		workflow.GetVersion(ctx, changeLeftBootstrap, workflow.DefaultVersion, 1) >= 1 && !u.round.isIdle(ctx) // which has gates of its own
 }
 
 // hasImages reports whether former images are still held. An upgrade that was stopped during its last node leaves no stage that
