@@ -21,6 +21,7 @@ const (
 	mTarget   = "NodeGroupTargetSize"
 	mNodes    = "NodeGroupNodes"
 	mRefresh  = "Refresh"
+	mTemplate = "NodeGroupTemplateNodeInfo"
 )
 
 // calls are the calls of one method for one group since a mark.

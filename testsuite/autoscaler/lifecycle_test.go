@@ -1,6 +1,7 @@
 package autoscaler
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/proxy"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/wire"
+	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -218,7 +220,11 @@ func personToo(s *system, g string) {
 		return proxy.Pass
 	})
 	l := s.pods(g, 1)
-	<-asking
+	select {
+	case <-asking:
+	case <-time.After(stack.Patience):
+		s.t.Fatal("the autoscaler requests no machine")
+	}
 	r := s.ichor("scale", s.id(g), "--to", "3", "-o", "json")
 	var answer api.ScaleResult
 	s.must(json.Unmarshal([]byte(r.Stdout), &answer))
@@ -272,11 +278,10 @@ func paused(s *system, g string) {
 
 // twoProviders sends two requests through two providers that together exceed the maximum size. Both
 // are accepted, and the machines beyond the maximum are shown as failed. The autoscaler deletes
-// them when it reads the instances, every two minutes.
+// them in the loop in which it reads the instances: its first, or one of every two minutes. So the target and the failed
+// instance may last for less time than a poll, and only the group's results and the autoscaler's calls are sure to show them.
 func twoProviders(s *system, g string) {
-	other := *s
-	other.listen, other.processes = s.address(), &processes{}
-	other.startProvider()
+	other := s.otherProvider()
 	var work sync.WaitGroup
 	answers := make([]error, 2)
 	for i, c := range []wire.CloudProviderClient{s.dial(), other.dial()} {
@@ -290,11 +295,18 @@ func twoProviders(s *system, g string) {
 		}
 	}
 	s.t.Logf("%d of two requests for 3 of 5 were accepted: %v", accepted, answers)
-	s.until("the accepted requests are in the target", func() bool { return s.group(g).Target == 3*accepted })
+	s.until("the accepted requests are in the target", func() bool {
+		return slices.ContainsFunc(s.group(g).Requests, func(r api.ScaleResult) bool {
+			return r.Op == api.SignalIncreaseSize && r.Accepted && r.Target == 3*accepted
+		})
+	})
 	if accepted == 2 {
 		var beyond *wire.Instance
 		s.until("a place has failed", func() bool {
-			beyond = failing(proxy.Call{Response: &wire.NodeGroupNodesResponse{Instances: s.instances(g)}})
+			now := proxy.Call{Response: &wire.NodeGroupNodesResponse{Instances: s.instances(g)}}
+			for _, c := range append(s.calls(0, mNodes, g), now) {
+				beyond = cmp.Or(beyond, failing(c))
+			}
 			return beyond != nil
 		})
 		info := beyond.GetStatus().GetErrorInfo()

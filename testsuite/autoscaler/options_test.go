@@ -34,32 +34,21 @@ func withOptions(name string) cluster.NodeGroup {
 }
 
 // options requires that the group with options answers with all of them in both forms, and groups
-// without options with none. The template is the same for both generations of the contract, and a real node
+// without options with none. Both generations of the contract read the template that the provider has sent, and a real node
 // of the group has everything that it shows.
 func options(s *system, g string) {
-	config := s.describeConfig("options", s.listen)
-	var seen []map[string]description
+	// Each Refresh begins a loop, and the provider may leave an empty group out of one: always out of the first. So
+	// these calls go to another provider than the autoscaler's, after its first loop.
+	other := s.otherProvider()
+	other.startProxy()
+	_, err := s.answer(func() error {
+		_, err := other.dial().Refresh(s.ctx(), &wire.RefreshRequest{})
+		return err
+	})
+	s.must(err)
+	var template *corev1.Node
 	for _, w := range wires {
-		list, err := describe(s.ctx(), w, config)
-		s.must(err)
-		groups := map[string]description{}
-		for _, d := range list {
-			groups[d.ID] = d
-			switch {
-			case d.Template == nil:
-				s.t.Errorf("%s: %s has no template", w, d.ID)
-			case d.ID == s.id(g):
-				s.wantOptions(w, d)
-			case (string(d.Options) != "null") != s.hasOptions(d.ID):
-				s.t.Errorf("%s: %s has the options %s", w, d.ID, d.Options)
-			}
-		}
-		seen = append(seen, groups)
-	}
-	for id, old := range seen[0] {
-		if diff := cmp.Diff(old.Template, seen[1][id].Template); diff != "" {
-			s.t.Errorf("%s: template (-%s +%s):\n%s", id, oldWire, newWire, diff)
-		}
+		template = other.described(w, g)
 	}
 	s.wantBothForms(g)
 	// Releases from 1.35 on read the node's startup time as zero in every answer with options.
@@ -68,9 +57,40 @@ func options(s *system, g string) {
 			return strings.Contains(line, "level=WARN") && strings.Contains(line, "1.35") && strings.Contains(line, s.id(g))
 		})
 	})
-	template := seen[1][s.id(g)].Template
 	s.wantTrue(template, s.newNode(g))
 	s.cleaned(g)
+}
+
+// described checks all groups as a client of one generation reads them, and returns the template of g. Templates change
+// with the nodes of other scenarios, so each is compared with the answer that this client got.
+func (s *system) described(w Wire, g string) (template *corev1.Node) {
+	s.t.Helper()
+	mark := s.proxy.Mark()
+	list, err := describe(s.ctx(), w, s.describeConfig("options", s.proxy.Address))
+	s.must(err)
+	sent := map[string]*corev1.Node{}
+	for _, c := range s.calls(mark, mTemplate, "") {
+		sent[groupOf(c)] = &corev1.Node{}
+		s.must(sent[groupOf(c)].Unmarshal(c.Response.(*wire.NodeGroupTemplateNodeInfoResponse).GetNodeBytes()))
+	}
+	for _, d := range list {
+		switch diff := cmp.Diff(sent[d.ID], d.Template); {
+		case d.Template == nil:
+			s.t.Errorf("%s: %s has no template", w, d.ID)
+		case diff != "":
+			s.t.Errorf("%s: the template of %s (-sent +read):\n%s", w, d.ID, diff)
+		}
+		if d.ID == s.id(g) {
+			s.wantOptions(w, d)
+			template = d.Template
+		} else if (string(d.Options) != "null") != s.hasOptions(d.ID) {
+			s.t.Errorf("%s: %s has the options %s", w, d.ID, d.Options)
+		}
+	}
+	if template == nil {
+		s.t.Fatalf("%s: no template of %s among %d groups", w, g, len(list))
+	}
+	return template
 }
 
 // hasOptions reports whether the spec has options for the group with this id.

@@ -287,10 +287,9 @@ func foreign(s *system) {
 	s.t.Logf("%d nodes without a group in %v", len(refs), time.Since(began))
 	// Releases from 1.35 on ask in their first loop for a template for every node.
 	began = time.Now()
-	groups, err := c.NodeGroups(s.ctx(), &wire.NodeGroupsRequest{})
-	s.must(err)
+	groups := s.spec.Spec.NodeGroups // the provider's list is empty in its first loop
 	for i := range 1000 {
-		id := groups.GetNodeGroups()[i%len(groups.GetNodeGroups())].GetId()
+		id := s.id(groups[i%len(groups)].Name)
 		r, err := c.NodeGroupTemplateNodeInfo(s.ctx(), &wire.NodeGroupTemplateNodeInfoRequest{Id: id})
 		s.must(err)
 		if len(r.GetNodeBytes()) == 0 {

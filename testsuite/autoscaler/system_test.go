@@ -229,6 +229,15 @@ func (s *system) startProvider(args ...string) {
 	s.must(p.WaitReady(ctx, 50*time.Millisecond, func(ctx context.Context) error { return httpOK(ctx, "http://"+health+"/readyz") }))
 }
 
+// otherProvider starts one more provider for the cluster, which the autoscaler does not call.
+func (s *system) otherProvider() *system {
+	s.t.Helper()
+	other := *s
+	other.listen, other.processes = s.address(), &processes{}
+	other.startProvider()
+	return &other
+}
+
 func httpOK(ctx context.Context, url string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
