@@ -91,6 +91,10 @@ func creating(i *wire.Instance) bool {
 	return i.GetStatus().GetInstanceState() == wire.InstanceStatus_instanceCreating
 }
 
+func isRunning(i *wire.Instance) bool {
+	return i.GetStatus().GetInstanceState() == wire.InstanceStatus_instanceRunning
+}
+
 // failing returns the first instance with an error in an answer to Nodes.
 func failing(c proxy.Call) *wire.Instance {
 	r, ok := c.Response.(*wire.NodeGroupNodesResponse)
@@ -106,60 +110,25 @@ func failing(c proxy.Call) *wire.Instance {
 }
 
 // checkLog checks the rules for the whole log of every scenario: no request of the
-// autoscaler timed out; between two refreshes without a change, the target is the number of
-// instances that are not being deleted; and an accepted deletion is not lost.
+// autoscaler timed out; the target is the number of instances that are not being deleted; and an accepted deletion is not lost.
 func (s *system) checkLog() {
 	s.t.Helper()
-	type window struct {
-		target  map[string]int
-		live    map[string]int
-		touched map[string]bool
-	}
-	fresh := func() window {
-		return window{target: map[string]int{}, live: map[string]int{}, touched: map[string]bool{}}
-	}
-	w, compared, late := fresh(), 0, 0
-	flush := func() {
-		for id, target := range w.target {
-			live, both := w.live[id]
-			if !both || w.touched[id] {
-				continue
-			}
-			compared++
-			if target != live {
-				s.t.Errorf("group %s has target %d and %d instances that are not being deleted", id, target, live)
-			}
-		}
-		w = fresh()
-	}
-	calls := s.proxy.Calls()
+	calls, late := s.proxy.Calls(), 0
 	s.checkDeletions(calls)
+	compared, unequal := compareTargets(calls)
+	for _, c := range unequal {
+		s.t.Errorf("the instances that are not being deleted differ from the target: %v", c)
+	}
 	for _, c := range calls {
-		id := groupOf(c)
 		switch r := c.Response.(type) {
-		case *wire.RefreshResponse:
-			flush()
 		case *wire.NodeGroupTargetSizeResponse:
-			if have, ok := w.target[id]; ok && have != int(r.GetTargetSize()) {
-				w.touched[id] = true
-			}
-			w.target[id] = int(r.GetTargetSize())
 			if r.GetTargetSize() < 0 {
 				s.t.Errorf("negative target: %v", c)
 			}
 		case *wire.NodeGroupNodesResponse:
-			n := 0
-			for _, i := range r.GetInstances() {
-				if i.GetId() == "" {
-					s.t.Errorf("an instance without id: %v", c)
-				}
-				if i.GetStatus().GetInstanceState() != wire.InstanceStatus_instanceDeleting {
-					n++
-				}
+			if slices.ContainsFunc(r.GetInstances(), func(i *wire.Instance) bool { return i.GetId() == "" }) {
+				s.t.Errorf("an instance without id: %v", c)
 			}
-			w.live[id] = n
-		case *wire.NodeGroupIncreaseSizeResponse, *wire.NodeGroupDeleteNodesResponse, *wire.NodeGroupDecreaseTargetSizeResponse:
-			w.touched[id] = true
 		}
 		if c.Code == codes.DeadlineExceeded || c.Code == codes.Canceled {
 			late++
@@ -168,7 +137,6 @@ func (s *system) checkLog() {
 			}
 		}
 	}
-	flush()
 	s.t.Logf("%d calls, %d comparisons of target and instances, %d calls that the autoscaler gave up\n%s", len(calls), compared, late, latencies(calls))
 }
 

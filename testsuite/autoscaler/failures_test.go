@@ -53,6 +53,9 @@ var failures = []scenario{
 // counts. The autoscaler must back off and delete it once, and then target and instance are gone.
 func (s *system) failureSeen(g string, class int32) *wire.Instance {
 	s.t.Helper()
+	if st := s.backsOff(g); st.ScaleUp.Backoff.Message == "" && st.ScaleUp.Backoff.Code == "" {
+		s.t.Errorf("a backoff without a reason: %+v", st)
+	}
 	c := s.first(0, mNodes, g, func(c proxy.Call) bool { return failing(c) != nil })
 	i := failing(c)
 	info := i.GetStatus().GetErrorInfo()
@@ -65,10 +68,6 @@ func (s *system) failureSeen(g string, class int32) *wire.Instance {
 				s.t.Errorf("the failed machine is not in the target: %v", target)
 			}
 		}
-	}
-	st := s.backsOff(g)
-	if st.ScaleUp.Backoff.Message == "" && st.ScaleUp.Backoff.Code == "" {
-		s.t.Errorf("a backoff without a reason: %+v", st)
 	}
 	gone := s.first(0, mDelete, g, nil)
 	if gone.Code != codes.OK {
@@ -217,7 +216,10 @@ func minRepaired(s *system, g string) {
 		s.t.Errorf("the deletion at min was refused: %v", c)
 	}
 	remove()
-	s.until("there is one machine again", func() bool { return len(s.nodes(g)) == 1 && s.nodes(g)[0].Name != was.Name })
+	s.until("there is one machine again", func() bool {
+		nodes := s.nodes(g)
+		return len(nodes) == 1 && nodes[0].Name != was.Name
+	})
 	if n := len(s.calls(0, mIncrease, g)); n != 0 {
 		s.t.Errorf("the autoscaler requested %d machines without a pending pod", n)
 	}

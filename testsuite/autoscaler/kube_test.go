@@ -1,6 +1,7 @@
 package autoscaler
 
 import (
+	"context"
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -11,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // poolLabel ties pods to a group's nodes.
@@ -130,14 +132,21 @@ type statusOf struct {
 	} `json:"scaleUp"`
 }
 
+// statusMap is the ConfigMap in which the autoscaler publishes its status.
+const statusMap = "cluster-autoscaler-status"
+
 // seen is the autoscaler's published status of a group; ok is false while it
 // has published none.
 func (s *system) seen(group string) (out statusOf, ok bool) {
 	s.t.Helper()
-	m, err := s.kube.CoreV1().ConfigMaps("kube-system").Get(s.ctx(), "cluster-autoscaler-status", metav1.GetOptions{})
+	m, err := s.kube.CoreV1().ConfigMaps("kube-system").Get(s.ctx(), statusMap, metav1.GetOptions{})
 	if err != nil {
 		return out, false
 	}
+	return statusIn(m, s.id(group))
+}
+
+func statusIn(m *corev1.ConfigMap, id string) (out statusOf, ok bool) {
 	var all struct {
 		NodeGroups []statusOf `json:"nodeGroups"`
 	}
@@ -145,21 +154,30 @@ func (s *system) seen(group string) (out statusOf, ok bool) {
 		return out, false // the text before the first loop
 	}
 	for _, g := range all.NodeGroups {
-		if g.Name == s.id(group) {
+		if g.Name == id {
 			return g, true
 		}
 	}
 	return out, false
 }
 
-// backsOff waits until the autoscaler has a group in backoff.
+// backsOff waits until the autoscaler has a group in backoff. That ends by itself, so polls could miss it.
 func (s *system) backsOff(group string) statusOf {
 	s.t.Helper()
-	var last statusOf
-	s.until(group+" is in backoff", func() bool {
-		var ok bool
-		last, ok = s.seen(group)
-		return ok && last.ScaleUp.Status == "Backoff"
-	})
-	return last
+	ctx, cancel := context.WithTimeout(s.ctx(), stack.Patience)
+	defer cancel()
+	changes, err := s.kube.CoreV1().ConfigMaps("kube-system").Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + statusMap})
+	s.must(err)
+	defer changes.Stop()
+	for change := range changes.ResultChan() {
+		m, ok := change.Object.(*corev1.ConfigMap)
+		if !ok {
+			s.t.Fatalf("watch the autoscaler's status: %v", change.Object)
+		}
+		if st, _ := statusIn(m, s.id(group)); st.ScaleUp.Status == "Backoff" {
+			return st
+		}
+	}
+	s.t.Fatalf("%s is not in backoff: %v", group, ctx.Err())
+	return statusOf{}
 }

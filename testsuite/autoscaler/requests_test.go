@@ -24,7 +24,7 @@ import (
 // requests are scenarios in which the test calls the provider itself, mostly with sequences that only
 // releases from 1.35 send.
 var requests = []scenario{
-	{name: "bounds", groups: []cluster.NodeGroup{newGroup("bounds", 0, 5)}, run: func(s *system) { bounds(s, "bounds") }},
+	{name: "bounds", groups: []cluster.NodeGroup{keeping(newGroup("bounds", 0, 5))}, run: func(s *system) { bounds(s, "bounds") }},
 	{name: "decrease while the cloud works", groups: []cluster.NodeGroup{newGroup("less", 0, 5)}, run: func(s *system) { decrease(s, "less") }},
 	{name: "batch", groups: []cluster.NodeGroup{newGroup("batch", 0, 5), newGroup("single", 0, 5)}, run: func(s *system) { batch(s, "batch", "single") }},
 	{name: "nodes without a group", run: foreign},
@@ -196,18 +196,16 @@ func bounds(s *system, g string) {
 		s.t.Errorf("two requests for 3 of 5: %v, %v", answers[0], answers[1])
 	}
 	s.wantTarget(g, 3)
-	s.until("three machines", func() bool { return s.bill(g).Created >= 3 })
+	s.until("three machines", func() bool { return len(s.servers(g)) >= 3 })
+	s.ichor("scale", s.id(g), "--to", "0")
 	s.cleaned(g)
 	s.wantCreated(g, 3, 3)
-	if b := s.bill(g); b.Peak < 3 {
-		s.t.Errorf("machines: %+v", b)
-	}
 }
 
-// decrease lowers the target while the cloud has not answered the first create. A machine that the
+// decrease lowers the target while the cloud has answered no create. A machine that the
 // cloud creates nevertheless is deleted.
 func decrease(s *system, g string) {
-	release := s.fault(g, "hold-after", map[string]any{"count": 1})
+	release := s.fault(g, "hold-after", nil)
 	c := s.dial()
 	s.must(s.increase(c, g, 2))
 	s.wantTarget(g, 2)
@@ -331,6 +329,8 @@ func revert(s *system, g string) {
 	l := s.pods(g, 2)
 	s.until("a pod runs", func() bool { return l.count() > 0 })
 	runs := slices.Max(s.podNodes(g)) // a pending pod has no node
+	// The provider decides by what it has read, which may be older than the node.
+	s.until("the autoscaler is told that it runs", func() bool { return slices.ContainsFunc(s.instances(g), isRunning) })
 	c := s.dial()
 	err := s.decreaseBy(c, g, 2, 1)
 	if code := status.Code(err); code != codes.OK && code != codes.FailedPrecondition {
@@ -342,11 +342,9 @@ func revert(s *system, g string) {
 	if n, on := l.count(), s.podNodes(g); n < 1 || !slices.Contains(on, runs) {
 		s.t.Errorf("%d pods run after the revert, on %q; one ran on %s", n, on, runs)
 	}
-	s.until("the autoscaler is told that it runs", func() bool {
-		return slices.ContainsFunc(s.instances(g), func(i *wire.Instance) bool {
-			return i.GetStatus().GetInstanceState() == wire.InstanceStatus_instanceRunning
-		})
-	})
+	if all := s.instances(g); !slices.ContainsFunc(all, isRunning) {
+		s.t.Errorf("no instance runs after the revert: %v", all)
+	}
 	l.running(2) // the second is replaced or asked for again
 	l.scale(0)
 	s.cleaned(g)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -299,9 +300,14 @@ const device = "example.com/fpga"
 // growsForADevice reports the devices of the new node, as a kubelet does for a plugin.
 func growsForADevice(s *system) {
 	s.pod("device", "device", device, "2")
-	s.until("the group has a node", func() bool { return len(s.nodes("device")) > 0 })
 	patch := fmt.Appendf(nil, `{"status":{"capacity":{%[1]q:"2"},"allocatable":{%[1]q:"2"}}}`, device)
-	_, err := s.kube.CoreV1().Nodes().PatchStatus(s.ctx(), s.nodes("device")[0].Name, patch)
-	s.must(err)
-	s.runs("device")
+	// Until then the node is empty, so the autoscaler may replace it.
+	s.until("the pod runs", func() bool {
+		for _, n := range s.nodes("device") {
+			if _, err := s.kube.CoreV1().Nodes().PatchStatus(s.ctx(), n.Name, patch); !apierrors.IsNotFound(err) {
+				s.must(err)
+			}
+		}
+		return load{s, "device"}.count() == 1
+	})
 }

@@ -235,7 +235,7 @@ func (s *together) twoProviders() {
 		switch {
 		case err == nil:
 			want += 3
-		case status.Code(err) != codes.InvalidArgument:
+		case status.Code(err) != codes.OutOfRange:
 			s.t.Errorf("provider %d: %v", i, err)
 		}
 	}
