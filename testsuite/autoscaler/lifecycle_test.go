@@ -295,12 +295,18 @@ func twoProviders(s *system, g string) {
 		}
 	}
 	s.t.Logf("%d of two requests for 3 of 5 were accepted: %v", accepted, answers)
-	s.until("the accepted requests are in the target", func() bool {
-		return slices.ContainsFunc(s.group(g).Requests, func(r api.ScaleResult) bool {
-			return r.Op == api.SignalIncreaseSize && r.Accepted && r.Target == 3*accepted
-		})
+	var results []api.ScaleResult
+	s.until("the group has accepted them, too", func() bool {
+		results = slices.DeleteFunc(s.group(g).Requests, func(r api.ScaleResult) bool { return r.Op != api.SignalIncreaseSize || !r.Accepted })
+		return accepted > 0 && len(results) == accepted
 	})
-	if accepted == 2 {
+	target, least := results[accepted-1].Target, 3
+	if s.vain(g).Load() > 0 {
+		least = 2 // a request that missed its deadline was in the target until its cancellation, and may have pushed one beyond max
+	} else if target != 3*accepted {
+		s.t.Errorf("target %d after %d requests for 3", target, accepted)
+	}
+	if accepted == 2 && target == 6 {
 		var beyond *wire.Instance
 		s.until("a place has failed", func() bool {
 			now := proxy.Call{Response: &wire.NodeGroupNodesResponse{Instances: s.instances(g)}}
@@ -315,5 +321,5 @@ func twoProviders(s *system, g string) {
 		}
 	}
 	s.cleaned(g)
-	s.wantCreated(g, 3, 5)
+	s.wantCreated(g, least, 5)
 }

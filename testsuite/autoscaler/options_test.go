@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	corev1 "k8s.io/api/core/v1"
@@ -65,8 +66,16 @@ func options(s *system, g string) {
 // with the nodes of other scenarios, so each is compared with the answer that this client got.
 func (s *system) described(w Wire, g string) (template *corev1.Node) {
 	s.t.Helper()
-	mark := s.proxy.Mark()
-	list, err := describe(s.ctx(), w, s.describeConfig("options", s.proxy.Address))
+	var mark int
+	var list []description
+	_, err := s.answer(func() (err error) {
+		mark = s.proxy.Mark()
+		list, err = describe(s.ctx(), w, s.describeConfig("options", s.proxy.Address))
+		if calls := s.calls(mark, mRefresh, ""); len(calls) > 0 && calls[0].Code != codes.OK {
+			return status.Error(calls[0].Code, calls[0].Message) // the program's exit code does not say it
+		}
+		return err
+	})
 	s.must(err)
 	sent := map[string]*corev1.Node{}
 	for _, c := range s.calls(mark, mTemplate, "") {

@@ -196,7 +196,7 @@ func bounds(s *system, g string) {
 		s.t.Errorf("two requests for 3 of 5: %v, %v", answers[0], answers[1])
 	}
 	s.wantTarget(g, 3)
-	s.until("three machines", func() bool { return len(s.servers(g)) >= 3 })
+	s.until("three machines", func() bool { return len(s.servers(g)) >= 3 && s.group(g).Target == 3 })
 	s.ichor("scale", s.id(g), "--to", "0")
 	s.cleaned(g)
 	s.wantCreated(g, 3, 3)
