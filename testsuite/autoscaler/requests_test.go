@@ -154,6 +154,18 @@ func (s *system) knows(g string, providerIDs []string) bool {
 	return true
 }
 
+// vacate removes the pods of groups and leaves their nodes for the test to delete. It returns when the autoscaler has seen
+// the pods go: it would add a node for a pod whose node is being deleted.
+func (s *system) vacate(groups ...string) {
+	s.t.Helper()
+	for _, g := range groups {
+		s.keepNodes(g)
+		s.scale(g, 0)
+	}
+	s.until("the pods are gone", func() bool { return len(s.podNodes(groups...)) == 0 })
+	s.loops(s.proxy.Mark(), 1)
+}
+
 // cleaned waits until the autoscaler has removed all nodes without pods.
 func (s *system) cleaned(g string) {
 	s.t.Helper()
@@ -241,8 +253,7 @@ func batch(s *system, g, other string) {
 	}
 	s.wantTarget(g, 5)
 	s.wantTarget(other, 5)
-	l.scale(0)
-	lo.scale(0)
+	s.vacate(g, other)
 	s.must(s.remove(c, g, ids...))
 	var work sync.WaitGroup
 	answers := make([]error, len(others))
@@ -300,12 +311,10 @@ func foreign(s *system) {
 // burst repeats a deletion many times, as releases from 1.35 do when it takes too long. It takes effect
 // once, also after the machine is gone.
 func burst(s *system, g string) {
-	l := s.pods(g, 2)
-	l.running(2)
-	s.keepNodes(g)
+	s.pods(g, 2).running(2)
 	s.until("the provider knows both", func() bool { return s.knows(g, s.providerIDs(g)) })
 	c, id := s.dial(), s.providerIDs(g)[0]
-	l.scale(0)
+	s.vacate(g)
 	for range 50 {
 		s.must(s.remove(c, g, id))
 		s.wantTarget(g, 1)
