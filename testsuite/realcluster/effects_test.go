@@ -19,7 +19,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// TestConfigEffects makes one change of each kind that does not take effect at once; TestChangeConfig has those that do.
+// TestConfigEffects makes one change of each kind: refused, in effect at once, after a reboot, and on a new machine.
 func TestConfigEffects(t *testing.T) {
 	c := ready(t)
 	plane, worker := c.server(controlPlanes), c.server(workers)
@@ -29,8 +29,7 @@ func TestConfigEffects(t *testing.T) {
 	writes := func(file string) string {
 		return fmt.Sprintf("machine: {files: [{op: create, path: /var/%s, permissions: 0o644, content: %[1]s}]}\n", file)
 	}
-	const without, with = "      labels: {", "      patches: [{file: work.yaml}]\n      labels: {"
-	c.edit("cluster.yaml", without, with)
+	c.edit("cluster.yaml", "      labels: {", "      patches: [{file: work.yaml}]\n      labels: {")
 
 	patch("cluster: {network: {dnsDomain: other.local}}\n")
 	err := c.begin(apply...).wait()
@@ -38,20 +37,26 @@ func TestConfigEffects(t *testing.T) {
 		t.Fatalf("another DNS domain: got %v, want exit code 3", err)
 	}
 
+	config := c.talosconfig("talosconfig")
+	workerBoot := c.node(worker.Name).Status.NodeInfo.BootID
+	const parameter = "machine: {sysctls: {fs.aio-max-nr: \"424242\"}}\n"
+	patch(parameter)
+	c.ichor(apply...)
+	c.wantFile(config, worker, "/proc/sys/fs/aio-max-nr", "424242")
+	c.wantFile(config, worker, "/proc/sys/kernel/random/boot_id", workerBoot)
+
 	c.deployWeb()
 	patch(writes("bad"))
 	c.cancelInDrain(worker, apply...)
-	c.edit("cluster.yaml", with, without)
+	patch(parameter)
 	c.ichor(apply...)
 	c.wantBoot(worker, talosOld, func() { c.powerCycle(worker) })
-	config := c.talosconfig("talosconfig")
-	c.wantFile(config, worker, "/proc/sys/kernel/hostname", worker.Name) // its API answers
+	c.wantFile(config, worker, "/proc/sys/fs/aio-max-nr", "424242")
 	if text, err := readFile(t.Context(), config, worker, "/var/bad"); client.StatusCode(err) != codes.NotFound {
 		t.Errorf("the file of the reverted patch: %q, %v", text, err)
 	}
 
 	patch(writes("good"))
-	c.edit("cluster.yaml", without, with)
 	c.wantBoot(worker, talosOld, func() { c.ichor(apply...) })
 	c.wantFile(config, worker, "/var/good", "good")
 
