@@ -27,6 +27,8 @@ type accountCheck struct {
 	// Behind is how far the worker's clock is behind this one, negative when it is ahead. A difference
 	// that may be the time of the call does not count.
 	Behind time.Duration
+	// id is the workflow that was asked, also if it has not answered.
+	id string
 }
 
 // askAccount lets a worker check the account of a spec, or, without a name, return its time.
@@ -44,8 +46,9 @@ func (a *app) askAccount(ctx context.Context, t client.Client, name string, spec
 		id, what = "clock/", "tell the worker's time"
 	}
 	sent := time.Now()
+	out.id = id + uuid.NewString()
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: id + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: accountCheckTimeout, StaticSummary: what,
+		ID: out.id, TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: accountCheckTimeout, StaticSummary: what,
 	}, api.TypeCheckAccount, api.CheckAccountInput{Name: name, Spec: spec})
 	if err != nil {
 		return out, temporalFault(op, err)

@@ -18,11 +18,11 @@ import (
 )
 
 // workerAnswerTimeout is how long workers that name no store may take to say which workflow types they have. Those of the first
-// release never answer.
+// release fail the question's workflow task instead, since they lack its type.
 const workerAnswerTimeout = 10 * time.Second
 
-// workerHas reports whether a worker has one of api.LaterTypes. Unless Temporal shows that all workers are too old to say so, no
-// answer is an error: it does not mean that they are of an older release.
+// workerHas reports whether a worker has one of api.LaterTypes. No answer is an error: it does not mean that the workers are of an
+// older release.
 func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool, error) {
 	if a.workerTypes != nil {
 		return slices.Contains(*a.workerTypes, kind), nil
@@ -31,20 +31,37 @@ func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool
 	if canAnswer {
 		limit = accountCheckTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	answer, err := a.askAccount(ctx, t, "", cluster.Spec{})
+	answer, err := a.askAccount(asking, t, "", cluster.Spec{})
 	switch {
 	case err == nil:
 		a.workerTypes = &answer.Workflows
 		return slices.Contains(answer.Workflows, kind), nil
-	case !errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case !errors.Is(asking.Err(), context.DeadlineExceeded):
 		return false, fmt.Errorf("ask the workers for their workflows: %w", err)
-	case !canAnswer:
+	case !canAnswer && workerHasFailed(ctx, t, answer.id):
+		a.workerTypes = new([]string)
 		return false, nil
 	}
 	return false, fault.New(fault.Unavailable, "ask the workers for their workflows",
 		"none has answered within %s; check that ichor-worker runs, then run the command again", limit)
+}
+
+// workerHasFailed reports whether the history of a workflow shows that a worker got a task of it, and could not run it.
+func workerHasFailed(ctx context.Context, t client.Client, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	for events := t.GetWorkflowHistory(ctx, id, "", false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT); events.HasNext(); {
+		e, err := events.Next()
+		if err != nil {
+			return false
+		}
+		if e.GetWorkflowTaskFailedEventAttributes().GetCause() == enumspb.WORKFLOW_TASK_FAILED_CAUSE_WORKFLOW_WORKER_UNHANDLED_FAILURE {
+			return true
+		}
+	}
+	return false
 }
 
 // noWorkerNamesStore reports whether Temporal lists workers, and none of them names its store.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/history/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/taskqueue/v1"
 	"go.temporal.io/api/workflowservice/v1"
@@ -27,6 +28,22 @@ type lateWorker struct {
 	types    []string
 	// refusal is Temporal's answer to the question.
 	refusal error
+	// events are those of the question's history.
+	events []*history.HistoryEvent
+}
+
+func (w lateWorker) GetWorkflowHistory(context.Context, string, string, bool, enumspb.HistoryEventFilterType) client.HistoryEventIterator {
+	return &listedEvents{w.events}
+}
+
+type listedEvents struct{ left []*history.HistoryEvent }
+
+func (l *listedEvents) HasNext() bool { return len(l.left) > 0 }
+
+func (l *listedEvents) Next() (*history.HistoryEvent, error) {
+	e := l.left[0]
+	l.left = l.left[1:]
+	return e, nil
 }
 
 func (w lateWorker) DescribeTaskQueue(context.Context, string, enumspb.TaskQueueType) (*workflowservice.DescribeTaskQueueResponse, error) {
@@ -72,9 +89,12 @@ func TestSilentTemporalChoosesNoWorkflow(t *testing.T) {
 	})
 }
 
-// Commands take the way of older workers only after an answer, or for workers of the first release.
+// Commands take the way of older workers only after an answer. That of the first release is a failed workflow task.
 func TestSilenceChoosesNoWorkflow(t *testing.T) {
 	later := installation.Identity("ichor-worker", "s3://clusters")
+	failed := []*history.HistoryEvent{{}, {Attributes: &history.HistoryEvent_WorkflowTaskFailedEventAttributes{
+		WorkflowTaskFailedEventAttributes: &history.WorkflowTaskFailedEventAttributes{Cause: enumspb.WORKFLOW_TASK_FAILED_CAUSE_WORKFLOW_WORKER_UNHANDLED_FAILURE},
+	}}}
 	for name, tc := range map[string]struct {
 		worker lateWorker
 		lack   bool
@@ -84,7 +104,9 @@ func TestSilenceChoosesNoWorkflow(t *testing.T) {
 		"silent":        {worker: lateWorker{identity: later, delay: time.Hour}, want: fault.Unavailable},
 		"older":         {worker: lateWorker{identity: later}, lack: true},
 		"not asked":     {worker: lateWorker{identity: "ichor-worker@host/1", refusal: serviceerror.NewUnavailable("away")}, want: fault.Unavailable},
-		"first release": {worker: lateWorker{identity: "ichor-worker@host/1", delay: time.Hour}, lack: true},
+		"first release": {worker: lateWorker{identity: "ichor-worker@host/1", delay: time.Hour, events: failed}, lack: true},
+		"first, silent": {worker: lateWorker{identity: "ichor-worker@host/1", delay: time.Hour, events: failed[:1]}, want: fault.Unavailable},
+		"later, broken": {worker: lateWorker{identity: later, delay: time.Hour, events: failed}, want: fault.Unavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -63,6 +63,9 @@ func createdBy(t *testing.T, commit string) *e2e.Edited {
 	spec.Spec.Network.AdminCIDRs = []string{"127.0.0.1/32", e2e.OldOffice + "/32"}
 	e.Save(spec)
 	e.Ichor(e2e.OK, nil, "provision", "-f", e.Path)
+	e.Use("")
+	e.Ichor(e2e.OK, nil, "status", changed, "--drift") // the current command finds out which workflows these workers have
+	e.Use(folder)
 	return e
 }
 
