@@ -55,7 +55,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
 		rec.HealthySettings = healthySettings(*rec)
-		rec.Due = sorted(append(dueAfter(*rec, in.Spec), dueRenewals(rec.Spec, in)...))
+		rec.Due = sorted(slices.Concat(dueAfter(*rec, in.Spec), dueRenewals(rec.Spec, in), dueRendering(*rec, in)))
 		rec.FormerAdmins = formerAdmins(*rec, in.Spec)
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
@@ -95,6 +95,8 @@ const (
 	dueManifest = "manifest/"
 	dueSecret   = "secret/"
 	dueReplace  = "replace/"
+	// DueBootstrap stands for the manifests that Talos renders, and their rollout.
+	DueBootstrap = "bootstrap-manifests"
 )
 
 // dueAfter returns what has to be done when a spec is recorded.
@@ -117,13 +119,27 @@ func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
 
 // dueRenewals returns the entries of a record's Due for the renewed groups whose patches a stage changes.
 func dueRenewals(was cluster.Spec, in CommitStageInput) (out []string) {
-	same := func(a, b cluster.NamedSource) bool { return a.Source.SHA256 == b.Source.SHA256 }
 	for _, group := range in.Renewed {
-		if role := roleOfGroup(group); !slices.EqualFunc(was.PatchesOf(role, group), in.Spec.PatchesOf(role, group), same) {
+		if !samePatches(was, in.Spec, group) {
 			out = append(out, cluster.DueRenewal(group))
 		}
 	}
 	return out
+}
+
+// dueRendering returns DueBootstrap if a stage changes what control planes render their manifests from.
+func dueRendering(rec cluster.Record, in CommitStageInput) []string {
+	if sameVersions(rec.Pinned, in.Pinned) && slices.Equal(rec.Pinned.BaseConfig, in.Pinned.BaseConfig) &&
+		samePatches(rec.Spec, in.Spec, cluster.ControlPlaneGroup) {
+		return nil
+	}
+	return []string{DueBootstrap}
+}
+
+func samePatches(a, b cluster.Spec, group string) bool {
+	role := roleOfGroup(group)
+	return slices.EqualFunc(a.PatchesOf(role, group), b.PatchesOf(role, group),
+		func(a, b cluster.NamedSource) bool { return a.Source.SHA256 == b.Source.SHA256 })
 }
 
 func roleOfGroup(group string) cluster.Role {

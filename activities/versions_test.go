@@ -359,7 +359,7 @@ func TestCommitRecordsWhatIsDue(t *testing.T) {
 	in.Spec.Secrets = []cluster.KubeSecret{kubeSecret("same", "env:OLD"), kubeSecret("more", "env:NEW")}
 	rec, err := act(t, u.CommitLeg, in)
 	wantType(t, err, "")
-	if diff := cmp.Diff([]string{"groups", "manifest/cni", "secret/kube-system/cloud#more"}, rec.Due); diff != "" {
+	if diff := cmp.Diff([]string{DueBootstrap, "groups", "manifest/cni", "secret/kube-system/cloud#more"}, rec.Due); diff != "" {
 		t.Errorf("due (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(in.Spec.Manifests[1:], AppliedManifests(rec)); diff != "" {
@@ -368,14 +368,21 @@ func TestCommitRecordsWhatIsDue(t *testing.T) {
 	if diff := cmp.Diff(in.Spec.Secrets[:1], AppliedSecrets(rec)); diff != "" {
 		t.Errorf("set (-want +got):\n%s", diff)
 	}
-	rec, err = act(t, u.SettleRecord, SettleRecordInput{Ref: testRef, Done: []string{"groups", "secret/kube-system/cloud#more"}})
+	rec, err = act(t, u.SettleRecord, SettleRecordInput{Ref: testRef, Done: []string{DueBootstrap, "groups", "secret/kube-system/cloud#more"}})
 	wantType(t, err, "")
 	next := pinnedStage(t, s, "v1.14.1", "v1.36.2")
 	next.Spec.Manifests, next.Spec.Secrets = in.Spec.Manifests, in.Spec.Secrets
 	again, err := act(t, u.CommitLeg, next)
 	wantType(t, err, "")
-	if len(rec.Due) != 1 || len(again.Due) != 2 {
+	if len(rec.Due) != 1 || len(again.Due) != 3 {
 		t.Errorf("due %v, and after another stage %v", rec.Due, again.Due)
+	}
+	_, err = act(t, u.SettleRecord, SettleRecordInput{Ref: testRef, Done: again.Due})
+	wantType(t, err, "")
+	next.From, next.SpecDigest, next.Spec.Manifests = again.SpecDigest, "without manifests", nil
+	again, err = act(t, u.CommitLeg, next)
+	if wantType(t, err, ""); !slices.Equal(again.Due, []string{"groups"}) {
+		t.Errorf("due after a change that no node gets: %v", again.Due)
 	}
 }
 

@@ -78,6 +78,36 @@ func TestUpgradeAgainSyncsBootstrapManifests(t *testing.T) {
 	}
 }
 
+// A change without stages applies the bootstrap manifests that an earlier one has left, after its own manifests. They stay due until
+// their rollout has ended, even if an attempt that was killed has applied them already.
+func TestLeftBootstrapManifestsComeLast(t *testing.T) {
+	for name, tc := range map[string]struct {
+		applied, stuck bool
+		want, due      []string
+	}{
+		"left":    {want: []string{"manifest cni", "sync ", rollout}},
+		"applied": {applied: true, want: []string{"manifest cni", rollout}},
+		"stuck":   {stuck: true, want: []string{"manifest cni", "sync "}, due: []string{activities.DueBootstrap}},
+	} {
+		f := newFleet(3, 1, v13, v13)
+		f.record.Due, f.wanted, f.synced = []string{activities.DueBootstrap, "groups"}, withManifest, someObjects
+		if tc.applied {
+			f.synced.Changed = nil
+		}
+		f.refuse = func(action, _ string, _ int) error {
+			if tc.stuck && strings.HasPrefix(action, "rollout") {
+				return temporal.NewNonRetryableApplicationError("1 of 2 pods are available", string(fault.NotYet), nil)
+			}
+			return nil
+		}
+		_, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, cancelAt(100*time.Hour))
+		got := f.logged("manifest", "sync", "rollout")
+		if (err != nil) != tc.stuck || !slices.Equal(got, tc.want) || !slices.Equal(f.record.Due, tc.due) || f.told["worker"].Max != 8 {
+			t.Errorf("%s: %v, %q, due %v, told %v", name, err, got, f.record.Due, f.told)
+		}
+	}
+}
+
 // A new kube-proxy comes after the gates of the last node, so they are checked again. While they fail, no resume begins the next stage.
 func TestUpgradeChecksGatesAfterTheRollout(t *testing.T) {
 	f := newFleet(3, 1, v13, v14)

@@ -72,8 +72,8 @@ type Record struct {
 	Policies []RolePolicy `json:"policies,omitempty"`
 	// Due is what the recorded spec demands and no upgrade has confirmed: "groups" have to be told their
 	// settings, "manifest/NAME" has to be applied, as has "addon/NAME", "secret/NAMESPACE/NAME#KEY" has to be set, and machines
-	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced; see DueRenewal, too. An upgrade that was
-	// stopped leaves it to the next one.
+	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced; see DueRenewal, too. "bootstrap-manifests"
+	// have to be applied as Talos renders them. An upgrade that was stopped leaves it to the next one.
 	Due []string `json:"due,omitempty"`
 	// HealthySettings has for each group short digests of the settings with which its nodes were healthy, the latest first. A group
 	// without an entry has not been judged; one with an empty entry has never been seen healthy.

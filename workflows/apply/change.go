@@ -64,11 +64,11 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 		book: book, cluster: known, state: state, strategy: strategy, control: control, outcome: out,
 		confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups,
 	}
+	c.unfinished = &unfinished{cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, addons: c.addons}
 	c.replacing = &replacements{book: book, cluster: known, state: state, strategy: strategy, outcome: out}
 	c.round = &round{
 		book: book, cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, members: c.members, settings: c.settings,
 	}
-	c.unfinished = &unfinished{cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, addons: c.addons, round: c.round}
 	c.planner = &planner{
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages,
 		settings: c.settings, members: c.members, removals: c.removals, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,

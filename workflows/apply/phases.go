@@ -24,7 +24,6 @@ func order(a *application, c *change) phases {
 
 		{in: changing, do: c.removals.awaitEnded},
 		{in: changing, do: c.removals.uncordon},
-		{in: changing, when: c.unfinished.leftBootstrap, do: c.manifests.syncBootstrapOnce},
 		{in: changing, step: stepEarlier, when: c.unfinished.comesFirst, do: c.unfinished.finishEarlier},
 		{in: changing, when: c.round.isIdle, do: c.manifests.syncBootstrapOnce, last: true},
 		{in: changing, do: c.manifests.finishRollout},
@@ -47,6 +46,7 @@ func order(a *application, c *change) phases {
 		{in: concluding, step: stepHealth, when: c.addons.wereApplied, do: c.addons.await},
 		{in: concluding, step: stepPrune, when: c.manifests.prunes, do: c.manifests.prune},
 		{in: concluding, do: c.replacing.awaitLeaving}, // after the prunes, which may delete a budget that blocks a drain
+		{in: concluding, when: c.unfinished.leftBootstrap, do: c.unfinished.finishBootstrap},
 		{in: concluding, step: stepGates, when: c.gates.needCure, do: c.gates.awaitAll},
 		{in: concluding, do: c.sizes.reduce}, // last, so that nothing waits for its drains
 

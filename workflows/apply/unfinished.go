@@ -24,7 +24,6 @@ type unfinished struct {
 	stages    *upgrade.Stages
 	manifests *manifests
 	addons    *addons
-	round     *round
 }
 
 // isDue reports whether the recorded spec demands something that no upgrade has confirmed.
@@ -38,12 +37,20 @@ func (u *unfinished) comesFirst(ctx workflow.Context) bool {
 	return !u.state.Begun && u.state.Back == "" && !u.cluster.Uncommitted() && u.isDue(ctx)
 }
 
-// leftBootstrap reports whether an earlier change has stopped after its last node, perhaps before Talos' bootstrap manifests, while
-// this one has settings or control planes to change and no stage that would apply them.
-func (u *unfinished) leftBootstrap(ctx workflow.Context) bool {
-	return !u.state.Begun && len(u.cluster.Resolved.Record.Due) > 0 && len(u.course.Plan.Stages) == 0 &&
-		!slices.ContainsFunc(u.cluster.Observed, func(n plan.UpgradeNode) bool { return n.Role == cluster.RoleControlPlane && !n.Works() }) &&
-		workflow.GetVersion(ctx, changeLeftBootstrap, workflow.DefaultVersion, 1) >= 1 && !u.round.isIdle(ctx) // which has gates of its own
+// leftBootstrap reports whether Talos' bootstrap manifests are still due: an earlier change has stopped at its last node, and this one
+// had no stage that applied them.
+func (u *unfinished) leftBootstrap(workflow.Context) bool {
+	return slices.Contains(u.cluster.Resolved.Record.Due, activities.DueBootstrap)
+}
+
+// finishBootstrap applies them, and removes that from the record after their rollout. It follows manifests, addons and prunes, which
+// may correct what keeps that rollout from ending.
+func (u *unfinished) finishBootstrap(ctx workflow.Context) error {
+	u.state.Begun = true
+	if err := u.manifests.syncBootstrapOnce(ctx); err != nil {
+		return err
+	}
+	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Done: []string{activities.DueBootstrap}})
 }
 
 // hasImages reports whether former images are still held. An upgrade that was stopped during its last node leaves no stage that
@@ -97,6 +104,9 @@ func (u *unfinished) finishDue(ctx workflow.Context, done []string) error {
 	left, err := u.addons.installAddons(ctx)
 	if err != nil {
 		return err
+	}
+	if !run.bootstrapSynced {
+		left = append(slices.Clone(left), activities.DueBootstrap)
 	}
 	done = slices.DeleteFunc(slices.Clone(done), func(due string) bool { return slices.Contains(left, due) })
 	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{

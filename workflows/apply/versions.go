@@ -33,8 +33,6 @@ const (
 	changeSkipSilent = "skip-silent-nodes"
 	// changeDue finishes what the record says is due.
 	changeDue = "upgrade-due"
-	// changeLeftBootstrap applies the bootstrap manifests that an earlier upgrade has left, also in a change without stages.
-	changeLeftBootstrap = "sync-left-bootstrap"
 	// changeLeftImages releases the images that an earlier upgrade has left.
 	changeLeftImages = "release-left-images"
 )
