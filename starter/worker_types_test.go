@@ -93,7 +93,9 @@ func TestSilentTemporalChoosesNoWorkflow(t *testing.T) {
 func TestSilenceChoosesNoWorkflow(t *testing.T) {
 	later := installation.Identity("ichor-worker", "s3://clusters")
 	failed := []*history.HistoryEvent{{}, {Attributes: &history.HistoryEvent_WorkflowTaskFailedEventAttributes{
-		WorkflowTaskFailedEventAttributes: &history.WorkflowTaskFailedEventAttributes{Cause: enumspb.WORKFLOW_TASK_FAILED_CAUSE_WORKFLOW_WORKER_UNHANDLED_FAILURE},
+		WorkflowTaskFailedEventAttributes: &history.WorkflowTaskFailedEventAttributes{
+			Cause: enumspb.WORKFLOW_TASK_FAILED_CAUSE_WORKFLOW_WORKER_UNHANDLED_FAILURE,
+		},
 	}}}
 	for name, tc := range map[string]struct {
 		worker lateWorker
