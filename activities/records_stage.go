@@ -168,6 +168,10 @@ func DueWithoutGroups(due []string) []string {
 	return slices.DeleteFunc(slices.Clone(due), func(due string) bool { return due == dueGroups })
 }
 
+// DueUntilRollout returns the entries of a record's Due that stay until Talos' bootstrap manifests are rolled out. Without that of the
+// groups, their settings would count as healthy.
+func DueUntilRollout() []string { return []string{DueBootstrap, dueGroups} }
+
 // AppliedManifests returns the manifests of a record that are not due.
 func AppliedManifests(rec cluster.Record) []cluster.Manifest {
 	return slices.DeleteFunc(slices.Clone(rec.Spec.Manifests), func(m cluster.Manifest) bool { return slices.Contains(rec.Due, dueManifest+m.Name) })

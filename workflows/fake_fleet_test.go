@@ -250,6 +250,7 @@ func (f *fakeFleet) CommitLeg(_ context.Context, in activities.CommitStageInput)
 	for _, what := range plan.Withdrawn(f.record.Spec, in.Spec) {
 		f.record.Due = append(f.record.Due, "replace/"+what)
 	}
+	f.record.Due = slices.Compact(slices.Sorted(slices.Values(f.record.Due)))
 	f.record.FormerManifests = cluster.FormerManifests(f.record, in.Spec)
 	f.record.FormerDrains = cluster.FormerDrains(f.record, in.Spec)
 	f.noteAddons(in.Spec)

@@ -79,7 +79,8 @@ func TestUpgradeAgainSyncsBootstrapManifests(t *testing.T) {
 }
 
 // A change without stages applies the bootstrap manifests that an earlier one has left, after its own manifests. They stay due until
-// their rollout has ended, even if an attempt that was killed has applied them already.
+// their rollout has ended, even if an attempt that was killed has applied them already. So do the groups, whose settings would count
+// as healthy otherwise.
 func TestLeftBootstrapManifestsComeLast(t *testing.T) {
 	for name, tc := range map[string]struct {
 		applied, stuck bool
@@ -87,7 +88,7 @@ func TestLeftBootstrapManifestsComeLast(t *testing.T) {
 	}{
 		"left":    {want: []string{"manifest cni", "sync ", rollout}},
 		"applied": {applied: true, want: []string{"manifest cni", rollout}},
-		"stuck":   {stuck: true, want: []string{"manifest cni", "sync "}, due: []string{activities.DueBootstrap}},
+		"stuck":   {stuck: true, want: []string{"manifest cni", "sync "}, due: []string{activities.DueBootstrap, "groups"}},
 	} {
 		f := newFleet(3, 1, v13, v13)
 		f.record.Due, f.wanted, f.synced = []string{activities.DueBootstrap, "groups"}, withManifest, someObjects
@@ -105,6 +106,30 @@ func TestLeftBootstrapManifestsComeLast(t *testing.T) {
 		if (err != nil) != tc.stuck || !slices.Equal(got, tc.want) || !slices.Equal(f.record.Due, tc.due) || f.told["worker"].Max != 8 {
 			t.Errorf("%s: %v, %q, due %v, told %v", name, err, got, f.record.Due, f.told)
 		}
+	}
+}
+
+// The objects of a removed manifest keep the rollout from ending. After a cancel, the same file deletes them on request before it waits
+// for the rollout again.
+func TestPruneComesBeforeLeftBootstrapManifests(t *testing.T) {
+	f := oneManifestLess()
+	due := []string{activities.DueBootstrap, "groups"}
+	f.record.Due, f.synced = due, someObjects
+	f.refuse = func(action, _ string, _ int) error {
+		if strings.HasPrefix(action, "rollout") && len(f.record.FormerManifests) > 0 {
+			return temporal.NewNonRetryableApplicationError("1 of 2 pods are available", string(fault.NotYet), nil)
+		}
+		return nil
+	}
+	for range 2 {
+		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, cancelAt(100*time.Hour)); err == nil || !slices.Equal(f.record.Due, due) {
+			t.Errorf("without consent: %v, due %v", err, f.record.Due)
+		}
+		f.wanted, f.log = nil, nil // the record has it
+	}
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, cancelAt(100*time.Hour))
+	if got := f.logged("prune", "sync", "rollout"); err != nil || !slices.Equal(got, []string{"prune old", "sync ", rollout}) || len(f.record.Due) > 0 {
+		t.Errorf("%v, %q, due %v", err, got, f.record.Due)
 	}
 }
 

@@ -25,7 +25,7 @@ func order(a *application, c *change) phases {
 		{in: changing, do: c.removals.awaitEnded},
 		{in: changing, do: c.removals.uncordon},
 		{in: changing, step: stepEarlier, when: c.unfinished.comesFirst, do: c.unfinished.finishEarlier},
-		{in: changing, when: c.round.isIdle, do: c.manifests.syncBootstrapOnce, last: true},
+		{in: changing, when: c.round.isIdle, do: c.unfinished.syncUnlessPruning, last: true},
 		{in: changing, do: c.manifests.finishRollout},
 		{in: changing, do: c.round.count},
 		{in: changing, do: c.members.recordAhead},

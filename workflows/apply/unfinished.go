@@ -43,6 +43,15 @@ func (u *unfinished) leftBootstrap(workflow.Context) bool {
 	return slices.Contains(u.cluster.Resolved.Record.Due, activities.DueBootstrap)
 }
 
+// syncUnlessPruning applies them when no node has to change. If they are due and former manifests or addons have objects, it leaves that
+// to finishBootstrap.
+func (u *unfinished) syncUnlessPruning(ctx workflow.Context) error {
+	if rec := u.cluster.Resolved.Record; u.leftBootstrap(ctx) && len(rec.FormerManifests)+len(rec.FormerAddons) > 0 {
+		return nil
+	}
+	return u.manifests.syncBootstrapOnce(ctx)
+}
+
 // finishBootstrap applies them, and removes that from the record after their rollout. It follows manifests, addons and prunes, which
 // may correct what keeps that rollout from ending.
 func (u *unfinished) finishBootstrap(ctx workflow.Context) error {
@@ -50,7 +59,9 @@ func (u *unfinished) finishBootstrap(ctx workflow.Context) error {
 	if err := u.manifests.syncBootstrapOnce(ctx); err != nil {
 		return err
 	}
-	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Done: []string{activities.DueBootstrap}})
+	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{
+		Done: activities.DueUntilRollout(), Unhealthy: plan.UnhealthyGroups(u.cluster.Observed),
+	})
 }
 
 // hasImages reports whether former images are still held. An upgrade that was stopped during its last node leaves no stage that
@@ -105,8 +116,8 @@ func (u *unfinished) finishDue(ctx workflow.Context, done []string) error {
 	if err != nil {
 		return err
 	}
-	if !run.bootstrapSynced {
-		left = append(slices.Clone(left), activities.DueBootstrap)
+	if u.leftBootstrap(ctx) && !run.bootstrapSynced {
+		left = slices.Concat(left, activities.DueUntilRollout())
 	}
 	done = slices.DeleteFunc(slices.Clone(done), func(due string) bool { return slices.Contains(left, due) })
 	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{
