@@ -133,6 +133,29 @@ func TestPruneComesBeforeLeftBootstrapManifests(t *testing.T) {
 	}
 }
 
+// A resume tries the failed rollout again. Nothing is deleted while that fails.
+func TestResumePrunesNothingPastAFailedRollout(t *testing.T) {
+	f := newFleet(3, 1, v13, plan.Versions{Talos: v13.Talos, Schematic: v13.Schematic, Kubernetes: v14.Kubernetes})
+	f.record.FormerManifests, f.synced = []cluster.Manifest{{Name: "old", Source: cluster.Source{SHA256: "1"}}}, someObjects
+	f.record.Due = []string{activities.DueBootstrap}
+	waits := 0
+	f.refuse = func(action, _ string, _ int) error {
+		if strings.HasPrefix(action, "rollout") {
+			waits++
+			return temporal.NewNonRetryableApplicationError("1 of 2 pods are available", string(fault.NotYet), nil)
+		}
+		return nil
+	}
+	acts := cancelAt(100 * time.Hour)
+	acts[50*time.Hour] = func(env *testsuite.TestWorkflowEnvironment) {
+		env.SignalWorkflow(api.SignalResume, api.UpgradeRequest{})
+	}
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, acts)
+	if got := f.logged("prune"); err == nil || len(got) > 0 || waits != 2 {
+		t.Errorf("%v, %q after %d waits", err, got, waits)
+	}
+}
+
 // A new kube-proxy comes after the gates of the last node, so they are checked again. While they fail, no resume begins the next stage.
 func TestUpgradeChecksGatesAfterTheRollout(t *testing.T) {
 	f := newFleet(3, 1, v13, v14)

@@ -44,9 +44,9 @@ func (u *unfinished) leftBootstrap(workflow.Context) bool {
 }
 
 // syncUnlessPruning applies them when no node has to change. If they are due and former manifests or addons have objects, it leaves that
-// to finishBootstrap.
+// to finishBootstrap, unless this run has failed at their rollout: a resume tries that again before anything is deleted.
 func (u *unfinished) syncUnlessPruning(ctx workflow.Context) error {
-	if rec := u.cluster.Resolved.Record; u.leftBootstrap(ctx) && len(rec.FormerManifests)+len(rec.FormerAddons) > 0 {
+	if rec := u.cluster.Resolved.Record; u.leftBootstrap(ctx) && !u.state.RolloutDue && len(rec.FormerManifests)+len(rec.FormerAddons) > 0 {
 		return nil
 	}
 	return u.manifests.syncBootstrapOnce(ctx)
