@@ -66,17 +66,20 @@ func workerHasFailed(ctx context.Context, t client.Client, id string) bool {
 
 // noWorkerNamesStore reports whether Temporal lists workers, and none of them names its store.
 func (a *app) noWorkerNamesStore(ctx context.Context, t client.Client) bool {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	q, err := t.DescribeTaskQueue(ctx, a.cfg.TaskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
-	workers := activeWorkers(q)
+	workers, err := listWorkers(ctx, t, a.cfg.TaskQueue)
 	return err == nil && len(workers) > 0 &&
 		!slices.ContainsFunc(workers, func(p *taskqueue.PollerInfo) bool { return installation.NamesStore(p.GetIdentity()) })
 }
 
+// listsNoWorker reports whether Temporal has answered, and lists no worker.
+func (a *app) listsNoWorker(ctx context.Context, t client.Client) bool {
+	workers, err := listWorkers(ctx, t, a.cfg.TaskQueue)
+	return err == nil && len(workers) == 0
+}
+
 // workersLack reports whether workers run and none has one of api.LaterTypes.
 func (a *app) workersLack(ctx context.Context, t client.Client, kind string) (bool, error) {
-	if !slices.Contains(api.LaterTypes, kind) || noWorkers(ctx, t, a.cfg.TaskQueue) != "" {
+	if !slices.Contains(api.LaterTypes, kind) || a.listsNoWorker(ctx, t) {
 		return false, nil
 	}
 	has, err := a.workerHas(ctx, t, kind)

@@ -28,6 +28,8 @@ type lateWorker struct {
 	types    []string
 	// refusal is Temporal's answer to the question.
 	refusal error
+	// unlisted is its answer to a request for the workers.
+	unlisted error
 	// events are those of the question's history.
 	events []*history.HistoryEvent
 }
@@ -47,6 +49,9 @@ func (l *listedEvents) Next() (*history.HistoryEvent, error) {
 }
 
 func (w lateWorker) DescribeTaskQueue(context.Context, string, enumspb.TaskQueueType) (*workflowservice.DescribeTaskQueueResponse, error) {
+	if w.unlisted != nil {
+		return nil, w.unlisted
+	}
 	return &workflowservice.DescribeTaskQueueResponse{Pollers: []*taskqueue.PollerInfo{{Identity: w.identity, LastAccessTime: timestamppb.Now()}}}, nil
 }
 
@@ -105,6 +110,7 @@ func TestSilenceChoosesNoWorkflow(t *testing.T) {
 		"busy":          {worker: lateWorker{identity: later, delay: 3 * workerAnswerTimeout, types: api.LaterTypes}},
 		"silent":        {worker: lateWorker{identity: later, delay: time.Hour}, want: fault.Unavailable},
 		"older":         {worker: lateWorker{identity: later}, lack: true},
+		"not listed":    {worker: lateWorker{unlisted: serviceerror.NewUnavailable("away")}, want: fault.Unavailable},
 		"not asked":     {worker: lateWorker{identity: "ichor-worker@host/1", refusal: serviceerror.NewUnavailable("away")}, want: fault.Unavailable},
 		"first release": {worker: lateWorker{identity: "ichor-worker@host/1", delay: time.Hour, events: failed}, lack: true},
 		"first, silent": {worker: lateWorker{identity: "ichor-worker@host/1", delay: time.Hour, events: failed[:1]}, want: fault.Unavailable},

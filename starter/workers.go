@@ -20,16 +20,22 @@ const workerPollInterval = 70 * time.Second
 
 // noWorkers returns that no worker runs and what to do, or nothing while one runs.
 func noWorkers(ctx context.Context, t client.Client, taskQueue string) string {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	q, err := t.DescribeTaskQueue(ctx, taskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
+	workers, err := listWorkers(ctx, t, taskQueue)
 	if err != nil {
 		return "Temporal does not answer (" + temporalMessage(err).Error() + ")"
 	}
-	if len(activeWorkers(q)) > 0 {
+	if len(workers) > 0 {
 		return ""
 	}
 	return "no worker runs on task queue " + taskQueue + "; all work waits until ichor-worker is started"
+}
+
+// listWorkers asks Temporal for the active workers of a task queue.
+func listWorkers(ctx context.Context, t client.Client, taskQueue string) ([]*taskqueue.PollerInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	q, err := t.DescribeTaskQueue(ctx, taskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
+	return activeWorkers(q), err
 }
 
 // activeWorkers are the workers that wait for tasks; the server remembers others for minutes.
