@@ -41,9 +41,15 @@ func (c ControlPlanes) Targets() []activities.UpgradeTarget {
 	return out
 }
 
-// Await waits until ok is true for a control plane. It returns an error once that one has failed.
+// Await waits until ok is true for a control plane. It returns an error once that one has failed. A failure that is known already
+// may be from before a request to try again, so the group is asked.
 func (c ControlPlanes) Await(ctx workflow.Context, name string, ok func(api.MemberStatus) bool) (api.MemberStatus, error) {
-	var m api.MemberStatus
+	m, _ := c.FindMember(name)
+	if m.Phase == api.MemberFailed && workflow.GetVersion(ctx, changeOldFailure, workflow.DefaultVersion, 1) >= 1 {
+		if err := c.AskGroups(ctx, []string{cluster.GroupID(c.Ref().Name, cluster.ControlPlaneGroup)}); err != nil {
+			return m, err
+		}
+	}
 	err := c.awaitReport(ctx, func() bool {
 		var known bool
 		m, known = c.FindMember(name)

@@ -4,6 +4,8 @@ package runbook
 const (
 	// changeNotices publishes notices.
 	changeNotices = "notices"
+	// changeOldFailure asks the group before it believes an earlier report that a control plane has failed.
+	changeOldFailure = "confirm-failed-control-plane"
 	// changeGrace makes a cancelled run give up waiting.
 	changeGrace = "cancel-grace"
 	// changeStrict refuses a message that older workers take or drop; a number may follow it, see Inbox.Strict.
