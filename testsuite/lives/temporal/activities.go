@@ -155,8 +155,22 @@ func (c *connection) completeActivity(_ context.Context, in *api.RespondActivity
 	if !ok {
 		return nil, errNoActivity
 	}
-	a.finish(&historypb.ActivityTaskCompletedEventAttributes{Result: in.GetResult()})
+	if c.lost != nil && a.attempt == 1 {
+		c.lost[a.options.GetActivityType().GetName()] = true
+	} else {
+		a.finish(&historypb.ActivityTaskCompletedEventAttributes{Result: in.GetResult()})
+	}
 	return &api.RespondActivityTaskCompletedResponse{}, nil
+}
+
+// LoseResults lets the first attempt of each activity time out after its work, as if its worker had been killed before the reply.
+// The function that it returns ends that, and returns the types of these activities.
+func (s *Server) LoseResults() (end func() map[string]bool) {
+	s.change(func() { s.lost = map[string]bool{} })
+	return func() (lost map[string]bool) {
+		s.change(func() { lost, s.lost = s.lost, nil })
+		return lost
+	}
 }
 
 func (c *connection) failActivity(_ context.Context, in *api.RespondActivityTaskFailedRequest) (*api.RespondActivityTaskFailedResponse, error) {

@@ -44,6 +44,9 @@ type Server struct {
 	started map[string]any // by task token: *run, *activity or *query
 
 	connections []*connection
+
+	// lost has the types of the activities whose result was lost; nil unless results are lost.
+	lost map[string]bool
 }
 
 // New returns an empty server, which ends with the test.
