@@ -22,9 +22,9 @@ type Watch struct {
 	States       GroupStates
 	Replacements GroupReplacements
 	Runs         Runs
-	// OnlyWaits reports whether the run with a cluster's lock has said that it leaves the nodes alone for now, and the machine ids or
-	// names of nodes that it may have broken. It may be nil.
-	OnlyWaits func(ctx context.Context, workflowID string) (waits bool, spared []string)
+	// OnlyWaits reports whether the run with a cluster's lock has said that it leaves the nodes alone for now, whether it would replace a
+	// control plane, and the machine ids or names of nodes that it may have broken. It may be nil.
+	OnlyWaits func(ctx context.Context, workflowID string) (waits, replaces bool, spared []string)
 	// Backups may be nil where none are scheduled.
 	Backups *Backups
 

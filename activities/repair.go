@@ -81,8 +81,8 @@ func (w *Watch) askHolder(ctx context.Context, v *plan.RepairView) {
 	if v.Busy == "" || w.OnlyWaits == nil {
 		return
 	}
-	if waits, spared := w.OnlyWaits(ctx, cluster.LifecycleID(v.Cluster)); waits {
-		v.Busy, v.Waiting, v.Changed = "", v.Busy, spared
+	if waits, replaces, spared := w.OnlyWaits(ctx, cluster.LifecycleID(v.Cluster)); waits {
+		v.Busy, v.Waiting, v.Replaces, v.Changed = "", v.Busy, replaces, spared
 	}
 }
 

@@ -114,7 +114,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			change: func(_ *clusterFixture, f *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, f.holder, f.waits = false, "ApplyCluster", true
 			},
-			view: func(v *FindUnreadyResult) { v.Waiting = "ApplyCluster" },
+			view: func(v *FindUnreadyResult) { v.Waiting, v.Replaces = "ApplyCluster", true },
 		},
 		{
 			name: "repair is set", want: []plan.RepairNode{down},
@@ -144,7 +144,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			s.rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker")}
 			c.change(s, &f, s.objectsOf["demo-worker-1"])
 			w := &Watch{Kube: s.upgrades().Kube, States: f, Replacements: f, Runs: f, Timing: Timing{Repair: wait}}
-			w.OnlyWaits = func(context.Context, string) (bool, []string) { return f.waits, nil }
+			w.OnlyWaits = func(context.Context, string) (bool, bool, []string) { return f.waits, f.waits, nil }
 			got, err := act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: testRef})
 			wantType(t, err, "")
 			want := FindUnreadyResult{RepairView: plan.RepairView{Cluster: "demo", Groups: []plan.RepairGroup{

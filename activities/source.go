@@ -90,10 +90,12 @@ type ClusterRun struct {
 	Blocked string
 	// Waits says that no node is in progress, and that none begins before a window, an approval or the end of a pause or a soak.
 	Waits bool
+	// Replaces says that it replaces a node on request, and is not to be stopped half-way.
+	Replaces bool
 }
 
 // Idle reports whether a running operation does nothing now, so that a newer spec may take its place.
-func (r ClusterRun) Idle() bool { return r.Blocked != "" || r.Waits }
+func (r ClusterRun) Idle() bool { return (r.Blocked != "" || r.Waits) && !r.Replaces }
 
 // RunOutcome is the end of an operation. Kind is empty if it succeeded.
 type RunOutcome struct {

@@ -180,6 +180,8 @@ func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 		f.set(cluster.FollowWaiting, "%s is changing the cluster", run.Type)
 	case run.Idle() && ready:
 		return f.supersede(ctx, run)
+	case run.Replaces:
+		f.set(cluster.FollowWaiting, "the run for an earlier commit replaces a node first; see: ichor status %s", f.c.Name)
 	case run.Blocked != "": // its cancellation may delete the cluster, which nothing in a file does
 		f.set(cluster.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: ichor cancel %s",
 			run.Blocked, f.c.Name)

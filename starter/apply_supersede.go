@@ -28,7 +28,7 @@ func (a *app) idleSpec(ctx context.Context, t client.Client, name string, run *l
 		return nil
 	}
 	p, err := progressOf(ctx, t, name, run.RunID)
-	if err != nil || p.Kind == api.TypeProvisionCluster { // the cancellation of a creation may delete the cluster
+	if err != nil || p.Kind == api.TypeProvisionCluster || p.Replacing != "" { // the cancellation of a creation may delete the cluster
 		return nil
 	}
 	if p.Blocked != "" {

@@ -20,6 +20,9 @@ object.
 
 A worker is drained only when the new machine is ready.
 
+A change that waits for a window, an approval, or the end of a pause or a soak need not be
+canceled: it replaces the node, and then waits on.
+
 The machine of NODE may already be deleted: give its former name. After a failure, run
 replace again to continue; after success, running it again changes nothing.`,
 		Example: `  ichor replace demo demo-cp-7hq2c

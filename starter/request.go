@@ -68,14 +68,18 @@ func (f *requestFlags) complete() error {
 		return usageError{errors.New("--timeout must be positive")}
 	}
 	if f.id == "" {
-		var b [8]byte
-		_, _ = rand.Read(b[:]) // never fails: it ends the program instead
-		f.id = "cli-" + hex.EncodeToString(b[:])
+		f.id = newRequestID()
 	}
 	if !requestIDs.MatchString(f.id) {
 		return usageError{errors.New("--request-id must be up to 64 letters, digits, dots, dashes and underscores")}
 	}
 	return nil
+}
+
+func newRequestID() string {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails: it ends the program instead
+	return "cli-" + hex.EncodeToString(b[:])
 }
 
 // unanswered is a request without an answer. It may still be applied.

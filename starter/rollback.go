@@ -63,6 +63,11 @@ func (a *app) repair(ctx context.Context, name, node, kind, summary string, in a
 	}
 	defer t.Close()
 	storeAccess{a}.tellOwner(ctx, name, afterRepair)
+	if kind == api.TypeReplaceNode {
+		if l := waitingChange(ctx, t, name, node); l != nil {
+			return upgradeCommands{a}.replaceThrough(ctx, t, l, name, node, detach)
+		}
+	}
 	if err := a.served(ctx, t, kind); err != nil {
 		return err
 	}
@@ -79,10 +84,14 @@ func (a *app) repair(ctx context.Context, name, node, kind, summary string, in a
 	if err := a.follow(ctx, t, name, kind, run, &out); err != nil {
 		return err
 	}
-	if a.cfg.Output == outputJSON {
-		return a.printResult(out)
-	}
 	message, _ := out["message"].(string) // every result has one
+	return a.printRepaired(out, message)
+}
+
+func (a *app) printRepaired(result any, message string) error {
+	if a.cfg.Output == outputJSON {
+		return a.printResult(result)
+	}
 	fmt.Fprintf(a.out, "\n%s\n", printable(sentence(message)))
 	return nil
 }

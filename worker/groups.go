@@ -227,14 +227,15 @@ func (r runs) Holder(ctx context.Context, id string) (runID, kind string, err er
 }
 
 // onlyWaits asks an upgrade whether it leaves the nodes alone. Other operations, and those without an answer, do not.
-func (r runs) onlyWaits(ctx context.Context, id string) (waits bool, spared []string) {
+func (r runs) onlyWaits(ctx context.Context, id string) (waits, replaces bool, spared []string) {
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	var s api.UpgradeStatus
 	if v, err := r.temporal.QueryWorkflow(ctx, id, "", api.QueryUpgrade); err != nil || v.Get(&s) != nil {
-		return false, nil
+		return false, false, nil
 	}
-	return s.AllowsRepairs()
+	waits, spared = s.AllowsRepairs()
+	return waits, s.TakesReplacement, spared
 }
 
 // info returns nil for a workflow that does not exist.

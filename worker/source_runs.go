@@ -42,7 +42,7 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (activiti
 	defer cancel()
 	var p api.Progress
 	if v, err := r.temporal.QueryWorkflow(asking, id, out.Current, api.QueryProgress); err == nil && v.Get(&p) == nil {
-		out.Blocked = p.Blocked
+		out.Blocked, out.Replaces = p.Blocked, p.Replacing != ""
 	}
 	if p.Kind == api.TypeRollingUpgrade && out.Blocked == "" {
 		var s api.UpgradeStatus

@@ -99,6 +99,7 @@ func receivers() []receiver {
 	withNodes := union(operation, map[string]message{api.SignalNode: {`{"machine":"a","parked":true}`, "note"}})
 	control := union(resume, map[string]message{
 		api.SignalPause: {`{"reason":"r"}`, "by"}, api.SignalApprove: {`{"node":"a"}`, "requestID"}, api.SignalSkipNode: {`{"node":"a"}`, "requestID"},
+		api.SignalReplaceNode: {`{"node":"a"}`, "requestID"},
 	})
 	lock, spec, named, node := cluster.LifecycleID("demo"), jsonText(demoSpec()), `{"cluster":"demo"}`, `{"cluster":"demo","node":"a"}`
 	ref := `{"cluster":` + jsonText(demoRef) + `}`

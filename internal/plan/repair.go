@@ -100,6 +100,7 @@ func (s *RepairState) choose(v RepairView, at time.Time, step *RepairStep) (meas
 		default:
 			current = c.node.Name
 			step.Do, step.Group, step.Node, step.After = c.action(), c.group.Name, c.node, c.group.After
+			step.Delegate = step.Do == RepairControlPlane && v.Replaces
 			note.Text = "Ichor repairs it: " + string(step.Do)
 		}
 		if note.Text != "" {
@@ -179,8 +180,8 @@ func (c repairCase) spared() (why, do string) {
 		return c.node.Held, ""
 	case c.view.Busy != "":
 		return c.view.Busy + " works on the cluster", ""
-	case c.view.Waiting != "" && g.ControlPlanes:
-		return c.view.Waiting + " waits, and no control plane is replaced before it has ended, so first run: " + cancel, cancel
+	case c.view.Waiting != "" && !c.view.Replaces && g.ControlPlanes:
+		return c.view.Waiting + " holds the lock, and no control plane is replaced before it has ended, so first run: " + cancel, cancel
 	case c.changed():
 		return c.view.Waiting + " has changed it, which may be the cause; to revert that or to replace it, first run: " + cancel, cancel
 	case g.Held != "":

@@ -12,6 +12,8 @@ type RepairView struct {
 	Busy string `json:"busy,omitempty"`
 	// Waiting names it instead while it only waits. It holds the lock, which only the repair of a control plane needs.
 	Waiting string `json:"waiting,omitempty"`
+	// Replaces says that the waiting operation replaces a control plane on request.
+	Replaces bool `json:"replaces,omitempty"`
 	// Changed are the machine ids or names of nodes that the waiting operation has changed and may have broken.
 	Changed []string `json:"changed,omitempty"`
 	// Groups are those that have answered, Silent the names of the others.
@@ -87,6 +89,8 @@ type RepairStep struct {
 	Group string        `json:"group,omitempty"`
 	Node  RepairNode    `json:"node,omitzero"`
 	After time.Duration `json:"after,omitempty"`
+	// Delegate says that the operation with the cluster's lock is asked to do it.
+	Delegate bool `json:"delegate,omitempty"`
 	// Release are names of nodes that the autoscaler may remove again.
 	Release []string `json:"release,omitempty"`
 	// Notes say what happens to the nodes that are not ready.

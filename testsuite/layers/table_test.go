@@ -102,10 +102,12 @@ var table = []layer{
 
 	{path: "workflows/api", may: decides, never: join(kubernetes, talos, clouds, stores)},
 	{path: "workflows/runbook", may: append([]string{"workflows/api"}, decides...), never: join(kubernetes, talos, clouds, stores)},
-	// Its phases create a cluster, run the stages of an upgrade, and compare the cluster afterwards.
+	// Its phases create a cluster, run the stages of an upgrade, and compare the cluster afterwards. While it waits, it replaces nodes.
 	{
-		path:  "workflows/apply",
-		may:   append([]string{"workflows/api", "workflows/drift", "workflows/lifecycle", "workflows/runbook", "workflows/upgrade"}, decides...),
+		path: "workflows/apply",
+		may: append([]string{
+			"workflows/api", "workflows/drift", "workflows/lifecycle", "workflows/repair", "workflows/runbook", "workflows/upgrade",
+		}, decides...),
 		never: join(kubernetes, talos, clouds, stores),
 	},
 	// A repair can upgrade a node.

@@ -82,6 +82,10 @@ func (l *life) help() {
 // replaceDead replaces the machines that have died, unless Ichor has done so.
 func (l *life) replaceDead() {
 	for _, name := range slices.Sorted(maps.Keys(l.dead)) {
+		if l.progress().TakesReplacement && l.world.Quorum(demo) && l.try("replace", demo, name) {
+			delete(l.dead, name)
+			continue
+		}
 		if l.followed {
 			l.ichor("source", "pause", fleet, "--cluster", demo)
 			l.pass(time.Minute)

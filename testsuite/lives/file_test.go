@@ -25,6 +25,7 @@ var (
 const (
 	forApproval = "approve: stage"
 	forWindow   = `windows: [{days: [fri], start: "12:00", length: 2h}]`
+	forEachNode = "approve: node"
 )
 
 // file is a spec of the cluster.
@@ -37,6 +38,8 @@ type file struct {
 	sysctl, env, manifest int
 	// waits is a setting of spec.updates.
 	waits string
+	// repairsPlanes turns the automatic repair of control planes on.
+	repairsPlanes bool
 	flaws
 }
 
@@ -110,6 +113,10 @@ func (f file) String() string {
 	if f.noSuchFlavor {
 		flavor = "flex-3-3"
 	}
+	cp := f.patches(planes)
+	if f.repairsPlanes {
+		cp += ", repair: auto"
+	}
 	text := fmt.Sprintf(`apiVersion: ichor.dev/v1alpha1
 kind: Cluster
 metadata: {name: demo}
@@ -128,7 +135,7 @@ spec:
   controlPlane: {replicas: %d, flavor: flex-4-2, patches: %s}
   nodeGroups:
     - {name: worker, flavor: %s, min: 1, max: %d, count: 2, patches: %s}
-`, talosVersions[f.talos], kubernetesVersions[f.kubernetes], f.waits, f.manifest, f.planes, f.patches(planes), flavor, f.max, f.patches(workers))
+`, talosVersions[f.talos], kubernetesVersions[f.kubernetes], f.waits, f.manifest, f.planes, cp, flavor, f.max, f.patches(workers))
 	if f.batch {
 		text += "    - {name: batch, flavor: flex-4-2, min: 1, max: 1, patches: " + f.patches(batch) + "}\n"
 	}

@@ -37,7 +37,9 @@ var steps = []step{
 	{func(l *life) int { return 1 + when(l.hasRival, 3) }, (*life).secondOwner},
 
 	{func(l *life) int { return when(!l.poisoned && len(l.dead) == 0, 2) }, (*life).workerNodeDies},
-	{func(l *life) int { return when(!l.poisoned && len(l.dead) == 0 && l.file.planes == 3, 2) }, (*life).controlPlaneDies},
+	{func(l *life) int {
+		return when(!l.poisoned && len(l.dead) == 0 && l.file.planes == 3, 2+when(l.file.waits != "", 6))
+	}, (*life).controlPlaneDies},
 	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).killWorker},
 	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).outage},
 	{func(l *life) int { return when(!l.faults[world.BudgetBlocks], 5) }, lasting(world.BudgetBlocks)},

@@ -67,20 +67,6 @@ func TestRepairWhileAChangeWaits(t *testing.T) {
 		l.cancel()
 		l.ichor("replace", demo, other)
 	})
-
-	afterCreation(t, "a control plane dies before an approval", file{planes: 3, max: 3}, func(l *life) {
-		f := l.file
-		f.sysctl, f.waits = 1, forApproval
-		l.deliver(f)
-		l.await("the change asks", func() bool { return l.progress().Asks != "" })
-		lost := l.machines(planes)[0].Name
-		l.dies(lost, l.world.Kill)
-		l.pass(30 * time.Minute)
-		l.says("first run: ichor cancel demo", "status", demo)
-		l.says("ichor cancel demo", "replace", demo, lost)
-		l.cancel()
-		l.ichor("replace", demo, lost)
-	})
 }
 
 func TestHigherMaxBesideAChangeThatWaits(t *testing.T) {

@@ -273,6 +273,8 @@ type Progress struct {
 	// that failed.
 	Remaining []string `json:"remaining,omitempty"`
 	Notes     []string `json:"notes,omitempty"`
+	// Replacing is the node that an upgrade replaces on request. No newer spec takes its place meanwhile, even if it is blocked.
+	Replacing string `json:"replacing,omitempty"`
 }
 
 // ImageInput takes an image into use for a cluster, or releases it.

@@ -155,7 +155,7 @@ func planeNotices(s GroupStatus) []cluster.Notice {
 		out = append(out, cluster.Notice{
 			ID: "node " + m.Name, Type: cluster.NoticeControlPlane, What: "control plane " + m.Name + " is down: " + why,
 			Means: means, Passing: true, Since: m.NotReady,
-			Do: "if it does not come back: ichor replace " + name + " " + m.Name + "; if a change waits, first: ichor cancel " + name,
+			Do: "if it does not come back: ichor replace " + name + " " + m.Name + "; if a change is blocked, first: ichor cancel " + name,
 		})
 	}
 	if !s.Silent.IsZero() {

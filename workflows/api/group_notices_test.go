@@ -53,7 +53,7 @@ func TestGroupNotices(t *testing.T) {
 		"a control plane is down": {cluster.RoleControlPlane, func(s *GroupStatus) {
 			s.Members[0].NotReady, s.Members[0].Note = since, "the machine was stopped"
 		}, []string{"ControlPlaneDown: control plane demo-0 is down: the machine was stopped → if it does not come back: ichor replace demo demo-0" +
-			"; if a change waits, first: ichor cancel demo"}},
+			"; if a change is blocked, first: ichor cancel demo"}},
 		"etcd": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Etcd = []cluster.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE"}} }, []string{
 			"EtcdMemberMissing: control plane demo-2 is no member of etcd → ichor replace demo demo-2",
 			"EtcdAlarm: etcd has raised an alarm: NOSPACE → resolve its cause, then clear it (of NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)",

@@ -17,10 +17,11 @@ const (
 	// QueryUpgrade answers with UpgradeStatus.
 	QueryUpgrade = "upgrade"
 
-	// SignalApprove and SignalSkipNode control an upgrade, beside SignalPause and SignalResume. Each is
+	// SignalApprove, SignalSkipNode and SignalReplaceNode control an upgrade, beside SignalPause and SignalResume. Each is
 	// also an update of the same name, which returns the result; both take an UpgradeRequest.
-	SignalApprove  = "approve"
-	SignalSkipNode = "skip-node"
+	SignalApprove     = "approve"
+	SignalSkipNode    = "skip-node"
+	SignalReplaceNode = "replace-node"
 	// SignalNode carries NodeReport from the workflow of one node to the upgrade.
 	SignalNode = "node-report"
 
@@ -162,11 +163,33 @@ type UpgradeStatus struct {
 	Manifests *activities.DiffUpgradeManifestsResult `json:"manifests,omitempty"`
 	Bootstrap activities.SyncBootstrapResult         `json:"bootstrap,omitzero"`
 	State     UpgradeState                           `json:"state"`
+	// TakesReplacement says that the upgrade would accept SignalReplaceNode now. Replacements are the latest ones of this run, in order.
+	TakesReplacement bool              `json:"takesReplacement,omitempty"`
+	Replacements     []NodeReplacement `json:"replacements,omitempty"`
+}
+
+// NodeReplacement is a request SignalReplaceNode. It is in progress until it has a result or a failure.
+type NodeReplacement struct {
+	Node    string             `json:"node"`
+	Result  *ReplaceNodeResult `json:"result,omitempty"`
+	Failure *Failure           `json:"failure,omitempty"`
+	// Blocked is the failure after which it waits for a resume, or for the same request.
+	Blocked *Failure `json:"blocked,omitempty"`
+}
+
+// Replacing returns the node that the upgrade replaces on request; empty if there is none.
+func (s UpgradeStatus) Replacing() string {
+	for _, r := range s.Replacements {
+		if r.Result == nil && r.Failure == nil {
+			return r.Node
+		}
+	}
+	return ""
 }
 
 // OnlyWaits reports whether the upgrade waits for a time or a person, with no node in progress.
 func (s UpgradeStatus) OnlyWaits() bool {
-	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !s.hasNode(plan.RolloutRunning)
+	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !s.hasNode(plan.RolloutRunning) && s.Replacing() == ""
 }
 
 // AllowsRepairs reports whether the upgrade only waits, also in blocked drains, and nothing suggests that it is why a node is not ready.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/repair"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
@@ -42,7 +43,13 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 	if in.State != nil { // an earlier run left it
 		*state = *in.State
 	}
-	control := &upgrade.Control{Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, PlanOnly: in.PlanOnly}
+	control := &upgrade.Control{
+		Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, PlanOnly: in.PlanOnly, Continued: in.State != nil,
+		NextRun: nextRun,
+		Replace: func(ctx workflow.Context, node string) (api.ReplaceNodeResult, bool, error) {
+			return repair.ReplaceWithin(ctx, book, known.ReportingGroups(), node)
+		},
+	}
 	drain := &drains{book: book, cluster: known, strategy: strategy, warnings: &out.warnings}
 
 	c := &change{name: in.Cluster, planOnly: in.PlanOnly, book: book, course: course, state: state, control: control}
@@ -51,7 +58,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 	c.manifests = &manifests{book: book, cluster: known, state: state, outcome: out, addons: c.addons, gates: c.gates, mayPrune: in.Prune}
 	c.stages = &upgrade.Stages{
 		Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, Control: control, Warnings: &out.warnings,
-		ApplyObjects: c.manifests.apply, NextRun: nextRun,
+		ApplyObjects: c.manifests.apply,
 	}
 	c.network = &network{book: book, cluster: known, course: course, state: state, control: control, stages: c.stages}
 	c.settings = &settings{book: book, cluster: known, state: state, stages: c.stages, network: c.network, drains: drain}

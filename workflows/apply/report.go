@@ -155,6 +155,9 @@ func (r *reporter) report() string {
 	if left := r.members.controlPlanesLeft(); left != "" {
 		out += "; control planes: " + left
 	}
+	if node := r.control.Unreplaced; node != "" {
+		out += "; the replacement of " + node + " has not ended, see: ichor status " + r.book.Ref().Name
+	}
 	if open := r.cluster.Resolved.Record.FormerAdmins; len(open) > 0 {
 		out += "; former administrators with access until the next upgrade has ended: " + strings.Join(open, ", ")
 	}

@@ -77,6 +77,8 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over 
 		view = activities.FindUnreadyResult{RepairView: plan.RepairView{Unknown: runbook.MessageOf(err)}}
 	case view.Ended != "":
 		return step, view.Ended, nil
+	case view.Waiting != "" && workflow.GetVersion(ctx, changeWaiting, workflow.DefaultVersion, 1) < 1:
+		view.Waiting, view.Replaces, view.Changed = "", false, nil // as the worker has read it that wrote this history
 	}
 	r.state, step = plan.NextRepair(r.state, view.RepairView, began, r.times)
 	r.show(ctx, view.Unknown, step.Notes)

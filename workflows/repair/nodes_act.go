@@ -115,6 +115,9 @@ func (r *nodeRepairs) ask(ctx workflow.Context, step plan.RepairStep) error {
 // replaceControlPlane runs ReplaceNode for a control plane that is lost. It takes the member out of etcd only while the others
 // have quorum.
 func (r *nodeRepairs) replaceControlPlane(ctx workflow.Context, step plan.RepairStep) error {
+	if step.Delegate {
+		return r.delegate(ctx, step)
+	}
 	// It continues when this workflow is terminated: it may not stop between etcd and the machine.
 	err := workflow.ExecuteChildWorkflow(workflow.WithChildOptions(ctx, workflow.ChildWorkflowOptions{
 		WorkflowID:            cluster.LifecycleID(r.in.Cluster.Name),
@@ -127,4 +130,16 @@ func (r *nodeRepairs) replaceControlPlane(ctx workflow.Context, step plan.Repair
 	}
 	r.state = r.state.Failed(step, workflow.Now(ctx), runbook.MessageOf(err))
 	return nil
+}
+
+// delegate asks the change that holds the lock, and only waits, to replace a control plane. It counts as an attempt: the node is gone
+// at a later look, or the change has failed or refused.
+func (r *nodeRepairs) delegate(ctx workflow.Context, step plan.RepairStep) error {
+	name := r.in.Cluster.Name
+	req := api.UpgradeRequest{Node: step.Node.Name, By: api.TypeRepairNodes}
+	err := workflow.SignalExternalWorkflow(ctx, cluster.LifecycleID(name), "", api.SignalReplaceNode, req).Get(ctx, nil)
+	if err == nil {
+		r.state = r.state.Failed(step, workflow.Now(ctx), "the waiting change was asked for them, and has a note with the cause")
+	}
+	return err
 }

@@ -21,7 +21,7 @@ const (
 // repair is shared by the workflows that work on single nodes of an existing cluster. It has the
 // record, the members, and retries that wait for an operator.
 type repair struct {
-	runbook.Runbook
+	*runbook.Runbook
 	record cluster.Record
 	// working is the workflow id of the work on a node, empty while there is none.
 	working string
@@ -42,6 +42,7 @@ func (r *repair) begin(ctx workflow.Context, kind, name, node, problem string, s
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(name), kind); err != nil {
 		return err
 	}
+	r.Runbook = &runbook.Runbook{}
 	return r.Begin(ctx, kind, cluster.Ref{Name: name}, cluster.PhaseRepairing, steps)
 }
 
@@ -80,7 +81,7 @@ func (r *repair) groupOfName(node string) string {
 
 // controlPlanes are those that are not replaced.
 func (r *repair) controlPlanes() runbook.ControlPlanes {
-	return runbook.ControlPlanes{Runbook: &r.Runbook, Without: r.replaced}
+	return runbook.ControlPlanes{Runbook: r.Runbook, Without: r.replaced}
 }
 
 // handleNode receives the reports of the workflow that works on the node, and forwards resume to it

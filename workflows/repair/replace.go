@@ -39,6 +39,21 @@ func ReplaceNode(ctx workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNode
 	return p.result, p.finish(ctx, err)
 }
 
+// ReplaceWithin is ReplaceNode for a workflow that holds the lock of the cluster, and has opened its account. The node is in one of
+// the groups with these workflow ids. begun says that a control plane is out of etcd, also after an error.
+func ReplaceWithin(ctx workflow.Context, book *runbook.Runbook, groups []string, node string) (out api.ReplaceNodeResult, begun bool, err error) {
+	p := &replacement{repair: repair{Runbook: book}, in: api.ReplaceNodeInput{Cluster: book.Ref().Name, Node: node}}
+	p.record, err = runbook.Call(ctx, &p.Caller, p.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: p.in.Cluster})
+	if err != nil {
+		return out, false, err
+	}
+	p.record.GroupWorkflows = groups
+	if err = p.Step(ctx, stepFindNode, p.findNode); err == nil {
+		err = p.runbook(ctx)
+	}
+	return p.result, p.outOfEtcd, err
+}
+
 // replacement is a running ReplaceNode.
 type replacement struct {
 	repair
@@ -48,15 +63,20 @@ type replacement struct {
 	old                cluster.NodeAddress
 	group              string
 	isMember, inRecord bool
-	result             api.ReplaceNodeResult
+	// outOfEtcd says that old is known to be no member of etcd.
+	outOfEtcd bool
+	result    api.ReplaceNodeResult
 }
 
 func (p *replacement) runbook(ctx workflow.Context) error {
 	if p.group != cluster.ControlPlaneGroup {
 		return p.replaceWorker(ctx)
 	}
+	if err := p.Step(ctx, stepEtcd, p.removeEtcdMember); err != nil {
+		return err
+	}
+	p.outOfEtcd = true
 	if err := p.Sequential(ctx, []runbook.Phase{
-		{Name: stepEtcd, Do: p.removeEtcdMember},
 		{Name: stepNew, Do: p.waitMachine},
 		{Name: "update endpoint and record", Do: p.publishControlPlanes},
 		{Name: "machine API of the new machine", Do: p.waitNewMachineAPI},

@@ -24,6 +24,8 @@ type Runbook struct {
 	// ReadsOnly says that the workflow does not hold the cluster's lock. It reads the groups, which report
 	// to the workflow with the lock, and leaves the cluster's phase to that one.
 	ReadsOnly bool
+	// Retried counts the requests that end AwaitResume as the signal resume does, without its other effects.
+	Retried int
 	// Inbox has the refused signals, which the progress shows as notes.
 	Inbox *Inbox
 }
@@ -89,6 +91,7 @@ func (l *Runbook) Step(ctx workflow.Context, name string, f func(workflow.Contex
 	s.State, s.Started, s.Detail = api.StepDoing, workflow.Now(ctx), ""
 	l.Details(ctx)
 	err := f(ctx)
+	s = l.stepStatus(name) // the list may have grown
 	s.Ended = workflow.Now(ctx)
 	switch {
 	case err == nil:
@@ -191,17 +194,20 @@ func (l *Runbook) Phase(ctx workflow.Context, p cluster.Phase) {
 
 // RetryWhenResumed is WithRetries for a workflow whose page shows why it is blocked.
 func (l *Runbook) RetryWhenResumed(ctx workflow.Context, what string, f func(workflow.Context) error) error {
-	return WithRetries(ctx, f, func(ctx workflow.Context, why string) error {
-		seen := l.Resumed
-		l.Blocked = what + ": " + why + " — send the signal " + api.SignalResume + " to try again, or cancel"
-		l.Details(ctx)
-		if err := workflow.Await(ctx, func() bool { return l.Resumed > seen }); err != nil {
-			return err
-		}
-		l.Blocked = ""
-		l.Details(ctx)
-		return nil
-	})
+	return WithRetries(ctx, f, func(ctx workflow.Context, why string) error { return l.AwaitResume(ctx, what, why) })
+}
+
+// AwaitResume blocks the workflow until it gets the signal resume.
+func (l *Runbook) AwaitResume(ctx workflow.Context, what, why string) error {
+	seen := l.Resumed + l.Retried
+	l.Blocked = what + ": " + why + " — send the signal " + api.SignalResume + " to try again, or cancel"
+	l.Details(ctx)
+	if err := workflow.Await(ctx, func() bool { return l.Resumed+l.Retried > seen }); err != nil {
+		return err
+	}
+	l.Blocked = ""
+	l.Details(ctx)
+	return nil
 }
 
 // Note adds a sentence to the progress and logs it.

@@ -16,7 +16,7 @@ import (
 )
 
 // controlSignals are the requests by which operators control an upgrade.
-var controlSignals = []string{api.SignalPause, api.SignalResume, api.SignalApprove, api.SignalSkipNode}
+var controlSignals = []string{api.SignalPause, api.SignalResume, api.SignalApprove, api.SignalSkipNode, api.SignalReplaceNode}
 
 // Signals are all that an upgrade takes.
 var Signals = append([]string{api.SignalReport, api.SignalNode}, controlSignals...)
@@ -28,8 +28,14 @@ type Control struct {
 	Course   *Course
 	State    *api.UpgradeState
 	Strategy *plan.UpgradeStrategy
-	// PlanOnly says that the run changes nothing.
-	PlanOnly bool
+	// PlanOnly says that the run changes nothing, and Continued that it continues an earlier one.
+	PlanOnly, Continued bool
+	// Replace does the work of ReplaceNode. begun says that a control plane is out of etcd, also after an error.
+	Replace func(ctx workflow.Context, node string) (out api.ReplaceNodeResult, begun bool, err error)
+	// Unreplaced is the node whose replacement a cancellation has stopped.
+	Unreplaced string
+	// NextRun returns the error with which the workflow continues as new, with a state.
+	NextRun func(workflow.Context, *api.UpgradeState) error
 
 	// approvalFor is the step that waits for an approval, and approved says that an operator gave it.
 	approvalFor question
@@ -37,6 +43,11 @@ type Control struct {
 	// waitReason says why no other node is started, and waitUntil when the next may be.
 	waitReason string
 	waitUntil  time.Time
+	// idle says that the upgrade is within whileIdle, and stale that it has replaced a node since its plan.
+	idle, stale bool
+	// replacements are the latest requests for one, and replaced counts all that have ended.
+	replacements []api.NodeReplacement
+	replaced     int
 }
 
 // Handle registers all signals and updates. A refused signal leaves a note; a refused
@@ -45,6 +56,9 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	for _, op := range controlSignals {
 		if op != api.SignalResume { // which HandleResume receives
 			runbook.OnSignal(ctx, op, func(ctx workflow.Context, req api.UpgradeRequest) {
+				if op == api.SignalReplaceNode && workflow.GetVersion(ctx, changeReplaceSignal, workflow.DefaultVersion, 1) < 1 {
+					return // an older worker has ignored one in this run; the update still works
+				}
 				if _, err := c.apply(ctx, op, req); err != nil {
 					c.Book.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
 					c.Page(ctx)
@@ -70,6 +84,7 @@ func (c *Control) Handle(ctx workflow.Context) error {
 			c.Page(ctx)
 		}
 	})
+	c.handleReplacements(ctx)
 	return nil
 }
 
@@ -125,6 +140,8 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 		}
 	case api.SignalSkipNode:
 		return c.validateSkip(req)
+	case api.SignalReplaceNode:
+		return c.validateReplacement(req.Node)
 	}
 	return nil
 }
@@ -235,6 +252,8 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 		return "approved: " + c.approvalFor.text, nil
 	case api.SignalSkipNode:
 		return c.skip(req.Node), nil
+	case api.SignalReplaceNode:
+		return c.requestReplacement(req.Node), nil
 	}
 	return "", runbook.Fail(fault.Invalid, "an upgrade has no request %q", op)
 }
@@ -277,15 +296,17 @@ func (c *Control) awaitApproval(ctx workflow.Context, what question, over func()
 	if slices.Contains(c.State.Approved, what.key) {
 		return nil
 	}
-	c.approvalFor, c.approved = what, false
-	c.Page(ctx)
-	err := workflow.Await(ctx, func() bool { return c.approved || over() })
-	c.approvalFor = question{}
-	if err == nil && c.approved {
-		c.State.Approved = append(c.State.Approved, what.key)
-	}
-	c.Page(ctx)
-	return err
+	return c.whileIdle(ctx, func() error {
+		c.approvalFor, c.approved = what, false
+		c.Page(ctx)
+		err := workflow.Await(ctx, func() bool { return c.approved || over() })
+		c.approvalFor = question{}
+		if err == nil && c.approved {
+			c.State.Approved = append(c.State.Approved, what.key)
+		}
+		c.Page(ctx)
+		return err
+	})
 }
 
 // AwaitTurn waits until the strategy and the operators allow a change of machines that belongs to no stage. The key identifies
@@ -296,7 +317,22 @@ func (c *Control) AwaitTurn(ctx workflow.Context, key, text string) error {
 			return err
 		}
 	}
-	return c.awaitWindow(ctx)
+	return c.awaitThenGo(ctx, c.awaitWindow)
+}
+
+// awaitThenGo runs the last wait before a change. The change is planned again if a node was replaced meanwhile.
+func (c *Control) awaitThenGo(ctx workflow.Context, wait func(workflow.Context) error) error {
+	for seen := -1; seen != c.replaced; { // a pause may have begun during a replacement, or the window closed
+		seen = c.replaced
+		if err := c.whileIdle(ctx, func() error { return wait(ctx) }); err != nil {
+			return err
+		}
+	}
+	return c.replanIfStale(ctx)
+}
+
+func (c *Control) awaitUnpaused(ctx workflow.Context) error {
+	return workflow.Await(ctx, func() bool { return !c.State.Paused })
 }
 
 // TakesTurns reports whether nodes may have to wait for a window or an approval. Until then nothing is recorded, so that new machines
@@ -309,7 +345,7 @@ func (c *Control) TakesTurns(ctx workflow.Context) bool {
 // awaitWindow waits until a maintenance window is open and the upgrade is not paused.
 func (c *Control) awaitWindow(ctx workflow.Context) error {
 	for {
-		if err := workflow.Await(ctx, func() bool { return !c.State.Paused }); err != nil {
+		if err := c.awaitUnpaused(ctx); err != nil {
 			return err
 		}
 		now := workflow.Now(ctx)
@@ -365,6 +401,7 @@ func (c *Control) Status() api.UpgradeStatus {
 	s := api.UpgradeStatus{
 		Cluster: c.Book.Ref(), Phase: string(c.Book.Progress.Phase), Plan: c.Course.Plan, Waits: c.waitReason, Until: c.waitUntil,
 		Blocked: c.snapshot().Blocked, Paused: c.State.Paused, Asks: c.approvalFor.text, State: *c.State,
+		TakesReplacement: c.takesReplacement(), Replacements: c.replacements,
 	}
 	if c.State.Begun {
 		s.Stage, s.Work = c.Course.stage+1, c.Course.work
@@ -383,7 +420,7 @@ func (c *Control) snapshot() api.Progress {
 			p.Blocked = n.Name + ": " + n.Note
 		}
 	}
-	if c.State.Paused && c.Course.running() == 0 {
+	if c.State.Paused && c.Course.running() == 0 && c.replacing() == "" {
 		p.Steps = slices.Clone(p.Steps)
 		for i := range p.Steps {
 			if p.Steps[i].State == api.StepDoing {

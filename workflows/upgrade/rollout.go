@@ -36,8 +36,6 @@ type rollout struct {
 	strategy *plan.UpgradeStrategy
 	control  *Control
 	warnings *Warnings
-	// nextRun is Stages.NextRun.
-	nextRun func(workflow.Context, *api.UpgradeState) error
 	// record records the stage; nil once that is done.
 	record func(workflow.Context) error
 	// proven records the part of the stage that a node has to prove first; nil if there is none left.
@@ -139,6 +137,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 	defer endPulls()
 	for {
 		r.course.changed = false // later changes are handled in the next iteration
+		r.skipReplaced()
 		d := plan.NextNodes(r.items(), *r.strategy, workflow.Now(ctx))
 		running := r.course.running()
 		switch {
@@ -146,6 +145,8 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 			return ctx.Err()
 		case ctx.Err() != nil:
 			// Nodes in progress end at their next safe point.
+		case r.replans(d):
+			return r.control.continueAsNew(ctx)
 		case d.Done && running == 0 && !r.state.Paused:
 			r.control.showWait(ctx, "", time.Time{})
 			return nil
@@ -155,7 +156,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 			}
 			continue
 		case r.historyFull(ctx) && running == 0:
-			return r.continueAsNew(ctx)
+			return r.control.continueAsNew(ctx)
 		case !r.state.Paused && !r.historyFull(ctx):
 			unrecorded := r.record != nil
 			if err := r.beginNodes(ctx, d.Start, want, work); err != nil || unrecorded && r.record == nil {
@@ -164,11 +165,32 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage
 			r.pullAhead(pulls, want, work)
 		}
 		r.control.showWait(ctx, d.Reason, d.Wait)
-		if err := r.sleepUntil(ctx, detached, d.Wait); err != nil {
+		if err := r.control.whileIdle(ctx, func() error { return r.sleepUntil(ctx, detached, d.Wait) }); err != nil {
 			return err
 		}
 	}
 }
+
+// replans reports whether the rollout would start a node with a plan from before a replacement. Until then it keeps its soak. Since
+// that node is left, the next run has this stage, too, and does what ends it.
+func (r *rollout) replans(d plan.RolloutDecision) bool {
+	return r.control.stale && !r.state.Paused && len(d.Start) > 0
+}
+
+// skipReplaced skips the nodes that the upgrade has replaced on request.
+func (r *rollout) skipReplaced() {
+	if !r.control.stale {
+		return
+	}
+	targets := r.cluster.Targets(nil)
+	for _, n := range r.course.nodes {
+		if n.State == plan.RolloutPending && !slices.ContainsFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == n.Machine }) {
+			n.State, n.Note = plan.RolloutSkipped, noteDeleted
+		}
+	}
+}
+
+const noteDeleted = "its machine is deleted"
 
 // items are the nodes of the rollout, for its decisions.
 func (r *rollout) items() []plan.RolloutNode {
@@ -221,7 +243,9 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 		if what := aboutNode(work, n); r.strategy.Approve == plan.ApproveNode && !slices.Contains(r.state.Approved, what.key) {
 			// The wait also ends when another node is done: then the strategy may allow other nodes.
 			running := r.course.running()
-			err := r.control.awaitApproval(ctx, what, func() bool { return n.State != plan.RolloutPending || r.course.running() < running })
+			err := r.control.awaitApproval(ctx, what, func() bool {
+				return n.State != plan.RolloutPending || r.course.running() < running || r.control.stale
+			})
 			r.course.changed = true
 			return ignoreCancel(err)
 		}
@@ -230,7 +254,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 		}
 		at := slices.IndexFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if at < 0 {
-			n.State, n.Note = plan.RolloutSkipped, "its machine is deleted"
+			n.State, n.Note = plan.RolloutSkipped, noteDeleted
 			r.course.changed = true
 			continue
 		}
@@ -311,12 +335,4 @@ func (r *rollout) historyFull(ctx workflow.Context) bool {
 	}
 	runbook.KeepMarker(ctx, changeLongRolls)
 	return info.GetCurrentHistoryLength() > MaxRolloutEvents || info.GetCurrentHistorySize() > MaxRolloutBytes
-}
-
-// continueAsNew continues in a new run, which reads the versions of every node again. No node is in
-// progress.
-func (r *rollout) continueAsNew(ctx workflow.Context) error {
-	r.control.applyPending(ctx)
-	r.state.Rounds = 0
-	return r.nextRun(ctx, r.state)
 }

@@ -26,8 +26,6 @@ type Stages struct {
 	Warnings *Warnings
 	// ApplyObjects brings the Kubernetes objects from an earlier spec to the one that was just recorded.
 	ApplyObjects func(ctx workflow.Context, before cluster.Spec) error
-	// NextRun returns the error with which the workflow continues as new, with a state.
-	NextRun func(workflow.Context, *api.UpgradeState) error
 }
 
 // Prepare waits for the turn of a stage, renders its configs, and stores a snapshot of etcd if the stage needs one.
@@ -69,7 +67,6 @@ func (s *Stages) Run(ctx workflow.Context, stage plan.Stage, want activities.Pin
 func (s *Stages) newRollout() *rollout {
 	return &rollout{
 		book: s.Book, cluster: s.Cluster, course: s.Course, state: s.State, strategy: s.Strategy, control: s.Control, warnings: s.Warnings,
-		nextRun: s.NextRun,
 	}
 }
 
@@ -82,9 +79,9 @@ func (s *Stages) AwaitStart(ctx workflow.Context, stage plan.Stage) error {
 	}
 	// A stage changes the cluster even before its first node.
 	if !s.Control.TakesTurns(ctx) {
-		return workflow.Await(ctx, func() bool { return !s.State.Paused })
+		return s.Control.awaitThenGo(ctx, s.Control.awaitUnpaused)
 	}
-	if err := s.Control.awaitWindow(ctx); err != nil {
+	if err := s.Control.awaitThenGo(ctx, s.Control.awaitWindow); err != nil {
 		return err
 	}
 	return s.Book.AskGroups(ctx, s.Cluster.ReportingGroups()) // nodes may have been replaced meanwhile

@@ -1,0 +1,113 @@
+package upgrade
+
+import (
+	"cmp"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// An upgrade holds the lock of its cluster while it waits for a window, an approval, or the end of a pause or a soak, which may take
+// days. Meanwhile it does the work of ReplaceNode on request, and plans again before it goes on.
+
+// maxReplacements limits the list of replacements in the status.
+const maxReplacements = 10
+
+// whileIdle runs such a wait, and then waits for the end of a replacement.
+func (c *Control) whileIdle(ctx workflow.Context, wait func() error) error {
+	c.idle = true
+	err := wait()
+	c.idle = false
+	if c.replacing() == "" {
+		return err
+	}
+	detached, cancel := workflow.NewDisconnectedContext(ctx)
+	defer cancel()
+	_ = workflow.Await(detached, func() bool { return c.replacing() == "" }) // nothing cancels it
+	return cmp.Or(err, ctx.Err())
+}
+
+// replacing returns the node that is being replaced; empty if there is none.
+func (c *Control) replacing() string { return c.Book.Progress.Replacing }
+
+func (c *Control) takesReplacement() bool {
+	return c.idle && c.Course.running() == 0 && c.replacing() == ""
+}
+
+func (c *Control) validateReplacement(node string) error {
+	switch other := c.replacing(); {
+	case node == "":
+		return runbook.Fail(fault.Invalid, "node: is required")
+	case other == node || c.takesReplacement():
+		return nil
+	case other != "":
+		return runbook.Fail(fault.Conflict, "%s is being replaced; ask again when that has ended", other)
+	}
+	return runbook.Fail(fault.Conflict, "the upgrade of %s is at work or blocked; ask again when it waits, or cancel it", c.Book.Ref().Name)
+}
+
+// requestReplacement leaves the work to handleReplacements. A repeated request retries a replacement that is blocked.
+func (c *Control) requestReplacement(node string) string {
+	if c.replacing() == "" {
+		c.replacements = append(c.replacements[max(0, len(c.replacements)+1-maxReplacements):], api.NodeReplacement{Node: node})
+	}
+	c.Book.Progress.Replacing, c.replacements[len(c.replacements)-1].Blocked = node, nil
+	c.Book.Retried++
+	return node + " is being replaced"
+}
+
+// handleReplacements replaces one node after the other.
+func (c *Control) handleReplacements(ctx workflow.Context) {
+	workflow.GoNamed(ctx, "replacements", func(ctx workflow.Context) {
+		for workflow.Await(ctx, func() bool { return c.replacing() != "" }) == nil {
+			r, steps := &c.replacements[len(c.replacements)-1], len(c.Book.Progress.Steps)
+			out, err := c.replace(ctx, r)
+			switch {
+			case err == nil:
+				r.Result, c.stale = &out, c.stale || !out.Unchanged
+			case ctx.Err() != nil:
+				r.Failure, c.Unreplaced = &api.Failure{Message: "the change has ended, and so has the replacement; run the command again"}, r.Node
+			default:
+				r.Failure, c.Book.Progress.Steps = runbook.FailureOf(err), c.Book.Progress.Steps[:steps]
+				c.Book.Note(ctx, "the replacement of %s has failed: %s", r.Node, r.Failure.Message)
+			}
+			c.replaced++
+			c.Book.Progress.Replacing, c.Course.changed = "", true
+			c.Page(ctx)
+		}
+	})
+}
+
+// replace does the work of a request. Once a control plane is out of etcd, a failure blocks the upgrade.
+func (c *Control) replace(ctx workflow.Context, r *api.NodeReplacement) (api.ReplaceNodeResult, error) {
+	out, begun, err := c.Replace(ctx, r.Node)
+	for name := out.Node; begun && err != nil && ctx.Err() == nil; { // a deleted machine is known by its name, not by its id
+		c.stale, r.Blocked = true, runbook.FailureOf(err)
+		err = c.Book.AwaitResume(ctx, "replace "+name, r.Blocked.Message)
+		if r.Blocked = nil; err == nil {
+			out, _, err = c.Replace(ctx, name)
+		}
+	}
+	return out, err
+}
+
+// replanIfStale continues as new after a replacement. The new machine is made of the record, whatever the upgrade had done to the old one.
+func (c *Control) replanIfStale(ctx workflow.Context) error {
+	if !c.stale {
+		return nil
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return c.continueAsNew(ctx)
+}
+
+// continueAsNew continues in a new run, which reads the versions of every node again. No node is in progress.
+func (c *Control) continueAsNew(ctx workflow.Context) error {
+	c.applyPending(ctx)
+	c.State.Rounds = 0
+	return c.NextRun(ctx, c.State)
+}
