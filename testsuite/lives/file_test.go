@@ -26,6 +26,7 @@ const (
 	forApproval = "approve: stage"
 	forWindow   = `windows: [{days: [fri], start: "12:00", length: 2h}]`
 	forEachNode = "approve: node"
+	forSoak     = "canary: true\n    soak: 1h"
 )
 
 // file is a spec of the cluster.

@@ -47,6 +47,13 @@ func (l *life) wantReplaced(lost string) {
 	}
 }
 
+func (l *life) wantUnchangedNodes() {
+	l.t.Helper()
+	if slices.ContainsFunc(l.world.Machines(), func(m world.Machine) bool { return strings.Contains(m.Config, l.file.settings(planes)[0]) }) {
+		l.t.Fatal("a node has the change before its turn")
+	}
+}
+
 // finishes approves whatever the change asks for, and wants that it ends with the cluster as the file says.
 func (l *life) finishes() {
 	l.t.Helper()
@@ -69,9 +76,7 @@ func TestWaitingChangeReplacesAControlPlane(t *testing.T) {
 			l.says("has no node", "replace", demo, "demo-nothing")
 			l.says("replaces "+lost, "replace", demo, lost)
 			l.wantReplaced(lost)
-			if slices.ContainsFunc(l.world.Machines(), func(m world.Machine) bool { return strings.Contains(m.Config, l.file.settings(planes)[0]) }) {
-				l.t.Fatal("a node has the change before its approval")
-			}
+			l.wantUnchangedNodes()
 			l.finishes()
 		})
 	}
@@ -102,11 +107,42 @@ func TestWaitingChangeReplacesAControlPlane(t *testing.T) {
 		l.finishes()
 	})
 
+	afterCreation(t, "during a soak, which it does not shorten", three, func(l *life) {
+		l.deliver(file{planes: 3, max: 3, sysctl: 1, waits: forSoak})
+		lost := l.losePlane()
+		until, since := l.progress().Until, len(l.world.Events())
+		l.ichor("replace", demo, lost)
+		l.wantReplaced(lost)
+		l.pass(time.Until(until) - time.Minute)
+		if slices.ContainsFunc(l.world.Events()[since:], func(e world.Event) bool { return groupOf(e.Machine) == workers }) {
+			l.t.Fatal("a worker node was changed during the soak")
+		}
+		l.finishes()
+	})
+
+	afterCreation(t, "the last node that lacks the change", file{planes: 1, max: 3}, func(l *life) {
+		l.deliver(file{planes: 1, max: 3, sysctl: 1, waits: forSoak})
+		l.await("the change waits", func() bool { return l.progress().TakesReplacement })
+		l.forecast = nil
+		nodes := l.progress().Nodes
+		l.ichor("replace", demo, nodes[len(nodes)-1].Name)
+		l.finishes()
+		if all := l.operations(); len(all) != 2 { // a new run would lack the stage, and what ends it
+			l.t.Fatalf("runs: %v", all)
+		}
+	})
+
 	afterCreation(t, "an approval comes meanwhile", three, func(l *life) {
 		lost := l.losePlaneWhileWaiting(forApproval)
 		l.ichor("replace", demo, lost, "--detach")
 		l.ichor("approve", demo)
-		l.says("holds the lock", "replace", demo, l.machines(workers)[0].Name)
+		if a := l.run("replace", demo, l.machines(workers)[0].Name); a.code != exitConflict {
+			l.t.Fatalf("a second replacement: %+v", a)
+		}
+		l.soon("the replacement has ended", func() bool {
+			l.wantUnchangedNodes()
+			return l.progress().Replacing() == ""
+		})
 		l.finishes()
 	})
 
@@ -142,8 +178,12 @@ func TestFailedReplacementInAWaitingChange(t *testing.T) {
 	}
 	afterCreation(t, "it is resumed", three, func(l *life) {
 		lost := block(l)
+		l.ichor("pause", demo)
 		l.ichor("resume", demo)
-		l.wantReplaced(lost)
+		if l.wantReplaced(lost); !l.progress().Paused {
+			l.t.Fatal("the pause has ended")
+		}
+		l.ichor("resume", demo)
 		l.finishes()
 	})
 
@@ -151,7 +191,7 @@ func TestFailedReplacementInAWaitingChange(t *testing.T) {
 		lost := block(l)
 		l.ichor("pause", demo)
 		l.leavesAlone(func() { l.answers(file{planes: 3, max: 2}, exitConflict, "holds the lock", "apply", "--yes") })
-		l.ichor("replace", demo, lost[len("demo-cp-"):])
+		l.ichor("replace", demo, lost)
 		if l.wantReplaced(lost); !l.progress().Paused {
 			l.t.Fatal("the pause has ended")
 		}
@@ -181,7 +221,9 @@ func TestFailedReplacementInAWaitingChange(t *testing.T) {
 		l.ichor("replace", demo, l.machines(workers)[0].Name, "--detach")
 		l.ichor("resume", demo)
 		l.ichor("pause", demo)
-		l.await("the replacement has failed", func() bool { return l.progress().Replacing() == "" })
+		l.await("the replacement has failed", func() bool {
+			return slices.ContainsFunc(l.progress().Replacements, func(r api.NodeReplacement) bool { return r.Failure != nil })
+		})
 		if l.pass(30 * time.Minute); len(l.machines(planes)) != 3 {
 			l.t.Fatal("a control plane was removed during the pause")
 		}

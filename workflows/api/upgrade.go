@@ -2,6 +2,7 @@ package api
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -175,6 +176,11 @@ type NodeReplacement struct {
 	Failure *Failure           `json:"failure,omitempty"`
 	// Blocked is the failure after which it waits for a resume, or for the same request.
 	Blocked *Failure `json:"blocked,omitempty"`
+}
+
+// SameNode reports whether two names or machine ids are those of one node. A name ends with the id.
+func SameNode(a, b string) bool {
+	return a == b || strings.HasSuffix(a, "-"+b) && b != "" || strings.HasSuffix(b, "-"+a) && a != ""
 }
 
 // Replacing returns the node that the upgrade replaces on request; empty if there is none.

@@ -59,6 +59,8 @@ type nodeRepairs struct {
 	times  plan.RepairTimes
 	status api.RepairStatus
 	told   told
+	// olderViews counts the views from which asDecided has removed fields.
+	olderViews int
 }
 
 // observe reads the nodes and decides. The message is set if there is nothing left to do.
@@ -77,16 +79,26 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over 
 		view = activities.FindUnreadyResult{RepairView: plan.RepairView{Unknown: runbook.MessageOf(err)}}
 	case view.Ended != "":
 		return step, view.Ended, nil
-	case view.Waiting != "" && workflow.GetVersion(ctx, changeWaiting, workflow.DefaultVersion, 1) < 1:
-		view.Waiting, view.Replaces, view.Changed = "", false, nil // as the worker has read it that wrote this history
 	}
-	r.state, step = plan.NextRepair(r.state, view.RepairView, began, r.times)
+	r.state, step = plan.NextRepair(r.state, r.asDecided(ctx, view.RepairView), began, r.times)
 	r.show(ctx, view.Unknown, step.Notes)
 	// People must get to know the end, too, so the run does not end before that.
 	if known := view.Unknown == "" && r.tell(ctx, view.RepairView, step); known && step.Over {
 		return step, "all nodes are ready", nil
 	}
 	return step, "", nil
+}
+
+// asDecided returns a view as the worker has read it that wrote the history: an older one lacks some fields. The SDK keeps its answer
+// for a marker, so after such a view the next one gets another marker.
+func (r *nodeRepairs) asDecided(ctx workflow.Context, v plan.RepairView) plan.RepairView {
+	older := v
+	older.Waiting, older.Replaces, older.Changed = "", false, nil
+	if api.Equal(older, v) || workflow.GetVersion(ctx, fmt.Sprint(changeView, r.olderViews), workflow.DefaultVersion, 1) >= 1 {
+		return v
+	}
+	r.olderViews++
+	return older
 }
 
 // show publishes what happens to the nodes, and logs what is new.

@@ -10,8 +10,8 @@ const (
 	changeRejoin = "rejoin-newer-nodes"
 	// changeReapply applies what the spec has beyond the snapshot.
 	changeReapply = "restore-applies-spec"
-	// changeWaiting minds that an operation which only waits still holds the lock, and asks it to replace a control plane.
-	changeWaiting = "repair-beside-waits"
+	// changeView decides by the fields of a RepairView that older workers do not know; a number follows it.
+	changeView = "repair-reads-view-"
 	// changeDropAhead gives up a Kubernetes that is newer than the snapshot.
 	changeDropAhead = "restore-drops-ahead"
 )

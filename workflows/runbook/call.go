@@ -46,6 +46,8 @@ type Caller struct {
 	// Blocked says why the workflow waits for an operator, and Resumed counts the signals resume.
 	Blocked string
 	Resumed int
+	// Retried counts the requests that end a block as the signal resume does, without its other effects.
+	Retried int
 	// Cancelled reports whether the workflow was cancelled; nil for workflows that wait as long then as before.
 	Cancelled func() bool
 	// Show is called when Blocked changes.
@@ -71,14 +73,14 @@ func (d *Caller) Timing() activities.Timing {
 
 // BlockUntil blocks the workflow until it gets the signal resume, or until over is true.
 func (d *Caller) BlockUntil(ctx workflow.Context, what string, err error, over func() bool) error {
-	seen := d.Resumed
+	seen := d.Resumed + d.Retried
 	d.Blocked = what + ": " + MessageOf(err) + " — fix the credentials, then send the signal " + api.SignalResume
 	d.refresh(ctx)
 	werr := workflow.Await(ctx, func() bool {
 		if d.Listen != nil {
 			d.Listen(ctx)
 		}
-		return d.Resumed > seen || over()
+		return d.Resumed+d.Retried > seen || over()
 	})
 	d.Blocked = ""
 	d.refresh(ctx)

@@ -24,8 +24,6 @@ type Runbook struct {
 	// ReadsOnly says that the workflow does not hold the cluster's lock. It reads the groups, which report
 	// to the workflow with the lock, and leaves the cluster's phase to that one.
 	ReadsOnly bool
-	// Retried counts the requests that end AwaitResume as the signal resume does, without its other effects.
-	Retried int
 	// Inbox has the refused signals, which the progress shows as notes.
 	Inbox *Inbox
 }

@@ -48,6 +48,10 @@ type Control struct {
 	// replacements are the latest requests for one, and replaced counts all that have ended.
 	replacements []api.NodeReplacement
 	replaced     int
+	// ignored counts the signals for which wasIgnored was true.
+	ignored int
+	// replacementSteps are the steps that the last replacement has added to the progress.
+	replacementSteps []api.StepStatus
 }
 
 // Handle registers all signals and updates. A refused signal leaves a note; a refused
@@ -56,8 +60,8 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	for _, op := range controlSignals {
 		if op != api.SignalResume { // which HandleResume receives
 			runbook.OnSignal(ctx, op, func(ctx workflow.Context, req api.UpgradeRequest) {
-				if op == api.SignalReplaceNode && workflow.GetVersion(ctx, changeReplaceSignal, workflow.DefaultVersion, 1) < 1 {
-					return // an older worker has ignored one in this run; the update still works
+				if op == api.SignalReplaceNode && c.wasIgnored(ctx) {
+					return
 				}
 				if _, err := c.apply(ctx, op, req); err != nil {
 					c.Book.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
@@ -258,8 +262,11 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 	return "", runbook.Fail(fault.Invalid, "an upgrade has no request %q", op)
 }
 
-// resume ends a pause and retries blocked nodes.
+// resume ends a pause and retries blocked nodes. While a replacement is blocked it is meant for that, which sees it afterwards.
 func (c *Control) resume(ctx workflow.Context) {
+	if c.replacing() != "" && c.Book.Blocked != "" {
+		return
+	}
 	c.State.Paused, c.State.Pause, c.Course.changed = false, nil, true
 	for _, n := range c.Course.nodes {
 		if n.State == plan.RolloutRunning && n.Blocked {

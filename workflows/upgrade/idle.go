@@ -2,9 +2,13 @@ package upgrade
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
+	"strings"
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -37,11 +41,23 @@ func (c *Control) takesReplacement() bool {
 	return c.idle && c.Course.running() == 0 && c.replacing() == ""
 }
 
+// wasIgnored reports whether an older worker has got the signal to replace a node. The SDK keeps its answer for a marker, so the next
+// signal gets another one.
+func (c *Control) wasIgnored(ctx workflow.Context) bool {
+	if workflow.GetVersion(ctx, fmt.Sprint(changeReplaceSignal, c.ignored), workflow.DefaultVersion, 1) >= 1 {
+		return false
+	}
+	c.ignored++
+	return true
+}
+
 func (c *Control) validateReplacement(node string) error {
 	switch other := c.replacing(); {
 	case node == "":
 		return runbook.Fail(fault.Invalid, "node: is required")
-	case other == node || c.takesReplacement():
+	case slices.ContainsFunc(c.Cluster.RemovedGroups(), func(g string) bool { return c.isInGroup(node, g) }):
+		return runbook.Fail(fault.Conflict, "the upgrade of %s removes the group of %s; cancel it to replace that node", c.Book.Ref().Name, node)
+	case api.SameNode(other, node) || c.takesReplacement():
 		return nil
 	case other != "":
 		return runbook.Fail(fault.Conflict, "%s is being replaced; ask again when that has ended", other)
@@ -49,12 +65,18 @@ func (c *Control) validateReplacement(node string) error {
 	return runbook.Fail(fault.Conflict, "the upgrade of %s is at work or blocked; ask again when it waits, or cancel it", c.Book.Ref().Name)
 }
 
+func (c *Control) isInGroup(node, group string) bool {
+	id, ok := strings.CutPrefix(node, cluster.MachineName(c.Book.Ref().Name, group, ""))
+	return ok && !strings.Contains(id, "-")
+}
+
 // requestReplacement leaves the work to handleReplacements. A repeated request retries a replacement that is blocked.
 func (c *Control) requestReplacement(node string) string {
 	if c.replacing() == "" {
 		c.replacements = append(c.replacements[max(0, len(c.replacements)+1-maxReplacements):], api.NodeReplacement{Node: node})
+		c.Book.Progress.Replacing = node
 	}
-	c.Book.Progress.Replacing, c.replacements[len(c.replacements)-1].Blocked = node, nil
+	c.replacements[len(c.replacements)-1].Blocked = nil
 	c.Book.Retried++
 	return node + " is being replaced"
 }
@@ -63,21 +85,30 @@ func (c *Control) requestReplacement(node string) string {
 func (c *Control) handleReplacements(ctx workflow.Context) {
 	workflow.GoNamed(ctx, "replacements", func(ctx workflow.Context) {
 		for workflow.Await(ctx, func() bool { return c.replacing() != "" }) == nil {
+			c.removeReplacementSteps()
 			r, steps := &c.replacements[len(c.replacements)-1], len(c.Book.Progress.Steps)
 			out, err := c.replace(ctx, r)
+			c.replacementSteps = slices.Clone(c.Book.Progress.Steps[steps:])
 			switch {
 			case err == nil:
 				r.Result, c.stale = &out, c.stale || !out.Unchanged
 			case ctx.Err() != nil:
 				r.Failure, c.Unreplaced = &api.Failure{Message: "the change has ended, and so has the replacement; run the command again"}, r.Node
 			default:
-				r.Failure, c.Book.Progress.Steps = runbook.FailureOf(err), c.Book.Progress.Steps[:steps]
+				r.Failure = runbook.FailureOf(err)
+				c.removeReplacementSteps() // the upgrade has not failed
 				c.Book.Note(ctx, "the replacement of %s has failed: %s", r.Node, r.Failure.Message)
 			}
 			c.replaced++
 			c.Book.Progress.Replacing, c.Course.changed = "", true
 			c.Page(ctx)
 		}
+	})
+}
+
+func (c *Control) removeReplacementSteps() {
+	c.Book.Progress.Steps = slices.DeleteFunc(c.Book.Progress.Steps, func(s api.StepStatus) bool {
+		return slices.ContainsFunc(c.replacementSteps, func(r api.StepStatus) bool { return r.Name == s.Name })
 	})
 }
 

@@ -16,8 +16,8 @@ const (
 	changePullAhead = "pull-ahead"
 	// changeAdminsProven records other administrators after the first node.
 	changeAdminsProven = "prove-admins-first"
-	// changeReplaceSignal takes the signal to replace a node.
-	changeReplaceSignal = "replace-node-signal"
+	// changeReplaceSignal takes the signal to replace a node; a number follows it.
+	changeReplaceSignal = "replace-node-signal-"
 	// changeGroupImage gets the image of a group although no node installs it.
 	changeGroupImage = "image-of-empty-group"
 )
