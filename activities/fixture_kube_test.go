@@ -119,6 +119,10 @@ func (k fixtureKube) Gate(_ context.Context, g plan.Gate) error {
 	return k.gates[g.Name]
 }
 
+func (k fixtureKube) PinnedVolumes(context.Context, []string) (map[string][]string, error) {
+	return k.pinned, k.pinnedErr
+}
+
 func (k fixtureKube) AutoscalerVersion(context.Context) (string, error) { return k.scaler, nil }
 
 func (k fixtureKube) EnsureSecret(_ context.Context, namespace, name, key string, value secrets.Value) error {

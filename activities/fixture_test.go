@@ -35,6 +35,9 @@ type clusterFixture struct {
 	streams  map[string]string
 	bodies   map[string]string
 	storeErr error
+	// pinned are the claims of volumes by node, and pinnedErr the failure to list them.
+	pinned    map[string][]string
+	pinnedErr error
 	// others are further clusters, by name, and policies those that roles have.
 	others   map[string]cluster.Record
 	policies []string

@@ -288,6 +288,8 @@ type KubeAPI interface {
 	SetLabels(ctx context.Context, node string, labels []cluster.Tag) error
 	// GetNode reads one Node object. Errors: NotFound.
 	GetNode(ctx context.Context, name string) (cluster.KubeNode, error)
+	// PinnedVolumes returns for each of some nodes the claims of the volumes that only it can mount.
+	PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error)
 	// AutoscalerVersion returns the version of the Cluster Autoscaler in the cluster, empty when
 	// none is found.
 	AutoscalerVersion(ctx context.Context) (string, error)

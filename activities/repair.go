@@ -73,7 +73,34 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 		}
 		out.Groups = append(out.Groups, w.repairGroup(rec, groupNameOf(id), *states[i], nodes))
 	}
-	return out, nil
+	if err := w.findVolumes(ctx, rec.Ref, out.Groups); err != nil {
+		out.Groups, out.Silent, out.Unknown = nil, nil, err.Error()
+	}
+	return out, ctx.Err()
+}
+
+// findVolumes adds the volumes that are pinned to the nodes that are not ready.
+func (w *Watch) findVolumes(ctx context.Context, ref cluster.Ref, groups []plan.RepairGroup) error {
+	var names []string
+	for _, g := range groups {
+		for _, n := range g.NotReady {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	api, _, err := w.Kube.api(ctx, ref)
+	if err != nil {
+		return err
+	}
+	claims, err := api.PinnedVolumes(ctx, names)
+	for _, g := range groups {
+		for i, n := range g.NotReady {
+			g.NotReady[i].Volumes = plan.DescribeClaims(claims[n.Name])
+		}
+	}
+	return err
 }
 
 // askHolder finds out whether the operation that holds the lock only waits.

@@ -2,6 +2,7 @@ package activities
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -80,6 +81,18 @@ func TestFindUnreadyNodes(t *testing.T) {
 			name: "the autoscaler removes it", want: with(func(n *plan.RepairNode) { n.Held = "the Cluster Autoscaler removes it" }),
 			change: func(_ *clusterFixture, _ *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, n.Taints = false, []cluster.Taint{{Key: toBeDeleted, Value: "1", Effect: "NoSchedule"}}
+			},
+		},
+		{
+			name: "pinned volumes", want: with(func(n *plan.RepairNode) { n.Volumes = "a/1, a/2, a/3 and 1 more" }),
+			change: func(s *clusterFixture, _ *unreadyFixture, n *cluster.KubeNode) {
+				n.Ready, s.pinned = false, map[string][]string{n.Name: {"a/1", "a/2", "a/3", "a/4"}}
+			},
+		},
+		{
+			name: "volumes cannot be listed", view: func(v *FindUnreadyResult) { v.Groups, v.Unknown = nil, "no answer" },
+			change: func(s *clusterFixture, _ *unreadyFixture, n *cluster.KubeNode) {
+				n.Ready, s.pinnedErr = false, errors.New("no answer")
 			},
 		},
 		{

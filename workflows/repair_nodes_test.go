@@ -32,6 +32,8 @@ type sickNode struct {
 	cured string
 	// deaf says that its machine API does not answer, closed that it refuses to say anything.
 	deaf, closed bool
+	// volumes are pinned to it.
+	volumes string
 	// refuses makes a call fail.
 	refuses map[string]error
 
@@ -53,7 +55,7 @@ func (s *sickNode) FindUnreadyNodes(_ context.Context, in activities.FindUnready
 	g, out := s.group, activities.FindUnreadyResult{RepairView: plan.RepairView{Cluster: "demo"}}
 	s.all++
 	if !slices.Contains(s.log, s.cured) && (s.heals == 0 || s.all < s.heals) {
-		g.NotReady = []plan.RepairNode{{ID: "abcde", Name: "demo-w-abcde", Address: "192.0.2.7"}}
+		g.NotReady = []plan.RepairNode{{ID: "abcde", Name: "demo-w-abcde", Address: "192.0.2.7", Volumes: s.volumes}}
 	}
 	if in.Machine != "" {
 		s.reads++
@@ -167,6 +169,7 @@ func TestRepairNodes(t *testing.T) {
 			"the machine API does not answer", sickNode{group: sickWorker(), deaf: true}, []string{"ask", "ask", "ask", "replace", "hold"},
 		},
 		{"the machine API refuses", sickNode{group: sickWorker(), closed: true}, []string{"ask", "replace", "hold"}},
+		{"it refuses, and has volumes", sickNode{group: sickWorker(), closed: true, volumes: "db/data", heals: 60}, []string{"ask", "ask", "ask"}},
 		{
 			"a lost control plane",
 			sickNode{group: plane, deaf: true, cured: "replace the control plane"},

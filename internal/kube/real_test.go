@@ -318,6 +318,7 @@ func TestRealAPI(t *testing.T) {
 	t.Run("namespaces of addons", func(t *testing.T) { namespacesOfAddons(t, c, clientset) })
 	t.Run("health of addons", func(t *testing.T) { healthOfAddons(t, c, clientset) })
 	t.Run("what Talos renders", func(t *testing.T) { talosManifests(t, c, clientset) })
+	t.Run("pinned volumes", func(t *testing.T) { pinnedVolumes(t, c, clientset) })
 	t.Run("endpoints of the API", func(t *testing.T) { touchesEndpoints(t, c, clientset) })
 
 	t.Run("foreign bundle", func(t *testing.T) {

@@ -87,6 +87,9 @@ func (s *RepairState) choose(v RepairView, at time.Time, step *RepairStep) (meas
 	for _, c := range all {
 		note := RepairNote{Group: c.group.Name, Node: c.node.Name}
 		why, do := c.spared()
+		if why == "" && c.losesData() {
+			why, do = "a replacement would delete the local volumes of "+c.node.Volumes, c.replaceCommand()
+		}
 		switch {
 		case s.Work != nil && s.Work.Node.Name == c.node.Name:
 			note.Text = "is being replaced by " + s.Work.By
@@ -154,12 +157,23 @@ func (c repairCase) action() RepairAction {
 	return RepairReboot
 }
 
+// losesData reports whether the repair that is due would delete a disk with pinned volumes.
+func (c repairCase) losesData() bool {
+	return c.node.Volumes != "" && c.due() && (c.action() == RepairReplace || c.action() == RepairControlPlane)
+}
+
+func (c repairCase) replaceCommand() string {
+	return "ichor replace " + c.view.Cluster + " " + c.node.Name
+}
+
 // forecast says what happens to a node that has still time.
 func (c repairCase) forecast(spared string) string {
 	when := c.record.Since.Add(c.group.After).UTC().Format("15:04 UTC")
 	switch {
 	case spared != "":
 		return ""
+	case c.rebooted() && c.node.Volumes != "":
+		return fmt.Sprintf("rebooted at %s, and left to you if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
 	case c.rebooted():
 		return fmt.Sprintf("rebooted at %s, and replaced if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
 	}
@@ -170,7 +184,7 @@ func (c repairCase) forecast(spared string) string {
 // People have to know when a group has no ready node left, whatever else is going on there.
 func (c repairCase) spared() (why, do string) {
 	g, down := c.group, len(c.group.NotReady)
-	replace, cancel, examine := "ichor replace "+c.view.Cluster+" "+c.node.Name, "ichor cancel "+c.view.Cluster, c.view.groupCommand(g.Name)
+	replace, cancel, examine := c.replaceCommand(), "ichor cancel "+c.view.Cluster, c.view.groupCommand(g.Name)
 	switch {
 	case !g.ControlPlanes && g.Size > 1 && down == g.Size:
 		return fmt.Sprintf("all %d nodes of its group are not ready, so check the network first", g.Size), examine

@@ -54,6 +54,9 @@ func repairViews(draw *rand.Rand, sick map[string]bool) RepairView {
 			sick[name] = sick[name] && draw.IntN(40) > 0 || draw.IntN(300) == 0
 			if sick[name] {
 				node := RepairNode{ID: name, Name: name, Off: n == 1}
+				if n == 2 {
+					node.Volumes = "db/data"
+				}
 				if odd == 6 {
 					node.Held = "an upgrade works on it"
 				}
@@ -139,6 +142,8 @@ func allowed(t *rapid.T, v RepairView, step RepairStep, since, at time.Time, wor
 		t.Fatalf("a second repair begins: %+v", step)
 	case v.Unknown != "" || v.Busy != "" || g.Held != "" || step.Node.Held != "":
 		t.Fatalf("it was to be left alone: %+v in %+v", step, v)
+	case step.Node.Volumes != "" && (step.Do == RepairReplace || step.Do == RepairControlPlane):
+		t.Fatalf("its volumes are deleted: %+v", step)
 	case since.IsZero() || at.Sub(since) < g.After:
 		t.Fatalf("not ready since %v, and repaired at %v: %+v", since, at, step)
 	case g.Size > 1 && down == g.Size, g.ControlPlanes && down > 1, !g.ControlPlanes && down > 1 && down*maxNotReadyShare > g.Size:

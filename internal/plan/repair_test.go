@@ -122,6 +122,14 @@ func from(minute int, nodes ...string) func(string, int, []int) bool {
 	return func(n string, m int, _ []int) bool { return m >= minute && slices.Contains(nodes, n) }
 }
 
+func pinAll(v *RepairView, _ int) {
+	for _, g := range v.Groups {
+		for i := range g.NotReady {
+			g.NotReady[i].Volumes = "db/data"
+		}
+	}
+}
+
 // TestNextRepair has the cases in which nodes are repaired or left alone.
 func TestNextRepair(t *testing.T) {
 	manual, paused := workers(5), workers(5)
@@ -270,6 +278,15 @@ func TestNextRepair(t *testing.T) {
 			name: "a lost control plane of three", minutes: 15,
 			want:  []string{"10 ask its machine API cp1", "11 ask its machine API cp1", "12 ask its machine API cp1", "13 replace the control plane cp1"},
 			world: repairWorld{groups: planes(3), down: from(0, "cp1"), deaf: true},
+		},
+		{
+			name: "local volumes: rebooted, and not replaced", minutes: 90, want: []string{"10 reboot w1"},
+			note: "local volumes of db/data", do: "ichor replace demo w1", world: repairWorld{groups: workers(5), down: from(0, "w1"), change: pinAll},
+		},
+		{
+			name: "local volumes on a silent node", minutes: 90, want: []string{"10 reboot w1", "11 reboot w1", "12 reboot w1"},
+			note: "local volumes of db/data", do: "ichor replace demo w1",
+			world: repairWorld{groups: workers(5), down: from(0, "w1"), change: pinAll, deaf: true},
 		},
 		{
 			name: "a control plane that answers", minutes: 30, want: []string{"10 ask its machine API cp1"}, note: "its machine API answers",

@@ -1,6 +1,10 @@
 package plan
 
-import "time"
+import (
+	"fmt"
+	"strings"
+	"time"
+)
 
 // RepairView is what one look at the nodes of a cluster has found.
 type RepairView struct {
@@ -48,6 +52,19 @@ type RepairNode struct {
 	Held string `json:"held,omitempty"`
 	// Off says that its machine is stopped, so that it cannot be rebooted.
 	Off bool `json:"off,omitempty"`
+	// Volumes names the claims whose data may be only on its disk. Such a node is not replaced unasked.
+	Volumes string `json:"volumes,omitempty"`
+}
+
+// mostClaims limits the claims that RepairNode.Volumes names.
+const mostClaims = 3
+
+// DescribeClaims returns RepairNode.Volumes.
+func DescribeClaims(claims []string) string {
+	if more := len(claims) - mostClaims; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(claims[:mostClaims], ", "), more)
+	}
+	return strings.Join(claims, ", ")
 }
 
 // RepairProgress is the state of a replacement. Of its fields at most one is set.

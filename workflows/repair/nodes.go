@@ -93,7 +93,14 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over 
 // for a marker, so after such a view the next one gets another marker.
 func (r *nodeRepairs) asDecided(ctx workflow.Context, v plan.RepairView) plan.RepairView {
 	older := v
-	older.Waiting, older.Replaces, older.Changed = "", false, nil
+	older.Waiting, older.Replaces, older.Changed, older.Groups = "", false, nil, slices.Clone(v.Groups)
+	for i := range older.Groups {
+		nodes := slices.Clone(older.Groups[i].NotReady)
+		for k := range nodes {
+			nodes[k].Volumes = ""
+		}
+		older.Groups[i].NotReady = nodes
+	}
 	if api.Equal(older, v) || workflow.GetVersion(ctx, fmt.Sprint(changeView, r.olderViews), workflow.DefaultVersion, 1) >= 1 {
 		return v
 	}

@@ -185,3 +185,23 @@ func (k kubeAPI) SystemPods(ctx context.Context, node string) (out []cluster.Sys
 	})
 	return out, unlessAbsent(err)
 }
+
+// PinVolume gives a claim a volume on the disk of a node.
+func (w *World) PinVolume(node, claim string) {
+	w.change(func() {
+		w.pinned = maps.Clone(w.pinned) // clients keep the former one
+		if w.pinned == nil {
+			w.pinned = map[string][]string{}
+		}
+		w.pinned[node] = append(slices.Clone(w.pinned[node]), claim)
+	})
+}
+
+func (k kubeAPI) PinnedVolumes(ctx context.Context, _ []string) (map[string][]string, error) {
+	if err := k.Ready(ctx); err != nil {
+		return nil, err
+	}
+	k.w.mu.Lock()
+	defer k.w.mu.Unlock()
+	return k.w.pinned, nil
+}

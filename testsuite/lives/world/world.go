@@ -28,6 +28,8 @@ type World struct {
 	repositories map[string]*Repository
 	events       []Event
 	violations   []string
+	// pinned are the claims of local volumes, by node.
+	pinned map[string][]string
 }
 
 // New returns an empty world. It must be called in the bubble.

@@ -1,0 +1,60 @@
+package kube
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// volumesPerPage limits one answer of the API server.
+const volumesPerPage = 500
+
+// PinnedVolumes returns for each of some nodes the claims of the PersistentVolumes that name it in their node affinity, as
+// NAMESPACE/NAME and sorted. Their data may be on its disk. The key of the affinity does not matter, since each driver has its own;
+// volumes of a cloud name a zone.
+func (c *Client) PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error) {
+	out := map[string][]string{}
+	for opts := (metav1.ListOptions{Limit: volumesPerPage}); ; {
+		list, err := c.core.PersistentVolumes().List(ctx, opts)
+		if err != nil {
+			return nil, apiError("list PersistentVolumes", err)
+		}
+		for i := range list.Items {
+			v := &list.Items[i]
+			for _, node := range nodes {
+				if holdsData(v) && namesNode(v.Spec.NodeAffinity, node) {
+					out[node] = append(out[node], v.Spec.ClaimRef.Namespace+"/"+v.Spec.ClaimRef.Name)
+				}
+			}
+		}
+		if opts.Continue = list.Continue; opts.Continue == "" {
+			break
+		}
+	}
+	for _, claims := range out {
+		slices.Sort(claims)
+	}
+	return out, nil
+}
+
+// holdsData reports whether a volume has a claim, or is retained after the deletion of its claim.
+func holdsData(v *corev1.PersistentVolume) bool {
+	released := v.Status.Phase == corev1.VolumeReleased || v.Status.Phase == corev1.VolumeFailed
+	return v.Spec.ClaimRef != nil && (!released || v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain)
+}
+
+func namesNode(affinity *corev1.VolumeNodeAffinity, node string) bool {
+	if affinity == nil || affinity.Required == nil {
+		return false
+	}
+	for _, term := range affinity.Required.NodeSelectorTerms {
+		for _, r := range slices.Concat(term.MatchExpressions, term.MatchFields) {
+			if r.Operator == corev1.NodeSelectorOpIn && slices.Contains(r.Values, node) {
+				return true
+			}
+		}
+	}
+	return false
+}
