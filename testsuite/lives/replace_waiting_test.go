@@ -241,6 +241,12 @@ func TestFailedReplacementInAWaitingChange(t *testing.T) {
 		l.applyNow(l.file)
 	})
 
+	afterCreation(t, "the change removes its group", file{planes: 1, max: 3, batch: true}, func(l *life) {
+		l.deliver(file{planes: 1, max: 3, sysctl: 1, waits: forApproval})
+		l.await("the change waits", func() bool { return l.progress().TakesReplacement })
+		l.says("removes the group of", "replace", demo, l.machines(batch)[0].Name)
+	})
+
 	afterCreation(t, "etcd has no quorum", three, func(l *life) {
 		lost := l.losePlaneWhileWaiting(forApproval)
 		l.dies(l.machines(planes)[0].Name, l.world.Kill)

@@ -250,6 +250,9 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 		return "paused: nodes in progress are finished, no other is started", nil
 	case api.SignalResume:
 		c.Book.Resumed++ // handleResumed does the rest
+		if c.replacing() != "" && c.Book.Blocked != "" {
+			return "the replacement of " + c.replacing() + " is tried again; a pause does not end with that", nil
+		}
 		return "resumed", nil
 	case api.SignalApprove:
 		c.approved = true

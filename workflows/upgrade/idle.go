@@ -55,7 +55,7 @@ func (c *Control) validateReplacement(node string) error {
 	switch other := c.replacing(); {
 	case node == "":
 		return runbook.Fail(fault.Invalid, "node: is required")
-	case slices.ContainsFunc(c.Cluster.RemovedGroups(), func(g string) bool { return c.isInGroup(node, g) }):
+	case c.isInRemovedGroup(node):
 		return runbook.Fail(fault.Conflict, "the upgrade of %s removes the group of %s; cancel it to replace that node", c.Book.Ref().Name, node)
 	case api.SameNode(other, node) || c.takesReplacement():
 		return nil
@@ -65,9 +65,12 @@ func (c *Control) validateReplacement(node string) error {
 	return runbook.Fail(fault.Conflict, "the upgrade of %s is at work or blocked; ask again when it waits, or cancel it", c.Book.Ref().Name)
 }
 
-func (c *Control) isInGroup(node, group string) bool {
-	id, ok := strings.CutPrefix(node, cluster.MachineName(c.Book.Ref().Name, group, ""))
-	return ok && !strings.Contains(id, "-")
+// isInRemovedGroup goes by the name of a node, since such a group is not asked for its members.
+func (c *Control) isInRemovedGroup(node string) bool {
+	return slices.ContainsFunc(c.Cluster.RemovedGroups(), func(group string) bool {
+		id, ok := strings.CutPrefix(node, cluster.MachineName(c.Book.Ref().Name, group, ""))
+		return ok && !strings.Contains(id, "-")
+	})
 }
 
 // requestReplacement leaves the work to handleReplacements. A repeated request retries a replacement that is blocked.
