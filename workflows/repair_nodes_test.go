@@ -169,7 +169,10 @@ func TestRepairNodes(t *testing.T) {
 			"the machine API does not answer", sickNode{group: sickWorker(), deaf: true}, []string{"ask", "ask", "ask", "replace", "hold"},
 		},
 		{"the machine API refuses", sickNode{group: sickWorker(), closed: true}, []string{"ask", "replace", "hold"}},
-		{"it refuses, and has volumes", sickNode{group: sickWorker(), closed: true, volumes: "db/data", heals: 60}, []string{"ask", "ask", "ask"}},
+		{
+			"it refuses, and has volumes", sickNode{group: sickWorker(), closed: true, volumes: "db/data", heals: 60},
+			[]string{"hold", "ask", "ask", "ask", "release"},
+		},
 		{
 			"a lost control plane",
 			sickNode{group: plane, deaf: true, cured: "replace the control plane"},

@@ -86,9 +86,9 @@ func (s *RepairState) choose(v RepairView, at time.Time, step *RepairStep) (meas
 	})
 	for _, c := range all {
 		note := RepairNote{Group: c.group.Name, Node: c.node.Name}
-		why, do := c.spared()
-		if why == "" && c.losesData() {
-			why, do = "a replacement would delete the local volumes of "+c.node.Volumes, c.replaceCommand()
+		why, do := c.sparedOrPinned()
+		if c.needsHold() {
+			step.Hold = append(step.Hold, RepairStep{Group: c.group.Name, Node: c.node})
 		}
 		switch {
 		case s.Work != nil && s.Work.Node.Name == c.node.Name:
@@ -157,9 +157,26 @@ func (c repairCase) action() RepairAction {
 	return RepairReboot
 }
 
-// losesData reports whether the repair that is due would delete a disk with pinned volumes.
-func (c repairCase) losesData() bool {
-	return c.node.Volumes != "" && c.due() && (c.action() == RepairReplace || c.action() == RepairControlPlane)
+// sparedOrPinned is spared for a node that may have pinned volumes. Whoever is advised to replace it learns of them.
+func (c repairCase) sparedOrPinned() (why, do string) {
+	why, do = c.spared()
+	loss := "a replacement would delete the local volumes of " + c.node.Volumes
+	if c.node.Off {
+		loss += ", so first try to start its machine"
+	}
+	switch {
+	case c.node.Volumes == "":
+	case why != "" && do == c.replaceCommand():
+		return why + "; " + loss, do
+	case why == "" && c.due() && (c.action() == RepairReplace || c.action() == RepairControlPlane):
+		return loss, c.replaceCommand()
+	}
+	return why, do
+}
+
+// needsHold reports whether the autoscaler has to be kept from removing a node with pinned volumes, as it removes others that are not ready.
+func (c repairCase) needsHold() bool {
+	return c.node.Volumes != "" && !c.group.ControlPlanes && !c.record.Held && c.node.Held == "" && c.view.Busy == ""
 }
 
 func (c repairCase) replaceCommand() string {
@@ -174,6 +191,8 @@ func (c repairCase) forecast(spared string) string {
 		return ""
 	case c.rebooted() && c.node.Volumes != "":
 		return fmt.Sprintf("rebooted at %s, and left to you if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
+	case c.node.Volumes != "" && (c.node.Off || c.group.ControlPlanes):
+		return "it has local volumes, and is left to you if it is not ready by " + when
 	case c.rebooted():
 		return fmt.Sprintf("rebooted at %s, and replaced if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
 	}

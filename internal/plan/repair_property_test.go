@@ -54,7 +54,7 @@ func repairViews(draw *rand.Rand, sick map[string]bool) RepairView {
 			sick[name] = sick[name] && draw.IntN(40) > 0 || draw.IntN(300) == 0
 			if sick[name] {
 				node := RepairNode{ID: name, Name: name, Off: n == 1}
-				if n == 2 {
+				if n == 2 && !g.ControlPlanes {
 					node.Volumes = "db/data"
 				}
 				if odd == 6 {

@@ -289,6 +289,10 @@ func TestNextRepair(t *testing.T) {
 			world: repairWorld{groups: workers(5), down: from(0, "w1"), change: pinAll, deaf: true},
 		},
 		{
+			name: "local volumes, and repair is off", minutes: 30, note: "is off for its group; a replacement would delete the local volumes of db/data",
+			do: "ichor replace demo w1", world: repairWorld{groups: manual, down: from(0, "w1"), change: pinAll},
+		},
+		{
 			name: "a control plane that answers", minutes: 30, want: []string{"10 ask its machine API cp1"}, note: "its machine API answers",
 			do: "ichor replace demo cp1", world: repairWorld{groups: planes(3), down: from(0, "cp1")},
 		},

@@ -108,6 +108,8 @@ type RepairStep struct {
 	After time.Duration `json:"after,omitempty"`
 	// Delegate says that the operation with the cluster's lock is asked to do it.
 	Delegate bool `json:"delegate,omitempty"`
+	// Hold names nodes, each with its group, that the autoscaler must not remove.
+	Hold []RepairStep `json:"hold,omitempty"`
 	// Release are names of nodes that the autoscaler may remove again.
 	Release []string `json:"release,omitempty"`
 	// Notes say what happens to the nodes that are not ready.

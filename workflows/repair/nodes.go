@@ -142,6 +142,9 @@ func (r *nodeRepairs) act(ctx workflow.Context, step plan.RepairStep) {
 			workflow.GetLogger(ctx).Warn("the autoscaler cannot remove a node", "node", name, "error", runbook.MessageOf(err))
 		}
 	}
+	for _, held := range step.Hold {
+		r.hold(ctx, held)
+	}
 	var err error
 	switch step.Do {
 	case plan.RepairReboot:
