@@ -63,6 +63,9 @@ func (l *life) lastGood() file {
 func (l *life) help() {
 	status, c := l.source()
 	source, f := l.origin(l.latest())
+	if strings.Contains(l.failure(l.latest()), "run: ichor resume "+demo+"/"+batch) { // its first machine has failed
+		l.ichor("resume", demo+"/"+batch)
+	}
 	switch {
 	case status.Rewritten:
 		l.ichor("source", "resume", fleet, "--commit", l.head)
