@@ -170,7 +170,8 @@ func TestRepairNodes(t *testing.T) {
 		},
 		{"the machine API refuses", sickNode{group: sickWorker(), closed: true}, []string{"ask", "replace", "hold"}},
 		{
-			"it refuses, and has volumes", sickNode{group: sickWorker(), closed: true, volumes: "db/data", heals: 60},
+			"it refuses, and has volumes",
+			sickNode{group: sickWorker(), closed: true, volumes: "db/data", heals: 60},
 			[]string{"hold", "ask", "ask", "ask", "release"},
 		},
 		{
