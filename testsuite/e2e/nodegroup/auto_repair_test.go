@@ -36,3 +36,36 @@ func TestRepairsAControlPlane(t *testing.T) {
 	s.Ichor(e2e.OK, nil, "delete", "--yes", repaired)
 	s.WantEmpty()
 }
+
+// TestRepairsWhileAnUpgradeWaits has an upgrade that waits for an approval replace a worker node for a command, and a control plane
+// for the repair. After each it continues as new.
+func TestRepairsWhileAnUpgradeWaits(t *testing.T) {
+	t.Parallel()
+	s := e2e.Start(t, e2e.Options{Settings: map[string]string{"ICHOR_NODE_INTERVAL": "1s", "ICHOR_RECONCILE_INTERVAL": "15s", "ICHOR_REPAIR_AFTER": "2s"}})
+	spec := s.Spec(repaired)
+	spec.Spec.ControlPlane.Replicas, spec.Spec.ControlPlane.Repair = 3, cluster.RepairAuto
+	group := spec.Spec.NodeGroups[0].Name
+	spec.Spec.NodeGroups[0].Repair = cluster.RepairNever
+	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
+	s.Ichor(e2e.OK, nil, "upgrade", repaired, "--talos", e2e.NewTalos, "--approve", "node", "--detach")
+	s.UntilUpgrade(repaired, "it waits", func(st api.UpgradeStatus) bool { return st.TakesReplacement })
+
+	worker := s.NodesOf(repaired, group)[0]
+	s.Ichor(e2e.OK, []string{"replaces " + worker}, "replace", repaired, worker)
+	s.UntilUpgrade(repaired, "a new run waits", func(st api.UpgradeStatus) bool { return st.TakesReplacement && len(st.Replacements) == 0 })
+
+	lost := s.NodesOf(repaired, cluster.ControlPlaneGroup)[0]
+	s.ByHand(repaired, lost, stack.PowerOff)
+	s.UntilUpgrade(repaired, "it has replaced "+lost, func(st api.UpgradeStatus) bool {
+		planned := func(n api.NodeRoll) bool { return n.Name == lost }
+		return st.TakesReplacement && len(st.Nodes) > 0 && !slices.ContainsFunc(st.Nodes, planned)
+	})
+	planes := s.NodesOf(repaired, cluster.ControlPlaneGroup)
+	if len(planes) != 3 || slices.Contains(planes, lost) {
+		promise.NoSurplus.If(len(planes) > 3).Errorf(t, "the control planes are %v, without a repair of %s", planes, lost)
+	}
+	s.WantPlanes(repaired, planes)
+	s.Ichor(e2e.OK, nil, "cancel", repaired)
+	s.Ichor(e2e.OK, nil, "delete", "--yes", repaired)
+	s.WantEmpty()
+}
