@@ -157,7 +157,7 @@ func (c repairCase) action() RepairAction {
 	return RepairReboot
 }
 
-// sparedOrPinned is spared for a node that may have pinned volumes. Whoever is advised to replace it learns of them.
+// sparedOrPinned is spared for a node that may have pinned volumes. Each advice to replace it names them.
 func (c repairCase) sparedOrPinned() (why, do string) {
 	why, do = c.spared()
 	loss := "a replacement would delete the local volumes of " + c.node.Volumes
