@@ -2,6 +2,7 @@ package activities
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // SweepMode is the action of a sweep on machines that belong to no node group.
@@ -55,6 +57,7 @@ type Sweeps struct {
 	Clouds    Clouds
 	Schedules Schedules
 	Owners    Owners
+	Kube      *Kube
 	Settings  SweepSettings
 	// Backups may be nil where no backups are scheduled. BackupEvery is the worker's setting.
 	Backups     BackupSchedules
@@ -119,6 +122,8 @@ type FindOrphansResult struct {
 	// which the same is true; no sweep deletes them, since they may run a member of etcd.
 	Orphans []cloud.Machine `json:"orphans,omitempty"`
 	Planes  []cloud.Machine `json:"planes,omitempty"`
+	// Spared describes the orphans that are not deleted, since they have local volumes or that is not known.
+	Spared []string `json:"spared,omitempty"`
 	// Mode is the mode of the worker that did the sweep.
 	Mode SweepMode `json:"mode,omitempty"`
 	Seen int       `json:"seen"`
@@ -178,7 +183,30 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 		}
 	}
 	slices.Sort(out.Unclaimed)
+	if out.Mode == SweepDelete {
+		out.Orphans, out.Spared = s.spare(ctx, rec, out.Orphans)
+	}
 	return out, nil
+}
+
+// spare returns the orphans that may be deleted, and says of the others why they stay.
+func (s *Sweeps) spare(ctx context.Context, rec cluster.Record, orphans []cloud.Machine) (rest []cloud.Machine, spared []string) {
+	var names []string
+	for _, m := range orphans {
+		names = append(names, m.Name)
+	}
+	claims, err := s.Kube.localVolumes(ctx, KubeTarget{Ref: rec.Ref}, names)
+	for _, m := range orphans {
+		switch {
+		case rec.DrainOf(m.Ref.Owner.Group).DeleteLocalVolumes, err == nil && len(claims[m.Name]) == 0:
+			rest = append(rest, m)
+		case err != nil:
+			spared = append(spared, fmt.Sprintf("%s (%s), which stays until its volumes can be checked: %v", m.Name, m.Ref.Cloud, err))
+		default:
+			spared = append(spared, fmt.Sprintf("%s (%s), which stays for its local volumes: %s", m.Name, m.Ref.Cloud, plan.DescribeClaims(claims[m.Name])))
+		}
+	}
+	return rest, spared
 }
 
 // groupsOf returns the workflow ids of all node groups that may own machines: those in the

@@ -290,6 +290,8 @@ type KubeAPI interface {
 	GetNode(ctx context.Context, name string) (cluster.KubeNode, error)
 	// PinnedVolumes returns for each of some nodes the claims of the volumes that only it can mount.
 	PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error)
+	// KeepNode uncordons a node whose deletion Ichor or the Cluster Autoscaler has begun, and removes their taints. Errors: NotFound.
+	KeepNode(ctx context.Context, name string) error
 	// AutoscalerVersion returns the version of the Cluster Autoscaler in the cluster, empty when
 	// none is found.
 	AutoscalerVersion(ctx context.Context) (string, error)

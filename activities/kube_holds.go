@@ -11,7 +11,7 @@ import (
 // run, or the node that it replaces is not being deleted. all are the nodes of the cluster. Errors: Unavailable.
 func (k *Kube) holdIsLeft(ctx context.Context, n cluster.KubeNode, all []cluster.KubeNode) (bool, error) {
 	switch {
-	case n.Holder == "" || k.Runs == nil:
+	case n.Holder == "" || n.Holder == cluster.VolumesHolder || k.Runs == nil:
 		return false, nil
 	case cluster.HolderYields(n.Holder):
 		return !slices.ContainsFunc(all, func(old cluster.KubeNode) bool {
@@ -26,13 +26,18 @@ func (k *Kube) holdIsLeft(ctx context.Context, n cluster.KubeNode, all []cluster
 const mostHolds = 20
 
 // seeHolds returns the watched nodes that ended workflows have left held, or cordoned for a deletion. Without an answer of
-// Temporal the known ones stay.
+// Temporal the known ones stay. It ends the holds for local volumes that are gone.
 func (w *Watch) seeHolds(ctx context.Context, in WatchNodesInput, all []cluster.KubeNode) []cluster.LeftHold {
 	var out []cluster.LeftHold
+	var forVolumes []string
+	defer func() { w.Kube.releaseEmptied(ctx, in.Kube, forVolumes) }()
 	for _, n := range all {
 		if n.Holder == "" && !n.Deleting || len(out) == mostHolds ||
 			!slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == n.Name }) {
 			continue
+		}
+		if n.Holder == cluster.VolumesHolder {
+			forVolumes = append(forVolumes, n.Name)
 		}
 		if n.Deleting {
 			out = append(out, cluster.LeftHold{Node: n.Name, Cordoned: true, Removal: n.Removal})

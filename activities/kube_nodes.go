@@ -85,7 +85,7 @@ func (k *Kube) DeleteNode(ctx context.Context, in DeleteNodeInput) error {
 		return err
 	}
 	// Last, since a drain that has not noticed its cancellation holds the replacement while the old node exists.
-	return k.onReplacement(ctx, target, in.Replacement, func(ctx context.Context, api KubeAPI) error {
+	return k.changeHold(ctx, target, in.Replacement, func(ctx context.Context, api KubeAPI) error {
 		return api.ReleaseNode(ctx, in.Replacement, cluster.ReplacementHolder(in.Name))
 	})
 }
@@ -100,6 +100,8 @@ type CordonNodeInput struct {
 	Replacement string `json:"replacement,omitempty"`
 	// Removal says that a spec lacks the node, so that RestoreNodes can uncordon it for another spec.
 	Removal bool `json:"removal,omitempty"`
+	// Volumes is nil if a person has named the node, or its disk is lost in any case.
+	Volumes *VolumeCheck `json:"volumes,omitempty"`
 }
 
 // CordonNodeResult identifies the cordoned Node object.
@@ -109,10 +111,14 @@ type CordonNodeResult struct {
 
 // CordonNode cordons a node. It also sets a taint, since an autoscaler uncordons all nodes when it
 // restarts. If the node is absent or belongs to another machine, that is success. Safe to repeat.
+// Errors: Unsafe, with the reason LocalVolumes, for a node that must stay.
 func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeResult, error) {
 	defer heartbeat(ctx, "cordoning the node")()
 	var out CordonNodeResult
-	if err := k.onReplacement(ctx, in.Kube, in.Replacement, func(ctx context.Context, api KubeAPI) error {
+	if err := k.spare(ctx, in); err != nil {
+		return out, err
+	}
+	if err := k.changeHold(ctx, in.Kube, in.Replacement, func(ctx context.Context, api KubeAPI) error {
 		return api.HoldNode(ctx, in.Replacement, cluster.ReplacementHolder(in.Name), false)
 	}); err != nil {
 		return out, err
@@ -128,9 +134,9 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 	return out, err
 }
 
-// onReplacement holds or releases a replacement, if there is one. A node that another workflow holds is protected already,
-// and no state of the new node may keep the old one from being deleted.
-func (k *Kube) onReplacement(ctx context.Context, t KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
+// changeHold holds or releases a node, if one is named, only against the autoscaler. A node that another workflow holds is protected
+// already, and no state of a new node may keep the old one from being deleted.
+func (k *Kube) changeHold(ctx context.Context, t KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
 	if name == "" {
 		return nil
 	}

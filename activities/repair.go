@@ -73,28 +73,23 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 		}
 		out.Groups = append(out.Groups, w.repairGroup(rec, groupNameOf(id), *states[i], nodes))
 	}
-	if err := w.findVolumes(ctx, rec.Ref, out.Groups); err != nil {
+	if err := w.findVolumes(ctx, rec, out.Groups); err != nil {
 		out.Groups, out.Silent, out.Unknown = nil, nil, err.Error()
 	}
 	return out, ctx.Err()
 }
 
-// findVolumes adds the volumes that are pinned to the nodes that are not ready.
-func (w *Watch) findVolumes(ctx context.Context, ref cluster.Ref, groups []plan.RepairGroup) error {
+// findVolumes adds the local volumes of the nodes that are not ready, except in groups that may lose them.
+func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []plan.RepairGroup) error {
 	var names []string
 	for _, g := range groups {
 		for _, n := range g.NotReady {
-			names = append(names, n.Name)
+			if !rec.DrainOf(g.Name).DeleteLocalVolumes {
+				names = append(names, n.Name)
+			}
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	api, _, err := w.Kube.api(ctx, ref)
-	if err != nil {
-		return err
-	}
-	claims, err := api.PinnedVolumes(ctx, names)
+	claims, err := w.Kube.localVolumes(ctx, KubeTarget{Ref: rec.Ref}, names)
 	for _, g := range groups {
 		for i, n := range g.NotReady {
 			g.NotReady[i].Volumes = plan.DescribeClaims(claims[n.Name])
@@ -125,9 +120,6 @@ func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *plan.Repa
 	return &plan.RepairProgress{Gone: p.Done, Draining: p.Draining, Failed: p.Failed}
 }
 
-// toBeDeleted is the taint of a node that the Cluster Autoscaler removes.
-const toBeDeleted = "ToBeDeletedByClusterAutoscaler"
-
 // repairGroup compares the members of a group that have been ready with the Node objects.
 func (w *Watch) repairGroup(rec cluster.Record, name string, state GroupState, nodes map[string]cluster.KubeNode) plan.RepairGroup {
 	after, on := cluster.RepairAfter(rec.RepairOf(name))
@@ -151,7 +143,7 @@ func (w *Watch) repairGroup(rec cluster.Record, name string, state GroupState, n
 		switch {
 		case m.Leased != "" && m.Leased != cluster.RepairID(rec.Ref.Name):
 			down.Held = m.Leased + " works on it"
-		case hasTaint(n, toBeDeleted):
+		case hasTaint(n, cluster.AutoscalerTaint):
 			down.Held = "the Cluster Autoscaler removes it"
 		case n.Cordoned:
 			down.Held = "it is cordoned, so a person works on it"

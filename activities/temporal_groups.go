@@ -39,6 +39,8 @@ type ReplaceInput struct {
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// ResetsDrain means that a nil Drain, too, replaces the settings of an earlier request for the member.
 	ResetsDrain bool `json:"resetsDrain,omitempty"`
+	// Named means that a person has named the node, so that its local volumes may be lost.
+	Named bool `json:"named,omitempty"`
 	// By is the name of the new machine, for a wait that must fail if the group loses that one, too.
 	By string `json:"by,omitempty"`
 	// RequestID identifies the request; a repeated one counts once.
@@ -60,6 +62,8 @@ type ReplaceProgress struct {
 	Unreplaced bool `json:"unreplaced,omitempty"`
 	// Failed is the reason why the new machine failed; the member is kept then.
 	Failed string `json:"failed,omitempty"`
+	// Spared means that the member is kept for its local volumes, which Failed names.
+	Spared bool `json:"spared,omitempty"`
 	// Draining means that the member is being drained or deleted.
 	Draining bool `json:"draining,omitempty"`
 	// Note describes what the replacement waits for.
@@ -108,11 +112,14 @@ func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceRes
 
 // WaitReplaced returns when the member is gone and, if it is replaced, the new machine has joined. It reads only.
 // Errors: Capacity when the new machine failed; NotFound when the machine By is deleted, too; NotYet,
-// with what it waits for, when the time is over.
+// with what it waits for, when the time is over; Unsafe, with the reason LocalVolumes, when the group keeps the member.
 func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 	const op = "wait for the replacement"
 	return poll(ctx, op, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		p, err := g.Replacements.Progress(ctx, in)
+		if err == nil && p.Spared {
+			err = &fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: p.Failed}
+		}
 		if err == nil && p.Failed != "" {
 			err = fault.New(fault.Capacity, op, "the new machine failed: %s", p.Failed)
 		}

@@ -18,7 +18,7 @@ machine is deleted and a new one with a new name is created. replace waits until
 machine is a voting member of etcd, adds it to the endpoint, and deletes the old Node
 object.
 
-A worker is drained only when the new machine is ready.
+A worker is drained only when the new machine is ready. The local volumes of NODE are lost.
 
 A change that waits for a window, an approval, or the end of a pause or a soak need not be
 canceled: it replaces the node, and then waits on.

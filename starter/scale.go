@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -24,6 +26,9 @@ accepts or refuses the request at once; --wait waits until the group has its siz
 
 Exactly one of --to, --by and --delete is needed. Nodes are drained before they are
 deleted, which respects PodDisruptionBudgets; --force deletes without draining.
+
+--to keeps nodes with local volumes, and deletes others instead. --delete and --force
+delete such nodes, with their data.
 
 A request without an answer (exit code 7) may still be applied. Repeat it with its
 --request-id: it is applied only once.`,
@@ -38,7 +43,7 @@ A request without an answer (exit code 7) may still be applied. Repeat it with i
 	by := c.Flags().String("by", "", "machines to add, as +2")
 	nodes := c.Flags().StringSlice("delete", nil,
 		"nodes to delete, comma-separated: names, provider IDs or machine ids; reduces the group's size by their number")
-	force := c.Flags().Bool("force", false, "delete without draining")
+	force := c.Flags().Bool("force", false, "delete without draining, and without a check for local volumes")
 	wait := c.Flags().Bool("wait", false, "wait until the group has its size or has failed, and show its machines")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		g, err := parseGroup(args[0])
@@ -170,6 +175,11 @@ func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g g
 	s, err := a.followGroup(ctx, t, g, op, begun)
 	if err != nil {
 		return err
+	}
+	if res != nil && s.Target > res.Target {
+		if i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Spared != "" }); i >= 0 && op == api.SignalSetTarget {
+			return &runError{Kind: fault.Unsafe, Message: fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)}
+		}
 	}
 	if a.cfg.Output == outputJSON {
 		if res == nil {

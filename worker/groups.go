@@ -127,6 +127,8 @@ func replaced(s api.GroupStatus, machine, by string) activities.ReplaceProgress 
 		return activities.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is %s: %s", old.Name, old.Phase, old.Note)}
 	case replacement != nil:
 		return activities.ReplaceProgress{Note: fmt.Sprintf("%s is %s: %s", replacement.Name, replacement.Phase, replacement.Note)}
+	case old.Spared != "":
+		return activities.ReplaceProgress{Failed: old.Spared, Spared: true}
 	case old.ReplaceFailed != "":
 		return activities.ReplaceProgress{Failed: old.ReplaceFailed}
 	}

@@ -26,6 +26,7 @@ func (f *fakeFleet) settles(env *testsuite.TestWorkflowEnvironment) {
 	for name, fn := range map[string]any{
 		"PlanNetworkChange": f.PlanNetworkChange, "SettleRecord": f.SettleRecord, "ListOwned": f.ListOwned, "EnsureResource": f.EnsureResource,
 		"ListMachines": f.ListMachines, "DeleteMachine": f.DeleteMachine, "CordonNode": f.CordonNode, "DrainNode": f.DrainNode, "DeleteNode": f.DeleteNode,
+		"FindLocalVolumes": f.FindLocalVolumes,
 		"ReplaceMember": f.ReplaceMember, "WaitReplaced": f.WaitReplaced,
 	} {
 		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
@@ -210,6 +211,10 @@ func (f *fakeFleet) DeleteMachine(_ context.Context, in activities.DeleteMachine
 
 func (f *fakeFleet) CordonNode(_ context.Context, in activities.CordonNodeInput) (activities.CordonNodeResult, error) {
 	return activities.CordonNodeResult{UID: in.Name}, f.act("cordon", activities.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
+}
+
+func (f *fakeFleet) FindLocalVolumes(context.Context, activities.FindLocalVolumesInput) (activities.FindLocalVolumesResult, error) {
+	return activities.FindLocalVolumesResult{}, nil
 }
 
 func (f *fakeFleet) DeleteNode(_ context.Context, in activities.DeleteNodeInput) error {

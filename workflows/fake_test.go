@@ -254,6 +254,8 @@ func (k fakeKube) OpenKubeconfig(context.Context, secrets.Value) (activities.Kub
 
 func (k fakeKube) SetProviderID(context.Context, string, string) error { return nil }
 
+func (k fakeKube) PinnedVolumes(context.Context, []string) (map[string][]string, error) { return nil, nil }
+
 func (k fakeKube) CordonNode(_ context.Context, n cluster.NodeID) (string, error) {
 	k.w.change(func() { k.w.cordoned = append(k.w.cordoned, n.Name) })
 	return "uid-" + n.Name, nil
@@ -411,7 +413,7 @@ func (w *fakeWorld) activities() Activities {
 		Locks:   &activities.Locks{Runs: w},
 		Notices: &activities.Notices{Store: fakeStore{w}, Receivers: w.receivers, Queue: w},
 		Sweeps: &activities.Sweeps{
-			Store: fakeStore{w}, Clouds: w, Schedules: w, Owners: w,
+			Store: fakeStore{w}, Clouds: w, Schedules: w, Owners: w, Kube: kube,
 			Settings: activities.SweepSettings{Mode: w.sweeps, Every: time.Hour, Age: time.Hour},
 		},
 	}

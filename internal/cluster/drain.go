@@ -11,6 +11,8 @@ type DrainSettings struct {
 	Force          bool     `json:"force,omitempty"`
 	DeleteEmptyDir *bool    `json:"deleteEmptyDir,omitempty"`
 	Grace          Duration `json:"grace,omitempty"`
+	// DeleteLocalVolumes is no option of the eviction: it lets the machine be deleted afterwards, whatever its disk has.
+	DeleteLocalVolumes bool `json:"deleteLocalVolumes,omitempty"`
 }
 
 // Of returns the entry of a group, and whether it has one. The strategy may be nil.
@@ -28,7 +30,7 @@ func (s *UpgradeStrategy) Of(group string) (GroupStrategy, bool) {
 // DrainOf returns the settings of a group. The strategy may be nil.
 func (s *UpgradeStrategy) DrainOf(group string) DrainSettings {
 	g, _ := s.Of(group)
-	return DrainSettings{Force: g.Force, DeleteEmptyDir: g.DeleteEmptyDir, Grace: g.Grace}
+	return DrainSettings{Force: g.Force, DeleteEmptyDir: g.DeleteEmptyDir, Grace: g.Grace, DeleteLocalVolumes: g.DeleteLocalVolumes}
 }
 
 // DrainOf returns the recorded settings of a group, also of one that is being removed.
@@ -58,9 +60,9 @@ func FormerDrains(rec Record, next Spec) map[string]DrainSettings {
 // DrainOverride returns the settings of a group if they differ from those of the recorded spec, and else nil. A drain without
 // settings of its own follows the record, so that a change of the spec reaches it while it waits.
 func (s *UpgradeStrategy) DrainOverride(recorded Spec, group string) *DrainSettings {
-	own := s.DrainOf(group)
-	a, b := own.Options(), recorded.Updates.DrainOf(group).Options()
-	if a.Force == b.Force && a.DeleteEmptyDir == b.DeleteEmptyDir && a.GraceSeconds == b.GraceSeconds {
+	own, had := s.DrainOf(group), recorded.Updates.DrainOf(group)
+	a, b := own.Options(), had.Options()
+	if a.Force == b.Force && a.DeleteEmptyDir == b.DeleteEmptyDir && a.GraceSeconds == b.GraceSeconds && own.DeleteLocalVolumes == had.DeleteLocalVolumes {
 		return nil
 	}
 	return &own
@@ -123,5 +125,13 @@ const replacementHolder = "replaces/"
 // ReplacementHolder is the holder of the node that replaces an old one.
 func ReplacementHolder(old string) string { return replacementHolder + old }
 
+// AutoscalerTaint is the key of the taint on a node that the Cluster Autoscaler removes.
+const AutoscalerTaint = "ToBeDeletedByClusterAutoscaler"
+
+// VolumesHolder is the holder of a node that the Cluster Autoscaler has tried to remove, for as long as it has local volumes.
+const VolumesHolder = "local-volumes"
+
 // HolderYields reports whether any other holder may take over a node from this one, which does no work on it.
-func HolderYields(holder string) bool { return strings.HasPrefix(holder, replacementHolder) }
+func HolderYields(holder string) bool {
+	return strings.HasPrefix(holder, replacementHolder) || holder == VolumesHolder
+}

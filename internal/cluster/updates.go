@@ -50,6 +50,8 @@ type GroupStrategy struct {
 	Force bool `json:"force,omitempty"`
 	// DeleteEmptyDir evicts pods with an emptyDir, whose data is lost; default true.
 	DeleteEmptyDir *bool `json:"deleteEmptyDir,omitempty"`
+	// DeleteLocalVolumes deletes machines with local PersistentVolumes too, whose data is lost.
+	DeleteLocalVolumes bool `json:"deleteLocalVolumes,omitempty"`
 	// Grace overrides the pods' own grace period when it is positive.
 	Grace Duration `json:"grace,omitempty" jsonschema:"type=string"`
 }

@@ -87,6 +87,8 @@ const (
 	NamespaceDeleted Reason = "NamespaceDeleted"
 	// Unhealthy says that a change was refused only for the health of the cluster at that time, so that it may be tried again.
 	Unhealthy Reason = "Unhealthy"
+	// LocalVolumes says that a machine is not deleted, since the data of PersistentVolumes may be on its disk.
+	LocalVolumes Reason = "LocalVolumes"
 	// OtherReason is for failures without a reason of their own.
 	OtherReason Reason = "Other"
 )

@@ -5,7 +5,10 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // volumesPerPage limits one answer of the API server.
@@ -13,7 +16,7 @@ const volumesPerPage = 500
 
 // PinnedVolumes returns for each of some nodes the claims of the PersistentVolumes that name it in their node affinity, as
 // NAMESPACE/NAME and sorted. Their data may be on its disk. The key of the affinity does not matter, since each driver has its own;
-// volumes of a cloud name a zone.
+// volumes of a cloud name a zone. Generic ephemeral volumes do not count, since they end with their pod.
 func (c *Client) PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error) {
 	out := map[string][]string{}
 	for opts := (metav1.ListOptions{Limit: volumesPerPage}); ; {
@@ -24,7 +27,14 @@ func (c *Client) PinnedVolumes(ctx context.Context, nodes []string) (map[string]
 		for i := range list.Items {
 			v := &list.Items[i]
 			for _, node := range nodes {
-				if holdsData(v) && namesNode(v.Spec.NodeAffinity, node) {
+				if !holdsData(v) || !namesNode(v.Spec.NodeAffinity, node) {
+					continue
+				}
+				ephemeral, err := c.isEphemeral(ctx, v)
+				if err != nil {
+					return nil, err
+				}
+				if !ephemeral {
 					out[node] = append(out[node], v.Spec.ClaimRef.Namespace+"/"+v.Spec.ClaimRef.Name)
 				}
 			}
@@ -43,6 +53,32 @@ func (c *Client) PinnedVolumes(ctx context.Context, nodes []string) (map[string]
 func holdsData(v *corev1.PersistentVolume) bool {
 	released := v.Status.Phase == corev1.VolumeReleased || v.Status.Phase == corev1.VolumeFailed
 	return v.Spec.ClaimRef != nil && (!released || v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain)
+}
+
+// isEphemeral reports whether the claim of a volume is deleted with a pod, and the volume with the claim.
+func (c *Client) isEphemeral(ctx context.Context, v *corev1.PersistentVolume) (bool, error) {
+	ref := v.Spec.ClaimRef
+	claim, err := c.core.PersistentVolumeClaims(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err), apierrors.IsForbidden(err):
+		return false, nil
+	case err != nil:
+		return false, apiError("read "+describe("claim", ref.Namespace, ref.Name), err)
+	}
+	owner := metav1.GetControllerOf(claim)
+	return owner != nil && owner.Kind == "Pod" && claim.UID == ref.UID && v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete, nil
+}
+
+// KeepNode lets a node run pods again whose deletion Ichor or the Cluster Autoscaler has begun.
+// A node that only a person has cordoned stays so. Safe to repeat. Error: NotFound.
+func (c *Client) KeepNode(ctx context.Context, name string) error {
+	return c.changeNode(ctx, "keep node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
+		taints := slices.DeleteFunc(slices.Clone(n.Spec.Taints), func(t corev1.Taint) bool { return isDeleting(t) || t.Key == cluster.AutoscalerTaint })
+		if len(taints) == len(n.Spec.Taints) {
+			return nil, nil
+		}
+		return &nodeChange{taints: &taints, unschedulable: new(false), annotations: map[string]any{AnnotationDrain: nil}}, nil
+	})
 }
 
 func namesNode(affinity *corev1.VolumeNodeAffinity, node string) bool {

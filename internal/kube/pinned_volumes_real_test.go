@@ -21,6 +21,13 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 	const in, hostname, bound = corev1.NodeSelectorOpIn, corev1.LabelHostname, corev1.VolumeBound
 	const retain, remove = corev1.PersistentVolumeReclaimRetain, corev1.PersistentVolumeReclaimDelete
 	volumes := clientset.CoreV1().PersistentVolumes()
+	pod, err := clientset.CoreV1().Pods("default").Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "scratch"}, Spec: corev1.PodSpec{
+		Containers: []corev1.Container{{Name: "app", Image: "app"}}, SchedulingGates: []corev1.PodSchedulingGate{{Name: "test"}},
+	}}, metav1.CreateOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	owners := map[string][]metav1.OwnerReference{"ephemeral": {*metav1.NewControllerRef(pod, corev1.SchemeGroupVersion.WithKind("Pod"))}}
 	for _, v := range []struct {
 		name, key, value string
 		op               corev1.NodeSelectorOperator
@@ -35,6 +42,7 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 		{"unclaimed", hostname, "disk-c", in, corev1.VolumeAvailable, retain},
 		{"elsewhere", hostname, "disk-c", corev1.NodeSelectorOpNotIn, bound, remove},
 		{"zonal", corev1.LabelTopologyZone, "lpg1", in, bound, remove},
+		{"ephemeral", hostname, "disk-c", in, bound, remove},
 		{"unasked", hostname, "disk-d", in, bound, remove},
 	} {
 		rules := []corev1.NodeSelectorRequirement{{Key: v.key, Operator: v.op, Values: []string{v.value}}}
@@ -53,7 +61,7 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 		}
 		if v.phase == bound {
 			claim, err := clientset.CoreV1().PersistentVolumeClaims("default").Create(t.Context(), &corev1.PersistentVolumeClaim{
-				ObjectMeta: metav1.ObjectMeta{Name: v.name}, Spec: corev1.PersistentVolumeClaimSpec{
+				ObjectMeta: metav1.ObjectMeta{Name: v.name, OwnerReferences: owners[v.name]}, Spec: corev1.PersistentVolumeClaimSpec{
 					VolumeName: volume.Name, AccessModes: volume.Spec.AccessModes, Resources: corev1.VolumeResourceRequirements{Requests: volume.Spec.Capacity},
 				},
 			}, metav1.CreateOptions{})

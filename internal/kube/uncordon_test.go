@@ -43,3 +43,21 @@ func TestOnlyARemovalIsTakenBack(t *testing.T) {
 		}
 	}
 }
+
+func TestKeepNode(t *testing.T) {
+	own := corev1.Taint{Key: "own", Effect: corev1.TaintEffectNoSchedule}
+	for key, cordoned := range map[string]bool{cluster.AutoscalerTaint: false, TaintDeleting: false, "another": true} {
+		n := nodeNamed("n", corev1.ConditionTrue)
+		n.Spec.Unschedulable, n.Spec.Taints = true, []corev1.Taint{own, {Key: key, Effect: corev1.TaintEffectNoSchedule}}
+		c := holding(fake.NewClientset(n))
+		for range 2 {
+			if err := c.KeepNode(t.Context(), "n"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got, err := c.GetNode(t.Context(), "n")
+		if err != nil || got.Cordoned != cordoned || (len(got.Taints) == 2) != cordoned || got.Taints[0].Key != own.Key {
+			t.Errorf("%s: %+v, %v", key, got, err)
+		}
+	}
+}

@@ -31,6 +31,18 @@ func (p UpgradePlan) DrainedNodes() []string {
 	return out
 }
 
+// ReplacedNodes returns the nodes that a plan replaces by new machines; some may be listed twice.
+func (p UpgradePlan) ReplacedNodes(strategy UpgradeStrategy) (out []RolloutNode) {
+	for _, s := range p.Stages {
+		for _, n := range s.Nodes {
+			if g, _ := strategy.Of(n.Group); s.Kind == StageMachines || g.Surge > 0 && (s.Kind == StageTalos || s.Kind == StageConfig) {
+				out = append(out, n)
+			}
+		}
+	}
+	return out
+}
+
 // WithRemovedGroups returns a wanted spec with the recorded groups that it lacks, and with their entries in updates. It is recorded
 // until these groups are deleted.
 func WithRemovedGroups(recorded, wanted cluster.Spec) cluster.Spec {

@@ -67,6 +67,12 @@ func DescribeClaims(claims []string) string {
 	return strings.Join(claims, ", ")
 }
 
+// LocalVolumesRefusal says why the machine of a node in a group is not deleted, and what allows it. It follows the name of the node.
+func LocalVolumesRefusal(group string, claims []string) string {
+	return fmt.Sprintf("has local volumes (%s), which would be lost with its machine; move their data and delete the claims, "+
+		"or set deleteLocalVolumes for group %s in spec.updates.groups", DescribeClaims(claims), group)
+}
+
 // RepairProgress is the state of a replacement. Of its fields at most one is set.
 type RepairProgress struct {
 	// Gone says that the old machine is deleted, Draining that the new node is ready and the old one is drained.

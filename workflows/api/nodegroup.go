@@ -58,7 +58,7 @@ type ScaleRequest struct {
 	Target *int `json:"target,omitempty"`
 	// Nodes are names of nodes, provider IDs, machine ids or placeholder instance ids.
 	Nodes []string `json:"nodes,omitempty"`
-	// Force deletes without draining.
+	// Force deletes without draining, and without a check for local volumes.
 	Force bool `json:"force,omitempty"`
 	// Drain says how nodes are drained, instead of the group's settings in the recorded spec.
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
@@ -112,6 +112,8 @@ type GroupMember struct {
 	// why the last replacement of this one failed.
 	For           string `json:"for,omitempty"`
 	ReplaceFailed string `json:"replaceFailed,omitempty"`
+	// Spared says why the last removal of this one was taken back: it names its local volumes.
+	Spared string `json:"spared,omitempty"`
 	// Lease says which workflow works on the member, which is neither deleted nor replaced meanwhile.
 	Lease *Lease `json:"lease,omitempty"`
 }

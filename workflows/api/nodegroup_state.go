@@ -201,6 +201,10 @@ type Member struct {
 	DrainWith *cluster.DrainSettings `json:"drainWith,omitempty"`
 	// ReplacesWith becomes the DrainWith of the member that a surge machine replaces, so that it ends with a replacement that fails.
 	ReplacesWith *cluster.DrainSettings `json:"replacesWith,omitempty"`
+	// Named says of a surge machine that a person has named the node that it replaces.
+	Named bool `json:"named,omitempty"`
+	// Unchecked is set from the removal of a member until its node is known to have no local volumes.
+	Unchecked *Removal `json:"unchecked,omitempty"`
 	// Replacement is the name of the node that has replaced the member. It is kept from the autoscaler until the member is gone.
 	Replacement string `json:"replacement,omitempty"`
 	// Choice is the index of the combination of flavor and zone in use; 0 is the group's own.
@@ -208,6 +212,21 @@ type Member struct {
 	// Attempt counts the creates whose machine was deleted again, according to the cloud.
 	Attempt int `json:"attempt,omitempty"`
 }
+
+// Removal has what is needed to take back the removal of a member.
+type Removal struct {
+	// WasReady says that its node had been ready.
+	WasReady bool `json:"wasReady,omitempty"`
+	// Autoscaler says that the Cluster Autoscaler has asked for it.
+	Autoscaler bool `json:"autoscaler,omitempty"`
+	// Any says that the request was for a size, so that another member may go instead.
+	Any bool `json:"any,omitempty"`
+	// Successor is the id of the member that has taken its place.
+	Successor string `json:"successor,omitempty"`
+}
+
+// OpKeepNode stands among a group's requests for a removal that was taken back.
+const OpKeepNode = "keep-node"
 
 // WatchedFor adds the time of one observation, at most the longest that it may take, so that the
 // time without a worker does not count.

@@ -110,12 +110,11 @@ func (m *membership) relieve(ctx workflow.Context, member api.MemberStatus) erro
 		runbook.AEtcd.WaitEtcdGate, gate); err != nil {
 		return err
 	}
-	kube, machines := activities.KubeTarget{Ref: m.book.Ref()}, []string(nil)
+	var machines []string
 	if member.ProviderID != "" {
 		machines = []string{member.ProviderID}
 	}
-	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("cordon "+member.Name), runbook.AKube.CordonNode,
-		activities.CordonNodeInput{Kube: kube, Name: member.Name, Machines: machines, Removal: true}); err != nil {
+	if _, err := m.drains.cordon(ctx, cluster.ControlPlaneGroup, member.Name, machines); err != nil {
 		return err
 	}
 	if err := m.drains.forGood(ctx, cluster.ControlPlaneGroup, member.Name, machines); err != nil {

@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -19,13 +20,25 @@ type drains struct {
 
 func (d *drains) forGood(ctx workflow.Context, group, node string, machines []string) error {
 	opts := d.book.Waiting("drain "+node, upgrade.DrainLimit(*d.strategy, d.book.Timing()))
-	settings := d.strategy.DrainOverride(d.book.Spec, group)
-	if _, named := d.strategy.Of(group); named && !d.cluster.IsWanted(group) {
-		settings = new(d.strategy.DrainOf(group)) // also the defaults, which the spec has for a group that it lacks
-	}
 	out, err := runbook.Call(ctx, &d.book.Caller, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
-		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: settings,
+		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: d.override(group),
 	})
 	d.warnings.AddDrain(node, out.Note)
 	return err
+}
+
+// override returns the settings of a group if they are not those of the record.
+func (d *drains) override(group string) *cluster.DrainSettings {
+	if _, named := d.strategy.Of(group); named && !d.cluster.IsWanted(group) {
+		return new(d.strategy.DrainOf(group)) // also the defaults, which the spec has for a group that it lacks
+	}
+	return d.strategy.DrainOverride(d.book.Spec, group)
+}
+
+// cordon cordons a node for its removal, unless it has local volumes.
+func (d *drains) cordon(ctx workflow.Context, group, node string, machines []string) (activities.CordonNodeResult, error) {
+	return runbook.Call(ctx, &d.book.Caller, d.book.Short("cordon "+node), runbook.AKube.CordonNode, activities.CordonNodeInput{
+		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Removal: true,
+		Volumes: &activities.VolumeCheck{Group: group, Drain: d.override(group)},
+	})
 }

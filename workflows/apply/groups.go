@@ -249,8 +249,7 @@ func (s *settings) cordon(ctx workflow.Context, machines []cloud.Machine) ([]act
 		if m.ProviderID != "" {
 			n.Machines = []string{m.ProviderID}
 		}
-		node, err := runbook.Call(ctx, &s.book.Caller, s.book.Short("cordon "+m.Name), runbook.AKube.CordonNode,
-			activities.CordonNodeInput{Kube: activities.KubeTarget{Ref: n.Ref}, Name: n.Name, Machines: n.Machines, Removal: true})
+		node, err := s.drains.cordon(ctx, m.Ref.Owner.Group, n.Name, n.Machines)
 		if err != nil {
 			return nil, err
 		}

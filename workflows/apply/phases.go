@@ -19,6 +19,7 @@ func order(a *application, c *change) phases {
 		{in: planning, step: stepResolve, when: c.planner.isUnresolved, do: c.planner.resolve},
 		{in: planning, step: stepObserve, do: c.planner.observeAll},
 		{in: planning, step: stepPlan, do: c.planner.makePlan},
+		{in: planning, do: c.planner.checkVolumes},
 		{in: planning, step: stepPreflight, do: c.planner.preflight},
 		{in: planning, step: stepCompare, do: c.manifests.compare},
 

@@ -116,18 +116,49 @@ func (s *sizes) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
 			return err
 		}
 	}
-	for _, m := range before {
-		if !slices.ContainsFunc(s.book.Group(g.Name).Members, func(o api.MemberStatus) bool { return o.ID == m.ID }) {
-			if err := s.waitGone(ctx, m); err != nil {
-				return err
-			}
-		}
+	if err := s.awaitRemovals(ctx, g, before); err != nil {
+		return err
 	}
 	if had > g.Max {
 		s.outcome.reduced = append(s.outcome.reduced, g.Name)
 		s.outcome.others = append(s.outcome.others, fmt.Sprintf("group %s was reduced from %d to %s", g.Name, had, upgrade.Count(g.Max, "machine")))
 	}
 	return nil
+}
+
+// awaitRemovals waits for the deletion of the members that have left a group. One with local volumes returns, and another one
+// leaves instead if there is any.
+func (s *sizes) awaitRemovals(ctx workflow.Context, g cluster.NodeGroup, before []api.MemberStatus) error {
+	hasLeft := func(m api.MemberStatus) bool {
+		return !slices.ContainsFunc(s.book.Group(g.Name).Members, func(o api.MemberStatus) bool { return o.ID == m.ID })
+	}
+	why := fmt.Sprintf("see: ichor group %s/%s", s.book.Ref().Name, g.Name)
+	for {
+		var rest []api.MemberStatus
+		for _, m := range before {
+			if !hasLeft(m) {
+				rest = append(rest, m)
+			} else if err := s.waitGone(ctx, m); runbook.ReasonOf(err) == fault.LocalVolumes && followsSpared(ctx) {
+				why = runbook.MessageOf(err)
+			} else if err != nil {
+				return err
+			}
+		}
+		if len(rest) == len(before) || !followsSpared(ctx) {
+			return nil
+		}
+		if err := s.book.AskGroups(ctx, []string{cluster.GroupID(s.book.Ref().Name, g.Name)}); err != nil {
+			return err
+		}
+		if n := s.sizeOf(g.Name); n > g.Max {
+			return runbook.Fail(fault.Unsafe, "the group keeps %s, more than its max of %d; %s", upgrade.Count(n, "machine"), g.Max, why)
+		}
+		before = rest
+	}
+}
+
+func followsSpared(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, changeSpared, workflow.DefaultVersion, 1) >= 1
 }
 
 // maxRequests is how often a group is asked for its max before an operator decides.

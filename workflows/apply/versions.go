@@ -33,6 +33,10 @@ const (
 	changeSkipSilent = "skip-silent-nodes"
 	// changeDue finishes what the record says is due.
 	changeDue = "upgrade-due"
+	// changeLocalVolumes refuses a change that would delete machines with local volumes.
+	changeLocalVolumes = "check-local-volumes"
+	// changeSpared follows a group that deletes other nodes instead of those with local volumes.
+	changeSpared = "reduce-without-volumes"
 	// changeLeftImages releases the images that an earlier upgrade has left.
 	changeLeftImages = "release-left-images"
 )

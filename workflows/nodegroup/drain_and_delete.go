@@ -35,6 +35,10 @@ func (r *remover) deleteUntilGone(ctx workflow.Context, id string) error {
 		if ctx.Err() != nil {
 			return err
 		}
+		if hasVolumes(ctx, m, err) {
+			r.takeBack(workflow.Now(ctx), m, runbook.MessageOf(err))
+			return nil
+		}
 		r.setPhase(workflow.Now(ctx), id, m.Phase, runbook.MessageOf(err))
 		seen, drains := r.Resumed, m.Drain
 		_, err = runbook.Await(ctx, r.retryDelay(failures), "try again to delete "+m.Name,
@@ -60,16 +64,10 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	machines, uid := m.Machines(), ""
 	// The node may have joined since the last look at the machine.
 	if (m.Node || m.CloudID != "") && !r.kubeTarget().None {
-		opts := r.Short("cordon " + m.Name)
-		if !m.Drain {
-			opts.ScheduleToCloseTimeout = nodeCleanupTimeout
-		}
-		out, err := runbook.Call(ctx, &r.Caller, opts, runbook.AKube.CordonNode,
-			activities.CordonNodeInput{Kube: r.kubeTarget(), Name: m.Name, Machines: machines, Replacement: m.Replacement})
-		if err != nil && (m.Drain || ctx.Err() != nil) {
+		var err error
+		if uid, err = r.cordon(ctx, m); err != nil {
 			return err
 		}
-		uid = out.UID
 		if err := r.drainNode(ctx, m); err != nil {
 			return err
 		}
@@ -102,6 +100,22 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 		return nil
 	}
 	return err
+}
+
+// cordon checks the node of a member for local volumes, cordons it, and returns its uid. An error counts only if pods or volumes
+// depend on it.
+func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
+	opts := r.Short("cordon " + m.Name)
+	if !m.Drain {
+		opts.ScheduleToCloseTimeout = nodeCleanupTimeout
+	}
+	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.AKube.CordonNode,
+		activities.CordonNodeInput{Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m)})
+	if err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(ctx, m, err)) {
+		return "", err
+	}
+	m.Unchecked = nil // a cordoned node gets no new volumes
+	return out.UID, nil
 }
 
 // drainNode evicts the pods of a node and waits for disruption budgets as long as needed. A

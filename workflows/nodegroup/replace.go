@@ -137,10 +137,10 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 			in.Ref.UID)
 	case r.in.Role != cluster.RoleWorker:
 		return r.replaceControlPlane(ctx, in)
-	case m != nil && m.Leaving() && m.Replacement != "": // else its options are those of another request
-		m.DrainWith = drainAfter(in, m.DrainWith) // for the next attempt of its drain
+	case m != nil && m.Leaving():
+		amendRemoval(m, in)
 		fallthrough
-	case m == nil && r.wasDeleted(in.Machine), m != nil && m.Leaving():
+	case m == nil && r.wasDeleted(in.Machine):
 		return activities.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
@@ -152,7 +152,7 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 		return out, runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", r.in.Group, reasonOrNone(r.state.Paused.Reason))
 	}
 	if s := r.replacementOf(m.ID); s != nil {
-		s.ReplacesWith = drainAfter(in, s.ReplacesWith)
+		s.ReplacesWith, s.Named = drainAfter(in, s.ReplacesWith), s.Named || in.Named
 		return activities.ReplaceResult{By: s.Name, Message: "already requested"}, nil
 	}
 	if keepsMax(ctx) && !r.limits.admit(m) {
@@ -160,8 +160,18 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 			m.Name, r.in.Group, r.in.Max)
 	}
 	s := r.addSurgeMachine(workflow.Now(ctx), m)
-	s.ReplacesWith = in.Drain
+	s.ReplacesWith, s.Named = in.Drain, in.Named
 	return activities.ReplaceResult{By: s.Name, Message: "added"}, nil
+}
+
+// amendRemoval applies a request for a replacement to the next attempt to delete a member that has left the target.
+func amendRemoval(m *api.Member, in activities.ReplaceInput) {
+	if m.Replacement != "" { // else its options are those of another request
+		m.DrainWith = drainAfter(in, m.DrainWith)
+	}
+	if in.Named {
+		m.Unchecked = nil
+	}
 }
 
 // drainAfter returns the settings of a member's drain after another request for its replacement.
@@ -174,7 +184,7 @@ func drainAfter(in activities.ReplaceInput, before *cluster.DrainSettings) *clus
 
 // addSurgeMachine adds a machine beyond the target, which replaces m once its node is ready.
 func (r *replacer) addSurgeMachine(now time.Time, m *api.Member) *api.Member {
-	m.ReplaceFailed = ""
+	m.ReplaceFailed, m.Spared = "", ""
 	s := r.addMember(now, api.GroupMember{For: m.ID, Origin: api.OriginPerson, Accepted: now})
 	s.Surge, s.Note = true, "will replace "+m.Name
 	r.dirty = true
@@ -198,7 +208,10 @@ func (r *replacer) finishReplacement(now time.Time, s *api.Member) {
 	if old.Node && old.CloudID != "" { // else it has no pods, or its deletion may end without DeleteNode
 		old.Replacement = s.Name
 	}
-	r.removeMember(now, old, true)
+	r.removeUnlessVolumes(now, old, true, api.Removal{Successor: s.ID})
+	if s.Named {
+		old.Unchecked, s.Named = nil, false
+	}
 }
 
 // removeUnneededSurge removes surge machines whose member has been deleted in the meantime,
@@ -209,7 +222,7 @@ func (r *replacer) removeUnneededSurge(now time.Time) {
 			continue
 		}
 		if old := r.member(s.For); old == nil || !old.Counted() {
-			r.removeMember(now, s, r.requiresEvidence)
+			r.removeUnlessVolumes(now, s, r.requiresEvidence, api.Removal{})
 		}
 	}
 }

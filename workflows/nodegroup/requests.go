@@ -237,6 +237,9 @@ func (q *requests) increaseSize(now time.Time, req api.ScaleRequest, n int) {
 // setTarget adds or removes members until there are as many as requested.
 func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 	have, want := q.targetSize(), *req.Target
+	for _, m := range q.state.Members {
+		m.Spared = "" // its volumes may be gone by now
+	}
 	if want == have {
 		return fmt.Sprintf("the target is %d already", have)
 	}
@@ -244,12 +247,19 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 		q.increaseSize(now, req, want-have)
 	} else {
 		for _, id := range plan.MembersToRemove(q.deletionCandidates(q.mindsNotReady), have-want) {
-			m := q.member(id)
-			m.DrainWith = req.Drain
-			q.removeMember(now, m, q.needsDrain(now, m, req))
+			q.remove(now, q.member(id), req, api.Removal{Any: true})
 		}
 	}
 	return fmt.Sprintf("from %d to %d", have, want)
+}
+
+// remove takes a member out of the target, as a request says.
+func (q *requests) remove(now time.Time, m *api.Member, req api.ScaleRequest, how api.Removal) {
+	m.DrainWith, m.Spared = req.Drain, ""
+	q.removeUnlessVolumes(now, m, q.needsDrain(now, m, req), how)
+	if req.Force {
+		m.Unchecked = nil
+	}
 }
 
 // decreaseTarget removes members that have no machine yet.
@@ -259,7 +269,7 @@ func (q *requests) decreaseTarget(now time.Time, req api.ScaleRequest) (string, 
 		return "", runbook.Fail(fault.Conflict, "all %d machines of group %s exist; delete nodes instead", q.targetSize(), q.in.Group)
 	}
 	for _, id := range victims {
-		q.removeMember(now, q.member(id), q.requiresEvidence)
+		q.removeUnlessVolumes(now, q.member(id), q.requiresEvidence, api.Removal{})
 	}
 	return fmt.Sprintf("%d of %d given up, %d in all", len(victims), req.Delta, q.targetSize()), nil
 }
@@ -267,10 +277,10 @@ func (q *requests) decreaseTarget(now time.Time, req api.ScaleRequest) (string, 
 func (q *requests) deleteNodes(now time.Time, req api.ScaleRequest) string {
 	deleted, before, unknown := 0, 0, 0
 	for _, n := range req.Nodes {
-		switch m := q.memberByName(n); {
+		m := q.memberByName(n)
+		switch {
 		case m != nil && m.Counted():
-			m.DrainWith = req.Drain
-			q.removeMember(now, m, q.needsDrain(now, m, req))
+			q.remove(now, m, req, api.Removal{Autoscaler: true})
 			deleted++
 		case m != nil || q.wasDeleted(n):
 			if m != nil && req.Force {
@@ -279,6 +289,9 @@ func (q *requests) deleteNodes(now time.Time, req api.ScaleRequest) string {
 			before++
 		default:
 			unknown++
+		}
+		if m != nil && req.Origin != api.OriginAutoscaler {
+			m.Unchecked = nil // a person has named it
 		}
 	}
 	s := fmt.Sprintf("%d deleted, %d in all", deleted, q.targetSize())
@@ -312,7 +325,7 @@ func (q *requests) cancelRequest(now time.Time, req api.ScaleRequest) string {
 	for _, m := range slices.Clone(q.state.Members) {
 		rest, of := strings.CutPrefix(m.Instance, prefix)
 		if _, err := strconv.Atoi(rest); of && err == nil && m.Counted() {
-			q.removeMember(now, m, q.requiresEvidence)
+			q.removeUnlessVolumes(now, m, q.requiresEvidence, api.Removal{})
 			n++
 		}
 	}

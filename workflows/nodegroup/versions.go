@@ -26,6 +26,12 @@ const (
 	changeReplaceFirst = "replace-first-machines"
 	// changeAdoptFirst makes a group that was told to end adopt its machines first.
 	changeAdoptFirst = "adopt-before-end"
+	// changeKeepVolumes takes back the removal of a node with local volumes.
+	changeKeepVolumes = "keep-local-volumes"
+	// changeAwaitVolumes deletes no machine while its local volumes cannot be checked.
+	changeAwaitVolumes = "await-volume-check"
+	// changeDownAfterRecovery leaves the machines to RepairNodes that a recovery has not reached.
+	changeDownAfterRecovery = "down-after-recovery"
 	// changeTemplateBasis reads what only newer workers answer about templates; older workflow code may have got such an answer, too.
 	changeTemplateBasis = "template-basis"
 	// changeTemplateAnew discards the template after a change of the configuration; the number of that change follows it.

@@ -128,7 +128,7 @@ func (p *replacement) findNode(ctx workflow.Context) error {
 
 func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) error {
 	res, err := runbook.Call(ctx, &p.Caller, p.Short("replace "+p.old.Name), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
-		Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost,
+		Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost, Named: true,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 	})
 	p.result.By = res.By

@@ -57,6 +57,7 @@ func SweepOrphans(ctx workflow.Context, in api.SweepInput) (api.SweepResult, err
 	for _, m := range found.Planes {
 		out.Orphans = append(out.Orphans, fmt.Sprintf("%s (%s), a control plane, which no sweep deletes", m.Name, m.Ref.Cloud))
 	}
+	out.Orphans = append(out.Orphans, found.Spared...)
 	if len(out.Orphans) == 0 {
 		return out, nil
 	}

@@ -122,7 +122,7 @@ func upgrades() []string {
 		FindBackup ReopenRecord DeleteLostNodes RemoveEtcdMember ProveEtcdLost RestoreEtcd
 		HoldNode ReleaseNode DrainForWork WaitComponent WaitGates SetKubeSecrets ApplyUpgradeManifests PruneManifests
 		DiffUpgradeManifests SyncBootstrapManifests WaitRollout
-		LeaseMember ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes`)
+		LeaseMember ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes FindLocalVolumes`)
 }
 
 // upgradeVariants are variants as those of rows, for activities of upgrades and for others that they need, too.

@@ -189,6 +189,7 @@ func (a account) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (gone 
 			return nil
 		}
 		a.w.stops(ctx, Deleted, m)
+		a.w.keepsData(ctx, m)
 		a.w.halt(m)
 		m.State = cloud.MachineDeleting
 		a.w.after(deleteTime, func() { m.gone = true })

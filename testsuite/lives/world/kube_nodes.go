@@ -189,19 +189,35 @@ func (k kubeAPI) SystemPods(ctx context.Context, node string) (out []cluster.Sys
 // PinVolume gives a claim a volume on the disk of a node.
 func (w *World) PinVolume(node, claim string) {
 	w.change(func() {
-		w.pinned = maps.Clone(w.pinned) // clients keep the former one
 		if w.pinned == nil {
 			w.pinned = map[string][]string{}
 		}
-		w.pinned[node] = append(slices.Clone(w.pinned[node]), claim)
+		w.pinned[node] = append(w.pinned[node], claim)
 	})
 }
 
-func (k kubeAPI) PinnedVolumes(ctx context.Context, _ []string) (map[string][]string, error) {
-	if err := k.Ready(ctx); err != nil {
-		return nil, err
-	}
-	k.w.mu.Lock()
-	defer k.w.mu.Unlock()
-	return k.w.pinned, nil
+// DeleteClaims deletes the claims of all volumes on the disk of a node.
+func (w *World) DeleteClaims(node string) {
+	w.change(func() { delete(w.pinned, node) })
+}
+
+func (k kubeAPI) PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error) {
+	out := map[string][]string{}
+	return out, k.read(ctx, func(*kubeState) error {
+		for _, name := range nodes {
+			if claims := k.w.pinned[name]; len(claims) > 0 {
+				out[name] = slices.Clone(claims)
+			}
+		}
+		return nil
+	})
+}
+
+func (k kubeAPI) KeepNode(ctx context.Context, name string) error {
+	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+		if n.Deleting {
+			n.Cordoned, n.Deleting, n.Removal, n.RemovalCordoned = false, false, false, false
+		}
+		return nil
+	})
 }

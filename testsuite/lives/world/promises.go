@@ -39,6 +39,24 @@ func (w *World) stops(ctx context.Context, kind Kind, m *machine) {
 	}
 }
 
+// keepsData lets a machine with local volumes be deleted only with its cluster, or after people have given them up.
+func (w *World) keepsData(ctx context.Context, m *machine) {
+	by := Event{Cluster: m.cluster(), By: callerOf(ctx)}
+	if claims := w.pinned[m.Name]; len(claims) > 0 && !w.givenUp[m.Name] && w.inService(by) {
+		w.violate(m, "%s deletes it with the volumes of %s", by.By.WorkflowType, claims)
+	}
+}
+
+// GiveUp notes that people accept the loss of the volumes of a node.
+func (w *World) GiveUp(node string) {
+	w.change(func() {
+		if w.givenUp == nil {
+			w.givenUp = map[string]bool{}
+		}
+		w.givenUp[node] = true
+	})
+}
+
 // inService reports whether the cluster of an event is meant to serve: it is ready, and is not being restored.
 func (w *World) inService(e Event) bool {
 	rec, _, err := w.stores.observed.Record(context.Background(), e.Cluster.Name)

@@ -30,6 +30,8 @@ type World struct {
 	violations   []string
 	// pinned are the claims of local volumes, by node.
 	pinned map[string][]string
+	// givenUp are the nodes whose volumes may be lost.
+	givenUp map[string]bool
 }
 
 // New returns an empty world. It must be called in the bubble.

@@ -1,0 +1,136 @@
+package activities
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"strings"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// volumesListTimeout limits the list of all PersistentVolumes, which has several pages in a large cluster.
+const volumesListTimeout = 20 * time.Second
+
+// localVolumes returns for each of some nodes the claims whose data may be only on its disk. The kubeconfig of a stand-alone group
+// need not have the permission for that: without it no volume is found.
+func (k *Kube) localVolumes(ctx context.Context, t KubeTarget, nodes []string) (map[string][]string, error) {
+	if len(nodes) == 0 || t.None {
+		return nil, nil
+	}
+	api, err := k.open(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, volumesListTimeout)
+	defer cancel()
+	claims, err := api.PinnedVolumes(ctx, nodes)
+	if t.Kubeconfig != "" && fault.Is(err, fault.Unauthorized) {
+		activity.GetLogger(ctx).Warn("local volumes cannot be checked", "error", err)
+		return nil, nil
+	}
+	k.dropped(t, err)
+	return claims, err
+}
+
+// FindLocalVolumesInput names the nodes whose machines a change deletes.
+type FindLocalVolumesInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Nodes has the group of each node. Groups lose all of theirs.
+	Nodes  map[string]string `json:"nodes,omitempty"`
+	Groups []string          `json:"groups,omitempty"`
+}
+
+// FindLocalVolumesResult has a refusal for each node with local volumes.
+type FindLocalVolumesResult struct {
+	Refusals []plan.Refusal `json:"refusals,omitempty"`
+	// Unseen is the reason why the volumes could not be read.
+	Unseen string `json:"unseen,omitempty"`
+}
+
+// FindLocalVolumes finds the claims whose data may be only on the disks of some nodes. It reads only, and once.
+func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (FindLocalVolumesResult, error) {
+	defer heartbeat(ctx, "looking for local volumes")()
+	var out FindLocalVolumesResult
+	groupOf := map[string]string{}
+	maps.Copy(groupOf, in.Nodes)
+	if len(in.Groups) > 0 {
+		var all map[string]cluster.KubeNode
+		all, out.Unseen = k.nodeObjects(ctx, in.Ref)
+		for name := range all {
+			for _, group := range in.Groups {
+				if id, ok := strings.CutPrefix(name, cluster.MachineName(in.Ref.Name, group, "")); ok && !strings.Contains(id, "-") {
+					groupOf[name] = group
+				}
+			}
+		}
+	}
+	claims, err := k.localVolumes(ctx, KubeTarget{Ref: in.Ref}, sortedKeys(groupOf))
+	if err != nil {
+		out.Unseen = err.Error()
+	}
+	for _, node := range sortedKeys(claims) {
+		out.Refusals = append(out.Refusals, plan.Refusal{Field: node, Reason: plan.LocalVolumesRefusal(groupOf[node], claims[node])})
+	}
+	return out, ctx.Err()
+}
+
+// VolumeCheck keeps a node with local volumes from being deleted.
+type VolumeCheck struct {
+	// Group is the node's. Its settings in the record apply, unless Drain has others.
+	Group string                 `json:"group"`
+	Drain *cluster.DrainSettings `json:"drain,omitempty"`
+	// Autoscaler says that the Cluster Autoscaler has asked for the deletion, and would ask again.
+	Autoscaler bool `json:"autoscaler,omitempty"`
+}
+
+// spare refuses the deletion of a node with local volumes. Unless a spec lacks the node, it also lets it run pods again.
+// Errors: Unsafe, with the reason LocalVolumes.
+func (k *Kube) spare(ctx context.Context, in CordonNodeInput) error {
+	check := in.Volumes
+	if check == nil || in.Kube.None {
+		return nil
+	}
+	_, rec, err := k.openWithRecord(ctx, in.Kube)
+	if err != nil || cmp.Or(check.Drain, new(rec.DrainOf(check.Group))).DeleteLocalVolumes {
+		return err
+	}
+	claims, err := k.localVolumes(ctx, in.Kube, []string{in.Name})
+	if err != nil || len(claims[in.Name]) == 0 {
+		return err
+	}
+	if check.Autoscaler {
+		if err := k.changeHold(ctx, in.Kube, in.Name, func(ctx context.Context, api KubeAPI) error {
+			return api.HoldNode(ctx, in.Name, cluster.VolumesHolder, false)
+		}); err != nil {
+			return err
+		}
+	}
+	if !in.Removal {
+		if err := k.node(ctx, in.Kube, func(ctx context.Context, api KubeAPI) error { return api.KeepNode(ctx, in.Name) }); err != nil {
+			return err
+		}
+	}
+	refusal := fault.New(fault.Unsafe, "", "%s %s", in.Name, plan.LocalVolumesRefusal(check.Group, claims[in.Name]))
+	refusal.Reason = fault.LocalVolumes
+	return refusal
+}
+
+// releaseEmptied lets the Cluster Autoscaler remove the nodes again that were held for local volumes, and have none any more. After
+// an error they stay held until the next call.
+func (k *Kube) releaseEmptied(ctx context.Context, t KubeTarget, held []string) {
+	claims, err := k.localVolumes(ctx, t, held)
+	for _, name := range held {
+		if err == nil && len(claims[name]) == 0 {
+			err = k.node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.ReleaseNode(ctx, name, cluster.VolumesHolder) })
+		}
+	}
+	if err != nil {
+		activity.GetLogger(ctx).Warn("nodes stay held for their local volumes", "nodes", held, "error", err)
+	}
+}

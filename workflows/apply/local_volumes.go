@@ -1,0 +1,57 @@
+package apply
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// checkVolumes refuses a change before it begins if it would delete machines with local volumes. Each node is checked again when it is
+// cordoned, so a Kubernetes API that does not answer refuses nothing here: the change may be its cure.
+func (p *planner) checkVolumes(ctx workflow.Context) error {
+	in := p.deletedNodes()
+	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 || workflow.GetVersion(ctx, changeLocalVolumes, workflow.DefaultVersion, 1) < 1 {
+		return nil
+	}
+	found, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("look for local volumes"), runbook.AKube.FindLocalVolumes, in)
+	if err != nil || len(found.Refusals) == 0 {
+		return err
+	}
+	p.course.Plan.Refusals = append(p.course.Plan.Refusals, found.Refusals...)
+	if p.planOnly || len(p.course.Plan.Stages) > 0 { // the pre-flight reports them with its own
+		return nil
+	}
+	return p.refuse("nothing was changed: ")
+}
+
+// deletedNodes returns the nodes whose machines the change deletes, without the groups that may lose local volumes. A group that is
+// reduced chooses its nodes itself.
+func (p *planner) deletedNodes() activities.FindLocalVolumesInput {
+	out := activities.FindLocalVolumesInput{Ref: p.book.Ref(), Nodes: map[string]string{}}
+	mayLose := func(group string) bool {
+		if _, named := p.strategy.Of(group); !named && !p.cluster.IsWanted(group) {
+			return p.cluster.Resolved.Record.DrainOf(group).DeleteLocalVolumes
+		}
+		return p.strategy.DrainOf(group).DeleteLocalVolumes
+	}
+	out.Groups = slices.DeleteFunc(p.cluster.RemovedGroups(), mayLose)
+	for _, n := range p.course.Plan.ReplacedNodes(*p.strategy) {
+		if !mayLose(n.Group) {
+			out.Nodes[n.Name] = n.Group
+		}
+	}
+	if p.members.changesControlPlanes() && !mayLose(cluster.ControlPlaneGroup) {
+		all := p.members.controlPlaneStates()
+		stay := staying(all, p.members.wantedControlPlanes(all))
+		for _, c := range all {
+			if m, _ := p.book.FindMember(c.ID); c.Former || !slices.Contains(stay, c) {
+				out.Nodes[m.Name] = cluster.ControlPlaneGroup
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,72 @@
+package nodegroup
+
+import (
+	"slices"
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// A member leaves the target at once, and its node is checked for local volumes when it is cordoned. If it has some, the removal is
+// taken back.
+
+// removeUnlessVolumes is removeMember for a member that no person has named. Only a node that has joined, or a machine that the group
+// has found, can have volumes. Control planes are checked by the workflow that removes them from etcd.
+func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, drain bool, how api.Removal) {
+	if how.WasReady = m.Phase == api.MemberReady; g.in.Role == cluster.RoleWorker && (m.Joined() || m.Node || m.Adopted) {
+		m.Unchecked = &how
+	}
+	g.removeMember(now, m, drain)
+}
+
+// volumeCheck returns the check that a member has to pass before it is cordoned; nil for none.
+func (g *group) volumeCheck(m *api.Member) *activities.VolumeCheck {
+	if m.Unchecked == nil {
+		return nil
+	}
+	return &activities.VolumeCheck{Group: g.in.Group, Drain: m.DrainWith, Autoscaler: m.Unchecked.Autoscaler}
+}
+
+// awaitsCheck reports whether a member may not be deleted after this error of its cordon. Silence does not prove that its disk is empty.
+func awaitsCheck(ctx workflow.Context, m *api.Member, err error) bool {
+	return hasVolumes(ctx, m, err) || m.Unchecked != nil && workflow.GetVersion(ctx, changeAwaitVolumes, workflow.DefaultVersion, 1) >= 1
+}
+
+func hasVolumes(ctx workflow.Context, m *api.Member, err error) bool {
+	return m.Unchecked != nil && runbook.ReasonOf(err) == fault.LocalVolumes && workflow.GetVersion(ctx, changeKeepVolumes, workflow.DefaultVersion, 1) >= 1
+}
+
+// takeBack returns a member to the target. Its successor goes instead, or any member without volumes if a size was requested.
+func (g *group) takeBack(now time.Time, m *api.Member, why string) {
+	how, settings := *m.Unchecked, m.DrainWith
+	m.Spared, m.Unchecked, m.Drain, m.DrainWith, m.Replacement, m.Surge, m.For = why, nil, false, nil, "", false, ""
+	phase := api.MemberReady
+	if !how.WasReady {
+		phase, m.Adopted = api.MemberBooting, true // so that it has no deadline
+	}
+	g.setPhase(now, m.ID, phase, "")
+	g.fullReportDue = true
+	var other *api.Member
+	if s := g.member(how.Successor); s != nil && s.Counted() {
+		m.Instance, m.Aliases = s.Instance, slices.DeleteFunc(s.Aliases, func(id string) bool { return id == m.ProviderID })
+		s.Instance, s.Aliases, other = "", nil, s
+	} else if how.Any {
+		rest := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return g.member(c.ID).Spared != "" })
+		for _, id := range plan.MembersToRemove(rest, 1) {
+			other = g.member(id)
+		}
+	}
+	if other != nil {
+		why += "; " + other.Name + " is deleted instead"
+		other.DrainWith = settings
+		g.removeUnlessVolumes(now, other, true, api.Removal{Any: how.Any})
+	}
+	g.applyOnce(now, api.OpKeepNode, "", func(string) (string, error) { return why, nil })
+}
