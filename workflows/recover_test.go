@@ -118,7 +118,7 @@ func TestRecoverBringsLeftWorkersBack(t *testing.T) {
 		"newer than the backup":      {leftWorker: leftWorker{node: boots, newer: true}, want: []string{"reboot"}},
 		"it has the former endpoint": {leftWorker: leftWorker{node: other}, want: []string{"configure"}},
 		"its config needs a reboot":  {leftWorker: leftWorker{node: other, staged: true}, want: []string{"configure", "reboot"}},
-		"it is dead":                 {leftWorker: leftWorker{node: dead}, want: []string{"replace"}},
+		"it is dead":                 {leftWorker: leftWorker{node: dead}, says: "run: ichor replace demo demo-worker-"},
 		"it is dead, and people repair": {
 			leftWorker: leftWorker{node: dead}, repair: cluster.RepairNever, says: "run: ichor replace demo demo-worker-",
 		},
@@ -130,7 +130,7 @@ func TestRecoverBringsLeftWorkersBack(t *testing.T) {
 			at := slices.IndexFunc(l.machines, func(m cloud.Machine) bool { return m.Role == cluster.RoleWorker })
 			l.node.Name = l.machines[at].Name
 			l.record.Spec.NodeGroups[0].Repair = tc.repair
-			joins := tc.want == nil && tc.repair == ""
+			joins := tc.want == nil && !l.node.Silent
 			l.silent = func(m cloud.Machine) bool { return m.Name == l.node.Name && !joins }
 			out, err := l.recover(t)
 			if err != nil {

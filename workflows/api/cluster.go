@@ -217,6 +217,8 @@ type GroupReport struct {
 // name may be used again while a group of the earlier cluster still runs.
 type GroupMessage struct {
 	Cluster cluster.Ref `json:"cluster"`
+	// Down are, with SignalAttach, the ids of adopted machines that were nodes before a recovery and do not answer now.
+	Down []string `json:"down,omitempty"`
 }
 
 // EndGroup tells a group to delete its machines and to end.

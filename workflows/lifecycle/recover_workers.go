@@ -25,7 +25,7 @@ const (
 // leftWorkers are the worker nodes whose machines exist when a recovery begins.
 type leftWorkers struct {
 	nodes []activities.UpgradeTarget
-	// lost are those that do not answer and were not replaced.
+	// lost are those that do not answer.
 	lost []cluster.NodeAddress
 }
 
@@ -49,13 +49,14 @@ func (l *leftWorkers) accepts(m api.MemberStatus) bool {
 func (l *leftWorkers) text(name string) string {
 	out := ""
 	for _, n := range l.lost {
-		out += fmt.Sprintf(". The worker node %[1]s does not answer; if it does not come back, run: ichor replace %[2]s %[1]s", n.Name, name)
+		out += fmt.Sprintf(". The worker node %[1]s does not answer, and its machine stays; to give it up with its disk, run: ichor replace %[2]s %[1]s",
+			n.Name, name)
 	}
 	return out
 }
 
 // rejoinLeft brings the worker nodes back that have survived the loss. They get their config, since the Kubernetes API may have
-// moved. Those that joined after the backup are rebooted, and those that do not answer are replaced.
+// moved. Those that joined after the backup are rebooted, and those that do not answer are left to RepairNodes.
 func (r *recovery) rejoinLeft(ctx workflow.Context) error {
 	if len(r.left.nodes) == 0 || workflow.GetVersion(ctx, changeLeft, workflow.DefaultVersion, 1) < 1 {
 		return nil
@@ -86,7 +87,33 @@ func (r *recovery) rejoinLeft(ctx workflow.Context) error {
 		}
 		break
 	}
-	return r.replaceLost(ctx, silent)
+	if workflow.GetVersion(ctx, changeKeepsSilent, workflow.DefaultVersion, 1) < 1 {
+		return r.replaceLost(ctx, silent)
+	}
+	return r.leaveToRepair(ctx, silent)
+}
+
+// leaveToRepair makes the groups count nodes as not ready any more, instead of waiting for them to join. Their disks may have the only
+// data that is not in the backup, and a worker node that has rebooted does not answer until it has found a control plane.
+func (r *recovery) leaveToRepair(ctx workflow.Context, nodes []activities.UpgradeTarget) error {
+	down := map[string][]string{}
+	for _, t := range nodes {
+		r.left.lost, down[t.Group] = append(r.left.lost, t.Node), append(down[t.Group], t.Node.MachineID)
+	}
+	for _, group := range workflow.DeterministicKeys(down) {
+		if !runbook.HasGroup(r.Spec, group) {
+			continue // sweeps report its machines
+		}
+		if err := r.AskGroups(ctx, []string{cluster.GroupID(r.Ref().Name, group)}); err != nil { // it answers when it knows its machines
+			return err
+		}
+		err := workflow.SignalExternalWorkflow(ctx, cluster.GroupID(r.Ref().Name, group), "", api.SignalAttach,
+			api.GroupMessage{Cluster: r.Ref(), Down: down[group]}).Get(ctx, nil)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // rejoin gives nodes their config and reboots those that need it. It returns those that do not answer.
@@ -118,7 +145,7 @@ func (r *recovery) rejoin(ctx workflow.Context, nodes []activities.UpgradeTarget
 	return silent, r.RebootToJoin(ctx, reboots)
 }
 
-// replaceLost has the groups replace nodes that do not answer, unless people repair them: then the result names them.
+// replaceLost is for runs from before changeKeepsSilent, which have the groups replace nodes that do not answer.
 func (r *recovery) replaceLost(ctx workflow.Context, nodes []activities.UpgradeTarget) error {
 	for _, t := range nodes {
 		if _, repairs := cluster.RepairAfter(r.backup.Record.RepairOf(t.Group)); !repairs {

@@ -8,6 +8,8 @@ const (
 	changeOverlap = "overlapping-steps"
 	// changeLeft gives a recovery the step for the worker nodes that are left.
 	changeLeft = "rejoin-left-workers"
+	// changeKeepsSilent leaves the worker nodes to RepairNodes that do not answer a recovery.
+	changeKeepsSilent = "keep-silent-workers"
 	// changeAsksRecord leaves a cluster as it is if the record did not take the failure of the run.
 	changeAsksRecord = "rollback-asks-record"
 )

@@ -112,6 +112,7 @@ func (r *run) receiveSignals(ctx workflow.Context) {
 			}
 			if name == api.SignalAttach {
 				r.limits.retryFailedMembers(workflow.Now(ctx), "")
+				r.readiness.markDown(ctx, m.Down)
 			}
 			r.state.Detached = false
 			r.fullReportDue, r.dirty = true, true

@@ -155,6 +155,19 @@ func (w *readiness) markNotReady(ctx workflow.Context, m *api.Member, why string
 	w.setPhase(workflow.Now(ctx), m.ID, m.Phase, why)
 }
 
+// markDown makes adopted worker nodes count as having been ready, so that the group settles without them and RepairNodes looks after them.
+func (w *readiness) markDown(ctx workflow.Context, ids []string) {
+	if len(ids) == 0 || w.in.Role != cluster.RoleWorker || workflow.GetVersion(ctx, changeDownAfterRecovery, workflow.DefaultVersion, 1) < 1 {
+		return
+	}
+	for _, m := range w.state.Members {
+		if m.Adopted && m.Counted() && slices.Contains(ids, m.ID) {
+			w.joins.handleNodeReady(workflow.Now(ctx), m)
+			w.markNotReady(ctx, m, "it has not answered since the recovery")
+		}
+	}
+}
+
 // markStarted records that a machine which had been stopped runs again.
 func (w *readiness) markStarted(m *api.Member) {
 	if w.requiresEvidence && m.CloudState == cloud.MachineStopped {
