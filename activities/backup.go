@@ -68,6 +68,9 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		return TakeBackupResult{Skipped: "backups are switched off by spec.backup or --snapshot-every"}, nil
 	}
 	backups, err := b.Stores.Open(ctx, rec.Spec.Backup.Store())
+	if err == nil { // the copy of an outdated record would take the place of the right keys
+		err = recordCopies{b.Store, b.Stores, backups}.refuseOutdated(ctx, in.Ref, fault.NotYet)
+	}
 	if err == nil {
 		_, err = b.noteNewest(ctx, backups, rec)
 	}

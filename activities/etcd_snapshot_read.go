@@ -95,6 +95,9 @@ func (e *Etcd) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (CheckS
 	if err != nil {
 		return CheckSnapshotResult{}, err
 	}
+	if err := e.refuseOutdated(ctx, rec, in.Snapshot.Key); err != nil {
+		return CheckSnapshotResult{}, err
+	}
 	out, err := e.Files.Check(ctx, func(w io.Writer) error {
 		return e.readSnapshot(ctx, in.Ref, in.Snapshot, &countingWriter{w: w, report: report})
 	})
@@ -106,6 +109,18 @@ func (e *Etcd) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (CheckS
 	}
 	at, err := e.takenBy(ctx, rec, in.Snapshot.Key)
 	return CheckSnapshotResult{EtcdSnapshot: out, TakenBy: at}, err
+}
+
+// refuseOutdated keeps a backup from being restored with keys that were replaced before it was made.
+func (e *Etcd) refuseOutdated(ctx context.Context, rec cluster.Record, key string) error {
+	if !strings.HasPrefix(key, backupPrefix(rec.Ref)) {
+		return nil
+	}
+	backups, _, err := e.storedBackup(ctx, rec, key)
+	if err != nil {
+		return nil //nolint:nilerr // reading the backup reports it
+	}
+	return recordCopies{e.Store, e.Stores, backups}.refuseOutdated(ctx, rec.Ref, fault.Unsafe)
 }
 
 // takenBy returns the latest time of the data in a snapshot; zero if that is not known.

@@ -158,10 +158,18 @@ func (r *Records) swap(ctx context.Context, ref cluster.Ref, change func(*cluste
 		if err != nil {
 			return rec, err
 		}
+		bundle, rotates := rec.Pinned.Bundle, rec.Rotation != nil
 		if changed, err := change(&rec); err != nil || !changed {
 			return rec, err
 		}
-		rec.UpdatedAt = r.Now().UTC()
+		if bundle != "" && bundle != rec.Pinned.Bundle || rotates != (rec.Rotation != nil) {
+			rec.Epoch++
+		}
+		if now := r.Now().UTC(); now.Before(rec.UpdatedAt) { // another worker's clock is ahead, and the time orders a record and its copies
+			rec.UpdatedAt = rec.UpdatedAt.Add(time.Nanosecond)
+		} else {
+			rec.UpdatedAt = now
+		}
 		_, err = r.Store.PutRecord(ctx, rec, rev)
 		if fault.Is(err, fault.Conflict) && attempt < 8 {
 			continue

@@ -30,13 +30,15 @@ type FindBackupResult struct {
 	// FromCopy means that the record and the secrets were lost, or deleted with the cluster, and are those that
 	// were copied beside the backups.
 	FromCopy bool `json:"fromCopy,omitempty"`
+	// Outdated means that the store had an older record, which the copy has replaced.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // whileRecovering is how long the backups of a deleted cluster stay at least when its recovery begins.
 const whileRecovering = 7 * 24 * time.Hour
 
-// FindBackup reads a whole backup, and the record of its cluster. If the store has no record, or the cluster was
-// deleted, it first puts back what was copied beside the backups. Safe to repeat. Errors: NotFound; Unauthorized when
+// FindBackup reads a whole backup, and the record of its cluster. If the store has no record or an older one, or the
+// cluster was deleted, it first puts back what was copied beside the backups. Safe to repeat. Errors: NotFound; Unauthorized when
 // the key does not open the backup; Invalid, naming the damage or the other cluster that it is of; Conflict when another
 // cluster has the name.
 func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBackupResult, error) {
@@ -68,9 +70,12 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 		if err := b.Stores.Prolong(ctx, ref, b.Now().Add(whileRecovering)); err != nil {
 			return out, err
 		}
-		if rec, objects, err = backups.CopiedRecord(ctx, ref.Name, ref.UID); err != nil {
-			return out, err
-		}
+		rec, objects, err = backups.CopiedRecord(ctx, ref.Name, ref.UID)
+	} else if out.Outdated, err = (recordCopies{b.Store, b.Stores, backups}).catchUp(ctx, ref, isLater); out.Outdated {
+		rec, _, err = b.Store.Record(ctx, in.Name)
+	}
+	if err != nil {
+		return out, err
 	}
 	if out.Backup, err = backups.Backup(ctx, in.Key); err != nil {
 		return out, err
@@ -149,6 +154,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		}
 		dropAhead(rec, in.TakenBy)
 		keepSecrets(rec, in.Recovery.ID, r.Now())
+		rec.Epoch++
 		rec.Phase, rec.Recovery, rec.Failure = cluster.PhaseCreating, &in.Recovery, ""
 		rec.Endpoint, rec.BootstrapMachine, rec.ControlPlanes, rec.Pinned.BaseConfig = "", "", nil, nil
 		return true, nil

@@ -82,6 +82,8 @@ type Record struct {
 	Repair string `json:"repair,omitempty"`
 	// Recovery is set while the cluster is created again from a backup.
 	Recovery *Recovery `json:"recovery,omitempty"`
+	// Epoch counts the changes of the cluster's secrets, and its recoveries. It tells a store that was restored from an old archive.
+	Epoch int `json:"epoch,omitempty"`
 	// Rotation is the replacement of a secret that is not finished.
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// FormerKeys are base configs of control planes with encryption keys that older snapshots of etcd need.

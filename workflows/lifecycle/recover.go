@@ -56,6 +56,9 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if left := r.backup.Record.Rotation; left != nil {
 		out.Message += fmt.Sprintf(". The replacement of its %[1]s is not finished; continue it with: ichor rotate %[2]s %[1]s", left.Secret, in.Cluster)
 	}
+	if r.backup.Outdated {
+		out.Message += ". The store had an older record, so spec and secrets are those that were copied beside the backups"
+	}
 	out.Message += r.addonText() + r.left.text(in.Cluster)
 	if out.Moved {
 		out.Message += fmt.Sprintf(". Its Kubernetes API has moved to %s, so older kubeconfigs do not work", out.Endpoint)

@@ -1,0 +1,64 @@
+package activities
+
+import (
+	"cmp"
+	"context"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// recordCopies compares the record of a cluster with its copy beside the backups. That is newer if the store was restored from an archive.
+type recordCopies struct {
+	store   Store
+	stores  BackupStores
+	backups BackupStore
+}
+
+// isLater reports whether a copy was made of a later version of a record.
+func isLater(copied, rec cluster.Record) bool {
+	return cmp.Or(cmp.Compare(copied.Epoch, rec.Epoch), copied.UpdatedAt.Compare(rec.UpdatedAt)) > 0
+}
+
+// hasLaterSecrets reports whether the secrets of a record were replaced, or its cluster was recovered, before a copy was made.
+func hasLaterSecrets(copied, rec cluster.Record) bool { return copied.Epoch > rec.Epoch }
+
+// catchUp replaces the record and the secrets in the store by their copies if these are newer, and reports whether it has. Without
+// a readable copy nothing changes. Safe to repeat. Errors: Conflict when the record was written meanwhile; those of the stores.
+func (c recordCopies) catchUp(ctx context.Context, ref cluster.Ref, newer func(copied, rec cluster.Record) bool) (bool, error) {
+	copied, objects, err := c.backups.CopiedRecord(ctx, ref.Name, ref.UID)
+	if fault.Is(err, fault.NotFound, fault.Invalid) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	// After the copy, which a backup may write at any time: a store that has lost nothing is never behind it then.
+	rec, rev, err := (&Records{Store: c.store}).record(ctx, ref)
+	if err != nil || rec.Phase == cluster.PhaseDeleting || rec.Phase == cluster.PhaseDeleted || !newer(copied, rec) {
+		return false, err
+	}
+	copied.Recovery = nil // an unfinished one, during which the copy was made
+	if err := c.stores.PutBack(ctx, ref, objects); err != nil {
+		return false, err
+	}
+	if _, err := c.store.PutRecord(ctx, copied, rev); err != nil {
+		return false, err
+	}
+	activity.GetLogger(ctx).Warn(outdatedStore, "cluster", ref.Name, "had", rec.UpdatedAt, "has", copied.UpdatedAt)
+	return true, nil
+}
+
+const outdatedStore = "the store had an older record of the cluster than the copy beside its backups, which has replaced it"
+
+// refuseOutdated is catchUp for a caller that has read the record already. It only minds secrets, with which a backup or a restore
+// would do harm. Errors: of the given kind if the record was replaced; those of catchUp.
+func (c recordCopies) refuseOutdated(ctx context.Context, ref cluster.Ref, kind fault.Kind) error {
+	replaced, err := c.catchUp(ctx, ref, hasLaterSecrets)
+	if replaced {
+		return fault.New(kind, "compare the record with its copy", "%s; run the command again", outdatedStore)
+	}
+	return err
+}

@@ -1,0 +1,97 @@
+package activities
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// A store that was restored from an archive gets the record back that was copied beside the backups. No other store does.
+func TestOutdatedRecordIsReplaced(t *testing.T) {
+	key := backupPrefix(testRef) + "etcd/asked-20260101T000000.000Z"
+	for name, tc := range map[string]struct {
+		// How far the copy is ahead of the record.
+		epochs int
+		time   time.Duration
+		phase  cluster.Phase
+		// Whether a recovery, and a backup or a restore, replace the record.
+		recovery, others bool
+	}{
+		"the same":                                 {},
+		"the record is newer":                      {time: -time.Hour},
+		"the copy is newer":                        {time: time.Hour, recovery: true},
+		"secrets were rotated":                     {epochs: 2, time: time.Hour, recovery: true, others: true},
+		"and the old record was written since":     {epochs: 2, time: -time.Hour, recovery: true, others: true},
+		"secrets were rotated since the last copy": {epochs: -1, time: time.Hour},
+		"the cluster is being deleted":             {epochs: 2, time: time.Hour, phase: cluster.PhaseDeleting},
+	} {
+		for _, caller := range []string{"recovery", "backup", "restore"} {
+			t.Run(name+"/"+caller, func(t *testing.T) {
+				s := newFixture()
+				s.rec.Epoch, s.rec.UpdatedAt = 5, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+				s.rec.ControlPlanes = []cluster.NodeAddress{planes[0].Node}
+				stores := s.backups()
+				open, _ := stores.Open(t.Context(), "")
+				backups, copied := open.(*fakeStore), s.rec
+				copied.Epoch, copied.UpdatedAt, copied.SpecDigest = s.rec.Epoch+tc.epochs, s.rec.UpdatedAt.Add(tc.time), "copied"
+				backups.bodies[key], backups.copies = "all", []cluster.Record{copied}
+				if tc.phase != "" {
+					s.rec.Phase = tc.phase
+				}
+				b, e := s.backupActivities(stores, nil), s.upgrades()
+				e.Stores = stores
+				want, refusal := tc.others, fault.Kind("")
+				call := func() (err error) {
+					switch caller {
+					case "recovery":
+						var out FindBackupResult
+						out, err = act(t, b.FindBackup, FindBackupInput{Name: testRef.Name, Key: key})
+						if want = tc.recovery; (out.Record.SpecDigest == "copied") != want {
+							t.Errorf("it goes on with %q", out.Record.SpecDigest)
+						}
+					case "backup":
+						_, err = act(t, b.TakeBackup, TakeBackupInput{Ref: testRef, At: b.Now()})
+						refusal = fault.NotYet
+					default:
+						_, err = act(t, e.CheckSnapshot, CheckSnapshotInput{Ref: testRef, Snapshot: SnapshotResult{Key: key}})
+						refusal = fault.Unsafe
+					}
+					return err
+				}
+				err := call()
+				if !want {
+					refusal = ""
+				}
+				wantType(t, err, refusal)
+				wantType(t, call(), "")
+				if got := s.rec.SpecDigest == "copied"; got != want {
+					t.Errorf("replaced: %t", got)
+				}
+			})
+		}
+	}
+}
+
+// Epoch and time of a record only grow, whatever the clock of a worker says.
+func TestRecordsAreOrdered(t *testing.T) {
+	s := newFixture()
+	s.rec.UpdatedAt = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	r := &Records{Store: fixtureStore{clusterFixture: s}, Now: func() time.Time { return time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC) }}
+	for i, step := range []struct {
+		change  func(*cluster.Record)
+		secrets bool
+	}{
+		{func(rec *cluster.Record) { rec.Endpoint = "another" }, false},
+		{func(rec *cluster.Record) { rec.Rotation = &cluster.Rotation{} }, true},
+		{func(rec *cluster.Record) { rec.Pinned.Bundle = "another" }, true},
+		{func(rec *cluster.Record) { rec.Rotation = nil }, true},
+	} {
+		before := s.rec
+		after, err := r.swap(t.Context(), testRef, func(rec *cluster.Record) (bool, error) { step.change(rec); return true, nil })
+		if err != nil || !isLater(after, before) || isLater(before, after) || hasLaterSecrets(after, before) != step.secrets {
+			t.Errorf("step %d: from %d at %s to %d at %s, %v", i, before.Epoch, before.UpdatedAt, after.Epoch, after.UpdatedAt, err)
+		}
+	}
+}
