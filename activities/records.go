@@ -22,6 +22,8 @@ type Records struct {
 	Backups BackupStores
 	// Clouds have the roles of machines, from which policies are detached. They may be nil in tests of other activities.
 	Clouds Clouds
+	// Namespace returns the id of the activity's Temporal namespace. It may be nil in tests of other activities.
+	Namespace func(context.Context) (string, error)
 	// Now returns the time for records.
 	Now func() time.Time
 }

@@ -134,16 +134,25 @@ type ReopenRecordInput struct {
 
 // ReopenRecord prepares a record for new machines: it forgets the addresses and the bootstrap of the lost ones, and the
 // configs that name the old endpoint. Keys, also former ones, the spec and versions stay, except those that are ahead of the backup.
-// The backups of a deleted cluster stay from then on.
+// From then on the backups of a deleted cluster stay, and workers of other Temporal namespaces leave the cluster alone.
 // Safe to repeat; another backup may take the place of the first one until etcd is restored.
 func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (cluster.Record, error) {
 	defer heartbeat(ctx, "preparing the record")()
+	var namespace string
+	if r.Namespace != nil {
+		var err error
+		if namespace, err = r.Namespace(ctx); err != nil {
+			return cluster.Record{}, err
+		}
+	}
 	rec, err := r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+		moved := rec.Temporal != namespace
+		rec.Temporal = namespace
 		switch {
 		case rec.Phase == cluster.PhaseDeleting:
 			return false, fault.New(fault.Conflict, "recover the cluster", "it is half deleted; run: ichor delete %s", in.Ref.Name)
 		case rec.Recovers():
-			changed := rec.Phase != cluster.PhaseCreating
+			changed := moved || rec.Phase != cluster.PhaseCreating
 			rec.Phase = cluster.PhaseCreating
 			next := in.Recovery
 			if rec.BootstrapMachine == "" && (next.Key != rec.Recovery.Key || next.Where != "" && next.Where != rec.Recovery.Where) {

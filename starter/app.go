@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type app struct {
 	systems  Systems
 	// payloads decodes the payloads of workflows. It is set by dial.
 	payloads converter.DataConverter
+	// namespace is that of Temporal, from whichever setting. It is set by dial.
+	namespace string
 	// specFile is the file that a command reads; for messages.
 	specFile string
 	// isStrategy is true if the file is the strategy of an upgrade and no spec.
@@ -69,7 +72,7 @@ func (a *app) dial(ctx context.Context) (client.Client, error) {
 	if err := codec.ClientOptions(&opts, keys); err != nil {
 		return nil, err
 	}
-	a.payloads = opts.DataConverter
+	a.payloads, a.namespace = opts.DataConverter, cmp.Or(opts.Namespace, client.DefaultNamespace)
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	c, err := client.DialContext(ctx, opts)

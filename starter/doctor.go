@@ -160,7 +160,7 @@ func (e *doctor) temporal(ctx context.Context, t client.Client) {
 	} else {
 		e.ok("Temporal", "answers, server %s", cmp.Or(info.GetServerVersion(), "of unknown version"))
 	}
-	namespace := cmp.Or(e.app.cfg.Namespace, client.DefaultNamespace)
+	namespace := e.app.namespace
 	if _, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{PageSize: 1}); err != nil {
 		f := temporalFault("list workflows", err)
 		remedy := "create it: temporal operator namespace create --namespace " + namespace + ", or use another: --namespace NAME"

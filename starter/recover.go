@@ -26,7 +26,10 @@ account. It creates network, endpoint and machines as the recorded spec says, wi
 keys, and restores etcd from a backup. All changes in Kubernetes since the backup are lost.
 
 recover refuses while a control plane exists, because ichor restore keeps more then. It
-deletes nothing: after a failure, run it again to continue.`,
+deletes nothing: after a failure, run it again to continue.
+
+Afterwards only the workers of this Temporal namespace manage the cluster; those of the former
+one stop. --take-over does only that, for a cluster that runs: it changes no machine.`,
 		Example: `  ichor recover demo
   ichor recover demo --from s3://backups?region=eu-central-1`,
 		Args: cobra.ExactArgs(1),
@@ -34,10 +37,16 @@ deletes nothing: after a failure, run it again to continue.`,
 	key := c.Flags().String("backup", newestSnapshot, "store key of a backup, or latest for the newest one that is complete")
 	from := c.Flags().String("from", "", "URL of the store of the backups, if it is another one than the record names, or there is no record")
 	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation; required where standard input is no terminal")
+	takeOver := c.Flags().Bool("take-over", false, "recover nothing, and let this Temporal namespace manage the cluster instead of any other")
+	c.MarkFlagsMutuallyExclusive("take-over", "backup")
+	c.MarkFlagsMutuallyExclusive("take-over", "from")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if err := validName(name); err != nil {
 			return err
+		}
+		if *takeOver {
+			return storeAccess{a}.takeOver(ctx, name, *yes)
 		}
 		found, rec, err := storeAccess{a}.lostCluster(ctx, name, *key, *from)
 		if err != nil {

@@ -47,7 +47,7 @@ func list(s string) []string {
 
 // newActivities creates the activities with clients of all outside systems.
 func newActivities(c config, st *store.Store, sys Systems, from sources, temporal client.Client) workflows.Activities {
-	kept, stores, configs := adapter.Store{Store: st}, newBackupStores(c, st), sys.Configs
+	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, temporal), newBackupStores(c, st), sys.Configs
 	accounts, resolver, files, factory, machines := sys.Clouds, sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
 	kube := &activities.Kube{
 		Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Configs: configs, Clouds: accounts, Runs: runs{temporal}, Timing: c.Timing,
@@ -59,6 +59,7 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 	return workflows.Activities{
 		Records: &activities.Records{
 			Store: kept, Checker: check.Checker{}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Clouds: accounts, Now: time.Now,
+			Namespace: kept.namespace,
 		},
 		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Timing: c.Timing, Secrets: resolver},
 		Watch: &activities.Watch{

@@ -27,7 +27,7 @@ func (f *fakeFleet) settles(env *testsuite.TestWorkflowEnvironment) {
 		"PlanNetworkChange": f.PlanNetworkChange, "SettleRecord": f.SettleRecord, "ListOwned": f.ListOwned, "EnsureResource": f.EnsureResource,
 		"ListMachines": f.ListMachines, "DeleteMachine": f.DeleteMachine, "CordonNode": f.CordonNode, "DrainNode": f.DrainNode, "DeleteNode": f.DeleteNode,
 		"FindLocalVolumes": f.FindLocalVolumes,
-		"ReplaceMember": f.ReplaceMember, "WaitReplaced": f.WaitReplaced,
+		"ReplaceMember":    f.ReplaceMember, "WaitReplaced": f.WaitReplaced,
 	} {
 		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 	}

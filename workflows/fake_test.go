@@ -254,7 +254,9 @@ func (k fakeKube) OpenKubeconfig(context.Context, secrets.Value) (activities.Kub
 
 func (k fakeKube) SetProviderID(context.Context, string, string) error { return nil }
 
-func (k fakeKube) PinnedVolumes(context.Context, []string) (map[string][]string, error) { return nil, nil }
+func (k fakeKube) PinnedVolumes(context.Context, []string) (map[string][]string, error) {
+	return nil, nil
+}
 
 func (k fakeKube) CordonNode(_ context.Context, n cluster.NodeID) (string, error) {
 	k.w.change(func() { k.w.cordoned = append(k.w.cordoned, n.Name) })

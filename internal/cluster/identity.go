@@ -28,6 +28,9 @@ type Ref struct {
 // of the cluster, since Temporal runs one workflow of an id at a time.
 func LifecycleID(name string) string { return "cluster/" + name + "/lifecycle" }
 
+// IDPrefix begins the ids of all workflows and schedules of a cluster.
+func IDPrefix(name string) string { return "cluster/" + name + "/" }
+
 // GroupID returns the id of the workflow that owns the machines of a node group.
 func GroupID(name, group string) string { return "cluster/" + name + "/group/" + group }
 

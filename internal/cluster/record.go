@@ -82,6 +82,9 @@ type Record struct {
 	Repair string `json:"repair,omitempty"`
 	// Recovery is set while the cluster is created again from a backup.
 	Recovery *Recovery `json:"recovery,omitempty"`
+	// Temporal is the id of the Temporal namespace whose workers alone may work on the cluster, since it was recovered or taken over
+	// there. It is empty for any.
+	Temporal string `json:"temporal,omitempty"`
 	// Epoch counts the changes of the cluster's secrets, and its recoveries. It tells a store that was restored from an old archive.
 	Epoch int `json:"epoch,omitempty"`
 	// Rotation is the replacement of a secret that is not finished.

@@ -70,6 +70,8 @@ type life struct {
 	poisoned bool
 	faults   map[world.Fault]bool
 	dead     map[string]bool
+	// pinned are the nodes with local volumes.
+	pinned []string
 
 	seen seen
 }

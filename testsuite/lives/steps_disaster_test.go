@@ -56,6 +56,14 @@ func (l *life) deleteAndRecover() {
 	l.putRight()
 }
 
+// loseSite recovers a cluster whose worker nodes have survived.
+func (l *life) loseSite() {
+	l.heal()
+	l.loseControlPlanes()
+	l.ichor("recover", demo, "--yes")
+	l.putRight()
+}
+
 // delete deletes the cluster, of which only backups may be left.
 func (l *life) delete() {
 	l.say("The cluster is deleted.")

@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -19,7 +20,24 @@ func lasting(f world.Fault) func(*life) {
 
 func (l *life) heal() {
 	clear(l.faults)
+	for _, name := range l.pinned {
+		l.world.DeleteClaims(name)
+	}
+	l.pinned = nil
 	l.world.Heal()
+}
+
+// pinVolume gives a node a local volume until people put things right. The world sees to it that its machine is not deleted.
+func (l *life) pinVolume() {
+	serving := slices.DeleteFunc(l.world.Machines(), func(m world.Machine) bool { return !m.Ready || m.Cordoned })
+	if len(serving) == 0 {
+		return
+	}
+	name := oneOf(l, serving...).Name
+	l.say("Node %s gets a local volume.", name)
+	l.disturb()
+	l.forecast, l.pinned = nil, append(l.pinned, name)
+	l.world.PinVolume(name, claim)
 }
 
 func (l *life) outage() {

@@ -44,12 +44,14 @@ var steps = []step{
 	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).outage},
 	{func(l *life) int { return when(!l.faults[world.BudgetBlocks], 5) }, lasting(world.BudgetBlocks)},
 	{func(l *life) int { return when(!l.faults[world.NoCapacity], 1) }, lasting(world.NoCapacity)},
+	{func(l *life) int { return 2 + when(l.busy(), 2) }, (*life).pinVolume},
 	{func(l *life) int { return 1 + when(l.file.waits == forWindow, 2) }, (*life).weekPasses},
 
 	{always(1), (*life).backup},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).rotate},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).deleteAndRecover},
+	{func(l *life) int { return when(l.steady && !l.followed && !l.hasRival, 4) }, (*life).loseSite},
 }
 
 // step takes a step, and lets some time pass.

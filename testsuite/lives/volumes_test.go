@@ -107,7 +107,9 @@ func TestScaleDownKeepsLocalVolumes(t *testing.T) {
 
 	afterCreation(t, "the autoscaler", one, func(l *life) {
 		all := l.names(workers)
-		holder := func() string { return l.machines(workers)[slices.IndexFunc(l.machines(workers), func(m world.Machine) bool { return m.Name == all[0] })].Holder }
+		holder := func() string {
+			return l.machines(workers)[slices.IndexFunc(l.machines(workers), func(m world.Machine) bool { return m.Name == all[0] })].Holder
+		}
 		remove := func() {
 			l.must(l.client.SignalWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", api.SignalDeleteNodes,
 				api.ScaleRequest{Origin: api.OriginAutoscaler, Nodes: all[:1]}))
@@ -182,5 +184,18 @@ func TestChangeKeepsLocalVolumes(t *testing.T) {
 		l.pass(time.Hour)
 		l.wantServing(workers, all...)
 		l.says(claim, "status", demo)
+	})
+}
+
+func TestSweepKeepsLocalVolumes(t *testing.T) {
+	afterCreation(t, "an orphan", file{planes: 1, max: 3}, func(l *life) {
+		orphan := l.world.AddOrphan(l.names(workers)[0])
+		l.world.PinVolume(orphan, claim)
+		l.pass(6 * time.Hour)
+		if !slices.Contains(l.names(workers), orphan) {
+			l.t.Fatal("it is deleted")
+		}
+		l.world.DeleteClaims(orphan)
+		l.await("it is deleted", func() bool { return !slices.Contains(l.names(workers), orphan) })
 	})
 }

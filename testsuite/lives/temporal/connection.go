@@ -137,9 +137,10 @@ func (*connection) systemInfo(context.Context, *api.GetSystemInfoRequest) (*api.
 	}}, nil
 }
 
-func (*connection) describeNamespace(_ context.Context, in *api.DescribeNamespaceRequest) (*api.DescribeNamespaceResponse, error) {
+func (c *connection) describeNamespace(_ context.Context, in *api.DescribeNamespaceRequest) (*api.DescribeNamespaceResponse, error) {
 	return &api.DescribeNamespaceResponse{NamespaceInfo: &namespacepb.NamespaceInfo{
 		Name:         in.GetNamespace(),
+		Id:           c.id,
 		Capabilities: &namespacepb.NamespaceInfo_Capabilities{SyncUpdate: true, AsyncUpdate: true},
 		Limits:       &namespacepb.NamespaceInfo_Limits{BlobSizeLimitError: maxPayload, MemoSizeLimitError: maxPayload}, // the worker enforces them
 	}}, nil

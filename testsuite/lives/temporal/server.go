@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,6 +27,7 @@ const (
 // Server is one namespace of Temporal. All calls and timers run under one lock.
 type Server struct {
 	t       testing.TB
+	id      string // of the namespace
 	mu      sync.Mutex
 	changed *sync.Cond
 	ended   bool
@@ -49,11 +51,15 @@ type Server struct {
 	lost map[string]bool
 }
 
+// servers counts those of this process.
+var servers atomic.Int64
+
 // New returns an empty server, which ends with the test.
 func New(t testing.TB) *Server {
 	s := &Server{
 		t: t, retained: map[string]*run{}, current: map[string]*run{}, schedules: map[string]*schedule{}, started: map[string]any{},
 	}
+	s.id = fmt.Sprint("namespace-", servers.Add(1))
 	s.changed = sync.NewCond(&s.mu)
 	t.Cleanup(func() { s.change(func() { s.ended = true }) })
 	return s

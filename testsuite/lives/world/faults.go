@@ -1,6 +1,10 @@
 package world
 
-import "time"
+import (
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+)
 
 // Fault is a condition that lasts until it is turned off.
 type Fault string
@@ -60,4 +64,19 @@ func (w *World) strike(name string, f func(*machine)) {
 			}
 		}
 	})
+}
+
+// AddOrphan adds a machine with the tags of another one's group, which that group has not made. It does not run.
+func (w *World) AddOrphan(like string) (name string) {
+	w.change(func() {
+		for _, m := range w.existing() {
+			if m.Name == like {
+				orphan := &machine{Machine: m.Machine}
+				orphan.Ref.ID, orphan.Ref.Cloud, orphan.Name, orphan.State = "xxxxx", "orphan", like[:len(like)-5]+"xxxxx", cloud.MachineStopped
+				orphan.first, orphan.booted, orphan.active, orphan.saved = m.first, m.booted, m.active, m.saved
+				w.machines, name = append(w.machines, orphan), orphan.Name
+			}
+		}
+	})
+	return name
 }

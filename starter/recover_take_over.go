@@ -1,0 +1,53 @@
+package starter
+
+import (
+	"context"
+	"fmt"
+
+	"go.temporal.io/api/workflowservice/v1"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// takeOver records that this Temporal namespace manages a cluster. The workers of any other one stop their work on it.
+func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error {
+	st, _, err := a.openRecord(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	t, err := a.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	own, err := t.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: a.namespace})
+	if err != nil {
+		return fmt.Errorf("read the id of namespace %s: %w", a.namespace, err)
+	}
+	if !yes {
+		text := fmt.Sprintf("This stops all workflows of cluster %q in other Temporal namespaces, also an operation in progress.", name)
+		if err := a.confirmed("take over cluster "+name, text, name); err != nil {
+			return err
+		}
+	}
+	rec, rev, err := st.Record(ctx, name)
+	if err != nil {
+		return err
+	}
+	if rec.Phase == cluster.PhaseDeleted {
+		return fault.New(fault.Conflict, "take over cluster "+name, "it is deleted; to bring it back, run: ichor recover %s", name)
+	}
+	if id := own.GetNamespaceInfo().GetId(); rec.Temporal != id {
+		rec.Temporal, rec.Epoch = id, rec.Epoch+1
+		if _, err := st.PutRecord(ctx, rec, rev); err != nil {
+			return err
+		}
+	}
+	if a.cfg.Output == outputJSON {
+		return a.printResult(map[string]any{"cluster": rec.Ref})
+	}
+	fmt.Fprintf(a.out, "This Temporal namespace manages cluster %q. Start its workflows with: ichor apply -f FILE\n", name)
+	return nil
+}

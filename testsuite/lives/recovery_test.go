@@ -1,0 +1,129 @@
+package lives
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+)
+
+// site is a Temporal server with its worker.
+type site struct {
+	temporal *temporal.Server
+	worker   *temporal.Worker
+	client   client.Client
+}
+
+// leaveSite kills the worker, and starts another one with an empty Temporal server. It returns the former site.
+func (l *life) leaveSite() site {
+	l.say("Temporal and its worker are lost.")
+	l.worker.Kill()
+	empty := temporal.New(l.t)
+	former := l.goTo(site{temporal: empty, client: empty.Dial(l.options)})
+	l.startWorker()
+	return former
+}
+
+// goTo makes commands use another site, and returns the last one.
+func (l *life) goTo(s site) site {
+	last := site{l.temporal, l.worker, l.client}
+	l.temporal, l.worker, l.client = s.temporal, s.worker, s.client
+	l.seen.operations, l.forecast = len(l.operations()), nil
+	return last
+}
+
+// loseControlPlanes makes a backup, and then loses all control planes together with Temporal.
+func (l *life) loseControlPlanes() site {
+	l.ichor("backup", demo)
+	former := l.leaveSite()
+	for _, name := range l.names(planes) {
+		l.dies(name, l.world.Vanish)
+		delete(l.dead, name)
+	}
+	return former
+}
+
+func (l *life) wantNoWorkflows() {
+	l.t.Helper()
+	for _, r := range l.temporal.Runs() {
+		if r.Closed.IsZero() && strings.HasPrefix(r.ID, "cluster/") && !strings.HasSuffix(r.ID, "/notices") {
+			l.t.Errorf("%s still runs", r.ID)
+		}
+	}
+}
+
+func TestRecoveryKeepsSilentWorkers(t *testing.T) {
+	afterCreation(t, "all are silent", file{planes: 1, max: 3}, func(l *life) {
+		all := l.names(workers)
+		l.loseControlPlanes()
+		for _, name := range all {
+			l.dies(name, l.world.Kill)
+		}
+		l.says("ichor replace demo "+all[1], "recover", demo, "--yes")
+		l.pass(2 * time.Hour)
+		if got := l.names(workers); !slices.Equal(got, all) {
+			l.t.Fatalf("the worker nodes are %s, not %s", got, all)
+		}
+		l.says(all[0], "status", demo)
+		for _, name := range all {
+			l.ichor("replace", demo, name)
+		}
+		l.await("the cluster is healthy", func() bool { return l.unhealthy() == "" })
+	})
+
+	for name, volumes := range map[string]bool{"one is repaired": false, "one has volumes": true} {
+		afterCreation(t, name, file{planes: 1, max: 3}, func(l *life) {
+			node := l.names(workers)[0]
+			if volumes {
+				l.world.PinVolume(node, claim)
+			}
+			l.loseControlPlanes()
+			l.dies(node, l.world.Kill)
+			l.losingResults([]string{"FindBackup", "ReopenRecord", "ObserveNodes"}, func() { l.ichor("recover", demo, "--yes") })
+			if !slices.Contains(l.names(workers), node) {
+				l.t.Fatal("the recovery has deleted " + node)
+			}
+			l.pass(2 * time.Hour)
+			if all := l.names(workers); slices.Contains(all, node) != volumes || len(all) != 2 {
+				l.t.Fatalf("%s was silent, and the worker nodes are %s", node, all)
+			}
+		})
+	}
+}
+
+func TestFormerInstallationStops(t *testing.T) {
+	afterCreation(t, "after a recovery", file{planes: 1, max: 3}, func(l *life) {
+		former := l.loseControlPlanes()
+		l.dies(l.names(workers)[0], l.world.Vanish)
+		l.ichor("recover", demo, "--yes")
+		l.floor = l.sizes()
+		since := len(l.world.Events())
+
+		l.say("The former Temporal and its worker come back.")
+		present := l.goTo(former)
+		l.startWorker()
+		l.pass(3 * time.Hour)
+		l.wantNoWorkflows()
+		for _, args := range [][]string{{"apply", "-f", "-", "--yes"}, {"provision", "-f", "-"}, {"delete", demo, "--yes"}} {
+			l.says("--take-over", args...)
+		}
+		if events := l.world.Events()[since:]; len(events) > 0 {
+			l.t.Fatalf("it has done %v", events)
+		}
+		l.goTo(present)
+		l.ichor("status", demo)
+
+		l.leaveSite()
+		l.says("--take-over", "apply", "-f", "-", "--yes")
+		for range 2 {
+			l.ichor("recover", demo, "--take-over", "--yes")
+		}
+		l.applyNow(l.file)
+		l.wantEvents(since, world.Created, 0)
+	})
+}

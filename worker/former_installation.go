@@ -1,0 +1,85 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/client"
+	"k8s.io/utils/lru"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// fencedStore stops the work on a cluster that was recovered in another Temporal namespace. The former one may come back with the same
+// store and cloud account, and would create a second set of machines. Whatever creates a machine or reaches a node reads the record first.
+type fencedStore struct {
+	activities.Store
+	temporal client.Client
+	// namespaces has the id of the namespace by run: a worker may outlive the database of its Temporal server.
+	namespaces *lru.Cache
+}
+
+func newFencedStore(st activities.Store, temporal client.Client) fencedStore {
+	return fencedStore{Store: st, temporal: temporal, namespaces: lru.New(knownRuns)}
+}
+
+// namespace returns the id of an activity's namespace. Its name is often the same in all installations.
+func (s fencedStore) namespace(ctx context.Context) (string, error) {
+	info := activity.GetInfo(ctx)
+	known, _ := s.namespaces.Get(info.WorkflowExecution.RunID)
+	if id, ok := known.(string); ok {
+		return id, nil
+	}
+	out, err := s.temporal.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: info.Namespace})
+	if err != nil {
+		return "", temporalFault("read the id of the namespace", err)
+	}
+	s.namespaces.Add(info.WorkflowExecution.RunID, out.GetNamespaceInfo().GetId())
+	return out.GetNamespaceInfo().GetId(), nil
+}
+
+// Record implements activities.Store. Errors: also Unsafe for a workflow of a cluster that belongs to another namespace.
+func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, int64, error) {
+	rec, rev, err := s.Store.Record(ctx, name)
+	if err != nil || rec.Temporal == "" || rec.Phase == cluster.PhaseDeleted {
+		return rec, rev, err
+	}
+	info := activity.GetInfo(ctx)
+	run := info.WorkflowExecution
+	if !strings.HasPrefix(run.ID, cluster.IDPrefix(name)) || info.WorkflowType.Name == api.TypeRecoverCluster {
+		return rec, rev, nil
+	}
+	own, err := s.namespace(ctx)
+	if err != nil || own == rec.Temporal {
+		return rec, rev, err
+	}
+	refusal := fault.New(fault.Unsafe, "read the cluster record", "cluster %[1]q was recovered or taken over in another Temporal namespace, "+
+		"which manages it now. If that one is lost, run: ichor recover %[1]s --take-over", name)
+	if run.ID != cluster.LifecycleID(name) { // an operation fails, and shows why
+		activity.GetLogger(ctx).Warn("a workflow is terminated", "reason", refusal.Message)
+		if err := s.stop(ctx, rec.Ref, info, refusal.Message); err != nil {
+			return cluster.Record{}, 0, err
+		}
+	}
+	return cluster.Record{}, 0, refusal
+}
+
+// stop deletes the schedules of a cluster in this namespace, and terminates a workflow. That changes no machine.
+func (s fencedStore) stop(ctx context.Context, ref cluster.Ref, info activity.Info, why string) error {
+	all := schedules{s.temporal, info.TaskQueue}
+	if err := errors.Join(all.DeleteSchedule(ctx, ref), backups{all}.DeleteBackups(ctx, ref)); err != nil {
+		return err
+	}
+	err := s.temporal.TerminateWorkflow(ctx, info.WorkflowExecution.ID, info.WorkflowExecution.RunID, why)
+	if _, ended := errors.AsType[*serviceerror.NotFound](err); ended {
+		return nil
+	}
+	return temporalFault("terminate the workflow", err)
+}
