@@ -26,6 +26,8 @@ type DrainNodeInput struct {
 	ID string `json:"id,omitempty"`
 	// Replacement is that of CordonNodeInput. It is held again while the drain lasts, since another holder may have released it.
 	Replacement string `json:"replacement,omitempty"`
+	// Volumes is that of CordonNodeInput. It is checked again at the end: a pod that came just before the cordon gets its volume later.
+	Volumes *VolumeCheck `json:"volumes,omitempty"`
 }
 
 // DrainResult says how a drain has ended.
@@ -40,7 +42,7 @@ type DrainResult struct {
 // are detached. If the node is absent or belongs to another machine, that is success.
 // The machine must be deleted next: if the kubelet does not answer, pods count as ended after their
 // grace period. Safe to repeat; the node should be cordoned before. Errors: NotYet, naming the
-// remaining pods and what keeps them, when the time is over.
+// remaining pods and what keeps them, when the time is over; those of CordonNode for local volumes.
 func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, error) {
 	if in.Kube.None {
 		return DrainResult{}, nil
@@ -48,12 +50,17 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	d := cluster.Drain{
 		Node: cluster.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
 	}
-	return k.drain(ctx, in.Kube, d, drainExtras{replacement: in.Replacement}, func(recorded cluster.Record) cluster.DrainOptions {
+	out, err := k.drain(ctx, in.Kube, d, drainExtras{replacement: in.Replacement}, func(recorded cluster.Record) cluster.DrainOptions {
 		if in.Drain != nil {
 			return in.Drain.Options()
 		}
 		return recorded.DrainOf(in.Group).Options()
 	})
+	if err != nil {
+		return out, err
+	}
+	defer heartbeat(ctx, "looking for local volumes")()
+	return out, k.spare(ctx, in.Kube, in.Name, in.Volumes)
 }
 
 // DrainForWorkInput names a node that will be worked on.

@@ -115,7 +115,7 @@ type CordonNodeResult struct {
 func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeResult, error) {
 	defer heartbeat(ctx, "cordoning the node")()
 	var out CordonNodeResult
-	if err := k.spare(ctx, in); err != nil {
+	if err := k.spare(ctx, in.Kube, in.Name, in.Volumes); err != nil {
 		return out, err
 	}
 	if err := k.changeHold(ctx, in.Kube, in.Replacement, func(ctx context.Context, api KubeAPI) error {

@@ -87,38 +87,45 @@ type VolumeCheck struct {
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// Autoscaler says that the Cluster Autoscaler has asked for the deletion, and would ask again.
 	Autoscaler bool `json:"autoscaler,omitempty"`
+	// Removal says that a spec lacks the node, so that it stays cordoned.
+	Removal bool `json:"removal,omitempty"`
+	// Survivor is that of GroupMember.
+	Survivor bool `json:"survivor,omitempty"`
 }
+
+// unlistedClaims stands for the claims of a survivor, of which the restored etcd may know nothing.
+const unlistedClaims = "any claims that are newer than the backup"
 
 // spare refuses the deletion of a node with local volumes. Unless a spec lacks the node, it also lets it run pods again.
 // Errors: Unsafe, with the reason LocalVolumes.
-func (k *Kube) spare(ctx context.Context, in CordonNodeInput) error {
-	check := in.Volumes
-	if check == nil || in.Kube.None {
+func (k *Kube) spare(ctx context.Context, t KubeTarget, name string, check *VolumeCheck) error {
+	if check == nil || t.None {
 		return nil
 	}
-	_, rec, err := k.openWithRecord(ctx, in.Kube)
+	_, rec, err := k.openWithRecord(ctx, t)
 	if err != nil || cmp.Or(check.Drain, new(rec.DrainOf(check.Group))).DeleteLocalVolumes {
 		return err
 	}
-	claims, err := k.localVolumes(ctx, in.Kube, []string{in.Name})
-	if err != nil || len(claims[in.Name]) == 0 {
+	found, err := k.localVolumes(ctx, t, []string{name})
+	claims := found[name]
+	if check.Survivor {
+		claims = append(claims, unlistedClaims)
+	}
+	if err != nil || len(claims) == 0 {
 		return err
 	}
 	if check.Autoscaler {
-		if err := k.changeHold(ctx, in.Kube, in.Name, func(ctx context.Context, api KubeAPI) error {
-			return api.HoldNode(ctx, in.Name, cluster.VolumesHolder, false)
-		}); err != nil {
-			return err
-		}
+		err = k.changeHold(ctx, t, name, func(ctx context.Context, api KubeAPI) error {
+			return api.HoldNode(ctx, name, cluster.VolumesHolder, false)
+		})
 	}
-	if !in.Removal {
-		if err := k.node(ctx, in.Kube, func(ctx context.Context, api KubeAPI) error { return api.KeepNode(ctx, in.Name) }); err != nil {
-			return err
-		}
+	if err == nil && !check.Removal {
+		err = k.node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.KeepNode(ctx, name) })
 	}
-	refusal := fault.New(fault.Unsafe, "", "%s %s", in.Name, plan.LocalVolumesRefusal(check.Group, claims[in.Name]))
-	refusal.Reason = fault.LocalVolumes
-	return refusal
+	if err != nil {
+		return err
+	}
+	return &fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: name + " " + plan.LocalVolumesRefusal(check.Group, claims)}
 }
 
 // releaseEmptied lets the Cluster Autoscaler remove the nodes again that were held for local volumes, and have none any more. After

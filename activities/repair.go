@@ -92,7 +92,7 @@ func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []pl
 	claims, err := w.Kube.localVolumes(ctx, KubeTarget{Ref: rec.Ref}, names)
 	for _, g := range groups {
 		for i, n := range g.NotReady {
-			g.NotReady[i].Volumes = plan.DescribeClaims(claims[n.Name])
+			g.NotReady[i].Volumes = cmp.Or(plan.DescribeClaims(claims[n.Name]), n.Volumes)
 		}
 	}
 	return err
@@ -140,6 +140,9 @@ func (w *Watch) repairGroup(rec cluster.Record, name string, state GroupState, n
 			continue
 		}
 		down := plan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped}
+		if m.Survivor && !rec.DrainOf(name).DeleteLocalVolumes {
+			down.Volumes = unlistedClaims
+		}
 		switch {
 		case m.Leased != "" && m.Leased != cluster.RepairID(rec.Ref.Name):
 			down.Held = m.Leased + " works on it"

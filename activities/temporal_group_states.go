@@ -40,8 +40,10 @@ type GroupMember struct {
 	Private string       `json:"private,omitempty"`
 	Surge   bool         `json:"surge,omitempty"`
 	Kept    bool         `json:"kept,omitempty"`
-	MadeOf  string       `json:"madeOf,omitempty"`
-	Note    string       `json:"note,omitempty"`
+	// Survivor says that its node has not been ready since a recovery.
+	Survivor bool   `json:"survivor,omitempty"`
+	MadeOf   string `json:"madeOf,omitempty"`
+	Note     string `json:"note,omitempty"`
 	// Stopped says that the cloud has stopped the machine, and Leased which workflow works on it.
 	Stopped bool   `json:"stopped,omitempty"`
 	Leased  string `json:"leased,omitempty"`

@@ -76,24 +76,28 @@ func TestRecoveryKeepsSilentWorkers(t *testing.T) {
 		l.await("the cluster is healthy", func() bool { return l.unhealthy() == "" })
 	})
 
-	for name, volumes := range map[string]bool{"one is repaired": false, "one has volumes": true} {
-		afterCreation(t, name, file{planes: 1, max: 3}, func(l *life) {
-			node := l.names(workers)[0]
-			if volumes {
-				l.world.PinVolume(node, claim)
-			}
-			l.loseControlPlanes()
-			l.dies(node, l.world.Kill)
-			l.losingResults([]string{"FindBackup", "ReopenRecord", "ObserveNodes"}, func() { l.ichor("recover", demo, "--yes") })
-			if !slices.Contains(l.names(workers), node) {
-				l.t.Fatal("the recovery has deleted " + node)
-			}
-			l.pass(2 * time.Hour)
-			if all := l.names(workers); slices.Contains(all, node) != volumes || len(all) != 2 {
-				l.t.Fatalf("%s was silent, and the worker nodes are %s", node, all)
-			}
-		})
-	}
+	// The restored etcd does not know a volume that is newer than the backup.
+	afterCreation(t, "one is silent", file{planes: 1, max: 3}, func(l *life) {
+		all := l.names(workers)
+		l.loseControlPlanes()
+		l.dies(all[0], l.world.Kill)
+		l.losingResults([]string{"FindBackup", "ReopenRecord", "ObserveNodes"}, func() { l.ichor("recover", demo, "--yes") })
+		l.pass(2 * time.Hour)
+		l.says("newer than the backup", "status", demo)
+		l.ichor("scale", demo+"/"+workers, "--to", "3")
+		l.pass(10 * time.Minute)
+		l.ichor("scale", demo+"/"+workers, "--to", "2")
+		l.pass(10 * time.Minute)
+		if got := l.names(workers); !slices.Equal(got, all) {
+			l.t.Fatalf("the worker nodes are %s, not %s", got, all)
+		}
+
+		l.world.Crash(all[0]) // it starts again
+		l.await("it is ready", func() bool { return l.unhealthy() == "" })
+		l.pass(20 * time.Minute)
+		l.dies(all[0], l.world.Kill)
+		l.await("it is repaired like any other", func() bool { return !slices.Contains(l.names(workers), all[0]) })
+	})
 }
 
 func TestFormerInstallationStops(t *testing.T) {

@@ -199,3 +199,18 @@ func TestSweepKeepsLocalVolumes(t *testing.T) {
 		l.await("it is deleted", func() bool { return !slices.Contains(l.names(workers), orphan) })
 	})
 }
+
+func TestVolumeAppearsDuringADrain(t *testing.T) {
+	afterCreation(t, "of a scale-down", file{planes: 1, max: 3}, func(l *life) {
+		lasting(world.BudgetBlocks)(l)
+		l.floor[workers] = 1
+		l.ichor("scale", demo+"/"+workers, "--to", "1")
+		l.pass(time.Minute)
+		all := l.machines(workers)
+		node := all[slices.IndexFunc(all, func(m world.Machine) bool { return m.Cordoned })].Name
+		l.world.PinVolume(node, claim)
+		l.heal()
+		l.pass(10 * time.Minute)
+		l.wantServing(workers, node)
+	})
+}

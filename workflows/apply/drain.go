@@ -21,7 +21,7 @@ type drains struct {
 func (d *drains) forGood(ctx workflow.Context, group, node string, machines []string) error {
 	opts := d.book.Waiting("drain "+node, upgrade.DrainLimit(*d.strategy, d.book.Timing()))
 	out, err := runbook.Call(ctx, &d.book.Caller, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
-		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: d.override(group),
+		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: d.override(group), Volumes: d.volumeCheck(group),
 	})
 	d.warnings.AddDrain(node, out.Note)
 	return err
@@ -38,7 +38,10 @@ func (d *drains) override(group string) *cluster.DrainSettings {
 // cordon cordons a node for its removal, unless it has local volumes.
 func (d *drains) cordon(ctx workflow.Context, group, node string, machines []string) (activities.CordonNodeResult, error) {
 	return runbook.Call(ctx, &d.book.Caller, d.book.Short("cordon "+node), runbook.AKube.CordonNode, activities.CordonNodeInput{
-		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Removal: true,
-		Volumes: &activities.VolumeCheck{Group: group, Drain: d.override(group)},
+		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Removal: true, Volumes: d.volumeCheck(group),
 	})
+}
+
+func (d *drains) volumeCheck(group string) *activities.VolumeCheck {
+	return &activities.VolumeCheck{Group: group, Drain: d.override(group), Removal: true}
 }

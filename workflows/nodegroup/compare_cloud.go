@@ -71,6 +71,7 @@ func (c *comparison) deletedSince(ctx workflow.Context, members []*api.Member, m
 func (c *comparison) handleComparison(ctx workflow.Context, out activities.InspectGroupResult, looked time.Time) {
 	c.replacer.replaceMissing(workflow.Now(ctx), out.Missing, looked)
 	c.updateNotReady(ctx, out)
+	c.forgetSpared(looked)
 	c.state.Unknown = nil
 	for _, machine := range out.Unknown {
 		switch {

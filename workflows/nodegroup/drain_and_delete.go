@@ -75,6 +75,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	m.Unchecked = nil // from here on there is no way back
 	r.setPhase(workflow.Now(ctx), m.ID, api.MemberDeleting, "")
 	// Acquired after draining, so that a node that waits for a disruption budget delays no other.
 	if err := r.deleteSlots.Acquire(ctx, 1); err != nil {
@@ -114,7 +115,6 @@ func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
 	if err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(ctx, m, err)) {
 		return "", err
 	}
-	m.Unchecked = nil // a cordoned node gets no new volumes
 	return out.UID, nil
 }
 
@@ -129,6 +129,7 @@ func (r *remover) drainNode(ctx workflow.Context, m *api.Member) error {
 			// The activity logs its note: the member is about to be forgotten.
 			_, err = runbook.Call(ctx, &r.Caller, r.Waiting("drain "+m.Name, r.Timing().Drain), runbook.AKube.DrainNode, activities.DrainNodeInput{
 				Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Group: r.in.Group, Drain: m.DrainWith, ID: m.ID, Replacement: m.Replacement,
+				Volumes: r.volumeCheck(m),
 			})
 			done = true
 		})

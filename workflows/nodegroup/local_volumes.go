@@ -14,24 +14,24 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// A member leaves the target at once, and its node is checked for local volumes when it is cordoned. If it has some, the removal is
-// taken back.
+// A member leaves the target at once, and its node is checked for local volumes before it is cordoned and after it is drained. If it has
+// some, the removal is taken back.
 
-// removeUnlessVolumes is removeMember for a member that no person has named. Only a node that has joined, or a machine that the group
-// has found, can have volumes. Control planes are checked by the workflow that removes them from etcd.
+// removeUnlessVolumes is removeMember for a member that no person has named. Its node may have joined unseen.
+// Control planes are checked by the workflow that removes them from etcd.
 func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, drain bool, how api.Removal) {
-	if how.WasReady = m.Phase == api.MemberReady; g.in.Role == cluster.RoleWorker && (m.Joined() || m.Node || m.Adopted) {
+	if how.WasReady = m.Phase == api.MemberReady; g.in.Role == cluster.RoleWorker {
 		m.Unchecked = &how
 	}
 	g.removeMember(now, m, drain)
 }
 
-// volumeCheck returns the check that a member has to pass before it is cordoned; nil for none.
+// volumeCheck returns the check that a member has to pass; nil for none.
 func (g *group) volumeCheck(m *api.Member) *activities.VolumeCheck {
 	if m.Unchecked == nil {
 		return nil
 	}
-	return &activities.VolumeCheck{Group: g.in.Group, Drain: m.DrainWith, Autoscaler: m.Unchecked.Autoscaler}
+	return &activities.VolumeCheck{Group: g.in.Group, Drain: m.DrainWith, Autoscaler: m.Unchecked.Autoscaler, Survivor: m.Survivor}
 }
 
 // awaitsCheck reports whether a member may not be deleted after this error of its cordon. Silence does not prove that its disk is empty.
@@ -41,6 +41,18 @@ func awaitsCheck(ctx workflow.Context, m *api.Member, err error) bool {
 
 func hasVolumes(ctx workflow.Context, m *api.Member, err error) bool {
 	return m.Unchecked != nil && runbook.ReasonOf(err) == fault.LocalVolumes && workflow.GetVersion(ctx, changeKeepVolumes, workflow.DefaultVersion, 1) >= 1
+}
+
+// sparedFor is how long a member shows that its removal was taken back. Those that wait for the removal read it within seconds.
+const sparedFor = 10 * time.Minute
+
+// forgetSpared ends that, since the volumes may be gone by now.
+func (g *group) forgetSpared(now time.Time) {
+	for _, m := range g.state.Members {
+		if now.Sub(m.Since) > sparedFor {
+			m.Spared = ""
+		}
+	}
 }
 
 // takeBack returns a member to the target. Its successor goes instead, or any member without volumes if a size was requested.

@@ -164,6 +164,7 @@ func (w *readiness) markDown(ctx workflow.Context, ids []string) {
 		if m.Adopted && m.Counted() && slices.Contains(ids, m.ID) {
 			w.joins.handleNodeReady(workflow.Now(ctx), m)
 			w.markNotReady(ctx, m, "it has not answered since the recovery")
+			m.Survivor = true
 		}
 	}
 }
@@ -180,7 +181,7 @@ func (w *readiness) clearNotReady(ctx workflow.Context, m *api.Member) {
 		return
 	}
 	w.markStarted(m)
-	m.NotReady = time.Time{}
+	m.NotReady, m.Survivor = time.Time{}, false
 	w.setPhase(workflow.Now(ctx), m.ID, m.Phase, "")
 	workflow.GetLogger(ctx).Info("a node is ready again", "cluster", w.in.Cluster.Name, "group", w.in.Group, "node", m.Name)
 }
