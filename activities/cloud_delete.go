@@ -46,6 +46,9 @@ func (c *Cloud) DeleteMachines(ctx context.Context, in DeleteMachinesInput) erro
 	if err != nil || len(in.Machines) == 0 {
 		return err
 	}
+	if err := stillManaged(ctx, c.Store, in.Machines[0].Owner.Cluster); err != nil {
+		return err
+	}
 	rest, seen := slices.Clone(in.Machines), false
 	var failed error
 	return pollAt(ctx, fmt.Sprintf("delete %d machines", len(in.Machines)), afterDelete(p.Capabilities()),

@@ -172,6 +172,9 @@ type DeleteMachineInput struct {
 // Errors: Unauthorized when it is absent and the account may be another one than the cluster's.
 func (c *Cloud) DeleteMachine(ctx context.Context, in DeleteMachineInput) error {
 	p, account, err := c.Clouds.Open(ctx, in.Cloud)
+	if err == nil {
+		err = stillManaged(ctx, c.Store, in.Ref.Owner.Cluster)
+	}
 	if err != nil {
 		return err
 	}

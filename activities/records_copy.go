@@ -22,8 +22,11 @@ func isLater(copied, rec cluster.Record) bool {
 	return cmp.Or(cmp.Compare(copied.Epoch, rec.Epoch), copied.UpdatedAt.Compare(rec.UpdatedAt)) > 0
 }
 
-// hasLaterSecrets reports whether the secrets of a record were replaced, or its cluster was recovered, before a copy was made.
-func hasLaterSecrets(copied, rec cluster.Record) bool { return copied.Epoch > rec.Epoch }
+// hasLaterSecrets reports whether the secrets of a record were replaced, or its cluster has moved, before a copy was made. Workers of older
+// releases count no epochs.
+func hasLaterSecrets(copied, rec cluster.Record) bool {
+	return copied.Epoch > rec.Epoch || isLater(copied, rec) && copied.Pinned.Bundle != rec.Pinned.Bundle
+}
 
 // catchUp replaces the record and the secrets in the store by their copies if these are newer, and reports whether it has. Without
 // a readable copy nothing changes. Safe to repeat. Errors: Conflict when the record was written meanwhile; those of the stores.
@@ -40,7 +43,10 @@ func (c recordCopies) catchUp(ctx context.Context, ref cluster.Ref, newer func(c
 	if err != nil || rec.Phase == cluster.PhaseDeleting || rec.Phase == cluster.PhaseDeleted || !newer(copied, rec) {
 		return false, err
 	}
-	copied.Recovery = nil // an unfinished one, during which the copy was made
+	copied.Recovery = nil                                // an unfinished one, during which the copy was made
+	if rec.Temporal.Since.After(copied.Temporal.Since) { // it was taken over with the outdated store
+		copied.MoveTo(rec.Temporal.ID, rec.Temporal.Since)
+	}
 	if err := c.stores.PutBack(ctx, ref, objects); err != nil {
 		return false, err
 	}

@@ -16,6 +16,8 @@ func TestOutdatedRecordIsReplaced(t *testing.T) {
 		epochs int
 		time   time.Duration
 		phase  cluster.Phase
+		// bundle says that they have different ones.
+		bundle bool
 		// Whether a recovery, and a backup or a restore, replace the record.
 		recovery, others bool
 	}{
@@ -25,6 +27,7 @@ func TestOutdatedRecordIsReplaced(t *testing.T) {
 		"secrets were rotated":                     {epochs: 2, time: time.Hour, recovery: true, others: true},
 		"and the old record was written since":     {epochs: 2, time: -time.Hour, recovery: true, others: true},
 		"secrets were rotated since the last copy": {epochs: -1, time: time.Hour},
+		"an older release has rotated them":        {bundle: true, time: time.Hour, recovery: true, others: true},
 		"the cluster is being deleted":             {epochs: 2, time: time.Hour, phase: cluster.PhaseDeleting},
 	} {
 		for _, caller := range []string{"recovery", "backup", "restore"} {
@@ -36,6 +39,10 @@ func TestOutdatedRecordIsReplaced(t *testing.T) {
 				open, _ := stores.Open(t.Context(), "")
 				backups, copied := open.(*fakeStore), s.rec
 				copied.Epoch, copied.UpdatedAt, copied.SpecDigest = s.rec.Epoch+tc.epochs, s.rec.UpdatedAt.Add(tc.time), "copied"
+				copied.Temporal, s.rec.Temporal = cluster.TemporalNamespace{ID: "lost"}, cluster.TemporalNamespace{ID: "own", Since: s.rec.UpdatedAt}
+				if tc.bundle {
+					s.rec.Pinned.Bundle = "withdrawn"
+				}
 				backups.bodies[key], backups.copies = "all", []cluster.Record{copied}
 				if tc.phase != "" {
 					s.rec.Phase = tc.phase
@@ -66,8 +73,8 @@ func TestOutdatedRecordIsReplaced(t *testing.T) {
 				}
 				wantType(t, err, refusal)
 				wantType(t, call(), "")
-				if got := s.rec.SpecDigest == "copied"; got != want {
-					t.Errorf("replaced: %t", got)
+				if got := s.rec.SpecDigest == "copied"; got != want || s.rec.Temporal.ID != "own" {
+					t.Errorf("replaced: %t, managed by %s", got, s.rec.Temporal.ID)
 				}
 			})
 		}

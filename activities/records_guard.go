@@ -36,6 +36,17 @@ func stillWanted(rec cluster.Record, ref cluster.Ref) error {
 	return nil
 }
 
+// stillManaged refuses to delete a machine of a cluster that another installation manages now, and may have adopted it. The deletion
+// was decided with the record, so it does not wait for a store that is away. Errors: Unsafe.
+func stillManaged(ctx context.Context, s Store, ref cluster.Ref) error {
+	ctx, cancel := within(ctx, nodeTimeout)
+	defer cancel()
+	if _, _, err := s.Record(ctx, ref.Name); fault.Is(err, fault.Unsafe) {
+		return err
+	}
+	return nil
+}
+
 // notReady refuses the deletion of a ready cluster: DeleteCluster changes its phase first. Errors: Unsafe, with the reason WasReady.
 func notReady(rec cluster.Record, ref cluster.Ref) error {
 	if rec.Ref.UID != ref.UID || rec.Phase != cluster.PhaseReady {

@@ -146,8 +146,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		}
 	}
 	rec, err := r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
-		moved := rec.Temporal != namespace
-		rec.Temporal = namespace
+		moved := rec.MoveTo(namespace, r.Now())
 		switch {
 		case rec.Phase == cluster.PhaseDeleting:
 			return false, fault.New(fault.Conflict, "recover the cluster", "it is half deleted; run: ichor delete %s", in.Ref.Name)
@@ -163,7 +162,6 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		}
 		dropAhead(rec, in.TakenBy)
 		keepSecrets(rec, in.Recovery.ID, r.Now())
-		rec.Epoch++
 		rec.Phase, rec.Recovery, rec.Failure = cluster.PhaseCreating, &in.Recovery, ""
 		rec.Endpoint, rec.BootstrapMachine, rec.ControlPlanes, rec.Pinned.BaseConfig = "", "", nil, nil
 		return true, nil

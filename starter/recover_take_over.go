@@ -3,6 +3,7 @@ package starter
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"go.temporal.io/api/workflowservice/v1"
 
@@ -39,8 +40,7 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 	if rec.Phase == cluster.PhaseDeleted {
 		return fault.New(fault.Conflict, "take over cluster "+name, "it is deleted; to bring it back, run: ichor recover %s", name)
 	}
-	if id := own.GetNamespaceInfo().GetId(); rec.Temporal != id {
-		rec.Temporal, rec.Epoch = id, rec.Epoch+1
+	if rec.MoveTo(own.GetNamespaceInfo().GetId(), time.Now()) {
 		if _, err := st.PutRecord(ctx, rec, rev); err != nil {
 			return err
 		}

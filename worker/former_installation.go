@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/workflow"
 	"k8s.io/utils/lru"
 
 	"github.com/ichor-project/ichor/activities"
@@ -48,7 +49,7 @@ func (s fencedStore) namespace(ctx context.Context) (string, error) {
 // Record implements activities.Store. Errors: also Unsafe for a workflow of a cluster that belongs to another namespace.
 func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, int64, error) {
 	rec, rev, err := s.Store.Record(ctx, name)
-	if err != nil || rec.Temporal == "" || rec.Phase == cluster.PhaseDeleted {
+	if err != nil || rec.Temporal.ID == "" || rec.Phase == cluster.PhaseDeleted {
 		return rec, rev, err
 	}
 	info := activity.GetInfo(ctx)
@@ -57,7 +58,7 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 		return rec, rev, nil
 	}
 	own, err := s.namespace(ctx)
-	if err != nil || own == rec.Temporal {
+	if err != nil || own == rec.Temporal.ID {
 		return rec, rev, err
 	}
 	refusal := fault.New(fault.Unsafe, "read the cluster record", "cluster %[1]q was recovered or taken over in another Temporal namespace, "+
@@ -71,15 +72,18 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 	return cluster.Record{}, 0, refusal
 }
 
-// stop deletes the schedules of a cluster in this namespace, and terminates a workflow. That changes no machine.
+// stop deletes the schedules of a cluster in this namespace, and terminates a workflow and the notifications, which none would end. That
+// changes no machine.
 func (s fencedStore) stop(ctx context.Context, ref cluster.Ref, info activity.Info, why string) error {
 	all := schedules{s.temporal, info.TaskQueue}
 	if err := errors.Join(all.DeleteSchedule(ctx, ref), backups{all}.DeleteBackups(ctx, ref)); err != nil {
 		return err
 	}
-	err := s.temporal.TerminateWorkflow(ctx, info.WorkflowExecution.ID, info.WorkflowExecution.RunID, why)
-	if _, ended := errors.AsType[*serviceerror.NotFound](err); ended {
-		return nil
+	for _, run := range []workflow.Execution{{ID: cluster.NoticesID(ref.Name)}, info.WorkflowExecution} {
+		err := s.temporal.TerminateWorkflow(ctx, run.ID, run.RunID, why)
+		if _, ended := errors.AsType[*serviceerror.NotFound](err); err != nil && !ended {
+			return temporalFault("terminate "+run.ID, err)
+		}
 	}
-	return temporalFault("terminate the workflow", err)
+	return nil
 }

@@ -82,10 +82,10 @@ type Record struct {
 	Repair string `json:"repair,omitempty"`
 	// Recovery is set while the cluster is created again from a backup.
 	Recovery *Recovery `json:"recovery,omitempty"`
-	// Temporal is the id of the Temporal namespace whose workers alone may work on the cluster, since it was recovered or taken over
-	// there. It is empty for any.
-	Temporal string `json:"temporal,omitempty"`
-	// Epoch counts the changes of the cluster's secrets, and its recoveries. It tells a store that was restored from an old archive.
+	// Temporal is the namespace whose workers alone may work on the cluster, since it was recovered or taken over there. It is zero for any.
+	Temporal TemporalNamespace `json:"temporal,omitzero"`
+	// Epoch counts the changes of the cluster's secrets, and its moves to another namespace. It tells a store that was
+	// restored from an old archive.
 	Epoch int `json:"epoch,omitempty"`
 	// Rotation is the replacement of a secret that is not finished.
 	Rotation *Rotation `json:"rotation,omitempty"`
@@ -95,6 +95,22 @@ type Record struct {
 	Failure   string    `json:"failure,omitempty"`
 	CreatedAt time.Time `json:"createdAt"`
 	UpdatedAt time.Time `json:"updatedAt"`
+}
+
+// TemporalNamespace is a namespace that manages a cluster, and since when.
+type TemporalNamespace struct {
+	ID    string    `json:"id"`
+	Since time.Time `json:"since"`
+}
+
+// MoveTo makes a Temporal namespace the only one that manages the cluster, and reports whether it was not.
+func (r *Record) MoveTo(namespace string, now time.Time) bool {
+	if r.Temporal.ID == namespace {
+		return false
+	}
+	r.Temporal = TemporalNamespace{ID: namespace, Since: now.UTC()}
+	r.Epoch++
+	return true
 }
 
 // RolePolicy is a policy that a role of machines has for an addon, as cloud.Roles names them.

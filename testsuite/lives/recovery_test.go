@@ -51,7 +51,7 @@ func (l *life) loseControlPlanes() site {
 func (l *life) wantNoWorkflows() {
 	l.t.Helper()
 	for _, r := range l.temporal.Runs() {
-		if r.Closed.IsZero() && strings.HasPrefix(r.ID, "cluster/") && !strings.HasSuffix(r.ID, "/notices") {
+		if r.Closed.IsZero() && strings.HasPrefix(r.ID, "cluster/") {
 			l.t.Errorf("%s still runs", r.ID)
 		}
 	}
