@@ -41,7 +41,8 @@ func TestOutdatedRecordIsReplaced(t *testing.T) {
 				copied.Epoch, copied.UpdatedAt, copied.SpecDigest = s.rec.Epoch+tc.epochs, s.rec.UpdatedAt.Add(tc.time), "copied"
 				copied.Temporal, s.rec.Temporal = cluster.TemporalNamespace{ID: "lost"}, cluster.TemporalNamespace{ID: "own", Since: s.rec.UpdatedAt}
 				if tc.bundle {
-					s.rec.Pinned.Bundle = "withdrawn"
+					copied.Pinned.Bundle = "rotated"
+					s.objects["rotated"] = s.objects[s.rec.Pinned.Bundle]
 				}
 				backups.bodies[key], backups.copies = "all", []cluster.Record{copied}
 				if tc.phase != "" {

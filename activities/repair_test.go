@@ -80,7 +80,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 		{
 			name: "the autoscaler removes it", want: with(func(n *plan.RepairNode) { n.Held = "the Cluster Autoscaler removes it" }),
 			change: func(_ *clusterFixture, _ *unreadyFixture, n *cluster.KubeNode) {
-				n.Ready, n.Taints = false, []cluster.Taint{{Key: toBeDeleted, Value: "1", Effect: "NoSchedule"}}
+				n.Ready, n.Taints = false, []cluster.Taint{{Key: cluster.AutoscalerTaint, Value: "1", Effect: "NoSchedule"}}
 			},
 		},
 		{

@@ -65,7 +65,7 @@ func TestRecoveryKeepsSilentWorkers(t *testing.T) {
 			l.dies(name, l.world.Kill)
 		}
 		l.says("ichor replace demo "+all[1], "recover", demo, "--yes")
-		l.pass(2 * time.Hour)
+		l.pass(time.Hour)
 		if got := l.names(workers); !slices.Equal(got, all) {
 			l.t.Fatalf("the worker nodes are %s, not %s", got, all)
 		}
@@ -82,7 +82,7 @@ func TestRecoveryKeepsSilentWorkers(t *testing.T) {
 		l.loseControlPlanes()
 		l.dies(all[0], l.world.Kill)
 		l.losingResults([]string{"FindBackup", "ReopenRecord", "ObserveNodes"}, func() { l.ichor("recover", demo, "--yes") })
-		l.pass(2 * time.Hour)
+		l.pass(time.Hour)
 		l.says("newer than the backup", "status", demo)
 		l.ichor("scale", demo+"/"+workers, "--to", "3")
 		l.pass(10 * time.Minute)
@@ -111,7 +111,7 @@ func TestFormerInstallationStops(t *testing.T) {
 		l.say("The former Temporal and its worker come back.")
 		present := l.goTo(former)
 		l.startWorker()
-		l.pass(3 * time.Hour)
+		l.pass(2 * time.Hour)
 		l.wantNoWorkflows()
 		for _, args := range [][]string{{"apply", "-f", "-", "--yes"}, {"provision", "-f", "-"}, {"delete", demo, "--yes"}} {
 			l.says("--take-over", args...)

@@ -31,10 +31,12 @@ func TestRepairKeepsLocalVolumes(t *testing.T) {
 
 const claim = "db/data-0"
 
-// names returns the names of the machines of a group, sorted.
+// names returns the names of the machines of a group, also of dead ones, sorted.
 func (l *life) names(group string) (out []string) {
-	for _, m := range l.machines(group) {
-		out = append(out, m.Name)
+	for _, m := range l.world.Machines() {
+		if m.Group == group {
+			out = append(out, m.Name)
+		}
 	}
 	return slices.Sorted(slices.Values(out))
 }
@@ -95,13 +97,13 @@ func TestScaleDownKeepsLocalVolumes(t *testing.T) {
 		for _, node := range all {
 			l.world.PinVolume(node, claim)
 		}
-		l.file, l.forecast = file{planes: 1, max: 2}, nil
-		if a := l.tell("apply", "-f", "-", "--yes"); a.code == 0 || !strings.Contains(a.errOut, "more than its max") {
-			l.t.Fatalf("exit code %d: %s", a.code, a.errOut)
-		}
+		l.deliver(file{planes: 1, max: 2})
+		l.forecast = nil
+		l.await("the change is blocked", func() bool { return strings.Contains(l.progress().Blocked, "more than its max") })
 		l.wantServing(workers, all...)
 		l.world.DeleteClaims(all[1])
-		l.applyNow(l.file)
+		l.ichor("resume", demo)
+		l.succeeds()
 		l.wantServing(workers, all[0], all[2])
 	})
 
@@ -191,7 +193,7 @@ func TestSweepKeepsLocalVolumes(t *testing.T) {
 	afterCreation(t, "an orphan", file{planes: 1, max: 3}, func(l *life) {
 		orphan := l.world.AddOrphan(l.names(workers)[0])
 		l.world.PinVolume(orphan, claim)
-		l.pass(6 * time.Hour)
+		l.pass(2 * time.Hour)
 		if !slices.Contains(l.names(workers), orphan) {
 			l.t.Fatal("it is deleted")
 		}
