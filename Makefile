@@ -56,6 +56,7 @@ include tools/tools.mk testsuite/suites.mk tools/deps.mk testsuite/realtalos/rea
 test: $(RUNNER) $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## Unit, workflow, contract and replay tests, and the life of clusters end to end
 	$(call suite,-parallel 4 ./testsuite/e2e/smoke $(units))
 	$(test_noaws)
+	$(test_kine)
 
 # Packages below bin bring Go files of their own.
 sources := $(filter-out bin/,$(wildcard */))

@@ -34,11 +34,14 @@ LONGEST := ./workflows ./starter ./internal/kube
 units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
 # Without AWS and Git, the worker of a first demo must refuse what needs them.
 test_noaws = $(call suite,-tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
+# This test is in kine's module, which has etcd's client.
+test_kine = GOWORK=off $(GO) test -C tools/kine -vet=off .
 
 .PHONY: unit race plans
 unit: $(RUNNER) $(DEMO_TOOLS) ## Unit, workflow, contract and replay tests
 	$(call suite,-parallel 4 $(units))
 	$(test_noaws)
+	$(test_kine)
 
 race: $(RUNNER) $(DEMO_TOOLS) ## The same under the race detector; needs a C compiler
 	$(call suite,-p 2 -parallel 2 -race $(units),CGO_ENABLED=1)

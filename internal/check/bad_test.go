@@ -424,11 +424,11 @@ func TestBadSpecs(t *testing.T) {
 		{
 			name: "kine", edit: []string{"  controlPlane:", "  datastore: kine\n  controlPlane:"},
 			want: cluster.Problems{problem("spec.datastore",
-				"kine is not offered: Talos runs its control plane on etcd only; docs/decisions/0002-datastore-etcd.md has the reasons and the alternatives")},
+				"kine is not offered: Talos needs the locks and members of etcd, which kine lacks; docs/guides/datastore.md has the alternatives")},
 		},
 		{
 			name: "another datastore", edit: []string{"  controlPlane:", "  datastore: sqlite\n  controlPlane:"},
-			want: cluster.Problems{problem("spec.datastore", "must be etcd; see docs/decisions/0002-datastore-etcd.md")},
+			want: cluster.Problems{problem("spec.datastore", "must be etcd; see docs/guides/datastore.md")},
 		},
 		{
 			name: "two control planes", edit: []string{"replicas: 3", "replicas: 2"},

@@ -190,9 +190,9 @@ func TestOneChangeOneAnswer(t *testing.T) {
 	})
 }
 
-// TestDecisionIsWhereTheErrorSays keeps the link in the error for kine alive.
-func TestDecisionIsWhereTheErrorSays(t *testing.T) {
-	if _, err := os.Stat(filepath.Join("../..", cluster.DatastoreDecision)); err != nil {
+// TestGuideIsWhereTheErrorSays keeps the link in the error for kine alive.
+func TestGuideIsWhereTheErrorSays(t *testing.T) {
+	if _, err := os.Stat(filepath.Join("../..", cluster.DatastoreGuide)); err != nil {
 		t.Error(err)
 	}
 }

@@ -18,8 +18,8 @@ const (
 	MaxGroups = 100
 )
 
-// DatastoreDecision explains why etcd is the only datastore.
-const DatastoreDecision = "docs/decisions/0002-datastore-etcd.md"
+// DatastoreGuide says what to use in place of another datastore than etcd.
+const DatastoreGuide = "docs/guides/datastore.md"
 
 // Validate returns everything that is wrong with the spec by itself, in the order of the spec. The rules
 // of clouds and of versions are in internal/check. Call it with the spec as it was written, not with a
@@ -46,9 +46,9 @@ func (c Cluster) Validate() Problems {
 	switch s.Datastore {
 	case "", DefaultDatastore:
 	case "kine":
-		p.Add("spec.datastore", "kine is not offered: Talos runs its control plane on etcd only; %s has the reasons and the alternatives", DatastoreDecision)
+		p.Add("spec.datastore", "kine is not offered: Talos needs the locks and members of etcd, which kine lacks; %s has the alternatives", DatastoreGuide)
 	default:
-		p.Add("spec.datastore", "must be etcd; see %s", DatastoreDecision)
+		p.Add("spec.datastore", "must be etcd; see %s", DatastoreGuide)
 	}
 	s.ControlPlane.validate(&p)
 	s.validateGroups(&p)
