@@ -95,6 +95,8 @@ func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange
 			c.Effect = cluster.ConfigReboot
 		case rule.Existing && (!was.has(doc) || !will.has(doc)), rule.Removable && b == nil, will.allList(rule.ListedIn, a):
 			c.Effect = cluster.ConfigAtOnce
+		case rule.Restorable && a == nil:
+			c.Effect = cluster.ConfigReboot
 		case rule.KeepOne && (a == nil || b == nil || len(without(a.items, b.items)) == len(a.items)):
 			c.Effect = cluster.ConfigNewMachine
 		}

@@ -18,6 +18,8 @@ type PathRule struct {
 	KeepOne bool
 	// Removable means that the path can be removed at once.
 	Removable bool
+	// Restorable means that a path that was deleted can come back, with a reboot.
+	Restorable bool
 	// ListedIn are paths of lists. The change takes effect at once if all of them have the former value.
 	ListedIn []string
 	// Instead is the advice of a refusal, where the usual one would not help.
@@ -29,12 +31,14 @@ type PathRule struct {
 	paths string
 }
 
+const trusted = "nodes and clients trust the present value; ichor rotate replaces certificate authorities and keys"
+
 // pathRules is the table of all paths. The longest one that matches counts, and of equal ones the last.
 //
 // Source: machined of Talos v1.13.5 and v1.14. What a controller watches takes effect at once. What only the boot sequence reads,
 // or a service when it starts, needs a reboot: Talos v1.13 asks for some of these (CanApplyImmediate), v1.14 for none. Volumes
 // are sized, encrypted and formatted only while they are empty, and opened only by one of their present keys (controllers/block).
-// With registerWithFQDN a node may register under another name.
+// With registerWithFQDN a node may register under another name. Flags that Talos keeps for itself never take effect, so that none is fixed.
 var pathRules = []PathRule{
 	{Effect: cluster.ConfigAtOnce, paths: `debug
 		machine.acceptedCAs machine.certSANs machine.controlPlane machine.install machine.kernel machine.kubelet machine.logging
@@ -93,11 +97,11 @@ var pathRules = []PathRule{
 		KubeNodeConfig.registerWithFQDN`},
 
 	{Effect: cluster.ConfigFixed, Why: "Kubernetes could no longer read its Secrets", paths: `cluster.aescbcEncryptionSecret
-		cluster.secretboxEncryptionSecret cluster.apiServer.extraArgs.encryption-provider-config KubeEtcdEncryptionConfig
-		KubeAPIServerConfig.extraArgs.encryption-provider-config`},
-	{Effect: cluster.ConfigFixed, Why: "nodes and clients trust the present value; ichor rotate replaces certificate authorities and keys", paths: `
-		machine.ca machine.token cluster.aggregatorCA cluster.ca cluster.etcd.ca cluster.serviceAccount cluster.token
+		cluster.secretboxEncryptionSecret KubeEtcdEncryptionConfig`},
+	{Effect: cluster.ConfigFixed, Why: trusted, paths: `
+		machine.ca machine.token cluster.aggregatorCA cluster.ca cluster.serviceAccount cluster.token
 		KubeAPIServerCAConfig KubeAggregatorCAConfig KubeServiceAccountConfig`},
+	{Effect: cluster.ConfigFixed, Why: trusted, Restorable: true, paths: `cluster.etcd.ca`},
 	{
 		Effect: cluster.ConfigFixed, Why: "the tokens of running pods have the present one as issuer and audience",
 		ListedIn: []string{"KubeServiceAccountConfig.accepted.issuers", "KubeServiceAccountConfig.accepted.audiences"},
@@ -114,7 +118,7 @@ var pathRules = []PathRule{
 	{Effect: cluster.ConfigFixed, Why: "certificates, tokens and every kubeconfig depend on the endpoint", paths: `cluster.controlPlane
 		KubeAPIServerConfig.apiPort KubeClusterConfig`},
 	{Effect: cluster.ConfigFixed, Why: "Kubernetes would not find its objects", paths: `cluster.apiServer.extraArgs.etcd-prefix
-		cluster.apiServer.extraArgs.etcd-servers KubeAPIServerConfig.extraArgs.etcd-prefix KubeAPIServerConfig.extraArgs.etcd-servers`},
+		KubeAPIServerConfig.extraArgs.etcd-prefix`},
 	{Effect: cluster.ConfigFixed, Why: "a node keeps its role", paths: `machine.type`},
 }
 
@@ -125,6 +129,7 @@ var elementName = regexp.MustCompile(`\[[^\]]*\]`)
 // not known needs a reboot.
 func RuleOf(path, talosVersion string) PathRule {
 	path = elementName.ReplaceAllString(path, "") + "."
+	path = strings.ReplaceAll(path, "_", "-")     // Kubernetes takes both in the name of a flag
 	runs, _ := cluster.ParseVersion(talosVersion) // if it is not known, only the rules for all versions hold
 	best, longest := PathRule{Effect: cluster.ConfigReboot}, 0
 	for _, r := range pathRules {

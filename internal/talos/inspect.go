@@ -79,6 +79,7 @@ func (n *inspection) all() {
 	n.ports()
 	n.files()
 	n.deniedFlags()
+	n.datastore()
 	n.podSecurity()
 	if k := n.cfg.K8sKubeletConfig(); k != nil {
 		n.kubeletConfig(k.ExtraConfig())

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
-
-	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // files finds entries of machine.files at which the boot stops (Talos' task writeUserFiles).
@@ -32,49 +30,6 @@ func (n *inspection) files() {
 			n.flaw("machine.files: %s is outside /var, where Talos creates no files, %s; move it, or write op: overwrite if Talos has that file", name, stops)
 		}
 		created[name] = true
-	}
-}
-
-// flagsOfTalos are the flags that Talos sets itself and refuses only when it starts the component: the merge policies in its
-// controllers/k8s, and the deny list in services/etcd.go. from and to are minors of Talos; 0 is no limit.
-var flagsOfTalos = []struct {
-	component string
-	from, to  uint64
-	flags     string
-}{
-	{component: "kubelet", flags: "bootstrap-kubeconfig cert-dir config container-runtime container-runtime-endpoint kubeconfig"},
-	{component: "kube-apiserver", flags: `authorization-config client-ca-file encryption-provider-config etcd-cafile etcd-certfile etcd-keyfile
-		etcd-servers kubelet-client-certificate kubelet-client-key proxy-client-cert-file proxy-client-key-file requestheader-client-ca-file
-		service-account-key-file service-account-signing-key-file tls-cert-file tls-private-key-file`},
-	{component: "kube-apiserver", from: 14, flags: "tls-min-version"},
-	{component: "kube-controller-manager", flags: `authentication-kubeconfig authorization-kubeconfig cluster-signing-cert-file
-		cluster-signing-key-file root-ca-file service-account-private-key-file`},
-	{component: "kube-scheduler", flags: "authentication-kubeconfig authorization-kubeconfig config kubeconfig"},
-	{component: "kube-proxy", to: 13, flags: "kubeconfig"},
-	{component: "etcd", flags: `auto-tls cert-file client-cert-auth data-dir key-file listen-client-urls listen-peer-urls name peer-auto-tls
-		peer-cert-file peer-client-cert-auth peer-key-file peer-trusted-ca-file trusted-ca-file`},
-	{component: "etcd", to: 13, flags: `experimental-compact-hash-check-enabled experimental-initial-corrupt-check
-		experimental-watch-progress-notify-interval`},
-	{component: "etcd", from: 14, flags: "feature-gates listen-client-http-urls tls-min-version watch-progress-notify-interval"},
-}
-
-// deniedFlags finds flags with which Talos does not start a component.
-func (n *inspection) deniedFlags() {
-	all := flagsOf(n.cfg)
-	if n.onControlPlane() {
-		all = append(all, cluster.ComponentFlags{Component: "etcd", Args: n.cfg.Cluster().Etcd().ExtraArgs()})
-	}
-	for _, c := range all {
-		for _, own := range flagsOfTalos {
-			if own.component != c.Component || n.talos.Minor < own.from || own.to > 0 && n.talos.Minor > own.to {
-				continue
-			}
-			for name := range strings.FieldsSeq(own.flags) {
-				if _, set := c.Args[name]; set {
-					n.flaw("sets the flag %s of %s, which Talos keeps for itself, so it would not start %[2]s; remove it", name, c.Component)
-				}
-			}
-		}
 	}
 }
 
