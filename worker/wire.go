@@ -7,7 +7,6 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/gitsource"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
@@ -58,7 +57,7 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 	}
 	return workflows.Activities{
 		Records: &activities.Records{
-			Store: kept, Checker: check.Checker{}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Clouds: accounts, Now: time.Now,
+			Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Clouds: accounts, Now: time.Now,
 			Namespace: kept.namespace,
 		},
 		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Timing: c.Timing, Secrets: resolver},
@@ -75,7 +74,7 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 		},
 		Kube: kube,
 		Versions: &activities.Versions{
-			Store: kept, Checker: check.Checker{}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
+			Store: kept, Checker: checker{st}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
 			Secrets: resolver, Timing: c.Timing,
 		},
 		Preflight: &activities.Preflight{

@@ -38,6 +38,42 @@ func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 	return r.excuse(ctx, c, has, found)
 }
 
+// NewFlaws returns the flaws in the patches of a published spec that its cluster does not have already. Patches that are not in the
+// store are left out. Errors are those of the store.
+func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
+	patches, err := r.storedPatches(ctx, c)
+	if err != nil || len(patches) == 0 {
+		return nil, err
+	}
+	found := reviewWith(c, patches)
+	if len(found.Flaws) == 0 {
+		return nil, nil
+	}
+	has, err := r.existing(ctx, c.Metadata.Name)
+	if err == nil && has.Metadata.Name != "" {
+		found, err = r.excuse(ctx, c, has, found)
+	}
+	return found.Flaws, err
+}
+
+// storedPatches returns the patches of a published spec by their fields, as far as the store has them.
+func (r Reader) storedPatches(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
+	patches := map[string][]byte{}
+	for _, s := range c.Sources() {
+		if !isPatch(s) {
+			continue
+		}
+		body, err := r.Stored(ctx, *s.Source)
+		switch {
+		case err == nil:
+			patches[s.Field] = body
+		case !fault.Is(err, fault.NotFound):
+			return nil, err
+		}
+	}
+	return patches, nil
+}
+
 func isPatch(s cluster.NamedSource) bool { return !s.Manifest && !s.Values }
 
 // reviewWith renders a config of each kind of node with throwaway keys.
@@ -81,18 +117,9 @@ func offerContract(c cluster.Cluster, documents map[string][]byte, problems clus
 
 // excuse makes warnings of the flaws that the same nodes of the cluster have already.
 func (r Reader) excuse(ctx context.Context, c, has cluster.Cluster, found cluster.Review) (cluster.Review, error) {
-	patches := map[string][]byte{}
-	for _, s := range has.Sources() {
-		if !isPatch(s) {
-			continue
-		}
-		body, err := r.Stored(ctx, *s.Source)
-		switch {
-		case err == nil:
-			patches[s.Field] = body
-		case !fault.Is(err, fault.NotFound):
-			return found, err
-		}
+	patches, err := r.storedPatches(ctx, has)
+	if err != nil {
+		return found, err
 	}
 	had := reviewWith(has, patches).Flaws
 	out := cluster.Review{Problems: found.Problems, Warnings: found.Warnings}
