@@ -189,6 +189,10 @@ func (a *machineAPI) EtcdStatus(ctx context.Context, _ *emptypb.Empty) (*machine
 		return nil, etcdError("get status", err)
 	}
 
+	if a.s.node.Faults().EtcdIsKine {
+		data.id, st = 0, etcdsim.Status{}
+	}
+
 	return &machine.EtcdStatusResponse{Messages: []*machine.EtcdStatus{{MemberStatus: &machine.EtcdMemberStatus{
 		MemberId:         data.id,
 		ProtocolVersion:  a.s.version.etcdVersion(),

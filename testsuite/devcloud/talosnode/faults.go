@@ -18,6 +18,8 @@ type Faults struct {
 	LearnerNeverStarts bool `json:"learnerNeverStarts,omitempty"`
 	// LearnerNeverPromotes leaves this node's etcd member a learner.
 	LearnerNeverPromotes bool `json:"learnerNeverPromotes,omitempty"`
+	// EtcdIsKine makes etcd's status that of kine: without a member id and a leader.
+	EtcdIsKine bool `json:"etcdIsKine,omitempty"`
 	// HangAfterReboot makes the machine hang in its next reboot: open connections stay open
 	// and silent. Once; only the cloud's API can reset it.
 	HangAfterReboot bool `json:"hangAfterReboot,omitempty"`
