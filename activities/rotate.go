@@ -65,6 +65,8 @@ type RotationAPI interface {
 	RenewTokens(ctx context.Context, key string) ([]string, error)
 	// RewriteSecrets has all Secrets encrypted with the first key, and returns how many were not.
 	RewriteSecrets(ctx context.Context, report func(string)) (int, error)
+	// ReplaceExtensionTrust has extension API servers accept the current authority instead of the former. Errors: NotYet until they are told so.
+	ReplaceExtensionTrust(ctx context.Context, former, current []byte) error
 }
 
 // RotationInput names a rotation of a cluster.

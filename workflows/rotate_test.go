@@ -134,6 +134,10 @@ func (r *rotating) EncryptSecrets(context.Context, activities.RotationInput) (ac
 	return activities.EncryptSecretsResult{Written: 7}, r.did("encrypt")
 }
 
+func (r *rotating) RevokeSecret(context.Context, activities.RotationInput) error {
+	return r.did("revoke")
+}
+
 func (r *rotating) StoreSnapshot(context.Context, activities.StoreSnapshotInput) (activities.StoreSnapshotResult, error) {
 	return activities.StoreSnapshotResult{Snapshot: activities.SnapshotResult{Key: "etcd/one"}}, r.did("snapshot")
 }
@@ -184,7 +188,7 @@ func (r *rotating) run(t *testing.T, in api.RotateInput) (api.RotateResult, erro
 			"OpenAccount": s.OpenAccount, "PlanRotation": r.PlanRotation, "BeginRotation": r.BeginRotation, "AdvanceRotation": r.AdvanceRotation,
 			"FinishRotation": r.FinishRotation, "ApplyMachineConfig": r.ApplyMachineConfig, "ProveRotation": r.ProveRotation,
 			"RestartClients": r.RestartClients, "RenewTokens": r.RenewTokens, "EncryptSecrets": r.EncryptSecrets, "StoreSnapshot": r.StoreSnapshot,
-			"TakeBackup": r.TakeBackup, "CheckBackup": r.CheckBackup,
+			"TakeBackup": r.TakeBackup, "CheckBackup": r.CheckBackup, "RevokeSecret": r.RevokeSecret,
 			"ReadGroup": r.ReadGroup, "PublishNotices": r.PublishNotices,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
@@ -295,7 +299,7 @@ func TestRotateWaitsForTokens(t *testing.T) {
 
 // After a failure in any step the same command continues with the secret that was made first.
 func TestRotateContinues(t *testing.T) {
-	for _, at := range []string{"begin", "advance", "apply", "prove", "restart", "finish"} {
+	for _, at := range []string{"begin", "advance", "apply", "prove", "restart", "revoke", "finish"} {
 		t.Run(at, func(t *testing.T) {
 			r := newRotating()
 			r.breaks = at

@@ -121,6 +121,11 @@ func TestRotation(t *testing.T) {
 
 	t.Run("service account key", func(t *testing.T) { replacesTokens(t, r, objects, restart, old, renewed, ready) })
 	t.Run("clients of the API", func(t *testing.T) { restartsClients(t, r, objects, old) })
+	p := realPlane{r: r, objects: objects, config: rest, bundle: old, restart: func(change func(*guest.ControlPlane)) {
+		restart(change)
+		ready()
+	}}
+	t.Run("extension API servers", p.replacesExtensionTrust)
 }
 
 func replacesTokens(t *testing.T, r kube.Rotation, objects kubernetes.Interface, restart func(func(*guest.ControlPlane)), old, renewed secrets.Value,

@@ -56,3 +56,15 @@ func (r *rotation) encrypt(ctx workflow.Context) error {
 		return err
 	})
 }
+
+// revoke removes the old secret from the objects of the cluster that still accept it.
+func (r *rotation) revoke(ctx workflow.Context) error {
+	name := r.record.Rotation.Secret
+	if name != cluster.KubernetesCA || workflow.GetVersion(ctx, changeRevoke, workflow.DefaultVersion, 1) < 1 {
+		return nil
+	}
+	what := "revoke the old " + string(name)
+	return r.RetryWhenResumed(ctx, what, func(ctx workflow.Context) error {
+		return runbook.Do(ctx, &r.Caller, r.Waiting(what, r.Timing().Joined), runbook.ARotations.RevokeSecret, r.id())
+	})
+}

@@ -69,6 +69,9 @@ func (r *rotation) phase(ctx workflow.Context, s plan.RotationStep) error {
 	if err := r.configure(ctx, s); err != nil {
 		return err
 	}
+	if steps := plan.RotationSteps(r.record.Rotation.Secret); s == steps[len(steps)-1] {
+		return r.revoke(ctx)
+	}
 	if s.Phase != cluster.RotationUse || s.Role != cluster.RoleControlPlane {
 		return nil
 	}

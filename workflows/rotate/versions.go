@@ -4,4 +4,6 @@ package rotate
 const (
 	// changeBackUp ends a rotation with a backup instead of a snapshot.
 	changeBackUp = "rotate-then-back-up"
+	// changeRevoke removes the old secret from the objects of the cluster after the last step.
+	changeRevoke = "rotate-then-revoke"
 )

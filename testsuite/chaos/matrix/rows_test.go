@@ -52,6 +52,7 @@ var notHere = map[string]string{
 	"RestartClients":   "for new secrets",
 	"RenewTokens":      "for new secrets",
 	"EncryptSecrets":   "for new secrets",
+	"RevokeSecret":     "for new secrets",
 	"FinishRotation":   "for new secrets",
 	"AcceptFormerKeys": "for clusters that are restored after they got a new encryption key",
 

@@ -86,3 +86,5 @@ func (k kubeAPI) RenewTokens(ctx context.Context, _ string) ([]string, error) {
 func (k kubeAPI) RewriteSecrets(ctx context.Context, _ func(string)) (int, error) {
 	return 0, k.Ready(ctx)
 }
+
+func (k kubeAPI) ReplaceExtensionTrust(ctx context.Context, _, _ []byte) error { return k.Ready(ctx) }

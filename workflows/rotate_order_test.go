@@ -1,0 +1,27 @@
+package workflows
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// An API server that still has the old secret would bring it back, so it is revoked after the last node has proven to be without it.
+func TestRotateRevokesLast(t *testing.T) {
+	for secret, want := range map[cluster.SecretName][]string{
+		cluster.KubernetesCA:  {"prove demo-cp-02", "revoke", "finish"},
+		cluster.EncryptionKey: {"prove demo-cp-01", "prove demo-cp-02", "finish"},
+	} {
+		r := newRotating()
+		if _, err := r.run(t, api.RotateInput{Secrets: []cluster.SecretName{secret}}); err != nil {
+			t.Fatal(secret, err)
+		}
+		got := r.steps("prove", "revoke", "finish")
+		if diff := cmp.Diff(want, got[len(got)-len(want):]); diff != "" || len(r.steps("revoke")) > 1 {
+			t.Errorf("%s: %s%q", secret, diff, got)
+		}
+	}
+}
