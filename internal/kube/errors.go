@@ -66,6 +66,8 @@ func kindOf(err error, s metav1.Status) fault.Kind {
 		return fault.Conflict
 	case apierrors.IsTooManyRequests(err):
 		return fault.RateLimited
+	case apierrors.IsResourceExpired(err): // etcd was compacted during a list, which can begin again
+		return fault.Unavailable
 	case apierrors.IsInvalid(err), apierrors.IsBadRequest(err), apierrors.IsRequestEntityTooLargeError(err),
 		apierrors.IsMethodNotSupported(err), apierrors.IsNotAcceptable(err), apierrors.IsUnsupportedMediaType(err):
 		return fault.Invalid

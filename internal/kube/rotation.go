@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/metadata"
@@ -204,51 +202,4 @@ func (r Rotation) accountsWithPermissions(ctx context.Context) (func(namespace, 
 		}
 		return has[namespace+"/"+name] || has[allAccounts] || has[accountsOfSpace+namespace]
 	}, nil
-}
-
-// secretPage is how many Secrets are listed at once, without their content.
-const secretPage = 500
-
-// RewriteSecrets makes the API server write each Secret that is not encrypted with the key of its first provider, without changing it, and
-// returns how many those were. The API server does nothing for all others.
-func (r Rotation) RewriteSecrets(ctx context.Context, report func(string)) (int, error) {
-	const op = "encrypt Secrets again"
-	secrets := r.metadata.Resource(schema.GroupVersionResource{Version: "v1", Resource: "secrets"})
-	written, seen := 0, 0
-	for page := ""; ; {
-		list, err := secrets.List(ctx, metav1.ListOptions{Limit: secretPage, Continue: page})
-		if err != nil {
-			return written, apiError(op, err)
-		}
-		for _, s := range list.Items {
-			wrote, err := rewrite(ctx, secrets.Namespace(s.Namespace), s)
-			if err != nil {
-				return written, fault.Wrap(fault.KindOf(err), op+": "+describe("Secret", s.Namespace, s.Name), err)
-			}
-			if wrote {
-				written++
-			}
-			seen++
-		}
-		report(fmt.Sprintf("%d Secrets, %d written", seen, written))
-		if page = list.Continue; page == "" {
-			return written, nil
-		}
-	}
-}
-
-// rewrite repeats a patch that changes nothing until the API server has no reason to write: then the Secret is encrypted with the first key.
-func rewrite(ctx context.Context, of metadata.ResourceInterface, s metav1.PartialObjectMetadata) (written bool, err error) {
-	for version := s.ResourceVersion; ; {
-		now, err := of.Patch(ctx, s.Name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{FieldManager: FieldManager})
-		switch err := apiError("write it", err); {
-		case fault.Is(err, fault.NotFound): // deleted since it was listed
-			return written, nil
-		case err != nil:
-			return written, err
-		case now.ResourceVersion == version:
-			return written, nil
-		}
-		written, version = true, now.ResourceVersion
-	}
 }

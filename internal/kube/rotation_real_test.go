@@ -126,6 +126,7 @@ func TestRotation(t *testing.T) {
 		ready()
 	}}
 	t.Run("extension API servers", p.replacesExtensionTrust)
+	t.Run("more Secrets than a page", p.rewritesManySecrets)
 }
 
 func replacesTokens(t *testing.T, r kube.Rotation, objects kubernetes.Interface, restart func(func(*guest.ControlPlane)), old, renewed secrets.Value,
