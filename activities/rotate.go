@@ -57,6 +57,8 @@ type RotationAPI interface {
 	RootPublished(ctx context.Context, authority []byte) error
 	// RestartClients restarts the workloads that have permissions, and returns them. Repeated with the same time, it restarts none again.
 	RestartClients(ctx context.Context, at time.Time) ([]cluster.WorkloadRef, error)
+	// KubeletHeartbeat returns when a node's kubelet has last renewed its Lease, by its own clock; zero if it has none.
+	KubeletHeartbeat(ctx context.Context, node string) (time.Time, error)
 	// TokenKeys returns the ids of the keys whose tokens are accepted, and that of the key that signs new ones.
 	TokenKeys(ctx context.Context) (accepted []string, signing string, err error)
 	// TokenLife returns how long running pods may use the tokens that they have now.

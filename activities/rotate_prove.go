@@ -22,8 +22,8 @@ type ProveRotationInput struct {
 }
 
 // ProveRotation returns when a node shows by its answers that it has a phase of a rotation, and is healthy: which certificates it accepts and
-// presents, which tokens its API server accepts, and that its static pods run with the current secrets. In the last phase this proves that the
-// old secret is refused. It changes nothing. Errors: NotYet, with what is missing, when the time is over.
+// presents, which tokens its API server accepts, that its static pods run with the current secrets, and that its kubelet works after its restart.
+// In the last phase this proves that the old secret is refused. It changes nothing. Errors: NotYet, with what is missing, when the time is over.
 func (a *Rotations) ProveRotation(ctx context.Context, in ProveRotationInput) error {
 	r, err := a.open(ctx, in.RotationInput)
 	if err != nil {
@@ -48,10 +48,12 @@ type proof struct {
 	*Rotations
 	rotating
 	in ProveRotationInput
+	// heartbeats are the different times that the kubelet's Lease has had during this attempt.
+	heartbeats []time.Time
 }
 
 // check returns what is missing.
-func (p proof) check(ctx context.Context) (string, error) {
+func (p *proof) check(ctx context.Context) (string, error) {
 	t := p.in.Target
 	if p.Secret == cluster.TalosCA {
 		return p.connections(ctx, func(ctx context.Context, bundle secrets.Value) error {
@@ -60,6 +62,11 @@ func (p proof) check(ctx context.Context) (string, error) {
 			_, err := p.Machines.Probe(ctx, bundle, t.Node.Address)
 			return err
 		})
+	}
+	if t.Role != cluster.RoleControlPlane { // the kubelet of a control plane shows itself by the static pods
+		if missing, err := p.restarted(ctx); err != nil || missing != "" {
+			return missing, err
+		}
 	}
 	if _, missing, err := p.Kube.nodeReady(ctx, NodeWorkInput{Ref: p.in.Ref, Target: t}); err != nil || missing != "" {
 		return missing, err
@@ -84,8 +91,32 @@ func (p proof) check(ctx context.Context) (string, error) {
 	return "", nil
 }
 
+// renewalsNeeded is how often a kubelet must renew its Lease. The first time may be the last act of the kubelet that Talos is about to stop.
+const renewalsNeeded = 2
+
+// restarted checks that the kubelet has reached the API since it got the config. A Node stays Ready for most of a minute without a kubelet.
+func (p *proof) restarted(ctx context.Context) (string, error) {
+	api, err := p.Objects.OpenRotation(ctx, p.rec, p.bundle, "")
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := within(ctx, nodeTimeout)
+	defer cancel()
+	at, err := api.KubeletHeartbeat(ctx, p.in.Target.Node.Name)
+	if err != nil {
+		return apiSilent, err
+	}
+	if !slices.ContainsFunc(p.heartbeats, at.Equal) {
+		p.heartbeats = append(p.heartbeats, at)
+	}
+	if len(p.heartbeats) <= renewalsNeeded {
+		return "its kubelet has not renewed its Lease twice since it got the config", nil
+	}
+	return "", nil
+}
+
 // connections tries credentials of both authorities.
-func (p proof) connections(ctx context.Context, connect func(context.Context, secrets.Value) error) (string, error) {
+func (p *proof) connections(ctx context.Context, connect func(context.Context, secrets.Value) error) (string, error) {
 	for _, try := range plan.RotationProofs(p.in.Phase) {
 		bundle, err := p.Secrets.Client(p.versions, p.Secret, try.Shows, try.Trusts)
 		if err != nil {
@@ -106,7 +137,7 @@ func (p proof) connections(ctx context.Context, connect func(context.Context, se
 }
 
 // listNodes calls the API server of the node. It needs permissions, since anybody may ask whether an API server is ready.
-func (p proof) listNodes(ctx context.Context, bundle secrets.Value) error {
+func (p *proof) listNodes(ctx context.Context, bundle secrets.Value) error {
 	api, err := p.Kube.Kube.Open(ctx, p.rec, bundle, p.in.Target.Node.Address)
 	if err != nil {
 		return err
@@ -118,7 +149,7 @@ func (p proof) listNodes(ctx context.Context, bundle secrets.Value) error {
 }
 
 // kubelet checks that the node's kubelet has a certificate that API servers accept which have dropped the old authority.
-func (p proof) kubelet(ctx context.Context) (string, error) {
+func (p *proof) kubelet(ctx context.Context) (string, error) {
 	ctx, cancel := within(ctx, factsTimeout)
 	defer cancel()
 	// The node answers clients of the record's bundle, and that has the new authority of Kubernetes in this phase.
@@ -130,7 +161,7 @@ func (p proof) kubelet(ctx context.Context) (string, error) {
 }
 
 // tokenKeys checks which keys the node's API server accepts, and with which it signs.
-func (p proof) tokenKeys(ctx context.Context) (string, error) {
+func (p *proof) tokenKeys(ctx context.Context) (string, error) {
 	api, err := p.Objects.OpenRotation(ctx, p.rec, p.bundle, p.in.Target.Node.Address)
 	if err != nil {
 		return "", err

@@ -25,3 +25,16 @@ func TestRotateRevokesLast(t *testing.T) {
 		}
 	}
 }
+
+// A config that the first worker does not take reaches no other.
+func TestRotateBeginsWithOneWorker(t *testing.T) {
+	r := newRotating()
+	r.fakeFleet = newFleet(1, 12, v14, v14)
+	r.breaks, r.spared = "prove", 1
+	if _, err := r.run(t, api.RotateInput{Secrets: []cluster.SecretName{cluster.KubernetesCA}}); err == nil {
+		t.Fatal("it was not broken")
+	}
+	if diff := cmp.Diff([]string{"apply demo-cp-00", "apply demo-worker-00"}, r.steps("apply")); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -203,3 +203,15 @@ func (r Rotation) accountsWithPermissions(ctx context.Context) (func(namespace, 
 		return has[namespace+"/"+name] || has[allAccounts] || has[accountsOfSpace+namespace]
 	}, nil
 }
+
+// KubeletHeartbeat returns when the kubelet of a node has last renewed its Lease, by the node's clock; zero if it has none.
+func (r Rotation) KubeletHeartbeat(ctx context.Context, node string) (time.Time, error) {
+	lease, err := r.all.CoordinationV1().Leases(corev1.NamespaceNodeLease).Get(ctx, node, metav1.GetOptions{})
+	if err := apiError("read the Lease of "+node, err); err != nil && !fault.Is(err, fault.NotFound) {
+		return time.Time{}, err
+	}
+	if err != nil || lease.Spec.RenewTime == nil {
+		return time.Time{}, nil //nolint:nilerr // it has none
+	}
+	return lease.Spec.RenewTime.Time, nil
+}

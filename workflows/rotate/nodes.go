@@ -23,8 +23,8 @@ const (
 	maxWorkers = 10
 )
 
-// configure gives all nodes of a role the recorded config, and proves that they have it: control planes one by one, workers together. Machines that
-// were being created when the phase was recorded may have the config of the phase before, so it waits for them.
+// configure gives all nodes of a role the recorded config, and proves that they have it. Machines that were being created when the phase was
+// recorded may have the config of the phase before, so it waits for them.
 func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
 	members, err := r.members(ctx)
 	if err != nil {
@@ -48,12 +48,8 @@ func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
 			nodes = append(nodes, t)
 		}
 	}
-	parallel := maxWorkers
-	if s.Role == cluster.RoleControlPlane {
-		parallel = 1
-	}
 	done := 0
-	err = runbook.ForEach(ctx, "node", parallel, nodes, func(ctx workflow.Context, t activities.UpgradeTarget) error {
+	err = forNodes(ctx, s.Role, nodes, func(ctx workflow.Context, t activities.UpgradeTarget) error {
 		if err := r.node(ctx, s, planes, t); err != nil {
 			return runbook.Failed(t.Node.Name, err)
 		}
@@ -65,6 +61,21 @@ func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
 		r.result.Nodes = max(r.result.Nodes, affected(steps, members))
 	}
 	return err
+}
+
+// forNodes changes the nodes of a role. A fault shows on the first before another one has it, and most kubelets run at any time.
+func forNodes(ctx workflow.Context, role cluster.Role, nodes []activities.UpgradeTarget, f func(workflow.Context, activities.UpgradeTarget) error) error {
+	parallel := maxWorkers
+	if role == cluster.RoleControlPlane {
+		parallel = 1
+	}
+	if len(nodes) > 1 && workflow.GetVersion(ctx, changeOneFirst, workflow.DefaultVersion, 1) >= 1 {
+		if err := f(ctx, nodes[0]); err != nil {
+			return err
+		}
+		nodes, parallel = nodes[1:], min(parallel, max(1, len(nodes)/4))
+	}
+	return runbook.ForEach(ctx, "node", parallel, nodes, f)
 }
 
 // affected counts the nodes whose configs have the secret that these steps replace.

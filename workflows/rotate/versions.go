@@ -6,4 +6,6 @@ const (
 	changeBackUp = "rotate-then-back-up"
 	// changeRevoke removes the old secret from the objects of the cluster after the last step.
 	changeRevoke = "rotate-then-revoke"
+	// changeOneFirst changes one node alone, and then a quarter of the workers at a time.
+	changeOneFirst = "rotate-one-node-first"
 )

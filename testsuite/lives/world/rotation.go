@@ -88,3 +88,14 @@ func (k kubeAPI) RewriteSecrets(ctx context.Context, _ func(string)) (int, error
 }
 
 func (k kubeAPI) ReplaceExtensionTrust(ctx context.Context, _, _ []byte) error { return k.Ready(ctx) }
+
+// KubeletHeartbeat has a kubelet that runs renew its Lease every ten seconds.
+func (k kubeAPI) KubeletHeartbeat(ctx context.Context, node string) (at time.Time, err error) {
+	err = k.read(ctx, func(*kubeState) error {
+		if slices.ContainsFunc(k.w.machines, func(m *machine) bool { return m.cluster() == k.of && m.Name == node && m.services != nil }) {
+			at = time.Now().Truncate(10 * time.Second)
+		}
+		return nil
+	})
+	return at, err
+}
