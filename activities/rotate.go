@@ -55,8 +55,10 @@ type RotationObjects interface {
 type RotationAPI interface {
 	// RootPublished returns nil when pods of all namespaces are given an authority. Errors: NotYet, naming the others.
 	RootPublished(ctx context.Context, authority []byte) error
-	// RestartClients restarts the workloads that have permissions, and returns them. Repeated with the same time, it restarts none again.
-	RestartClients(ctx context.Context, at time.Time) ([]cluster.WorkloadRef, error)
+	// RestartClients restarts the workloads of a tier that have permissions, and returns them. Repeated with the same time, it restarts none again.
+	RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier) ([]cluster.WorkloadRef, error)
+	// EvictOldPods has up to a quarter of the pods of a restarted DaemonSet replaced at a time, and returns how many are left to evict.
+	EvictOldPods(ctx context.Context, w cluster.WorkloadRef, at time.Time) (int, error)
 	// KubeletHeartbeat returns when a node's kubelet has last renewed its Lease, by its own clock; zero if it has none.
 	KubeletHeartbeat(ctx context.Context, node string) (time.Time, error)
 	// TokenKeys returns the ids of the keys whose tokens are accepted, and that of the key that signs new ones.

@@ -2,6 +2,8 @@ package activities
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -21,6 +23,12 @@ func (a *Rotations) objects(ctx context.Context, in RotationInput) (rotating, Ro
 // objectsTimeout limits a call that lists objects of all namespaces.
 const objectsTimeout = 15 * time.Second
 
+// RestartClientsInput names the workloads to restart. Without a tier, these are all.
+type RestartClientsInput struct {
+	RotationInput
+	Tier cluster.ClientTier `json:"tier,omitempty"`
+}
+
 // RestartClientsResult names workloads whose rollout has to be awaited.
 type RestartClientsResult struct {
 	Workloads []cluster.WorkloadRef `json:"workloads,omitempty"`
@@ -28,9 +36,9 @@ type RestartClientsResult struct {
 
 // RestartClients waits until pods of all namespaces are given the new authority of Kubernetes, and then restarts the workloads whose service
 // account has permissions, since programs often read the authority only when they start. Safe to repeat: none restarts twice.
-func (a *Rotations) RestartClients(ctx context.Context, in RotationInput) (RestartClientsResult, error) {
+func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) (RestartClientsResult, error) {
 	var out RestartClientsResult
-	r, api, err := a.objects(ctx, in)
+	r, api, err := a.objects(ctx, in.RotationInput)
 	if err != nil {
 		return out, err
 	}
@@ -44,10 +52,43 @@ func (a *Rotations) RestartClients(ctx context.Context, in RotationInput) (Resta
 		if err := api.RootPublished(call, authority); err != nil {
 			return false, reasonOf(err), err
 		}
-		out.Workloads, err = api.RestartClients(call, r.Since)
+		out.Workloads, err = api.RestartClients(call, r.Since, in.Tier)
 		return err == nil, "restarting clients", err
 	})
 	return out, err
+}
+
+// EvictOldPodsInput names DaemonSets that RestartClients has restarted.
+type EvictOldPodsInput struct {
+	RotationInput
+	Workloads []cluster.WorkloadRef `json:"workloads,omitempty"`
+}
+
+// EvictOldPods speeds up the rollout of restarted DaemonSets, and returns when no old pod is left to evict. Safe to repeat. Errors: NotYet when
+// the time is over.
+func (a *Rotations) EvictOldPods(ctx context.Context, in EvictOldPodsInput) error {
+	r, api, err := a.objects(ctx, in.RotationInput)
+	if err != nil {
+		return err
+	}
+	return poll(ctx, "replace the pods of the network", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		left := 0
+		for _, w := range in.Workloads {
+			call, cancel := within(ctx, objectsTimeout)
+			n, err := api.EvictOldPods(call, w, r.Since)
+			cancel()
+			if err != nil {
+				return false, apiSilent, err
+			}
+			left += n
+		}
+		if left > 0 && slices.Contains(in.Workloads, kubeProxy) { // new agents of the CNI may need the rules that WaitRollout brings back so
+			if all, _, err := a.Kube.api(ctx, in.Ref); err == nil {
+				_ = touchAPIEndpoints(ctx, all) // WaitRollout follows, and reports a refusal
+			}
+		}
+		return left == 0, fmt.Sprintf("%d old pods are left", left), nil
+	})
 }
 
 // RenewTokensResult says how long the former key is needed.

@@ -38,3 +38,16 @@ func TestRotateBeginsWithOneWorker(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// No pod gets a new address before the agents of all nodes can watch the API again.
+func TestRotateRestartsTheNetworkFirst(t *testing.T) {
+	r := newRotating()
+	out, err := r.run(t, api.RotateInput{Secrets: []cluster.SecretName{cluster.KubernetesCA}})
+	if err != nil || len(out.Restarted) != 3 {
+		t.Fatalf("restarted %v, %v", out.Restarted, err)
+	}
+	want := []string{"restart network", "evict network", "rollout network", "restart dns", "rollout dns", "restart others", "rollout others"}
+	if diff := cmp.Diff(want, r.steps("restart", "evict", "rollout")); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -121,9 +121,17 @@ func (r *rotating) ProveRotation(_ context.Context, in activities.ProveRotationI
 	return r.did("prove " + in.Target.Node.Name)
 }
 
-func (r *rotating) RestartClients(context.Context, activities.RotationInput) (activities.RestartClientsResult, error) {
-	return activities.RestartClientsResult{Workloads: []cluster.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}}},
-		r.did("restart")
+func (r *rotating) RestartClients(_ context.Context, in activities.RestartClientsInput) (activities.RestartClientsResult, error) {
+	return activities.RestartClientsResult{Workloads: []cluster.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: string(in.Tier)}}},
+		r.did("restart " + string(in.Tier))
+}
+
+func (r *rotating) EvictOldPods(_ context.Context, in activities.EvictOldPodsInput) error {
+	return r.did("evict " + in.Workloads[0].Name)
+}
+
+func (r *rotating) WaitRollout(_ context.Context, in activities.WaitRolloutInput) error {
+	return r.did("rollout " + in.Workloads[0].Name)
 }
 
 func (r *rotating) RenewTokens(context.Context, activities.RotationInput) (activities.RenewTokensResult, error) {
@@ -189,6 +197,7 @@ func (r *rotating) run(t *testing.T, in api.RotateInput) (api.RotateResult, erro
 			"FinishRotation": r.FinishRotation, "ApplyMachineConfig": r.ApplyMachineConfig, "ProveRotation": r.ProveRotation,
 			"RestartClients": r.RestartClients, "RenewTokens": r.RenewTokens, "EncryptSecrets": r.EncryptSecrets, "StoreSnapshot": r.StoreSnapshot,
 			"TakeBackup": r.TakeBackup, "CheckBackup": r.CheckBackup, "RevokeSecret": r.RevokeSecret,
+			"EvictOldPods": r.EvictOldPods, "WaitRollout": r.WaitRollout,
 			"ReadGroup": r.ReadGroup, "PublishNotices": r.PublishNotices,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
@@ -257,7 +266,7 @@ func TestRotateTalosAuthority(t *testing.T) {
 // What a secret has made is replaced after all control planes use the new one, and before the old one is dropped.
 func TestRotateReplacesWhatTheOldOneMade(t *testing.T) {
 	for secret, does := range map[cluster.SecretName]string{
-		cluster.KubernetesCA: "restart", cluster.ServiceAccountKey: "renew", cluster.EncryptionKey: "encrypt",
+		cluster.KubernetesCA: "restart others", cluster.ServiceAccountKey: "renew", cluster.EncryptionKey: "encrypt",
 	} {
 		r := newRotating()
 		out, err := r.run(t, api.RotateInput{Secrets: []cluster.SecretName{secret}})

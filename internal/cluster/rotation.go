@@ -51,3 +51,17 @@ type Rotation struct {
 	Since   time.Time `json:"since"`
 	Settled time.Time `json:"settled,omitzero"`
 }
+
+// ClientTier is a part of the workloads that use the Kubernetes API.
+type ClientTier string
+
+// Tiers, in the order of their restart. A node sends to the former addresses of pods until its own agents can watch the API again, so these come
+// before anything that gets a new address.
+const (
+	// TierNetwork are the DaemonSets of the system on the network of the host: kube-proxy and the agents of the CNI.
+	TierNetwork ClientTier = "network"
+	// TierDNS is the cluster's name server.
+	TierDNS ClientTier = "dns"
+	// TierOthers are all others.
+	TierOthers ClientTier = "others"
+)

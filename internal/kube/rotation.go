@@ -24,6 +24,7 @@ type Rotation struct {
 	all      kubernetes.Interface
 	rest     rest.Interface
 	metadata metadata.Interface
+	client   *Client
 }
 
 // NewRotation makes one from a client. Error: Internal.
@@ -32,7 +33,7 @@ func NewRotation(c *Client) (Rotation, error) {
 	if err != nil {
 		return Rotation{}, fault.New(fault.Internal, "open the Kubernetes API", "its configuration cannot be used")
 	}
-	return Rotation{all: c.all, rest: c.rest, metadata: objects}, nil
+	return Rotation{all: c.all, rest: c.rest, metadata: objects, client: c}, nil
 }
 
 // rootCA is the ConfigMap, in each namespace, with the authority that pods trust. The controller manager keeps it up to date.
@@ -72,16 +73,18 @@ func (r Rotation) RootPublished(ctx context.Context, authority []byte) error {
 // restartedAt is the annotation with which kubectl restarts the pods of a workload.
 const restartedAt = "kubectl.kubernetes.io/restartedAt"
 
+func stampOf(at time.Time) string { return at.UTC().Format(time.RFC3339) }
+
 // RestartClients restarts the workloads that may use the Kubernetes API, as `kubectl rollout restart` does, and returns them. Those are
 // the ones whose service account has permissions of its own. Programs often read the authority that they trust only when they start.
-// Workloads that were restarted for the same time are not restarted again.
-func (r Rotation) RestartClients(ctx context.Context, at time.Time) ([]cluster.WorkloadRef, error) {
+// Workloads that were restarted for the same time are not restarted again. With a tier, it takes only the workloads of that.
+func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier) ([]cluster.WorkloadRef, error) {
 	const op = "restart clients of the Kubernetes API"
 	may, err := r.accountsWithPermissions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	stamp := at.UTC().Format(time.RFC3339)
+	stamp := stampOf(at)
 	body, err := json.Marshal(map[string]any{"spec": map[string]any{"template": map[string]any{
 		"metadata": map[string]any{"annotations": map[string]string{restartedAt: stamp}},
 	}}})
@@ -94,7 +97,7 @@ func (r Rotation) RestartClients(ctx context.Context, at time.Time) ([]cluster.W
 	}
 	var out []cluster.WorkloadRef
 	for _, w := range workloads {
-		if !may(w.ref.Namespace, w.pods.Spec.ServiceAccountName) {
+		if !may(w.ref.Namespace, w.pods.Spec.ServiceAccountName) || tier != "" && tier != w.tier() {
 			continue
 		}
 		out = append(out, w.ref)
@@ -113,6 +116,18 @@ type restartable struct {
 	ref   cluster.WorkloadRef
 	pods  corev1.PodTemplateSpec
 	patch func(context.Context, []byte) error
+}
+
+// tier tells kube-proxy and the agents of a CNI by what they have in common, and cluster DNS by the label that all its distributions have.
+func (w restartable) tier() cluster.ClientTier {
+	system := w.ref.Namespace == metav1.NamespaceSystem
+	switch {
+	case w.ref.Kind == "DaemonSet" && w.pods.Spec.HostNetwork && (system || strings.HasPrefix(w.pods.Spec.PriorityClassName, "system-")):
+		return cluster.TierNetwork
+	case system && w.pods.Labels["k8s-app"] == "kube-dns":
+		return cluster.TierDNS
+	}
+	return cluster.TierOthers
 }
 
 func (r Rotation) workloads(ctx context.Context) ([]restartable, error) {

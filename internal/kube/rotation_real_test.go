@@ -256,7 +256,7 @@ func restartsClients(t *testing.T, r kube.Rotation, objects kubernetes.Interface
 	dns := cluster.WorkloadRef{Kind: "Deployment", Namespace: "default", Name: "dns"}
 	var versions []string
 	for range 2 {
-		if out, err := r.RestartClients(ctx, at); err != nil || !slices.Contains(out, want) || !slices.Contains(out, dns) ||
+		if out, err := r.RestartClients(ctx, at, ""); err != nil || !slices.Contains(out, want) || !slices.Contains(out, dns) ||
 			slices.ContainsFunc(out, func(w cluster.WorkloadRef) bool { return w.Name == "shop" }) {
 			t.Errorf("%v, %v", out, err)
 		}

@@ -12,16 +12,41 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// restartClients restarts what may still trust only the old authority. A workload that does not roll out in time had problems before, and does not
-// hold up the rotation.
+// restartClients restarts what may still trust only the old authority, one tier after the other.
 func (r *rotation) restartClients(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &r.Caller, r.Waiting("restart clients of the Kubernetes API", r.Timing().Joined), runbook.ARotations.RestartClients, r.id())
+	tiers := []cluster.ClientTier{""}
+	if workflow.GetVersion(ctx, changeTiers, workflow.DefaultVersion, 1) >= 1 {
+		tiers = []cluster.ClientTier{cluster.TierNetwork, cluster.TierDNS, cluster.TierOthers}
+	}
+	r.result.Restarted = nil
+	for _, tier := range tiers {
+		if err := r.restartTier(ctx, tier); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *rotation) restartTier(ctx workflow.Context, tier cluster.ClientTier) error {
+	limit := r.Timing().Joined
+	out, err := runbook.Call(ctx, &r.Caller, r.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
+		activities.RestartClientsInput{RotationInput: r.id(), Tier: tier})
 	if err != nil {
 		return err
 	}
-	r.result.Restarted = out.Workloads
-	err = runbook.Do(ctx, &r.Caller, r.Waiting("rollout of the restarted workloads", r.Timing().Joined), runbook.AKube.WaitRollout,
-		activities.WaitRolloutInput{Ref: r.Ref(), Workloads: out.Workloads})
+	r.result.Restarted = append(r.result.Restarted, out.Workloads...)
+	if tier == cluster.TierNetwork {
+		if err := r.noteLate(ctx, runbook.Do(ctx, &r.Caller, r.Waiting("replace the pods of the network", limit), runbook.ARotations.EvictOldPods,
+			activities.EvictOldPodsInput{RotationInput: r.id(), Workloads: out.Workloads})); err != nil {
+			return err
+		}
+	}
+	return r.noteLate(ctx, runbook.Do(ctx, &r.Caller, r.Waiting("rollout of the restarted workloads", limit), runbook.AKube.WaitRollout,
+		activities.WaitRolloutInput{Ref: r.Ref(), Workloads: out.Workloads}))
+}
+
+// noteLate only notes a rollout that has not ended in time. Its workload had problems before, and the later ones cannot use the API while they wait.
+func (r *rotation) noteLate(ctx workflow.Context, err error) error {
 	if kind := runbook.KindOf(err); kind == fault.NotYet || kind == fault.Ambiguous || kind == fault.Unavailable {
 		r.Note(ctx, "restarted workloads are not rolled out: %s", runbook.MessageOf(err))
 		return ctx.Err()

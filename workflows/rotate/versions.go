@@ -8,4 +8,6 @@ const (
 	changeRevoke = "rotate-then-revoke"
 	// changeOneFirst changes one node alone, and then a quarter of the workers at a time.
 	changeOneFirst = "rotate-one-node-first"
+	// changeTiers restarts the agents of the network, then DNS, and then the other clients of the API.
+	changeTiers = "rotate-restarts-in-tiers"
 )

@@ -50,6 +50,7 @@ var notHere = map[string]string{
 	"AdvanceRotation":  "for new secrets",
 	"ProveRotation":    "for new secrets",
 	"RestartClients":   "for new secrets",
+	"EvictOldPods":     "for new secrets",
 	"RenewTokens":      "for new secrets",
 	"EncryptSecrets":   "for new secrets",
 	"RevokeSecret":     "for new secrets",

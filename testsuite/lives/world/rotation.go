@@ -71,8 +71,12 @@ func (k kubeAPI) TokenKeys(ctx context.Context) (accepted []string, signing stri
 	return accepted, signing, err
 }
 
-func (k kubeAPI) RestartClients(ctx context.Context, _ time.Time) ([]cluster.WorkloadRef, error) {
+func (k kubeAPI) RestartClients(ctx context.Context, _ time.Time, _ cluster.ClientTier) ([]cluster.WorkloadRef, error) {
 	return nil, k.Ready(ctx)
+}
+
+func (k kubeAPI) EvictOldPods(ctx context.Context, _ cluster.WorkloadRef, _ time.Time) (int, error) {
+	return 0, k.Ready(ctx)
 }
 
 func (k kubeAPI) TokenLife(ctx context.Context) (time.Duration, error) {
