@@ -1,6 +1,8 @@
 package starter
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -26,7 +29,8 @@ to make a leaked kubeconfig or talosconfig useless before it expires.
   encryption-key       encrypts Kubernetes Secrets in etcd
 
 Without SECRET, rotate replaces all that the cluster's machine configs allow. With several,
-it replaces them in this order, one after the other.
+it replaces them in this order, one after the other. The question and the result name what is
+not replaced, with what it leaves open.
 
 The nodes first accept the new secret, then use it, and drop the old one last. Ichor proves
 each phase on every node before the next one begins. Programs in the cluster that may use the
@@ -48,7 +52,7 @@ continue is shown. It has the names of the secrets that are left.`,
 		for _, s := range args[1:] {
 			secret := cluster.SecretName(s)
 			if !slices.Contains(cluster.SecretNames(), secret) {
-				return usageError{fmt.Errorf("there is no secret %q; the secrets are %s", s, secretNames())}
+				return usageError{fmt.Errorf("there is no secret %q; the secrets are %s", s, secretNames(cluster.SecretNames()))}
 			}
 			in.Secrets = append(in.Secrets, secret)
 			what = strings.Join(args[1:], ", ")
@@ -61,8 +65,7 @@ continue is shown. It has the names of the secrets that are left.`,
 			in.OldTokens = &d
 		}
 		if !*yes {
-			text := fmt.Sprintf("This replaces %s of cluster %q. All credentials that the old ones have signed end.", what, name)
-			if err := a.confirmed("rotate secrets of cluster "+name, text, name); err != nil {
+			if err := a.confirmRotation(cmd.Context(), in); err != nil {
 				return err
 			}
 		}
@@ -71,9 +74,39 @@ continue is shown. It has the names of the secrets that are left.`,
 	return c
 }
 
-func secretNames() string {
+// confirmRotation asks, and says what stays open with the contract of the cluster.
+func (a *app) confirmRotation(ctx context.Context, in api.RotateInput) error {
+	if err := validName(in.Cluster); err != nil {
+		return err
+	}
+	st, rec, err := storeAccess{a}.openRecord(ctx, in.Cluster)
+	if err != nil {
+		return err
+	}
+	_ = st.Close() // nothing is buffered
+	var replaced []cluster.SecretName
+	refusals := map[string]string{}
+	for _, name := range cluster.SecretNames() {
+		switch why := plan.NotRotatable(rec.Pinned.Contract, name); {
+		case why != "":
+			refusals[string(name)] = "\n    It cannot be replaced: " + why
+		case len(in.Secrets) == 0 || slices.Contains(in.Secrets, name):
+			replaced = append(replaced, name)
+		}
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "This replaces %s of cluster %q, except what a config patch sets. All credentials that the old ones have signed end.\n",
+		cmp.Or(secretNames(replaced), "no secret"), in.Cluster)
+	text.WriteString("These are not replaced, and stay open to a person who has kept them:\n")
+	for _, e := range plan.Exposures(replaced) {
+		fmt.Fprintf(&text, "  %s: %s%s\n", e.Name, e.Allows, refusals[e.Name])
+	}
+	return a.confirmed("rotate secrets of cluster "+in.Cluster, text.String()+"The cluster keeps running.", in.Cluster)
+}
+
+func secretNames(names []cluster.SecretName) string {
 	var out []string
-	for _, s := range cluster.SecretNames() {
+	for _, s := range names {
 		out = append(out, string(s))
 	}
 	return strings.Join(out, ", ")

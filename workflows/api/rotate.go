@@ -43,6 +43,8 @@ type RotateResult struct {
 	// Secrets were replaced, and Kept cannot be, with the reasons.
 	Secrets []cluster.SecretName `json:"secrets,omitempty"`
 	Kept    []plan.Refusal       `json:"kept,omitempty"`
+	// Exposures are all that this rotation has not replaced, with what each leaves open.
+	Exposures []plan.Exposure `json:"exposures,omitempty"`
 	// Nodes counts the nodes that have proven to refuse the former secrets.
 	Nodes int `json:"nodes"`
 	// Restarted are the workloads that were restarted, since they may use the Kubernetes API.

@@ -282,6 +282,7 @@ func (r *rotation) finish(ctx workflow.Context, err error) (api.RotateResult, er
 	if err != nil {
 		return r.result, err
 	}
+	r.result.Exposures = plan.Exposures(r.result.Secrets)
 	r.result.Message = r.message()
 	return r.result, nil
 }
@@ -321,9 +322,13 @@ func (r *rotation) message() string {
 		text += "; create new credentials with: " + strings.Join(create, ", ")
 	}
 	if len(r.result.Kept) > 0 {
-		text += "; not replaced: " + reasons(r.result.Kept)
+		text += "; cannot be replaced: " + reasons(r.result.Kept)
 	}
-	return text
+	var open []string
+	for _, e := range r.result.Exposures {
+		open = append(open, e.Name+" ("+e.Allows+")")
+	}
+	return text + "; not replaced, and open to a person who has kept them: " + strings.Join(open, ", ")
 }
 
 func names(list []cluster.SecretName) string {

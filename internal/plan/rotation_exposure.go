@@ -1,0 +1,37 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// Exposure is something that a rotation does not replace, with what it allows a person who has kept it.
+type Exposure struct {
+	Name   string `json:"name"`
+	Allows string `json:"allows"`
+}
+
+// exposures has all that a talosconfig or a kubeconfig of an administrator can read or leave behind. The machine config of a control plane has
+// the whole PKI bundle.
+//
+// Source: Talos v1.13 and v1.14. Neither etcd nor trustd can accept two authorities or tokens, and a worker whose token trustd refuses has no
+// machine API after its next boot, through which it could get another.
+var exposures = []Exposure{
+	{"talos-ca", "talosconfigs stay valid, and read all other secrets"},
+	{"kubernetes-ca", "kubeconfigs stay valid"},
+	{"aggregator-ca", "its key makes a client an administrator of Kubernetes"},
+	{"service-account-key", "tokens stay valid, and its key makes a client an administrator of Kubernetes"},
+	{"bootstrap-token", "it joins a node under any name"},
+	{"encryption-key", "it decrypts the Secrets in etcd"},
+	{"etcd-ca", "its key reads and writes all objects, from the private network or a pod"},
+	{"machine-token", "it gets a server certificate of the machine API, from the private network or a pod"},
+	{"discovery-secret", "it lists and adds nodes in Talos' discovery service, which KubeSpan trusts"},
+	{"credentials in Secrets and config patches", "they stay valid, also those of the cloud"},
+	{"objects that an administrator has created", "role bindings, pods and webhooks keep their access"},
+}
+
+// Exposures returns what stays open when these secrets are replaced.
+func Exposures(replaced []cluster.SecretName) []Exposure {
+	return slices.DeleteFunc(slices.Clone(exposures), func(e Exposure) bool { return slices.Contains(replaced, cluster.SecretName(e.Name)) })
+}

@@ -1,0 +1,19 @@
+package starter
+
+import (
+	"strings"
+	"testing"
+)
+
+// The question names what the contract cannot replace, what was not asked for, and what is never replaced.
+func TestRotateNamesWhatStaysOpen(t *testing.T) {
+	recorded(t, specNamed(t, "demo"))
+	_, question := ichor(t, exitUsage, "rotate", "demo")
+	wantText(t, question, "This replaces talos-ca, kubernetes-ca", "service-account-key: tokens stay valid", "contract v1.13 hold one key",
+		"etcd-ca: its key reads", "machine-token: ", "--yes")
+	if strings.Contains(question, "kubeconfigs stay valid") {
+		t.Errorf("a secret that is replaced is named as open:\n%s", question)
+	}
+	_, question = ichor(t, exitUsage, "rotate", "demo", "talos-ca")
+	wantText(t, question, "This replaces talos-ca of", "kubernetes-ca: kubeconfigs stay valid")
+}
