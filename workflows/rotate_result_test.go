@@ -22,3 +22,9 @@ func TestRotateNamesWhatStaysOpen(t *testing.T) {
 		}
 	}
 }
+
+func TestRotateAsksForABackupOfTheStore(t *testing.T) {
+	if out, err := newRotating().run(t, api.RotateInput{}); err != nil || !strings.Contains(out.Message, "back up the store now") {
+		t.Errorf("%s, %v", out.Message, err)
+	}
+}

@@ -321,6 +321,7 @@ func (r *rotation) message() string {
 	if len(create) > 0 {
 		text += "; create new credentials with: " + strings.Join(create, ", ")
 	}
+	text += "; back up the store now: its earlier archives lack the new secrets, and no longer open the cluster"
 	if len(r.result.Kept) > 0 {
 		text += "; cannot be replaced: " + reasons(r.result.Kept)
 	}
