@@ -38,9 +38,11 @@ type RotatingSecrets interface {
 	Has(config secrets.Value, name cluster.SecretName, v SecretVersions, order []plan.SecretVersion) (bool, error)
 	// AcceptKeys returns the base config of a control plane that can also read what the keys of a former one have encrypted.
 	AcceptKeys(base, former secrets.Value) (secrets.Value, error)
-	// KubernetesCA returns the certificate of a bundle's authority, as PEM, and TokenKey the id of its service account key.
-	KubernetesCA(bundle secrets.Value) ([]byte, error)
+	// Authority returns the certificate of a bundle's kubernetes-ca or aggregator-ca, as PEM, and TokenKey the id of its service account key.
+	Authority(bundle secrets.Value, name cluster.SecretName) ([]byte, error)
 	TokenKey(bundle secrets.Value) (string, error)
+	// Credential returns one for RotationAPI.Accepts.
+	Credential(bundle secrets.Value, name cluster.SecretName) (secrets.Value, error)
 	// KubeletSigned reports whether a node's kubelet has a certificate of the bundle's authority. Errors as of Machines.Probe.
 	KubeletSigned(ctx context.Context, bundle secrets.Value, address string) (bool, error)
 }
@@ -59,6 +61,8 @@ type RotationAPI interface {
 	RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier) ([]cluster.WorkloadRef, error)
 	// EvictOldPods has up to a quarter of the pods of a restarted DaemonSet replaced at a time, and returns how many are left to evict.
 	EvictOldPods(ctx context.Context, w cluster.WorkloadRef, at time.Time) (int, error)
+	// Accepts reports whether the API server authenticates a client with a credential of a secret. Only its answer counts as a refusal.
+	Accepts(ctx context.Context, name cluster.SecretName, credential secrets.Value) (bool, error)
 	// KubeletHeartbeat returns when a node's kubelet has last renewed its Lease, by its own clock; zero if it has none.
 	KubeletHeartbeat(ctx context.Context, node string) (time.Time, error)
 	// TokenKeys returns the ids of the keys whose tokens are accepted, and that of the key that signs new ones.

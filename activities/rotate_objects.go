@@ -42,7 +42,7 @@ func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) 
 	if err != nil {
 		return out, err
 	}
-	authority, err := a.Secrets.KubernetesCA(r.versions.New)
+	authority, err := a.Secrets.Authority(r.versions.New, cluster.KubernetesCA)
 	if err != nil {
 		return out, err
 	}

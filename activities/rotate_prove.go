@@ -85,6 +85,8 @@ func (p *proof) check(ctx context.Context) (string, error) {
 	switch p.Secret {
 	case cluster.KubernetesCA:
 		return p.connections(ctx, p.listNodes)
+	case cluster.AggregatorCA:
+		return p.credentials(ctx)
 	case cluster.ServiceAccountKey:
 		return p.tokenKeys(ctx)
 	}
@@ -158,6 +160,40 @@ func (p *proof) kubelet(ctx context.Context) (string, error) {
 		return "its kubelet has a certificate of the old authority", nil
 	}
 	return "", err
+}
+
+// credentials checks that the node's API server accepts the version in use, and in the last phase that it refuses the old one.
+func (p *proof) credentials(ctx context.Context) (string, error) {
+	api, err := p.Objects.OpenRotation(ctx, p.rec, p.bundle, p.in.Target.Node.Address)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := within(ctx, nodeTimeout)
+	defer cancel()
+	used := plan.SecretsOf(p.in.Phase)[0]
+	if ok, err := p.accepts(ctx, api, p.rotating, used); err != nil || !ok {
+		return fmt.Sprintf("its API server does not accept the %s %s", used, p.Secret), err
+	}
+	if p.in.Phase != cluster.RotationDrop {
+		return "", nil
+	}
+	if ok, err := p.accepts(ctx, api, p.rotating, plan.OldSecret); err != nil || ok {
+		return "its API server does not refuse the old " + string(p.Secret), err
+	}
+	return "", nil
+}
+
+// accepts tries a credential of one version of the secret.
+func (a *Rotations) accepts(ctx context.Context, api RotationAPI, r rotating, version plan.SecretVersion) (bool, error) {
+	bundle := r.versions.Old
+	if version == plan.NewSecret {
+		bundle = r.versions.New
+	}
+	credential, err := a.Secrets.Credential(bundle, r.Secret)
+	if err != nil {
+		return false, err
+	}
+	return api.Accepts(ctx, r.Secret, credential)
 }
 
 // tokenKeys checks which keys the node's API server accepts, and with which it signs.

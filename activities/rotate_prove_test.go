@@ -2,10 +2,13 @@ package activities
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -13,6 +16,8 @@ import (
 type fixtureObjects struct {
 	RotationAPI
 	heartbeat time.Time
+	// accepted are the versions whose credentials the API server accepts.
+	accepted []plan.SecretVersion
 }
 
 func (o *fixtureObjects) OpenRotation(context.Context, cluster.Record, secrets.Value, string) (RotationAPI, error) {
@@ -42,6 +47,48 @@ func TestWorkerProvesItsRestartedKubelet(t *testing.T) {
 		missing, err := act(t, func(ctx context.Context, _ struct{}) (string, error) { return p.check(ctx) }, struct{}{})
 		if err != nil || (missing == "") != tc.proven {
 			t.Errorf("check %d: %q, %v", i, missing, err)
+		}
+	}
+}
+
+func (fixtureSecrets) Credential(bundle secrets.Value, name cluster.SecretName) (secrets.Value, error) {
+	if strings.Contains(string(bundle.Reveal()), "new-"+string(name)) {
+		return secrets.NewValue([]byte(plan.NewSecret)), nil
+	}
+	return secrets.NewValue([]byte(plan.OldSecret)), nil
+}
+
+func (o *fixtureObjects) Accepts(_ context.Context, _ cluster.SecretName, credential secrets.Value) (bool, error) {
+	return slices.Contains(o.accepted, plan.SecretVersion(credential.Reveal())), nil
+}
+
+// An API server proves the version in use, whether or not its config has room for two, and at last that it refuses the old one.
+func TestAPIServerProvesCredentials(t *testing.T) {
+	const old, renewed = plan.OldSecret, plan.NewSecret
+	for _, tc := range []struct {
+		phase    cluster.RotationPhase
+		accepted []plan.SecretVersion
+		proven   bool
+	}{
+		{cluster.RotationAccept, []plan.SecretVersion{old}, true},
+		{cluster.RotationUse, []plan.SecretVersion{old}, false},
+		{cluster.RotationUse, []plan.SecretVersion{renewed}, true},
+		{cluster.RotationDrop, []plan.SecretVersion{old, renewed}, false},
+		{cluster.RotationDrop, nil, false},
+		{cluster.RotationDrop, []plan.SecretVersion{renewed}, true},
+	} {
+		s := newFixture()
+		advanced(t, s, cluster.AggregatorCA, 1)
+		r := s.rotations()
+		r.Objects = &fixtureObjects{accepted: tc.accepted}
+		o, err := r.open(t.Context(), rotationID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := proof{Rotations: r, rotating: o, in: ProveRotationInput{Phase: tc.phase}}
+		missing, err := act(t, func(ctx context.Context, _ struct{}) (string, error) { return p.credentials(ctx) }, struct{}{})
+		if err != nil || (missing == "") != tc.proven {
+			t.Errorf("%s with %v: %q, %v", tc.phase, tc.accepted, missing, err)
 		}
 	}
 }

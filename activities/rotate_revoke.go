@@ -22,11 +22,11 @@ func (a *Rotations) RevokeSecret(ctx context.Context, in RotationInput) error {
 }
 
 func (a *Rotations) revokeAuthority(ctx context.Context, r rotating, api RotationAPI) error {
-	former, err := a.Secrets.KubernetesCA(r.versions.Old)
+	former, err := a.Secrets.Authority(r.versions.Old, r.Secret)
 	if err != nil {
 		return err
 	}
-	current, err := a.Secrets.KubernetesCA(r.versions.New)
+	current, err := a.Secrets.Authority(r.versions.New, r.Secret)
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ to make a leaked kubeconfig or talosconfig useless before it expires.
 
   talos-ca             signs talosconfigs and the certificates of the machine API
   kubernetes-ca        signs kubeconfigs and the certificates of Kubernetes
+  aggregator-ca        signs the certificates with which API servers vouch for users
   service-account-key  signs the tokens of service accounts
   encryption-key       encrypts Kubernetes Secrets in etcd
 

@@ -13,6 +13,7 @@ import (
 func TestRotateRevokesLast(t *testing.T) {
 	for secret, want := range map[cluster.SecretName][]string{
 		cluster.KubernetesCA:  {"prove demo-cp-02", "revoke", "finish"},
+		cluster.AggregatorCA:  {"prove demo-cp-02", "revoke", "finish"},
 		cluster.EncryptionKey: {"prove demo-cp-01", "prove demo-cp-02", "finish"},
 	} {
 		r := newRotating()

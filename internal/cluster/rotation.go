@@ -11,6 +11,8 @@ const (
 	TalosCA SecretName = "talos-ca"
 	// KubernetesCA signs those of the Kubernetes API, of kubelets and of kubeconfigs.
 	KubernetesCA SecretName = "kubernetes-ca"
+	// AggregatorCA signs the certificate with which an API server vouches for a user, to extension API servers and to other API servers.
+	AggregatorCA SecretName = "aggregator-ca"
 	// ServiceAccountKey signs the tokens of service accounts.
 	ServiceAccountKey SecretName = "service-account-key"
 	// EncryptionKey encrypts Kubernetes Secrets in etcd.
@@ -19,7 +21,7 @@ const (
 
 // SecretNames lists them in the order in which they are replaced.
 func SecretNames() []SecretName {
-	return []SecretName{TalosCA, KubernetesCA, ServiceAccountKey, EncryptionKey}
+	return []SecretName{TalosCA, KubernetesCA, AggregatorCA, ServiceAccountKey, EncryptionKey}
 }
 
 // RotationPhase says which of two secrets a machine config uses, and which it accepts.

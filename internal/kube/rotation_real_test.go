@@ -126,6 +126,7 @@ func TestRotation(t *testing.T) {
 		ready()
 	}}
 	t.Run("extension API servers", p.replacesExtensionTrust)
+	t.Run("authority of the aggregator", p.replacesAggregator)
 	t.Run("more Secrets than a page", p.rewritesManySecrets)
 }
 
@@ -204,7 +205,7 @@ func replacesTokens(t *testing.T, r kube.Rotation, objects kubernetes.Interface,
 func restartsClients(t *testing.T, r kube.Rotation, objects kubernetes.Interface, bundle secrets.Value) {
 	t.Helper()
 	ctx := t.Context()
-	authority, err := talos.KubernetesCA(bundle)
+	authority, err := talos.Authority(bundle, cluster.KubernetesCA)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +214,7 @@ func restartsClients(t *testing.T, r kube.Rotation, objects kubernetes.Interface
 	if err != nil {
 		t.Fatal(err)
 	}
-	if authority, err = talos.KubernetesCA(other); err != nil {
+	if authority, err = talos.Authority(other, cluster.KubernetesCA); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.RootPublished(ctx, authority); fault.KindOf(err) != fault.NotYet || !strings.Contains(err.Error(), "default") {

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	machinery "github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
+	"go.yaml.in/yaml/v4"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -48,15 +50,10 @@ func (p realPlane) extensionsTrust(t *testing.T, authority []byte) bool {
 
 // An API server leaves an authority that it has dropped in the list for extension API servers.
 func (p realPlane) replacesExtensionTrust(t *testing.T) {
-	current := mustHave(talos.KubernetesCA(p.bundle))(t)
-	former := mustHave(talos.KubernetesCA(mustHave(talos.RenewSecret(p.bundle, "v1.14", cluster.KubernetesCA, time.Now()))(t)))(t)
+	current := mustHave(talos.Authority(p.bundle, cluster.KubernetesCA))(t)
+	former := mustHave(talos.Authority(p.renewed(t, cluster.KubernetesCA), cluster.KubernetesCA))(t)
 	p.restart(func(spec *guest.ControlPlane) { spec.AcceptedCAs = slices.Concat(current, former) })
-	eventually(t, "both are trusted", func() error {
-		if !p.extensionsTrust(t, former) {
-			return fault.New(fault.NotYet, "read the list", "it lacks one")
-		}
-		return nil
-	}, fault.NotYet)
+	p.awaitExtensionTrust(t, former)
 	p.restart(func(spec *guest.ControlPlane) { spec.AcceptedCAs = current })
 	if err := p.r.ReplaceExtensionTrust(t.Context(), former, current); !fault.Is(err, fault.NotYet) {
 		t.Fatalf("the former authority was gone without a deletion: %v", err)
@@ -68,4 +65,53 @@ func (p realPlane) replacesExtensionTrust(t *testing.T) {
 	if p.extensionsTrust(t, former) || !p.extensionsTrust(t, current) {
 		t.Error("extension API servers do not trust the current authority alone")
 	}
+}
+
+func (p realPlane) renewed(t *testing.T, name cluster.SecretName) secrets.Value {
+	t.Helper()
+	return mustHave(talos.RenewSecret(p.bundle, "v1.14", name, time.Now()))(t)
+}
+
+func (p realPlane) accepts(t *testing.T, bundle secrets.Value, name cluster.SecretName) bool {
+	t.Helper()
+	return mustHave(p.r.Accepts(t.Context(), name, mustHave(talos.Credential(bundle, name, time.Now()))(t)))(t)
+}
+
+// An API server that changes from one authority to another without accepting both, as with contract v1.13, refuses the former at once. Extension
+// API servers accept both, and so all API servers, until the former is revoked.
+func (p realPlane) replacesAggregator(t *testing.T) {
+	const name = cluster.AggregatorCA
+	renewed := p.renewed(t, name)
+	if !p.accepts(t, p.bundle, name) || p.accepts(t, renewed, name) {
+		t.Fatal("before, it does not accept the old authority alone")
+	}
+	var keys machinery.Bundle
+	if err := yaml.Unmarshal(renewed.Reveal(), &keys); err != nil {
+		t.Fatal(err)
+	}
+	former, current := mustHave(talos.Authority(p.bundle, name))(t), mustHave(talos.Authority(renewed, name))(t)
+	p.restart(func(spec *guest.ControlPlane) {
+		spec.AggregatorCACert, spec.AggregatorCAKey = current, keys.Certs.K8sAggregator.Key
+	})
+	if p.accepts(t, p.bundle, name) || !p.accepts(t, renewed, name) {
+		t.Error("afterwards, it does not accept the new authority alone")
+	}
+	p.awaitExtensionTrust(t, current)
+	if !p.extensionsTrust(t, former) {
+		t.Error("extension API servers refuse the API servers that have not changed yet")
+	}
+	eventually(t, "the list is new", func() error { return p.r.ReplaceExtensionTrust(t.Context(), former, current) }, fault.NotYet)
+	if p.extensionsTrust(t, former) {
+		t.Error("extension API servers trust the former authority")
+	}
+}
+
+func (p realPlane) awaitExtensionTrust(t *testing.T, authority []byte) {
+	t.Helper()
+	eventually(t, "the authority is trusted", func() error {
+		if !p.extensionsTrust(t, authority) {
+			return fault.New(fault.NotYet, "read the list", "it lacks the authority")
+		}
+		return nil
+	}, fault.NotYet)
 }

@@ -20,6 +20,9 @@ type RotationStep struct {
 // A kubelet that accepts only the new authority requests a new certificate. As long as the API servers accept the old
 // one, none is refused. So workers are the first to drop Kubernetes' old authority. Which of two authorities they accept
 // comes first makes no difference to them, and another order would restart their kubelets.
+//
+// Configs before contract v1.14 hold one authority of the aggregator, so only the second step changes them. That cuts
+// no node off: each API server adds its authority to those that extension API servers accept when it starts.
 func RotationSteps(secret cluster.SecretName) []RotationStep {
 	const planes, workers = cluster.RoleControlPlane, cluster.RoleWorker
 	switch secret {
@@ -40,7 +43,7 @@ func RotationSteps(secret cluster.SecretName) []RotationStep {
 			{cluster.RotationDrop, workers},
 			{cluster.RotationDrop, planes},
 		}
-	case cluster.ServiceAccountKey, cluster.EncryptionKey: // only control planes have them
+	case cluster.AggregatorCA, cluster.ServiceAccountKey, cluster.EncryptionKey: // only control planes have them
 		return []RotationStep{
 			{cluster.RotationAccept, planes},
 			{cluster.RotationUse, planes},

@@ -14,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/rotatepatcher"
 	machinery "github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -43,6 +44,8 @@ func RenewSecret(bundle secrets.Value, contract string, name cluster.SecretName,
 		b.Certs.OS = fresh.Certs.OS
 	case cluster.KubernetesCA:
 		b.Certs.K8s = fresh.Certs.K8s
+	case cluster.AggregatorCA:
+		b.Certs.K8sAggregator = fresh.Certs.K8sAggregator
 	case cluster.ServiceAccountKey:
 		b.Certs.K8sServiceAccount = fresh.Certs.K8sServiceAccount
 	case cluster.EncryptionKey:
@@ -97,9 +100,10 @@ func ClientBundle(v Versions, name cluster.SecretName, shows plan.SecretVersion,
 	return encodeBundle(b)
 }
 
-// SetSecret returns a stored base config with the versions of a secret in order: it uses the first, and accepts the others.
-// Versions that are not listed are removed, and accepted authorities that are none of them stay. All else does not change. Safe
-// to repeat. Errors: Internal when the config cannot be read; Invalid when it does not have the form in which Ichor writes it.
+// SetSecret returns a stored base config with the versions of a secret in order: it uses the first, and accepts the others
+// if it has room for them. Versions that are not listed are removed, and accepted authorities that are none of them stay. All else
+// does not change. Safe to repeat. Errors: Internal when the config cannot be read; Invalid when it does not have the form in which
+// Ichor writes it.
 func SetSecret(base secrets.Value, name cluster.SecretName, v Versions, order []plan.SecretVersion) (secrets.Value, error) {
 	const op = "change a secret in the base config"
 	cfg, err := configloader.NewFromBytes(base.Reveal())
@@ -116,6 +120,8 @@ func SetSecret(base secrets.Value, name cluster.SecretName, v Versions, order []
 		next, err = setTalosCA(cfg, all, order)
 	case cluster.KubernetesCA:
 		next, err = setKubernetesCA(cfg, all, order)
+	case cluster.AggregatorCA:
+		next, err = setAggregatorCA(cfg, all, order)
 	case cluster.ServiceAccountKey:
 		next, err = setServiceAccountKey(cfg, all, order)
 	case cluster.EncryptionKey:
@@ -181,6 +187,34 @@ func setKubernetesCA(cfg coreconfig.Provider, all bundles, order []plan.SecretVe
 		}
 	}
 	return cfg, nil
+}
+
+func setAggregatorCA(cfg coreconfig.Provider, all bundles, order []plan.SecretVersion) (coreconfig.Provider, error) {
+	own := all[order[0]].Certs.K8sAggregator
+	if holdsOne(cfg, cluster.AggregatorCA) {
+		return cfg.PatchV1Alpha1(func(c *v1alpha1.Config) error {
+			if cfg.Machine().Type().IsControlPlane() {
+				c.ClusterConfig.ClusterAggregatorCA = own //nolint:staticcheck // the only form before contract v1.14
+			}
+			return nil
+		})
+	}
+	return container.PatchDocument(cfg, func(doc *k8s.KubeAggregatorCAConfigV1Alpha1) error {
+		doc.AggregatorIssuingCA = &meta.CertificateAndKey{Cert: string(own.Crt), Key: string(own.Key)}
+		accepted := slices.DeleteFunc(slices.Clone(doc.AggregatorAcceptedCAs), func(ca string) bool {
+			return ca == string(all[plan.OldSecret].Certs.K8sAggregator.Crt) || ca == string(all[plan.NewSecret].Certs.K8sAggregator.Crt)
+		})
+		for _, version := range order[1:] {
+			accepted = append(accepted, string(all[version].Certs.K8sAggregator.Crt))
+		}
+		doc.AggregatorAcceptedCAs = accepted
+		return nil
+	})
+}
+
+// holdsOne reports whether a config has room for only one version of a secret that can be replaced all the same.
+func holdsOne(cfg coreconfig.Provider, name cluster.SecretName) bool {
+	return name == cluster.AggregatorCA && !cfg.Has(k8s.KubeAggregatorCAConfig)
 }
 
 func setServiceAccountKey(cfg coreconfig.Provider, all bundles, order []plan.SecretVersion) (coreconfig.Provider, error) {

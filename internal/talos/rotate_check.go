@@ -3,6 +3,7 @@ package talos
 import (
 	"slices"
 
+	"github.com/siderolabs/crypto/x509"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	machinery "github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
@@ -14,8 +15,8 @@ import (
 )
 
 // HasSecret reports whether a complete machine config, plain or compressed, uses the first of the versions of a secret and accepts
-// exactly the others. It does not if a patch sets the secret, too. A config without the secret, such as that of a worker for most, has
-// what it needs.
+// exactly the others, if it has room for them. It does not if a patch sets the secret, too. A config without the secret, such as that of
+// a worker for most, has what it needs.
 func HasSecret(config secrets.Value, name cluster.SecretName, v Versions, order []plan.SecretVersion) (bool, error) {
 	cfg, err := readConfig(config.Reveal())
 	if err != nil {
@@ -28,6 +29,9 @@ func HasSecret(config secrets.Value, name cluster.SecretName, v Versions, order 
 	have, err := secretsIn(cfg, name)
 	if err != nil || len(have) == 0 {
 		return err == nil, err
+	}
+	if holdsOne(cfg, name) {
+		order = order[:1]
 	}
 	for _, version := range []plan.SecretVersion{plan.OldSecret, plan.NewSecret} {
 		id, err := idOf(all[version], name)
@@ -48,6 +52,8 @@ func idOf(b *machinery.Bundle, name cluster.SecretName) (string, error) {
 		return string(b.Certs.OS.Crt), nil
 	case cluster.KubernetesCA:
 		return string(b.Certs.K8s.Crt), nil
+	case cluster.AggregatorCA:
+		return string(b.Certs.K8sAggregator.Crt), nil
 	case cluster.ServiceAccountKey:
 		key, err := b.Certs.K8sServiceAccount.GetKey()
 		if err != nil {
@@ -70,14 +76,14 @@ func secretsIn(cfg coreconfig.Provider, name cluster.SecretName) ([]string, erro
 		if ca := m.IssuingCA(); ca != nil {
 			out = append(out, string(ca.Crt))
 		}
-		for _, ca := range m.AcceptedCAs() {
-			out = append(out, string(ca.Crt))
-		}
+		out = append(out, certificatesOf(m.AcceptedCAs())...)
 	case cluster.KubernetesCA:
 		if ca := cfg.K8sAPIServerCAConfig(); ca != nil { // the one in use comes first
-			for _, accepted := range ca.AcceptedCAs() {
-				out = append(out, string(accepted.Crt))
-			}
+			out = certificatesOf(ca.AcceptedCAs())
+		}
+	case cluster.AggregatorCA:
+		if ca := cfg.K8sAggregatorCAConfig(); ca != nil { // as above
+			out = certificatesOf(ca.AcceptedCAs())
 		}
 	case cluster.ServiceAccountKey:
 		if sa := cfg.K8sServiceAccountConfig(); sa != nil && cfg.Machine().Type().IsControlPlane() { // as above
@@ -101,4 +107,12 @@ func secretsIn(cfg coreconfig.Provider, name cluster.SecretName) ([]string, erro
 		}
 	}
 	return out, nil
+}
+
+func certificatesOf(authorities []*x509.PEMEncodedCertificate) []string {
+	out := make([]string, 0, len(authorities))
+	for _, ca := range authorities {
+		out = append(out, string(ca.Crt))
+	}
+	return out
 }

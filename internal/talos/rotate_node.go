@@ -9,17 +9,44 @@ import (
 	"slices"
 	"time"
 
+	"github.com/siderolabs/crypto/x509"
+
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// KubernetesCA returns the certificate of a bundle's authority for Kubernetes, as PEM.
-func KubernetesCA(bundle secrets.Value) ([]byte, error) {
+// Authority returns the certificate of a bundle's authority for Kubernetes or for its aggregator, as PEM.
+func Authority(bundle secrets.Value, name cluster.SecretName) ([]byte, error) {
 	b, err := loadBundle(bundle, time.Time{})
 	if err != nil {
 		return nil, err
 	}
-	return slices.Clone(b.Certs.K8s.Crt), nil
+	if name == cluster.AggregatorCA {
+		return b.Certs.K8sAggregator.Crt, nil
+	}
+	return b.Certs.K8s.Crt, nil
+}
+
+// Credential returns what a client shows the Kubernetes API to find out whether it accepts a secret of a bundle. For the aggregator's authority
+// that is a certificate with its key, as PEM, which is valid for minutes.
+func Credential(bundle secrets.Value, name cluster.SecretName, now time.Time) (secrets.Value, error) {
+	op := "make a credential of " + string(name)
+	b, err := loadBundle(bundle, now)
+	if err != nil {
+		return secrets.Value{}, err
+	}
+	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.Certs.K8sAggregator)
+	if err != nil {
+		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's authority cannot be read")
+	}
+	pair, err := x509.NewKeyPair(ca, x509.CommonName("front-proxy-client"), // the name that Talos lets API servers accept
+		x509.NotBefore(now.Add(-clockSkew)), x509.NotAfter(now.Add(clockSkew)),
+		x509.KeyUsage(stdx509.KeyUsageDigitalSignature), x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}))
+	if err != nil {
+		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's authority does not sign it")
+	}
+	return secrets.NewValue(slices.Concat(pair.CrtPEM, pair.KeyPEM)), nil
 }
 
 // TokenKey returns the id that tokens have which a bundle's service account key has signed: the digest of the public key, as the API server

@@ -71,7 +71,7 @@ func TestSetSecret(t *testing.T) {
 							t.Errorf("%s: the rendered config has %v, %v", phase, has, err)
 						}
 						if has, err := HasSecret(mustRender(t, req).UserData, name, both, plan.SecretsOf("")); role == cluster.RoleControlPlane &&
-							(err != nil || has) {
+							(err != nil || has != (phase == cluster.RotationAccept && holdsOne(load(t, base.Reveal()), name))) {
 							t.Errorf("%s: the rendered config has only the old one: %v", phase, err)
 						}
 					}

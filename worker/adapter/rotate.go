@@ -41,9 +41,14 @@ func (Rotating) AcceptKeys(base, former secrets.Value) (secrets.Value, error) {
 	return talos.AcceptEncryptionKeys(base, former)
 }
 
-// KubernetesCA implements activities.RotatingSecrets.
-func (Rotating) KubernetesCA(bundle secrets.Value) ([]byte, error) {
-	return talos.KubernetesCA(bundle)
+// Authority implements activities.RotatingSecrets.
+func (Rotating) Authority(bundle secrets.Value, name cluster.SecretName) ([]byte, error) {
+	return talos.Authority(bundle, name)
+}
+
+// Credential implements activities.RotatingSecrets.
+func (Rotating) Credential(bundle secrets.Value, name cluster.SecretName) (secrets.Value, error) {
+	return talos.Credential(bundle, name, time.Now())
 }
 
 // TokenKey implements activities.RotatingSecrets.

@@ -1,6 +1,7 @@
 package rotate
 
 import (
+	"slices"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -85,7 +86,8 @@ func (r *rotation) encrypt(ctx workflow.Context) error {
 // revoke removes the old secret from the objects of the cluster that still accept it.
 func (r *rotation) revoke(ctx workflow.Context) error {
 	name := r.record.Rotation.Secret
-	if name != cluster.KubernetesCA || workflow.GetVersion(ctx, changeRevoke, workflow.DefaultVersion, 1) < 1 {
+	inObjects := []cluster.SecretName{cluster.KubernetesCA, cluster.AggregatorCA}
+	if !slices.Contains(inObjects, name) || workflow.GetVersion(ctx, changeRevoke, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
 	what := "revoke the old " + string(name)

@@ -149,6 +149,8 @@ type ControlPlane struct {
 	// AcceptedCAs are the PEM certificates of all cluster CAs whose clients are
 	// accepted; empty means CACert.
 	AcceptedCAs []byte
+	// AcceptedAggregatorCAs are PEM certificates of aggregator CAs whose clients are accepted, too.
+	AcceptedAggregatorCAs []byte
 	// TokenKeys are PEM public keys whose service account tokens are accepted, too.
 	TokenKeys [][]byte
 	// Encryption is the API server's EncryptionConfiguration; empty when it encrypts

@@ -111,7 +111,7 @@ func (a *apiServer) writeKeys() error {
 	return writeFiles(a.dir, map[string][]byte{
 		"ca.crt":              a.keys.accepted,
 		"encryption.yaml":     a.spec.Encryption,
-		"aggregator-ca.crt":   a.keys.aggregator.PEM(),
+		"aggregator-ca.crt":   slices.Concat(a.keys.aggregator.PEM(), a.spec.AcceptedAggregatorCAs),
 		"service-account.key": a.keys.serviceAccount,
 		"service-account.pub": a.keys.tokenKeys,
 		"kubelet-client.crt":  kubelet.Cert,

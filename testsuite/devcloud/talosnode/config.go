@@ -66,6 +66,7 @@ type kubernetesConfig struct {
 	caCert, caKey             []byte
 	acceptedCAs               []byte // PEM
 	aggregatorCert, aggregKey []byte
+	acceptedAggregators       []byte
 	serviceAccount            []byte
 	tokenKeys                 [][]byte // PEM
 	encryption                []byte   // YAML
@@ -263,6 +264,10 @@ func (c *nodeConfig) readKubernetes() error {
 func (c *nodeConfig) readControlPlane(k *kubernetesConfig) error {
 	if ca := c.provider.K8sAggregatorCAConfig(); ca != nil && ca.IssuingCA() != nil {
 		k.aggregatorCert, k.aggregKey = ca.IssuingCA().Crt, ca.IssuingCA().Key
+
+		for _, accepted := range ca.AcceptedCAs() {
+			k.acceptedAggregators = append(k.acceptedAggregators, accepted.Crt...)
+		}
 	}
 
 	if sa := c.provider.K8sServiceAccountConfig(); sa != nil && sa.IssuingKey() != nil {

@@ -153,6 +153,8 @@ func (svc *kubernetesService) controlPlaneSpec(config *nodeConfig, data etcdData
 		ServiceCIDRs:      k.serviceCIDRs,
 		Manifests:         svc.objects(config),
 		Exclusive:         svc.s.fleet.opts.ExclusiveAPIServers,
+
+		AcceptedAggregatorCAs: k.acceptedAggregators,
 	}
 }
 

@@ -57,7 +57,7 @@ type secretsVersion struct {
 // publishSecrets publishes the version of the secrets that a config gives to the static pods.
 func (svc *kubernetesService) publishSecrets(k *kubernetesConfig) {
 	all := append([][]byte{
-		k.caCert, k.caKey, k.acceptedCAs, k.aggregatorCert, k.aggregKey, k.serviceAccount, k.encryption,
+		k.caCert, k.caKey, k.acceptedCAs, k.aggregatorCert, k.aggregKey, k.acceptedAggregators, k.serviceAccount, k.encryption,
 	}, k.tokenKeys...)
 	sum := sha256.Sum256(bytes.Join(all, []byte{0}))
 

@@ -34,6 +34,8 @@ type config struct {
 	encrypts map[string]bool
 	// tokenKeys are the ids of the keys of service accounts, the signing one first.
 	tokenKeys []string
+	// aggregatorCAs are the authorities whose clients an API server believes who the user is.
+	aggregatorCAs authorities
 }
 
 func (c *configs) parse(text secrets.Value) (*config, error) {
@@ -76,6 +78,9 @@ func (c *config) readSecrets(cfg coreconfig.Provider) {
 		c.kubeCAs = append(c.kubeCAs, authoritiesOf(ca.Crt)...)
 	}
 	if cfg.Machine().Type().IsControlPlane() {
+		for _, ca := range cfg.K8sAggregatorCAConfig().AcceptedCAs() {
+			c.aggregatorCAs = append(c.aggregatorCAs, authoritiesOf(ca.Crt)...)
+		}
 		for _, key := range cfg.K8sServiceAccountConfig().AcceptedKeys() {
 			sum := sha256.Sum256([]byte(authoritiesOf(key.Key)[0]))
 			c.tokenKeys = append(c.tokenKeys, base64.RawURLEncoding.EncodeToString(sum[:]))

@@ -49,6 +49,21 @@ func (r rotating) KubeletSigned(ctx context.Context, bundle secrets.Value, addre
 	return readNode(ctx, machineAPI{r.w}, bundle, address, func(m *machine) bool { return slices.Contains(client.kubeCAs, m.kubeletCA) })
 }
 
+// Credential has an authority stand for the certificates that it signs.
+func (r rotating) Credential(bundle secrets.Value, name cluster.SecretName) (secrets.Value, error) {
+	authority, err := r.Authority(bundle, name)
+	return secrets.NewValue(authority), err
+}
+
+func (k kubeAPI) Accepts(ctx context.Context, _ cluster.SecretName, credential secrets.Value) (ok bool, err error) {
+	err = k.w.read(ctx, func() error {
+		m, err := k.server()
+		ok = err == nil && slices.Contains(m.services.aggregatorCAs, authoritiesOf(credential.Reveal())[0])
+		return err
+	})
+	return ok, err
+}
+
 func (k kubeAPI) RootPublished(ctx context.Context, authority []byte) error {
 	return k.read(ctx, func(*kubeState) error {
 		for _, m := range k.w.apiServers(k.of) {
