@@ -75,6 +75,8 @@ type RotationAPI interface {
 	RewriteSecrets(ctx context.Context, report func(string)) (int, error)
 	// ReplaceExtensionTrust has extension API servers accept the current authority instead of the former. Errors: NotYet until they are told so.
 	ReplaceExtensionTrust(ctx context.Context, former, current []byte) error
+	// DeleteBootstrapToken deletes the Secret of the former token, and returns those of tokens that are not the current one either.
+	DeleteBootstrapToken(ctx context.Context, former, current secrets.Value) ([]string, error)
 }
 
 // RotationInput names a rotation of a cluster.

@@ -85,7 +85,7 @@ func (p *proof) check(ctx context.Context) (string, error) {
 	switch p.Secret {
 	case cluster.KubernetesCA:
 		return p.connections(ctx, p.listNodes)
-	case cluster.AggregatorCA:
+	case cluster.AggregatorCA, cluster.BootstrapToken:
 		return p.credentials(ctx)
 	case cluster.ServiceAccountKey:
 		return p.tokenKeys(ctx)

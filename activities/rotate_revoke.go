@@ -2,23 +2,68 @@ package activities
 
 import (
 	"context"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
-// RevokeSecret removes the old secret from the objects of the cluster, which still accept it when no node has it any more: from the authorities
-// that extension API servers trust. It is called after the last step. Safe to repeat. Errors: NotYet when the time is over.
-func (a *Rotations) RevokeSecret(ctx context.Context, in RotationInput) error {
+// RevokeSecretResult has what is still accepted.
+type RevokeSecretResult struct {
+	// OtherTokens are the Secrets of bootstrap tokens that no machine config has. A long list is cut, and ends with the number of the others.
+	OtherTokens []string `json:"otherTokens,omitempty"`
+}
+
+// RevokeSecret removes the old secret from the objects of the cluster, which still accept it when no node has it any more: an authority from those
+// that extension API servers trust, or the Secret of a bootstrap token. It is called after the last step. Safe to repeat. Errors: NotYet when the
+// time is over.
+func (a *Rotations) RevokeSecret(ctx context.Context, in RotationInput) (RevokeSecretResult, error) {
+	var out RevokeSecretResult
 	r, api, err := a.objects(ctx, in)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return poll(ctx, "revoke the old "+string(r.Secret), a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	err = poll(ctx, "revoke the old "+string(r.Secret), a.Timing.Poll, func(ctx context.Context) (_ bool, _ string, err error) {
 		ctx, cancel := within(ctx, objectsTimeout)
 		defer cancel()
-		if err := a.revokeAuthority(ctx, r, api); err != nil {
+		if r.Secret == cluster.BootstrapToken {
+			out.OtherTokens, err = a.revokeToken(ctx, r, api)
+		} else {
+			err = a.revokeAuthority(ctx, r, api)
+		}
+		if err != nil {
 			return false, reasonOf(err), err
 		}
 		return true, "", nil
 	})
+	return out, err
+}
+
+// revokeToken keeps the old token unless machines can join with the new one.
+func (a *Rotations) revokeToken(ctx context.Context, r rotating, api RotationAPI) ([]string, error) {
+	want := func(version plan.SecretVersion, accepted bool, otherwise string) error {
+		ok, err := a.accepts(ctx, api, r, version)
+		if err == nil && ok != accepted {
+			err = fault.New(fault.NotYet, "try a bootstrap token", "%s", otherwise)
+		}
+		return err
+	}
+	if err := want(plan.NewSecret, true, "the API refuses the new token"); err != nil {
+		return nil, err
+	}
+	former, err := a.Secrets.Credential(r.versions.Old, r.Secret)
+	if err != nil {
+		return nil, err
+	}
+	current, err := a.Secrets.Credential(r.versions.New, r.Secret)
+	if err != nil {
+		return nil, err
+	}
+	others, err := api.DeleteBootstrapToken(ctx, former, current)
+	if err != nil {
+		return nil, err
+	}
+	return firstOf(others, mostNames), want(plan.OldSecret, false, "the API still accepts the old token")
 }
 
 func (a *Rotations) revokeAuthority(ctx context.Context, r rotating, api RotationAPI) error {

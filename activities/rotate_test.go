@@ -195,7 +195,7 @@ func TestPlanRotation(t *testing.T) {
 		refused         string
 	}{
 		"all":                      {contract: "v1.14", want: cluster.SecretNames()},
-		"all of an older contract": {contract: "v1.13", want: []cluster.SecretName{"talos-ca", "kubernetes-ca", "aggregator-ca"}, left: 2},
+		"all of an older contract": {contract: "v1.13", want: []cluster.SecretName{"talos-ca", "kubernetes-ca", "aggregator-ca", "bootstrap-token"}, left: 2},
 		"some": {
 			contract: "v1.14", ask: []cluster.SecretName{"encryption-key", "talos-ca"},
 			want: []cluster.SecretName{"talos-ca", "encryption-key"},

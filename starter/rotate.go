@@ -27,6 +27,7 @@ to make a leaked kubeconfig or talosconfig useless before it expires.
   kubernetes-ca        signs kubeconfigs and the certificates of Kubernetes
   aggregator-ca        signs the certificates with which API servers vouch for users
   service-account-key  signs the tokens of service accounts
+  bootstrap-token      lets kubelets join
   encryption-key       encrypts Kubernetes Secrets in etcd
 
 Without SECRET, rotate replaces all that the cluster's machine configs allow. With several,

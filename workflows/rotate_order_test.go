@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -49,6 +50,23 @@ func TestRotateRestartsTheNetworkFirst(t *testing.T) {
 	}
 	want := []string{"restart network", "evict network", "rollout network", "restart dns", "rollout dns", "restart others", "rollout others"}
 	if diff := cmp.Diff(want, r.steps("restart", "evict", "rollout")); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// The old bootstrap token stays until the machines that boot with it have joined, and all nodes have the new one.
+func TestRotateBootstrapToken(t *testing.T) {
+	r := newRotating()
+	r.boots = "demo-worker-01"
+	out, err := r.run(t, api.RotateInput{Secrets: []cluster.SecretName{cluster.BootstrapToken}})
+	if err != nil || out.Nodes != 5 || !strings.Contains(out.Message, "are deleted: bootstrap-token-others") {
+		t.Errorf("%+v, %v", out, err)
+	}
+	want := []string{
+		"advance controlplane use", "joined demo-worker-01", "prove demo-cp-00", "prove demo-cp-01", "prove demo-cp-02",
+		"advance worker use", "prove demo-worker-00", "prove demo-worker-01", "revoke", "finish",
+	}
+	if diff := cmp.Diff(want, r.steps("advance", "joined", "prove", "revoke", "finish")); diff != "" {
 		t.Error(diff)
 	}
 }

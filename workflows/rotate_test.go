@@ -142,8 +142,8 @@ func (r *rotating) EncryptSecrets(context.Context, activities.RotationInput) (ac
 	return activities.EncryptSecretsResult{Written: 7}, r.did("encrypt")
 }
 
-func (r *rotating) RevokeSecret(context.Context, activities.RotationInput) error {
-	return r.did("revoke")
+func (r *rotating) RevokeSecret(context.Context, activities.RotationInput) (activities.RevokeSecretResult, error) {
+	return activities.RevokeSecretResult{OtherTokens: []string{"bootstrap-token-others"}}, r.did("revoke")
 }
 
 func (r *rotating) StoreSnapshot(context.Context, activities.StoreSnapshotInput) (activities.StoreSnapshotResult, error) {

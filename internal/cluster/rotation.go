@@ -15,13 +15,15 @@ const (
 	AggregatorCA SecretName = "aggregator-ca"
 	// ServiceAccountKey signs the tokens of service accounts.
 	ServiceAccountKey SecretName = "service-account-key"
+	// BootstrapToken gets a kubelet its first certificate.
+	BootstrapToken SecretName = "bootstrap-token"
 	// EncryptionKey encrypts Kubernetes Secrets in etcd.
 	EncryptionKey SecretName = "encryption-key"
 )
 
-// SecretNames lists them in the order in which they are replaced.
+// SecretNames lists them in the order in which they are replaced. Those that can read another come before it.
 func SecretNames() []SecretName {
-	return []SecretName{TalosCA, KubernetesCA, AggregatorCA, ServiceAccountKey, EncryptionKey}
+	return []SecretName{TalosCA, KubernetesCA, AggregatorCA, ServiceAccountKey, BootstrapToken, EncryptionKey}
 }
 
 // RotationPhase says which of two secrets a machine config uses, and which it accepts.

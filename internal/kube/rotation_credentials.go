@@ -13,12 +13,16 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Accepts reports whether the API server authenticates a client with a credential of a secret: for the aggregator's authority a certificate with
-// its key, as PEM. It is false only if the API server has answered so.
+// Accepts reports whether the API server authenticates a client with a credential of a secret: a bootstrap token, or for the aggregator's
+// authority a certificate with its key, as PEM. It is false only if the API server has answered so.
 func (r Rotation) Accepts(ctx context.Context, name cluster.SecretName, credential secrets.Value) (bool, error) {
 	op := "try a credential of " + string(name)
 	config := rest.AnonymousClientConfig(r.client.config)
-	config.CertData, config.KeyData = credential.Reveal(), credential.Reveal()
+	if name == cluster.BootstrapToken {
+		config.BearerToken = string(credential.Reveal())
+	} else {
+		config.CertData, config.KeyData = credential.Reveal(), credential.Reveal()
+	}
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return noRetries{next} })
 	all, err := kubernetes.NewForConfig(config)
 	if err != nil {

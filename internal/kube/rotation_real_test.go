@@ -127,6 +127,7 @@ func TestRotation(t *testing.T) {
 	}}
 	t.Run("extension API servers", p.replacesExtensionTrust)
 	t.Run("authority of the aggregator", p.replacesAggregator)
+	t.Run("bootstrap token", p.replacesBootstrapToken)
 	t.Run("more Secrets than a page", p.rewritesManySecrets)
 }
 

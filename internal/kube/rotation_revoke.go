@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // extensionTrust is the ConfigMap in kube-system with the authorities whose clients extension API servers accept. Each API server adds its own,
@@ -32,4 +34,31 @@ func (r Rotation) ReplaceExtensionTrust(ctx context.Context, former, current []b
 		return err
 	}
 	return fault.New(fault.NotYet, op, "the API servers have not written it with the new authority alone")
+}
+
+// DeleteBootstrapToken deletes the Secret of a bootstrap token, and returns the names of those that are neither this nor the current one. API
+// servers remember a token for ten seconds.
+func (r Rotation) DeleteBootstrapToken(ctx context.Context, former, current secrets.Value) ([]string, error) {
+	const op = "delete the old bootstrap token"
+	all := r.metadata.Resource(secretsResource).Namespace(metav1.NamespaceSystem)
+	if err := apiError(op, all.Delete(ctx, tokenSecret(former), metav1.DeleteOptions{})); err != nil && !fault.Is(err, fault.NotFound) {
+		return nil, err
+	}
+	list, err := all.List(ctx, metav1.ListOptions{FieldSelector: "type=" + string(corev1.SecretTypeBootstrapToken)})
+	if err != nil {
+		return nil, apiError(op, err)
+	}
+	var others []string
+	for _, s := range list.Items {
+		if s.Name != tokenSecret(current) && s.Name != tokenSecret(former) {
+			others = append(others, s.Name)
+		}
+	}
+	return others, nil
+}
+
+// tokenSecret is the name of a bootstrap token's Secret. It has the public part of the token.
+func tokenSecret(token secrets.Value) string {
+	id, _, _ := bytes.Cut(token.Reveal(), []byte("."))
+	return "bootstrap-token-" + string(id)
 }

@@ -8,6 +8,7 @@ import (
 
 	machinery "github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"go.yaml.in/yaml/v4"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -114,4 +115,33 @@ func (p realPlane) awaitExtensionTrust(t *testing.T, authority []byte) {
 		}
 		return nil
 	}, fault.NotYet)
+}
+
+// A control plane with a new token adds it. The old one is accepted until its Secret is deleted, and others are only named.
+func (p realPlane) replacesBootstrapToken(t *testing.T) {
+	const name = cluster.BootstrapToken
+	renewed := p.renewed(t, name)
+	former, current := mustHave(talos.Credential(p.bundle, name, time.Now()))(t), mustHave(talos.Credential(renewed, name, time.Now()))(t)
+	await := func(bundle secrets.Value, accepted bool) {
+		t.Helper()
+		eventually(t, "the answer to a token", func() error {
+			if p.accepts(t, bundle, name) != accepted {
+				return fault.New(fault.NotYet, "try a token", "accepted is not %t", accepted)
+			}
+			return nil
+		}, fault.NotYet)
+	}
+	await(renewed, false)
+	other := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "bootstrap-token-others"}, Type: corev1.SecretTypeBootstrapToken}
+	mustHave(p.objects.CoreV1().Secrets(metav1.NamespaceSystem).Create(t.Context(), other, metav1.CreateOptions{}))(t)
+	await(p.bundle, true)
+	p.restart(func(spec *guest.ControlPlane) { spec.BootstrapToken = string(current.Reveal()) })
+	await(renewed, true)
+	for range 2 {
+		if others, err := p.r.DeleteBootstrapToken(t.Context(), former, current); err != nil || !slices.Equal(others, []string{other.Name}) {
+			t.Errorf("others are %v, %v", others, err)
+		}
+	}
+	await(p.bundle, false)
+	await(renewed, true)
 }

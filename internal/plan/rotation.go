@@ -23,6 +23,9 @@ type RotationStep struct {
 //
 // Configs before contract v1.14 hold one authority of the aggregator, so only the second step changes them. That cuts
 // no node off: each API server adds its authority to those that extension API servers accept when it starts.
+//
+// A bootstrap token is accepted while its Secret exists. Talos creates that of the token in a control plane's config,
+// and deletes none. So both are accepted from the first step on, until the old one is revoked after the last.
 func RotationSteps(secret cluster.SecretName) []RotationStep {
 	const planes, workers = cluster.RoleControlPlane, cluster.RoleWorker
 	switch secret {
@@ -43,6 +46,8 @@ func RotationSteps(secret cluster.SecretName) []RotationStep {
 			{cluster.RotationDrop, workers},
 			{cluster.RotationDrop, planes},
 		}
+	case cluster.BootstrapToken:
+		return []RotationStep{{cluster.RotationUse, planes}, {cluster.RotationUse, workers}}
 	case cluster.AggregatorCA, cluster.ServiceAccountKey, cluster.EncryptionKey: // only control planes have them
 		return []RotationStep{
 			{cluster.RotationAccept, planes},

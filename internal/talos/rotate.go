@@ -48,6 +48,8 @@ func RenewSecret(bundle secrets.Value, contract string, name cluster.SecretName,
 		b.Certs.K8sAggregator = fresh.Certs.K8sAggregator
 	case cluster.ServiceAccountKey:
 		b.Certs.K8sServiceAccount = fresh.Certs.K8sServiceAccount
+	case cluster.BootstrapToken:
+		b.Secrets.BootstrapToken = fresh.Secrets.BootstrapToken
 	case cluster.EncryptionKey:
 		b.Secrets.SecretboxEncryptionSecret, b.Secrets.AESCBCEncryptionSecret = fresh.Secrets.SecretboxEncryptionSecret, ""
 	default:
@@ -124,6 +126,11 @@ func SetSecret(base secrets.Value, name cluster.SecretName, v Versions, order []
 		next, err = setAggregatorCA(cfg, all, order)
 	case cluster.ServiceAccountKey:
 		next, err = setServiceAccountKey(cfg, all, order)
+	case cluster.BootstrapToken:
+		next, err = cfg.PatchV1Alpha1(func(c *v1alpha1.Config) error {
+			c.ClusterConfig.BootstrapToken = all[order[0]].Secrets.BootstrapToken
+			return nil
+		})
 	case cluster.EncryptionKey:
 		next, err = setEncryptionKey(cfg, all, order)
 	default:
@@ -214,7 +221,7 @@ func setAggregatorCA(cfg coreconfig.Provider, all bundles, order []plan.SecretVe
 
 // holdsOne reports whether a config has room for only one version of a secret that can be replaced all the same.
 func holdsOne(cfg coreconfig.Provider, name cluster.SecretName) bool {
-	return name == cluster.AggregatorCA && !cfg.Has(k8s.KubeAggregatorCAConfig)
+	return name == cluster.BootstrapToken || name == cluster.AggregatorCA && !cfg.Has(k8s.KubeAggregatorCAConfig)
 }
 
 func setServiceAccountKey(cfg coreconfig.Provider, all bundles, order []plan.SecretVersion) (coreconfig.Provider, error) {

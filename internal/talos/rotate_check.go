@@ -60,6 +60,8 @@ func idOf(b *machinery.Bundle, name cluster.SecretName) (string, error) {
 			return "", fault.New(fault.Internal, "read the PKI bundle", "its service account key cannot be read")
 		}
 		return string(key.GetPublicKeyPEM()), nil
+	case cluster.BootstrapToken:
+		return b.Secrets.BootstrapToken, nil
 	case cluster.EncryptionKey:
 		return b.Secrets.SecretboxEncryptionSecret, nil
 	}
@@ -91,6 +93,9 @@ func secretsIn(cfg coreconfig.Provider, name cluster.SecretName) ([]string, erro
 				out = append(out, string(key.Key))
 			}
 		}
+	case cluster.BootstrapToken:
+		token := cfg.Cluster().Token()
+		out = []string{token.ID() + "." + token.Secret()}
 	case cluster.EncryptionKey:
 		for _, doc := range cfg.Documents() {
 			d, ok := doc.(*k8s.KubeEtcdEncryptionConfigV1Alpha1)

@@ -28,13 +28,16 @@ func Authority(bundle secrets.Value, name cluster.SecretName) ([]byte, error) {
 	return b.Certs.K8s.Crt, nil
 }
 
-// Credential returns what a client shows the Kubernetes API to find out whether it accepts a secret of a bundle. For the aggregator's authority
-// that is a certificate with its key, as PEM, which is valid for minutes.
+// Credential returns what a client shows the Kubernetes API to find out whether it accepts a secret of a bundle: the bootstrap token, or for
+// the aggregator's authority a certificate with its key, as PEM, which is valid for minutes.
 func Credential(bundle secrets.Value, name cluster.SecretName, now time.Time) (secrets.Value, error) {
 	op := "make a credential of " + string(name)
 	b, err := loadBundle(bundle, now)
 	if err != nil {
 		return secrets.Value{}, err
+	}
+	if name == cluster.BootstrapToken {
+		return secrets.NewValue([]byte(b.Secrets.BootstrapToken)), nil
 	}
 	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.Certs.K8sAggregator)
 	if err != nil {

@@ -83,7 +83,7 @@ func TestSetSecret(t *testing.T) {
 					if same := digest(t, fresh) == digest(t, base); same != (name != cluster.EncryptionKey || role == cluster.RoleWorker) {
 						t.Errorf("as made of the new secret: %v", same)
 					}
-					if needs := role == cluster.RoleControlPlane || name == cluster.TalosCA ||
+					if needs := role == cluster.RoleControlPlane || name == cluster.TalosCA || name == cluster.BootstrapToken ||
 						name == cluster.KubernetesCA; (digest(t, first) != digest(t, base)) != needs {
 						t.Errorf("changed: %v, want %v", !needs, needs)
 					}

@@ -14,7 +14,7 @@ func (l *life) rotate() {
 	l.say("Secrets are rotated.")
 	l.heal()
 	l.disturb()
-	l.ichor("rotate", demo, oneOf(l, "talos-ca", "kubernetes-ca"), "--yes", "--detach")
+	l.ichor("rotate", demo, oneOf(l, "talos-ca", "kubernetes-ca", "aggregator-ca", "bootstrap-token"), "--yes", "--detach")
 	l.pass(oneOf(l, 0, 20*time.Second, time.Minute))
 	if oneOf(l, true, false) {
 		l.killWorker()

@@ -52,6 +52,8 @@ type RotateResult struct {
 	// Tokens are the Kubernetes Secrets with a new token of a service account; Encrypted counts those that were encrypted with the new key.
 	Tokens    []string `json:"tokens,omitempty"`
 	Encrypted int      `json:"encrypted,omitempty"`
+	// OtherTokens are the Secrets in kube-system of bootstrap tokens that no machine config has. They stay valid.
+	OtherTokens []string `json:"otherTokens,omitempty"`
 	// Snapshots of etcd were stored before the first change and after the last.
 	Snapshots []activities.SnapshotResult `json:"snapshots,omitempty"`
 	Message   string                      `json:"message"`

@@ -86,12 +86,16 @@ func (r *rotation) encrypt(ctx workflow.Context) error {
 // revoke removes the old secret from the objects of the cluster that still accept it.
 func (r *rotation) revoke(ctx workflow.Context) error {
 	name := r.record.Rotation.Secret
-	inObjects := []cluster.SecretName{cluster.KubernetesCA, cluster.AggregatorCA}
+	inObjects := []cluster.SecretName{cluster.KubernetesCA, cluster.AggregatorCA, cluster.BootstrapToken}
 	if !slices.Contains(inObjects, name) || workflow.GetVersion(ctx, changeRevoke, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
 	what := "revoke the old " + string(name)
 	return r.RetryWhenResumed(ctx, what, func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &r.Caller, r.Waiting(what, r.Timing().Joined), runbook.ARotations.RevokeSecret, r.id())
+		out, err := runbook.Call(ctx, &r.Caller, r.Waiting(what, r.Timing().Joined), runbook.ARotations.RevokeSecret, r.id())
+		if name == cluster.BootstrapToken {
+			r.result.OtherTokens = out.OtherTokens
+		}
+		return err
 	})
 }

@@ -322,6 +322,9 @@ func (r *rotation) message() string {
 		text += "; create new credentials with: " + strings.Join(create, ", ")
 	}
 	text += "; back up the store now: its earlier archives lack the new secrets, and no longer open the cluster"
+	if others := r.result.OtherTokens; len(others) > 0 {
+		text += "; other bootstrap tokens stay valid until their Secrets in kube-system are deleted: " + strings.Join(others, ", ")
+	}
 	if len(r.result.Kept) > 0 {
 		text += "; cannot be replaced: " + reasons(r.result.Kept)
 	}

@@ -69,6 +69,10 @@ type backend struct {
 
 	cancel context.CancelFunc
 	work   sync.WaitGroup
+	// background repeats something until it succeeds or the backend halts.
+	background func(func(context.Context) error)
+	// tokens are the bootstrap tokens that control planes have had. The cluster's lifecycle guards them.
+	tokens []string
 
 	mu sync.Mutex
 	// version is what the controllers and the scheduler keep to.
@@ -86,7 +90,7 @@ func startBackend(c *cluster, spec guest.ControlPlane) (*backend, error) {
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return nil, err
 	}
-	b := &backend{c: c, spec: spec, secrets: secretsOf(spec)}
+	b := &backend{c: c, spec: spec, secrets: secretsOf(spec), tokens: []string{spec.BootstrapToken}}
 	if b.proxy, err = tcpproxy.Listen(netip.AddrFrom4([4]byte{127, 0, 0, 1}), c.answering); err != nil {
 		return nil, err
 	}
@@ -97,6 +101,7 @@ func startBackend(c *cluster, spec guest.ControlPlane) (*backend, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	b.cancel = cancel
+	b.background = func(do func(context.Context) error) { b.work.Go(func() { b.persist(ctx, do) }) }
 	b.work.Go(func() { b.run(ctx) })
 	return b, nil
 }
@@ -146,6 +151,7 @@ func (b *backend) install(keys authorities) (client.Options, error) {
 // adopt gives the cluster's own processes the secrets of a control plane that has started: on
 // real nodes they run beside its API server, with the same secrets.
 func (b *backend) adopt(spec guest.ControlPlane) {
+	b.addToken(spec.BootstrapToken)
 	next := secretsOf(spec)
 	if b.secretsVersion() == next {
 		return

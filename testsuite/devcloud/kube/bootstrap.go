@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,8 +41,18 @@ func (b *backend) persist(ctx context.Context, do func(context.Context) error) b
 	}
 }
 
-func (b *backend) ensureBootstrapObjects(ctx context.Context) error {
-	id, secret, ok := strings.Cut(b.spec.BootstrapToken, ".")
+// addToken makes the Secret of a control plane's bootstrap token, unless an earlier one has. As with Talos, the Secrets of former tokens stay, and
+// one that was deleted does not return.
+func (b *backend) addToken(token string) {
+	if slices.Contains(b.tokens, token) {
+		return
+	}
+	b.tokens = append(b.tokens, token)
+	b.background(func(ctx context.Context) error { return b.ensureToken(ctx, token) })
+}
+
+func (b *backend) ensureToken(ctx context.Context, token string) error {
+	id, secret, ok := strings.Cut(token, ".")
 	if !ok {
 		return errors.New("the bootstrap token is not of the form id.secret")
 	}
@@ -54,7 +65,11 @@ func (b *backend) ensureBootstrapObjects(ctx context.Context) error {
 			"auth-extra-groups":              bootstrappers,
 		},
 	}, metav1.CreateOptions{})
-	if err := orExists("bootstrap token", err); err != nil {
+	return orExists("bootstrap token", err)
+}
+
+func (b *backend) ensureBootstrapObjects(ctx context.Context) error {
+	if err := b.ensureToken(ctx, b.spec.BootstrapToken); err != nil {
 		return err
 	}
 	for _, binding := range []struct{ name, role, group string }{

@@ -72,7 +72,7 @@ func tokenKeys(own []byte, others [][]byte) []byte {
 func secretsOf(spec guest.ControlPlane) string {
 	sum := sha256.Sum256(bytes.Join(append([][]byte{
 		spec.CACert, spec.CAKey, spec.AcceptedCAs, spec.AggregatorCACert, spec.AggregatorCAKey, spec.ServiceAccount, spec.Encryption,
-		spec.AcceptedAggregatorCAs,
+		spec.AcceptedAggregatorCAs, []byte(spec.BootstrapToken),
 	}, spec.TokenKeys...), []byte{0}))
 	return hex.EncodeToString(sum[:])
 }

@@ -336,7 +336,8 @@ func (svc *kubernetesService) stopKubelet(kubelet guest.RunningKubelet) {
 // sameKubelet compares what a running kubelet cannot change.
 func sameKubelet(a, b guest.Kubelet) bool {
 	return bytes.Equal(a.CACert, b.CACert) && a.Version == b.Version && a.Endpoint == b.Endpoint && a.NodeName == b.NodeName && a.ProviderID == b.ProviderID &&
-		a.EtcdCluster == b.EtcdCluster && maps.Equal(a.Labels, b.Labels) && slices.Equal(a.Taints, b.Taints) && a.InternalIP == b.InternalIP
+		a.EtcdCluster == b.EtcdCluster && maps.Equal(a.Labels, b.Labels) && slices.Equal(a.Taints, b.Taints) && a.InternalIP == b.InternalIP &&
+		a.BootstrapToken == b.BootstrapToken
 }
 
 // stop ends everything of this node; data stays with the cluster.

@@ -58,6 +58,7 @@ type secretsVersion struct {
 func (svc *kubernetesService) publishSecrets(k *kubernetesConfig) {
 	all := append([][]byte{
 		k.caCert, k.caKey, k.acceptedCAs, k.aggregatorCert, k.aggregKey, k.acceptedAggregators, k.serviceAccount, k.encryption,
+		[]byte(k.bootstrapToken),
 	}, k.tokenKeys...)
 	sum := sha256.Sum256(bytes.Join(all, []byte{0}))
 

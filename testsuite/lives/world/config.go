@@ -35,7 +35,8 @@ type config struct {
 	// tokenKeys are the ids of the keys of service accounts, the signing one first.
 	tokenKeys []string
 	// aggregatorCAs are the authorities whose clients an API server believes who the user is.
-	aggregatorCAs authorities
+	aggregatorCAs  authorities
+	bootstrapToken string
 }
 
 func (c *configs) parse(text secrets.Value) (*config, error) {
@@ -69,6 +70,7 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 }
 
 func (c *config) readSecrets(cfg coreconfig.Provider) {
+	c.bootstrapToken = cfg.Cluster().Token().ID() + "." + cfg.Cluster().Token().Secret()
 	security := cfg.Machine().Security()
 	c.talosCAs = authoritiesOf(security.IssuingCA().Crt)
 	for _, ca := range security.AcceptedCAs() {

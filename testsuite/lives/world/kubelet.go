@@ -16,6 +16,8 @@ const nodeGrace = 50 * time.Second
 type kubeState struct {
 	nodes   map[string]*nodeObject
 	objects map[string]map[string]string
+	// tokens has the bootstrap tokens whose Secret Talos has created, which it does once, and whether that still exists.
+	tokens map[string]bool
 	// newest is the newest version of the API server that has written.
 	newest string
 	// disrupted is when the successor of the last evicted pod is ready.
@@ -33,11 +35,18 @@ type nodeObject struct {
 }
 
 func (s *kubeState) clone() *kubeState {
-	out := &kubeState{nodes: map[string]*nodeObject{}, objects: maps.Clone(s.objects), newest: s.newest}
+	out := &kubeState{nodes: map[string]*nodeObject{}, objects: maps.Clone(s.objects), tokens: s.tokens, newest: s.newest}
 	for name, n := range s.nodes {
 		out.nodes[name] = new(*n)
 	}
 	return out
+}
+
+func (s *kubeState) setToken(token string, exists bool) {
+	tokens := map[string]bool{}
+	maps.Copy(tokens, s.tokens)
+	tokens[token] = exists
+	s.tokens = tokens
 }
 
 // apiServers returns the control planes of a cluster whose API server works.
@@ -65,8 +74,14 @@ func (w *World) runKubelet(m *machine) {
 		return
 	}
 	state := servers[0].etcd.state
+	for _, server := range servers {
+		if _, made := state.tokens[server.services.bootstrapToken]; !made {
+			state.setToken(server.services.bootstrapToken, true)
+		}
+	}
 	n := state.nodes[m.Name]
 	switch {
+	case m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]: // it gets no certificate
 	case m.services != nil && (!m.controlPlane() || m.etcd != nil):
 		if !slices.Contains(m.services.kubeCAs, m.kubeletCA) {
 			m.kubeletCA = servers[0].services.kubeCAs[0]

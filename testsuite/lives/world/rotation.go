@@ -51,17 +51,31 @@ func (r rotating) KubeletSigned(ctx context.Context, bundle secrets.Value, addre
 
 // Credential has an authority stand for the certificates that it signs.
 func (r rotating) Credential(bundle secrets.Value, name cluster.SecretName) (secrets.Value, error) {
+	if name == cluster.BootstrapToken {
+		return r.Rotating.Credential(bundle, name)
+	}
 	authority, err := r.Authority(bundle, name)
 	return secrets.NewValue(authority), err
 }
 
-func (k kubeAPI) Accepts(ctx context.Context, _ cluster.SecretName, credential secrets.Value) (ok bool, err error) {
-	err = k.w.read(ctx, func() error {
+func (k kubeAPI) Accepts(ctx context.Context, name cluster.SecretName, credential secrets.Value) (ok bool, err error) {
+	err = k.read(ctx, func(s *kubeState) error {
+		if name == cluster.BootstrapToken {
+			ok = s.tokens[string(credential.Reveal())]
+			return nil
+		}
 		m, err := k.server()
 		ok = err == nil && slices.Contains(m.services.aggregatorCAs, authoritiesOf(credential.Reveal())[0])
 		return err
 	})
 	return ok, err
+}
+
+func (k kubeAPI) DeleteBootstrapToken(ctx context.Context, former, _ secrets.Value) ([]string, error) {
+	return nil, k.write(ctx, func(s *kubeState) error {
+		s.setToken(string(former.Reveal()), false)
+		return nil
+	})
 }
 
 func (k kubeAPI) RootPublished(ctx context.Context, authority []byte) error {

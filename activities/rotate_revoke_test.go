@@ -1,0 +1,40 @@
+package activities
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+func (o *fixtureObjects) DeleteBootstrapToken(_ context.Context, former, _ secrets.Value) ([]string, error) {
+	o.accepted = slices.DeleteFunc(o.accepted, func(v plan.SecretVersion) bool { return string(v) == string(former.Reveal()) })
+	return nil, nil
+}
+
+// The old bootstrap token is only deleted while the new one is accepted, and not by a delayed attempt of another rotation.
+func TestRevokeBootstrapToken(t *testing.T) {
+	s := newFixture()
+	advanced(t, s, cluster.BootstrapToken, len(plan.RotationSteps(cluster.BootstrapToken)))
+	r, objects := s.rotations(), &fixtureObjects{accepted: []plan.SecretVersion{plan.OldSecret}}
+	r.Objects = objects
+	o, err := r.open(t.Context(), rotationID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.revokeToken(t.Context(), o, objects); !fault.Is(err, fault.NotYet) || len(objects.accepted) != 1 {
+		t.Fatalf("without the new token: %v, accepted are %v", err, objects.accepted)
+	}
+	objects.accepted = append(objects.accepted, plan.NewSecret)
+	_, err = act(t, r.RevokeSecret, RotationInput{Ref: testRef, ID: "r0"})
+	wantType(t, err, fault.Conflict)
+	for range 2 {
+		if _, err := act(t, r.RevokeSecret, rotationID); err != nil || !slices.Equal(objects.accepted, []plan.SecretVersion{plan.NewSecret}) {
+			t.Errorf("%v, accepted are %v", err, objects.accepted)
+		}
+	}
+}
