@@ -70,3 +70,19 @@ func TestRotateBootstrapToken(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// Verifiers outside the cluster get the new key before it signs. A rotation that continues later than that does not pause again.
+func TestRotatePausesBeforeSigning(t *testing.T) {
+	r := newRotating()
+	r.stuck, r.breaks = true, "renew"
+	in := api.RotateInput{Secrets: []cluster.SecretName{cluster.ServiceAccountKey}, PauseBeforeSigning: true}
+	if _, err := r.run(t, in); err == nil || !strings.Contains(err.Error(), "service-account-key --pause-before-signing") {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]string{"advance controlplane accept", "resume", "advance controlplane use"}, r.steps("advance", "resume")); diff != "" {
+		t.Error(diff)
+	}
+	if _, err := r.run(t, in); err != nil {
+		t.Error(err)
+	}
+}

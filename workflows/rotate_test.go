@@ -208,6 +208,7 @@ func (r *rotating) run(t *testing.T, in api.RotateInput) (api.RotateResult, erro
 			env.RegisterDelayedCallback(func() {
 				r.mu.Lock()
 				r.stuck = false
+				r.log = append(r.log, "resume")
 				r.mu.Unlock()
 				env.SignalWorkflow(api.SignalResume, nil)
 			}, 12*time.Hour)

@@ -17,6 +17,8 @@ type RotateInput struct {
 	// OldTokens is how long tokens of the former service account key are accepted after the new one is in use. Without it, until no running
 	// pod uses one.
 	OldTokens *cluster.Duration `json:"oldTokens,omitempty"`
+	// PauseBeforeSigning waits for the signal resume when all API servers publish the new service account key and none signs with it yet.
+	PauseBeforeSigning bool `json:"pauseBeforeSigning,omitempty"`
 	// State is carried through continue-as-new only.
 	State *RotateState `json:"state,omitempty"`
 

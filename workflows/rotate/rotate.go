@@ -63,6 +63,9 @@ func (r *rotation) replace(ctx workflow.Context, name cluster.SecretName) error 
 
 // phase brings the nodes of a role to a phase.
 func (r *rotation) phase(ctx workflow.Context, s plan.RotationStep) error {
+	if err := r.pause(ctx, s); err != nil {
+		return err
+	}
 	if err := r.advance(ctx, s); err != nil {
 		return err
 	}
@@ -89,6 +92,16 @@ func (r *rotation) phase(ctx workflow.Context, s plan.RotationStep) error {
 		return r.encrypt(ctx)
 	}
 	return nil // Talos renews its certificates by itself
+}
+
+// pause gives people the time to bring the new service account key to verifiers outside the cluster, before it signs the first token.
+func (r *rotation) pause(ctx workflow.Context, s plan.RotationStep) error {
+	now := *r.record.Rotation
+	if !r.in.PauseBeforeSigning || now.Secret != cluster.ServiceAccountKey || s.Phase != cluster.RotationUse || plan.IsRecorded(now, s) {
+		return nil
+	}
+	return r.AwaitResume(ctx, "sign with the new service-account-key",
+		"paused as asked; give both keys to the verifiers outside the cluster: kubectl get --raw /openid/v1/jwks")
 }
 
 // stepName is the name of a step in the progress.
@@ -301,6 +314,9 @@ func (r *rotation) rest() string {
 	command := "ichor rotate " + r.in.Cluster
 	for _, name := range r.left {
 		command += " " + string(name)
+	}
+	if r.in.PauseBeforeSigning {
+		command += " --pause-before-signing"
 	}
 	return text + "to continue: " + command
 }
