@@ -137,3 +137,36 @@ func eachConfig(ctx context.Context, r *renderer, ok func(secrets.Value) (bool, 
 	}
 	return "", nil
 }
+
+// FindOtherNodesInput has the names of the members of all groups.
+type FindOtherNodesInput struct {
+	Ref     cluster.Ref `json:"ref"`
+	Members []string    `json:"members"`
+}
+
+// FindOtherNodesResult names the Nodes that are no member of a group, and those of them that are Ready. Long lists are cut, and end with the
+// number of the others.
+type FindOtherNodesResult struct {
+	Nodes []string `json:"nodes,omitempty"`
+	Ready []string `json:"ready,omitempty"`
+}
+
+// FindOtherNodes lists the Nodes that a rotation does not give the new secrets. It changes nothing.
+func (a *Rotations) FindOtherNodes(ctx context.Context, in FindOtherNodesInput) (FindOtherNodesResult, error) {
+	defer heartbeat(ctx, "listing the nodes")()
+	var out FindOtherNodesResult
+	api, _, err := a.Kube.api(ctx, in.Ref)
+	if err != nil {
+		return out, err
+	}
+	nodes, err := api.Nodes(ctx)
+	for _, n := range nodes {
+		if slices.Contains(in.Members, n.Name) {
+			continue
+		}
+		if out.Nodes = append(out.Nodes, n.Name); n.Ready {
+			out.Ready = append(out.Ready, n.Name)
+		}
+	}
+	return FindOtherNodesResult{firstOf(out.Nodes, mostNames), firstOf(out.Ready, mostNames)}, err
+}

@@ -47,10 +47,11 @@ continue is shown. It has the names of the secrets that are left.`,
 	}
 	old := c.Flags().Duration("old-tokens", 0, "how long tokens of the old service-account-key are still accepted; default until no pod uses one")
 	pause := c.Flags().Bool("pause-before-signing", false, "wait for ichor resume before the new service-account-key signs the first token")
+	lockOut := c.Flags().Bool("lock-out-other-nodes", false, "go on although nodes that are in no node group do not get the new secrets")
 	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation; required where standard input is no terminal")
 	detach := c.Flags().Bool("detach", false, "start the workflow and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		name, in := args[0], api.RotateInput{Cluster: args[0], PauseBeforeSigning: *pause}
+		name, in := args[0], api.RotateInput{Cluster: args[0], PauseBeforeSigning: *pause, LockOutOtherNodes: *lockOut}
 		what := "all certificate authorities and keys that can be replaced"
 		for _, s := range args[1:] {
 			secret := cluster.SecretName(s)

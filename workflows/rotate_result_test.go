@@ -5,8 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // The result names all that was not replaced, with what it leaves open.
@@ -26,5 +30,36 @@ func TestRotateNamesWhatStaysOpen(t *testing.T) {
 func TestRotateAsksForABackupOfTheStore(t *testing.T) {
 	if out, err := newRotating().run(t, api.RotateInput{}); err != nil || !strings.Contains(out.Message, "back up the store now") {
 		t.Errorf("%s, %v", out.Message, err)
+	}
+}
+
+// A node that was joined by hand is not locked out without a word.
+func TestRotateWithOtherNodes(t *testing.T) {
+	works := activities.FindOtherNodesResult{Nodes: []string{"by-hand"}, Ready: []string{"by-hand"}}
+	for name, tc := range map[string]struct {
+		others         activities.FindOtherNodesResult
+		in             api.RotateInput
+		begun          bool
+		refused, named bool
+	}{
+		"it works":              {others: works, refused: true},
+		"as asked":              {others: works, in: api.RotateInput{LockOutOtherNodes: true}, named: true},
+		"it is not Ready":       {others: activities.FindOtherNodesResult{Nodes: works.Nodes}, named: true},
+		"an unfinished one":     {others: works, begun: true, named: true},
+		"only of control plane": {others: works, in: api.RotateInput{Secrets: []cluster.SecretName{cluster.EncryptionKey}}},
+	} {
+		r := newRotating()
+		r.others = tc.others
+		if tc.begun {
+			r.record.Rotation = &cluster.Rotation{ID: "earlier", Secret: cluster.TalosCA}
+		}
+		out, err := r.run(t, tc.in)
+		if tc.refused {
+			if runbook.KindOf(err) != fault.Unsafe || !strings.Contains(err.Error(), "by-hand") || len(r.steps("snapshot", "begin")) > 0 {
+				t.Errorf("%s: %v after %q", name, err, r.log)
+			}
+		} else if err != nil || strings.Contains(out.Message, "by-hand") != tc.named {
+			t.Errorf("%s: %s, %v", name, out.Message, err)
+		}
 	}
 }

@@ -35,6 +35,8 @@ type rotating struct {
 	boots string
 	stuck bool
 	reads int
+	// others are the Nodes that are no member of a group.
+	others activities.FindOtherNodesResult
 	// told has what people know after each update.
 	told []string
 }
@@ -64,6 +66,13 @@ func (r *rotating) PlanRotation(_ context.Context, in activities.PlanRotationInp
 		out.Secrets, out.Left = []cluster.SecretName{cluster.TalosCA}, []plan.Refusal{{Field: "encryption-key", Reason: "one key"}}
 	}
 	return out, r.did("plan")
+}
+
+func (r *rotating) FindOtherNodes(_ context.Context, in activities.FindOtherNodesInput) (activities.FindOtherNodesResult, error) {
+	if len(in.Members) != len(r.nodes) {
+		return r.others, fault.New(fault.Internal, "find other nodes", "the members are %v", in.Members)
+	}
+	return r.others, nil
 }
 
 func (r *rotating) BeginRotation(_ context.Context, in activities.BeginRotationInput) (cluster.Record, error) {
@@ -197,7 +206,7 @@ func (r *rotating) run(t *testing.T, in api.RotateInput) (api.RotateResult, erro
 			"FinishRotation": r.FinishRotation, "ApplyMachineConfig": r.ApplyMachineConfig, "ProveRotation": r.ProveRotation,
 			"RestartClients": r.RestartClients, "RenewTokens": r.RenewTokens, "EncryptSecrets": r.EncryptSecrets, "StoreSnapshot": r.StoreSnapshot,
 			"TakeBackup": r.TakeBackup, "CheckBackup": r.CheckBackup, "RevokeSecret": r.RevokeSecret,
-			"EvictOldPods": r.EvictOldPods, "WaitRollout": r.WaitRollout,
+			"EvictOldPods": r.EvictOldPods, "WaitRollout": r.WaitRollout, "FindOtherNodes": r.FindOtherNodes,
 			"ReadGroup": r.ReadGroup, "PublishNotices": r.PublishNotices,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})

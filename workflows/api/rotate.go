@@ -19,6 +19,8 @@ type RotateInput struct {
 	OldTokens *cluster.Duration `json:"oldTokens,omitempty"`
 	// PauseBeforeSigning waits for the signal resume when all API servers publish the new service account key and none signs with it yet.
 	PauseBeforeSigning bool `json:"pauseBeforeSigning,omitempty"`
+	// LockOutOtherNodes goes on although Nodes that are no member of a group are Ready. They do not get the new secrets.
+	LockOutOtherNodes bool `json:"lockOutOtherNodes,omitempty"`
 	// State is carried through continue-as-new only.
 	State *RotateState `json:"state,omitempty"`
 
@@ -49,6 +51,8 @@ type RotateResult struct {
 	Exposures []plan.Exposure `json:"exposures,omitempty"`
 	// Nodes counts the nodes that have proven to refuse the former secrets.
 	Nodes int `json:"nodes"`
+	// OtherNodes are no member of a group, and have not got the new secrets.
+	OtherNodes []string `json:"otherNodes,omitempty"`
 	// Restarted are the workloads that were restarted, since they may use the Kubernetes API.
 	Restarted []cluster.WorkloadRef `json:"restarted,omitempty"`
 	// Tokens are the Kubernetes Secrets with a new token of a service account; Encrypted counts those that were encrypted with the new key.

@@ -175,6 +175,9 @@ func (r *rotation) plan(ctx workflow.Context) error {
 	}
 	r.BlocksOnRefusal = true
 	r.replaces = names(slices.Concat(r.result.Secrets, r.left))
+	if err := r.checkOtherNodes(ctx); err != nil {
+		return err
+	}
 	r.SetDetail(ctx, stepPlan, "%s", names(r.left))
 	r.Phase(ctx, cluster.PhaseRepairing)
 	return nil
@@ -318,6 +321,9 @@ func (r *rotation) rest() string {
 	if r.in.PauseBeforeSigning {
 		command += " --pause-before-signing"
 	}
+	if r.in.LockOutOtherNodes {
+		command += " --lock-out-other-nodes"
+	}
 	return text + "to continue: " + command
 }
 
@@ -338,6 +344,9 @@ func (r *rotation) message() string {
 		text += "; create new credentials with: " + strings.Join(create, ", ")
 	}
 	text += "; back up the store now: its earlier archives lack the new secrets, and no longer open the cluster"
+	if others := r.result.OtherNodes; len(others) > 0 {
+		text += "; these nodes are in no node group, and do not have the new secrets: " + strings.Join(others, ", ")
+	}
 	if others := r.result.OtherTokens; len(others) > 0 {
 		text += "; other bootstrap tokens stay valid until their Secrets in kube-system are deleted: " + strings.Join(others, ", ")
 	}

@@ -10,4 +10,6 @@ const (
 	changeOneFirst = "rotate-one-node-first"
 	// changeTiers restarts the agents of the network, then DNS, and then the other clients of the API.
 	changeTiers = "rotate-restarts-in-tiers"
+	// changeOtherNodes looks for Nodes that are no member of a group before the first change.
+	changeOtherNodes = "rotate-finds-other-nodes"
 )

@@ -18,7 +18,7 @@ import (
 // rotating are the activities that replace secrets. Some need a new cluster config, and so Talos 1.14.
 var rotating = []string{
 	"PlanRotation", "BeginRotation", "AdvanceRotation", "ApplyMachineConfig", "ProveRotation", "RestartClients", "RenewTokens", "EncryptSecrets",
-	"EvictOldPods", "RevokeSecret", "FinishRotation",
+	"FindOtherNodes", "EvictOldPods", "RevokeSecret", "FinishRotation",
 }
 
 // TestKillMatrixRotate replaces all secrets of a cluster. The worker is killed three times at each activity. In the end each secret was replaced

@@ -46,6 +46,7 @@ var notHere = map[string]string{
 
 	// Kills around these are in TestKillMatrixRotate.
 	"PlanRotation":     "for new secrets",
+	"FindOtherNodes":   "for new secrets",
 	"BeginRotation":    "for new secrets",
 	"AdvanceRotation":  "for new secrets",
 	"ProveRotation":    "for new secrets",

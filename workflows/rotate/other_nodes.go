@@ -1,0 +1,44 @@
+package rotate
+
+import (
+	"slices"
+	"strings"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// checkOtherNodes refuses to lock out a node that works, unless the input says so. A replacement that has begun is not held up.
+func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
+	ofWorkers := slices.DeleteFunc(slices.Clone(r.left), func(name cluster.SecretName) bool {
+		return !slices.ContainsFunc(plan.RotationSteps(name), func(s plan.RotationStep) bool { return s.Role == cluster.RoleWorker })
+	})
+	if r.in.State != nil || len(ofWorkers) == 0 || workflow.GetVersion(ctx, changeOtherNodes, workflow.DefaultVersion, 1) < 1 {
+		return nil
+	}
+	var out activities.FindOtherNodesResult
+	err := r.RetryWhenResumed(ctx, "list the nodes", func(ctx workflow.Context) error {
+		members, err := r.members(ctx)
+		if err != nil {
+			return err
+		}
+		in := activities.FindOtherNodesInput{Ref: r.Ref()}
+		for _, m := range members {
+			in.Members = append(in.Members, m.Name)
+		}
+		out, err = runbook.Call(ctx, &r.Caller, r.Short("find nodes that are in no group"), runbook.ARotations.FindOtherNodes, in)
+		return err
+	})
+	r.result.OtherNodes = out.Nodes
+	begun := r.record.Rotation != nil && slices.Equal(ofWorkers, []cluster.SecretName{r.record.Rotation.Secret})
+	if err != nil || len(out.Ready) == 0 || begun || r.in.LockOutOtherNodes {
+		return err
+	}
+	return runbook.Fail(fault.Unsafe, "these nodes are in no node group, and would be locked out without the new %s: %s; nothing was changed; "+
+		"remove them from the cluster, or add --lock-out-other-nodes", names(ofWorkers), strings.Join(out.Ready, ", "))
+}
