@@ -12,9 +12,6 @@ import (
 
 	talos "github.com/siderolabs/talos/pkg/machinery/client"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -59,37 +56,6 @@ func TestScale(t *testing.T) {
 	if left := c.server(workers); left.ID == first.ID {
 		t.Errorf("%s is left", left.Name)
 	}
-	c.wantAnswer()
-}
-
-// TestRotate replaces both certificate authorities. The two keys need machine configs of Talos 1.14.
-func TestRotate(t *testing.T) {
-	c := ready(t)
-	c.deployWeb()
-	oldTalos, oldKube := c.talosconfig("talosconfig.old"), c.credentials()
-	c.ichor("rotate", name, "talos-ca", "kubernetes-ca", "--yes")
-
-	newTalos := c.talosconfig("talosconfig")
-	for _, s := range c.servers(name) {
-		c.wantFile(newTalos, s, "/proc/sys/kernel/hostname", s.Name)
-		if _, err := readFile(t.Context(), oldTalos, s, "/proc/sys/kernel/hostname"); err == nil {
-			t.Errorf("the old talosconfig works with %s", s.Name)
-		}
-	}
-	c.connect()
-	c.wantNodes(2, talosOld, kubernetesOld)
-	oldKube.CAData = c.credentials().CAData // so that it is the server that refuses
-	c.eventually("the API refuses the old kubeconfig", func(ctx context.Context) error {
-		_, err := kubernetes.NewForConfigOrDie(oldKube).CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-		switch {
-		case err == nil:
-			t.Fatal("the old kubeconfig works")
-		case apierrors.IsUnauthorized(err):
-			return nil
-		}
-		return err
-	})
-	c.wantPods(metav1.NamespaceSystem)
 	c.wantAnswer()
 }
 

@@ -15,7 +15,8 @@ import (
 // command is a run of ichor.
 type command struct {
 	done chan struct{}
-	err  error // set before done is closed
+	err  error  // set before done is closed
+	last string // its last line, likewise
 }
 
 // begin starts ichor, and shows its lines as they come. It is ended with an error when its operation begins to wait
@@ -34,6 +35,7 @@ func (c *cluster) begin(args ...string) *command {
 		defer cancel(nil)
 		lines := bufio.NewScanner(output)
 		for lines.Scan() {
+			run.last = lines.Text()
 			c.logf("  %s", lines.Text())
 			if strings.Contains(lines.Text(), "blocked: ") {
 				cancel(errors.New(lines.Text()))
