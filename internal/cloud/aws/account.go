@@ -41,8 +41,8 @@ var services = map[string]string{
 
 // action returns the action of a request as policies name it: "ec2:RunInstances".
 func action(r *http.Request) string {
-	if a, ok := r.Context().Value(iamAction{}).(string); ok {
-		return "iam:" + a
+	if a, ok := r.Context().Value(queryAction{}).(string); ok {
+		return a
 	}
 	service := awsmiddleware.GetServiceID(r.Context())
 	if s, ok := services[service]; ok {
@@ -57,10 +57,11 @@ type account struct {
 	region      string
 	credentials sdk.CredentialsProvider
 	profiles    map[string]string // instance profiles by the parameter of machines
+	http        *http.Client
 	ec2         *ec2.Client
 	elb         *elb.Client
 	ebs         *ebs.Client
-	iam         *iamClient
+	iam         *queryClient
 	sts         *sts.Client
 	quotas      *servicequotas.Client
 	calls       *httpcall.Caller
@@ -78,7 +79,7 @@ func newAccount(cfg sdk.Config, o Options, client *http.Client) *account {
 		return own
 	}
 	a := &account{
-		region: o.Region, credentials: cfg.Credentials, log: o.Logger,
+		region: o.Region, credentials: cfg.Credentials, http: client, log: o.Logger,
 		profiles: map[string]string{paramProfile: o.InstanceProfile, paramControlPlaneProfile: o.ControlPlaneInstanceProfile},
 		// The transport is for these clients only: sources of credentials keep their own, with
 		// the SDK's retries.

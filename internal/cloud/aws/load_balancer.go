@@ -45,20 +45,8 @@ type endpoint struct {
 
 // elbTags reads the tags of one resource.
 func (e *endpoint) elbTags(ctx context.Context, arn string) (map[string]string, error) {
-	out, err := read(ctx, e.calls, "read tags of the endpoint", e.elb.DescribeTags, &elb.DescribeTagsInput{ResourceArns: []string{arn}})
-	if err != nil {
-		return nil, err
-	}
-	tags := map[string]string{}
-	for _, d := range out.TagDescriptions {
-		if sdk.ToString(d.ResourceArn) != arn {
-			continue
-		}
-		for _, t := range d.Tags {
-			tags[sdk.ToString(t.Key)] = sdk.ToString(t.Value)
-		}
-	}
-	return tags, nil
+	tags, err := e.tagsByARN(ctx, []string{arn})
+	return tags[arn], err
 }
 
 func toELB(tags map[string]string) []types.Tag {

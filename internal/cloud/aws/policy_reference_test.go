@@ -40,7 +40,7 @@ func (p partition) resource(action string, k access.Kind) string {
 // The documented policies allow each of their actions on all types of resources for which AWS
 // requires a right, with condition keys that AWS supports there.
 func TestPoliciesFitTheReference(t *testing.T) {
-	for _, file := range []string{policyFile, "../../../docs/reference/aws-iam-node-policy.json"} {
+	for _, file := range []string{policyFile, deletePolicyFile, "../../../docs/reference/aws-iam-node-policy.json"} {
 		body, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

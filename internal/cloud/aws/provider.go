@@ -94,6 +94,7 @@ var (
 	_ cloud.Provider       = (*Provider)(nil)
 	_ cloud.Infrastructure = (*Provider)(nil)
 	_ cloud.Comparer       = (*Provider)(nil)
+	_ cloud.Cleaner        = (*Provider)(nil)
 	_ cloud.NodeLabels     = (*Provider)(nil)
 	_ cloud.AccountLabels  = (*Provider)(nil)
 	_ cloud.Interrupter    = (*Provider)(nil)

@@ -18,7 +18,7 @@ type machineRoles struct{ *account }
 // remedyRights is for accounts in which the worker still has the policy of an earlier Ichor.
 const remedyRights = "give their user or role the policy in docs/reference/aws-iam-policy.json again, and repeat ichor apply"
 
-// call makes one call to IAM, as iamClient.do does.
+// call makes one call to IAM, as queryClient.do does.
 func (r *machineRoles) call(ctx context.Context, verb httpcall.Verb, op string, out any, action string, parameters ...string) error {
 	return r.calls.Call(ctx, httpcall.Request{Op: op, Action: action, Verb: verb}, func(ctx context.Context) error {
 		return r.iam.do(ctx, out, action, parameters...)

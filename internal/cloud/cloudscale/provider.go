@@ -85,6 +85,7 @@ var (
 	_ cloud.Provider       = (*Provider)(nil)
 	_ cloud.Infrastructure = (*Provider)(nil)
 	_ cloud.Comparer       = (*Provider)(nil)
+	_ cloud.Cleaner        = (*Provider)(nil)
 	_ cloud.Images         = (*Provider)(nil)
 )
 

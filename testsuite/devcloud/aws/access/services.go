@@ -20,6 +20,8 @@ type elbForm struct {
 	TargetGroupArn  string
 	ListenerArn     string
 	ResourceArns    []string
+	// LoadBalancerName is that of a classic load balancer.
+	LoadBalancerName string
 }
 
 // Balancing returns the rights that a request to the load balancing API needs.
@@ -41,6 +43,9 @@ func (r Rights) balancing(action string, form url.Values) []iam.Need {
 	existing := func(arn string) iam.Need {
 		has, ok := r.Balanced(arn)
 		return on(name, arn, requested(tags), has, ok)
+	}
+	if f.LoadBalancerName != "" {
+		f.LoadBalancerArn = elbARN + "loadbalancer/" + f.LoadBalancerName
 	}
 	switch action {
 	case "CreateLoadBalancer":

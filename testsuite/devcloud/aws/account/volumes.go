@@ -99,6 +99,16 @@ func (v View) Volumes() []Volume {
 	return list(v, func(a *Account) *table[*Volume] { return &a.volumes })
 }
 
+// AddVolume creates a volume, as a CSI driver does. instance is the one to which it is attached, or empty.
+func (v View) AddVolume(zone, instance string, tags []Tag) Volume {
+	v.a.mu.Lock()
+	defer v.a.mu.Unlock()
+	vol := &Volume{Record: newRecord("vol"), Zone: zone, Type: "gp3", SizeGB: 1, Instance: instance}
+	v.a.volumes.add(vol)
+	v.a.setTags(vol.ID, tags)
+	return *vol
+}
+
 // DeleteVolume removes a volume that is not attached.
 func (v View) DeleteVolume(id string) error {
 	v.a.mu.Lock()

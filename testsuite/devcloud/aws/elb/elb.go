@@ -77,6 +77,7 @@ type Service struct {
 	limits    Limits
 	balancers []*balancer // in order of creation
 	listeners []*listener // likewise
+	classic   []*balancer // likewise
 }
 
 // New returns a service without load balancers. Close ends its background work, and must be
@@ -150,7 +151,10 @@ func (s *Service) SetLimits(l Limits) {
 func (s *Service) Reset() {
 	s.mu.Lock()
 	old := s.balancers
-	s.balancers, s.targetGroups.all, s.listeners = nil, nil, nil
+	for _, b := range s.classic {
+		s.release(b)
+	}
+	s.balancers, s.targetGroups.all, s.listeners, s.classic = nil, nil, nil, nil
 	s.mu.Unlock()
 	for _, b := range old {
 		b.forward.Close()
@@ -169,6 +173,7 @@ func (s *Service) Close() {
 // Server answers the requests of the service.
 func (s *Service) Server() *query.Server {
 	out := &query.Server{Protocol: query.Query, Version: Version, Namespace: Namespace, Actions: map[string]query.Action{}, Log: s.log}
+	out.Former = s.classicServer()
 	on(s, out, "CreateLoadBalancer", s.createLoadBalancer)
 	on(s, out, "DescribeLoadBalancers", s.describeLoadBalancers)
 	on(s, out, "DeleteLoadBalancer", s.deleteLoadBalancer)

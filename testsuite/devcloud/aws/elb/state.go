@@ -28,6 +28,9 @@ func (s *Service) State() State {
 			ID: b.arn, Name: b.name, State: b.state, Address: b.address.String(), Detail: b.scheme, Tags: maps.Clone(b.tags),
 		})
 	}
+	for _, b := range s.classic {
+		out.LoadBalancers = append(out.LoadBalancers, account.Item{ID: b.arn, Name: b.name, Detail: "classic", Tags: maps.Clone(b.tags)})
+	}
 	for _, g := range s.targetGroups.all {
 		healthy, ids := 0, make([]string, 0, len(g.targets))
 		for _, t := range g.targets {
@@ -44,6 +47,6 @@ func (s *Service) State() State {
 	for _, l := range s.listeners {
 		out.Listeners = append(out.Listeners, account.Item{ID: l.arn, Detail: "TCP " + strconv.Itoa(int(l.port)), Tags: maps.Clone(l.tags)})
 	}
-	out.Count = len(s.balancers) + len(s.targetGroups.all) + len(s.listeners)
+	out.Count = len(out.LoadBalancers) + len(s.targetGroups.all) + len(s.listeners)
 	return out
 }

@@ -44,6 +44,9 @@ func (s *Service) tagged(arn string) (map[string]string, error) {
 		}
 		return nil, query.Refuse("ListenerNotFound", "One or more listeners not found: '%s'", arn)
 	case strings.Contains(arn, ":loadbalancer/"):
+		if b := s.classicNamed(strings.TrimPrefix(arn, classicPrefix)); b != nil {
+			return b.tags, nil
+		}
 		b, err := s.balancer(arn)
 		if err != nil {
 			return nil, err

@@ -67,7 +67,9 @@ type Server struct {
 	// answers.
 	Version, Namespace string
 	Actions            map[string]Action
-	Log                *slog.Logger
+	// Former serves an older version at the same URL. It may be nil.
+	Former *Server
+	Log    *slog.Logger
 }
 
 // ServeHTTP implements http.Handler. It checks no signatures, which package aws has done
@@ -77,6 +79,9 @@ func (s *Server) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
 		s.fail(rw, Refuse("MalformedQueryString", "%v", err), id)
 		return
+	}
+	if s.Former != nil && r.Form.Get("Version") == s.Former.Version {
+		s = s.Former
 	}
 	name := r.Form.Get("Action")
 	act, ok := s.Actions[name]
