@@ -319,6 +319,8 @@ func TestRealAPI(t *testing.T) {
 	t.Run("health of addons", func(t *testing.T) { healthOfAddons(t, c, clientset) })
 	t.Run("what Talos renders", func(t *testing.T) { talosManifests(t, c, clientset) })
 	t.Run("pinned volumes", func(t *testing.T) { pinnedVolumes(t, c, clientset) })
+	t.Run("objects with load balancers", func(t *testing.T) { madeBalancers(t, c, clientset) })
+	t.Run("volumes of a cloud", func(t *testing.T) { madeVolumes(t, c, clientset) })
 	t.Run("endpoints of the API", func(t *testing.T) { touchesEndpoints(t, c, clientset) })
 
 	t.Run("foreign bundle", func(t *testing.T) {
