@@ -57,8 +57,9 @@ type Sweeps struct {
 	Clouds    Clouds
 	Schedules Schedules
 	Owners    Owners
-	Kube      *Kube
 	Settings  SweepSettings
+	// Kube renews the list of what a cluster's controllers made, and finds local volumes. It may be nil in tests of other activities.
+	Kube *Kube
 	// Backups may be nil where no backups are scheduled. BackupEvery is the worker's setting.
 	Backups     BackupSchedules
 	BackupEvery time.Duration
@@ -156,6 +157,7 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 	if err != nil {
 		return out, err
 	}
+	s.Kube.refreshMade(ctx, rec, p)
 	machines, err := p.ListMachines(cloud.ForComparison(ctx), cloud.Owner{Cluster: rec.Ref})
 	if err != nil {
 		return out, err

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/chart"
-	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/preset"
@@ -171,25 +170,6 @@ func (a recordedAddons) document(ctx context.Context, s cluster.Source) ([]byte,
 	defer func() { _ = st.Close() }() // nothing is buffered
 	v, err := st.GetBody(ctx, s.Ref, s.SHA256)
 	return v.Reveal(), err
-}
-
-// warnOfBalancers names the addons whose load balancers stay in the cloud when their cluster is deleted: a controller in the cluster has
-// made them, and only it deletes them. Without the store nothing is known of addons, and a deletion does not need it here.
-func (a recordedAddons) warnOfBalancers(ctx context.Context, name string) {
-	had, _, err := a.addons(ctx, name)
-	if err != nil {
-		return
-	}
-	var names []string
-	for _, addon := range had {
-		if body, err := a.document(ctx, addon.Rendered.Manifest); err == nil && check.HasLoadBalancer(body) {
-			names = append(names, addon.Name)
-		}
-	}
-	if len(names) > 0 {
-		fmt.Fprintf(a.err, "The load balancers of these addons would stay in the cloud: %s. Remove the addons first, with: ichor apply -f FILE\n",
-			strings.Join(names, ", "))
-	}
 }
 
 // addonsFor returns the recorded addons of a cluster for another version of Kubernetes, with their manifests in the store.

@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// withChart is a spec file with an addon that has a load balancer. Its chart is in another file.
+// withChart is a spec file with an addon. Its chart is in another file.
 func withChart(t *testing.T, name string) string {
 	t.Helper()
 	file := specNamed(t, name)
@@ -30,13 +30,6 @@ func withChart(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	return file
-}
-
-// A controller in the cluster deletes load balancers, and is gone when the cluster is.
-func TestDeleteWarnsOfLoadBalancers(t *testing.T) {
-	recorded(t, withChart(t, "demo"))
-	_, errOut := ichor(t, exitUnavailable, "delete", "demo", "--yes")
-	wantText(t, errOut, "would stay in the cloud: edge.")
 }
 
 // sendsAddons upgrades Kubernetes without a file: a whole spec would be one, and remove control planes that the record does not have.

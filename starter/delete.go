@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/client"
@@ -24,20 +25,25 @@ func newDelete(a *app) *cobra.Command {
 confirm that none is left. It also works for clusters whose creation failed, after
 Temporal has lost its database, and when it is run twice. A running operation of the
 cluster is canceled first; it stops at its next safe point and rolls back or keeps its
-resources, as the spec says.`,
+resources, as the spec says.
+
+The load balancers that controllers in the cluster made are deleted, too, as far as the
+cloud confirms that they are the cluster's. Volumes stay and are listed, unless
+--delete-volumes is given. That also works after the deletion.`,
 		Args: cobra.ExactArgs(1),
 	}
 	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation; required where standard input is no terminal")
+	volumes := c.Flags().Bool("delete-volumes", false, "also delete the volumes of the cluster's claims, except those with the reclaim policy Retain")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if err := validName(name); err != nil {
 			return err
 		}
-		recordedAddons{a}.warnOfBalancers(ctx, name)
 		storeAccess{a}.tellOwner(ctx, name, afterDeletion)
 		meant := storeAccess{a}.meant(ctx, name) // before the question, which may stay open for long
+		printMade(a.err, meant, *volumes, time.Now())
 		if !*yes {
-			if err := a.confirm(name); err != nil {
+			if err := a.confirm(name, *volumes); err != nil {
 				return err
 			}
 		}
@@ -46,7 +52,7 @@ resources, as the spec says.`,
 			return err
 		}
 		defer t.Close()
-		run, undone, err := a.deletion(ctx, t, name, meant)
+		run, undone, err := a.deletion(ctx, t, name, meant, *volumes)
 		if err != nil {
 			return err
 		}
@@ -61,6 +67,7 @@ resources, as the spec says.`,
 			return a.printResult(result)
 		}
 		fmt.Fprintf(a.out, "\n%s (%s, %s)\n", sentence(result.Message), count(result.Machines, "machine"), count(result.Resources, "resource"))
+		printKept(a.out, result, time.Now())
 		return nil
 	}
 	return c
@@ -69,7 +76,9 @@ resources, as the spec says.`,
 // deletion returns the run that deletes the cluster: a running one, or a new one after the
 // operation with the lock has stopped. It reports whether that was a creation, which may have
 // removed all resources already.
-func (a *app) deletion(ctx context.Context, t client.Client, name string, meant cluster.Record) (run client.WorkflowRun, undone bool, err error) {
+func (a *app) deletion(
+	ctx context.Context, t client.Client, name string, meant cluster.Record, volumes bool,
+) (run client.WorkflowRun, undone bool, err error) {
 	held, err := describe(ctx, t, name)
 	if err != nil {
 		return nil, false, err
@@ -90,7 +99,8 @@ func (a *app) deletion(ctx context.Context, t client.Client, name string, meant 
 		}
 	}
 	run, err = a.start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
-		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))}, api.DeleteInput{Name: name, UID: meant.Ref.UID})
+		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))},
+		api.DeleteInput{Name: name, UID: meant.Ref.UID, DeleteVolumes: volumes})
 	return run, undone, err
 }
 
@@ -137,8 +147,12 @@ func (a *app) stillMeant(ctx context.Context, name string, meant cluster.Record)
 }
 
 // confirm asks before a cluster is deleted.
-func (a *app) confirm(name string) error {
-	return a.confirmed("delete cluster "+name, fmt.Sprintf("This deletes cluster %q with all its machines and data.", name), name)
+func (a *app) confirm(name string, volumes bool) error {
+	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
+	if volumes {
+		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
+	}
+	return a.confirmed("delete cluster "+name, fmt.Sprintf(text, name), name)
 }
 
 // confirmed asks for a name before something is deleted for good. Without a terminal only --yes confirms.

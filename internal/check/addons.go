@@ -56,14 +56,6 @@ func APIs(manifest []byte) []string {
 	return slices.Compact(out)
 }
 
-// HasLoadBalancer reports whether a manifest has a Service for which the cloud creates a load balancer.
-func HasLoadBalancer(manifest []byte) bool {
-	docs, err := documents(manifest)
-	return err == nil && slices.ContainsFunc(docs, func(d *yaml.Node) bool {
-		return textAt(d, "kind") == "Service" && textAt(d, "spec", "type") == "LoadBalancer"
-	})
-}
-
 // Namespaces returns the names of the namespaces in a manifest.
 func Namespaces(manifest []byte) []string {
 	objects, err := Objects(manifest)

@@ -3,6 +3,8 @@ package lives
 import (
 	"strings"
 	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 func (l *life) backup() {
@@ -74,6 +76,9 @@ func (l *life) delete() {
 	l.disturb()
 	l.forecast = nil
 	clear(l.floor)
+	if rec := l.record(); rec.Phase == cluster.PhaseReady {
+		l.world.AddBalancer(rec.Ref, "web") // the network stays while it does
+	}
 	l.ichor("delete", demo, "--yes")
 	l.pass(2 * readEvery)
 	left := l.world.Resources()

@@ -101,15 +101,30 @@ type DeleteInput struct {
 	Name string `json:"name"`
 	// UID is that of the cluster that is meant; one with another uid is a Conflict. Empty means the one that has the name now.
 	UID string `json:"uid,omitempty"`
+	// DeleteVolumes deletes the volumes of the cluster's claims, too; also of a cluster that is deleted already.
+	DeleteVolumes bool `json:"deleteVolumes,omitempty"`
 }
 
 // DeleteResult says what was removed.
 type DeleteResult struct {
 	Cluster  cluster.Ref `json:"cluster"`
 	Machines int         `json:"machines"`
-	// Resources counts infrastructure resources.
+	// Resources counts infrastructure resources, and those that the cluster's controllers made.
 	Resources int    `json:"resources"`
 	Message   string `json:"message"`
+	// Kept are the load balancers and volumes that stay in the cloud, each with the reason.
+	Kept []cluster.MadeResource `json:"kept,omitempty"`
+	// StoredList is set if the Kubernetes API did not answer.
+	StoredList *StoredList `json:"storedList,omitempty"`
+	// OmittedObjects counts the objects beyond cluster.MaxMade, whose load balancers and volumes may stay.
+	OmittedObjects int `json:"omittedObjects,omitempty"`
+}
+
+// StoredList says why a deletion went by the record's list of load balancers and volumes.
+type StoredList struct {
+	Reason string `json:"reason"`
+	// ListedAt is zero if the record has none.
+	ListedAt time.Time `json:"listedAt,omitzero"`
 }
 
 // MemberPhase is the phase of a machine between the request for it and its deletion.

@@ -20,36 +20,41 @@ import (
 // stepResources is a step of DeleteCluster that shows how far it is.
 const stepResources = "delete network and endpoint"
 
-// DeleteCluster deletes all resources with the cluster's tags, and lists them afterwards to prove that
-// none is left. It also works for an incomplete cluster, after a loss of the Temporal database, and
+// DeleteCluster deletes all resources with the cluster's tags and the load balancers that its controllers made, and lists them
+// afterwards to prove that none is left. It also works for an incomplete cluster, after a loss of the Temporal database, and
 // when run twice.
 func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, error) {
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Name), api.TypeDeleteCluster); err != nil {
 		return api.DeleteResult{}, err
 	}
-	d := &deletion{uid: in.UID, atOnce: runbook.DeletesAtOnce(ctx)}
+	d := &deletion{uid: in.UID, atOnce: runbook.DeletesAtOnce(ctx), made: madeDeletion{volumes: in.DeleteVolumes}}
 	d.BlocksOnRefusal = true
-	steps := []runbook.Phase{
-		{Name: "find the cluster", Do: d.find},
+	find := []runbook.Phase{{Name: "find the cluster", Do: d.find}}
+	var list []runbook.Phase
+	remove := []runbook.Phase{
 		{Name: "end node groups", Do: d.endGroups},
 		{Name: "delete remaining machines", Do: d.machines},
 		{Name: stepResources, Do: d.resources},
 		{Name: "release the image", Do: d.release},
+	}
+	if d.atOnce && workflow.GetVersion(ctx, changeMade, workflow.DefaultVersion, 1) >= 1 {
+		list = []runbook.Phase{{Name: stepListMade, Do: d.listMade}}
+		remove = slices.Insert(remove, 2, runbook.Phase{Name: stepDeleteMade, Do: d.deleteMade})
+	}
+	end := []runbook.Phase{
 		{Name: "confirm that nothing remains", Do: d.proveEmpty},
 		{Name: "delete the secrets", Do: d.closeRecord},
 	}
-	if err := d.Begin(ctx, api.TypeDeleteCluster, cluster.Ref{Name: in.Name}, cluster.PhaseDeleting, steps); err != nil {
+	if err := d.Begin(ctx, api.TypeDeleteCluster, cluster.Ref{Name: in.Name}, cluster.PhaseDeleting, slices.Concat(find, list, remove, end)); err != nil {
 		return api.DeleteResult{}, err
 	}
-	err := d.Sequential(ctx, steps[:1])
-	if err == nil && d.record.Phase != cluster.PhaseDeleted {
-		if d.atOnce {
-			err = d.deleteAll(ctx, steps[1:5])
-			steps = steps[4:]
-		}
-		if err == nil {
-			err = d.Sequential(ctx, steps[1:])
-		}
+	err := d.Sequential(ctx, find)
+	switch {
+	case err != nil:
+	case d.record.Phase != cluster.PhaseDeleted:
+		err = d.run(ctx, list, remove, end)
+	case in.DeleteVolumes && list != nil:
+		err = d.Step(ctx, stepDeleteMade, d.deleteVolumesLater)
 	}
 	if err != nil {
 		d.Progress.Failure = runbook.FailureOf(err)
@@ -57,6 +62,20 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 		return api.DeleteResult{}, err
 	}
 	return d.result, nil
+}
+
+// run runs the steps for a cluster that is not deleted yet.
+func (d *deletion) run(ctx workflow.Context, list, remove, end []runbook.Phase) error {
+	if !d.atOnce {
+		return d.Sequential(ctx, slices.Concat(remove, end))
+	}
+	if err := d.Sequential(ctx, list); err != nil {
+		return err
+	}
+	if err := d.deleteAll(ctx, remove); err != nil {
+		return err
+	}
+	return d.Sequential(ctx, end)
 }
 
 // deletion is a running DeleteCluster.
@@ -70,6 +89,7 @@ type deletion struct {
 	// deletion of all machines, or stuck why not.
 	ended, cleared bool
 	stuck          error
+	made           madeDeletion
 }
 
 // deleteAll runs steps at the same time. When one fails, the others continue, so that as much as possible
@@ -157,6 +177,9 @@ func (d *deletion) machines(ctx workflow.Context) error {
 }
 
 func (d *deletion) resources(ctx workflow.Context) error {
+	if err := d.awaitMade(ctx); err != nil {
+		return err
+	}
 	if d.atOnce {
 		out, err := deleteResources(ctx, &d.Runbook, true)
 		d.result.Resources += out.Deleted
@@ -183,12 +206,16 @@ func (d *deletion) release(ctx workflow.Context) error {
 }
 
 func (d *deletion) proveEmpty(ctx workflow.Context) error {
-	return proveEmpty(ctx, &d.Runbook, func(ctx workflow.Context) error {
+	err := proveEmpty(ctx, &d.Runbook, func(ctx workflow.Context) error {
 		if err := d.endGroups(ctx); err != nil {
 			return err
 		}
 		return d.release(ctx)
 	})
+	if err != nil {
+		return err
+	}
+	return d.proveMadeGone(ctx)
 }
 
 func (d *deletion) closeRecord(ctx workflow.Context) error {

@@ -12,6 +12,8 @@ const (
 	changeKeepsSilent = "keep-silent-workers"
 	// changeAsksRecord leaves a cluster as it is if the record did not take the failure of the run.
 	changeAsksRecord = "rollback-asks-record"
+	// changeMade makes a deletion remove the load balancers and volumes that the cluster's controllers made.
+	changeMade = "delete-what-controllers-made"
 )
 
 // The change ids of gates whose old side is gone; see runbook.KeepMarker.

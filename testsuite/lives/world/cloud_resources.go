@@ -130,6 +130,9 @@ func (a account) ListResources(ctx context.Context, owner cloud.Owner) (out []cl
 
 func (a account) DeleteResource(ctx context.Context, r cloud.Resource) (bool, error) {
 	err := a.write(ctx, func() error {
+		if r.Kind == cloud.KindSubnet && a.w.hasBalancer(r.Cluster) {
+			return fault.New(fault.Conflict, "delete "+r.Kind, "a load balancer uses it")
+		}
 		a.w.resources = slices.DeleteFunc(a.w.resources, func(o *resource) bool { return o.ID == r.ID })
 		return nil
 	})

@@ -23,6 +23,7 @@ type World struct {
 	serial       int
 	machines     []*machine // oldest first, with those that are gone
 	resources    []*resource
+	made         []made
 	images       []*image
 	snapshots    []*kubeState
 	repositories map[string]*Repository

@@ -1,0 +1,135 @@
+package activities
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// DeleteMadeResult says what became of the resources that a cluster's controllers made.
+type DeleteMadeResult struct {
+	// Deleted counts those that this attempt has deleted.
+	Deleted int                    `json:"deleted,omitempty"`
+	Kept    []cluster.MadeResource `json:"kept,omitempty"`
+}
+
+// DeleteMade deletes the load balancers that a cluster's controllers made, and with Volumes its volumes, as far as the cloud confirms
+// them. It does so when the machines are gone, since a controller would make them again, and returns when a complete list has none
+// of them. Of a cluster that is deleted it takes only volumes. Errors: Unsafe unless the cluster is being deleted or is deleted;
+// Unauthorized, naming the right.
+func (c *Cloud) DeleteMade(ctx context.Context, in MadeInput) (DeleteMadeResult, error) {
+	var out DeleteMadeResult
+	deleted := map[string]bool{}
+	err := poll(ctx, "delete load balancers and volumes", c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		rec, p, err := openDeleted(ctx, c.Store, c.Clouds, in.Ref)
+		if err != nil {
+			return false, "", err
+		}
+		cleaner, ok := p.(cloud.Cleaner)
+		if !ok {
+			out.Kept = unconfirmable(rec)
+			return true, "", nil
+		}
+		if len(rec.Made.Confirmed)+len(rec.Made.Balancers)+len(rec.Made.Volumes) > 0 {
+			machines, err := p.ListMachines(ctx, cloud.Owner{Cluster: in.Ref})
+			if err != nil || len(machines) > 0 {
+				return false, fmt.Sprintf("%d machines are being deleted", len(machines)), err
+			}
+		}
+		found, err := findMade(ctx, c.Store, p, &rec, in.Volumes)
+		if err != nil {
+			return false, "", err
+		}
+		next := going(found)
+		if len(next) == 0 {
+			out.Kept = found
+			return true, "", nil
+		}
+		for _, r := range next {
+			deleted[r.ID] = true
+		}
+		saw, err := deleteEach(ctx, cleaner, in.Ref, next)
+		return false, saw, err
+	})
+	for _, r := range out.Kept {
+		delete(deleted, r.ID)
+	}
+	out.Deleted = len(deleted)
+	return out, err
+}
+
+// deleteEach makes one attempt for each resource, and names the first of them with what the cloud has answered.
+func deleteEach(ctx context.Context, cleaner cloud.Cleaner, ref cluster.Ref, all []cluster.MadeResource) (string, error) {
+	saw := make([]string, len(all))
+	err := each(all, func(i int, r cluster.MadeResource) error {
+		saw[i] = r.String() + " is being deleted"
+		err := cleaner.DeleteMade(ctx, cloud.Owner{Cluster: ref}, r)
+		if fault.Is(err, fault.Conflict) { // something still uses it
+			saw[i], err = err.Error(), nil
+		}
+		return err
+	})
+	return strings.Join(saw[:min(len(saw), 5)], "; "), err
+}
+
+// findMade returns what the cloud has of a cluster's load balancers and volumes. p is a cloud.Cleaner.
+func findMade(ctx context.Context, s Store, p cloud.Provider, rec *cluster.Record, deleteVolumes bool) ([]cluster.MadeResource, error) {
+	found, err := confirmBalancers(ctx, s, p, rec)
+	cleaner, ok := p.(cloud.Cleaner)
+	if err != nil || !ok || len(rec.Made.Volumes) == 0 {
+		return found, err
+	}
+	volumes, err := cleaner.FindVolumes(ctx, rec.Made.Volumes)
+	for _, v := range volumes {
+		if v.Stays == "" && !deleteVolumes {
+			v.Stays = "to delete it, run: ichor delete " + rec.Ref.Name + " --delete-volumes"
+		}
+		found = append(found, v)
+	}
+	return found, err
+}
+
+// confirmBalancers returns the load balancers of a cluster that is being deleted, after it has noted those that go in the record.
+func confirmBalancers(ctx context.Context, s Store, p cloud.Provider, rec *cluster.Record) ([]cluster.MadeResource, error) {
+	cleaner, ok := p.(cloud.Cleaner)
+	if !ok || rec.Phase != cluster.PhaseDeleting {
+		return nil, nil
+	}
+	found, err := cleaner.FindBalancers(ctx, cloud.FindBalancersRequest{
+		Owner: cloud.Owner{Cluster: rec.Ref}, Existing: rec.Spec.Network.Existing, Listed: rec.Made.Balancers, Confirmed: rec.Made.Confirmed,
+	})
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	*rec, err = changeMade(ctx, s, rec.Ref, func(rec *cluster.Record) bool {
+		before := len(rec.Made.Confirmed)
+		for _, r := range going(found) {
+			if !slices.Contains(rec.Made.Confirmed, r.ID) {
+				rec.Made.Confirmed = append(rec.Made.Confirmed, r.ID)
+			}
+		}
+		return len(rec.Made.Confirmed) > before
+	})
+	return found, err
+}
+
+// going returns the resources that have no reason to stay.
+func going(all []cluster.MadeResource) []cluster.MadeResource {
+	return slices.DeleteFunc(slices.Clone(all), func(r cluster.MadeResource) bool { return r.Stays != "" })
+}
+
+// unconfirmable names the listed load balancers of a cluster whose cloud is no cloud.Cleaner.
+func unconfirmable(rec cluster.Record) []cluster.MadeResource {
+	var out []cluster.MadeResource
+	for _, b := range rec.Made.Balancers {
+		out = append(out, cluster.MadeResource{
+			Kind: "load-balancer", ID: strings.Join(b.Hosts, ","), Name: b.Object, Stays: "the provider of this cloud cannot find it",
+		})
+	}
+	return out
+}

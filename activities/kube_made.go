@@ -1,0 +1,169 @@
+package activities
+
+import (
+	"context"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// Times for the list of what controllers made.
+const (
+	// madeTimeout limits one list.
+	madeTimeout = 20 * time.Second
+	// madeRetries is how long a silent API is asked again before volumes are deleted by the stored list: a reclaim policy may have
+	// been changed a moment ago.
+	madeRetries = time.Minute
+)
+
+// MadeInput names a cluster that is being deleted, or is deleted.
+type MadeInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Volumes says that its volumes are deleted, too.
+	Volumes bool `json:"volumes,omitempty"`
+}
+
+// ListMadeResult describes what the record has after ListMade.
+type ListMadeResult struct {
+	// Unlisted says why the objects could not be listed, so that the stored list counts. ListedAt and Omitted are those of cluster.Made.
+	Unlisted string    `json:"unlisted,omitempty"`
+	ListedAt time.Time `json:"listedAt,omitzero"`
+	Omitted  int       `json:"omitted,omitempty"`
+	// Balancers is the number of resources of load balancers that will be deleted.
+	Balancers int `json:"balancers,omitempty"`
+}
+
+// ListMade prepares the deletion of what a cluster's controllers made, while its machines exist. It lists their objects into the
+// record, where the earlier list stays if the Kubernetes API does not answer, and notes which load balancers the cloud confirms.
+// Errors: Unsafe unless the cluster is being deleted.
+func (k *Kube) ListMade(ctx context.Context, in MadeInput) (ListMadeResult, error) {
+	defer heartbeat(ctx, "listing load balancers and volumes")()
+	var out ListMadeResult
+	if k.Clouds == nil {
+		return out, nil
+	}
+	rec, p, err := openDeleted(ctx, k.Store, k.Clouds, in.Ref)
+	if err != nil {
+		return out, err
+	}
+	if rec.Endpoint != "" && rec.BootstrapMachine != "" {
+		made, err := k.askMade(ctx, rec, p, in.Volumes && len(rec.Made.Volumes) > 0)
+		if ctx.Err() != nil {
+			return out, ctx.Err()
+		}
+		if err != nil {
+			out.Unlisted = err.Error()
+		} else if rec, err = storeMade(ctx, k.Store, rec, made); err != nil {
+			return out, err
+		}
+	}
+	out.ListedAt, out.Omitted = rec.Made.ListedAt, rec.Made.Omitted
+	found, err := confirmBalancers(ctx, k.Store, p, &rec)
+	out.Balancers = len(going(found))
+	return out, err
+}
+
+// askMade asks the endpoint. With insist it asks each control plane, too, for madeRetries.
+func (k *Kube) askMade(ctx context.Context, rec cluster.Record, p cloud.Provider, insist bool) (cluster.Made, error) {
+	nodes := []string{""}
+	for _, n := range rec.ControlPlanes {
+		nodes = append(nodes, n.Address)
+	}
+	for i, end := 0, time.Now().Add(madeRetries); ; i++ {
+		made, err := k.readMade(ctx, rec.Ref, p, nodes[i%len(nodes)])
+		if err == nil || !insist || time.Now().After(end) {
+			return made, err
+		}
+		select {
+		case <-time.After(k.Timing.Poll):
+		case <-ctx.Done():
+			return made, ctx.Err()
+		}
+	}
+}
+
+// readMade lists the objects through one control plane, or through the endpoint if node is empty.
+func (k *Kube) readMade(ctx context.Context, ref cluster.Ref, p cloud.Provider, node string) (cluster.Made, error) {
+	ctx, cancel := context.WithTimeout(ctx, madeTimeout)
+	defer cancel()
+	api, err := k.apiAt(ctx, ref, node)
+	if err != nil {
+		return cluster.Made{}, err
+	}
+	var of cluster.Controllers
+	if c, ok := p.(cloud.Cleaner); ok {
+		of = c.Controllers()
+	}
+	made, err := api.Made(ctx, of)
+	if len(made.Balancers)+len(made.Volumes) > 0 {
+		made.ListedAt = time.Now().UTC()
+	}
+	return made, err
+}
+
+// apiAt returns a client for one control plane, or the cached one for the endpoint if node is empty.
+func (k *Kube) apiAt(ctx context.Context, ref cluster.Ref, node string) (KubeAPI, error) {
+	if node == "" {
+		return k.open(ctx, KubeTarget{Ref: ref})
+	}
+	rec, bundle, err := open(ctx, k.Store, ref)
+	if err != nil {
+		return nil, err
+	}
+	return k.Kube.Open(ctx, rec, bundle, node)
+}
+
+// refreshMade renews the stored list of a ready cluster, for the day on which it is deleted without an API. After a failure the
+// earlier list stays. k may be nil.
+func (k *Kube) refreshMade(ctx context.Context, rec cluster.Record, p cloud.Provider) {
+	if k == nil {
+		return
+	}
+	made, err := k.readMade(ctx, rec.Ref, p, "")
+	if err == nil {
+		_, err = storeMade(ctx, k.Store, rec, made)
+	}
+	if err != nil {
+		activity.GetLogger(ctx).Warn("load balancers and volumes could not be listed", "cluster", rec.Ref.Name, "error", err)
+	}
+}
+
+// storeMade replaces the stored list, unless the cluster has left the phase of was.
+func storeMade(ctx context.Context, s Store, was cluster.Record, made cluster.Made) (cluster.Record, error) {
+	return changeMade(ctx, s, was.Ref, func(rec *cluster.Record) bool {
+		unchanged := made.ListedAt.IsZero() && rec.Made.ListedAt.IsZero()
+		if unchanged || rec.Phase != was.Phase {
+			return false
+		}
+		made.Confirmed = rec.Made.Confirmed
+		rec.Made = made
+		return true
+	})
+}
+
+// changeMade changes Record.Made. UpdatedAt stays, since workflows tell by it whether the cluster was changed.
+func changeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*cluster.Record) bool) (cluster.Record, error) {
+	var updated time.Time
+	records := Records{Store: s, Now: func() time.Time { return updated }}
+	return records.swap(ctx, ref, func(rec *cluster.Record) (bool, error) {
+		updated = rec.UpdatedAt
+		return change(rec), nil
+	})
+}
+
+// openDeleted returns the record and the cloud of a cluster that is being deleted, or is deleted. A recovered one has the same uid.
+func openDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
+	rec, _, err := (&Records{Store: s}).record(ctx, ref)
+	if err != nil {
+		return rec, nil, err
+	}
+	if rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted {
+		return rec, nil, fault.New(fault.Unsafe, "ask the record", "cluster %q is %s; nothing was deleted", ref.Name, rec.Phase)
+	}
+	p, _, err := clouds.Open(ctx, rec.Spec.Cloud)
+	return rec, p, err
+}

@@ -1,0 +1,59 @@
+package starter
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// printMade says what a deletion does to the load balancers and volumes in a record.
+func printMade(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
+	made, deleted := rec.Made, rec.Phase == cluster.PhaseDeleted
+	if made.ListedAt.IsZero() || deleted && !volumes {
+		return
+	}
+	fmt.Fprintf(w, "Load balancers and volumes of the cluster, as listed %s ago:\n", clock(now.Sub(made.ListedAt)))
+	if !deleted {
+		for _, b := range made.Balancers {
+			fmt.Fprintf(w, "  goes   the load balancer of %s\n", b.Object)
+		}
+	}
+	for _, v := range made.Volumes {
+		switch {
+		case v.Stays() != "":
+			fmt.Fprintf(w, "  stays  the volume of %s: %s\n", v, v.Stays())
+		case volumes:
+			fmt.Fprintf(w, "  goes   the volume of %s\n", v)
+		default:
+			fmt.Fprintf(w, "  stays  the volume of %s: --delete-volumes is not given\n", v)
+		}
+	}
+	if !deleted {
+		fmt.Fprint(w, "The deletion lists them again if Kubernetes answers. ")
+	}
+	fmt.Fprintln(w, "Only what the cloud confirms as the cluster's is deleted.")
+}
+
+// printKept says what a deletion has left in the cloud, and what it may not have known of.
+func printKept(w io.Writer, r api.DeleteResult, now time.Time) {
+	if s := r.StoredList; s != nil && s.ListedAt.IsZero() {
+		fmt.Fprintf(w, "Kubernetes did not answer (%s), and no load balancers or volumes were listed before. Any that it had may stay in the cloud.\n",
+			s.Reason)
+	} else if s != nil {
+		fmt.Fprintf(w, "Kubernetes did not answer (%s), so load balancers and volumes are as listed %s ago. Newer ones may stay in the cloud.\n",
+			s.Reason, clock(now.Sub(s.ListedAt)))
+	}
+	if r.OmittedObjects > 0 {
+		fmt.Fprintf(w, "The list has room for %d objects. The load balancers and volumes of %d more may stay in the cloud.\n",
+			cluster.MaxMade, r.OmittedObjects)
+	}
+	if len(r.Kept) > 0 {
+		fmt.Fprintln(w, "These stay in the cloud:")
+	}
+	for _, k := range r.Kept {
+		fmt.Fprintf(w, "  %s: %s\n", k, k.Stays)
+	}
+}
