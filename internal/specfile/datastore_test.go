@@ -120,6 +120,11 @@ func TestNewFlawsOfAPublishedSpec(t *testing.T) {
 	finds("etcd-servers", "tls-min-version")
 
 	r.Stored = func(context.Context, cluster.Source) ([]byte, error) {
+		return nil, fault.New(fault.Invalid, "read", "it has another SHA-256")
+	}
+	finds()
+
+	r.Stored = func(context.Context, cluster.Source) ([]byte, error) {
 		return nil, fault.New(fault.Unavailable, "read", "no answer")
 	}
 	if _, err := r.NewFlaws(t.Context(), c); !fault.Is(err, fault.Unavailable) {

@@ -38,8 +38,8 @@ func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 	return r.excuse(ctx, c, has, found)
 }
 
-// NewFlaws returns the flaws in the patches of a published spec that its cluster does not have already. Patches that are not in the
-// store are left out. Errors are those of the store.
+// NewFlaws returns the flaws in the patches of a published spec that its cluster does not have already. Patches that are missing in the
+// store, or damaged, are left out: the caller names them. Errors are those of the store.
 func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
 	patches, err := r.storedPatches(ctx, c)
 	if err != nil || len(patches) == 0 {
@@ -56,7 +56,7 @@ func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Proble
 	return found.Flaws, err
 }
 
-// storedPatches returns the patches of a published spec by their fields, as far as the store has them.
+// storedPatches returns the patches of a published spec by their fields, as far as the store has them undamaged.
 func (r Reader) storedPatches(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
 	patches := map[string][]byte{}
 	for _, s := range c.Sources() {
@@ -67,7 +67,7 @@ func (r Reader) storedPatches(ctx context.Context, c cluster.Cluster) (map[strin
 		switch {
 		case err == nil:
 			patches[s.Field] = body
-		case !fault.Is(err, fault.NotFound):
+		case !fault.Is(err, fault.NotFound, fault.Invalid):
 			return nil, err
 		}
 	}
