@@ -34,8 +34,8 @@ LONGEST := ./workflows ./starter ./internal/kube
 units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
 # Without AWS and Git, the worker of a first demo must refuse what needs them.
 test_noaws = $(call suite,-tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
-# This test is in kine's module, which has etcd's client.
-test_kine = GOWORK=off $(GO) test -C tools/kine -vet=off .
+# This test is in kine's module, which has etcd's client. Go's cache of results does not see the page that it reads outside the module.
+test_kine = GOWORK=off $(GO) test -C tools/kine -vet=off -count=1 .
 
 .PHONY: unit race plans
 unit: $(RUNNER) $(DEMO_TOOLS) ## Unit, workflow, contract and replay tests
