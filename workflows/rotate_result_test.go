@@ -63,3 +63,18 @@ func TestRotateWithOtherNodes(t *testing.T) {
 		}
 	}
 }
+
+// The authority of Talos is replaced without the Kubernetes API, if the list of the nodes would decide nothing.
+func TestRotateWithoutTheListOfNodes(t *testing.T) {
+	for _, begun := range []bool{false, true} {
+		r := newRotating()
+		r.unlisted = true
+		if begun {
+			r.record.Rotation = &cluster.Rotation{ID: "earlier", Secret: cluster.TalosCA}
+		}
+		out, err := r.run(t, api.RotateInput{LockOutOtherNodes: !begun})
+		if err != nil || !slices.Contains(out.Secrets, cluster.TalosCA) {
+			t.Errorf("begun %t: %+v, %v", begun, out, err)
+		}
+	}
+}

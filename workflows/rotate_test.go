@@ -37,6 +37,8 @@ type rotating struct {
 	reads int
 	// others are the Nodes that are no member of a group.
 	others activities.FindOtherNodesResult
+	// unlisted means that the Kubernetes API does not list the Nodes.
+	unlisted bool
 	// told has what people know after each update.
 	told []string
 }
@@ -69,6 +71,9 @@ func (r *rotating) PlanRotation(_ context.Context, in activities.PlanRotationInp
 }
 
 func (r *rotating) FindOtherNodes(_ context.Context, in activities.FindOtherNodesInput) (activities.FindOtherNodesResult, error) {
+	if r.unlisted {
+		return r.others, fault.New(fault.Unavailable, "list the nodes", "no answer")
+	}
 	if len(in.Members) != len(r.nodes) {
 		return r.others, fault.New(fault.Internal, "find other nodes", "the members are %v", in.Members)
 	}

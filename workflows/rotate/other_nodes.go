@@ -21,6 +21,8 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 	if r.in.State != nil || len(ofWorkers) == 0 || workflow.GetVersion(ctx, changeOtherNodes, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
+	begun := r.record.Rotation != nil && slices.Equal(ofWorkers, []cluster.SecretName{r.record.Rotation.Secret})
+	goesOn := begun || r.in.LockOutOtherNodes
 	var out activities.FindOtherNodesResult
 	err := r.RetryWhenResumed(ctx, "list the nodes", func(ctx workflow.Context) error {
 		members, err := r.members(ctx)
@@ -32,11 +34,18 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 			in.Members = append(in.Members, m.Name)
 		}
 		out, err = runbook.Call(ctx, &r.Caller, r.Short("find nodes that are in no group"), runbook.ARotations.FindOtherNodes, in)
-		return err
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if !goesOn {
+			return runbook.Fail(runbook.KindOf(err), "%s; a rotation with --lock-out-other-nodes needs no list of the nodes", runbook.MessageOf(err))
+		}
+		// talos-ca can be replaced while the Kubernetes API is down.
+		r.Note(ctx, "the nodes cannot be listed, and any that are in no node group do not get the new secrets: %s", runbook.MessageOf(err))
+		return nil
 	})
 	r.result.OtherNodes = out.Nodes
-	begun := r.record.Rotation != nil && slices.Equal(ofWorkers, []cluster.SecretName{r.record.Rotation.Secret})
-	if err != nil || len(out.Ready) == 0 || begun || r.in.LockOutOtherNodes {
+	if err != nil || len(out.Ready) == 0 || goesOn {
 		return err
 	}
 	return runbook.Fail(fault.Unsafe, "these nodes are in no node group, and would be locked out without the new %s: %s; nothing was changed; "+
