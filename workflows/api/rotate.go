@@ -12,7 +12,7 @@ const TypeRotateSecrets = "RotateSecrets"
 // RotateInput names a cluster and the secrets to replace.
 type RotateInput struct {
 	Cluster string `json:"cluster"`
-	// Secrets are talos-ca, kubernetes-ca, service-account-key or encryption-key. None means all that the cluster's machine configs allow.
+	// Secrets are among cluster.SecretNames. None means all that the cluster's machine configs allow.
 	Secrets []cluster.SecretName `json:"secrets,omitempty"`
 	// OldTokens is how long tokens of the former service account key are accepted after the new one is in use. Without it, until no running
 	// pod uses one.

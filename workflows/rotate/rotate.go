@@ -343,7 +343,7 @@ func (r *rotation) message() string {
 	if len(create) > 0 {
 		text += "; create new credentials with: " + strings.Join(create, ", ")
 	}
-	text += "; back up the store now: its earlier archives lack the new secrets, and no longer open the cluster"
+	text += "; back up the store now: its earlier archives lack the new secrets"
 	if others := r.result.OtherNodes; len(others) > 0 {
 		text += "; these nodes are in no node group, and do not have the new secrets: " + strings.Join(others, ", ")
 	}
