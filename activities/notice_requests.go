@@ -18,7 +18,8 @@ import (
 type delivery struct {
 	NoticeMessage
 	url, key string
-	now      time.Time
+	// now is the time by the clock of Alertmanager, and for other receivers by that of the worker.
+	now time.Time
 	// again says that an earlier attempt may have delivered it.
 	again bool
 }
@@ -128,8 +129,13 @@ func (d delivery) slack() (postRequest, error) {
 	}{slackEscapes.Replace(shortened(text, slackText)), false})
 }
 
-// alertLife is how long an alert lasts without news. Alertmanager would end one without an end after some minutes.
-const alertLife = 365 * 24 * time.Hour
+// AlertEvery is the time between two posts of an alert that stands. Prometheus does it more often; people should not wait longer
+// for an alert after Alertmanager has started anew.
+const AlertEvery = 5 * time.Minute
+
+// alertLife is how long an alert lasts after a post, so that it ends by itself when nothing is left to end it. Prometheus, too,
+// takes four intervals. Without an end it would depend on the resolve_timeout of Alertmanager.
+const alertLife = 4 * AlertEvery
 
 // alert is a postableAlert of the Alertmanager API v2.
 type alert struct {
@@ -140,6 +146,7 @@ type alert struct {
 }
 
 // alertmanager is a list with one alert. The same labels identify it when it ends. The URL is that of the server.
+// Neither its beginning nor its real end is later than now: Alertmanager ignores an end in its future if it has a later one.
 func (d delivery) alertmanager() (postRequest, error) {
 	base, err := url.Parse(d.url)
 	if err != nil {
@@ -154,7 +161,7 @@ func (d delivery) alertmanager() (postRequest, error) {
 			"alertname": "Ichor" + string(d.Type), "cluster": d.Cluster, "subject": d.Subject, "severity": severity, "notice": d.ID,
 		},
 		Annotations: map[string]string{"summary": d.What},
-		StartsAt:    d.Since, EndsAt: d.Since.Add(alertLife),
+		StartsAt:    notAfter(d.Since, d.now), EndsAt: d.now.Add(alertLife),
 	}
 	for name, text := range map[string]string{"description": d.Means, "command": d.Do, "outcome": d.Outcome} {
 		if text != "" {
@@ -162,7 +169,7 @@ func (d delivery) alertmanager() (postRequest, error) {
 		}
 	}
 	if d.over() {
-		a.EndsAt = d.Ended
+		a.EndsAt = notAfter(d.Ended, d.now)
 	}
 	const api = "/api/v2/alerts"
 	if !strings.HasSuffix(base.Path, api) {
@@ -173,6 +180,13 @@ func (d delivery) alertmanager() (postRequest, error) {
 		r.headers = map[string]string{"Authorization": "Bearer " + d.key}
 	}
 	return r, err
+}
+
+func notAfter(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
 }
 
 // Limits of PagerDuty's Events API v2, and its address.

@@ -34,6 +34,7 @@ type Notices struct {
 	Secrets, Own secrets.Resolver
 	Queue        NoticeQueue
 	Post         Post
+	PostForTime  PostForTime
 	Now          func() time.Time
 }
 
@@ -126,6 +127,11 @@ func (n *Notices) send(ctx context.Context, in SendNoticeInput) error {
 	if activity.HasHeartbeatDetails(ctx) && activity.GetHeartbeatDetails(ctx, &d.again) != nil {
 		d.again = true
 	}
+	if in.Receiver.Kind == cluster.ReceiverAlertmanager {
+		if d.now, err = n.alertmanagerTime(ctx, d); err != nil {
+			return err
+		}
+	}
 	r, err := d.request(in.Receiver.Kind)
 	if err != nil {
 		return err
@@ -139,6 +145,24 @@ func (n *Notices) send(ctx context.Context, in SendNoticeInput) error {
 		activity.RecordHeartbeat(ctx, d.again)
 	}
 	return err
+}
+
+// alertmanagerTime asks Alertmanager for its time, by posting no alerts. It compares the ends of alerts with its own clock.
+func (n *Notices) alertmanagerTime(ctx context.Context, d delivery) (time.Time, error) {
+	r, err := d.alertmanager()
+	if err != nil {
+		return time.Time{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, postTimeout)
+	defer cancel()
+	at, err := n.PostForTime(ctx, r.url, r.headers, []byte("[]"))
+	switch {
+	case fault.Is(err, fault.Ambiguous):
+		return at, fault.Wrap(fault.Unavailable, "", err)
+	case at.IsZero():
+		return d.now, err
+	}
+	return at, err
 }
 
 // errStands ends each attempt to keep an alert.

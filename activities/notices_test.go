@@ -71,7 +71,7 @@ func TestNoticeRequests(t *testing.T) {
 		},
 		{
 			"alertmanager", cluster.ReceiverAlertmanager, "http://alerts:9093/am/", "", blockedMessage(), "http://alerts:9093/am/api/v2/alerts",
-			[]any{object{"labels": labels, "annotations": annotations, "startsAt": "2026-11-01T03:00:00Z", "endsAt": "2027-11-01T03:00:00Z"}},
+			[]any{object{"labels": labels, "annotations": annotations, "startsAt": "2026-11-01T03:00:00Z", "endsAt": "2026-11-01T03:35:00Z"}},
 		},
 		{
 			"alertmanager, over", cluster.ReceiverAlertmanager, "http://alerts:9093/api/v2/alerts", "", overMessage(), "http://alerts:9093/api/v2/alerts",
@@ -101,7 +101,7 @@ func TestNoticeRequests(t *testing.T) {
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r, err := delivery{NoticeMessage: tc.message, url: tc.url, key: tc.key, now: noticed}.request(tc.kind)
+			r, err := delivery{NoticeMessage: tc.message, url: tc.url, key: tc.key, now: noticed.Add(15 * time.Minute)}.request(tc.kind)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -285,8 +285,8 @@ func TestKeptAlertOutlastsErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := &Notices{
 				Secrets: namedSecrets("specs"), Now: func() time.Time { return noticed },
-				Post: func(context.Context, string, map[string]string, []byte) error {
-					return fault.New(fault.Invalid, "post", "it answers 404")
+				PostForTime: func(context.Context, string, map[string]string, []byte) (time.Time, error) {
+					return time.Time{}, fault.New(fault.Invalid, "post", "it answers 404")
 				},
 			}
 			var s testsuite.WorkflowTestSuite

@@ -14,6 +14,9 @@ const postTimeout = 10 * time.Second
 // Invalid when the server refuses the document, Unavailable when it did not take it, Ambiguous when that is not known.
 type Post func(ctx context.Context, url string, headers map[string]string, body []byte) error
 
+// PostForTime is a Post that returns the server's time from its answer, rounded down to the second; zero if the answer has none.
+type PostForTime func(ctx context.Context, url string, headers map[string]string, body []byte) (time.Time, error)
+
 // postRequest is a JSON document for a webhook, chat or other receiver.
 type postRequest struct {
 	url     string

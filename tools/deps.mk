@@ -29,7 +29,7 @@ real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
 systems: release $(lastword $(RELEASES))
-systems: package awscli .ci/packages
+systems: package awscli-and-alertmanager .ci/packages
 endef
 
 .PHONY: deps

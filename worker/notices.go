@@ -67,7 +67,7 @@ func (s notifySettings) keys() []secrets.Ref {
 func newNotices(c config, st *store.Store, sys Systems, temporal client.Client) *activities.Notices {
 	return &activities.Notices{
 		Store: adapter.Store{Store: st}, Receivers: c.Notify.Receivers, Lasting: c.Notify.Lasting, Secrets: sys.Secrets, Own: sys.Own,
-		Queue: noticeQueue{temporal, c.TaskQueue}, Post: postJSON, Now: time.Now,
+		Queue: noticeQueue{temporal, c.TaskQueue}, Post: adapter.PostJSON, PostForTime: adapter.PostForTime, Now: time.Now,
 	}
 }
 

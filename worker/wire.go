@@ -91,7 +91,7 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 		},
 		Backups: backedUp,
 		Sources: &activities.Sources{
-			Store: from, Git: from, Runs: lifecycleRuns{temporal}, Secrets: resolver, Post: postJSON, SetStatus: gitsource.SetStatus,
+			Store: from, Git: from, Runs: lifecycleRuns{temporal}, Secrets: resolver, Post: adapter.PostJSON, SetStatus: gitsource.SetStatus,
 			Paused: lifecycleRuns{temporal}.paused, Now: time.Now,
 		},
 		Notices: newNotices(c, st, sys, temporal),

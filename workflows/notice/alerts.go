@@ -2,19 +2,15 @@ package notice
 
 import (
 	"strconv"
-	"time"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
-
-// alertEvery is the time between two posts of an alert that stands. Prometheus does it more often; people should not wait longer
-// for an alert after Alertmanager has started anew.
-const alertEvery = 5 * time.Minute
 
 // keptAlert is an alert that is posted again and again. Its activity ends only when it is cancelled.
 type keptAlert struct {
@@ -26,7 +22,7 @@ func alertKey(r cluster.Receiver, n plan.StandingNotice) string {
 	return strconv.Itoa(n.Number) + " " + r.String()
 }
 
-// keepAlerts has all alerts that stand posted again and again: Alertmanager has them in memory only.
+// keepAlerts has all alerts that stand posted again and again: Alertmanager has them in memory only, and ends those without news.
 func (s *sender) keepAlerts(ctx workflow.Context, r cluster.Receiver) {
 	if r.Kind != cluster.ReceiverAlertmanager || s.busy[r.String()] {
 		return
@@ -40,7 +36,7 @@ func (s *sender) keepAlerts(ctx workflow.Context, r cluster.Receiver) {
 		in.Keeps = true
 		s.kept[alertKey(r, n)] = keptAlert{cancel, workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 			Summary: "keep the alert " + string(n.Type), StartToCloseTimeout: attemptTimeout, WaitForCancellation: true,
-			RetryPolicy: &temporal.RetryPolicy{InitialInterval: alertEvery, BackoffCoefficient: 1},
+			RetryPolicy: &temporal.RetryPolicy{InitialInterval: activities.AlertEvery, BackoffCoefficient: 1},
 		}), runbook.ANotices.SendNotice, in)}
 	}
 }

@@ -1,4 +1,4 @@
-package worker
+package adapter
 
 import (
 	"io"
@@ -40,7 +40,7 @@ func TestPostJSON(t *testing.T) {
 				tc.answer(w, r)
 			}))
 			defer s.Close()
-			err := postJSON(t.Context(), s.URL+secret, map[string]string{"webhook-id": "7"}, []byte(`{}`))
+			err := PostJSON(t.Context(), s.URL+secret, map[string]string{"webhook-id": "7"}, []byte(`{}`))
 			if fault.KindOf(err) != tc.want || fault.RetryAfter(err) != tc.after {
 				t.Errorf("error %v, again after %s", err, fault.RetryAfter(err))
 			}
@@ -52,7 +52,7 @@ func TestPostJSON(t *testing.T) {
 			}
 		})
 	}
-	err := postJSON(t.Context(), "http://"+proc.Refusing(t)+secret, nil, []byte(`{}`))
+	err := PostJSON(t.Context(), "http://"+proc.Refusing(t)+secret, nil, []byte(`{}`))
 	if !fault.Is(err, fault.Unavailable) || strings.Contains(err.Error(), secret) {
 		t.Errorf("without a server: %v", err)
 	}

@@ -1,4 +1,4 @@
-package worker
+package adapter
 
 import (
 	"bytes"
@@ -17,12 +17,18 @@ import (
 // maxRetryAfter limits the pause that a receiver of messages can ask for.
 const maxRetryAfter = 10 * time.Minute
 
-// postJSON implements activities.Post. It follows no redirect, since the document may have a key.
-func postJSON(ctx context.Context, address string, headers map[string]string, body []byte) error {
+// PostJSON implements activities.Post.
+func PostJSON(ctx context.Context, address string, headers map[string]string, body []byte) error {
+	_, err := PostForTime(ctx, address, headers, body)
+	return err
+}
+
+// PostForTime implements activities.PostForTime. It follows no redirect, since the document may have a key.
+func PostForTime(ctx context.Context, address string, headers map[string]string, body []byte) (time.Time, error) {
 	const op = "post to the webhook"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
 	if err != nil {
-		return fault.New(fault.Invalid, op, "its URL is not valid")
+		return time.Time{}, fault.New(fault.Invalid, op, "its URL is not valid")
 	}
 	req.Header.Set("Content-Type", "application/json")
 	for name, value := range headers {
@@ -38,11 +44,12 @@ func postJSON(ctx context.Context, address string, headers map[string]string, bo
 		if u, ok := errors.AsType[*url.Error](err); ok {
 			err = u.Err
 		}
-		return fault.Wrap(kind, op, err)
+		return time.Time{}, fault.Wrap(kind, op, err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode < http.StatusMultipleChoices {
-		return nil
+		at, _ := http.ParseTime(resp.Header.Get("Date")) // zero without one
+		return at, nil
 	}
 	refused := fault.New(fault.Invalid, op, "it answers %s", resp.Status)
 	later := []int{http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests}
@@ -52,5 +59,5 @@ func postJSON(ctx context.Context, address string, headers map[string]string, bo
 			refused.RetryAfter = min(time.Duration(seconds)*time.Second, maxRetryAfter)
 		}
 	}
-	return refused
+	return time.Time{}, refused
 }
