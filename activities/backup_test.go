@@ -314,7 +314,7 @@ func TestWatchNodesNoticesStoppedBackups(t *testing.T) {
 		"over":           {last: ago(1), known: old},
 		"just recovered": {last: ago(9), schedule: backupSchedule{now: BackupSchedule{Created: ago(1)}}},
 		"the schedule is missing": {
-			last: ago(9), schedule: backupSchedule{err: fault.New(fault.NotFound, "read", "there is none")}, known: old, made: time.Hour,
+			last: ago(9), schedule: backupSchedule{err: fault.New(fault.NotFound, "read", "there is none")}, known: old, want: old, made: time.Hour,
 		},
 		"the interval becomes shorter": {last: ago(3), schedule: backupSchedule{now: BackupSchedule{Every: 24 * time.Hour}}, made: time.Hour},
 		"the interval becomes longer": {
@@ -334,6 +334,14 @@ func TestWatchNodesNoticesStoppedBackups(t *testing.T) {
 			},
 			known: old, want: old,
 		},
+		"a new schedule has made none yet": {
+			last: ago(3), schedule: backupSchedule{now: BackupSchedule{Created: ago(1)}}, known: old, want: old,
+		},
+		"the schedule cannot be read": {
+			last: ago(1), schedule: backupSchedule{err: fault.New(fault.Unauthorized, "read", "refused")},
+			want: &cluster.StoppedBackups{Unread: "read: refused"},
+		},
+		"it can be read again": {last: ago(1), known: &cluster.StoppedBackups{Unread: "read: refused"}},
 		"the store is new": {last: ago(1), change: func(s *clusterFixture, _ *fakeStores) {
 			s.rec.Spec.Backup, s.rec.FormerBackups = &cluster.Backup{Where: "s3://new"}, []string{""}
 		}},

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 
 	"go.temporal.io/sdk/activity"
@@ -10,20 +11,20 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
-// seeBackups returns whether the cluster is not backed up any more, nil while it is. It returns what is known while the store or
-// Temporal does not answer.
+// seeBackups returns whether the cluster is not backed up any more, nil while it is. Backups that cannot be read count as missing.
 func (w *Watch) seeBackups(ctx context.Context, in WatchNodesInput) *cluster.StoppedBackups {
-	if !in.Etcd || w.Backups == nil || activity.GetInfo(ctx).Attempt%nodesPerEtcd != 1 {
+	unread := in.Known.Backups != nil && !in.Known.Backups.Missing() // it may pass before people are told
+	if !in.Etcd || w.Backups == nil || activity.GetInfo(ctx).Attempt%nodesPerEtcd != 1 && !unread {
 		return in.Known.Backups
 	}
 	ctx, cancel := within(ctx, factsTimeout) // the nodes must not wait for it
 	defer cancel()
 	out, err := w.Backups.stopped(ctx, in.Cluster, in.Known.Backups)
-	if err != nil {
-		activity.GetLogger(ctx).Warn("it is not known whether the cluster is backed up", "cluster", in.Cluster.Name, "error", err)
-		return in.Known.Backups
+	if err == nil {
+		return out
 	}
-	return out
+	activity.GetLogger(ctx).Warn("it is not known whether the cluster is backed up", "cluster", in.Cluster.Name, "error", err)
+	return cmp.Or(in.Known.Backups, &cluster.StoppedBackups{Unread: err.Error()})
 }
 
 // stopped compares the newest proven backup of a cluster with its schedule. A schedule that is missing is created again: who wants
@@ -42,7 +43,7 @@ func (b *Backups) stopped(ctx context.Context, ref cluster.Ref, known *cluster.S
 	switch {
 	case fault.Is(err, fault.NotFound):
 		activity.GetLogger(ctx).Warn("the schedule of backups was missing", "cluster", ref.Name)
-		return nil, b.Schedules.EnsureBackups(ctx, ref, every)
+		return known, b.Schedules.EnsureBackups(ctx, ref, every)
 	case err != nil:
 		return nil, err
 	case schedule.Every > every || schedule.Outdated || schedule.Every != every && rec.Spec.Backup.Interval(0) == every:
@@ -57,7 +58,11 @@ func (b *Backups) stopped(ctx context.Context, ref cluster.Ref, known *cluster.S
 	if err != nil {
 		return nil, err
 	}
-	if !plan.BackupsStopped(plan.BackupTimes{Last: last, Since: schedule.Created, Every: every, Paused: schedule.Paused != ""}, b.Now()) {
+	times := plan.BackupTimes{Last: last, Since: schedule.Created, Every: every, Paused: schedule.Paused != ""}
+	if known.Missing() { // only a backup ends that, not a new schedule
+		times.Since = rec.CreatedAt
+	}
+	if !plan.BackupsStopped(times, b.Now()) {
 		return nil, nil
 	}
 	return &cluster.StoppedBackups{Last: last, Paused: schedule.Paused}, nil

@@ -35,8 +35,12 @@ type WatchNodesInput struct {
 type NodesSeen struct {
 	// Down are the nodes that are not ready or absent, sorted.
 	Down []string `json:"down,omitempty"`
-	// Silent means that the Kubernetes API does not answer; Down is the last known state then.
-	Silent bool `json:"silent,omitempty"`
+	// Silent means that the Kubernetes API cannot be read; Down is the last known state then. Store is the error of the store, if the
+	// API could not be asked for lack of its address and credentials.
+	Silent bool   `json:"silent,omitempty"`
+	Store  string `json:"store,omitempty"`
+	// Receivers are those of the cluster's spec, for control planes. Their group keeps them for times without the store.
+	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 	// Etcd are the problems of etcd, as far as it was read.
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
 	// Backups says that etcd is not backed up any more.
@@ -48,7 +52,8 @@ type NodesSeen struct {
 }
 
 func (s NodesSeen) same(o NodesSeen) bool {
-	return s.Silent == o.Silent && (s.Backups == nil) == (o.Backups == nil) &&
+	return s.Silent == o.Silent && (s.Store == "") == (o.Store == "") && slices.Equal(s.Receivers, o.Receivers) &&
+		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() &&
 		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds))
 }
 
@@ -87,9 +92,36 @@ func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, 
 	return again, err
 }
 
+// openNodes returns a client of the Kubernetes API, and the receivers for NodesSeen.
+func (w *Watch) openNodes(ctx context.Context, in WatchNodesInput) (KubeAPI, []cluster.Receiver, error) {
+	reading, cancel := within(ctx, factsTimeout) // an attempt that times out reports nothing
+	defer cancel()
+	if in.Kube.Kubeconfig != "" {
+		api, err := w.Kube.open(reading, in.Kube)
+		return api, nil, err
+	}
+	api, rec, err := w.Kube.api(reading, in.Kube.Ref)
+	if err != nil || !in.Etcd || w.Notices == nil {
+		return api, nil, err
+	}
+	w.Notices.remember(ctx, rec.Spec.Notify)
+	return api, rec.Spec.Notify, nil
+}
+
 func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
-	api, err := w.Kube.open(ctx, in.Kube)
-	if err != nil {
+	unread := in.Known
+	unread.Silent, unread.Store = true, ""
+	api, receivers, err := w.openNodes(ctx, in)
+	switch {
+	case err == nil:
+	case ctx.Err() != nil, fault.Is(err, fault.NotYet), fault.ReasonOf(err) == fault.OtherCluster:
+		return NodesSeen{}, err
+	case in.Kube.Kubeconfig == "":
+		unread.Store = err.Error()
+		return unread, nil
+	case fault.Retryable(err): // Temporal would repeat it for a day, and the nodes would seem ready
+		return unread, nil
+	default:
 		return NodesSeen{}, err
 	}
 	nodes, err := w.Kube.list(ctx, in.Kube, api)
@@ -99,15 +131,14 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 	case ctx.Err() != nil:
 		return NodesSeen{}, ctx.Err()
 	case err != nil:
-		out := in.Known
-		out.Silent, out.Backups = true, w.seeBackups(ctx, in)
-		return out, nil //nolint:nilerr // Silent reports it
+		unread.Receivers, unread.Backups = receivers, w.seeBackups(ctx, in)
+		return unread, nil //nolint:nilerr // Silent reports it
 	}
 	ready := map[string]bool{}
 	for _, n := range nodes {
 		ready[n.Name] = n.Ready
 	}
-	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes)}
+	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes), Receivers: receivers}
 	for _, name := range in.Nodes {
 		if !ready[in.Prefix+name] {
 			out.Down = append(out.Down, name)

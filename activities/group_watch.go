@@ -27,6 +27,8 @@ type Watch struct {
 	OnlyWaits func(ctx context.Context, workflowID string) (waits, replaces bool, spared []string)
 	// Backups may be nil where none are scheduled.
 	Backups *Backups
+	// Notices may be nil where no messages are sent.
+	Notices *Notices
 
 	notReady gauges
 }

@@ -3,7 +3,6 @@ package activities
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -36,6 +35,8 @@ type Notices struct {
 	Post         Post
 	PostForTime  PostForTime
 	Now          func() time.Time
+
+	references lastValues
 }
 
 // PublishNotices gives the notices about a subject to the workflow that sends them. It does nothing if the cluster has no
@@ -54,6 +55,8 @@ func (n *Notices) PublishNotices(ctx context.Context, u plan.NoticesUpdate) erro
 // FindReceiversInput names a cluster.
 type FindReceiversInput struct {
 	Cluster string `json:"cluster"`
+	// Anyway asks for a result also if the store cannot be read.
+	Anyway bool `json:"anyway,omitempty"`
 }
 
 // FindReceiversResult has the receivers of a cluster's messages, and the setting of the worker.
@@ -62,11 +65,22 @@ type FindReceiversResult struct {
 	Lasting   time.Duration      `json:"lasting"`
 	// BackupsOff says that the spec switches scheduled backups off.
 	BackupsOff bool `json:"backupsOff,omitempty"`
+	// Unread is why the record could not be read. Receivers are those of the worker then.
+	Unread string `json:"unread,omitempty"`
 }
 
-// FindReceivers returns who gets the messages about a cluster.
+// storeAttempts is how often the receivers are looked for in a store that may answer in a moment.
+const storeAttempts = 3
+
+// FindReceivers returns who gets the messages about a cluster. Errors: those of the store; with Anyway only in the first attempts.
 func (n *Notices) FindReceivers(ctx context.Context, in FindReceiversInput) (FindReceiversResult, error) {
+	defer heartbeat(ctx, "reading the record")()
+	ctx, cancel := within(ctx, factsTimeout)
+	defer cancel()
 	to, spec, err := n.receivers(ctx, in.Cluster)
+	if err != nil && in.Anyway && (!fault.Retryable(err) || activity.GetInfo(ctx).Attempt >= storeAttempts) {
+		return FindReceiversResult{Receivers: n.Receivers, Lasting: n.Lasting, Unread: err.Error()}, nil
+	}
 	return FindReceiversResult{Receivers: to, Lasting: n.Lasting, BackupsOff: spec.Backup != nil && spec.Backup.Off}, err
 }
 
@@ -110,10 +124,7 @@ func (n *Notices) SendNotice(ctx context.Context, in SendNoticeInput) error {
 }
 
 func (n *Notices) send(ctx context.Context, in SendNoticeInput) error {
-	from := n.Secrets
-	if slices.Contains(n.Receivers, in.Receiver) {
-		from = n.Own
-	}
+	from := n.resolverOf(in.Receiver)
 	d := delivery{NoticeMessage: in.Message, now: n.Now()}
 	var err error
 	if d.url, err = revealed(ctx, from, in.Receiver.URL); err != nil {

@@ -51,6 +51,7 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 	kube := &activities.Kube{
 		Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Configs: configs, Clouds: accounts, Runs: runs{temporal}, Timing: c.Timing,
 	}
+	notices := newNotices(c, st, sys, temporal)
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &activities.Backups{
 		Store: kept, Stores: stores, Files: files, Machines: machines, Settings: c.Backups, Schedules: backups{schedules{temporal, c.TaskQueue}}, Now: time.Now,
@@ -62,7 +63,7 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 		},
 		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Timing: c.Timing, Secrets: resolver},
 		Watch: &activities.Watch{
-			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion,
+			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices,
 			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, OnlyWaits: runs{temporal}.onlyWaits, Backups: backedUp,
 		},
 		Talos: &activities.Talos{
@@ -94,6 +95,6 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 			Store: from, Git: from, Runs: lifecycleRuns{temporal}, Secrets: resolver, Post: adapter.PostJSON, SetStatus: gitsource.SetStatus,
 			Paused: lifecycleRuns{temporal}.paused, Now: time.Now,
 		},
-		Notices: newNotices(c, st, sys, temporal),
+		Notices: notices,
 	}
 }

@@ -99,7 +99,7 @@ func TestFailedBackupsArePublished(t *testing.T) {
 		"the first failure":              {scheduled: true, fails: true, want: "nothing"},
 		"the second failure":             {scheduled: true, before: true, fails: true, want: "the last two backups of etcd have failed: no disk"},
 		"a backup after failures":        {scheduled: true, before: true, want: "over"},
-		"a backup as usual":              {scheduled: true, want: "nothing"},
+		"a backup as usual":              {scheduled: true, want: "over"},
 		"a backup by command":            {want: "over"},
 		"a backup by command that fails": {fails: true, want: "nothing"},
 		"no etcd starts from it":         {scheduled: true, refused: true, want: "no etcd starts from the last backup: too old"},

@@ -166,7 +166,12 @@ type StoppedBackups struct {
 	Last time.Time `json:"last,omitzero"`
 	// Paused says that the schedule is paused, and why.
 	Paused string `json:"paused,omitempty"`
+	// Unread is why the backups or their schedule cannot be read. Nothing else is known then.
+	Unread string `json:"unread,omitempty"`
 }
+
+// Missing reports whether backups were seen to be missing.
+func (s *StoppedBackups) Missing() bool { return s != nil && s.Unread == "" }
 
 // BackupProof is the result of reading a backup from its store.
 type BackupProof struct {

@@ -37,6 +37,7 @@ const (
 	NoticeEtcdMember    NoticeType = "EtcdMemberMissing"
 	NoticeEtcdAlarm     NoticeType = "EtcdAlarm"
 	NoticeBackup        NoticeType = "BackupFailed"
+	NoticeStore         NoticeType = "StoreUnavailable"
 	NoticeRepairStopped NoticeType = "RepairStopped"
 	NoticeTest          NoticeType = "Test"
 )

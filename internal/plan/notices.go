@@ -22,6 +22,8 @@ type NoticesUpdate struct {
 	At time.Time `json:"at"`
 	// Deleted says that the cluster was deleted, so that everything is over.
 	Deleted bool `json:"deleted,omitempty"`
+	// Receivers are those that the cluster's spec had last, if the sender knows them. They count while the store cannot be read.
+	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 }
 
 // StandingNotice is a notice until its receivers know its end.

@@ -67,6 +67,19 @@ func BackupsStopped(name, last, paused string) cluster.Notice {
 	return n
 }
 
+// BackupsNotice tells what the group of the control planes has seen of the backups of a cluster.
+func BackupsNotice(name string, s cluster.StoppedBackups) cluster.Notice {
+	last := ""
+	if !s.Last.IsZero() {
+		last = s.Last.UTC().Format(Minutes)
+	}
+	n := BackupsStopped(name, last, s.Paused)
+	if s.Unread != "" {
+		n.What = "the workers cannot read the backups of etcd or their schedule: " + s.Unread
+	}
+	return n
+}
+
 // BackupsMissed says what it means that backups are missing.
 const BackupsMissed = "If etcd is lost, so are the changes since the last complete backup."
 

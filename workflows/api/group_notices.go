@@ -14,6 +14,7 @@ import (
 // IDs of the notices about node groups.
 const (
 	noticeGrowth = "growth"
+	noticeSilent = "silent"
 	// noticeNodes and noticeAllNodes are about nodes of a stand-alone group, the second about its failure as a whole.
 	noticeNodes    = "nodes"
 	noticeAllNodes = "all nodes"
@@ -34,7 +35,7 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 		})
 	}
 	if s.Role == cluster.RoleControlPlane {
-		return append(append(out, planeNotices(s)...), EtcdNotices(name, s.Etcd)...)
+		return append(append(out, planeNotices(s, standing)...), EtcdNotices(name, s.Etcd)...)
 	}
 	return append(append(out, nodeNotices(s, standing)...), growthNotices(s, slices.Contains(standing, noticeGrowth), now)...)
 }
@@ -131,8 +132,11 @@ func growthNotices(s GroupStatus, stands bool, now time.Time) []cluster.Notice {
 	}}
 }
 
-// planeNotices tell of control planes that are down, and of a Kubernetes API that does not answer.
-func planeNotices(s GroupStatus) []cluster.Notice {
+// StoreAdvice is the remedy for a store that the workers cannot read.
+const StoreAdvice = "give the workers access to their store again, then check it: ichor doctor"
+
+// planeNotices tell of control planes that are down, and of a Kubernetes API or a store that does not answer.
+func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 	var out []cluster.Notice
 	name, ready := s.Cluster.Name, 0
 	for _, m := range s.Members {
@@ -158,9 +162,16 @@ func planeNotices(s GroupStatus) []cluster.Notice {
 			Do: "if it does not come back: ichor replace " + name + " " + m.Name + "; if a change is blocked, first: ichor cancel " + name,
 		})
 	}
-	if !s.Silent.IsZero() {
+	if s.Store != "" {
 		out = append(out, cluster.Notice{
-			ID: "silent", Type: cluster.NoticeKubernetes, What: "the Kubernetes API does not answer",
+			ID: "store", Type: cluster.NoticeStore, What: "the workers cannot read the store: " + s.Store, Do: StoreAdvice, Passing: true,
+			Means: "Pods go on, but Ichor makes no backup, changes and repairs nothing, and does not see whether nodes fail.",
+		})
+	}
+	// Without the store the API is not asked, which neither begins nor ends its silence.
+	if !s.Silent.IsZero() && (s.Store == "" || slices.Contains(standing, noticeSilent)) {
+		out = append(out, cluster.Notice{
+			ID: noticeSilent, Type: cluster.NoticeKubernetes, What: "the Kubernetes API does not answer",
 			Means: "Pods go on, but nothing is scheduled, and Ichor repairs no node.", Do: "ichor status " + name, Passing: true, Since: s.Silent,
 		})
 	}

@@ -197,6 +197,10 @@ type GroupStatus struct {
 	// Silent is since when the Kubernetes API does not answer, so that the state of the nodes is
 	// unknown; zero while it does.
 	Silent time.Time `json:"silent,omitzero"`
+	// Store is the error of the store, if that is the cause.
+	Store string `json:"store,omitempty"`
+	// Backups says that the cluster is not backed up any more; only in the group of the control planes.
+	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Etcd are the problems of etcd; only in the group of the control planes.
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
 	// Holds are the first of the nodes that ended workflows have left held, as they were at the time HoldsSeen and at each read since.

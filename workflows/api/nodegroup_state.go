@@ -135,6 +135,9 @@ type GroupState struct {
 	// Silent is GroupStatus.Silent, and Etcd GroupStatus.Etcd.
 	Silent time.Time             `json:"silent,omitzero"`
 	Etcd   []cluster.EtcdProblem `json:"etcd,omitempty"`
+	// Store is GroupStatus.Store. Receivers are those that the cluster's spec had last; only the control planes' group knows them.
+	Store     string             `json:"store,omitempty"`
+	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 	// Holds and HoldsSeen are those of GroupStatus.
 	Holds     []cluster.LeftHold `json:"holds,omitempty"`
 	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`

@@ -33,6 +33,8 @@ type SendNoticesState struct {
 	plan.Notices
 	// Run identifies all notices of this workflow, together with their numbers.
 	Run string `json:"run"`
+	// To are the last known receivers.
+	To []cluster.Receiver `json:"to,omitempty"`
 }
 
 // SendNoticesResult says what became of a test message.

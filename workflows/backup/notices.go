@@ -23,9 +23,12 @@ func (b *backup) tell(ctx workflow.Context, out api.BackupResult, err error) {
 			Means: "All of it could be read, but a restore may fail.",
 			Do:    "update the workers, or the etcd beside them, then: ichor backup " + b.in.Cluster,
 		}}
-	case b.in.Scheduled && !failedBefore && !refusedBefore(ctx):
+	case b.in.Scheduled && !failedBefore && !refusedBefore(ctx) && !tellsAlways(ctx):
 		return
+	case err == nil && (out.Skipped != "" || out.Leaderless) && tellsAlways(ctx):
+		return // it is not the backup that is missing
 	case err != nil:
+		u.Keeps = api.NoticeBackupsRefused
 		u.Notices = []cluster.Notice{{
 			ID: api.NoticeNoBackups, Type: cluster.NoticeBackup, What: "the last two backups of etcd have failed: " + runbook.MessageOf(err),
 			Means: api.BackupsMissed,
@@ -35,6 +38,12 @@ func (b *backup) tell(ctx workflow.Context, out api.BackupResult, err error) {
 		u.Outcome = out.Message
 	}
 	runbook.Announce(ctx, u)
+}
+
+// tellsAlways reports whether the run publishes every outcome that counts. What its schedule knows of the last run is not enough:
+// the schedule may be new, and backups by command publish notices, too.
+func tellsAlways(ctx workflow.Context) bool {
+	return workflow.GetVersion(ctx, changeTellAlways, workflow.DefaultVersion, 1) >= 1
 }
 
 // refused is why no etcd could be started from a backup, or empty.

@@ -61,14 +61,9 @@ func (a *announcement) publish(ctx workflow.Context) {
 // may have told the same.
 func (a *announcement) backupsUpdate(stopped *cluster.StoppedBackups) plan.NoticesUpdate {
 	u := plan.NoticesUpdate{Cluster: a.in.Cluster.Name, Subject: api.SubjectBackups, Keeps: api.NoticeBackupsRefused}
-	if stopped == nil {
-		return u
+	if stopped != nil {
+		u.Notices = []cluster.Notice{api.BackupsNotice(u.Cluster, *stopped)}
 	}
-	last := ""
-	if !stopped.Last.IsZero() {
-		last = stopped.Last.UTC().Format(api.Minutes)
-	}
-	u.Notices = []cluster.Notice{api.BackupsStopped(u.Cluster, last, stopped.Paused)}
 	return u
 }
 
@@ -84,7 +79,7 @@ func (a *announcement) end(ctx workflow.Context) error {
 }
 
 func (a *announcement) update(notices []cluster.Notice) plan.NoticesUpdate {
-	return plan.NoticesUpdate{Cluster: a.in.Cluster.Name, Subject: "group " + a.in.Group, Notices: notices}
+	return plan.NoticesUpdate{Cluster: a.in.Cluster.Name, Subject: "group " + a.in.Group, Notices: notices, Receivers: a.state.Receivers}
 }
 
 // hasProblem reports whether there may be a notice.

@@ -78,7 +78,7 @@ func (w *readiness) watchReadyNodes() {
 			// An error counts as a Kubernetes API that cannot be read.
 			workflow.GetLogger(ctx).Warn("the nodes cannot be read", "cluster", w.in.Cluster.Name, "group", w.in.Group, "error", runbook.MessageOf(err))
 			unread := in.Known
-			unread.Silent = true
+			unread.Silent, unread.Store = true, ""
 			w.handleNodeStatus(ctx, in, unread)
 			_ = runbook.Sleep(ctx, w.retryDelay(w.nodeWatchFailures), "read the nodes again after a failure") // the next watch begins even after an error
 		}
@@ -96,7 +96,10 @@ func (w *readiness) readyNodesChanged(nodes []string) bool {
 // a run is derived from the members.
 func (w *readiness) lastNodeStatus(nodes []string) activities.NodesSeen {
 	if w.nodeStatus == nil {
-		w.nodeStatus = &activities.NodesSeen{Silent: !w.state.Silent.IsZero(), Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds}
+		w.nodeStatus = &activities.NodesSeen{
+			Silent: !w.state.Silent.IsZero(), Store: w.state.Store, Receivers: w.state.Receivers,
+			Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds,
+		}
 		for _, m := range w.state.Members {
 			if !m.NotReady.IsZero() {
 				w.nodeStatus.Down = append(w.nodeStatus.Down, strings.TrimPrefix(m.Name, w.nodeNamePrefix()))
@@ -115,6 +118,7 @@ func (w *readiness) lastNodeStatus(nodes []string) activities.NodesSeen {
 func (w *readiness) handleNodeStatus(ctx workflow.Context, in activities.WatchNodesInput, out activities.NodesSeen) {
 	now, log := workflow.Now(ctx), workflow.GetLogger(ctx)
 	w.nodeStatus, w.state.Etcd, w.state.Backups = &out, out.Etcd, out.Backups
+	w.noteStore(ctx, out)
 	switch {
 	case out.Silent && w.state.Silent.IsZero():
 		w.state.Silent = now
@@ -141,6 +145,14 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in activities.WatchNo
 		case was && !is:
 			w.clearNotReady(ctx, m)
 		}
+	}
+}
+
+// noteStore records whether the store can be read, and who is told if it cannot.
+func (w *readiness) noteStore(ctx workflow.Context, out activities.NodesSeen) {
+	w.state.Store, w.state.Receivers = "", out.Receivers
+	if out.Store != "" && workflow.GetVersion(ctx, changeStoreNotices, workflow.DefaultVersion, 1) >= 1 {
+		w.state.Store = out.Store
 	}
 }
 

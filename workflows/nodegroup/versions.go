@@ -4,6 +4,8 @@ package nodegroup
 const (
 	// changeBackupNotices tells when the cluster is not backed up any more.
 	changeBackupNotices = "notices-of-backups"
+	// changeStoreNotices tells when the store cannot be read.
+	changeStoreNotices = "notices-of-the-store"
 	// changeLateComparison lets a comparison ignore a machine that was deleted before it answered.
 	changeLateComparison = "late-comparison"
 	// changeEndAsks asks the record before a group ends with its cluster, or is removed from it.

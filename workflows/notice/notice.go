@@ -25,6 +25,8 @@ const (
 	sendTimeout = time.Hour
 	// refusedPause is how long a receiver gets nothing after it has refused a message, or while its reference cannot be read.
 	refusedPause = 10 * time.Minute
+	// unreadPause is the longest time between two reads of a store that cannot be read.
+	unreadPause = 5 * time.Minute
 )
 
 // SendNotices sends the messages about a cluster. No operation waits for it: they signal what people should know, and go on.
@@ -45,17 +47,24 @@ func SendNotices(ctx workflow.Context, in api.SendNoticesInput) (api.SendNotices
 		if err != nil {
 			return api.SendNoticesResult{}, err
 		}
-		s.takeLeave(ctx, to.Receivers)
+		s.unread = to.Unread != "" && workflow.GetVersion(ctx, changeWithoutStore, workflow.DefaultVersion, 1) >= 1
+		if !s.unread {
+			s.takeLeave(ctx, to.Receivers)
+		}
 		// Nothing yields from here to the end of the run, so no signal is lost.
 		s.changed = false
-		runbook.ApplyReceived(ctx, api.SignalNotices, s.state.Apply)
+		runbook.ApplyReceived(ctx, api.SignalNotices, s.apply)
+		if !s.unread || len(s.state.To) == 0 {
+			s.state.To = to.Receivers
+		}
+		to.Receivers = s.state.To
 		if to.BackupsOff { // no backup will report that this is over
 			s.state.End(api.SubjectBackups, workflow.Now(ctx), "backups are switched off")
 		}
 		if len(s.busy) == 0 {
 			s.state.Prune(to.Receivers, workflow.Now(ctx))
 			switch {
-			case len(s.state.All) == 0 || len(to.Receivers) == 0:
+			case len(s.state.All) == 0 || len(to.Receivers) == 0 && !s.unread:
 				return api.SendNoticesResult{}, nil
 			case workflow.GetInfo(ctx).GetContinueAsNewSuggested():
 				in.State = &s.state
@@ -87,13 +96,25 @@ type sender struct {
 	changed bool
 	// refused is the last reason why a receiver did not get a message.
 	refused string
+	// unread says that the store cannot be read, so that the last known receivers count, or else those of the workers.
+	unread bool
 }
 
-// findReceivers returns who gets the messages. While the store does not answer, it asks again.
+// apply takes an update, and the receivers that its sender knows.
+func (s *sender) apply(u plan.NoticesUpdate) {
+	s.state.Apply(u)
+	for _, r := range u.Receivers {
+		if !slices.Contains(s.state.To, r) {
+			s.state.To = append(s.state.To, r)
+		}
+	}
+}
+
+// findReceivers returns who gets the messages. Older workers have no answer while the store has none, and are asked again.
 func (s *sender) findReceivers(ctx workflow.Context) (activities.FindReceiversResult, error) {
 	for {
 		out, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.ANotices.FindReceivers,
-			activities.FindReceiversInput{Cluster: s.in.Cluster})
+			activities.FindReceiversInput{Cluster: s.in.Cluster, Anyway: true})
 		if err == nil || ctx.Err() != nil {
 			return out, ctx.Err()
 		}
@@ -172,6 +193,9 @@ func (s *sender) awaitNews(ctx workflow.Context, to activities.FindReceiversResu
 		if until := s.pauses[r.String()]; until.After(now) && (next.IsZero() || until.Before(next)) {
 			next = until
 		}
+	}
+	if again := now.Add(unreadPause); s.unread && (next.IsZero() || again.Before(next)) {
+		next = again
 	}
 	updates := workflow.GetSignalChannel(ctx, api.SignalNotices)
 	news := func() bool { return s.changed || updates.Len() > 0 }

@@ -79,7 +79,9 @@ func GroupMarkdown(ref cluster.Ref, title string, s api.GroupState, blocked stri
 	if s.Backoff != nil {
 		b.WriteString(fmt.Sprintf("**Next try** at %s\n\n", s.Backoff.Until.UTC().Format(api.Minutes)))
 	}
-	if !s.Silent.IsZero() {
+	if s.Store != "" {
+		b.WriteString("**The store cannot be read**, so the state of the nodes is unknown: " + Cell(s.Store) + "\n\n")
+	} else if !s.Silent.IsZero() {
 		b.WriteString(fmt.Sprintf("**The Kubernetes API has not answered** since %s: the state of the nodes is unknown\n\n",
 			s.Silent.UTC().Format(api.Minutes)))
 	}
