@@ -179,7 +179,8 @@ func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupN
 	}
 	s, err := groupOf(ctx, t, g.workflowID())
 	if err == nil {
-		v.GroupStatus, v.Counts = s, countMembers(s)
+		addLastRead(ctx, t, g.workflowID(), &s)
+		v.GroupStatus, v.Counts = s, countMembers(asKnown(s, time.Now()))
 		return v, nil
 	}
 	if ended(err) {

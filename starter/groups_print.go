@@ -22,6 +22,8 @@ type counts struct {
 	NotReady int `json:"unwell,omitempty"`
 	// Deleting are being drained or deleted.
 	Deleting int `json:"deleting"`
+	// Unknown were ready when they were last read.
+	Unknown int `json:"unknown,omitempty"`
 }
 
 func countMembers(s api.GroupStatus) counts {
@@ -49,6 +51,8 @@ func (c *counts) add(p api.MemberPhase) {
 		c.Failed++
 	case api.MemberDraining, api.MemberDeleting:
 		c.Deleting++
+	case phaseUnknown:
+		c.Unknown++
 	case api.MemberGone:
 	}
 }
@@ -59,7 +63,7 @@ func (c counts) describe(target int) string {
 	for _, more := range []struct {
 		n    int
 		what string
-	}{{c.NotReady, "not ready"}, {c.Creating, "creating"}, {c.Failed, "failed"}, {c.Deleting, "deleting"}} {
+	}{{c.Unknown, "unknown"}, {c.NotReady, "not ready"}, {c.Creating, "creating"}, {c.Failed, "failed"}, {c.Deleting, "deleting"}} {
 		if more.n > 0 {
 			text += fmt.Sprintf(", %d %s", more.n, more.what)
 		}
@@ -83,7 +87,9 @@ func groupConditions(s api.GroupStatus, now time.Time) []string {
 		out = append(out, "blocked: "+s.Blocked)
 	}
 	if !s.Silent.IsZero() {
-		out = append(out, apiUnreadable(s))
+		out = append(out, nodesUnreadable(s).What)
+	} else if readTooOld(s, now) {
+		out = append(out, "its nodes have not been read since "+s.Read.Local().Format(time.DateTime)+", so their state is unknown")
 	}
 	var failed, sick []string
 	for _, m := range s.Members {
@@ -191,7 +197,7 @@ func (v groupView) print(out io.Writer, now time.Time) error {
 	if v.Flavor != "" {
 		row("Machines", "%s in %s, %s", v.Flavor, v.Zone, v.Cloud.Provider)
 	}
-	row("Size", "%s; bounds %s", v.Counts.describe(v.Target), bounds(v.GroupStatus))
+	row("Size", "%s%s; bounds %s", v.Counts.describe(v.Target), readAgo(v.GroupStatus, now), bounds(v.GroupStatus))
 	if v.Stale != "" {
 		row("Not current", "this is the last saved state of the group; later requests are not shown")
 	}
@@ -201,7 +207,7 @@ func (v groupView) print(out io.Writer, now time.Time) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	printNodes(out, api.Progress{Nodes: memberRows(v.GroupStatus)}, now)
+	printNodes(out, api.Progress{Nodes: memberRows(asKnown(v.GroupStatus, now))}, now)
 	printRefused(out, "", v.Refused)
 	if len(v.Requests) == 0 {
 		return nil
@@ -218,11 +224,12 @@ func (v groupView) print(out io.Writer, now time.Time) error {
 	return w.Flush()
 }
 
-// Phases of machines that have been ready, for display: not ready any more, or turned off until a restored
-// cluster is ready.
+// Phases of machines that have been ready, for display: not ready any more, turned off until a restored
+// cluster is ready, or not read.
 const (
 	phaseNotReady api.MemberPhase = "not ready"
 	phaseKept     api.MemberPhase = "kept"
+	phaseUnknown  api.MemberPhase = "unknown"
 )
 
 // displayPhase is the phase of a machine for display: "ready" is only a machine whose node is ready.

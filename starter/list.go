@@ -24,6 +24,12 @@ type listedCluster struct {
 	// Problem is why the record cannot be read, or the first few Problems on one line.
 	Problem  string    `json:"problem,omitempty"`
 	Problems []problem `json:"troubles,omitempty"`
+	// Health and Unknown are those of `ichor status`.
+	Health  string   `json:"health,omitempty"`
+	Unknown []string `json:"unknown,omitempty"`
+
+	// phase is Phase for people.
+	phase string
 }
 
 // problemsListed limits the problems in a row.
@@ -45,6 +51,10 @@ func newList(a *app) *cobra.Command {
 		items := []listedCluster{}
 		for _, r := range records {
 			i := listedCluster{Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt}
+			if r.Phase != cluster.PhaseDeleted {
+				i.Health = stateUnknown // until Temporal has answered
+			}
+			i.phase = state{Phase: r.Phase, unasked: true}.phaseText(time.Time{})
 			if r.Err != nil {
 				i.Problem = r.Err.Error()
 			}
@@ -67,7 +77,7 @@ func newList(a *app) *cobra.Command {
 			if !i.Updated.IsZero() {
 				updated = i.Updated.Local().Format(time.DateTime)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", i.Name, i.Phase, updated, i.UID, printable(i.Problem))
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", i.Name, i.phase, updated, i.UID, printable(i.Problem))
 		}
 		return w.Flush()
 	}
@@ -92,7 +102,6 @@ func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedC
 			items = append(items, listedCluster{Ref: cluster.Ref{Name: name}})
 		}
 	}
-	unknown := make([][]string, len(items))
 	free := make(chan struct{}, queriesAtOnce)
 	var wg sync.WaitGroup
 	for at := range items {
@@ -111,14 +120,16 @@ func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedC
 			s := stateOf(i.Name, rec)
 			s.brief = true
 			s.query(ctx, a, t, st, foreign)
-			i.setProblems(s.problems(time.Now()))
-			unknown[at] = s.Unknown
+			now := time.Now()
+			s.conclude(now)
+			i.setProblems(s.Problems)
+			i.Health, i.Unknown, i.phase = s.Health, s.Unknown, s.phaseText(now)
 		})
 	}
 	wg.Wait()
-	for at, all := range unknown {
-		if len(all) > 0 && items[at].Problem == "" {
-			fmt.Fprintf(a.err, "ichor: not all is known of %s: %s\n", items[at].Name, printable(all[0]))
+	for _, i := range items {
+		if len(i.Unknown) > 0 && i.Problem == "" {
+			fmt.Fprintf(a.err, "ichor: not all is known of %s: %s\n", i.Name, printable(i.Unknown[0]))
 		}
 	}
 	return items

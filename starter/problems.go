@@ -73,9 +73,11 @@ func (s state) problems(now time.Time) []problem {
 	for _, g := range s.Groups {
 		if !g.Silent.IsZero() && !silent {
 			silent = true
-			out = append(out, problem{apiUnreadable(g), "check its control planes: ichor group " + name + "/" + cluster.ControlPlaneGroup})
+			out = append(out, nodesUnreadable(g))
 		}
-		g.Silent = time.Time{}
+		if !g.Silent.IsZero() {
+			g.Silent, g.Store, g.Read = time.Time{}, "", time.Time{}
+		}
 		if s.Lifecycle != nil && s.Lifecycle.Running {
 			g.Etcd = nil // the operation may be replacing a member
 		}
@@ -120,9 +122,16 @@ func (s state) lostGroups() []problem {
 	}}
 }
 
-// apiUnreadable says since when the state of a group's nodes is unknown.
-func apiUnreadable(s api.GroupStatus) string {
-	return "the Kubernetes API has not answered since " + s.Silent.Local().Format(time.DateTime) + ", so the state of the nodes is unknown"
+// nodesUnreadable says why, and since when, the state of a group's nodes is unknown.
+func nodesUnreadable(s api.GroupStatus) problem {
+	since := s.Silent.Local().Format(time.DateTime)
+	if s.Store != "" {
+		return problem{"the workers cannot read the store (" + s.Store + "), so the state of the nodes is unknown since " + since, api.StoreAdvice}
+	}
+	return problem{
+		"the Kubernetes API has not answered since " + since + ", so the state of the nodes is unknown",
+		"check its control planes: ichor group " + s.Cluster.Name + "/" + cluster.ControlPlaneGroup,
+	}
 }
 
 // problem is a run that has ended without success.
@@ -182,6 +191,10 @@ func groupProblems(s api.GroupStatus, now time.Time) []problem {
 			do = "resume it with: ichor resume " + g.String()
 		case s.Backoff != nil && !s.Ending:
 			do = growth
+		case s.Store != "":
+			do = api.StoreAdvice
+		case s.Silent.IsZero() && readTooOld(s, now):
+			do = "check the workers: ichor doctor"
 		}
 		out = append(out, problem{"group " + s.Group + ": " + strings.Join(rest, "; "), do})
 	}

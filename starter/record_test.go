@@ -98,15 +98,17 @@ func TestTheRecordIsEnoughWithoutTemporal(t *testing.T) {
 	recorded(t, file)
 
 	out, _ := ichor(t, exitOK, "status", "demo")
-	wantText(t, out, "demo (uid 0123456789ab)", "ready", "Talos v1.13.5", "https://198.51.100.1:6443", "demo-cp-abcde, machine API at 203.0.113.7",
-		"reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS"))
+	wantText(t, out, "demo (uid 0123456789ab)", "unknown (recorded as ready)", "Talos v1.13.5", "https://198.51.100.1:6443",
+		"demo-cp-abcde, machine API at 203.0.113.7", "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS"))
 	out, _ = ichor(t, exitOK, "status", "demo", "-o", "json")
 	var s state
-	if err := json.Unmarshal([]byte(out), &s); err != nil || s.Phase != cluster.PhaseReady || len(s.Unknown) != 1 {
+	if err := json.Unmarshal([]byte(out), &s); err != nil || s.Phase != cluster.PhaseReady || s.Health != stateUnknown || len(s.Unknown) != 1 {
 		t.Errorf("status as JSON: %+v, %v", s, err)
 	}
 	out, _ = ichor(t, exitOK, "list")
-	wantText(t, out, "demo", "ready", "0123456789ab")
+	wantText(t, out, "demo", "unknown (recorded as ready)", "0123456789ab")
+	out, _ = ichor(t, exitOK, "list", "-o", "json")
+	wantText(t, out, `"phase": "ready"`, `"health": "unknown"`)
 
 	out, _ = ichor(t, exitOK, "plan", "-f", file)
 	wantText(t, out, "Provision changes nothing: the cluster exists and its spec is the same")

@@ -35,6 +35,8 @@ type state struct {
 	Failure    string        `json:"failure,omitempty"`
 	Lifecycle  *lifecycle    `json:"lifecycle,omitempty"`
 	Progress   *api.Progress `json:"progress,omitempty"`
+	// Health is ok, problem or unknown.
+	Health string `json:"health,omitempty"`
 	// Owner is the source that follows the cluster.
 	Owner *owner `json:"owner,omitempty"`
 	// Ahead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
@@ -66,6 +68,8 @@ type state struct {
 	unlocked bool
 	// listed says that the group of the control planes has the cloud's list of its machines; only set while it has no member.
 	listed bool
+	// unasked says that the groups could not be asked, for lack of Temporal or of a worker.
+	unasked bool
 	// brief says that a run which has ended is not queried: a worker would have to replay it.
 	brief bool
 	// cutOff are the problems of querySteps.
@@ -84,6 +88,9 @@ func newStatus(a *app) *cobra.Command {
 operation: what it does, on which node, since when, and what it waits for. Without Temporal
 it shows the record and lists what is unknown. During an upgrade it shows the plan, the
 nodes, and the questions that wait for you.
+
+Workers read the nodes about once a minute, and each group says how long ago that was. Nodes
+that cannot be read, or have not been for too long, are shown as unknown.
 
 --drift compares the cluster with its record: machines and network in the cloud, versions and
 configs of the nodes, labels, taints, manifests and Secrets. It changes nothing, and also
@@ -131,8 +138,8 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 		if missing != nil {
 			return s, missing
 		}
-		s.Unknown = append(s.Unknown, err.Error())
-		s.Problems = s.problems(time.Now())
+		s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
+		s.conclude(time.Now())
 		return s, nil
 	}
 	defer t.Close()
@@ -155,7 +162,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 	}
 	s.queryWork(ctx, t, a.payloads)
 	s.queryBackups(ctx, t)
-	s.Problems = s.problems(time.Now())
+	s.conclude(time.Now())
 	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {
 		return s, missing
 	}
@@ -195,29 +202,36 @@ func groupOf(ctx context.Context, t client.Client, id string) (api.GroupStatus, 
 	}
 }
 
-// nodes returns the members of all groups or, without groups, the nodes in the progress of the last run.
-func (s state) nodes() []api.MemberStatus {
+// nodes returns the members of all groups or, without groups, the nodes in the progress of the last run. Once that has ended,
+// it does not know whether they are ready.
+func (s state) nodes(now time.Time) []api.MemberStatus {
 	var out []api.MemberStatus
 	for _, g := range s.Groups {
-		out = append(out, memberRows(g)...)
+		out = append(out, memberRows(asKnown(g, now))...)
 	}
 	if len(out) == 0 && s.Progress != nil {
 		out = displayPhases(s.Progress.Nodes)
+		for i := range out {
+			if out[i].Phase == api.MemberReady && s.unlocked {
+				out[i].Phase, out[i].Since = phaseUnknown, time.Time{}
+			}
+		}
 	}
 	return out
 }
 
 func (s state) print(out io.Writer, now time.Time) error {
 	printProblems(out, s.problems(now))
-	if err := s.printRecord(out); err != nil {
+	if err := s.printRecord(out, now); err != nil {
 		return err
 	}
 	printWork(out, s.Doing, now)
 	for _, g := range s.Groups {
-		text := fmt.Sprintf("Group %s: %s", g.Group, countMembers(g).describe(g.Target))
+		text := fmt.Sprintf("Group %s: %s", g.Group, countMembers(asKnown(g, now)).describe(g.Target))
 		if g.Max > 0 {
 			text += fmt.Sprintf(" (min %d, max %d)", g.Min, g.Max)
 		}
+		text += readAgo(g, now)
 		if n := len(g.Unknown); n > 0 {
 			text += fmt.Sprintf("; %s with its tags that it did not make", count(n, "machine"))
 		}
@@ -226,7 +240,7 @@ func (s state) print(out io.Writer, now time.Time) error {
 	if len(s.Groups) > 0 {
 		fmt.Fprintln(out)
 	}
-	printNodes(out, api.Progress{Nodes: s.nodes()}, now)
+	printNodes(out, api.Progress{Nodes: s.nodes(now)}, now)
 	if s.Upgrade != nil {
 		if err := printUpgrade(out, *s.Upgrade, now); err != nil {
 			return err
@@ -262,7 +276,7 @@ func (s state) print(out io.Writer, now time.Time) error {
 }
 
 // printRecord prints the record of a cluster and its last runs.
-func (s state) printRecord(out io.Writer) error {
+func (s state) printRecord(out io.Writer, now time.Time) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	row := func(key, format string, args ...any) {
 		fmt.Fprintf(w, "%s\t%s\n", key, printable(fmt.Sprintf(format, args...)))
@@ -272,7 +286,7 @@ func (s state) printRecord(out io.Writer) error {
 		row("Phase", "not recorded yet")
 	} else {
 		row("Cluster", "%s (uid %s)", s.Cluster.Name, s.Cluster.UID)
-		phase := string(s.Phase)
+		phase := s.phaseText(now)
 		if s.Upgrade != nil {
 			phase += ", " + string(cluster.PhaseUpgrading)
 		}
@@ -313,7 +327,7 @@ func (s state) printRecord(out io.Writer) error {
 	if s.LastUpgrade != "" {
 		row("Last upgrade", "%s", printable(s.LastUpgrade))
 	}
-	if len(s.nodes()) == 0 && s.Phase != cluster.PhaseDeleted {
+	if len(s.nodes(now)) == 0 && s.Phase != cluster.PhaseDeleted {
 		for _, n := range s.ControlPlanes {
 			row("Control plane", "%s, machine API at %s", n.Name, n.Address)
 		}

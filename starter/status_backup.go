@@ -83,7 +83,7 @@ func (s *state) queryBackups(ctx context.Context, t client.Client) {
 func (s state) backupProblem(now time.Time) []problem {
 	b, name := s.Backup, s.Cluster.Name
 	if b == nil || b.every == 0 {
-		return nil
+		return s.backupsSeen()
 	}
 	times, last := plan.BackupTimes{Since: b.since, Every: b.every, Paused: b.Paused != ""}, ""
 	if b.Last != nil {
@@ -95,10 +95,25 @@ func (s state) backupProblem(now time.Time) []problem {
 				"no etcd starts from the last backup: " + b.Last.Proof.Refused, "update the workers, or the etcd beside them, then: ichor backup " + name,
 			}}
 		}
+		// The workers may lack the access that this command has, and remember missing backups when a schedule is created anew.
+		if b.Last == nil || now.Sub(b.Last.At) > b.every {
+			return s.backupsSeen()
+		}
 		return nil
 	}
 	stopped := api.BackupsStopped(name, last, b.Paused)
 	return []problem{{stopped.What, stopped.Do}}
+}
+
+// backupsSeen is the problem of the backups as the workers have last seen it.
+func (s state) backupsSeen() []problem {
+	for _, g := range s.Groups {
+		if g.Backups != nil {
+			n := api.BackupsNotice(s.Cluster.Name, *g.Backups)
+			return []problem{{n.What, n.Do}}
+		}
+	}
+	return nil
 }
 
 // String is the row of the record.

@@ -20,14 +20,14 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 	name := s.Cluster.Name
 	l, err := describe(ctx, t, name)
 	if err != nil {
-		s.Unknown = append(s.Unknown, err.Error())
+		s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
 		return
 	}
 	unlocked := l == nil || !l.Running
 	if unlocked && l != nil { // it may have changed the record and ended since that was read
 		if rec, _, err := st.Record(ctx, name); err == nil {
 			now := stateOf(name, rec)
-			now.Backup, now.Unknown, now.brief = s.Backup, s.Unknown, s.brief
+			now.Owner, now.Backup, now.Unknown, now.brief = s.Owner, s.Backup, s.Unknown, s.brief
 			*s = now
 		}
 		if err := l.readEnd(ctx, t, name); err != nil {
@@ -50,6 +50,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 		s.Workers = noWorkers(ctx, t, a.cfg.TaskQueue)
 	}
 	if s.Workers != "" {
+		s.unasked = true
 		s.addMemos(ctx, a, t, groups)
 		return
 	}
@@ -97,6 +98,7 @@ func (s *state) queryGroups(ctx context.Context, a *app, t client.Client, ids []
 	for i, id := range ids {
 		wg.Go(func() {
 			groups[i], errs[i] = groupOf(ctx, t, id)
+			addLastRead(ctx, t, id, &groups[i])
 			if g := groups[i]; errs[i] != nil || g.Group != cluster.ControlPlaneGroup || len(g.Members) > 0 {
 				return
 			}
@@ -125,13 +127,13 @@ func (s *state) addLost(id string) {
 	s.lost = append(s.lost, path.Base(id))
 }
 
-// addMemos adds the saved states of the groups, for times without a worker.
+// addMemos adds the saved targets of the groups, for times without a worker. A memo counts nodes as ready that once were.
 func (s *state) addMemos(ctx context.Context, a *app, t client.Client, ids []string) {
 	for _, g := range groupsOf(s.Cluster.Name, cluster.Record{GroupWorkflows: ids}) {
 		if !isRunning(ctx, t, g) {
 			s.addLost(g.workflowID())
 		} else if v, err := (groupCommands{a}).groupFromMemo(ctx, t, g); err == nil {
-			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: %s in its last saved state", g.group, v.Counts.describe(v.Target)))
+			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: the state of its nodes; its last saved target is %d", g.group, v.Target))
 		}
 	}
 }

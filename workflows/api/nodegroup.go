@@ -199,6 +199,10 @@ type GroupStatus struct {
 	Silent time.Time `json:"silent,omitzero"`
 	// Store is the error of the store, if that is the cause.
 	Store string `json:"store,omitempty"`
+	// Read is the last time at which the workflow knows all ready nodes to have been read. Reads that find no change do not reach it:
+	// they are attempts of ActivityWatchNodes. ReadLife is for how long a read counts. Older workers leave both empty.
+	Read     time.Time     `json:"read,omitzero"`
+	ReadLife time.Duration `json:"readLife,omitempty"`
 	// Backups says that the cluster is not backed up any more; only in the group of the control planes.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Etcd are the problems of etcd; only in the group of the control planes.
@@ -207,6 +211,9 @@ type GroupStatus struct {
 	Holds     []cluster.LeftHold `json:"holds,omitempty"`
 	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`
 }
+
+// ActivityWatchNodes is the activity by which a group reads its ready nodes. An attempt that finds no change ends with NotYet.
+const ActivityWatchNodes = "WatchNodes"
 
 // LacksMachines reports whether the group has fewer machines than it should. One whose node is not ready any more is not missing.
 func (s GroupStatus) LacksMachines() bool {

@@ -130,6 +130,8 @@ type GroupState struct {
 	// when the last one began.
 	Inspected time.Time `json:"inspected,omitzero"`
 	Looked    time.Time `json:"looked,omitzero"`
+	// Read is when the nodes were last read by a comparison, or by a watch that has ended.
+	Read time.Time `json:"read,omitzero"`
 	// APISeen is when the Kubernetes API first answered a group that started before it.
 	APISeen time.Time `json:"apiSeen,omitzero"`
 	// Silent is GroupStatus.Silent, and Etcd GroupStatus.Etcd.

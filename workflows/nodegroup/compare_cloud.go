@@ -72,6 +72,9 @@ func (c *comparison) handleComparison(ctx workflow.Context, out activities.Inspe
 	c.replacer.replaceMissing(workflow.Now(ctx), out.Missing, looked)
 	c.updateNotReady(ctx, out)
 	c.forgetSpared(looked)
+	if out.Unseen == "" && looked.After(c.state.Read) {
+		c.state.Read = looked
+	}
 	c.state.Unknown = nil
 	for _, machine := range out.Unknown {
 		switch {

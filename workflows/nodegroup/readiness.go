@@ -131,7 +131,7 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in activities.WatchNo
 	if out.Silent {
 		return // unknown which nodes are ready
 	}
-	w.state.Holds, w.state.HoldsSeen = out.Holds, time.Time{}
+	w.state.Read, w.state.Holds, w.state.HoldsSeen = now, out.Holds, time.Time{}
 	if len(out.Holds) > 0 {
 		w.state.HoldsSeen = now
 	}

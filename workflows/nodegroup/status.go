@@ -3,6 +3,7 @@ package nodegroup
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -15,6 +16,8 @@ func (g *group) status() api.GroupStatus {
 		Requests: g.state.Requests[max(0, len(g.state.Requests)-maxShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
 		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
 		Store: g.state.Store, Backups: g.state.Backups,
+		// The comparison with the cloud reads the nodes, too, and is all that is known when a watch has just begun.
+		Read: g.lastRead(), ReadLife: g.Timing().Reconcile + missedReads*max(g.Timing().Nodes, time.Minute),
 		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,
 	}
 	for _, m := range g.state.Members {
@@ -22,6 +25,23 @@ func (g *group) status() api.GroupStatus {
 	}
 	slices.SortFunc(s.Members, func(a, b api.GroupMember) int { return cmp.Compare(a.ID, b.ID) })
 	return s
+}
+
+// missedReads is how many reads of the nodes may be missing before their state counts as unknown.
+const missedReads = 5
+
+// lastRead is GroupStatus.Read. A node was also read when it became ready.
+func (g *group) lastRead() time.Time {
+	var oldest time.Time
+	for _, m := range g.state.Members {
+		if m.Phase == api.MemberReady && (oldest.IsZero() || m.Since.Before(oldest)) {
+			oldest = m.Since
+		}
+	}
+	if !oldest.IsZero() && g.state.Read.After(oldest) {
+		return g.state.Read
+	}
+	return oldest
 }
 
 // maxShownResults limits the results in a status.

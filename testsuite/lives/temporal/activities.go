@@ -29,6 +29,7 @@ type activity struct {
 	cancelRequested int64 // the event, if any
 	details         *commonpb.Payloads
 	lastFailure     *failurepb.Failure
+	failed          *timestamppb.Timestamp // when that attempt ended
 
 	// The current attempt. It has a token while a worker runs it.
 	attempt              int32

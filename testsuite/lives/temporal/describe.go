@@ -49,7 +49,7 @@ func (c *connection) describeWorkflow(_ context.Context, in *api.DescribeWorkflo
 func (a *activity) info() *workflowpb.PendingActivityInfo {
 	out := fill(&workflowpb.PendingActivityInfo{
 		State: enumspb.PENDING_ACTIVITY_STATE_SCHEDULED, Attempt: a.attempt, ScheduledTime: timestamppb.New(a.due),
-		HeartbeatDetails: a.details, LastFailure: a.lastFailure, LastWorkerIdentity: a.worker,
+		HeartbeatDetails: a.details, LastFailure: a.lastFailure, LastAttemptCompleteTime: a.failed, LastWorkerIdentity: a.worker,
 	}, a.options, a.options.GetRetryPolicy())
 	if a.token != "" {
 		out.State, out.LastStartedTime = enumspb.PENDING_ACTIVITY_STATE_STARTED, timestamppb.New(a.started)

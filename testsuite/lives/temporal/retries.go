@@ -11,6 +11,7 @@ import (
 	failurepb "go.temporal.io/api/failure/v1"
 	historypb "go.temporal.io/api/history/v1"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 // withDefaults completes the retry policy of an activity, which always has one.
@@ -82,7 +83,7 @@ func (a *activity) retry(f *failurepb.Failure) enumspb.RetryState {
 	case all > 0 && time.Since(a.scheduled)+pause > all:
 		return enumspb.RETRY_STATE_TIMEOUT
 	}
-	a.lastFailure = f
+	a.lastFailure, a.failed = f, timestamppb.Now()
 	a.nextAttempt(pause)
 	return enumspb.RETRY_STATE_IN_PROGRESS
 }

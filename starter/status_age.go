@@ -1,0 +1,90 @@
+package starter
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// addLastRead asks Temporal when a group's watch has last found its nodes unchanged. Without an answer the group's own time stays,
+// which is older.
+func addLastRead(ctx context.Context, t client.Client, id string, g *api.GroupStatus) {
+	if g.Read.IsZero() || !g.Silent.IsZero() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	d, _ := t.DescribeWorkflowExecution(ctx, id, "")
+	for _, p := range d.GetPendingActivities() {
+		unchanged := p.GetLastFailure().GetApplicationFailureInfo().GetType() == string(fault.NotYet)
+		if at := p.GetLastAttemptCompleteTime().AsTime(); p.GetActivityType().GetName() == api.ActivityWatchNodes && unchanged && at.After(g.Read) {
+			g.Read = at
+		}
+	}
+}
+
+// readTooOld reports whether the nodes of a group should have been read again long ago.
+func readTooOld(g api.GroupStatus, now time.Time) bool {
+	return !g.Read.IsZero() && now.Sub(g.Read) > g.ReadLife
+}
+
+// nodesUnknown reports whether nodes that were ready may not be so any more, without the group knowing it.
+func nodesUnknown(g api.GroupStatus, now time.Time) bool {
+	return !g.Silent.IsZero() || readTooOld(g, now)
+}
+
+// asKnown returns a group for display: its nodes are ready only while that is known.
+func asKnown(g api.GroupStatus, now time.Time) api.GroupStatus {
+	if !nodesUnknown(g, now) {
+		return g
+	}
+	g.Members = slices.Clone(g.Members)
+	for i := range g.Members {
+		if m := &g.Members[i]; m.Ready() {
+			m.Phase, m.Since = phaseUnknown, g.Silent
+		}
+	}
+	return g
+}
+
+// readAgo says how old the state of a group's nodes is, to follow their count; empty if they count as unknown, or none is ready.
+func readAgo(g api.GroupStatus, now time.Time) string {
+	if g.Read.IsZero() || nodesUnknown(g, now) {
+		return ""
+	}
+	return ", read " + max(now.Sub(g.Read), 0).Round(time.Second).String() + " ago"
+}
+
+// knowsNodes reports whether all groups of the record have answered, and know their nodes.
+func (s state) knowsNodes(now time.Time) bool {
+	return !s.unasked && len(s.Groups) >= len(s.record.GroupWorkflows) &&
+		!slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return nodesUnknown(g, now) })
+}
+
+// phaseText is the phase for people. The record says ready from the creation until the deletion, whatever becomes of the nodes.
+func (s state) phaseText(now time.Time) string {
+	if s.Phase == cluster.PhaseReady && !s.knowsNodes(now) {
+		return "unknown (recorded as ready)"
+	}
+	return string(s.Phase)
+}
+
+// conclude sets the problems and the health, when all has been asked.
+func (s *state) conclude(now time.Time) {
+	switch s.Problems = s.problems(now); {
+	case s.Phase == cluster.PhaseReady && !s.knowsNodes(now):
+		s.Health = stateUnknown
+	case len(s.Problems) > 0:
+		s.Health = stateProblem
+	case len(s.Unknown) > 0:
+		s.Health = stateUnknown
+	default:
+		s.Health = stateOK
+	}
+}

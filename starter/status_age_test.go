@@ -1,0 +1,101 @@
+package starter
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/worker"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// A node is shown as ready only with the age of that knowledge.
+func TestUnknownIsNeverReady(t *testing.T) {
+	const unknown = "0 of 1 ready, 1 unknown"
+	node := api.MemberStatus{ID: "a", Name: "demo-worker-a", Role: cluster.RoleWorker, Phase: api.MemberReady}
+	for name, tc := range map[string]struct {
+		change func(*state, *api.GroupStatus)
+		health string
+		want   []string
+	}{
+		"just read": {func(*state, *api.GroupStatus) {}, stateOK, []string{"1 of 1 ready, read 42s ago"}},
+		"read long ago": {
+			func(_ *state, g *api.GroupStatus) { g.Read = t0.Add(-time.Hour) }, stateUnknown,
+			[]string{unknown, "have not been read since", "ichor doctor"},
+		},
+		"the API is silent": {func(_ *state, g *api.GroupStatus) { g.Silent = t0 }, stateUnknown, []string{unknown, "the Kubernetes API has not answered"}},
+		"the workers lack the store": {
+			func(_ *state, g *api.GroupStatus) { g.Silent, g.Store = t0, "the key has expired" }, stateUnknown,
+			[]string{unknown, "the workers cannot read the store (the key has expired)"},
+		},
+		"only an ended run answers": {
+			func(s *state, _ *api.GroupStatus) {
+				s.Groups, s.Progress = nil, &api.Progress{Nodes: []api.MemberStatus{node}}
+			}, stateUnknown,
+			[]string{node.Name},
+		},
+		"the workers cannot read the backups": {
+			func(_ *state, g *api.GroupStatus) { g.Backups = &cluster.StoppedBackups{Unread: "no such bucket"} }, stateProblem,
+			[]string{"no such bucket", "ichor backup demo"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ref := cluster.Ref{Name: "demo", UID: "uid"}
+			s := stateOf("demo", cluster.Record{
+				Ref: ref, Phase: cluster.PhaseReady, GroupWorkflows: []string{cluster.GroupID("demo", "worker")},
+				Spec: cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "worker"}}},
+			})
+			s.unlocked, s.Groups = true, []api.GroupStatus{{
+				GroupFacts: api.GroupFacts{Cluster: ref, Group: "worker"}, Target: 1, Members: []api.GroupMember{{MemberStatus: node}},
+				Read: t0.Add(-42 * time.Second), ReadLife: 20 * time.Minute,
+			}}
+			tc.change(&s, &s.Groups[0])
+			s.conclude(t0)
+			var out strings.Builder
+			if err := s.print(&out, t0); err != nil || s.Health != tc.health {
+				t.Errorf("the health is %s, want %s (%v)", s.Health, tc.health, err)
+			}
+			wantText(t, out.String(), tc.want...)
+			rest := strings.NewReplacer("recorded as ready", "", "0 of 1 ready", "").Replace(out.String())
+			if strings.Contains(rest, "ready") != (tc.health != stateUnknown) {
+				t.Errorf("the health is %s:\n%s", tc.health, &out)
+			}
+		})
+	}
+}
+
+// Temporal has the time of a read that found no change. An attempt that fails otherwise has read nothing.
+func TestLastReadComesFromTemporal(t *testing.T) {
+	s := startServer(t)
+	w := worker.New(s.client, api.TaskQueue, worker.Options{DeadlockDetectionTimeout: time.Minute})
+	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, kind fault.Kind) error {
+		return workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
+			StartToCloseTimeout: time.Hour, RetryPolicy: &temporal.RetryPolicy{InitialInterval: time.Hour},
+		}), api.ActivityWatchNodes, kind).Get(ctx, nil)
+	}, workflow.RegisterOptions{Name: api.TypeScaleNodeGroup})
+	w.RegisterActivityWithOptions(func(kind fault.Kind) error { return temporal.NewApplicationError("it ends", string(kind)) },
+		activity.RegisterOptions{Name: api.ActivityWatchNodes})
+	s.runWorker(t, w)
+	for kind, read := range map[fault.Kind]bool{fault.NotYet: true, fault.Unavailable: false} {
+		id := string(kind)
+		_, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue}, api.TypeScaleNodeGroup, kind)
+		if err != nil {
+			t.Fatal(err)
+		}
+		until(t, "the first attempt has ended", func() bool {
+			d, _ := s.client.DescribeWorkflowExecution(t.Context(), id, "")
+			return len(d.GetPendingActivities()) == 1 && d.GetPendingActivities()[0].GetLastFailure() != nil
+		})
+		g := api.GroupStatus{Read: time.Unix(1, 0)}
+		if addLastRead(t.Context(), s.client, id, &g); (g.Read.Unix() > 1) != read {
+			t.Errorf("after %s the last read is of %s", kind, g.Read)
+		}
+	}
+}
