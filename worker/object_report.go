@@ -134,13 +134,13 @@ func stepText(p api.Progress) string {
 	return text + "; "
 }
 
-// report writes the status of an object, if it has changed, and records what is news as an event. Other workers may do
+// report writes the status of an object, if it has changed or is old, and records what is news as an event. Other workers may do
 // the same: of two writes for one version of the object one is refused, and equal events are one.
 func (f *objectFollower) report(ctx context.Context, o *kube.ClusterObject, is found, v verdict) error {
 	next := kube.ClusterStatus{
 		ObservedGeneration: o.Generation, Phase: string(cmp.Or(is.progress.Phase, is.record.Phase)), Endpoint: is.record.Endpoint,
 		KubernetesVersion: is.record.Spec.Kubernetes.Version, TalosVersion: is.record.Spec.Talos.Version,
-		Conditions: slices.Clone(o.Status.Conditions),
+		Conditions: slices.Clone(o.Status.Conditions), LastCheckTime: o.Status.LastCheckTime,
 	}
 	ready := metav1.ConditionFalse
 	switch {
@@ -164,9 +164,10 @@ func (f *objectFollower) report(ctx context.Context, o *kube.ClusterObject, is f
 	} else {
 		meta.RemoveStatusCondition(&next.Conditions, conditionDrifted)
 	}
-	if same(o.Status, next) {
+	if same(o.Status, next) && now.Sub(next.LastCheckTime.Time) < idlePause {
 		return nil
 	}
+	next.LastCheckTime = now
 	if err := f.tell(ctx, o, v); err != nil {
 		return err
 	}
@@ -188,7 +189,8 @@ func drifted(name string, is found) (c metav1.Condition, known bool) {
 	case len(d.Unknown) > 0:
 		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, reasonNotCompared, strings.Join(d.Unknown, "; ")
 	default:
-		c.Status, c.Reason, c.Message = metav1.ConditionFalse, reasonNoDifference, "the cluster is as its record says"
+		c.Status, c.Reason = metav1.ConditionFalse, reasonNoDifference
+		c.Message = "the cluster is as its record says, as of " + d.Read.UTC().Format(api.Minutes)
 	}
 	return c, true
 }
@@ -230,13 +232,19 @@ func (f *objectFollower) tell(ctx context.Context, o *kube.ClusterObject, v verd
 	return f.sources.api.Emit(ctx, o, key, v.stuck, v.reason, v.message)
 }
 
-// reportProblem says why an object cannot be followed now. All else that its status says stays.
+// reportProblem says why an object cannot be followed now. That it is ready is not known then; all else that its status says stays.
 func (f *objectFollower) reportProblem(ctx context.Context, o *kube.ClusterObject, problem error) {
 	next := o.Status
 	next.Conditions = slices.Clone(o.Status.Conditions)
-	meta.SetStatusCondition(&next.Conditions, metav1.Condition{
-		Type: conditionReconciling, Status: metav1.ConditionTrue, Reason: reasonRetrying, Message: problem.Error(), ObservedGeneration: o.Generation,
-	})
+	set := func(kind string, status metav1.ConditionStatus) {
+		meta.SetStatusCondition(&next.Conditions, metav1.Condition{
+			Type: kind, Status: status, Reason: reasonRetrying, Message: problem.Error(), ObservedGeneration: o.Generation,
+		})
+	}
+	set(conditionReconciling, metav1.ConditionTrue)
+	if meta.IsStatusConditionTrue(next.Conditions, conditionReady) {
+		set(conditionReady, metav1.ConditionUnknown)
+	}
 	if same(o.Status, next) {
 		return
 	}

@@ -36,6 +36,8 @@ type ClusterObject struct {
 type ClusterStatus struct {
 	// ObservedGeneration is that of the spec which the conditions are about.
 	ObservedGeneration int64 `json:"observedGeneration"`
+	// LastCheckTime is when a worker has last found all this true. Nothing else shows that no worker runs.
+	LastCheckTime metav1.Time `json:"lastCheckTime,omitzero"`
 	// Phase is that of the cluster, as ichor status shows it.
 	Phase string `json:"phase"`
 	// Endpoint is the URL of the cluster's Kubernetes API.

@@ -77,10 +77,16 @@ func TestFailuresOfIchorAreTold(t *testing.T) {
 		schedule := l.client.ScheduleClient().GetHandle(l.t.Context(), cluster.SnapshotID(demo))
 		l.must(schedule.Pause(l.t.Context(), client.SchedulePauseOptions{}))
 		told(135*time.Minute, "BackupFailed begun")
+		l.says("backups are paused", "list")
 		l.must(schedule.Delete(l.t.Context()))
-		told(70*time.Minute, "BackupFailed over")
-		if len(l.backups()) == 0 {
-			l.t.Error("it is said to be over without a backup")
-		}
+		before := len(l.world.StoreKeys())
+		l.await("a backup is stored", func() bool {
+			stored := len(l.world.StoreKeys()) > before
+			if !stored {
+				told(0)
+			}
+			return stored
+		})
+		told(time.Minute, "BackupFailed over")
 	})
 }

@@ -1041,6 +1041,10 @@ spec:
               kubernetesVersion:
                 description: Version that the cluster got last.
                 type: string
+              lastCheckTime:
+                description: When a worker has last confirmed the status.
+                format: date-time
+                type: string
               observedGeneration:
                 format: int64
                 type: integer
