@@ -23,7 +23,8 @@ func (*Provider) Controllers() cluster.Controllers {
 }
 
 // FindBalancers implements cloud.Cleaner. A load balancer is the cluster's if it is named after the uid of a listed Service. One that
-// a Service names by its id, or that has the controller's kind of name, is so if it forwards to the cluster's nodes and nothing else.
+// a Service names by its id is so if it forwards to the cluster's nodes and nothing else. The controller's kind of name counts as that
+// id does, but not in an existing network: there the nodes may have got the addresses of another cluster's lost machines.
 func (p *Provider) FindBalancers(ctx context.Context, req cloud.FindBalancersRequest) ([]cluster.MadeResource, error) {
 	ctx = httpcall.WithReadRetries(ctx)
 	all, err := listAll(ctx, p.calls, "load balancers", p.sdk.LoadBalancers)
@@ -54,7 +55,7 @@ func (p *Provider) FindBalancers(ctx context.Context, req cloud.FindBalancersReq
 			continue
 		case ours == 0 || others > 0:
 			r.Stays = "the cloud does not show that it forwards only to this cluster's nodes"
-		case !listed && !strings.HasPrefix(b.Name, servicePrefix):
+		case !listed && (req.Existing != nil || !strings.HasPrefix(b.Name, servicePrefix)):
 			r.Stays = "it forwards to this cluster's nodes, but no listed Service has it"
 		}
 		out = append(out, r)

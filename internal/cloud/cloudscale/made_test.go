@@ -133,6 +133,19 @@ func TestMadeBalancersInASharedSubnet(t *testing.T) {
 	})
 }
 
+// In an existing subnet a node may have the address of a lost machine of another cluster, whose load balancer still forwards to it.
+func TestMadeBalancerOfAFormerNeighbour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startControllers(t)
+		shared := c.subnet(nil)
+		c.server(shared, "10.0.0.11", ofDeleted)
+		c.balancer("k8s-service-theirs", nil, shared, "10.0.0.11")
+		existing := &cluster.ExistingNetwork{Network: shared.Network, Subnet: shared.UUID}
+		found, err := c.cleaner.FindBalancers(t.Context(), cloud.FindBalancersRequest{Owner: deletedOwner, Existing: existing})
+		c.want(found, err, nil, []string{"k8s-service-theirs"})
+	})
+}
+
 // A cluster without machines and without a list still has its subnet.
 func TestMadeBalancerOfADeadCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
