@@ -2,6 +2,7 @@ package aws
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,11 +17,13 @@ import (
 const (
 	// tagService is on the load balancers and target groups of the cloud controller manager, beside clusterTag.
 	tagService = "kubernetes.io/service-name"
-	// serviceGroupPrefix begins the names of its security groups, which have only clusterTag.
-	serviceGroupPrefix = "k8s-elb-"
 	// tagControllerCluster has the name of the cluster on all that the AWS Load Balancer Controller makes.
 	tagControllerCluster = "elbv2.k8s.aws/cluster"
 )
+
+// serviceGroup matches the names of the cloud controller manager's security groups, which have only clusterTag: those of classic load
+// balancers, and those of network load balancers (its GetSecurityGroupNameForNLB).
+var serviceGroup = regexp.MustCompile(`^k8s-(elb-a[0-9a-f]{31}|[a-z0-9]{1,8}-[a-z0-9]{1,8}-[0-9a-f]{10})$`)
 
 // balancerPart is a load balancer, a target group or a security group.
 type balancerPart struct {
@@ -37,7 +40,7 @@ func (b balancerPart) isBalancer() bool { return b.kind == kindLoadBalancer || b
 
 // madeFor reports whether a controller of a cluster with this name made it. Ichor's own resources have clusterTag, too.
 func (b balancerPart) madeFor(name string) bool {
-	ofService := b.tags[tagService] != "" || b.kind == kindSecurityGroup && strings.HasPrefix(b.name, serviceGroupPrefix)
+	ofService := b.tags[tagService] != "" || b.kind == kindSecurityGroup && serviceGroup.MatchString(b.name)
 	return b.tags[tagCluster] == "" && (b.tags[tagControllerCluster] == name || ofService && b.tags[clusterTag(name)] == "owned")
 }
 

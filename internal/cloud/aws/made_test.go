@@ -247,6 +247,18 @@ func TestMadeByHandStays(t *testing.T) {
 	})
 }
 
+// The cloud controller manager gives its security groups no other mark than the cluster's tag and their names.
+func TestMadeSecurityGroupsByName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := startCloud(t)
+		c := all.controllersOf(t, all.Infrastructure(testOwner))
+		owned := map[string]string{"kubernetes.io/cluster/tour": "owned"}
+		c.group("k8s-default-web-0123456789", owned, c.nodes)
+		c.group("k8s-elb-by-hand", owned)
+		c.deletes([]string{"k8s-default-web-0123456789"}, nil)
+	})
+}
+
 func TestMadeVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCloud(t)
