@@ -20,8 +20,8 @@ type DeleteMadeResult struct {
 
 // DeleteMade deletes the load balancers that a cluster's controllers made, and with Volumes its volumes, as far as the cloud confirms
 // them. It does so when the machines are gone, since a controller would make them again, and returns when a complete list has none
-// of them. Of a cluster that is deleted it takes only volumes. Errors: Unsafe unless the cluster is being deleted or is deleted;
-// Unauthorized, naming the right.
+// of them. Of a cluster that is deleted it takes only volumes. Errors: Unsafe unless the cluster is being deleted, or is deleted
+// and has no machines; Unauthorized, naming the right.
 func (c *Cloud) DeleteMade(ctx context.Context, in MadeInput) (DeleteMadeResult, error) {
 	var out DeleteMadeResult
 	deleted := map[string]bool{}
@@ -37,6 +37,10 @@ func (c *Cloud) DeleteMade(ctx context.Context, in MadeInput) (DeleteMadeResult,
 		}
 		if len(rec.Made.Confirmed)+len(rec.Made.Balancers)+len(rec.Made.Volumes) > 0 {
 			machines, err := p.ListMachines(ctx, cloud.Owner{Cluster: in.Ref})
+			if len(machines) > 0 && rec.Phase == cluster.PhaseDeleted {
+				return false, "", fault.New(fault.Unsafe, "delete volumes",
+					"the account has %d machines of cluster %q; another installation may have recovered it; nothing was deleted", len(machines), in.Ref.Name)
+			}
 			if err != nil || len(machines) > 0 {
 				return false, fmt.Sprintf("%d machines are being deleted", len(machines)), err
 			}
