@@ -31,7 +31,7 @@ func addLastRead(ctx context.Context, t client.Client, id string, g *api.GroupSt
 
 // readTooOld reports whether the nodes of a group should have been read again long ago.
 func readTooOld(g api.GroupStatus, now time.Time) bool {
-	return !g.Read.IsZero() && now.Sub(g.Read) > g.ReadLife
+	return !g.Read.IsZero() && now.Sub(g.Read) > g.ReadLife && now.Sub(g.Watched) > g.ReadLife
 }
 
 // nodesUnknown reports whether nodes that were ready may not be so any more, without the group knowing it.

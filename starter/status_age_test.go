@@ -30,6 +30,10 @@ func TestUnknownIsNeverReady(t *testing.T) {
 			func(_ *state, g *api.GroupStatus) { g.Read = t0.Add(-time.Hour) }, stateUnknown,
 			[]string{unknown, "have not been read since", "ichor doctor"},
 		},
+		"a watch has just begun": {
+			func(_ *state, g *api.GroupStatus) { g.Read, g.Watched = t0.Add(-time.Hour), t0 }, stateOK,
+			[]string{"1 of 1 ready, read 1h0m0s ago"},
+		},
 		"the API is silent": {func(_ *state, g *api.GroupStatus) { g.Silent = t0 }, stateUnknown, []string{unknown, "the Kubernetes API has not answered"}},
 		"the workers lack the store": {
 			func(_ *state, g *api.GroupStatus) { g.Silent, g.Store = t0, "the key has expired" }, stateUnknown,

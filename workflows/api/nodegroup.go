@@ -203,6 +203,8 @@ type GroupStatus struct {
 	// they are attempts of ActivityWatchNodes. ReadLife is for how long a read counts. Older workers leave both empty.
 	Read     time.Time     `json:"read,omitzero"`
 	ReadLife time.Duration `json:"readLife,omitempty"`
+	// Watched is when the last watch of the nodes began. The times of earlier attempts are lost then, so it has ReadLife for a read.
+	Watched time.Time `json:"watched,omitzero"`
 	// Backups says that the cluster is not backed up any more; only in the group of the control planes.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Etcd are the problems of etcd; only in the group of the control planes.

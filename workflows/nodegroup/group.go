@@ -26,6 +26,8 @@ type group struct {
 	requestApplied bool
 	// requiresEvidence is false in runs that began before changeEvidence.
 	requiresEvidence bool
+	// watchBegan is when the last watch of the ready nodes began in this run.
+	watchBegan time.Time
 }
 
 // owner identifies the group's resources in the cloud.

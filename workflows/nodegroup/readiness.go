@@ -40,6 +40,7 @@ func (w *readiness) watchReadyNodes() {
 	every := w.watchInterval()
 	workflow.GoNamed(w.tasks.untilNewRun, "nodes", func(ctx workflow.Context) {
 		defer func() { w.watchingNodes, w.dirty = false, true }()
+		w.watchBegan = workflow.Now(ctx)
 		// The nodes have just been ready, and others may join soon.
 		if runbook.Sleep(ctx, every, "read the state of ready nodes again") != nil {
 			return

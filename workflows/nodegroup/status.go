@@ -15,7 +15,7 @@ func (g *group) status() api.GroupStatus {
 		Failure: g.state.Failure, Blocked: g.Blocked, Paused: g.state.Paused, Backoff: g.state.Backoff, Unknown: g.state.Unknown,
 		Requests: g.state.Requests[max(0, len(g.state.Requests)-maxShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
 		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
-		Store: g.state.Store, Backups: g.state.Backups,
+		Store: g.state.Store, Backups: g.state.Backups, Watched: g.watchBegan,
 		// The comparison with the cloud reads the nodes, too, and is all that is known when a watch has just begun.
 		Read: g.lastRead(), ReadLife: g.Timing().Reconcile + missedReads*max(g.Timing().Nodes, time.Minute),
 		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,
@@ -30,8 +30,11 @@ func (g *group) status() api.GroupStatus {
 // missedReads is how many reads of the nodes may be missing before their state counts as unknown.
 const missedReads = 5
 
-// lastRead is GroupStatus.Read. A node was also read when it became ready.
+// lastRead is GroupStatus.Read. A node was also read when it became ready. It is zero for a group whose settings ask for no reads.
 func (g *group) lastRead() time.Time {
+	if g.kubeTarget().None && g.Timing().Reconcile <= 0 {
+		return time.Time{}
+	}
 	var oldest time.Time
 	for _, m := range g.state.Members {
 		if m.Phase == api.MemberReady && (oldest.IsZero() || m.Since.Before(oldest)) {
