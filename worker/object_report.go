@@ -232,7 +232,10 @@ func (f *objectFollower) tell(ctx context.Context, o *kube.ClusterObject, v verd
 	return f.sources.api.Emit(ctx, o, key, v.stuck, v.reason, v.message)
 }
 
-// reportProblem says why an object cannot be followed now. That it is ready is not known then; all else that its status says stays.
+// readyLife is for how long an object stays ready without a confirmation. A single error must not stop what depends on it.
+const readyLife = 2 * idlePause
+
+// reportProblem says why an object cannot be followed now. If that lasts, it is not known to be ready; all else that its status says stays.
 func (f *objectFollower) reportProblem(ctx context.Context, o *kube.ClusterObject, problem error) {
 	next := o.Status
 	next.Conditions = slices.Clone(o.Status.Conditions)
@@ -242,7 +245,7 @@ func (f *objectFollower) reportProblem(ctx context.Context, o *kube.ClusterObjec
 		})
 	}
 	set(conditionReconciling, metav1.ConditionTrue)
-	if meta.IsStatusConditionTrue(next.Conditions, conditionReady) {
+	if meta.IsStatusConditionTrue(next.Conditions, conditionReady) && f.now().Sub(next.LastCheckTime.Time) >= readyLife {
 		set(conditionReady, metav1.ConditionUnknown)
 	}
 	if same(o.Status, next) {
