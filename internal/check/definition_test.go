@@ -101,7 +101,7 @@ func definition(t *testing.T) []byte {
 						// Flux takes an object without a status for ready.
 						"status": object{"type": "object", "default": object{"observedGeneration": -1}, "properties": object{
 							"observedGeneration": object{"type": "integer", "format": "int64"},
-							"lastCheckTime":      object{"type": "string", "format": "date-time", "description": "When a worker has last confirmed the status."},
+							"lastCheckTime":      object{"type": "string", "format": "date-time", "description": "When a worker last confirmed the status."},
 							"phase":              text("Phase of the cluster, as ichor status shows it."),
 							"endpoint":           text("URL of the cluster's Kubernetes API."),
 							"kubernetesVersion":  text("Version that the cluster got last."),

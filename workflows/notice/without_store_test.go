@@ -49,7 +49,8 @@ func TestNoticesWithoutTheStore(t *testing.T) {
 				env.RegisterActivityWithOptions(b.send, activity.RegisterOptions{Name: "SendNotice"})
 				for at, all := range map[time.Duration][]cluster.Notice{0: notices("blocked"), time.Hour: nil} {
 					env.RegisterDelayedCallback(func() {
-						env.SignalWorkflow(api.SignalNotices, api.NoticesUpdate{Cluster: "demo", Subject: "group", Notices: all, At: env.Now(), Receivers: tc.ofGroup})
+						u := api.NoticesUpdate{Cluster: "demo", Subject: "group", Notices: all, At: env.Now(), Receivers: tc.ofGroup}
+						env.SignalWorkflow(api.SignalNotices, u)
 					}, at)
 				}
 				env.ExecuteWorkflow(notice.SendNotices, api.SendNoticesInput{Cluster: "demo", State: &api.SendNoticesState{To: tc.ofRun}})

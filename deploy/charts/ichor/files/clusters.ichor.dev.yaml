@@ -1042,7 +1042,7 @@ spec:
                 description: Version that the cluster got last.
                 type: string
               lastCheckTime:
-                description: When a worker has last confirmed the status.
+                description: When a worker last confirmed the status.
                 format: date-time
                 type: string
               observedGeneration:
