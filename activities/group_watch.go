@@ -75,8 +75,14 @@ type MemberFact struct {
 	Detail string `json:"detail,omitempty"`
 }
 
+// Machine returns the state and the addresses of the member's machine.
+func (f MemberFact) Machine() cloud.Machine {
+	return cloud.Machine{State: f.State, Public: f.Public, Private: f.Private}
+}
+
 func (f MemberFact) same(o MemberFact) bool {
 	f.Detail, o.Detail = "", ""
+	f.Public, o.Public = f.Machine().Address(), o.Machine().Address() // a workflow keeps only the one that it dials
 	return f == o
 }
 

@@ -64,7 +64,7 @@ func (c *Completion) workers(ctx context.Context, caps cloud.Capabilities, owner
 	}
 	var due []MemberFact
 	for _, f := range facts {
-		if f.State == cloud.MachineRunning && !f.Joined && f.Public != "" && !whole[f.ID] {
+		if f.State == cloud.MachineRunning && !f.Joined && f.Machine().Address() != "" && !whole[f.ID] {
 			due = append(due, f)
 		}
 	}
@@ -81,7 +81,7 @@ func (c *Completion) workers(ctx context.Context, caps cloud.Capabilities, owner
 	why := map[string]string{}
 	var mu sync.Mutex
 	return why, each(due, func(_ int, f MemberFact) error {
-		err := c.node(ctx, r, cluster.RoleWorker, owner.Group, f.Name, f.Public)
+		err := c.node(ctx, r, cluster.RoleWorker, owner.Group, f.Name, f.Machine().Address())
 		mu.Lock()
 		defer mu.Unlock()
 		if whole[f.ID] = err == nil; err != nil {

@@ -56,7 +56,7 @@ func (a *Talos) stop(ctx context.Context, bundle secrets.Value, have accountView
 		return "", err
 	}
 	if t.Node.Address != m.Public && t.Node.Address != m.Private {
-		t.Node.Address = m.Public // it has a new address
+		t.Node.Address = m.Address() // it has a new address
 	}
 	if t.Node.Address == "" {
 		return "", nil

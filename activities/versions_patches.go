@@ -60,8 +60,8 @@ func (e existing) Running(ctx context.Context, group string) map[string]secrets.
 	defer cancel()
 	configs := make([]secrets.Value, len(e.machines))
 	_ = each(e.machines, func(i int, m cloud.Machine) (err error) { // a node that does not answer has none
-		if m.Ref.Owner.Group == group && m.Public != "" {
-			configs[i], err = e.Machines.Config(ctx, bundle, m.Public)
+		if m.Ref.Owner.Group == group && m.Address() != "" {
+			configs[i], err = e.Machines.Config(ctx, bundle, m.Address())
 		}
 		return err
 	})

@@ -154,7 +154,8 @@ func handshake(ctx context.Context, address string, cfg *tls.Config) (*x509.Cert
 	return nil, &fault.Error{
 		Kind: fault.Unavailable, Op: op, Err: err,
 		Message: address + " does not answer: " + cause(err) +
-			"; check that the machine runs and that spec.network.adminCIDRs contains the address from which the worker reaches it",
+			"; check that the machine runs, that the worker has a route to it, " +
+			"and that spec.network.adminCIDRs contains the address from which the worker reaches it",
 	}
 }
 

@@ -34,7 +34,7 @@ func (l *leftWorkers) find(machines []cloud.Machine) {
 		if m.Role == cluster.RoleWorker && m.State != cloud.MachineDeleting {
 			l.nodes = append(l.nodes, activities.UpgradeTarget{
 				Group: m.Ref.Owner.Group, Role: m.Role,
-				Node: cluster.NodeAddress{MachineID: m.Ref.ID, Name: m.Name, Address: m.Public, Private: m.Private},
+				Node: cluster.NodeAddress{MachineID: m.Ref.ID, Name: m.Name, Address: m.Address(), Private: m.Private},
 			})
 		}
 	}

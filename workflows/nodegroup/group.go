@@ -28,6 +28,16 @@ type group struct {
 	requiresEvidence bool
 	// watchBegan is when the last watch of the ready nodes began in this run.
 	watchBegan time.Time
+	// publicOnly is true in runs that began before changePrivateAddresses.
+	publicOnly bool
+}
+
+// addressOf returns the address at which a machine is dialled.
+func (g *group) addressOf(m cloud.Machine) string {
+	if g.publicOnly {
+		return m.Public
+	}
+	return m.Address()
 }
 
 // owner identifies the group's resources in the cloud.

@@ -84,7 +84,7 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f activities.MemberFact
 	if m == nil || m.Phase != api.MemberBooting && m.Phase != api.MemberJoined {
 		return
 	}
-	m.CloudState, m.Address, m.Private = f.State, f.Public, f.Private
+	m.CloudState, m.Address, m.Private = f.State, w.addressOf(f.Machine()), f.Private
 	if nodesRead || !w.autoRepairs(m) {
 		m.WatchedFor(spent, timeout)
 	}

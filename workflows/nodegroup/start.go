@@ -91,7 +91,7 @@ func (g *group) addExistingMachines(now time.Time, list []cloud.Machine) {
 				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now, Origin: origin,
 				MemberStatus: api.MemberStatus{
 					ID: m.Ref.ID, Name: m.Name, Group: g.in.Group, Role: g.in.Role, Phase: api.MemberBooting, Since: now,
-					CloudID: m.Ref.Cloud, CloudState: m.State, Address: m.Public, Private: m.Private, ProviderID: m.ProviderID,
+					CloudID: m.Ref.Cloud, CloudState: m.State, Address: g.addressOf(m), Private: m.Private, ProviderID: m.ProviderID,
 				},
 			},
 		})

@@ -20,6 +20,8 @@ const (
 	changeMadeOf = "made-of"
 	// changeNotReadyFirst makes a lower target remove nodes that have been ready, and are not any more, before ready ones.
 	changeNotReadyFirst = "remove-not-ready-first"
+	// changePrivateAddresses dials a machine without a public address at its private one.
+	changePrivateAddresses = "dial-private-addresses"
 	// changeRemovalPause ends the pause for a removal when the group is configured again.
 	changeRemovalPause = "configure-ends-removal"
 	// changeRepairs starts RepairNodes.

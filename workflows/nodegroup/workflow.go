@@ -24,6 +24,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	runbook.KeepMarker(ctx, changeScaling)
 	runbook.KeepMarker(ctx, changeSharedComparison)
 	r.requiresEvidence = workflow.GetVersion(ctx, changeEvidence, workflow.DefaultVersion, 1) >= 1
+	r.publicOnly = workflow.GetVersion(ctx, changePrivateAddresses, workflow.DefaultVersion, 1) < 1
 	r.limits.checkAdmissions(ctx)
 	r.template.matchVersion(ctx, r.state.Template)
 	if err := r.registerHandlers(ctx); err != nil {
