@@ -42,6 +42,9 @@ type Options struct {
 	LoopbackPrefix string
 	// Wired replaces LoopbackPrefix for guests with network cards of their own; see project.Options.
 	Wired netip.Prefix
+	// Routed is a range of private addresses that are local to this host. Machines and load balancers in it that have no public
+	// address listen at their private one, so that clients outside the cloud reach them.
+	Routed netip.Prefix
 	// Saved is the file into which POST /_devcloud/save writes the project at cloudscale.ch. If it exists,
 	// devcloud begins with that project.
 	Saved string
@@ -160,7 +163,7 @@ func (d *Devcloud) assemble(o Options) error {
 	}
 	w, err := project.New(project.Options{
 		Net: o.Net, ImageClient: client,
-		Speed: o.Speed, Latencies: o.Latencies, Limits: o.Limits, LoopbackPrefix: o.LoopbackPrefix, Wired: o.Wired, Log: o.Log,
+		Speed: o.Speed, Latencies: o.Latencies, Limits: o.Limits, LoopbackPrefix: o.LoopbackPrefix, Wired: o.Wired, Routed: o.Routed, Log: o.Log,
 		Describe: images.Describe, Slow: images.Unbuilt, ImageURL: func(u string) (string, error) { return imageURL(o.ImageHosts, u) },
 	})
 	if err != nil {
@@ -172,7 +175,7 @@ func (d *Devcloud) assemble(o Options) error {
 		return fmt.Errorf("devcloud: %w", err)
 	}
 	d.aws = aws.New(account.New(account.Options{
-		Clock: w.Clock(), Addresses: w, Latencies: o.AWSLatencies, Settings: o.AWSSettings,
+		Clock: w.Clock(), Addresses: w, Routed: o.Routed, Latencies: o.AWSLatencies, Settings: o.AWSSettings,
 		TalosVersions: factory.Versions(), Published: published, Identify: images.Identify, Net: o.Net, Log: o.Log,
 	}), o.Log)
 	if err := d.admit(o.AWSPolicies); err != nil {

@@ -7,10 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"syscall"
 	"testing"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
@@ -20,7 +17,7 @@ const inside = "ICHOR_TEST_IN_NAMESPACE"
 
 // TestMain runs the tests in a new network namespace, which ends with them and has no link to any other.
 func TestMain(m *testing.M) {
-	prepare := raiseLoopback
+	prepare := func() error { return proc.RaiseLoopback() }
 	if os.Getenv(inside) == "" {
 		prepare = runInside
 	}
@@ -37,30 +34,10 @@ func TestMain(m *testing.M) {
 }
 
 func runInside() error {
-	self, err := os.Executable()
+	cmd, err := proc.Again(inside, os.Args[1:]...)
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(self, os.Args[1:]...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), inside+"=1"), os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET}
-	if os.Geteuid() != 0 {
-		cmd.SysProcAttr.Cloneflags |= unix.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Geteuid(), Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getegid(), Size: 1}}
-	}
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	return proc.Run(cmd)
-}
-
-func raiseLoopback() error {
-	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
-	if err != nil {
-		return err
-	}
-	request, err := unix.NewIfreq("lo")
-	if err == nil {
-		request.SetUint16(unix.IFF_UP)
-		err = unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, request)
-	}
-	return errors.Join(err, unix.Close(socket))
 }

@@ -37,6 +37,7 @@ func New(pr *project.Project, log *slog.Logger) *API {
 	a.handle("GET /v1/project-logs", a.projectLogs)
 	a.serverRoutes()
 	a.networkRoutes()
+	a.routerRoutes()
 	a.volumeRoutes()
 	a.imageRoutes()
 	a.balancerRoutes()

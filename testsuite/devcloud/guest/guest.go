@@ -28,9 +28,10 @@ type Server struct {
 	GPU  string
 	// Loopback is the address of this machine on the host that runs devcloud;
 	// it is also the public address the cloud's API reports. All listeners of
-	// the guest bind it, and all its outgoing connections come from it.
+	// the guest bind it, and all its outgoing connections come from it. A machine
+	// without a public address has its private one here if that is local to the host.
 	Loopback netip.Addr
-	// Private holds the addresses in private networks (not bindable here);
+	// Private holds the addresses in private networks;
 	// empty when the server has no private interface.
 	Private []netip.Addr
 	// Public says whether the server has a public interface.

@@ -258,12 +258,12 @@ func (s *session) permitted(port uint16, source netip.Addr) bool {
 // private says whether a source has an address in some private network.
 func private(n guest.Network, source netip.Addr, identities []netip.Addr) bool {
 	for _, a := range identities {
-		if a == source {
-			continue
-		}
-
 		if a.IsPrivate() {
 			return true
+		}
+
+		if a == source {
+			continue
 		}
 
 		if l, ok := n.Loopback(a); ok && l != a {

@@ -2,9 +2,10 @@ package vm
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"strings"
+
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 var (
@@ -28,7 +29,7 @@ type card struct {
 // makeNetworks makes two bridges; all private networks share one. Every public address belongs to this host until a
 // machine gets it, so load balancers can listen at theirs.
 func (h *host) makeNetworks() error {
-	if err := isolated(); err != nil {
+	if err := proc.Isolated(); err != nil {
 		return err
 	}
 	return h.ip(
@@ -41,20 +42,6 @@ func (h *host) makeNetworks() error {
 
 // removeNetworks leaves the namespace as it was, for another devcloud.
 func (h *host) removeNetworks() error { return h.ip("link delete public", "link delete private") }
-
-// isolated refuses a network namespace that is connected to anything.
-func isolated() error {
-	all, err := net.Interfaces()
-	if err != nil {
-		return err
-	}
-	for _, i := range all {
-		if i.Flags&net.FlagUp != 0 && i.Flags&net.FlagLoopback == 0 {
-			return fmt.Errorf("virtual machines need a new network namespace, but this one has the interface %s", i.Name)
-		}
-	}
-	return nil
-}
 
 // cards returns the public card of a machine, and one for each private address.
 func (m *machine) cards() []card {

@@ -31,6 +31,8 @@ type Addresses interface {
 type Options struct {
 	Clock     guest.Clock
 	Addresses Addresses
+	// Routed is that of devcloud.Options.
+	Routed netip.Prefix
 	// Latencies replaces DefaultLatencies, Settings replaces DefaultSettings.
 	Latencies *Latencies
 	Settings  *Settings

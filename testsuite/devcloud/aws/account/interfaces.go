@@ -78,6 +78,9 @@ func (n *Network) newInterface(spec InterfaceSpec) (*Interface, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !spec.Loopback.IsValid() && !spec.Public && n.a.opts.Routed.Contains(private) {
+		spec.Loopback = private
+	}
 	if !spec.Loopback.IsValid() {
 		if spec.Loopback, err = n.a.opts.Addresses.TakeAddress(); err != nil {
 			return nil, query.Refuse("InsufficientAddressCapacity", "%v", err)
@@ -162,7 +165,7 @@ func (n *Network) Loopback(address netip.Addr) (netip.Addr, bool) {
 }
 
 // Delivers implements guest.PacketFilter. Security groups decide; from outside of the VPC only
-// public addresses in public subnets can be reached. Machines outside of the account are not
+// public addresses in public subnets can be reached, and private ones from Options.Routed. Machines outside of the account are not
 // filtered.
 func (n *Network) Delivers(source, machine netip.Addr, port uint16) bool {
 	source, machine = source.Unmap(), machine.Unmap()
@@ -190,6 +193,9 @@ func (n *Network) admits(to *Interface, from []*Interface, source netip.Addr, po
 		if i.VPC == to.VPC {
 			names, groups = append(names, i.Private), append(groups, i.Groups...)
 		}
+	}
+	if len(from) == 0 && n.a.opts.Routed.Contains(source) {
+		names = append(names, source)
 	}
 	if to.Public && n.online(to.Subnet) {
 		switch {

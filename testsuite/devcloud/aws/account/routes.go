@@ -3,6 +3,7 @@ package account
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/query"
 )
@@ -22,11 +23,12 @@ type RouteTable struct {
 // Association joins a subnet to a route table.
 type Association struct{ ID, Subnet string }
 
-// Route leads to an internet gateway. It is a black hole when the gateway is
-// not attached any more.
+// Route leads to an internet gateway or to a NAT gateway. It is a black hole when the internet gateway is
+// not attached any more. NAT gateways are only ids: each one exists.
 type Route struct {
 	Destination netip.Prefix
 	Gateway     string
+	NAT         bool
 	Blackhole   bool
 }
 
@@ -56,7 +58,7 @@ func (n *Network) routed(r *RouteTable) RouteTable {
 	c.Associations, c.Routes = slices.Clone(r.Associations), slices.Clone(r.Routes)
 	for i := range c.Routes {
 		g, ok := n.a.gateways.rows[c.Routes[i].Gateway]
-		c.Routes[i].Blackhole = !ok || g.VPC != r.VPC
+		c.Routes[i].Blackhole = !c.Routes[i].NAT && (!ok || g.VPC != r.VPC)
 	}
 	return c
 }
@@ -76,7 +78,7 @@ func (v View) routeTable(id string) (*RouteTable, error) {
 	return find(v, &v.a.routeTables, "InvalidRouteTableID.NotFound", "routeTable ID", id)
 }
 
-// CreateRoute adds a route to an internet gateway.
+// CreateRoute adds a route to an internet gateway or a NAT gateway.
 func (v View) CreateRoute(table, destination, gateway string) error {
 	to, err := netip.ParsePrefix(destination)
 	if err != nil || !to.Addr().Is4() {
@@ -88,17 +90,20 @@ func (v View) CreateRoute(table, destination, gateway string) error {
 	if err != nil {
 		return err
 	}
-	g, err := v.gateway(gateway)
-	if err != nil {
-		return err
-	}
-	if g.VPC != r.VPC {
-		return query.Refuse("InvalidParameterValue", "route table %s and network gateway %s belong to different networks", table, gateway)
+	nat := strings.HasPrefix(gateway, "nat-")
+	if !nat {
+		g, err := v.gateway(gateway)
+		if err != nil {
+			return err
+		}
+		if g.VPC != r.VPC {
+			return query.Refuse("InvalidParameterValue", "route table %s and network gateway %s belong to different networks", table, gateway)
+		}
 	}
 	if slices.ContainsFunc(r.Routes, func(x Route) bool { return x.Destination == to.Masked() }) {
 		return query.Refuse("RouteAlreadyExists", "The route identified by %s already exists.", to.Masked())
 	}
-	r.Routes = append(r.Routes, Route{Destination: to.Masked(), Gateway: gateway})
+	r.Routes = append(r.Routes, Route{Destination: to.Masked(), Gateway: gateway, NAT: nat})
 	v.a.note(v.Action, table)
 	return nil
 }
@@ -214,6 +219,6 @@ func (n *Network) online(subnet string) bool {
 		own = main
 	}
 	return own != nil && slices.ContainsFunc(n.routed(own).Routes, func(r Route) bool {
-		return r.Destination.Bits() == 0 && !r.Blackhole
+		return r.Destination.Bits() == 0 && !r.Blackhole && !r.NAT
 	})
 }

@@ -84,7 +84,8 @@ type routeTable struct {
 
 type route struct {
 	Destination string `xml:"destinationCidrBlock"`
-	Gateway     string `xml:"gatewayId"`
+	Gateway     string `xml:"gatewayId,omitempty"`
+	NAT         string `xml:"natGatewayId,omitempty"`
 	State       string `xml:"state"`
 	Origin      string `xml:"origin"`
 }
@@ -102,11 +103,13 @@ func (a *api) routeTable(r account.RouteTable, vpcs []account.VPC) routeTable {
 	out := routeTable{ID: r.ID, VPC: r.VPC, Owner: account.AccountID, Tags: a.tagsOf(r.ID)}
 	for _, v := range vpcs {
 		if v.ID == r.VPC {
-			out.Routes = append(out.Routes, route{v.CIDR.String(), "local", "active", "CreateRouteTable"})
+			out.Routes = append(out.Routes, route{v.CIDR.String(), "local", "", "active", "CreateRouteTable"})
 		}
 	}
 	for _, x := range r.Routes {
-		out.Routes = append(out.Routes, route{x.Destination.String(), x.Gateway, ifElse(x.Blackhole, "blackhole", "active"), "CreateRoute"})
+		out.Routes = append(out.Routes, route{
+			x.Destination.String(), ifElse(x.NAT, "", x.Gateway), ifElse(x.NAT, x.Gateway, ""), ifElse(x.Blackhole, "blackhole", "active"), "CreateRoute",
+		})
 	}
 	if r.Main {
 		out.Associations = append(out.Associations, routeAssociation{r.MainAssociation, r.ID, "", true, "associated"})
@@ -168,9 +171,10 @@ func (a *api) routes(to map[string]query.Action) {
 		TableID     string `query:"RouteTableId"`
 		Destination string `query:"DestinationCidrBlock"`
 		GatewayID   string `query:"GatewayId"`
+		NATID       string `query:"NatGatewayId"`
 	},
 	) (done, error) {
-		return ok(v.CreateRoute(in.TableID, in.Destination, in.GatewayID))
+		return ok(v.CreateRoute(in.TableID, in.Destination, in.GatewayID+in.NATID))
 	})
 	on(a, to, "AssociateRouteTable", func(v account.View, in struct {
 		TableID  string `query:"RouteTableId"`

@@ -110,3 +110,13 @@ func freeIn(s *Subnet, used map[netip.Addr]bool) (netip.Addr, error) {
 	}
 	return netip.Addr{}, refuse(Quota, "subnet %s has no free address", s.CIDR)
 }
+
+// listensAt returns where something without a public address listens: at its private address if that is local to this host. It then
+// gives back the loopback address that was taken for it.
+func (pr *Project) listensAt(loopback, private netip.Addr) netip.Addr {
+	if !pr.routed.Contains(private) {
+		return loopback
+	}
+	pr.addresses.give(loopback)
+	return private
+}

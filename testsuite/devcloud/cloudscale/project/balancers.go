@@ -89,8 +89,12 @@ func (bs *Balancers) prepare(b *LoadBalancer) {
 	if bs.pr.wired {
 		source = netip.Addr{} // the address of this host in the private network
 	}
+	clients := bs.pr.Identities
+	if b.VIPs[0].Subnet == "" {
+		clients = bs.pr.Routers.translated
+	}
 	b.forward = lb.New(lb.Options{
-		Source: source, Identities: bs.pr.Identities, Report: bs.reportMember, Net: bs.pr.net, Log: bs.pr.log,
+		Source: source, Identities: clients, Report: bs.reportMember, Net: bs.pr.net, Log: bs.pr.log,
 		Reach: func(subnet string, to netip.AddrPort) (netip.Addr, error) {
 			return bs.pr.Subnets.reach(source, subnet, to)
 		},
@@ -116,6 +120,7 @@ func (bs *Balancers) addVIPs(b *LoadBalancer, specs []VIPSpec) error {
 		return invalid("vip_addresses", "Subnet %s does not exist in zone %s.", specs[0].Subnet, b.Zone)
 	}
 	b.VIPs[0].Addr, err = bs.pr.Servers.claim(s, specs[0].Address, nil)
+	b.VIPs[0].Bind = bs.pr.listensAt(bind, b.VIPs[0].Addr)
 	return err
 }
 

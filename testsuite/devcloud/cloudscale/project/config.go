@@ -80,6 +80,8 @@ type Options struct {
 	// Wired replaces LoopbackPrefix if guests have network cards with the addresses of the cloud: it is the range
 	// of public addresses. Load balancers then connect to the private addresses of their members.
 	Wired netip.Prefix
+	// Routed is that of devcloud.Options.
+	Routed netip.Prefix
 	// Booter starts what runs on servers with a custom image. Nil means that
 	// nothing runs there.
 	Booter guest.Booter

@@ -93,7 +93,7 @@ func (ss *Servers) claim(s *Subnet, want string, self *Server) (netip.Addr, erro
 	return freeIn(s, used)
 }
 
-// usedAddresses returns the addresses of a subnet that servers and load
+// usedAddresses returns the addresses of a subnet that servers, routers and load
 // balancers hold, leaving out one server.
 func (ss *Subnets) usedAddresses(subnet string, except *Server) map[netip.Addr]bool {
 	used := map[netip.Addr]bool{}
@@ -106,6 +106,13 @@ func (ss *Subnets) usedAddresses(subnet string, except *Server) map[netip.Addr]b
 				if a.Subnet == subnet {
 					used[a.Addr] = true
 				}
+			}
+		}
+	}
+	for _, r := range ss.pr.Routers.all() {
+		for _, a := range r.addresses() {
+			if a.Subnet == subnet {
+				used[a.Addr] = true
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -22,6 +23,7 @@ type Project struct {
 	clock    guest.Clock
 	lat      Latencies
 	wired    bool
+	routed   netip.Prefix
 	booter   guest.Booter
 	client   *http.Client
 	imageURL func(string) (string, error)
@@ -46,6 +48,7 @@ type Project struct {
 	Snapshots   Snapshots
 	Networks    Networks
 	Subnets     Subnets
+	Routers     Routers
 	FloatingIPs FloatingIPs
 	Images      Images
 	Imports     Imports
@@ -75,7 +78,7 @@ func New(o Options) (*Project, error) {
 		return nil, err
 	}
 	pr := &Project{
-		clock: guest.NewClock(o.Speed), lat: DefaultLatencies(), limits: o.Limits, addresses: p, wired: o.Wired.IsValid(),
+		clock: guest.NewClock(o.Speed), lat: DefaultLatencies(), limits: o.Limits, addresses: p, wired: o.Wired.IsValid(), routed: o.Routed,
 		booter: o.Booter, client: o.ImageClient, imageURL: o.ImageURL, describe: o.Describe, slow: o.Slow, net: o.Net, log: o.Log,
 	}
 	if o.Latencies != nil {
@@ -102,6 +105,7 @@ func New(o Options) (*Project, error) {
 	pr.Snapshots = Snapshots{newCollection[Snapshot](pr, "volume_snapshot")}
 	pr.Networks = Networks{newCollection[Network](pr, "network")}
 	pr.Subnets = Subnets{newCollection[Subnet](pr, "subnet")}
+	pr.Routers = Routers{newCollection[Router](pr, "router")}
 	pr.FloatingIPs = FloatingIPs{newCollection[FloatingIP](pr, "floating_ip")}
 	pr.Images = Images{newCollection[Image](pr, "custom_image")}
 	pr.Imports = Imports{newCollection[Import](pr, "custom_image_import")}
@@ -169,7 +173,7 @@ func (pr *Project) Reset() {
 	pr.FloatingIPs.table, pr.Images.table, pr.Imports.table = table[*FloatingIP]{}, table[*Image]{}, table[*Import]{}
 	pr.Users.table, pr.Balancers.table, pr.Pools.table = table[*ObjectsUser]{}, table[*LoadBalancer]{}, table[*Pool]{}
 	pr.Members.table, pr.Listeners.table, pr.Monitors.table = table[*Member]{}, table[*Listener]{}, table[*Monitor]{}
-	pr.journal = nil
+	pr.Routers.table, pr.journal = table[*Router]{}, nil
 	pr.mu.Unlock()
 	guests.Wait()
 }

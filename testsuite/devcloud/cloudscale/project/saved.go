@@ -16,6 +16,7 @@ type saved struct {
 	Snapshots   []Snapshot
 	Networks    []Network
 	Subnets     []Subnet
+	Routers     []Router
 	FloatingIPs []FloatingIP
 	Images      []Image
 	Imports     []Import
@@ -47,7 +48,7 @@ func (pr *Project) Save() ([]byte, error) {
 	}
 	return json.Marshal(saved{
 		Servers: pr.Servers.copies(), Groups: pr.Groups.copies(), Volumes: pr.Volumes.copies(), Snapshots: pr.Snapshots.copies(),
-		Networks: pr.Networks.copies(), Subnets: pr.Subnets.copies(), FloatingIPs: pr.FloatingIPs.copies(),
+		Networks: pr.Networks.copies(), Subnets: pr.Subnets.copies(), Routers: pr.Routers.copies(), FloatingIPs: pr.FloatingIPs.copies(),
 		Images: pr.Images.copies(), Imports: pr.Imports.copies(), Users: pr.Users.copies(), Balancers: pr.Balancers.copies(),
 		Pools: pr.Pools.copies(), Members: pr.Members.copies(), Listeners: pr.Listeners.copies(), Monitors: pr.Monitors.copies(),
 
@@ -101,6 +102,7 @@ func (pr *Project) Load(data []byte) error {
 	pr.Snapshots.fill(s.Snapshots, nil)
 	pr.Networks.fill(s.Networks, nil)
 	pr.Subnets.fill(s.Subnets, func(v *Subnet) { v.cursor = s.Cursor[v.UUID] })
+	pr.Routers.fill(s.Routers, nil)
 	pr.FloatingIPs.fill(s.FloatingIPs, nil)
 	pr.Images.fill(s.Images, func(v *Image) { v.guest = s.Boots[v.UUID] })
 	pr.Imports.fill(s.Imports, nil)

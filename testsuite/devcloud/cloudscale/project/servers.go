@@ -142,6 +142,9 @@ func (ss *Servers) Create(spec ServerSpec) (Server, error) {
 	if !spec.NoIPv6 {
 		s.IPv6 = ipv6For(s.Zone, s.Loopback)
 	}
+	if first := s.Interfaces[0].Addresses; len(first) > 0 && !slices.ContainsFunc(s.Interfaces, Interface.Public) {
+		s.Loopback = ss.pr.listensAt(s.Loopback, first[0].Addr)
+	}
 	s.ctx, s.cancel = context.WithCancel(ss.pr.ctx)
 	ss.pr.Volumes.addFor(s, spec)
 	ss.add(s)

@@ -61,6 +61,7 @@ func (pr *Project) State() State {
 	} {
 		s.Count += len(l)
 	}
+	s.Count += pr.Routers.len()
 	for _, v := range pr.Volumes.all() {
 		if !v.root {
 			s.Count++

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/netip"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -21,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/machines"
 	"github.com/ichor-project/ichor/testsuite/devcloud/vm"
+	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 func main() {
@@ -54,6 +56,11 @@ func parse(args []string, stderr io.Writer) (settings, error) {
 	fs.BoolVar(&s.machines.SharedAPIServers, "shared-apiservers", false, "one kube-apiserver per cluster instead of one per control plane node")
 	fs.StringVar(&s.options.Listen, "listen", "127.0.0.1:8899", "address of the cloud's API")
 	fs.StringVar(&s.options.FactoryListen, "factory-listen", "127.0.0.1:8898", "address of the Image Factory")
+	fs.Func("routed", "RANGE of private addresses that are local to this network namespace: what has no public address listens there",
+		func(v string) (err error) {
+			s.options.Routed, err = netip.ParsePrefix(v)
+			return errors.Join(err, proc.Isolated())
+		})
 	fs.Float64Var(&s.options.Speed, "speed", 1, "how many times faster than real time the cloud runs")
 	fs.StringVar(&s.options.LoopbackPrefix, "loopback-prefix", "127.77", "first two octets of the public addresses")
 	fs.BoolVar(&s.chaos, "chaos", false, "begin with random faults (see PUT /_devcloud/chaos)")
