@@ -59,11 +59,10 @@ func (c *Cloud) EnsureMachine(ctx context.Context, in EnsureMachineInput) (Ensur
 	begun := time.Now()
 	req := cloud.EnsureMachineRequest{Spec: in.Machine, Create: in.Create}
 	if in.Create {
-		data, sum, err := c.userData(ctx, p, account, in)
-		if err != nil {
+		if req, err = c.createRequest(ctx, p, account, in); err != nil {
 			return out, err
 		}
-		req.UserData, req.Spec.UserDataSHA256, out.ConfigSHA256 = data, sum, sum
+		out.ConfigSHA256 = req.Spec.UserDataSHA256
 		if late := time.Since(begun); late > p.Capabilities().PostWindow {
 			// The workflow may have given this attempt up already.
 			return EnsureMachineResult{}, fault.New(fault.Unavailable, "create machine "+in.Machine.Name,
@@ -77,37 +76,41 @@ func (c *Cloud) EnsureMachine(ctx context.Context, in EnsureMachineInput) (Ensur
 	return out, err
 }
 
-// userData renders the config of a machine, or reads the given user data for clusters that
-// Ichor did not create. A config contains secrets of the cluster, so it is rendered only for
+// createRequest adds to a machine what the record of its cluster decides: whether it is private, and its config. For clusters
+// that Ichor did not create it reads the given user data. A config contains secrets of the cluster, so it is rendered only for
 // machines of the recorded cluster.
-func (c *Cloud) userData(ctx context.Context, p cloud.Provider, account string, in EnsureMachineInput) (secrets.Value, string, error) {
+func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account string, in EnsureMachineInput) (cloud.EnsureMachineRequest, error) {
 	m, owner := in.Machine, in.Machine.Owner.Cluster
+	req := cloud.EnsureMachineRequest{Spec: m, Create: true}
 	if u := in.UserData; u != nil {
 		rec, _, err := c.Store.Record(ctx, owner.Name)
 		switch {
 		case err == nil && rec.Phase != cluster.PhaseDeleted:
-			return secrets.Value{}, "", fault.New(fault.Unsafe, "read user data", "Ichor made cluster %q and renders the configs of its machines", owner.Name)
+			return req, fault.New(fault.Unsafe, "read user data", "Ichor made cluster %q and renders the configs of its machines", owner.Name)
 		case err != nil && !fault.Is(err, fault.NotFound):
-			return secrets.Value{}, "", err
+			return req, err
 		}
-		body, err := c.Store.Body(ctx, owner, u.Ref, u.SHA256)
-		return body, u.SHA256, err
+		req.Spec.UserDataSHA256 = u.SHA256
+		req.UserData, err = c.Store.Body(ctx, owner, u.Ref, u.SHA256)
+		return req, err
 	}
 	rec, bundle, err := open(ctx, c.Store, owner)
 	if err != nil {
-		return secrets.Value{}, "", err
+		return req, err
 	}
 	if err := stillWanted(rec, owner); err != nil {
-		return secrets.Value{}, "", err
+		return req, err
 	}
 	if err := recorded(ctx, p, account, rec, in); err != nil {
-		return secrets.Value{}, "", err
+		return req, err
 	}
 	caps := p.Capabilities()
-	return newRenderer(c.Store, c.Configs, rec, bundle).render(ctx, UserDataRequest{
+	req.Spec.Private = rec.Spec.Network.PrivateNodes
+	req.UserData, req.Spec.UserDataSHA256, err = newRenderer(c.Store, c.Configs, rec, bundle).render(ctx, UserDataRequest{
 		Role: m.Role, Group: m.Owner.Group, Machine: m.Name, First: caps.UserDataFirst, Gzip: caps.UserDataGzip,
 		Components: plan.NewMachineVersions(rec, m.Role),
 	})
+	return req, err
 }
 
 // recorded refuses a machine in another account, or with another image, than the cluster's:

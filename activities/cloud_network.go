@@ -72,8 +72,7 @@ func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput
 		return out, err
 	}
 	for _, s := range steps {
-		brought := in.Spec.Network.Existing != nil && (s.Name == in.Spec.Network.Existing.Network || s.Name == in.Spec.Network.Existing.Subnet)
-		if brought || !slices.ContainsFunc(there, func(o cloud.Step) bool { return reflect.DeepEqual(o, s) }) {
+		if in.Spec.Network.Existing.Has(s.Name) || !slices.ContainsFunc(there, func(o cloud.Step) bool { return reflect.DeepEqual(o, s) }) {
 			out.Steps = append(out.Steps, s)
 		}
 	}

@@ -68,7 +68,7 @@ func (c *Cloud) ResolveCloud(ctx context.Context, in ResolveCloudInput) (Resolve
 func InfrastructureSpec(ref cluster.Ref, spec cluster.Spec) cloud.InfrastructureSpec {
 	is := cloud.InfrastructureSpec{
 		Owner: cloud.Owner{Cluster: ref}, Zone: spec.Cloud.Zone,
-		CIDR: spec.Network.CIDR, Existing: spec.Network.Existing, AllowedCIDRs: spec.Network.AdminCIDRs,
+		CIDR: spec.Network.CIDR, Existing: spec.Network.Existing, PrivateNodes: spec.Network.PrivateNodes, AllowedCIDRs: spec.Network.AdminCIDRs,
 	}
 	for _, z := range zonesOf(spec) {
 		if !slices.Contains(is.Zones, z) {

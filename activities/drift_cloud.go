@@ -127,8 +127,7 @@ func (n *networkComparison) run(ctx context.Context, planes []cloud.Member) erro
 
 // addExisting looks for a resource that existed before the cluster, which no list shows.
 func (n *networkComparison) addExisting(ctx context.Context, s cloud.Step) (bool, error) {
-	e := n.rec.Spec.Network.Existing
-	if e == nil || s.Name != e.Network && s.Name != e.Subnet {
+	if !n.rec.Spec.Network.Existing.Has(s.Name) {
 		return false, nil
 	}
 	found, err := n.infra.EnsureResource(ctx, cloud.EnsureResourceRequest{Owner: n.owner(), Step: s, Have: n.out.Have})

@@ -233,13 +233,20 @@ func createdBy(c cluster.Cluster) []planned {
 	if s.Network.Existing == nil {
 		out = append(out, planned{Kind: "network", Name: name, Count: 1, Zone: s.Cloud.Zone, Detail: "private subnet " + s.Network.CIDR})
 	} else {
-		out = append(out, planned{Kind: "network", Name: s.Network.Existing.Network, Count: 0, Zone: s.Cloud.Zone, Detail: "exists; used and never deleted"})
+		detail := "exists; used and never deleted"
+		if s.Network.PrivateNodes {
+			detail += "; machines have no public address"
+		}
+		out = append(out, planned{Kind: "network", Name: s.Network.Existing.Network, Count: 0, Zone: s.Cloud.Zone, Detail: detail})
 	}
 	limits, _ := catalog.Named(s.Cloud.Provider) // nothing for a cloud that is not known
 	if s.Endpoint.LoadBalancer != nil {
 		who := strings.Join(s.Network.AdminCIDRs, ", ")
 		if limits.OpenEndpoint {
 			who = "any address: adminCIDRs do not restrict the load balancers of this cloud"
+		}
+		if s.Endpoint.LoadBalancer.Private {
+			who += "; it has no public address"
 		}
 		out = append(out, planned{Kind: "load balancer", Name: name + "-api", Count: 1, Zone: s.Cloud.Zone, Detail: "Kubernetes API, port 6443, for " + who})
 	} else {

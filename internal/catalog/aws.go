@@ -25,7 +25,7 @@ func AWS() Cloud {
 		Name: "aws", Zone: "eu-central-1a", ZoneForm: awsZone, RegionOf: awsRegion.FindString, Regional: true,
 		VolumeZoneLabel: "topology.ebs.csi.aws.com/zone", SizeOf: awsSize,
 		UserDataMax: 16 << 10, UserDataGzip: true, MinDiskGiB: 10, SpreadLimit: 7, HypervisorMiB: 128, HypervisorPercent: 3,
-		NetworkBits: [2]int{16, 25}, ZoneBits: 3, ZoneTaken: 6, OpenEndpoint: true, Spot: true,
+		NetworkBits: [2]int{16, 25}, ZoneBits: 3, ZoneTaken: 6, OpenEndpoint: true, PrivateNodes: true, Spot: true,
 		Unbootable: []string{"t2."}, Chain: true, NeedsController: true,
 		Params: []string{AWSInstanceProfile, AWSSecurityGroup},
 		Specifics: Specifics{

@@ -61,6 +61,8 @@ type Cloud struct {
 	// OpenEndpoint says that the load balancer accepts connections from any address, whatever
 	// spec.network.adminCIDRs has.
 	OpenEndpoint bool
+	// PrivateNodes says that machines and the load balancer can be without public addresses.
+	PrivateNodes bool
 	// Spot says that the cloud has spot machines.
 	Spot bool
 	// Unbootable are prefixes of flavors on which Talos does not boot.

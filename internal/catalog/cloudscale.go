@@ -20,7 +20,7 @@ func Cloudscale() Cloud {
 		RegionOf:        func(zone string) string { return strings.TrimRight(zone, "0123456789") },
 		VolumeZoneLabel: "csi.cloudscale.ch/zone", SizeOf: cloudscaleSize,
 		UserDataMax: 32 << 10, MinDiskGiB: 10, SpreadLimit: 4, NeedsController: true, Adopts: true,
-		NetworkBits: [2]int{8, 24}, NetworkTaken: 111,
+		NetworkBits: [2]int{8, 24}, NetworkTaken: 111, PrivateNodes: true,
 		Specifics: Specifics{
 			Platform: "openstack", ProviderID: "cloudscale://UUID",
 			Controllers: []string{"cloudscale-cloud-controller-manager", "cloudscale-csi-plugin"},

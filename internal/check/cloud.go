@@ -36,6 +36,7 @@ func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
 	k := cloudLimits{known}
 	k.zones(s, p)
 	k.network(s, p)
+	k.subnets(s, p)
 	k.machines(s, p)
 	k.userData(s, opt.Bodies, p)
 	if k.NeedsController && len(s.Manifests) == 0 && !hasPatches(s) {
@@ -57,6 +58,8 @@ func (k cloudLimits) zones(s cluster.Spec, p *cluster.Problems) {
 			p.Add(field, outside, k.Name)
 		case k.Regional && refused(home) == "" && k.RegionOf(zone) != k.RegionOf(home):
 			p.Add(field, "is in the region %s, but the cluster is in %s; all zones must be in one region", k.RegionOf(zone), k.RegionOf(home))
+		case k.hasZoneSubnets() && s.Network.Existing.Lacks(zone):
+			p.Add(field, "is %s, for which spec.network.existing.subnets has no subnet", zone)
 		}
 	}
 	check("spec.cloud.zone", home, apart)

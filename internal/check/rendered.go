@@ -59,6 +59,9 @@ func renderable(c cluster.Cluster, known cluster.Problems) cluster.Cluster {
 	if known.Has("spec.network.cidr") || known.Has("spec.network.existing") {
 		n.CIDR, n.Existing = "198.18.0.0/16", nil
 	}
+	if known.Has("spec.endpoint.loadBalancer") {
+		c.Spec.Endpoint.LoadBalancer = &cluster.LoadBalancer{}
+	}
 	if known.Has("spec.network.adminCIDRs") {
 		n.AdminCIDRs = nil
 	}

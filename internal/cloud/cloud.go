@@ -130,6 +130,8 @@ type MachineSpec struct {
 	// Subnets are ids of private subnets, Networks ids of further networks.
 	Subnets  []string `json:"subnets,omitempty"`
 	Networks []string `json:"networks,omitempty"`
+	// Private requests a machine without a public address.
+	Private bool `json:"private,omitempty"`
 	// PlacementGroup is the id of the shard's placement group, or empty.
 	PlacementGroup string `json:"placementGroup,omitempty"`
 	// Spot requests a spot machine, which the cloud may end at any time. It is then gone like one that

@@ -45,6 +45,8 @@ type InfrastructureSpec struct {
 	Zones    []string                 `json:"zones,omitempty"`
 	CIDR     string                   `json:"cidr,omitempty"`
 	Existing *cluster.ExistingNetwork `json:"existing,omitempty"`
+	// PrivateNodes says that machines have no public address. They reach the internet through the NAT of Existing.
+	PrivateNodes bool `json:"privateNodes,omitempty"`
 	// LoadBalancer is nil when the spec has the address of an endpoint.
 	LoadBalancer *cluster.LoadBalancer `json:"loadBalancer,omitempty"`
 	// AllowedCIDRs may connect to the endpoint, in addition to the nodes.

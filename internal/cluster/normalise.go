@@ -61,6 +61,8 @@ func (n Network) normalise() Network {
 	if n.Existing != nil {
 		e := *n.Existing
 		e.CIDR = canonicalCIDR(e.CIDR)
+		e.Subnets = copyList(e.Subnets)
+		slices.SortStableFunc(e.Subnets, func(a, b ZoneSubnet) int { return cmp.Compare(a.Zone, b.Zone) })
 		n.Existing = &e
 	}
 	n.AdminCIDRs = copyList(n.AdminCIDRs)
@@ -77,6 +79,8 @@ func (e Endpoint) normalise() Endpoint {
 	switch {
 	case e.LoadBalancer != nil:
 		lb := *e.LoadBalancer
+		lb.Subnets = copyList(lb.Subnets)
+		slices.SortStableFunc(lb.Subnets, func(a, b PublicSubnet) int { return cmp.Compare(a.Zone, b.Zone) })
 		e.LoadBalancer = &lb
 	case e.Address == "":
 		e.LoadBalancer = &LoadBalancer{}

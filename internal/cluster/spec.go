@@ -102,6 +102,9 @@ type Network struct {
 	CIDR string `json:"cidr,omitempty"`
 	// Existing is a network to use instead of creating one.
 	Existing *ExistingNetwork `json:"existing,omitempty"`
+	// PrivateNodes gives machines no public address. It needs Existing, with NAT
+	// and a route from the Ichor worker.
+	PrivateNodes bool `json:"privateNodes,omitempty"`
 	// AdminCIDRs are the ranges with access to the machine API (port 50000) and
 	// the Kubernetes API (port 6443). The address of the Ichor worker must be in
 	// one of them.
@@ -121,9 +124,20 @@ type ExistingNetwork struct {
 	// Network is the cloud's id of the network.
 	Network string `json:"network"`
 	// Subnet is the cloud's id of the subnet in which machines get addresses.
-	Subnet string `json:"subnet"`
-	// CIDR is the range of that subnet, for the firewall of the nodes.
+	Subnet string `json:"subnet,omitempty"`
+	// Subnets replace Subnet where a subnet is in one zone: one for each zone.
+	Subnets []ZoneSubnet `json:"subnets,omitempty"`
+	// CIDR is the range of that subnet, or one that contains all Subnets, for the
+	// firewall of the nodes.
 	CIDR string `json:"cidr"`
+}
+
+// ZoneSubnet is the subnet of the machines in one zone.
+type ZoneSubnet struct {
+	// Zone is the zone of the subnet.
+	Zone string `json:"zone"`
+	// ID is the cloud's id of the subnet.
+	ID string `json:"id"`
 }
 
 // Endpoint is the address of the Kubernetes API: a load balancer (default) or a
@@ -139,6 +153,22 @@ type Endpoint struct {
 type LoadBalancer struct {
 	// Flavor defaults to the cloud's own default.
 	Flavor string `json:"flavor,omitempty"`
+	// Private gives the load balancer no public address. It needs private nodes.
+	Private bool `json:"private,omitempty"`
+	// Subnets are public subnets, one for each zone, for the public load balancer
+	// of private nodes on AWS.
+	Subnets []PublicSubnet `json:"subnets,omitempty"`
+}
+
+// PublicSubnet is the subnet of a load balancer in one zone.
+type PublicSubnet struct {
+	// Zone is the zone of the subnet.
+	Zone string `json:"zone"`
+	// ID is the cloud's id of the subnet.
+	ID string `json:"id"`
+	// CIDR is the range of the subnet, from which control planes accept the load
+	// balancer's connections.
+	CIDR string `json:"cidr"`
 }
 
 // ControlPlane is the group of control plane nodes.

@@ -43,6 +43,7 @@ func (c Cluster) Validate() Problems {
 	}
 	s.Network.validate(s.MaxMachines(), &p)
 	s.Endpoint.validate(&p)
+	s.validatePrivate(&p)
 	switch s.Datastore {
 	case "", DefaultDatastore:
 	case "kine":

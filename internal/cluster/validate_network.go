@@ -69,12 +69,7 @@ func (n Network) validate(machines int, p *Problems) {
 		p.Add("spec.network.cidr", "cannot be combined with existing; the range belongs into existing.cidr")
 	case n.Existing != nil:
 		field = "spec.network.existing.cidr"
-		if n.Existing.Network == "" {
-			p.Add("spec.network.existing.network", "is required: the cloud's id of the network")
-		}
-		if n.Existing.Subnet == "" {
-			p.Add("spec.network.existing.subnet", "is required: the cloud's id of the subnet")
-		}
+		n.Existing.validate(p)
 		private, why = parseRange(n.Existing.CIDR)
 	default:
 		private, why = parseRange(n.CIDR)

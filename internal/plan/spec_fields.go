@@ -55,12 +55,13 @@ var fieldRules = map[string]fieldRule{
 
 	"kubernetes.version": {effect: EffectConfig, staged: true},
 
-	"network.cidr":        {effect: EffectRefused, note: networkIsSet},
-	"network.existing":    {effect: EffectRefused, note: networkIsSet},
-	"network.adminCIDRs":  {effect: EffectConfig},
-	"network.allowWorld":  {effect: EffectNow},
-	"network.podCIDR":     {effect: EffectRefused, note: "running pods have addresses in it" + secondCluster},
-	"network.serviceCIDR": {effect: EffectRefused, note: "existing services have addresses in it" + secondCluster},
+	"network.cidr":         {effect: EffectRefused, note: networkIsSet},
+	"network.existing":     {effect: EffectRefused, note: networkIsSet},
+	"network.privateNodes": {effect: EffectRefused, note: networkIsSet},
+	"network.adminCIDRs":   {effect: EffectConfig},
+	"network.allowWorld":   {effect: EffectNow},
+	"network.podCIDR":      {effect: EffectRefused, note: "running pods have addresses in it" + secondCluster},
+	"network.serviceCIDR":  {effect: EffectRefused, note: "existing services have addresses in it" + secondCluster},
 
 	"endpoint":  {effect: EffectRefused, note: "it is part of certificates and of every kubeconfig" + secondCluster},
 	"datastore": {effect: EffectRefused, note: setAtCreation},

@@ -44,14 +44,26 @@ func valueText(value any) string {
 		if v == nil {
 			return ""
 		}
-		return fmt.Sprintf("network %s, subnet %s, %s", v.Network, v.Subnet, v.CIDR)
+		subnets := listText(v.Subnets, func(s cluster.ZoneSubnet) string { return s.ID + " in " + s.Zone })
+		return fmt.Sprintf("network %s, subnet %s, %s", v.Network, v.Subnet+subnets, v.CIDR)
 	case cluster.Endpoint:
 		if v.Address != "" || v.LoadBalancer == nil {
 			return v.Address
 		}
-		return strings.TrimSpace("load balancer " + v.LoadBalancer.Flavor)
+		return loadBalancerText(*v.LoadBalancer)
 	}
 	return fmt.Sprint(value) // a text, number or boolean
+}
+
+func loadBalancerText(l cluster.LoadBalancer) string {
+	text := strings.TrimSpace("load balancer " + l.Flavor)
+	if l.Private {
+		text = "private " + text
+	}
+	for _, s := range l.Subnets {
+		text += fmt.Sprintf(", subnet %s in %s, %s", s.ID, s.Zone, s.CIDR)
+	}
+	return text
 }
 
 func optionalText[T any](v *T) string {

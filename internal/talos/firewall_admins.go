@@ -69,7 +69,7 @@ func ReplaceAdmins(base secrets.Value, spec cluster.Spec, former []string) (secr
 			return secrets.Value{}, fault.New(fault.Invalid, op, "%q is not a prefix like 203.0.113.0/24", text)
 		}
 		// The cluster's own networks are let in by the same rules.
-		if p = p.Masked(); p != net.subnet && p != net.pods && !slices.Contains(net.admins, p) {
+		if p = p.Masked(); p != net.subnet && p != net.pods && !slices.Contains(net.admins, p) && !slices.Contains(net.balancers, p) {
 			gone = append(gone, p)
 		}
 	}

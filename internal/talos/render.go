@@ -261,7 +261,7 @@ func (req RenderRequest) network() (network, error) {
 		into  *[]netip.Prefix
 	}{
 		{"spec.network.adminCIDRs", n.AdminCIDRs, &out.admins},
-		{"the load balancer's sources", req.EndpointSources, &out.balancers},
+		{"the load balancer's sources", slices.Concat(req.EndpointSources, req.Spec.Endpoint.LoadBalancer.Ranges()), &out.balancers},
 	} {
 		for i, text := range list.texts {
 			prefix, err := netip.ParsePrefix(text)

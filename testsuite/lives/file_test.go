@@ -41,6 +41,8 @@ type file struct {
 	waits string
 	// repairsPlanes turns the automatic repair of control planes on.
 	repairsPlanes bool
+	// private makes nodes and endpoint private.
+	private bool
 	flaws
 }
 
@@ -139,6 +141,10 @@ spec:
 `, talosVersions[f.talos], kubernetesVersions[f.kubernetes], f.waits, f.manifest, f.planes, cp, flavor, f.max, f.patches(workers))
 	if f.batch {
 		text += "    - {name: batch, flavor: flex-4-2, min: 1, max: 1, patches: " + f.patches(batch) + "}\n"
+	}
+	if f.private {
+		text = strings.NewReplacer("cidr: 10.200.0.0/24", "privateNodes: true, existing: {network: net, subnet: sub, cidr: 10.0.0.0/24}",
+			"loadBalancer: {}", "loadBalancer: {private: true}").Replace(text)
 	}
 	if f.typo {
 		text += "  nodeGruops: []\n"

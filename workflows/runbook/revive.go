@@ -40,7 +40,13 @@ func ExistingGroups(ctx workflow.Context, d *Caller, ref cluster.Ref, spec clust
 	}
 	have := owned.Resources
 	if existing := spec.Network.Existing; existing != nil {
-		have = append(have, cloud.Resource{Kind: cloud.KindSubnet, ID: existing.Subnet, Foreign: true})
+		subnets := existing.Subnets
+		if len(subnets) == 0 {
+			subnets = []cluster.ZoneSubnet{{ID: existing.Subnet}}
+		}
+		for _, s := range subnets {
+			have = append(have, cloud.Resource{Kind: cloud.KindSubnet, ID: s.ID, Zone: s.Zone, Foreign: true})
+		}
 	}
 	return GroupInputs{Ref: ref, Spec: spec, CloudContext: d.CloudContext, Pinned: pinned, Resources: have, Resumed: true}.All(), nil
 }

@@ -66,7 +66,7 @@ func (c *accountCheck) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud
 // fieldOrder returns prefixes of fields in the order of the spec. Problems without a field, which
 // concern the cluster as a whole, come first.
 func fieldOrder(n cloud.Needs) []string {
-	out := []string{"spec.network"}
+	out := []string{"spec.network", "spec.endpoint"}
 	for _, m := range n.Machines {
 		out = append(out, m.Field+".")
 	}
@@ -123,7 +123,7 @@ func (c *accountCheck) dryRuns(n cloud.Needs, image string) []dryRun {
 	}
 	m := cloud.MachineSpec{ID: "check", Name: "check", Owner: owner, Flavor: n.Machines[0].Flavor, ImageID: image}
 	if existing != nil {
-		m.Subnets = []string{existing.Subnet}
+		m.Subnets, m.Private = []string{nodeSubnets(existing)[0].id}, n.Infrastructure.PrivateNodes
 	}
 	if profile := c.profiles[paramProfile]; profile != "" {
 		m.Params = []tag{{Key: paramProfile, Value: profile}}
@@ -177,62 +177,6 @@ func (c *accountCheck) checkRights(ctx context.Context, n cloud.Needs, flavors [
 		case fault.Is(err, fault.RateLimited, fault.Unavailable) && codeOf(err) != codeDryRunPassed:
 			return nil, err
 		}
-	}
-	return out, nil
-}
-
-// lbAddresses is the number of free addresses that a load balancer needs in a subnet.
-const lbAddresses = 8
-
-// checkNetwork checks an existing network.
-func (c *accountCheck) checkNetwork(ctx context.Context, n cloud.Needs) ([]cloud.AccountProblem, error) {
-	e := n.Infrastructure.Existing
-	if e == nil {
-		return nil, nil
-	}
-	const field = "spec.network.existing.subnet"
-	in := &ec2.DescribeSubnetsInput{SubnetIds: []string{e.Subnet}}
-	found, err := pages(ctx, c.calls, "read subnet", c.ec2.DescribeSubnets, in, &in.NextToken,
-		func(out *ec2.DescribeSubnetsOutput) ([]types.Subnet, *string) { return out.Subnets, out.NextToken })
-	switch {
-	case notReadable(err) || err == nil && len(found) == 0:
-		return []cloud.AccountProblem{{
-			Field: field, Problem: fmt.Sprintf("the account has no subnet %s in the region %s", e.Subnet, c.region),
-			Remedy: "aws ec2 describe-subnets --region " + c.region,
-		}}, nil
-	case err != nil:
-		return nil, err
-	}
-	s := found[0]
-	if vpc := sdk.ToString(s.VpcId); vpc != e.Network {
-		return []cloud.AccountProblem{{
-			Field: "spec.network.existing.network", Problem: fmt.Sprintf("the subnet %s is in the VPC %s, not in %s", e.Subnet, vpc, e.Network),
-		}}, nil
-	}
-	var out []cloud.AccountProblem
-	gateway, err := c.network.defaultRouteOf(ctx, cloud.Resource{ID: e.Subnet, Parent: e.Network})
-	switch {
-	case notReadable(err):
-	case err != nil:
-		return nil, err
-	case gateway == "":
-		out = append(out, cloud.AccountProblem{
-			Field: field, Problem: "the subnet " + e.Subnet + " has no route to the internet, which machines need to fetch images",
-			Remedy: "add a route for 0.0.0.0/0 to an internet gateway or a NAT gateway to its route table",
-		})
-	}
-	now, most := 0, 0
-	if n.Infrastructure.LoadBalancer != nil {
-		now, most = lbAddresses, lbAddresses
-	}
-	for _, m := range n.Machines {
-		now, most = now+m.Now, most+max(m.Now, m.Max)
-	}
-	if free := int(sdk.ToInt32(s.AvailableIpAddressCount)); free < most {
-		out = append(out, cloud.AccountProblem{
-			Field: field, Later: now <= free, Remedy: "use a larger subnet",
-			Problem: fmt.Sprintf("the subnet %s has %d free addresses; the cluster needs %d, and %d with all groups at their max", e.Subnet, free, now, most),
-		})
 	}
 	return out, nil
 }

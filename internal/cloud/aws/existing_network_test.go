@@ -39,6 +39,7 @@ func (c *testCloud) existingNetwork(t *testing.T, public bool) cloud.Infrastruct
 	check(err)
 	if public {
 		check(v.CreateRoute(table.ID, "0.0.0.0/0", igw.ID))
+		check(v.ModifySubnet(subnet.ID, &public))
 	}
 	// An existing network is visible. Its route table was created last.
 	eventually(t, "the existing network is visible", func() (bool, error) {

@@ -3,10 +3,14 @@ package aws
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/inventory"
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -16,6 +20,9 @@ const (
 	paramCIDR     = inventory.ParamCIDR
 	paramExisting = inventory.ParamExisting
 	paramAllowed  = "allowedCIDRs"
+	// paramScheme and paramSubnets are those of a load balancer for which the spec decides them.
+	paramScheme  = "scheme"
+	paramSubnets = "subnets"
 )
 
 // subnetCIDR returns the part of a network for a zone. Each letter of a zone has a fixed part, so
@@ -71,7 +78,7 @@ func (p *Provider) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.St
 		nodes = "ichor-" + nodes
 	}
 	steps = append(steps, inventory.Step(kindSecurityGroup, "nodes", nodes, "security group "+nodes,
-		tag{Key: paramAllowed, Value: strings.Join(spec.AllowedCIDRs, ",")}).After(existing...))
+		tag{Key: paramAllowed, Value: strings.Join(slices.Concat(spec.AllowedCIDRs, spec.LoadBalancer.Ranges()), ",")}).After(existing...))
 	if spec.LoadBalancer == nil {
 		return steps, nil
 	}
@@ -81,8 +88,22 @@ func (p *Provider) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.St
 	api := endpointName(spec.Owner.Cluster.UID)
 	return append(steps,
 		inventory.Step(kindTargetGroup, "targets", api, "target group of "+name).After("vpc"),
-		inventory.Step(kindLoadBalancer, "lb", api, "load balancer of "+name).After(subnets...),
+		inventory.Step(kindLoadBalancer, "lb", api, "load balancer of "+name, balancerParams(spec.LoadBalancer)...).After(subnets...),
 		inventory.Step(kindListener, "listener", api, "listener of "+name).After("targets", "lb")), nil
+}
+
+func balancerParams(l *cluster.LoadBalancer) []tag {
+	if l.Private {
+		return []tag{{Key: paramScheme, Value: string(types.LoadBalancerSchemeEnumInternal)}}
+	}
+	if len(l.Subnets) == 0 {
+		return nil
+	}
+	var ids []string
+	for _, s := range l.Subnets {
+		ids = append(ids, s.ID)
+	}
+	return []tag{{Key: paramScheme, Value: string(types.LoadBalancerSchemeEnumInternetFacing)}, {Key: paramSubnets, Value: strings.Join(ids, ",")}}
 }
 
 // flavorNetwork is the only type of load balancer that forwards TCP, which the Kubernetes API
@@ -92,20 +113,8 @@ const flavorNetwork = "network"
 func networkSteps(spec cloud.InfrastructureSpec, zones []string) ([]cloud.Step, error) {
 	const op = "plan infrastructure"
 	name := spec.Owner.Cluster.Name
-	if e := spec.Existing; e != nil {
-		switch {
-		case !plausibleID(e.Network):
-			return nil, fault.New(fault.Invalid, op, "spec.network.existing.network: %q is not the id of a VPC", e.Network)
-		case !plausibleID(e.Subnet):
-			return nil, fault.New(fault.Invalid, op, "spec.network.existing.subnet: %q is not the id of a subnet", e.Subnet)
-		case len(zones) > 1:
-			return nil, fault.New(fault.Invalid, op, "spec.network.existing: one subnet is for one zone, but the cluster is in %s", strings.Join(zones, ", "))
-		}
-		return []cloud.Step{
-			inventory.Step(kindVPC, "vpc", e.Network, "existing VPC "+e.Network, tag{Key: paramExisting, Value: e.Network}),
-			inventory.Step(kindSubnet, "subnet/"+zones[0], e.Subnet, "existing subnet "+e.Subnet,
-				tag{Key: paramCIDR, Value: e.CIDR}, tag{Key: paramExisting, Value: e.Subnet}, tag{Key: paramZone, Value: zones[0]}).After("vpc"),
-		}, nil
+	if spec.Existing != nil {
+		return existingSteps(spec.Existing, zones)
 	}
 	network, err := netip.ParsePrefix(spec.CIDR)
 	if err != nil || !network.Addr().Is4() || network != network.Masked() {
@@ -127,6 +136,34 @@ func networkSteps(spec cloud.InfrastructureSpec, zones []string) ([]cloud.Step, 
 		}
 		steps = append(steps, inventory.Step(kindSubnet, "subnet/"+z, name+"-"+z, "subnet "+part.String()+" in "+z,
 			tag{Key: paramCIDR, Value: part.String()}, tag{Key: paramZone, Value: z}).After("vpc", "routes"))
+	}
+	return steps, nil
+}
+
+// existingSteps has all subnets of the spec, also those in zones without machines: the load balancer serves only the zones in
+// which it was created.
+func existingSteps(e *cluster.ExistingNetwork, zones []string) ([]cloud.Step, error) {
+	const op = "plan infrastructure"
+	subnets := e.Subnets
+	if len(subnets) == 0 {
+		subnets = []cluster.ZoneSubnet{{Zone: zones[0], ID: e.Subnet}}
+	}
+	if !plausibleID(e.Network) {
+		return nil, fault.New(fault.Invalid, op, "spec.network.existing.network: %q is not the id of a VPC", e.Network)
+	}
+	for _, z := range zones {
+		if !slices.ContainsFunc(subnets, func(s cluster.ZoneSubnet) bool { return s.Zone == z }) {
+			return nil, fault.New(fault.Invalid, op, "spec.network.existing: a subnet is in one zone, and the cluster is in %s; subnets needs one for each",
+				strings.Join(zones, ", "))
+		}
+	}
+	steps := []cloud.Step{inventory.Step(kindVPC, "vpc", e.Network, "existing VPC "+e.Network, tag{Key: paramExisting, Value: e.Network})}
+	for _, s := range subnets {
+		if !plausibleID(s.ID) {
+			return nil, fault.New(fault.Invalid, op, "spec.network.existing: %q is not the id of a subnet", s.ID)
+		}
+		steps = append(steps, inventory.Step(kindSubnet, "subnet/"+s.Zone, s.ID, "existing subnet "+s.ID,
+			tag{Key: paramCIDR, Value: e.CIDR}, tag{Key: paramExisting, Value: s.ID}, tag{Key: paramZone, Value: s.Zone}).After("vpc"))
 	}
 	return steps, nil
 }

@@ -108,6 +108,14 @@ func launchRequest(s cloud.MachineSpec, userData []byte) *ec2.RunInstancesInput 
 	if g := cloud.TagValue(s.Params, paramSecurityGroup); g != "" {
 		in.SecurityGroupIds = strings.Split(g, ",")
 	}
+	if s.Private {
+		// Only an interface can overrule the subnet's setting. The API then takes subnet and groups from it alone.
+		in.NetworkInterfaces = []types.InstanceNetworkInterfaceSpecification{{
+			DeviceIndex: sdk.Int32(0), SubnetId: in.SubnetId, Groups: in.SecurityGroupIds,
+			AssociatePublicIpAddress: sdk.Bool(false), DeleteOnTermination: sdk.Bool(true),
+		}}
+		in.SubnetId, in.SecurityGroupIds = nil, nil
+	}
 	in.IamInstanceProfile = instanceProfile(s)
 	if s.Spot {
 		// An interrupted instance is terminated and not requested again by the cloud: the node

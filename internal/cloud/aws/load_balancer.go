@@ -3,7 +3,6 @@ package aws
 import (
 	"context"
 	"strconv"
-	"strings"
 	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
@@ -205,7 +204,7 @@ func first[T any](from []T, convert func(*T) item, tags map[string]string) item 
 	return i
 }
 
-// loadBalancers are network load balancers in all subnets of the cluster.
+// loadBalancers are network load balancers in all subnets of the cluster, or in those of their step.
 func (e *endpoint) loadBalancers() kind {
 	convert := func(l *types.LoadBalancer) item {
 		it := item{ID: sdk.ToString(l.LoadBalancerArn), Name: sdk.ToString(l.LoadBalancerName), Parent: sdk.ToString(l.VpcId)}
@@ -238,7 +237,10 @@ func (e *endpoint) loadBalancers() kind {
 			_, err := req.Need(kindSubnet)
 			return item{}, err
 		}
-		scheme, err := e.scheme(ctx, req.Have)
+		if public := splitList(req.Step.Param(paramSubnets)); len(public) > 0 {
+			subnets = public
+		}
+		scheme, err := e.scheme(ctx, req)
 		if err != nil {
 			return item{}, err
 		}
@@ -257,11 +259,14 @@ func (e *endpoint) loadBalancers() kind {
 	return k
 }
 
-// scheme decides whether the endpoint has public or private addresses. It has public ones in
+// scheme decides whether the endpoint has public or private addresses, unless its step does. It has public ones in
 // subnets that Ichor created. A subnet of the user may be private, with a NAT gateway: the cloud
 // would create a load balancer with public addresses there, too, but no client could reach it.
-func (e *endpoint) scheme(ctx context.Context, have []cloud.Resource) (types.LoadBalancerSchemeEnum, error) {
-	for _, r := range have {
+func (e *endpoint) scheme(ctx context.Context, req cloud.EnsureResourceRequest) (types.LoadBalancerSchemeEnum, error) {
+	if scheme := req.Step.Param(paramScheme); scheme != "" {
+		return types.LoadBalancerSchemeEnum(scheme), nil
+	}
+	for _, r := range req.Have {
 		if r.Kind != kindSubnet || !r.Foreign {
 			continue
 		}
@@ -269,7 +274,7 @@ func (e *endpoint) scheme(ctx context.Context, have []cloud.Resource) (types.Loa
 		if err != nil {
 			return "", err
 		}
-		if !strings.HasPrefix(gateway, "igw-") {
+		if !isInternetGateway(gateway) {
 			return types.LoadBalancerSchemeEnumInternal, nil
 		}
 	}

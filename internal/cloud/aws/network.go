@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
@@ -206,7 +207,9 @@ func defaultRoute(routes []types.Route) string {
 	return ""
 }
 
-// defaultRouteOf returns the gateway of a subnet's default route, "" if it has none. The route is
+func isInternetGateway(id string) bool { return strings.HasPrefix(id, "igw-") }
+
+// defaultRouteOf returns the gateway of a subnet's default route, "" if it has none or the gateway is gone. The route is
 // in the table that is associated with the subnet, or else in the main table of its VPC.
 func (n *network) defaultRouteOf(ctx context.Context, subnet cloud.Resource) (string, error) {
 	const op = "read the routes of subnet"
@@ -219,7 +222,7 @@ func (n *network) defaultRouteOf(ctx context.Context, subnet cloud.Resource) (st
 			return "", err
 		}
 		if len(tables) > 0 {
-			return defaultRoute(tables[0].Routes), nil
+			return defaultRoute(slices.DeleteFunc(tables[0].Routes, func(r types.Route) bool { return r.State == types.RouteStateBlackhole })), nil
 		}
 	}
 	return "", fault.New(fault.NotYet, op, "no route table of %s is visible", subnet.ID)

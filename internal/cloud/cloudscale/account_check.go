@@ -125,14 +125,20 @@ func (c *accountCheck) checkSubnet(ctx context.Context, s cloud.InfrastructureSp
 			Problem: fmt.Sprintf("the subnet %s is in the network %s, not in %s", subnet.UUID, subnet.Network.UUID, want),
 		})
 	}
-	if subnet.GatewayAddress != "" {
+	if s.PrivateNodes {
+		lacks, err := c.checkNAT(ctx, subnet)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, lacks...)
+	} else if subnet.GatewayAddress != "" {
 		// Nodes would connect to the load balancer through the gateway, from an address that its
 		// listener does not allow.
 		out = append(out, cloud.AccountProblem{
 			Field: field + ".subnet",
 			Problem: fmt.Sprintf("the subnet %s has the gateway %s, so machines would have two default routes, through it and through their public interface",
 				subnet.UUID, subnet.GatewayAddress),
-			Remedy: "use a subnet without a gateway (gateway_address null)",
+			Remedy: "use a subnet without a gateway (gateway_address null), or set spec.network.privateNodes: true",
 		})
 	}
 	network, err := get(ctx, c.calls, kindNetwork, c.sdk.Networks, subnet.Network.UUID)

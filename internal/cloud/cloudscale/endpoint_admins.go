@@ -16,10 +16,11 @@ func (e *endpoint) reconcileAllowed(ctx context.Context, req cloud.EnsureResourc
 	if i.Fresh { // it has the ranges of the step
 		return nil
 	}
-	allowed, former := splitList(req.Step.Param(paramAllowed)), splitList(req.Step.Param(paramFormer))
-	if len(allowed) == 0 {
-		return nil
+	allowed, err := e.allowed(ctx, req.Step)
+	if err != nil || len(allowed) == 0 {
+		return err
 	}
+	former := splitList(req.Step.Param(paramFormer))
 	var nodes []netip.Addr
 	if len(former) > 0 {
 		machines, err := e.ListMachines(ctx, cloud.Owner{Cluster: req.Owner.Cluster})
@@ -32,7 +33,7 @@ func (e *endpoint) reconcileAllowed(ctx context.Context, req cloud.EnsureResourc
 			}
 		}
 	}
-	err := e.changeAllowed(ctx, req.Owner, "admit administrators to the endpoint", func(have []string) []string {
+	err = e.changeAllowed(ctx, req.Owner, "admit administrators to the endpoint", func(have []string) []string {
 		return allowedRanges(have, allowed, former, nodes)
 	})
 	if err != nil || len(former) == 0 {
@@ -46,10 +47,16 @@ func (e *endpoint) reconcileAllowed(ctx context.Context, req cloud.EnsureResourc
 // allowedRanges returns the ranges of a listener after a change of spec.network.adminCIDRs.
 func allowedRanges(have, allowed, former []string, nodes []netip.Addr) []string {
 	out := slices.DeleteFunc(slices.Clone(have), func(c string) bool { return slices.Contains(former, c) && !slices.Contains(allowed, c) })
-	for _, c := range allowed {
+	return withAccess(withRanges(out, allowed...), []*nodeAccess{{nodes: nodes, allow: true}})
+}
+
+// withRanges returns ranges with those of more that they lack.
+func withRanges(have []string, more ...string) []string {
+	out := slices.Clone(have)
+	for _, c := range more {
 		if !slices.Contains(out, c) {
 			out = append(out, c)
 		}
 	}
-	return withAccess(out, []*nodeAccess{{nodes: nodes, allow: true}})
+	return out
 }

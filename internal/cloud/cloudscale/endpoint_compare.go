@@ -13,7 +13,10 @@ import (
 // compareAllowed returns the ranges of the step that the cluster's listener does not admit. Others may be there: they are
 // addresses of nodes, or were added by hand.
 func (e *endpoint) compareAllowed(ctx context.Context, req cloud.EnsureResourceRequest, _ *item) ([]cloud.Deviation, error) {
-	allowed := splitList(req.Step.Param(paramAllowed))
+	allowed, err := e.allowed(ctx, req.Step)
+	if err != nil {
+		return nil, err
+	}
 	l, err := e.listener(ctx, req.Owner)
 	if err != nil || l == nil || len(allowed) == 0 {
 		return nil, err

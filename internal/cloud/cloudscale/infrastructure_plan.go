@@ -39,17 +39,34 @@ func (p *Provider) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.St
 	if spec.LoadBalancer == nil {
 		return steps, nil
 	}
-	api := name + "-api"
-	admits := []cluster.Tag{tag(paramAllowed, strings.Join(spec.AllowedCIDRs, ","))}
+	return append(steps, endpointSteps(spec)...), nil
+}
+
+// endpointSteps returns the parts of a load balancer. Private nodes connect to a private one from their subnet, and to a public
+// one through its NAT.
+func endpointSteps(spec cloud.InfrastructureSpec) []cloud.Step {
+	api, allowed := spec.Owner.Cluster.Name+"-api", spec.AllowedCIDRs
+	flavor, zone := tag(paramFlavor, cmp.Or(spec.LoadBalancer.Flavor, lbFlavor)), tag(paramZone, spec.Zone)
+	lb := inventory.Step(kindLoadBalancer, "lb", api, "load balancer "+api, flavor, zone)
+	var nat []cluster.Tag
+	switch e := spec.Existing; {
+	case e == nil || !spec.PrivateNodes:
+	case spec.LoadBalancer.Private:
+		lb.Params, lb.Needs = []cluster.Tag{flavor, tag(paramSubnet, e.Subnet), zone}, []string{"subnet"}
+		allowed = withRanges(allowed, e.CIDR)
+	default:
+		nat = []cluster.Tag{tag(paramNAT, e.Subnet)}
+	}
+	admits := []cluster.Tag{tag(paramAllowed, strings.Join(allowed, ","))}
 	if len(spec.FormerCIDRs) > 0 {
 		admits = append(admits, tag(paramFormer, strings.Join(spec.FormerCIDRs, ",")))
 	}
-	return append(steps,
-		inventory.Step(kindLoadBalancer, "lb", api, "load balancer "+api,
-			tag(paramFlavor, cmp.Or(spec.LoadBalancer.Flavor, lbFlavor)), tag(paramZone, spec.Zone)),
+	return []cloud.Step{
+		lb,
 		inventory.Step(kindPool, "pool", api, "pool "+api).After("lb"),
-		inventory.Step(kindListener, "listener", api, "listener "+api, admits...).After("pool"),
-		inventory.Step(kindMonitor, "monitor", api, "health monitor "+api).After("pool")), nil
+		inventory.Step(kindListener, "listener", api, "listener "+api, append(admits, nat...)...).After("pool"),
+		inventory.Step(kindMonitor, "monitor", api, "health monitor "+api).After("pool"),
+	}
 }
 
 func tag(key, value string) cluster.Tag { return cluster.Tag{Key: key, Value: value} }

@@ -157,8 +157,11 @@ func machineTags(s cloud.MachineSpec) sdk.TagMap {
 // serverRequest returns the request for a machine. address is for its only subnet, and empty if
 // DHCP assigns it.
 func serverRequest(s cloud.MachineSpec, userData []byte, address string) *sdk.ServerRequest {
-	// The public interface comes first: it carries the default route.
-	ifaces := []sdk.InterfaceRequest{{Network: "public"}}
+	// The first interface carries the default route.
+	var ifaces []sdk.InterfaceRequest
+	if !s.Private {
+		ifaces = append(ifaces, sdk.InterfaceRequest{Network: "public"})
+	}
 	if len(s.Subnets) > 0 {
 		for _, id := range s.Subnets {
 			ifaces = append(ifaces, sdk.InterfaceRequest{Addresses: &[]sdk.AddressRequest{{Subnet: id, Address: address}}})

@@ -3,6 +3,7 @@ package cloudscale
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	sdk "github.com/cloudscale-ch/cloudscale-go-sdk/v8"
@@ -102,6 +103,15 @@ func kindsOf(e *endpoint) []kind {
 		}
 		return it
 	}, listenerRequest)
+	create := listeners.Create
+	listeners.Create = func(ctx context.Context, req cloud.EnsureResourceRequest, tags map[string]string, sendBy time.Time) (item, error) {
+		allowed, err := e.allowed(ctx, req.Step)
+		if err != nil {
+			return item{}, err
+		}
+		req.Step.Params = []cluster.Tag{tag(paramAllowed, strings.Join(allowed, ","))}
+		return create(ctx, req, tags, sendBy)
+	}
 	listeners.Reconcile, listeners.Compare = e.reconcileAllowed, e.compareAllowed
 	return []kind{
 		newKind(e.calls, kindFloatingIP, "", c.FloatingIPs, floatingIP, nil),

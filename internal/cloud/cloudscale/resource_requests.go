@@ -25,6 +25,10 @@ const (
 	paramAllowed  = "allowedCIDRs"
 	paramFormer   = "formerCIDRs"
 	paramExisting = inventory.ParamExisting
+	// paramSubnet is the subnet in which a private load balancer has its address.
+	paramSubnet = "subnet"
+	// paramNAT is the subnet whose NAT a listener admits.
+	paramNAT = "natOf"
 )
 
 func networkRequest(req cloud.EnsureResourceRequest, tags *sdk.TagMap) (*sdk.NetworkCreateRequest, error) {
@@ -49,6 +53,9 @@ func serverGroupRequest(req cloud.EnsureResourceRequest, tags *sdk.TagMap) (*sdk
 
 func loadBalancerRequest(req cloud.EnsureResourceRequest, tags *sdk.TagMap) (*sdk.LoadBalancerRequest, error) {
 	r := &sdk.LoadBalancerRequest{Name: req.Step.Name, Flavor: req.Step.Param(paramFlavor)}
+	if subnet := req.Step.Param(paramSubnet); subnet != "" {
+		r.VIPAddresses = &[]sdk.VIPAddressRequest{{Subnet: subnet}}
+	}
 	r.Zone, r.Tags = req.Step.Param(paramZone), tags
 	return r, nil
 }

@@ -192,6 +192,9 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "an address"
 	}},
+	{"PrivateNodes", "Private nodes and endpoint", "[without public addresses](../guides/private.md)", func(_ *testing.T, c column) string {
+		return yes(c.limits.PrivateNodes)
+	}},
 	{"OpenEndpoint", "The load balancer admits", "the Kubernetes API demands client certificates in any case", func(_ *testing.T, c column) string {
 		if c.limits.OpenEndpoint {
 			return "any address"

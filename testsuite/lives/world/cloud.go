@@ -127,14 +127,23 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 	}
 	n := a.w.next()
 	id := fmt.Sprintf("00000000-0000-4000-8000-%012d", n)
+	public := fmt.Sprintf("192.0.2.%d", 1+n%254)
+	if s.Private {
+		public = ""
+	}
 	return &machine{
 		Machine: cloud.Machine{
 			Ref: cloud.MachineRef{Owner: s.Owner, ID: s.ID, Cloud: id}, Name: s.Name, ProviderID: a.Capabilities().ProviderIDPrefix + id,
 			Role: s.Role, Zone: s.Zone, Flavor: s.Flavor, ImageID: s.ImageID, State: cloud.MachineCreating, CreatedAt: time.Now(),
-			Public: fmt.Sprintf("192.0.2.%d", 1+n%254), Private: fmt.Sprintf("10.0.0.%d", 1+n%254),
+			Public: public, Private: fmt.Sprintf("10.0.0.%d", 1+n%254),
 		},
 		node: node{system: image.system, first: first, booted: first, active: first, saved: first, pulled: map[string]bool{}},
 	}, nil
+}
+
+// reaches reports whether the worker's connections to an address arrive at a machine.
+func (w *World) reaches(m *machine, address string) bool {
+	return address != "" && (address == m.Public || address == m.Private && !w.faults[NoRoute])
 }
 
 func (w *World) add(by Caller, m *machine) {

@@ -44,6 +44,10 @@ func (w *World) resource(uid, key string) *resource {
 func (a account) EnsureResource(ctx context.Context, req cloud.EnsureResourceRequest) (out cloud.ResourceResult, err error) {
 	err = a.write(ctx, func() error {
 		s, uid := req.Step, req.Owner.Cluster.UID
+		if id := s.Param(inventory.ParamExisting); id != "" {
+			out.Resource = &cloud.Resource{Kind: s.Kind, Key: s.Key, Name: s.Name, ID: id, Cluster: uid, Ready: true, Foreign: true}
+			return nil
+		}
 		r := a.w.resource(uid, s.Key)
 		if r == nil && !req.Create {
 			return nil

@@ -18,6 +18,8 @@ const (
 	NoCapacity Fault = "the cloud has no capacity"
 	// CreatesUnanswered loses the answers to creates of machines, which appear later.
 	CreatesUnanswered Fault = "the cloud does not answer creates"
+	// NoRoute keeps the worker from the private addresses of machines.
+	NoRoute Fault = "the worker has no route to the private network"
 	// BudgetBlocks refuses the eviction of pods that are ready.
 	BudgetBlocks Fault = "the disruption budget allows no eviction"
 	// BudgetIsStuck does the same in a way that the pre-flight can foresee.

@@ -49,7 +49,7 @@ func (k kubeAPI) server() (*machine, error) {
 	const op = "call the Kubernetes API"
 	servers := k.w.behindEndpoint(k.of)
 	if k.address != "" {
-		servers = slices.DeleteFunc(k.w.apiServers(k.of), func(m *machine) bool { return m.Public != k.address && m.Private != k.address })
+		servers = slices.DeleteFunc(k.w.apiServers(k.of), func(m *machine) bool { return !k.w.reaches(m, k.address) })
 	}
 	if len(servers) == 0 {
 		return nil, fault.New(fault.Unavailable, op, "connection refused")

@@ -12,6 +12,8 @@ type Machine struct {
 	ID, CloudID, Name, Group, Flavor string
 	Cluster                          cluster.Ref
 	ControlPlane, EtcdMember         bool
+	// Public is empty for a private node.
+	Public, Private string
 	// Alive says that Talos answers, and Ready that its kubelet works and has a Node object.
 	Alive, Ready bool
 	// Cordoned and Holder are those of the Node object.
@@ -32,7 +34,7 @@ func (w *World) Machines() []Machine {
 	for _, m := range w.existing() {
 		seen := Machine{
 			ID: m.Ref.ID, CloudID: m.Ref.Cloud, Name: m.Name, Group: m.Ref.Owner.Group, Flavor: m.Flavor, Cluster: m.cluster(),
-			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(),
+			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(), Public: m.Public, Private: m.Private,
 			Talos: m.system.version, Kubelet: m.active.versions[plan.ComponentKubelet], APIServer: m.active.versions[plan.ComponentAPIServer],
 			Config: m.active.text, NextConfig: m.saved.text, BootConfig: m.booted.text, Boots: m.boots,
 		}

@@ -408,6 +408,33 @@ spec:
                       flavor:
                         description: Flavor defaults to the cloud's own default.
                         type: string
+                      private:
+                        description: Private gives the load balancer no public address.
+                          It needs private nodes.
+                        type: boolean
+                      subnets:
+                        description: Subnets are public subnets, one for each zone,
+                          for the public load balancer of private nodes on AWS.
+                        items:
+                          description: PublicSubnet is the subnet of a load balancer
+                            in one zone.
+                          properties:
+                            cidr:
+                              description: CIDR is the range of the subnet, from which
+                                control planes accept the load balancer's connections.
+                              type: string
+                            id:
+                              description: ID is the cloud's id of the subnet.
+                              type: string
+                            zone:
+                              description: Zone is the zone of the subnet.
+                              type: string
+                          required:
+                          - zone
+                          - id
+                          - cidr
+                          type: object
+                        type: array
                     type: object
                 type: object
               kubernetes:
@@ -495,8 +522,8 @@ spec:
                       one.
                     properties:
                       cidr:
-                        description: CIDR is the range of that subnet, for the firewall
-                          of the nodes.
+                        description: CIDR is the range of that subnet, or one that
+                          contains all Subnets, for the firewall of the nodes.
                         type: string
                       network:
                         description: Network is the cloud's id of the network.
@@ -505,15 +532,36 @@ spec:
                         description: Subnet is the cloud's id of the subnet in which
                           machines get addresses.
                         type: string
+                      subnets:
+                        description: 'Subnets replace Subnet where a subnet is in
+                          one zone: one for each zone.'
+                        items:
+                          description: ZoneSubnet is the subnet of the machines in
+                            one zone.
+                          properties:
+                            id:
+                              description: ID is the cloud's id of the subnet.
+                              type: string
+                            zone:
+                              description: Zone is the zone of the subnet.
+                              type: string
+                          required:
+                          - zone
+                          - id
+                          type: object
+                        type: array
                     required:
                     - network
-                    - subnet
                     - cidr
                     type: object
                   podCIDR:
                     description: PodCIDR is the range of pod addresses, a /24 of it
                       per node; default 10.244.0.0/16.
                     type: string
+                  privateNodes:
+                    description: PrivateNodes gives machines no public address. It
+                      needs Existing, with NAT and a route from the Ichor worker.
+                    type: boolean
                   serviceCIDR:
                     description: ServiceCIDR is the range of service addresses; default
                       10.96.0.0/12.
