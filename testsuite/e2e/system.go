@@ -51,6 +51,8 @@ type Options struct {
 	OwnAPIServers bool
 	// TemporalArgs are further arguments of the Temporal server.
 	TemporalArgs []string
+	// CloudArgs are further arguments of devcloud.
+	CloudArgs []string
 }
 
 // System is a running system. Its methods fail the test instead of returning errors.
@@ -89,8 +91,8 @@ func StartWithoutWorker(t *testing.T, o Options) *System {
 	}
 	maps.Copy(settings, o.Settings)
 	s := &System{T: t, Provider: provider, Stack: stack.Test(t, stack.Options{
-		Bin: Bin, Speed: Speed, UIPort: -1, Settings: settings, CloudArgs: []string{"--shared-apiservers=" + strconv.FormatBool(!o.OwnAPIServers)},
-		TemporalArgs: o.TemporalArgs,
+		Bin: Bin, Speed: Speed, UIPort: -1, Settings: settings, TemporalArgs: o.TemporalArgs,
+		CloudArgs: append([]string{"--shared-apiservers=" + strconv.FormatBool(!o.OwnAPIServers)}, o.CloudArgs...),
 	})}
 	s.Connect()
 	return s

@@ -1,4 +1,4 @@
-// Package cloud has the tests that depend most on the cloud: a failure of each create, secrets, and access by talosctl.
+// Package cloud has the tests that depend most on the cloud: a failure of each create, secrets, access by talosctl, and private clusters.
 package cloud
 
 import (
