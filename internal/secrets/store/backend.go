@@ -24,6 +24,8 @@ type backend interface {
 	// list returns every object whose key starts with prefix, sorted by key.
 	// prefix is empty or ends with a slash.
 	list(ctx context.Context, prefix string) ([]entry, error)
+	// listDirect is list without the objects in the folders below prefix.
+	listDirect(ctx context.Context, prefix string) ([]entry, error)
 	// remove deletes an object; absent is success.
 	remove(ctx context.Context, key string) error
 	close() error

@@ -189,8 +189,16 @@ func (s *bucket) write(ctx context.Context, key string, body []byte, absent bool
 }
 
 func (s *bucket) list(ctx context.Context, prefix string) ([]entry, error) {
+	return s.entries(ctx, prefix, "")
+}
+
+func (s *bucket) listDirect(ctx context.Context, prefix string) ([]entry, error) {
+	return s.entries(ctx, prefix, "/")
+}
+
+func (s *bucket) entries(ctx context.Context, prefix, delimiter string) ([]entry, error) {
 	var out []entry
-	it := s.b.List(&blob.ListOptions{Prefix: prefix})
+	it := s.b.List(&blob.ListOptions{Prefix: prefix, Delimiter: delimiter})
 	for {
 		o, err := it.Next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -200,7 +208,9 @@ func (s *bucket) list(ctx context.Context, prefix string) ([]entry, error) {
 			// No list is the proof that something is absent.
 			return nil, writeFault(s.fault("list "+prefix, err), fault.Unavailable)
 		}
-		out = append(out, entry{key: o.Key, modified: o.ModTime})
+		if !o.IsDir {
+			out = append(out, entry{key: o.Key, modified: o.ModTime})
+		}
 	}
 	slices.SortFunc(out, func(a, b entry) int { return strings.Compare(a.key, b.key) })
 	return out, nil

@@ -161,14 +161,26 @@ func syncDir(name string) error {
 }
 
 func (d *dir) list(ctx context.Context, prefix string) ([]entry, error) {
+	return d.entries(ctx, prefix, false)
+}
+
+func (d *dir) listDirect(ctx context.Context, prefix string) ([]entry, error) {
+	return d.entries(ctx, prefix, true)
+}
+
+func (d *dir) entries(ctx context.Context, prefix string, direct bool) ([]entry, error) {
 	var out []entry
-	err := filepath.WalkDir(d.file(prefix), func(name string, de fs.DirEntry, err error) error {
+	folder := d.file(prefix)
+	err := filepath.WalkDir(folder, func(name string, de fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil // removed while we look, or nothing there at all
 			de = nil
 		}
 		if err := errors.Join(err, ctx.Err()); err != nil || de == nil {
 			return err
+		}
+		if direct && de.IsDir() && name != folder {
+			return fs.SkipDir
 		}
 		if de.IsDir() || strings.HasPrefix(de.Name(), ".") {
 			return nil

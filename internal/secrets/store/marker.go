@@ -56,6 +56,14 @@ func (w *markerGuard) list(ctx context.Context, prefix string) ([]entry, error) 
 	return out, err
 }
 
+func (w *markerGuard) listDirect(ctx context.Context, prefix string) ([]entry, error) {
+	out, err := w.backend.listDirect(ctx, prefix)
+	if err == nil && len(out) == 0 {
+		err = w.checkMarker(ctx)
+	}
+	return out, err
+}
+
 // remove has nothing to say about an object that was absent before, so it asks
 // first whether there is a store.
 func (w *markerGuard) remove(ctx context.Context, key string) error {

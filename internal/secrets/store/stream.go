@@ -10,7 +10,6 @@ import (
 	"hash"
 	"io"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -66,16 +65,21 @@ func (s *Store) streamHead(ctx context.Context, key string) (streamHead, error) 
 	return head, nil
 }
 
-func partsOf(key string) string { return key + ".parts/" }
+// partsSuffix follows the key of a stream in the name of the folder that has a folder of parts for each attempt to write it.
+const partsSuffix = ".parts/"
+
+func partsOf(key string) string { return key + partsSuffix }
 
 // EnsureStream keeps what write writes under a key, unless there is a stream
 // already, and returns what is kept then: of several callers at once one wins. A
-// write that fails leaves nothing that is seen, and its error is returned.
+// write that fails leaves nothing that is seen, and its error is returned. What earlier ones
+// have left in the folder of the key is deleted first: it may be why there is no room.
 func (s *Store) EnsureStream(ctx context.Context, key string, write func(io.Writer) error) (Stream, error) {
 	have, err := s.Stream(ctx, key)
 	if !fault.Is(err, fault.NotFound) {
 		return have, err
 	}
+	_ = s.removeLeftParts(ctx, path.Dir(key)+"/") // the stream matters more, and the next one tries again
 	var id [8]byte
 	// Reading random bytes never fails (crypto/rand).
 	_, _ = rand.Read(id[:])
@@ -103,10 +107,18 @@ func (s *Store) EnsureStream(ctx context.Context, key string, write func(io.Writ
 
 // Streams returns the keys of the streams whose keys begin with a prefix, sorted.
 func (s *Store) Streams(ctx context.Context, prefix string) ([]string, error) {
-	keys, err := s.List(ctx, path.Dir(prefix))
-	return slices.DeleteFunc(keys, func(key string) bool {
-		return !strings.HasPrefix(key, prefix) || strings.Contains(key[len(prefix):], "/")
-	}), err
+	folder, err := asFolder(path.Dir(prefix))
+	if err != nil {
+		return nil, err
+	}
+	entries, err := s.back.listDirect(ctx, folder) // large ones have thousands of parts
+	var keys []string
+	for _, e := range entries {
+		if strings.HasPrefix(e.key, prefix) {
+			keys = append(keys, e.key)
+		}
+	}
+	return keys, err
 }
 
 // DeleteStream deletes a stream; absent is success. Its head goes first, so that half of
@@ -118,8 +130,8 @@ func (s *Store) DeleteStream(ctx context.Context, key string) error {
 	return s.DeletePrefix(ctx, partsOf(key))
 }
 
-// removeParts removes parts that no head names. What it cannot remove costs space
-// until the cluster is forgotten, and nothing else.
+// removeParts removes parts that no head names. What it cannot remove is left to
+// removeLeftParts.
 func (s *Store) removeParts(ctx context.Context, folder string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()

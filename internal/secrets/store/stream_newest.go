@@ -2,13 +2,12 @@ package store
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// NewestStream returns the stream below a prefix that was completed last, and when, by the clock of the process
+// NewestStream returns the stream in a folder that was completed last, and when, by the clock of the process
 // that wrote it. That time is stored in the stream, since the times of files and objects change when a store is
 // copied; they only count for old streams without it. A stream for which second is true is returned only when
 // there is no other; second may be nil. A damaged one hides no others. Errors: NotFound when there is none, Invalid when all are
@@ -18,7 +17,7 @@ func (s *Store) NewestStream(ctx context.Context, prefix string, second func(key
 	if err != nil {
 		return Stream{}, time.Time{}, err
 	}
-	entries, err := s.back.list(ctx, folder)
+	entries, err := s.back.listDirect(ctx, folder)
 	if err != nil {
 		return Stream{}, time.Time{}, err
 	}
@@ -27,9 +26,6 @@ func (s *Store) NewestStream(ctx context.Context, prefix string, second func(key
 	var damage error
 	fallback := false // whether newest is a second choice
 	for _, e := range entries {
-		if strings.Contains(strings.TrimPrefix(e.key, folder), ".parts/") {
-			continue
-		}
 		head, err := s.streamHead(ctx, e.key)
 		if fault.Is(err, fault.Invalid) {
 			damage = err
