@@ -82,7 +82,7 @@ ci: ## What continuous integration runs
 	.ci/run
 
 # For .ci/run: what its later suites need besides make tools.
-later-programs: $(REAL_TALOS) $(TOOLBIN)/etcdutl $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
+later-programs: $(REAL_TALOS) $(ETCDS) $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 
 clean: ## Remove everything that was built
 	rm -rf $(BIN) .demo

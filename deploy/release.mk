@@ -37,7 +37,7 @@ $(IMAGES:%=image-%): image-%: $(TOOLBIN)/ichor-image
 		printf '  build   %s\n' "linux-$$arch/$*"; \
 		GOOS=linux GOARCH=$$arch $(GO) build $(STAMP) \
 			-o $(BIN)/image/linux-$$arch/$* ./cmd/$*; \
-		$(if $(filter ichor-worker,$*),GOWORK=off GOOS=linux GOARCH=$$arch $(GO) build -C tools/etcd -ldflags '-s -w' \
+		$(if $(filter ichor-worker,$*),GOWORK=off GOOS=linux GOARCH=$$arch $(GO) build -C tools/etcd-newest -ldflags '-s -w' \
 			-o $(CURDIR)/$(BIN)/image/linux-$$arch/etcd .;) \
 	done
 	@$(TOOLBIN)/ichor-image build --name $* --description '$(call image_description,$*)' \

@@ -24,7 +24,8 @@ lint: modules tools/protoc tool .
 charts: modules tools/helm helm.sh/helm/v4/cmd/helm
 charts: files tools/crds
 charts image lint: modules deploy/image -test ./...
-image real-talos: modules tools/etcd .
+image real-talos: modules tools/etcd-newest .
+real-talos: modules tools/etcd .
 real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration

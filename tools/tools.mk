@@ -145,11 +145,17 @@ $(TOOLBIN)/helm: tools/helm/go.mod
 $(TOOLBIN)/aws-cloud-controller-manager: tools/aws-cloud-controller-manager/go.mod
 	$(call build-tool,aws-cloud-controller-manager,k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager)
 
-# One program with two names, which the image of the worker has, too.
+# One program with two names. It is the etcd of the Talos in virtual machines.
 $(TOOLBIN)/etcd: tools/etcd/go.mod tools/etcd/main.go
 	$(call build-tool,etcd,.)
 
-$(TOOLBIN)/etcdutl: $(TOOLBIN)/etcd
+# The same program with the etcd of the newest Talos, which reads older data, too. The image of the worker has it.
+$(TOOLBIN)/newest/etcd: tools/etcd-newest/go.mod tools/etcd/main.go
+	@mkdir -p $(@D)
+	$(call build-tool,etcd-newest,.)
+
+ETCDS := $(TOOLBIN)/etcdutl $(TOOLBIN)/newest/etcdutl
+$(ETCDS): %utl: %
 	@ln -sf etcd $@
 
 # OpenTofu, for make bench-peers alone.

@@ -17,7 +17,7 @@ $(REAL_TALOS): testsuite/realtalos/assemble testsuite/realtalos/system.sh $(TOOL
 
 .PHONY: real-talos
 real-talos: V = 1
-real-talos: $(REAL_TALOS) $(TOOLBIN)/etcd $(TOOLBIN)/etcdutl $(RUNNER) ## The worker's activities on a real Talos in an emulated machine; its simulator must answer alike
+real-talos: $(REAL_TALOS) $(ETCDS) $(RUNNER) ## The worker's activities on a real Talos in an emulated machine; its simulator must answer alike
 	$(call suite,./testsuite/realtalos/...)
 
 # What runs in the machines of make real-cluster, beside machined and etcd.
