@@ -60,6 +60,11 @@ type TakeBackupResult struct {
 func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBackupResult, error) {
 	report, stop := progress(ctx, "backing up etcd")
 	defer stop()
+	if in.Scheduled {
+		if err := b.awaitCreated(ctx, in.Ref); err != nil {
+			return TakeBackupResult{}, err
+		}
+	}
 	rec, bundle, err := open(ctx, b.Store, in.Ref)
 	if err != nil {
 		return TakeBackupResult{}, err
@@ -97,6 +102,17 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		return TakeBackupResult{}, err
 	}
 	return out, b.copyRecord(ctx, backups, in.At, rec, bundle)
+}
+
+// awaitCreated waits for the end of a cluster's creation. Its schedule begins just before, and the copy of the record has to be that
+// of a ready cluster. Errors: NotYet after a minute.
+func (b *Backups) awaitCreated(ctx context.Context, ref cluster.Ref) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return poll(ctx, "back up etcd", time.Second, func(ctx context.Context) (bool, string, error) {
+		rec, _, err := (&Records{Store: b.Store}).record(ctx, ref)
+		return err != nil || rec.Phase != cluster.PhaseCreating, "the cluster is being created", nil // the caller reads it again
+	})
 }
 
 // etcdFolder begins the names of snapshots in a cluster's folder of the store.
@@ -138,14 +154,14 @@ func (g *backupSources) store(ctx context.Context, backups BackupStore, ref clus
 }
 
 // ask sorts the control planes by the state of their member of etcd: followers without errors, the leader,
-// those with errors and learners.
+// those with errors and learners. Of those without a leader, the one with the newest data is first.
 func (g *backupSources) ask(ctx context.Context) {
 	if g.asked {
 		return
 	}
 	g.asked = true
 	healths, errs := askEtcd(ctx, g.machines, g.bundle, g.planes)
-	rank := map[string]int{}
+	rank, applied := map[string]int{}, map[string]uint64{}
 	for i, t := range g.planes {
 		h := healths[i]
 		switch {
@@ -156,7 +172,7 @@ func (g *backupSources) ask(ctx context.Context) {
 			g.why = append(g.why, t.Node.Name+": "+etcdDown)
 			continue
 		case h.Leader == 0:
-			g.alone = append(g.alone, t)
+			g.alone, applied[t.Node.Name] = append(g.alone, t), h.Applied
 			continue
 		case h.Learner || len(h.Errors) > 0:
 			rank[t.Node.Name] = 2
@@ -166,6 +182,7 @@ func (g *backupSources) ask(ctx context.Context) {
 		g.led = append(g.led, t)
 	}
 	slices.SortStableFunc(g.led, func(a, b UpgradeTarget) int { return cmp.Compare(rank[a.Node.Name], rank[b.Node.Name]) })
+	slices.SortStableFunc(g.alone, func(a, b UpgradeTarget) int { return cmp.Compare(applied[b.Node.Name], applied[a.Node.Name]) })
 }
 
 // copyRecord stores what beside the data of etcd is needed to recover the cluster, should its record be lost or
@@ -222,7 +239,7 @@ type CheckBackupResult struct {
 const startEvery = 7 * 24 * time.Hour
 
 // CheckBackup reads a stored backup as a restore does, and stores what it has found: the backup is proven, or
-// damaged. If that was not done for a week, it also starts an etcd from it. A damaged one is a result, no error.
+// damaged. Then it starts an etcd from it, if that was not done for a week. A damaged one is a result, no error.
 // Safe to repeat. Errors: Unauthorized when the key does not open it.
 func (b *Backups) CheckBackup(ctx context.Context, in CheckBackupInput) (CheckBackupResult, error) {
 	defer heartbeat(ctx, "checking the backup")()
@@ -248,19 +265,31 @@ func (b *Backups) CheckBackup(ctx context.Context, in CheckBackupInput) (CheckBa
 		proof.Damage = reasonOf(err)
 	case err != nil:
 		return out, err
-	default:
-		if out.NotStarted, err = b.start(ctx, backups, in.Ref, read, &proof); err != nil {
-			return out, err
-		}
 	}
 	out.Backup.Proof = &proof
-	if err := backups.PutProof(ctx, in.Key, proof); err != nil {
+	// The test of the week needs more room and time, and must not keep a backup from being proven.
+	if err := backups.PutProof(ctx, in.Key, proof); err != nil || !out.Backup.Proven() {
 		return out, err
 	}
-	if out.Backup.Proven() && !SecondChoice(in.Key) {
+	if out.Backup.Sound() {
 		b.report(ctx, rec, out.Backup.At)
 	}
-	return out, nil
+	all, err := backups.Backups(ctx, in.Ref)
+	if err != nil || lastStarted(all, b.Now()) != "" {
+		return out, err
+	}
+	switch err := b.Files.Start(ctx, proof.Storage, read); {
+	case err == nil:
+		proof.Started = proof.At
+	case ctx.Err() != nil:
+		return out, err
+	case fault.Is(err, fault.Invalid): // all of it could be read, so this is no damage
+		proof.Refused = reasonOf(err)
+	default:
+		proof.Untested = reasonOf(err)
+	}
+	out.NotStarted = proof.Untested
+	return out, backups.PutProof(ctx, in.Key, proof)
 }
 
 // ofCluster returns an error (Invalid) if the members of etcd in a snapshot are machines of another cluster.
@@ -270,27 +299,6 @@ func ofCluster(rec cluster.Record, members []string) error {
 		return nil
 	}
 	return fault.New(fault.Invalid, "check a backup", "it is of another cluster, with the control planes %s", listed(members))
-}
-
-// start starts an etcd from a backup that could be read, if that was not done for a week, and adds the result to its
-// proof. It returns why it could not try.
-func (b *Backups) start(ctx context.Context, backups BackupStore, ref cluster.Ref, read func(io.Writer) error, proof *cluster.BackupProof) (string, error) {
-	all, err := backups.Backups(ctx, ref)
-	if err != nil || lastStarted(all, b.Now()) != "" {
-		return "", err
-	}
-	switch err := b.Files.Start(ctx, read); {
-	case err == nil:
-		proof.Started = proof.At
-	case fault.Is(err, fault.NotFound):
-		return reasonOf(err), nil
-	case fault.Is(err, fault.Invalid):
-		// All of it could be read. The program may be older than the data, so this is no damage.
-		proof.Refused = reasonOf(err)
-	default:
-		return "", err
-	}
-	return "", nil
 }
 
 // lastStarted returns the key of the newest backup from which an etcd was started for a test, empty when the next test is due.
@@ -306,7 +314,7 @@ func lastStarted(all []cluster.StoredBackup, now time.Time) string {
 // noteNewest returns the time of the newest proven backup, zero for none, and reports it as a metric. Until a new store has one, that
 // is in a former store.
 func (b *Backups) noteNewest(ctx context.Context, backups BackupStore, rec cluster.Record) (time.Time, error) {
-	proven := func(s cluster.StoredBackup) bool { return s.Proven() && !SecondChoice(s.Key) }
+	proven := cluster.StoredBackup.Sound
 	last, err := backups.LastBackup(ctx, rec.Ref, proven)
 	for i := len(rec.FormerBackups) - 1; i >= 0 && err == nil && last == nil; i-- {
 		last = b.newestFormer(ctx, rec.Ref, rec.FormerBackups[i], proven)

@@ -84,7 +84,7 @@ func prune(ctx context.Context, stores []*keptBackups, keep cluster.BackupKeep, 
 			// Two URLs may lead to one store, and a backup must not replace itself. It counts in the first store that has it.
 			if IsScheduled(s.Key) && in[s.Key] == nil {
 				in[s.Key] = p
-				ages = append(ages, plan.BackupAge{Name: s.Key, At: s.At, Proven: s.Proven() && !SecondChoice(s.Key)})
+				ages = append(ages, plan.BackupAge{Name: s.Key, At: s.At, Proven: s.Sound()})
 			}
 		}
 	}

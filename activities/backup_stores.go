@@ -19,8 +19,8 @@ type BackupSettings struct {
 // BackupSchedules manages the schedules of the workflow BackupCluster.
 type BackupSchedules interface {
 	// EnsureBackups creates or updates the schedule of a cluster, or deletes it if every is 0. A paused
-	// schedule stays paused. Otherwise a backup is made at once if the time between them becomes shorter, or if the
-	// schedule was Outdated.
+	// schedule stays paused. Otherwise a backup is made at once if the schedule is new or was Outdated, or if the
+	// time between them becomes shorter.
 	EnsureBackups(ctx context.Context, ref cluster.Ref, every time.Duration) error
 	// DeleteBackups deletes the schedule and keeps the backups. An absent one is success.
 	DeleteBackups(ctx context.Context, ref cluster.Ref) error
@@ -98,9 +98,9 @@ type BackupStore interface {
 type SnapshotFiles interface {
 	// Check reads a whole snapshot and describes it.
 	Check(ctx context.Context, write func(io.Writer) error) (cluster.EtcdSnapshot, error)
-	// Raise gives use the snapshot with a revision that is later than all that clients can know.
+	// Raise gives use the snapshot without alarms and former values, and with a revision that is later than all that clients can know.
 	Raise(ctx context.Context, write func(io.Writer) error, use func(io.Reader) error) error
-	// Start restores the snapshot into an etcd of its own, starts it, and counts its keys. Errors: NotFound
-	// when the programs of etcd are not installed.
-	Start(ctx context.Context, write func(io.Writer) error) error
+	// Start restores the snapshot into an etcd of its own, starts it, counts its keys and writes one. storage is what Check has
+	// said of it. Errors: NotFound when the programs of etcd are not installed, or too old.
+	Start(ctx context.Context, storage string, write func(io.Writer) error) error
 }

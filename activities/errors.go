@@ -71,3 +71,8 @@ func ApplicationError(err error) error {
 	}
 	return temporal.NewApplicationErrorWithOptions(err.Error(), string(kind), opts)
 }
+
+// final returns err with its kind, as an error after which Temporal does not repeat the activity.
+func final(err error) error {
+	return temporal.NewNonRetryableApplicationError(err.Error(), string(fault.KindOf(err)), nil)
+}

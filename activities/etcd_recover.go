@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -218,7 +219,7 @@ type RestoreEtcdInput struct {
 // Every other control plane must report that it runs no etcd, or the cloud that its machine
 // is off. If the node runs etcd already, that is success. Errors: Unsafe when another control
 // plane runs etcd, when the record names another node, and when the node failed while it read
-// the snapshot.
+// the snapshot; NotYet or Unavailable, which are final, when it has made no progress for Timing.Bootstrap.
 func (e *Etcd) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
 	const op = "restore etcd"
 	report, stop := progress(ctx, "restoring etcd from "+in.Snapshot.Key)
@@ -245,11 +246,14 @@ func (e *Etcd) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
 	if err != nil {
 		return err
 	}
-	r := restore{etcd: e, in: in, rec: rec, bundle: bundle, report: report}
+	r := restore{etcd: e, in: in, rec: rec, bundle: bundle, report: report, moved: time.Now()}
 	if before {
 		r.sent = time.Now()
 	}
-	return poll(ctx, op, e.Timing.Poll, r.check)
+	if err := poll(ctx, op, e.Timing.Poll, r.checkWhileMoving); err != nil || r.stalled == nil {
+		return err
+	}
+	return final(r.stalled) // another attempt would wait as long again
 }
 
 // restore is the state of a running RestoreEtcd.
@@ -263,12 +267,32 @@ type restore struct {
 	// confirmed it.
 	sent     time.Time
 	accepted bool
+	// size is the most bytes that an upload has sent, and moved when that has grown last.
+	size  int64
+	moved time.Time
+	// stalled says why the wait has ended without success.
+	stalled error
+}
+
+// checkWhileMoving is check with a limit of time that begins anew whenever an upload gets further than those before.
+func (r *restore) checkWhileMoving(ctx context.Context) (bool, string, error) {
+	done, saw, err := r.check(ctx)
+	limit := cmp.Or(r.etcd.Timing.Bootstrap, DefaultTiming().Bootstrap) + r.reading()
+	if done || err != nil && !fault.Retryable(err) || time.Since(r.moved) < limit {
+		return done, saw, err
+	}
+	kind, last := fault.NotYet, Observation{Saw: saw}
+	if err != nil {
+		kind, last.LastError = fault.KindOf(err), err.Error()
+	}
+	r.stalled = fault.New(kind, "restore etcd", "no progress for %s: %s", limit.Round(time.Second), last)
+	return true, saw, nil
 }
 
 // reading is the longest time that a node needs to check and unpack the snapshot. At the default
 // timing it is a minute, and a second for every 10 MiB.
 func (r *restore) reading() time.Duration {
-	return time.Duration(3+r.in.Snapshot.Bytes/(200<<20)) * r.etcd.Timing.settle()
+	return time.Duration(3+max(r.size, r.in.Snapshot.Bytes)/(200<<20)) * r.etcd.Timing.settle()
 }
 
 // check sends the snapshot unless the node has it. A node confirms a snapshot before it reads it,
@@ -297,7 +321,7 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 			return false, "", err
 		}
 	}
-	err = e.recover(ctx, r.bundle, r.in, r.report)
+	err = r.send(ctx)
 	switch {
 	case err == nil, fault.Is(err, fault.Ambiguous):
 		r.sent, r.accepted = time.Now(), err == nil
@@ -333,10 +357,18 @@ func (p etcdPlanes) noneProofs() []fault.Proof {
 	return out
 }
 
-// recover sends a stored snapshot to a node, with a revision that is later than all that clients can know.
-func (e *Etcd) recover(ctx context.Context, bundle secrets.Value, in RestoreEtcdInput, report func(string)) error {
+// send sends the stored snapshot to the node, as SnapshotFiles.Raise prepares it.
+func (r *restore) send(ctx context.Context) error {
+	e := r.etcd
 	read := func(w io.Writer) error {
-		return e.readSnapshot(ctx, in.Ref, in.Snapshot, &countingWriter{w: w, report: report})
+		return e.readSnapshot(ctx, r.in.Ref, r.in.Snapshot, &countingWriter{w: w, report: r.report})
 	}
-	return e.Files.Raise(ctx, read, func(r io.Reader) error { return e.Machines.Recover(ctx, bundle, in.Target.Node.Address, r) })
+	sent := &countingWriter{w: io.Discard, report: func(amount string) { r.report("sent " + amount) }}
+	err := e.Files.Raise(ctx, read, func(from io.Reader) error {
+		return e.Machines.Recover(ctx, r.bundle, r.in.Target.Node.Address, io.TeeReader(from, sent))
+	})
+	if sent.n > r.size {
+		r.size, r.moved = sent.n, time.Now()
+	}
+	return err
 }

@@ -50,7 +50,7 @@ const (
 	scheduledSnapshot = "etcd/scheduled-"
 	askedSnapshot     = "etcd/asked-"
 	snapshotTime      = "20060102T150405.000Z"
-	leaderless        = "-leaderless"
+	leaderless        = cluster.Leaderless
 )
 
 // IsScheduled reports whether the snapshot with this key is a scheduled one, which newer ones replace.

@@ -45,7 +45,7 @@ func (f plainFiles) Raise(_ context.Context, write func(io.Writer) error, use fu
 	return use(strings.NewReader(text))
 }
 
-func (f plainFiles) Start(context.Context, func(io.Writer) error) error { return f.start() }
+func (f plainFiles) Start(context.Context, string, func(io.Writer) error) error { return f.start() }
 
 // fakeStores are stores of backups in memory, by URL.
 type fakeStores struct {

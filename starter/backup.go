@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -253,15 +254,22 @@ func (a *app) backupTable(all []cluster.StoredBackup) error {
 
 // checkText says what is known of a backup.
 func checkText(b cluster.StoredBackup) string {
-	switch p := b.Proof; {
+	p, out := b.Proof, "complete"
+	switch {
 	case p == nil:
 		return "not checked yet"
 	case p.Damage != "":
 		return "damaged: " + p.Damage
-	case p.Refused != "":
-		return "complete, but etcd did not start from it: " + p.Refused
-	case !p.Started.IsZero():
-		return "complete, and etcd started from it"
+	case len(p.Alarms) > 0:
+		out += ", with the alarm " + strings.Join(p.Alarms, " and ")
 	}
-	return "complete"
+	switch {
+	case p.Refused != "":
+		return out + ", but etcd did not start from it: " + p.Refused
+	case p.Untested != "":
+		return out + ", but not tested: " + p.Untested
+	case !p.Started.IsZero():
+		return out + ", and etcd started from it"
+	}
+	return out
 }

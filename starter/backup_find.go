@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -51,6 +52,8 @@ type chosen struct {
 	at time.Time
 	// objects is how many keys etcd had; 0 if that is not known.
 	objects int
+	// doubts are sentences about what else a restore from it may cost.
+	doubts string
 }
 
 // String says what it is, for a person who decides about a restore.
@@ -71,13 +74,22 @@ func (c chosen) lost(now time.Time) string {
 		return "All later changes in Kubernetes are lost."
 	}
 	return fmt.Sprintf("The changes in Kubernetes of the last %s are lost. Machines, volumes and load balancers that were created since then stay in the "+
-		"cloud.", now.Sub(c.at).Round(time.Minute))
+		"cloud.%s", now.Sub(c.at).Round(time.Minute), c.doubts)
 }
 
 func chosenBackup(b cluster.StoredBackup) chosen {
 	out := chosen{Stream: store.Stream{Key: b.Key, SHA256: b.SHA256, Bytes: b.Bytes}, at: b.At}
 	if b.Proven() {
 		out.objects = b.Proof.Keys
+	}
+	if b.Leaderless() {
+		out.doubts += " Its member of etcd had no leader, so earlier changes may be missing, too."
+	}
+	if b.Corrupt() {
+		out.doubts += " etcd had the alarm CORRUPT, so its data may be wrong."
+	}
+	if b.Proven() && slices.Contains(b.Proof.Alarms, cluster.AlarmNoSpace) {
+		out.doubts += " etcd had the alarm NOSPACE, which returns if the objects alone fill its quota."
 	}
 	return out
 }
@@ -116,18 +128,13 @@ func named(ctx context.Context, backups *store.Store, key string) (chosen, error
 	return chosenBackup(b), err
 }
 
-// newestAmong returns the newest backup that is not known to be damaged, without a key for none. One that was checked and comes
-// from an etcd with a leader is preferred, and is sure.
+// newestAmong is plan.LatestBackup, without a key for none. It is sure if older backups cannot change it.
 func newestAmong(all []cluster.StoredBackup) (best chosen, sure bool) {
-	for _, b := range slices.Backward(all) { // they are sorted, oldest first
-		switch {
-		case b.Proven() && !api.SecondChoice(b.Key):
-			return chosenBackup(b), true
-		case best.Key == "" && (b.Proof == nil || b.Proof.Damage == ""):
-			best = chosenBackup(b)
-		}
+	b := plan.LatestBackup(all)
+	if b == nil {
+		return chosen{}, false
 	}
-	return best, false
+	return chosenBackup(*b), slices.ContainsFunc(all, cluster.StoredBackup.Sound)
 }
 
 // newestOf is newestAmong for the backups in one store. Errors: NotFound.
@@ -175,7 +182,7 @@ func (a storeAccess) newest(ctx context.Context, st *store.Store, rec cluster.Re
 	switch {
 	case none && silent != nil:
 		return chosen{}, olderOnly(rec.Ref.Name, found.Key, silent)
-	case err == nil && (none || at.After(best.at)):
+	case err == nil && (none || at.After(best.at) && (!sure || !api.SecondChoice(found.Key))):
 		return chosen{Stream: found, at: at}, nil
 	case err != nil && !fault.Is(err, fault.NotFound) && (none || !fault.Is(err, fault.Invalid)):
 		return chosen{}, err

@@ -36,7 +36,7 @@ func (s *state) readBackups(ctx context.Context, a *app, st *store.Store, rec cl
 		return
 	}
 	s.Backup = &backupState{since: rec.CreatedAt}
-	proven := func(b cluster.StoredBackup) bool { return b.Proven() && !api.SecondChoice(b.Key) }
+	proven := cluster.StoredBackup.Sound
 	backups, err := storeAccess{a}.backupStore(ctx, st, rec)
 	if err == nil {
 		s.Backup.Last, err = backups.LastBackup(ctx, rec.Ref, proven)

@@ -19,7 +19,7 @@ func (c *config) defineBackups(s *settings.Set) {
 		"how many backups are kept for each cluster, if its spec does not say it; 0 for those of the last 24 hours, 7 days and 4 weeks")
 	s.Text("backup-stores", &c.BackupStores,
 		"beginnings of the URLs of stores that specs may name for backups, comma-separated; empty for any, or for none when secret-env is set")
-	s.Text("scratch", &c.Scratch, "folder for the databases of backups that do not fit into /dev/shm while they are checked; empty for that of temporary files")
+	s.Text("scratch", &c.Scratch, "folder for the databases of backups above 64 MiB while they are read; empty for that of temporary files")
 	s.Text("etcd", &c.EtcdPrograms, "folder of the programs etcd and etcdutl, by which backups are tested; empty for that of the worker, or PATH")
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -183,6 +184,8 @@ type BackupProof struct {
 	Started time.Time `json:"started,omitzero"`
 	// Refused is why an etcd could not be started from it.
 	Refused string `json:"refused,omitempty"`
+	// Untested is why that was not tried, though it was due.
+	Untested string `json:"untested,omitempty"`
 }
 
 // EtcdSnapshot describes the database in a snapshot of etcd.
@@ -193,9 +196,33 @@ type EtcdSnapshot struct {
 	Size int64 `json:"size,omitempty"`
 	// Members are the names of the members of etcd, which are those of control planes.
 	Members []string `json:"members,omitempty"`
+	// Alarms are those that any member had raised, sorted. A restore leaves them out.
+	Alarms []string `json:"alarms,omitempty"`
+	// Storage is the version of the data, for example "3.6.0"; etcd before 3.6 writes none.
+	Storage string `json:"storage,omitempty"`
 }
 
-// Proven reports whether a restore can rely on the backup.
+// Alarms of etcd: its database has reached its quota, and members have different data.
+const (
+	AlarmNoSpace = "NOSPACE"
+	AlarmCorrupt = "CORRUPT"
+)
+
+// Leaderless ends the name of a backup from a member of etcd that had no leader.
+const Leaderless = "-leaderless"
+
+// Leaderless reports whether the backup is of a member without a leader, whose data may have any age.
+func (b StoredBackup) Leaderless() bool { return strings.HasSuffix(b.Key, Leaderless) }
+
+// Corrupt reports whether etcd had found that its members have different data. This may be the wrong one.
+func (b StoredBackup) Corrupt() bool {
+	return b.Proof != nil && slices.Contains(b.Proof.Alarms, AlarmCorrupt)
+}
+
+// Sound reports whether the backup is proven and has the data that the cluster had at its time. Only these replace older ones.
+func (b StoredBackup) Sound() bool { return b.Proven() && !b.Leaderless() && !b.Corrupt() }
+
+// Proven reports whether the backup was read again and is complete.
 func (b StoredBackup) Proven() bool { return b.Proof != nil && b.Proof.Damage == "" }
 
 // Recovery is the creation of new machines for a cluster that has lost all of them.

@@ -95,6 +95,8 @@ type EtcdHealth struct {
 	MemberID uint64 `json:"memberID,omitempty"`
 	Leader   uint64 `json:"leader,omitempty"` // member id, 0 when there is none
 	Learner  bool   `json:"learner,omitempty"`
+	// Applied is the index of the last change that the member has. It is read only without a leader, when members may differ for long.
+	Applied uint64 `json:"applied,omitempty"`
 	// Storage is the version of the data, for example "3.6.0"; etcd before 3.6 does not report it.
 	Storage string   `json:"storage,omitempty"`
 	Errors  []string `json:"errors,omitempty"`

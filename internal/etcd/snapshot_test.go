@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/bbolt"
@@ -52,11 +54,11 @@ func snapshotOf(t *testing.T, buckets []string, changes ...change) []byte {
 			}
 		}
 		for _, c := range changes {
-			if err := tx.Bucket(keyBucket).Put(c.encode()); err != nil {
+			if err := tx.Bucket([]byte(keyBucket)).Put(c.encode()); err != nil {
 				return err
 			}
 		}
-		if b := tx.Bucket(membersBucket); b != nil {
+		if b := tx.Bucket([]byte(membersBucket)); b != nil {
 			return errors.Join(b.Put([]byte("1"), []byte(`{"id":1,"name":"demo-cp-b"}`)), b.Put([]byte("2"), []byte(`{"id":2,"name":"demo-cp-a"}`)),
 				b.Put([]byte("3"), []byte(`{"id":3}`)))
 		}
@@ -157,8 +159,10 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A raised snapshot has all keys, and is as etcd makes it. It can be raised again.
-func TestRaise(t *testing.T) {
+// A raised snapshot has all keys, and is as etcd makes it. It can be raised again, also while the clock stands still.
+func TestRaise(t *testing.T) { synctest.Test(t, testRaise) }
+
+func testRaise(t *testing.T) {
 	files, snapshot := Files{Dir: t.TempDir()}, snapshotOf(t, all, changes...)
 	for n := range 2 {
 		err := files.Raise(t.Context(), writing(snapshot), func(r io.Reader) (err error) {
@@ -169,7 +173,7 @@ func TestRaise(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := files.Check(t.Context(), writing(snapshot))
-		if want := int64(8 + (n+1)*raisedBy); err != nil || got.Revision != want || got.Keys != 2 {
+		if want := time.Now().UnixMicro() + int64(n*raisedBy); err != nil || got.Revision != want || got.Keys != 2 {
 			t.Fatalf("%+v, %v; want revision %d", got, err, want)
 		}
 		path := filepath.Join(t.TempDir(), "db")
@@ -184,8 +188,8 @@ func TestRaise(t *testing.T) {
 			for err := range tx.Check() {
 				t.Error(err)
 			}
-			last, _ := tx.Bucket(keyBucket).Cursor().Last()
-			if compacted := tx.Bucket(metaBucket).Get(scheduledCompactKey); !bytes.Equal(compacted, last) {
+			last, _ := tx.Bucket([]byte(keyBucket)).Cursor().Last()
+			if compacted := tx.Bucket([]byte(metaBucket)).Get([]byte(scheduledCompactKey)); !bytes.Equal(compacted, last) {
 				t.Errorf("compacted up to %x, the last revision is %x", compacted, last)
 			}
 			return nil
@@ -202,7 +206,7 @@ func TestRaise(t *testing.T) {
 
 // Without the programs of etcd nothing is started, which is no damage.
 func TestStartWithoutPrograms(t *testing.T) {
-	err := Files{Dir: t.TempDir(), Programs: t.TempDir()}.Start(t.Context(), writing(snapshotOf(t, all, changes...)))
+	err := Files{Dir: t.TempDir(), Programs: t.TempDir()}.Start(t.Context(), "", writing(snapshotOf(t, all, changes...)))
 	if !fault.Is(err, fault.NotFound) || !errors.Is(err, ErrNoProgram) {
 		t.Error(err)
 	}

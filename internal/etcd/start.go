@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,15 +14,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
+
+	"github.com/blang/semver/v4"
 
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
 const (
 	opStart = "start an etcd from a backup"
-	// startTimeout limits the start of an etcd. With 100 MiB of data it takes a second or two.
+	// startTimeout limits the start of an etcd, with a second more for each startRate bytes. With 100 MiB of data it takes a second or two.
 	startTimeout = 5 * time.Minute
+	startRate    = 5 << 20
 	// Sockets of the etcd, below its folder. Only this user can connect to them. etcd wants a port, also here.
 	clientSocket, peerSocket = "client:1", "peer:1"
 	// logSize is for etcd's write-ahead log, of which it reserves segments of 64 MB.
@@ -35,10 +40,10 @@ var ErrNoProgram = errors.New("the programs etcd and etcdutl were not found")
 // starting has room for the one etcd that this process starts at a time.
 var starting = make(chan struct{}, 1)
 
-// Start restores a snapshot, which write writes, as Talos does it, starts an etcd with the result, and
-// requires that it has all keys. Errors: Invalid when etcd refuses the snapshot; ErrNoProgram (NotFound);
-// those of Check.
-func (f Files) Start(ctx context.Context, write func(io.Writer) error) error {
+// Start restores a snapshot, which write writes, as Talos does it, starts an etcd with the result, and requires that it has all keys
+// and takes a write. storage is what Check has said of the snapshot. Errors: Invalid when etcd refuses the snapshot; NotFound when the
+// programs are missing (ErrNoProgram) or older than the data; those of Check.
+func (f Files) Start(ctx context.Context, storage string, write func(io.Writer) error) error {
 	server, err := f.program("etcd")
 	if err != nil {
 		return err
@@ -47,37 +52,84 @@ func (f Files) Start(ctx context.Context, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
+	if err := reads(ctx, server, storage); err != nil {
+		return err
+	}
 	select { // each needs memory for all keys
 	case starting <- struct{}{}:
 		defer func() { <-starting }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	seen, err := f.Check(ctx, write)
-	if err != nil {
-		return err
-	}
-	return f.Raise(ctx, write, func(snapshot io.Reader) error {
-		dir, err := f.folder(2*seen.Size + logSize)
+	sweep(memory)
+	sweep(f.disk())
+	err = f.with(ctx, write, func(parent string, file *os.File, has contents) error {
+		dir, err := os.MkdirTemp(parent, prefix+"*") // mode 0700
+		if err != nil {
+			return fault.Wrap(fault.Unavailable, opStart, err)
+		}
+		defer func() { _ = os.RemoveAll(dir) }() // sweep deletes what stays
+		size, err := save(ctx, file, has, filepath.Join(dir, "snapshot"))
 		if err != nil {
 			return err
 		}
-		defer func() { _ = os.RemoveAll(dir) }() // sweep deletes what stays
-		if err := save(filepath.Join(dir, "snapshot"), snapshot); err != nil {
-			return fault.Wrap(fault.Unavailable, opStart, err)
+		if room(dir) < size+logSize { // the programs would fail as if the snapshot were the cause
+			return syscall.ENOSPC
 		}
-		ctx, cancel := context.WithTimeout(ctx, startTimeout)
+		ctx, cancel := context.WithTimeout(ctx, startTimeout+time.Duration(size/startRate)*time.Second)
 		defer cancel()
-		peer := "unix://" + peerSocket
-		if out, err := command(ctx, dir, restorer, "snapshot", "restore", "snapshot", "--data-dir", "data", "--name", memberName,
-			"--initial-cluster", memberName+"="+peer, "--initial-advertise-peer-urls", peer).CombinedOutput(); err != nil {
-			return fault.New(fault.Invalid, opStart, "etcdutl does not restore it: %v: %s", err, lastLine(out))
+		if err := restore(ctx, dir, restorer); err != nil {
+			return err
 		}
-		if err := os.Remove(filepath.Join(dir, "snapshot")); err != nil {
-			return fault.Wrap(fault.Unavailable, opStart, err)
-		}
-		return serve(ctx, dir, server, seen.Keys)
+		return serve(ctx, dir, server, has.Keys)
 	})
+	return cmp.Or(ctx.Err(), err) // programs that were stopped have refused nothing
+}
+
+// reads returns an error (NotFound) if an etcd is older than the data of a storage version, which it would refuse.
+//
+// Source: unsafeValidate in server/storage/schema of etcd 3.6.
+func reads(ctx context.Context, server, storage string) error {
+	data, err := semver.ParseTolerant(storage)
+	if err != nil {
+		return nil //nolint:nilerr // etcd before 3.6 writes none
+	}
+	own, err := versionOf(ctx, server)
+	if err != nil {
+		return fault.New(fault.Unavailable, opStart, "%s does not tell its version: %v", server, err)
+	}
+	if (semver.Version{Major: own.Major, Minor: own.Minor, Patch: data.Patch}).LT(data) {
+		return fault.New(fault.NotFound, opStart, "%s is version %s, and the data needs %d.%d; update the workers, or the etcd beside them",
+			server, own, data.Major, data.Minor)
+	}
+	return nil
+}
+
+// versionOf asks an etcd for its version.
+//
+// Vendor text: it prints "etcd Version: 3.6.14" and further lines, in no other format.
+func versionOf(ctx context.Context, server string) (semver.Version, error) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	out, err := command(ctx, "", server, "--version").Output()
+	if err != nil {
+		return semver.Version{}, err
+	}
+	var version string
+	if _, err := fmt.Sscanf(string(out), "etcd Version: %s", &version); err != nil {
+		return semver.Version{}, err
+	}
+	return semver.ParseTolerant(version)
+}
+
+// restore makes the data of an etcd from the snapshot in a folder, and deletes that.
+func restore(ctx context.Context, dir, restorer string) error {
+	peer := "unix://" + peerSocket
+	if out, err := command(ctx, dir, restorer, "snapshot", "restore", "snapshot", "--data-dir", "data", "--name", memberName,
+		"--initial-cluster", memberName+"="+peer, "--initial-advertise-peer-urls", peer).CombinedOutput(); err != nil {
+		return fault.New(fault.Invalid, opStart, "etcdutl does not restore it: %v: %s", err, lastLine(out))
+	}
+	return fault.Wrap(fault.Unavailable, opStart, os.Remove(filepath.Join(dir, "snapshot")))
 }
 
 // program finds a program of etcd.
@@ -99,24 +151,15 @@ func (f Files) program(name string) (string, error) {
 	return "", fault.Wrap(fault.NotFound, opStart, ErrNoProgram)
 }
 
-// folder creates a folder, in memory if there is room for so many bytes.
-func (f Files) folder(size int64) (string, error) {
-	dir := memory
-	if room(memory) < size {
-		dir = f.disk()
-	}
-	sweep(dir)
-	out, err := os.MkdirTemp(dir, prefix+"*") // mode 0700
-	return out, fault.Wrap(fault.Unavailable, opStart, err)
-}
-
-func save(path string, from io.Reader) error {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+// save writes the snapshot for a restore to a path, and returns its size. It closes the database, which makes room.
+func save(ctx context.Context, from *os.File, has contents, path string) (int64, error) {
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
-		return err
+		return 0, fault.Wrap(fault.Unavailable, opStart, err)
 	}
-	_, err = io.Copy(file, from)
-	return errors.Join(err, file.Close())
+	err = rewrite(ctx, from, has, file)
+	size, unknown := file.Seek(0, io.SeekEnd)
+	return size, cmp.Or(err, fault.Wrap(fault.Unavailable, opStart, errors.Join(unknown, file.Close(), from.Close())))
 }
 
 // command runs in a folder, without the settings of this process, which may be meant for another etcd.
@@ -126,12 +169,13 @@ func command(ctx context.Context, dir, path string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// serve starts an etcd with the restored data and compares the number of its keys.
+// serve starts an etcd with the restored data, compares the number of its keys, and writes one.
 func serve(ctx context.Context, dir, server string, keys int) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	peer, client := "unix://"+peerSocket, "unix://"+clientSocket
 	cmd := command(ctx, dir, server, "--data-dir", "data", "--name", memberName, "--log-level", "warn",
+		"--quota-backend-bytes", "-1", // none, since that of the cluster is not known
 		"--listen-client-urls", client, "--advertise-client-urls", client,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", memberName+"="+peer)
 	var log bytes.Buffer
@@ -141,36 +185,42 @@ func serve(ctx context.Context, dir, server string, keys int) error {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
+	var last error // of a request
 	for {
 		select {
 		case err := <-ended:
 			if ctx.Err() != nil {
-				return fault.New(fault.Invalid, opStart, "etcd did not answer within %s: %s", startTimeout, lastLine(log.Bytes()))
+				return fault.New(fault.Invalid, opStart, "etcd did not serve in time: %v: %s", last, lastLine(log.Bytes()))
 			}
 			return fault.New(fault.Invalid, opStart, "etcd ended: %v: %s", err, lastLine(log.Bytes()))
 		case <-time.After(100 * time.Millisecond):
 		}
-		if have, err := count(ctx, filepath.Join(dir, clientSocket)); err == nil {
-			cancel()
-			<-ended //nolint:errcheck // etcd was stopped, and says so
-			if have != keys {
-				return fault.New(fault.Invalid, opStart, "etcd has %d keys, and the backup %d", have, keys)
-			}
-			return nil
+		// It counts only when it has a leader: all keys but the one that is written, which is a zero byte.
+		have, err := ask(ctx, dir, "range", `{"key":"AQ==","range_end":"AA==","count_only":true}`)
+		if err == nil {
+			_, err = ask(ctx, dir, "put", `{"key":"AA=="}`)
 		}
+		if err != nil { // also a slow disk makes it refuse, for a while
+			if ctx.Err() == nil {
+				last = err
+			}
+			continue
+		}
+		cancel()
+		<-ended //nolint:errcheck // etcd was stopped, and says so
+		if have != keys {
+			return fault.New(fault.Invalid, opStart, "etcd has %d keys, and the backup %d", have, keys)
+		}
+		return nil
 	}
 }
 
-// count asks an etcd for the number of its keys, which it tells only when it has a leader.
-func count(ctx context.Context, socket string) (int, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
+// ask sends a request about keys to the etcd in a folder, and returns the number of keys in its answer.
+func ask(ctx context.Context, dir, method, body string) (int, error) {
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
+		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, clientSocket))
 	}}}
-	// All keys: from one zero byte to the end.
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://etcd/v3/kv/range",
-		strings.NewReader(`{"key":"AA==","range_end":"AA==","count_only":true}`))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://etcd/v3/kv/"+method, strings.NewReader(body))
 	if err != nil {
 		return 0, err
 	}
@@ -179,13 +229,15 @@ func count(ctx context.Context, socket string) (int, error) {
 		return 0, err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("etcd answered %s", resp.Status)
-	}
 	var out struct {
-		Count int `json:"count,string"`
+		Count   int    `json:"count,string"`
+		Message string `json:"message"`
 	}
-	return out.Count, json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&out)
+	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&out)
+	if resp.StatusCode != http.StatusOK {
+		return 0, fmt.Errorf("etcd answered %s: %s", resp.Status, out.Message)
+	}
+	return out.Count, err
 }
 
 // lastLine is the last line of a log, shortened.

@@ -13,8 +13,8 @@ import (
 type BackupAge struct {
 	Name string
 	At   time.Time
-	// Proven backups were read back and are complete, and come from a member of etcd with a leader.
-	// Others replace none.
+	// Proven backups were read back and are complete, and come from a member of etcd with a leader and without
+	// the alarm CORRUPT. Others replace none.
 	Proven bool
 }
 

@@ -99,6 +99,9 @@ func (n *etcd) readEtcdStatus(ctx context.Context, h *cluster.EtcdHealth) error 
 			"remove cluster.etcd.image from the patches; %s", n.address, seeDatastore)
 	}
 	h.MemberID, h.Leader, h.Learner, h.Storage, h.Errors = s.GetMemberId(), s.GetLeader(), s.GetIsLearner(), s.GetStorageVersion(), s.GetErrors()
+	if h.Leader == 0 {
+		h.Applied = s.GetRaftAppliedIndex()
+	}
 	return nil
 }
 

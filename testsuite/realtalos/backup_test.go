@@ -34,11 +34,11 @@ func TestEtcdStartsFromABackup(t *testing.T) {
 			return err
 		}
 	}
-	if err := files.Start(t.Context(), write(snapshot)); err != nil {
+	if err := files.Start(t.Context(), "", write(snapshot)); err != nil {
 		t.Error(err)
 	}
 	snapshot[len(snapshot)/2] ^= 1
-	if err := files.Start(t.Context(), write(snapshot)); !fault.Is(err, fault.Invalid) {
+	if err := files.Start(t.Context(), "", write(snapshot)); !fault.Is(err, fault.Invalid) {
 		t.Errorf("with a flipped bit: %v", err)
 	}
 }

@@ -110,7 +110,7 @@ func (b *backup) prune(ctx workflow.Context, out api.BackupResult) (activities.P
 }
 
 func (b *backup) limited(summary string) workflow.ActivityOptions {
-	opts := b.Waiting(summary, b.Timing().Image)
+	opts := b.Waiting(summary, runbook.TransferLimit)
 	opts.RetryPolicy.MaximumAttempts = maxAttempts
 	return opts
 }
@@ -122,6 +122,9 @@ func (b *backup) message(out api.BackupResult) string {
 	}
 	if out.Leaderless {
 		from += "; its etcd has no leader, so recent changes may be missing"
+	}
+	if out.Backup.Corrupt() {
+		from += "; its etcd has the alarm CORRUPT, so it replaces no other backup"
 	}
 	if out.NotStarted != "" {
 		from += "; no etcd was started from it for a test: " + out.NotStarted

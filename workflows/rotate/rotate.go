@@ -205,7 +205,7 @@ func (r *rotation) snapshot(ctx workflow.Context) error {
 
 // backUp stores a backup. The new secrets are copied beside it, so that a recovery does not bring back the old ones.
 func (r *rotation) backUp(ctx workflow.Context) error {
-	opts := r.Waiting("back up etcd", r.Timing().Image)
+	opts := r.Waiting("back up etcd", runbook.TransferLimit)
 	opts.RetryPolicy.MaximumAttempts = snapshotAttempts
 	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.ABackups.TakeBackup, activities.TakeBackupInput{Ref: r.Ref(), At: workflow.Now(ctx)})
 	if err != nil {

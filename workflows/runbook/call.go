@@ -178,6 +178,18 @@ func (d *Caller) Waiting(summary string, total time.Duration) workflow.ActivityO
 	}
 }
 
+// TransferLimit limits the transfer of a snapshot that makes progress: 8 GB pass at 3 Mbit/s. The clients of nodes and stores end one
+// that makes none within minutes.
+const TransferLimit = 8 * time.Hour
+
+// Transferring has the options for activities that move a snapshot of etcd. Attempts that fail are repeated for about as long as patience.
+func (d *Caller) Transferring(summary string, patience time.Duration) workflow.ActivityOptions {
+	opts := d.Waiting(summary, max(patience, TransferLimit))
+	// The pauses of the first attempts are shorter. Refusable calls have fewer attempts.
+	opts.RetryPolicy.MaximumAttempts = quietAttempts + 1 + int32(patience/max(opts.RetryPolicy.MaximumInterval, time.Millisecond))
+	return opts
+}
+
 // Once has the options for creates: a single attempt. The next one needs proof that the first
 // created nothing.
 func (d *Caller) Once(summary string) workflow.ActivityOptions {

@@ -73,7 +73,7 @@ func (snapshotFiles) Raise(_ context.Context, write func(io.Writer) error, use f
 	return use(&b)
 }
 
-func (f snapshotFiles) Start(ctx context.Context, write func(io.Writer) error) error {
+func (f snapshotFiles) Start(ctx context.Context, _ string, write func(io.Writer) error) error {
 	_, err := f.Check(ctx, write)
 	return err
 }

@@ -1,0 +1,138 @@
+package activities
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.temporal.io/sdk/temporal"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// A backup is proven before the test of the week begins, and stays so if that cannot be done.
+func TestBackupIsProvenBeforeItsTest(t *testing.T) {
+	s := newFixture()
+	stores := s.backups()
+	open, _ := stores.Open(t.Context(), "")
+	backups, key := open.(*fakeStore), backupPrefix(testRef)+"etcd/asked-20260101T000000.000Z"
+	backups.bodies[key] = "all"
+	b := s.backupActivities(stores, func() error {
+		if backups.proofs[key].Keys == 0 {
+			t.Error("a worker that is killed now leaves it unproven")
+		}
+		return fault.New(fault.Unavailable, "start", "no room")
+	})
+	out, err := act(t, b.CheckBackup, CheckBackupInput{Ref: testRef, Key: key})
+	if p := backups.proofs[key]; err != nil || !out.Backup.Sound() || out.NotStarted != "no room" || p.Untested != "no room" || p.Refused != "" {
+		t.Errorf("%+v, %v; stored is %+v", out, err, p)
+	}
+}
+
+// While etcd has the alarm CORRUPT, the last backups from before it stay.
+func TestCorruptBackupsReplaceNone(t *testing.T) {
+	s := newFixture()
+	stores := s.backups()
+	open, _ := stores.Open(t.Context(), "")
+	backups := open.(*fakeStore)
+	var keys []string
+	for n := range 4 {
+		key := backupPrefix(testRef) + scheduledSnapshot + time.Date(2026, 1, 1, n, 0, 0, 0, time.UTC).Format(snapshotTime)
+		var proof cluster.BackupProof
+		if n > 1 {
+			proof.Alarms = []string{cluster.AlarmCorrupt}
+		}
+		backups.bodies[key], backups.proofs[key], keys = "all", proof, append(keys, key)
+	}
+	_, err := act(t, s.backupActivities(stores, nil).PruneBackups, PruneBackupsInput{Ref: testRef})
+	if got := sortedKeys(backups.bodies); err != nil || !slices.Equal(got, keys) {
+		t.Errorf("left are %v, %v", got, err)
+	}
+}
+
+func TestBackupWithoutLeaderHasTheNewestData(t *testing.T) {
+	s := newFixture()
+	for i, p := range planes {
+		s.rec.ControlPlanes = append(s.rec.ControlPlanes, p.Node)
+		n := s.nodes[p.Node.Address]
+		n.etcd.Leader, n.etcd.Applied = 0, []uint64{7, 900, 800}[i]
+	}
+	out, err := act(t, s.backupActivities(s.backups(), nil).TakeBackup, TakeBackupInput{Ref: testRef, At: time.Unix(1767225600, 0)})
+	if err != nil || out.Node != planes[1].Node.Name || !out.Backup.Leaderless() {
+		t.Errorf("%+v, %v", out, err)
+	}
+}
+
+// The first backup may begin a moment before its cluster is ready. A recovery needs the record from after that.
+func TestFirstBackupAwaitsTheCluster(t *testing.T) {
+	s := newFixture()
+	s.rec.Phase, s.rec.ControlPlanes = cluster.PhaseCreating, []cluster.NodeAddress{planes[0].Node}
+	stores := s.backups()
+	_, err := act(t, func(ctx context.Context, in TakeBackupInput) (TakeBackupResult, error) {
+		time.AfterFunc(100*time.Millisecond, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.rec.Phase = cluster.PhaseReady
+		})
+		return s.backupActivities(stores, nil).TakeBackup(ctx, in)
+	}, TakeBackupInput{Ref: testRef, At: time.Unix(1767225600, 0), Scheduled: true})
+	wantType(t, err, "")
+	if copies := stores.stores[""].copies; len(copies) != 1 || copies[0].Phase != cluster.PhaseReady {
+		t.Errorf("the copies of the record are %+v", copies)
+	}
+}
+
+// slowLine takes a minute for each upload to a node. An upload breaks off after the number of bytes that is next in cuts, and the last
+// number repeats; 0 lets it pass.
+type slowLine struct {
+	Machines
+	cuts    []int
+	uploads int
+}
+
+func (l *slowLine) Recover(ctx context.Context, bundle secrets.Value, address string, from io.Reader) error {
+	time.Sleep(time.Minute)
+	cut := l.cuts[min(l.uploads, len(l.cuts)-1)]
+	if l.uploads++; cut == 0 {
+		return l.Machines.Recover(ctx, bundle, address, from)
+	}
+	_, _ = io.ReadFull(from, make([]byte, cut))
+	return fault.New(fault.Unavailable, "recover", "the line broke")
+}
+
+// The limit of a restore is for the time without progress.
+func TestRestoreEtcdFollowsProgress(t *testing.T) {
+	for name, tc := range map[string]struct {
+		cuts    []int
+		uploads int
+		fails   bool
+	}{
+		"one long upload":         {[]int{0}, 1, false},
+		"each one gets further":   {[]int{1, 2, 0}, 3, false},
+		"none gets further again": {[]int{1, 2, 2}, 3, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, in := newRestore()
+			line, e := &slowLine{Machines: s, cuts: tc.cuts}, s.upgrades().Etcd
+			e.Machines, e.Timing = line, Timing{Poll: 100 * time.Millisecond, Bootstrap: 20 * time.Second}
+			var err error
+			synctest.Test(t, func(t *testing.T) {
+				err = execute(t, nil, func(ctx context.Context) error { return e.RestoreEtcd(ctx, in) })
+			})
+			if (err != nil) != tc.fails || line.uploads != tc.uploads {
+				t.Fatalf("after %d uploads: %v", line.uploads, err)
+			}
+			app, _ := errors.AsType[*temporal.ApplicationError](err)
+			if tc.fails && (app == nil || !app.NonRetryable() || app.Type() != string(fault.Unavailable) || !strings.Contains(app.Message(), "line broke")) {
+				t.Error(err)
+			}
+		})
+	}
+}
