@@ -119,7 +119,8 @@ func (s backups) EnsureBackups(ctx context.Context, ref cluster.Ref, every time.
 	}
 	o := s.options(cluster.SnapshotID(ref.Name), "backs up etcd of cluster "+ref.Name, spread(ref, every), api.TypeBackupCluster,
 		api.BackupInput{Cluster: ref.Name, Scheduled: true})
-	o.CatchupWindow = every // after an outage of Temporal one backup is enough
+	o.CatchupWindow = every     // after an outage of Temporal one backup is enough
+	o.TriggerImmediately = true // when it is created, so that a new cluster is not without a backup for an interval
 	if err := s.catchUp(ctx, ref, every); err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func TestDamagedBackups(t *testing.T) {
 	const name = "careful"
 	s := e2e.Start(t, e2e.Options{})
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(s.Spec(name)))
-	s.Ichor(e2e.OK, []string{"was read again"}, "backup", name)
+	s.UntilBackedUp(name)
 	newest := backUp(s, name)
 	for _, node := range s.NodesOf(name, cluster.ControlPlaneGroup) {
 		s.ByHand(name, node, stack.Delete)

@@ -18,7 +18,7 @@ import (
 )
 
 // TestRestore deletes every control plane of a cluster and restores it from the snapshot
-// that an upgrade stored before its first change.
+// that an upgrade stored before its first change, which is newer than the first backup.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	const name = "restored"
@@ -26,7 +26,7 @@ func TestRestore(t *testing.T) {
 	spec := s.Upgradable(name, 1)
 	spec.Spec.ControlPlane.Replicas = 3
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
-	s.Ichor(e2e.NotFound, []string{"no snapshot"}, "restore", "--yes", name, "--snapshot", "latest")
+	s.UntilBackedUp(name)
 	note := func(name string) *corev1.ConfigMap {
 		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: metav1.NamespaceDefault}, Data: map[string]string{"note": name}}
 	}

@@ -32,6 +32,7 @@ func TestRecover(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	s.UntilBackedUp(name)
 	create("kept")
 	s.Ichor(e2e.OK, []string{"was read again"}, "backup", name)
 	s.Ichor(e2e.OK, []string{"complete", "/etcd/asked-"}, "backups", name)
