@@ -116,7 +116,7 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
 			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "RestoreEtcd": r.RestoreEtcd, "StopControlPlanes": r.StopControlPlanes,
 			"WaitKubernetesAPI": r.WaitKubernetesAPI, "CheckSnapshot": r.CheckSnapshot, "ObserveNodes": r.ObserveNodes,
-			"RestoreNodes": r.RestoreNodes,
+			"RestoreNodes": r.RestoreNodes, "DeleteLostNodes": r.DeleteLostNodes, "SyncBootstrapManifests": r.SyncBootstrapManifests,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 		}

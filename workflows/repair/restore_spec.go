@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -17,8 +18,9 @@ const (
 	reapplyWithin = 3 * time.Minute
 )
 
-// reapply gives the restored cluster the labels, taints, Secrets, addons and manifests of its record, which may be newer than the
-// snapshot. What fails does not fail the restoration: the result names it, and the next change applies what the record says is due.
+// reapply gives the restored cluster the nodes, labels, taints, Secrets, addons and manifests of its record, also those of Talos, which may be
+// newer than the snapshot. What fails does not fail the restoration: the result names it, and the next change applies what the record
+// says is due.
 func (s *restoration) reapply(ctx workflow.Context) error {
 	spec, ref := s.record.Spec, s.Ref()
 	within := func(what string) workflow.ActivityOptions {
@@ -31,6 +33,20 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		return err != nil
 	}
 	s.BlocksOnRefusal = false // the reference of a Secret may have been withdrawn since it was set
+	var due []string
+	if workflow.GetVersion(ctx, changeRenew, workflow.DefaultVersion, 1) >= 1 {
+		_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.AEtcd.DeleteLostNodes, activities.DeleteLostNodesInput{Ref: ref})
+		failed("the removal of nodes that are gone", err)
+		// Talos never updates them, so kube-proxy would stay at the version of the snapshot.
+		out, err := runbook.Call(ctx, &s.Caller, within("Talos' bootstrap manifests"), runbook.AKube.SyncBootstrapManifests,
+			activities.SyncBootstrapInput{Ref: ref, Nodes: s.controlPlanes().Targets()})
+		if err == nil && out.Reason != "" {
+			err = runbook.Fail(fault.NotYet, "%s", out.Reason)
+		}
+		if failed("Talos' bootstrap manifests", err) {
+			due = append(due, activities.DueBootstrap)
+		}
+	}
 	_, err := runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.AKube.RestoreNodes,
 		activities.RestoreNodesInput{Ref: ref, AllTaints: true})
 	failed("labels and taints", err)
@@ -38,7 +54,6 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.AKube.SetKubeSecrets, activities.SetKubeSecretsInput{Ref: ref})
 		failed("Secrets", err)
 	}
-	var due []string
 	if len(spec.Addons) > 0 { // manifests may need their kinds
 		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AKube.InstallAddons, activities.InstallAddonsInput{Ref: ref})
 		failed("addons", err)

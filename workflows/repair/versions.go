@@ -10,6 +10,8 @@ const (
 	changeRejoin = "rejoin-newer-nodes"
 	// changeReapply applies what the spec has beyond the snapshot.
 	changeReapply = "restore-applies-spec"
+	// changeRenew also deletes the Node objects of machines that are gone, and applies Talos' bootstrap manifests.
+	changeRenew = "restore-renews-objects"
 	// changeView decides by the fields of a RepairView that older workers do not know; a number follows it.
 	changeView = "repair-reads-view-"
 	// changeDropAhead gives up a Kubernetes that is newer than the snapshot.

@@ -1,0 +1,30 @@
+package workflows
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ichor-project/ichor/activities"
+)
+
+func (r *restoring) DeleteLostNodes(context.Context, activities.DeleteLostNodesInput) (activities.DeleteLostNodesResult, error) {
+	return activities.DeleteLostNodesResult{}, r.did("forget lost nodes")
+}
+
+// The snapshot may have nodes that were removed since, and the kube-proxy of an older Kubernetes.
+func TestRestoreRenewsNodesAndBootstrapManifests(t *testing.T) {
+	r := newRestoring()
+	r.synced = someObjects
+	if out, err := r.run(t, "etcd/one"); err != nil || !slices.Contains(r.log, "forget lost nodes") || !slices.Contains(r.log, "sync ") ||
+		len(r.record.Due) > 0 {
+		t.Errorf("%v, %v, due %v: %s", err, r.log, r.record.Due, out.Message)
+	}
+	r = newRestoring()
+	r.synced = activities.SyncBootstrapResult{Reason: "no control plane has the record's config"}
+	if out, err := r.run(t, "etcd/one"); err != nil || !slices.Equal(r.record.Due, []string{activities.DueBootstrap}) ||
+		!strings.Contains(out.Message, r.synced.Reason) {
+		t.Errorf("%v, due %v: %s", err, r.record.Due, out.Message)
+	}
+}
