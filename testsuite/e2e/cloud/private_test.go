@@ -36,9 +36,13 @@ func TestPrivateClusters(t *testing.T) {
 		}
 		remove := func(name string) {
 			s.Ichor(e2e.OK, nil, "delete", "--yes", name)
-			if now := s.Account(); now.Count != before {
-				promise.NoLeak.If(now.Count > before).Errorf(s.T, "the network had %d resources, and the account has: %s", before, now)
-			}
+			// AWS removes the interfaces of a load balancer later, and only the deletion of a subnet waits for that.
+			stack.Eventually(s.T, "only the network is left", func(context.Context) error {
+				if now := s.Account(); now.Count != before {
+					return promise.NoLeak.If(now.Count > before).Broken("the network had %d resources, and the account has: %s", before, now)
+				}
+				return nil
+			})
 		}
 
 		spec := specOf("closed", cluster.LoadBalancer{Private: true})
