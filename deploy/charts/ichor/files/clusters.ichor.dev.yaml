@@ -977,6 +977,10 @@ spec:
                           description: DeleteEmptyDir evicts pods with an emptyDir,
                             whose data is lost; default true.
                           type: boolean
+                        deleteLocalVolumes:
+                          description: DeleteLocalVolumes deletes machines with local
+                            PersistentVolumes too, whose data is lost.
+                          type: boolean
                         force:
                           description: Force evicts pods without a controller too,
                             which are not started again.
