@@ -13,13 +13,13 @@ import (
 // Revisions tell nothing across a restore by hand or by an older release, which may set them back. So time decides if members with a
 // leader show that this has happened: by other names, or by a lower revision twice in a row.
 func LatestBackup(all []cluster.StoredBackup) *cluster.StoredBackup {
-	var best, doubtful *cluster.StoredBackup
+	var best, unconfirmed *cluster.StoredBackup
 	lower := false // whether the last one with a leader had a lower revision than best
 	for i := range all {
 		switch b := &all[i]; {
 		case b.Proof != nil && !b.Proven():
 		case b.Proof == nil || b.Corrupt():
-			doubtful = b
+			unconfirmed = b
 		case best == nil || b.Proof.Revision > best.Proof.Revision:
 			best, lower = b, false
 		case b.Leaderless():
@@ -30,7 +30,7 @@ func LatestBackup(all []cluster.StoredBackup) *cluster.StoredBackup {
 		}
 	}
 	if best == nil {
-		return doubtful
+		return unconfirmed
 	}
 	return best
 }

@@ -130,7 +130,7 @@ func measure(b *testing.B, name string, step func() error) {
 				b.ReportMetric(float64(own>>20), "own-MiB")
 				b.ReportMetric(float64(children>>20), "etcd-MiB")
 				return
-			case <-time.After(20 * time.Millisecond):
+			case <-time.After(200 * time.Millisecond):
 			}
 			own = max(own, memoryOf("self", "VmRSS:")+max(0, sharedMemory(b)-shared))
 			lists, _ := filepath.Glob("/proc/self/task/*/children") // the pattern is right
