@@ -97,7 +97,7 @@ func (r *recovery) steps() [][]runbook.Phase {
 // find reads the whole backup before anything changes.
 func (r *recovery) find(ctx workflow.Context) error {
 	var err error
-	r.backup, err = runbook.Call(ctx, &r.Caller, r.Waiting(stepFind, r.Timing().Image), runbook.ABackups.FindBackup,
+	r.backup, err = runbook.Call(ctx, &r.Caller, r.Transferring(stepFind, r.Timing().Image), runbook.ABackups.FindBackup,
 		activities.FindBackupInput{Name: r.in.Cluster, Key: r.in.Key, Where: r.in.Where})
 	rec := r.backup.Record
 	if err != nil {
@@ -210,7 +210,7 @@ func (r *recovery) restore(ctx workflow.Context) error {
 func (r *recovery) restoreOn(ctx workflow.Context, nodes []activities.UpgradeTarget, at int, before string) error {
 	target, backup := nodes[at], r.backup.Backup
 	r.control.bootstrapped = target.Node.Address
-	return runbook.Do(ctx, &r.Caller, r.Waiting("restore etcd on "+target.Node.Name, r.Timing().Bootstrap), runbook.AEtcd.RestoreEtcd,
+	return runbook.Do(ctx, &r.Caller, r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap), runbook.AEtcd.RestoreEtcd,
 		activities.RestoreEtcdInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 			Snapshot:      activities.SnapshotResult{Key: backup.Key, SHA256: backup.SHA256, Bytes: backup.Bytes},
