@@ -84,7 +84,11 @@ func prune(ctx context.Context, stores []*keptBackups, keep cluster.BackupKeep, 
 			// Two URLs may lead to one store, and a backup must not replace itself. It counts in the first store that has it.
 			if IsScheduled(s.Key) && in[s.Key] == nil {
 				in[s.Key] = p
-				ages = append(ages, plan.BackupAge{Name: s.Key, At: s.At, Proven: s.Sound()})
+				age := plan.BackupAge{Name: s.Key, At: s.At, Proven: s.Sound()}
+				if s.Proof != nil {
+					age.Members = s.Proof.Members
+				}
+				ages = append(ages, age)
 			}
 		}
 	}

@@ -16,12 +16,15 @@ type BackupAge struct {
 	// Proven backups were read back and are complete, and come from a member of etcd with a leader and without
 	// the alarm CORRUPT. Others replace none.
 	Proven bool
+	// Members are the names of the members of etcd, if they are known.
+	Members []string
 }
 
 // ExpiredBackups returns the names of the backups that newer ones replace, oldest first. The newest
 // proven backup of each of the last hours, days and weeks stays, as many as keep says. Only those that
 // have a backup count, so that none expires while no new ones are made. A backup that is not proven
-// stays until all backups for the last hours, or as many others that are not proven, are newer.
+// stays until all backups for the last hours, or as many others that are not proven, are newer. The last one
+// before a restore stays as long as that of its hour: the later ones lack what the restore has dropped.
 //
 // The result depends on the backups alone: concurrent and delayed callers keep the same ones.
 func ExpiredBackups(all []BackupAge, keep cluster.BackupKeep) []string {
@@ -35,8 +38,17 @@ func ExpiredBackups(all []BackupAge, keep cluster.BackupKeep) []string {
 		count int
 	}{{hourOf, max(keep.Hourly, 1)}, {dayOf, keep.Daily}, {weekOf, keep.Weekly}} {
 		last, left := int64(-1), period.count
+		var newer []string // the members in the proven backup that follows b
 		for _, b := range sorted {
-			if !b.Proven || period.of(b.At) == last {
+			if !b.Proven {
+				continue
+			}
+			restored := !shareMember(b.Members, newer)
+			newer = b.Members
+			if period.of(b.At) == last {
+				if i == 0 && restored {
+					stays[b.Name] = true
+				}
 				continue
 			}
 			if left--; left < 0 {

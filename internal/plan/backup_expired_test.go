@@ -20,6 +20,22 @@ func backupAt(text string, proven bool) BackupAge {
 	return BackupAge{Name: text, At: at, Proven: proven}
 }
 
+func TestLastBackupBeforeARestoreStays(t *testing.T) {
+	of := func(clock, member string) BackupAge {
+		b := backupAt("Wed 2026-12-09 "+clock, true)
+		b.Members = []string{member}
+		return b
+	}
+	all := []BackupAge{of("10:00", "a"), of("10:05", "a"), of("10:30", "b"), of("10:50", "b")}
+	if diff := cmp.Diff([]string{all[0].Name, all[2].Name}, ExpiredBackups(all, cluster.DefaultBackupKeep)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	all = append(all, of("11:05", "b"))
+	if got := ExpiredBackups(all, cluster.BackupKeep{Hourly: 1, Daily: 7}); len(got) != 4 {
+		t.Errorf("after their hour only %v expire", got)
+	}
+}
+
 func TestExpiredBackups(t *testing.T) {
 	all := []BackupAge{
 		backupAt("Sun 2026-11-29 23:10", true), backupAt("Mon 2026-11-30 00:10", true), backupAt("Sun 2026-12-06 12:10", true),

@@ -23,7 +23,7 @@ func LatestBackup(all []cluster.StoredBackup) *cluster.StoredBackup {
 		case best == nil || b.Proof.Revision > best.Proof.Revision:
 			best, lower = b, false
 		case b.Leaderless():
-		case b.Proof.Revision == best.Proof.Revision || lower || !shareMember(*b, *best):
+		case b.Proof.Revision == best.Proof.Revision || lower || !shareMember(b.Proof.Members, best.Proof.Members):
 			best, lower = b, false
 		default:
 			lower = true
@@ -35,8 +35,7 @@ func LatestBackup(all []cluster.StoredBackup) *cluster.StoredBackup {
 	return best
 }
 
-// shareMember reports whether two proven backups may be of one etcd.
-func shareMember(a, b cluster.StoredBackup) bool {
-	return len(a.Proof.Members) == 0 || len(b.Proof.Members) == 0 ||
-		slices.ContainsFunc(a.Proof.Members, func(name string) bool { return slices.Contains(b.Proof.Members, name) })
+// shareMember reports whether two backups with these members may be of one etcd.
+func shareMember(a, b []string) bool {
+	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
 }
