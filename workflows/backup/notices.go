@@ -25,7 +25,7 @@ func (b *backup) tell(ctx workflow.Context, out api.BackupResult, err error) {
 		}}
 	case b.in.Scheduled && !failedBefore && !refusedBefore(ctx) && !tellsAlways(ctx):
 		return
-	case err == nil && (out.Skipped != "" || out.Leaderless) && tellsAlways(ctx):
+	case err == nil && (out.Skipped != "" || out.Leaderless || out.Backup.Corrupt()) && tellsAlways(ctx):
 		return // it is not the backup that is missing
 	case err != nil:
 		u.Keeps = api.NoticeBackupsRefused
