@@ -68,6 +68,7 @@ func canaries(t *testing.T, encrypted bool) {
 	spec := plant(s, &set)
 	spec.Spec.Cloud.Credentials = reference
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
+	s.UntilBackedUp(spec.Metadata.Name) // so that its history and its files are searched
 	plantBundle(s, &set, spec.Metadata.Name)
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
 	s.Ichor(e2e.OK, nil, "status", spec.Metadata.Name, "-o", "json")
