@@ -251,6 +251,7 @@ func (w *world) ready() {
 	w.T.Helper()
 	if w.record().Phase != cluster.PhaseReady {
 		w.ichor("provision", "-f", w.Path)
+		w.UntilBackedUp(name) // a gate would hold the first backup instead of that of a row
 	}
 }
 
