@@ -105,7 +105,7 @@ spec:
           emptyDir:
             sizeLimit: 64Mi
           {{- end }}
-        # Databases of backups that do not fit into /dev/shm while they are read.
+        # Databases of backups while they are read, except small ones.
         - name: scratch
           emptyDir:
             sizeLimit: {{ $w.scratchSize }}
