@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
@@ -32,7 +33,7 @@ func TestTheDefinitionHasTheWholeStatus(t *testing.T) {
 		t.Fatalf("%v, %d versions", err, len(crd.Spec.Versions))
 	}
 	defined := slices.Sorted(maps.Keys(crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["status"].Properties))
-	body, err = json.Marshal(ClusterStatus{})
+	body, err = json.Marshal(ClusterStatus{LastCheckTime: metav1.Unix(1, 0)})
 	if err != nil {
 		t.Fatal(err)
 	}

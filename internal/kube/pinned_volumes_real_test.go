@@ -21,12 +21,13 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 	const in, hostname, bound = corev1.NodeSelectorOpIn, corev1.LabelHostname, corev1.VolumeBound
 	const retain, remove = corev1.PersistentVolumeReclaimRetain, corev1.PersistentVolumeReclaimDelete
 	volumes := clientset.CoreV1().PersistentVolumes()
-	pod, err := clientset.CoreV1().Pods("default").Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "scratch"}, Spec: corev1.PodSpec{
-		Containers: []corev1.Container{{Name: "app", Image: "app"}}, SchedulingGates: []corev1.PodSchedulingGate{{Name: "test"}},
-	}}, metav1.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	var pod *corev1.Pod
+	eventually(t, "a pod with an ephemeral volume", func() (err error) { // its service account is made meanwhile
+		pod, err = clientset.CoreV1().Pods("default").Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "scratch"}, Spec: corev1.PodSpec{
+			Containers: []corev1.Container{{Name: "app", Image: "app"}}, SchedulingGates: []corev1.PodSchedulingGate{{Name: "test"}},
+		}}, metav1.CreateOptions{})
+		return err
+	})
 	owners := map[string][]metav1.OwnerReference{"ephemeral": {*metav1.NewControllerRef(pod, corev1.SchemeGroupVersion.WithKind("Pod"))}}
 	for _, v := range []struct {
 		name, key, value string
@@ -56,7 +57,9 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 			Capacity:     corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 			NodeAffinity: &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{term}}},
 		}}
-		if v.phase != corev1.VolumeAvailable {
+		if v.phase == corev1.VolumeAvailable {
+			volume.Spec.StorageClassName = "unclaimed" // or the claim of another test is bound to it
+		} else {
 			volume.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "default", Name: v.name, UID: "deleted"}
 		}
 		if v.phase == bound {
