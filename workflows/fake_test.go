@@ -258,6 +258,10 @@ func (k fakeKube) PinnedVolumes(context.Context, []string) (map[string][]string,
 	return nil, nil
 }
 
+func (k fakeKube) Made(context.Context, cluster.Controllers) (cluster.Made, error) {
+	return cluster.Made{}, nil
+}
+
 func (k fakeKube) CordonNode(_ context.Context, n cluster.NodeID) (string, error) {
 	k.w.change(func() { k.w.cordoned = append(k.w.cordoned, n.Name) })
 	return "uid-" + n.Name, nil

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
 )
 
@@ -26,8 +27,8 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 		pod, err = clientset.CoreV1().Pods("default").Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "scratch"}, Spec: corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "app", Image: "app"}}, SchedulingGates: []corev1.PodSchedulingGate{{Name: "test"}},
 		}}, metav1.CreateOptions{})
-		return err
-	})
+		return fault.Wrap(fault.NotYet, "create the pod", err)
+	}, fault.NotYet)
 	owners := map[string][]metav1.OwnerReference{"ephemeral": {*metav1.NewControllerRef(pod, corev1.SchemeGroupVersion.WithKind("Pod"))}}
 	for _, v := range []struct {
 		name, key, value string
