@@ -116,7 +116,7 @@ func TestSweepNeedsEveryGroup(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := &activities.Sweeps{
 				Store: st, Clouds: planes{}, Schedules: noSchedules{}, Owners: groups{tc.temporal},
-				Settings: activities.SweepSettings{Mode: activities.SweepDelete, Age: 30 * time.Minute},
+				Settings: activities.SweepSettings{Mode: activities.SweepReport, Age: 30 * time.Minute},
 			}
 			var suite testsuite.WorkflowTestSuite
 			env := suite.NewTestActivityEnvironment()

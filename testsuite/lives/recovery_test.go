@@ -12,35 +12,35 @@ import (
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
-// site is a Temporal server with its worker.
-type site struct {
+// deployment is a Temporal server with its worker.
+type deployment struct {
 	temporal *temporal.Server
 	worker   *temporal.Worker
 	client   client.Client
 }
 
-// leaveSite kills the worker, and starts another one with an empty Temporal server. It returns the former site.
-func (l *life) leaveSite() site {
+// loseTemporal kills the worker, and starts another one with an empty Temporal server. It returns the former deployment.
+func (l *life) loseTemporal() deployment {
 	l.say("Temporal and its worker are lost.")
 	l.worker.Kill()
 	empty := temporal.New(l.t)
-	former := l.goTo(site{temporal: empty, client: empty.Dial(l.options)})
+	former := l.goTo(deployment{temporal: empty, client: empty.Dial(l.options)})
 	l.startWorker()
 	return former
 }
 
-// goTo makes commands use another site, and returns the last one.
-func (l *life) goTo(s site) site {
-	last := site{l.temporal, l.worker, l.client}
+// goTo makes commands use another deployment, and returns the last one.
+func (l *life) goTo(s deployment) deployment {
+	last := deployment{l.temporal, l.worker, l.client}
 	l.temporal, l.worker, l.client = s.temporal, s.worker, s.client
 	l.seen.operations, l.forecast = len(l.operations()), nil
 	return last
 }
 
 // loseControlPlanes makes a backup, and then loses all control planes together with Temporal.
-func (l *life) loseControlPlanes() site {
+func (l *life) loseControlPlanes() deployment {
 	l.ichor("backup", demo)
-	former := l.leaveSite()
+	former := l.loseTemporal()
 	for _, name := range l.names(planes) {
 		l.dies(name, l.world.Vanish)
 		delete(l.dead, name)
@@ -122,7 +122,7 @@ func TestFormerInstallationStops(t *testing.T) {
 		l.goTo(present)
 		l.ichor("status", demo)
 
-		l.leaveSite()
+		l.loseTemporal()
 		l.says("--take-over", "apply", "-f", "-", "--yes")
 		for range 2 {
 			l.ichor("recover", demo, "--take-over", "--yes")

@@ -58,8 +58,8 @@ func (l *life) deleteAndRecover() {
 	l.putRight()
 }
 
-// loseSite recovers a cluster whose worker nodes have survived.
-func (l *life) loseSite() {
+// recoverElsewhere recovers a cluster whose worker nodes have survived.
+func (l *life) recoverElsewhere() {
 	l.heal()
 	l.loseControlPlanes()
 	l.ichor("recover", demo, "--yes")
