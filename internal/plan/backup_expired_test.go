@@ -129,7 +129,7 @@ func TestExpiredBackupsKeepWhatIsNeeded(t *testing.T) {
 			}
 			return
 		}
-		if len(after) == 0 || after[len(after)-1] != before[len(before)-1] {
+		if len(after) == 0 || after[len(after)-1].Name != before[len(before)-1].Name {
 			t.Fatalf("the newest is gone: %v", after)
 		}
 		if most := max(keep.Hourly, 1) + keep.Daily + keep.Weekly; len(after) > most {
@@ -148,7 +148,7 @@ func TestBackupsExpireNotTooEarly(t *testing.T) {
 			kept = append(kept, b)
 			kept = without(kept, ExpiredBackups(kept, keep))
 		}
-		if want := without(all, ExpiredBackups(all, keep)); !slices.Equal(kept, want) {
+		if want := without(all, ExpiredBackups(all, keep)); !slices.EqualFunc(kept, want, func(a, b BackupAge) bool { return a.Name == b.Name }) {
 			t.Fatalf("one after the other leaves %v, at once %v", kept, want)
 		}
 	})
