@@ -111,7 +111,7 @@ func (b *Backups) awaitCreated(ctx context.Context, ref cluster.Ref) error {
 	defer cancel()
 	return poll(ctx, "back up etcd", time.Second, func(ctx context.Context) (bool, string, error) {
 		rec, _, err := (&Records{Store: b.Store}).record(ctx, ref)
-		return err != nil || rec.Phase != cluster.PhaseCreating, "the cluster is being created", nil // the caller reads it again
+		return err != nil || rec.Phase != cluster.PhaseCreating, "the cluster is being created", nil //nolint:nilerr // the caller reads it again
 	})
 }
 

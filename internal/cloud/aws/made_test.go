@@ -226,7 +226,8 @@ func TestMadeBesideANamesake(t *testing.T) {
 				c.balancer("k8s-theirs", both, ofController)
 				neighbours := c.balancer("k8s-neighbours", theirs, map[string]string{"elbv2.k8s.aws/cluster": "neighbour"})
 				c.req.Listed = []cluster.MadeBalancer{
-					{Object: "Service default/web", UID: serviceUID}, {Object: "Ingress shop/web", Hosts: []string{host}},
+					{Object: "Service default/web", UID: serviceUID},
+					{Object: "Ingress shop/web", Hosts: []string{host}},
 					{Object: "Ingress shop/forged", Hosts: []string{neighbours}},
 				}
 				c.deletes([]string{"Service default/web", "Ingress shop/web", "k8s-ours-targets", "k8s-elb-" + serviceBalancer},
@@ -269,7 +270,8 @@ func TestMadeVolumes(t *testing.T) {
 		}
 		listed := []cluster.MadeVolume{
 			volume("pvc-1", "pvc-1", ""), volume("pvc-2", "pvc-of-a-neighbour", ""), volume("pvc-3", "pvc-3", "i-1"), volume("pvc-4", "pvc-4", ""),
-			{Name: "pvc-5", Handle: "vol-00000000000000000", Provisioned: true}, {Name: "pvc-6", Handle: "vol-*", Provisioned: true},
+			{Name: "pvc-5", Handle: "vol-00000000000000000", Provisioned: true},
+			{Name: "pvc-6", Handle: "vol-*", Provisioned: true},
 		}
 		listed[3].Retain = true
 		time.Sleep(testWaits.AbsenceWindow) // until all is visible

@@ -173,7 +173,8 @@ func TestMadeVolumes(t *testing.T) {
 		}
 		listed := []cluster.MadeVolume{
 			volume("free", "free"), volume("late", "late"), volume("forged", "of-a-neighbour"), volume("attached", "attached", server),
-			volume("copied", "copied"), volume("by-hand", "by-hand"), {Name: "gone", Handle: "../servers", Provisioned: true},
+			volume("copied", "copied"), volume("by-hand", "by-hand"),
+			{Name: "gone", Handle: "../servers", Provisioned: true},
 		}
 		_, err := c.Snapshots.Create("copy", listed[4].Handle, nil)
 		c.settled(err)
