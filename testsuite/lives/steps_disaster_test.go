@@ -58,8 +58,8 @@ func (l *life) deleteAndRecover() {
 	l.putRight()
 }
 
-// recoverElsewhere recovers a cluster whose worker nodes have survived.
-func (l *life) recoverElsewhere() {
+// recoverWithWorkers recovers a cluster whose worker nodes have survived.
+func (l *life) recoverWithWorkers() {
 	l.heal()
 	l.loseControlPlanes()
 	l.ichor("recover", demo, "--yes")

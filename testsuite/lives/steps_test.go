@@ -51,7 +51,7 @@ var steps = []step{
 	{func(l *life) int { return when(l.steady, 2) }, (*life).rotate},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).deleteAndRecover},
-	{func(l *life) int { return when(l.steady && !l.followed && !l.hasRival, 4) }, (*life).recoverElsewhere},
+	{func(l *life) int { return when(l.steady && !l.followed && !l.hasRival, 4) }, (*life).recoverWithWorkers},
 }
 
 // step takes a step, and lets some time pass.
