@@ -3,6 +3,7 @@ package smoke
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -56,8 +57,9 @@ func TestRecover(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Ichor(e2e.OK, nil, "store", "create")
-	s.Ichor(e2e.OK, []string{"complete"}, "backups", name, "--from", remote)
-	s.Ichor(e2e.OK, []string{"is back: 2 nodes", "has moved"}, "recover", name, "--from", remote, "--yes")
+	listed := s.Ichor(e2e.OK, []string{"complete"}, "backups", name, "--from", remote)
+	asked := regexp.MustCompile(`backups/\S+/etcd/asked-\S+Z`).FindString(listed.Stdout) // the recovery has made a newer one
+	s.Ichor(e2e.OK, []string{"is back: 2 nodes", "has moved"}, "recover", name, "--from", remote, "--backup", asked, "--yes")
 	wantRecovered(s, name, before)
 	s.Ichor(e2e.OK, nil, "delete", name, "--yes")
 	s.WantEmpty()
