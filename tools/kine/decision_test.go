@@ -32,6 +32,7 @@ func TestDecisionHolds(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
+	t.Chdir(t.TempDir())
 	calls := callsOfTalos(ctx, startKine(t))
 	for row := range strings.Lines(table) {
 		cells := strings.Split(strings.TrimPrefix(row, "| "), " | ")
@@ -126,10 +127,9 @@ func callsOfTalos(ctx context.Context, c *clientv3.Client) map[string]func() (st
 	}
 }
 
-// startKine serves an empty database until the test ends. Calls of the client wait for the socket.
+// startKine serves the database in the current folder until the test ends. Calls of the client wait for the socket.
 func startKine(t *testing.T) *clientv3.Client {
 	t.Helper()
-	t.Chdir(t.TempDir())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -115,8 +115,9 @@ func compact() error {
 	if err != nil {
 		return err
 	}
+	// kine has one row for a name and a previous revision, and the snapshot may have that of an earlier restore.
 	_, err = db.Exec(`INSERT OR IGNORE INTO kine (id, name, created, deleted, create_revision, prev_revision, lease, value, old_value)
-		VALUES (?, 'restored', 1, 0, 0, 0, 0, '', '')`, revision)
+		VALUES (?, ?, 1, 0, 0, 0, 0, '', '')`, revision, "restored-"+string(text))
 	if err == nil {
 		_, err = db.Exec(`UPDATE kine SET prev_revision = ? WHERE name = 'compact_rev_key'`, revision)
 	}

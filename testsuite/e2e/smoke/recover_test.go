@@ -3,7 +3,6 @@ package smoke
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"testing"
 
@@ -50,6 +49,7 @@ func TestRecover(t *testing.T) {
 		promise.NoSurplus.If(len(now) > len(left)).Errorf(t, "the worker nodes are %v, want the one that was left, %v", now, left)
 	}
 
+	s.Ichor(e2e.OK, nil, "backup", name) // of an etcd that was restored
 	s.Ichor(e2e.OK, nil, "delete", name, "--yes")
 	s.WantEmpty()
 	s.Ichor(e2e.OK, []string{"complete"}, "backups", name)
@@ -57,9 +57,8 @@ func TestRecover(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Ichor(e2e.OK, nil, "store", "create")
-	listed := s.Ichor(e2e.OK, []string{"complete"}, "backups", name, "--from", remote)
-	asked := regexp.MustCompile(`backups/\S+/etcd/asked-\S+Z`).FindString(listed.Stdout) // the recovery has made a newer one
-	s.Ichor(e2e.OK, []string{"is back: 2 nodes", "has moved"}, "recover", name, "--from", remote, "--backup", asked, "--yes")
+	s.Ichor(e2e.OK, []string{"complete"}, "backups", name, "--from", remote)
+	s.Ichor(e2e.OK, []string{"is back: 2 nodes", "has moved"}, "recover", name, "--from", remote, "--yes")
 	wantRecovered(s, name, before)
 	s.Ichor(e2e.OK, nil, "delete", name, "--yes")
 	s.WantEmpty()
