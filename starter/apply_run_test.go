@@ -124,7 +124,7 @@ func TestApplyCluster(t *testing.T) {
 		s.rolls(t, "demo", rolling("demo", plan.RolloutDone, plan.RolloutRunning, plan.RolloutPending))
 		w.says(t, "node demo-a-aaaa1: running")
 		s.ichor(t, "pause", "demo", "--reason", "lunch").wants(t, exitOK, "demo: pause it is")
-		s.ichor(t, "status", "demo").wants(t, exitOK, ", upgrading", "ApplyCluster, running", "✘ upgrade: paused", "stage 1 of 2")
+		s.ichor(t, "status", "demo").wants(t, exitOK, "unknown (recorded as ready), upgrading", "ApplyCluster, running", "✘ upgrade: paused", "stage 1 of 2")
 
 		// Plans and drift need no lock.
 		s.ichor(t, "upgrade", "demo", "--plan").wants(t, exitOK, "Nothing was changed.")

@@ -58,7 +58,7 @@ func TestUpgrading(t *testing.T) {
 		s.ichor(t, "upgrade", "demo").wants(t, exitConflict, "RollingUpgrade, running since", "holds the lock", "run ", "ichor watch demo")
 		s.ichor(t, "upgrade", "demo", "--plan").wants(t, exitConflict, "holds the lock")
 		s.ichor(t, "status", "demo", "--drift").wants(t, exitConflict, "RollingUpgrade, running since", "ichor status demo")
-		s.ichor(t, "status", "demo").wants(t, exitOK, ", upgrading", "RollingUpgrade, running", "Upgrade: nothing was changed yet",
+		s.ichor(t, "status", "demo").wants(t, exitOK, "unknown (recorded as ready), upgrading", "RollingUpgrade, running", "Upgrade: nothing was changed yet",
 			"2      Kubernetes v1.36.3 to v1.37.0")
 	})
 

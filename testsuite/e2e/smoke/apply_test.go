@@ -68,7 +68,7 @@ func TestLifeByApply(t *testing.T) {
 	s.Ichor(e2e.OK, []string{"Talos " + e2e.OldTalos + " to " + e2e.NewTalos, "Nothing was changed"}, "upgrade", name, "-f", file, "--plan")
 	s.Ichor(e2e.OK, []string{"ApplyCluster has been running since"}, "status", name, "--drift")
 	s.Ichor(e2e.OK, []string{"paused"}, "pause", name)
-	s.Ichor(e2e.OK, []string{", upgrading", "upgrade: paused"}, "status", name)
+	s.Ichor(e2e.OK, []string{"ready, upgrading", "upgrade: paused"}, "status", name)
 	s.Ichor(e2e.OK, []string{"Unchanged: " + name + "-cp-"}, "upgrade", name, "--plan")
 	s.Ichor(e2e.OK, nil, "approve", name)
 	s.Ichor(e2e.OK, nil, "resume", name)
