@@ -196,12 +196,8 @@ histories: build $(TEST_TOOLS) ## Record the histories that the replay test keep
 
 # The section "loop" compares with the provider of this commit; testsuite/bench names it, too.
 bench: $(BIN)/released/7630e8e9/ichor-grpcprovider
-bench: $(COMMANDS) $(TEST_TOOLS) ## Measure provisioning, provider, scale-up, idle groups and upgrades into docs/reference/benchmarks.md; ONLY=section
+bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl ## Measure provisioning, provider, scale-up, idle groups, upgrades and backups into docs/reference/benchmarks.md; ONLY=section
 	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md
-
-.PHONY: bench-backup
-bench-backup: $(TOOLBIN)/newest/etcdutl ## Measure time and memory of a backup, its weekly test and a restore, with 200 MB and 2 GB
-	$(GO) test -vet=off -run '^$$' -bench . -benchtime 1x -timeout 1h ./testsuite/realtalos/snapshots
 
 # tofu init installs the providers of cloudscale.ch and Talos from OpenTofu's registry.
 # PROVIDERS names a folder that has them, for a machine without access to it.

@@ -92,27 +92,27 @@ const ticks = 100
 
 // processorOf is the processor time that a process has used.
 func processorOf(pid int) (time.Duration, error) {
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
-	}
-	return parseProcessor(string(data))
+	user, kernel, err := timesOf(pid)
+	return user + kernel, err
 }
 
-// parseProcessor reads /proc/PID/stat: user and system time are its fields 14 and 15; the second field, a name in
+// timesOf is the processor time that a process has used itself, and in the kernel.
+func timesOf(pid int) (user, kernel time.Duration, err error) {
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, 0, err
+	}
+	return parseTimes(string(data))
+}
+
+// parseTimes reads /proc/PID/stat: user and system time are its fields 14 and 15; the second field, a name in
 // parentheses, may contain spaces.
-func parseProcessor(stat string) (time.Duration, error) {
+func parseTimes(stat string) (user, kernel time.Duration, err error) {
 	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
 	if len(fields) < 13 {
-		return 0, fmt.Errorf("%q is too short", stat)
+		return 0, 0, fmt.Errorf("%q is too short", stat)
 	}
-	sum := time.Duration(0)
-	for _, f := range fields[11:13] {
-		n, err := strconv.ParseInt(f, 10, 64)
-		if err != nil {
-			return 0, err
-		}
-		sum += time.Duration(n) * time.Second / ticks
-	}
-	return sum, nil
+	var own, system int64
+	_, err = fmt.Sscan(fields[11]+" "+fields[12], &own, &system)
+	return time.Duration(own) * time.Second / ticks, time.Duration(system) * time.Second / ticks, err
 }

@@ -24,11 +24,12 @@ var sections = []section{
 	{"idle", idle},
 	{"size", sizes},
 	{"upgrade", upgrades},
+	{"backup", backups},
 }
 
 // names are those of the sections. The functions in sections use them, so they are written down again.
 func names() []string {
-	return []string{"provisioning", "aws", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade"}
+	return []string{"provisioning", "aws", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade", "backup"}
 }
 
 // peersName is the section that needs OpenTofu.

@@ -9,13 +9,13 @@ import (
 	historypb "go.temporal.io/api/history/v1"
 )
 
-func TestParseProcessor(t *testing.T) {
-	d, err := parseProcessor("77 (a (b) c) S 1 77 77 0 -1 4194560 9 0 0 0 150 50 0 0 20 0 12 0 345 678 9")
-	if err != nil || d != 2*time.Second {
-		t.Errorf("%s %v", d, err)
+func TestParseTimes(t *testing.T) {
+	user, kernel, err := parseTimes("77 (a (b) c) S 1 77 77 0 -1 4194560 9 0 0 0 150 50 0 0 20 0 12 0 345 678 9")
+	if err != nil || user != 1500*time.Millisecond || kernel != 500*time.Millisecond {
+		t.Errorf("%s %s %v", user, kernel, err)
 	}
 	for _, bad := range []string{"", "77 (x) S 1 2", "77 (x) S 1 77 77 0 -1 4194560 9 0 0 0 many 50"} {
-		if d, err := parseProcessor(bad); err == nil {
+		if d, _, err := parseTimes(bad); err == nil {
 			t.Errorf("%q is %s", bad, d)
 		}
 	}

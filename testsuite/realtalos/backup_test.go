@@ -23,7 +23,7 @@ func TestEtcdStartsFromABackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	snapshot, err := cluster.Snapshot(member, []byte("objects"))
+	snapshot, err := cluster.Snapshot(member, []byte("objects"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -302,7 +302,7 @@ func (a *machineAPI) EtcdSnapshot(_ *machine.EtcdSnapshotRequest, out grpc.Serve
 		return etcdError("snapshot", err)
 	}
 
-	snapshot, err := data.cluster.Snapshot(data.id, keys)
+	snapshot, err := data.cluster.Snapshot(data.id, keys, a.s.node.Faults().EtcdBytes)
 	if err != nil {
 		return etcdError("snapshot", err)
 	}

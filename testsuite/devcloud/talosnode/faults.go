@@ -20,6 +20,8 @@ type Faults struct {
 	LearnerNeverPromotes bool `json:"learnerNeverPromotes,omitempty"`
 	// EtcdIsKine makes etcd's status that of kine: without a member id and a leader.
 	EtcdIsKine bool `json:"etcdIsKine,omitempty"`
+	// EtcdBytes is the least size of this node's snapshots. They are filled with objects that no API server sees.
+	EtcdBytes int64 `json:"etcdBytes,omitempty"`
 	// HangAfterReboot makes the machine hang in its next reboot: open connections stay open
 	// and silent. Once; only the cloud's API can reset it.
 	HangAfterReboot bool `json:"hangAfterReboot,omitempty"`

@@ -20,9 +20,9 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// restores are the commands that restore etcd, without the key of a backup at their end.
-func restores(name string) [][]string {
-	return [][]string{{"restore", name, "--yes", "--snapshot"}, {"recover", name, "--yes", "--backup"}}
+// restores are the commands that restore etcd, without the key of a backup at their end. With --from, recover starts its own workflow.
+func restores(s *e2e.System, name string) [][]string {
+	return [][]string{{"restore", name, "--yes", "--snapshot"}, {"recover", name, "--from", "file://" + filepath.Join(s.Dir(), "store"), "--yes", "--backup"}}
 }
 
 // TestDamagedBackups restores a cluster that has lost its control plane. Backups that are damaged or of another cluster, and a store without its
@@ -68,7 +68,7 @@ func TestDamagedBackups(t *testing.T) {
 	} {
 		stack.Step(t, tc.what, func(t *testing.T) {
 			s := s.On(t)
-			for _, command := range restores(name) {
+			for _, command := range restores(s, name) {
 				stored++
 				b, err := st.EnsureBackup(t.Context(), before.Ref, fmt.Sprintf("asked-202601%02dT000000.000Z", stored), func(w io.Writer) error {
 					_, err := w.Write(tc.snapshot)
@@ -93,14 +93,14 @@ func TestDamagedBackups(t *testing.T) {
 		if err := os.Remove(file); err != nil {
 			t.Fatal(err)
 		}
-		for _, command := range restores(name) {
+		for _, command := range restores(s, name) {
 			s.Ichor(e2e.NotReady, []string{"the key file is missing"}, append(command, "latest")...)
 		}
 		other := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{7}, 32))
 		if err := os.WriteFile(file, []byte(other), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		for _, command := range restores(name) {
+		for _, command := range restores(s, name) {
 			s.Ichor(e2e.NotReady, []string{"it was sealed with the key"}, append(command, "latest")...)
 		}
 		if err := os.WriteFile(file, key, 0o600); err != nil {
@@ -134,7 +134,7 @@ func snapshotWith(t *testing.T, member string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := c.Snapshot(id, []byte("objects"))
+	out, err := c.Snapshot(id, []byte("objects"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

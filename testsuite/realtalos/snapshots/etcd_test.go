@@ -33,7 +33,7 @@ var (
 )
 
 // files reads snapshots with the programs in a folder.
-func files(t testing.TB, programs string) etcd.Files {
+func files(t *testing.T, programs string) etcd.Files {
 	t.Helper()
 	programs, err := filepath.Abs(programs)
 	if err == nil {
@@ -47,7 +47,7 @@ func files(t testing.TB, programs string) etcd.Files {
 
 // server is an etcd with one member. It listens on sockets in its folder.
 type server struct {
-	t             testing.TB
+	t             *testing.T
 	dir, programs string
 	stop          func()
 }
@@ -58,7 +58,7 @@ var member = []string{
 }
 
 // start starts an etcd: an empty one, or as a restore does it from a snapshot.
-func start(t testing.TB, programs string, from func(io.Writer) error) *server {
+func start(t *testing.T, programs string, from func(io.Writer) error) *server {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "etcd") //nolint:usetesting // the path of a socket must be short
 	must(t, err)
@@ -183,7 +183,7 @@ func (s *server) snapshot() func(io.Writer) error {
 	}
 }
 
-func must(t testing.TB, err error) {
+func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

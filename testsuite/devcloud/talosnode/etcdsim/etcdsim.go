@@ -310,8 +310,17 @@ func (c *Cluster) Status(id uint64) (Status, error) {
 }
 
 // Snapshot returns the database of a living member with the keys of its
-// datastore; without keys a recovery goes on with the datastore itself.
-func (c *Cluster) Snapshot(id uint64, keys []byte) ([]byte, error) {
+// datastore; without keys a recovery goes on with the datastore itself. It is filled up to least bytes.
+func (c *Cluster) Snapshot(id uint64, keys []byte, least int64) ([]byte, error) {
+	s, err := c.snapshot(id, keys)
+	if err != nil {
+		return nil, err
+	}
+
+	return s.encode(least)
+}
+
+func (c *Cluster) snapshot(id uint64, keys []byte) (snapshot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -319,12 +328,12 @@ func (c *Cluster) Snapshot(id uint64, keys []byte) ([]byte, error) {
 
 	switch {
 	case m == nil:
-		return nil, ErrMemberNotFound
+		return snapshot{}, ErrMemberNotFound
 	case !m.Alive:
-		return nil, ErrStopped
+		return snapshot{}, ErrStopped
 	}
 
 	return snapshot{
 		Datastore: c.datastore, Index: c.index, keys: keys, members: slices.Clone(c.members), minor: max(c.storage, 5), term: c.term,
-	}.encode()
+	}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 
@@ -165,24 +166,55 @@ func (s *snapshot) read(tx *bbolt.Tx) error {
 	return err
 }
 
-// encode writes a database in etcd's snapshot format, a bbolt file followed by
-// its SHA-256, so that etcd's own tools can check it.
-func (s snapshot) encode() (data []byte, err error) {
+// fill adds objects of 3 KiB and some of 250 KiB until the database has a size. A quarter of each is random.
+func (s snapshot) fill(db *bbolt.DB, size int64) (err error) {
+	random, main := rand.NewChaCha8([32]byte{}), s.Index+2
+
+	for full := size == 0; !full && err == nil; {
+		err = db.Update(func(tx *bbolt.Tx) error {
+			full = tx.Size() >= size
+			keys := tx.Bucket(bucketKey)
+			keys.FillPercent = 0.9 // as etcd
+
+			for n := 0; n < 400 && !full; n++ {
+				value := make([]byte, 3<<10)
+				if n == 0 {
+					value = make([]byte, 250<<10)
+				}
+
+				_, _ = random.Read(value[:len(value)/4]) // never fails
+				main++
+
+				if err := keys.Put(revision(main), stored(fmt.Sprint("/devcloud/filler/", main), main, value)); err != nil {
+					return err
+				}
+			}
+
+			return nil
+		})
+	}
+
+	return err
+}
+
+// encode writes a database of at least a size in etcd's snapshot format, a bbolt
+// file followed by its SHA-256, so that etcd's own tools can check it.
+func (s snapshot) encode(least int64) (data []byte, err error) {
 	err = withFile(nil, func(path string) error {
-		db, err := bbolt.Open(path, 0o600, nil)
+		db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 		if err != nil {
 			return err
 		}
 
-		err = db.Update(s.write)
+		err = errors.Join(db.Update(s.write), s.fill(db, least))
 
 		// As etcd does it: exactly the pages in use, where the file has spare
 		// ones that tools cut off.
 		if err == nil {
 			err = db.View(func(tx *bbolt.Tx) error {
-				var pages bytes.Buffer
+				pages := bytes.NewBuffer(make([]byte, 0, tx.Size()+sha256.Size+bytes.MinRead))
 
-				_, err := tx.WriteTo(&pages)
+				_, err := tx.WriteTo(pages)
 				data = pages.Bytes()
 
 				return err
