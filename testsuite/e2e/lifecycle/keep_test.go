@@ -81,6 +81,17 @@ func TestKeep(t *testing.T) {
 		s.WantNothingRuns(name)
 	})
 
+	stack.Step(t, "the image of etcd runs kine", func(t *testing.T) {
+		s, name := s.On(t), "keep-kine"
+		spec := s.Spec(name)
+		spec.Spec.OnFailure = cluster.OnFailureKeep
+		s.BreakNew(name+"-cp-", -1, map[string]any{"etcdIsKine": true})
+		s.Ichor(e2e.Invalid, []string{"is not that node", cluster.DatastoreGuide}, "provision", "-f", s.Write(spec))
+		wantNamed(s, name)
+		s.Ichor(e2e.OK, nil, "delete", "--yes", name)
+		s.WantEmpty()
+	})
+
 	stack.Step(t, "failed, then gone on with", func(t *testing.T) {
 		s := s.On(t)
 		spec := s.Spec("keep-on")
