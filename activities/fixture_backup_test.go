@@ -105,7 +105,12 @@ func (p *fakeStores) ForgetEnded(_ context.Context, ref cluster.Ref) error {
 
 func (p *fakeStores) PutBack(_ context.Context, _ cluster.Ref, objects map[string]secrets.Value) error {
 	for key, body := range objects {
-		p.objects[key] = string(body.Reveal())
+		if err := p.write("put back", key, func() error {
+			p.objects[key] = string(body.Reveal())
+			return nil
+		}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -116,6 +121,8 @@ type fakeStore struct {
 	bodies map[string]string
 	proofs map[string]cluster.BackupProof
 	copies []cluster.Record
+	// copied are the objects of each copy.
+	copied map[string]secrets.Value
 }
 
 func (p *fakeStore) EnsureBackup(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (cluster.StoredBackup, error) {
@@ -229,7 +236,7 @@ func (p *fakeStore) CopyRecord(_ context.Context, _ time.Time, rec cluster.Recor
 func (p *fakeStore) CopiedRecord(_ context.Context, name, uid string) (cluster.Record, map[string]secrets.Value, error) {
 	for _, rec := range slices.Backward(p.copies) {
 		if rec.Ref.Name == name && rec.Ref.UID == uid {
-			return rec, nil, nil
+			return rec, p.copied, nil
 		}
 	}
 	return cluster.Record{}, nil, fault.New(fault.NotFound, "read", "no copy")

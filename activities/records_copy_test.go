@@ -1,11 +1,13 @@
 package activities
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // A store that was restored from an archive gets the record back that was copied beside the backups. No other store does.
@@ -80,6 +82,27 @@ func TestOutdatedRecordIsReplaced(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The record never names secrets that are not put back yet.
+func TestOutdatedRecordAtEveryMoment(t *testing.T) {
+	everyMoment(t, newFixture, func(ctx context.Context, s *clusterFixture) error {
+		copied := newFixture().rec
+		copied.Epoch, copied.Pinned.Bundle = copied.Epoch+1, "rotated"
+		c := recordCopies{fixtureStore{clusterFixture: s}, s.backups(), &fakeStore{
+			copies: []cluster.Record{copied}, copied: map[string]secrets.Value{"rotated": secrets.NewValue([]byte("keys"))},
+		}}
+		_, err := c.catchUp(ctx, testRef, isLater)
+		if fault.Is(err, fault.Conflict) { // the activity is repeated
+			_, err = c.catchUp(ctx, testRef, isLater)
+		}
+		return err
+	}, func(t *testing.T, s *clusterFixture) {
+		t.Helper()
+		if s.rec.Pinned.Bundle != "rotated" || s.objects["rotated"] != "keys" || s.rev != newFixture().rev+1 {
+			t.Errorf("revision %d has the bundle %q, with %q", s.rev, s.rec.Pinned.Bundle, s.objects["rotated"])
+		}
+	})
 }
 
 // Epoch and time of a record only grow, whatever the clock of a worker says.

@@ -131,7 +131,7 @@ func TestScaleDownKeepsLocalVolumes(t *testing.T) {
 		l.ichor("status", demo)
 
 		l.world.DeleteClaims(all[0])
-		l.pass(10 * time.Minute)
+		l.losingResults([]string{"InspectGroup"}, func() { l.pass(10 * time.Minute) })
 		if holder() != "" {
 			l.t.Fatalf("it is still held by %q", holder())
 		}
