@@ -81,6 +81,9 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 	}
 	c := &findings{Preflight: p, in: in, rec: rec, bundle: bundle}
 	c.out.Problems = append(c.out.Problems, in.Groups...)
+	if r := rec.Rotation; r != nil && plan.WorkersAhead(*r) && (in.Drained == nil || len(in.Drained) > 0) {
+		c.problem(string(r.Secret), "its replacement is not finished, so %s; first run: ichor rotate %s %s", plan.WorkersAheadHarm, in.Ref.Name, r.Secret)
+	}
 	for _, step := range []struct {
 		name  string
 		check func(context.Context)

@@ -77,6 +77,8 @@ type RotationAPI interface {
 	ReplaceExtensionTrust(ctx context.Context, former, current []byte) error
 	// DeleteBootstrapToken deletes the Secret of the former token, and returns those of tokens that are not the current one either.
 	DeleteBootstrapToken(ctx context.Context, former, current secrets.Value) ([]string, error)
+	// Revoke deletes the objects through which revoked secrets are accepted. Safe to repeat.
+	Revoke(ctx context.Context, revoked cluster.Revoked) error
 }
 
 // RotationInput names a rotation of a cluster.

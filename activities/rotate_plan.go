@@ -25,7 +25,7 @@ type PlanRotationResult struct {
 }
 
 // PlanRotation checks which secrets of a cluster can be replaced. It changes nothing. A rotation that is not finished comes first. Errors:
-// Invalid, with all reasons, for secrets that the config contract or a patch does not allow to replace; Conflict when the cluster is not
+// Invalid, with all reasons, for secrets that the config contract, Talos or a patch does not allow to replace; Conflict when the cluster is not
 // ready.
 func (a *Rotations) PlanRotation(ctx context.Context, in PlanRotationInput) (PlanRotationResult, error) {
 	defer heartbeat(ctx, "checking the machine configs")()
@@ -36,6 +36,9 @@ func (a *Rotations) PlanRotation(ctx context.Context, in PlanRotationInput) (Pla
 	}
 	if err := upgradeable(rec); err != nil {
 		return out, err
+	}
+	if rec.Rotation != nil && plan.ChangedNothing(*rec.Rotation) {
+		rec.Rotation = nil
 	}
 	out.Record = rec
 	wanted := in.Secrets
@@ -49,7 +52,7 @@ func (a *Rotations) PlanRotation(ctx context.Context, in PlanRotationInput) (Pla
 	}
 	var refused problemList
 	for _, name := range wanted {
-		why := plan.NotRotatable(rec.Pinned.Contract, name)
+		why := plan.NotRotatable(rec.Pinned, name)
 		if why == "" && (rec.Rotation == nil || rec.Rotation.Secret != name) { // that of a rotation in progress was checked when it began
 			if why, err = a.hindered(ctx, rec, name); err != nil {
 				return out, err

@@ -55,13 +55,14 @@ type proof struct {
 // check returns what is missing.
 func (p *proof) check(ctx context.Context) (string, error) {
 	t := p.in.Target
-	if p.Secret == cluster.TalosCA {
+	switch p.Secret {
+	case cluster.TalosCA:
 		return p.connections(ctx, func(ctx context.Context, bundle secrets.Value) error {
-			ctx, cancel := within(ctx, factsTimeout)
-			defer cancel()
-			_, err := p.Machines.Probe(ctx, bundle, t.Node.Address)
+			_, err := p.probe(ctx, bundle)
 			return err
 		})
+	case cluster.MachineToken:
+		return p.takesToken(ctx)
 	}
 	if t.Role != cluster.RoleControlPlane { // the kubelet of a control plane shows itself by the static pods
 		if missing, err := p.restarted(ctx); err != nil || missing != "" {
@@ -89,6 +90,25 @@ func (p *proof) check(ctx context.Context) (string, error) {
 		return p.credentials(ctx)
 	case cluster.ServiceAccountKey:
 		return p.tokenKeys(ctx)
+	}
+	return "", nil
+}
+
+func (p *proof) probe(ctx context.Context, bundle secrets.Value) (cluster.NodeProbe, error) {
+	ctx, cancel := within(ctx, factsTimeout)
+	defer cancel()
+	return p.Machines.Probe(ctx, bundle, p.in.Target.Node.Address)
+}
+
+// takesToken checks that the node answers, with a Talos whose trustd and whose requests for certificates follow the token of the active config.
+// Only nodes reach trustd, so the old token cannot be tried. Errors: Invalid for a node that was rolled back to an older Talos.
+func (p *proof) takesToken(ctx context.Context) (string, error) {
+	seen, err := p.probe(ctx, p.bundle)
+	if err != nil {
+		return "it does not answer", err
+	}
+	if why := plan.KeepsMachineToken(seen.Version); why != "" {
+		return "", fault.New(fault.Invalid, "replace the "+string(p.Secret), "%s", why)
 	}
 	return "", nil
 }

@@ -26,11 +26,11 @@ func (a *Rotations) BeginRotation(ctx context.Context, in BeginRotationInput) (c
 	defer heartbeat(ctx, "storing a new secret")()
 	return a.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
 		op := "replace " + string(in.Secret)
-		if r := rec.Rotation; r != nil {
-			if r.Secret != in.Secret {
-				return false, fault.New(fault.Conflict, op, "the replacement of %s is not finished", r.Secret)
-			}
+		switch r := rec.Rotation; {
+		case r != nil && r.Secret == in.Secret:
 			return false, nil
+		case r != nil && !plan.ChangedNothing(*r):
+			return false, fault.New(fault.Conflict, op, "the replacement of %s is not finished", r.Secret)
 		}
 		if err := upgradeable(*rec); err != nil {
 			return false, err
@@ -164,7 +164,7 @@ func (a *Rotations) clientBundle(ctx context.Context, ref cluster.Ref, r cluster
 	return r.Old, nil
 }
 
-// FinishRotation removes a finished rotation from the record. Safe to repeat. Errors: Internal while steps are left.
+// FinishRotation removes a finished rotation from the record, and notes what it has revoked. Safe to repeat. Errors: Internal while steps are left.
 func (a *Rotations) FinishRotation(ctx context.Context, in RotationInput) (cluster.Record, error) {
 	defer heartbeat(ctx, "updating the record")()
 	return a.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
@@ -177,7 +177,7 @@ func (a *Rotations) FinishRotation(ctx context.Context, in RotationInput) (clust
 			return false, fault.New(fault.Internal, "finish the rotation", "the step %s of %s is left", last.Phase, last.Role)
 		}
 		rec.Rotation = nil
-		return true, nil
+		return true, a.noteRevoked(ctx, rec, *r)
 	})
 }
 

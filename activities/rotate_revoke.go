@@ -2,6 +2,8 @@ package activities
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -37,6 +39,48 @@ func (a *Rotations) RevokeSecret(ctx context.Context, in RotationInput) (RevokeS
 		return true, "", nil
 	})
 	return out, err
+}
+
+// noteRevoked adds the old secret of a rotation to those that a restored cluster must not accept.
+func (a *Rotations) noteRevoked(ctx context.Context, rec *cluster.Record, r cluster.Rotation) error {
+	if r.Secret != cluster.BootstrapToken {
+		rec.Revoked.Authorities = rec.Revoked.Authorities || r.Secret == cluster.KubernetesCA || r.Secret == cluster.AggregatorCA
+		return nil
+	}
+	old, err := a.Store.Object(ctx, rec.Ref, r.Old)
+	if err != nil {
+		return err
+	}
+	token, err := a.Secrets.Credential(old, r.Secret)
+	id, _, _ := strings.Cut(token.RevealString(), ".")
+	rec.Revoked.Tokens = append(slices.Clone(rec.Revoked.Tokens), id)
+	return err
+}
+
+// RevokeAgainInput names a cluster whose etcd was restored.
+type RevokeAgainInput struct {
+	Ref cluster.Ref `json:"ref"`
+}
+
+// RevokeAgain removes from the objects of a cluster what earlier rotations have revoked, since its snapshot may be older than these. Safe to repeat.
+// Errors: NotYet when the time is over.
+func (a *Rotations) RevokeAgain(ctx context.Context, in RevokeAgainInput) error {
+	rec, bundle, err := open(ctx, a.Store, in.Ref)
+	if err != nil {
+		return err
+	}
+	api, err := a.Objects.OpenRotation(ctx, rec, bundle, "")
+	if err != nil {
+		return err
+	}
+	return poll(ctx, "revoke former secrets", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		ctx, cancel := within(ctx, objectsTimeout)
+		defer cancel()
+		if err := api.Revoke(ctx, rec.Revoked); err != nil {
+			return false, reasonOf(err), err
+		}
+		return true, "", nil
+	})
 }
 
 // revokeToken keeps the old token unless machines can join with the new one.

@@ -195,18 +195,19 @@ func TestPlanRotation(t *testing.T) {
 		refused         string
 	}{
 		"all":                      {contract: "v1.14", want: cluster.SecretNames()},
-		"all of an older contract": {contract: "v1.13", want: []cluster.SecretName{"talos-ca", "kubernetes-ca", "aggregator-ca", "bootstrap-token"}, left: 2},
+		"all of an older contract": {contract: "v1.13", want: []cluster.SecretName{"talos-ca", "kubernetes-ca", "aggregator-ca", "bootstrap-token"}, left: 3},
 		"some": {
 			contract: "v1.14", ask: []cluster.SecretName{"encryption-key", "talos-ca"},
 			want: []cluster.SecretName{"talos-ca", "encryption-key"},
 		},
 		"refused by the contract": {contract: "v1.13", ask: []cluster.SecretName{"talos-ca", "encryption-key"}, refused: "hold one key"},
+		"refused by Talos":        {contract: "v1.13", ask: []cluster.SecretName{"machine-token"}, refused: "upgrade to v1.14"},
 		"unknown":                 {contract: "v1.14", ask: []cluster.SecretName{"etcd-ca"}, refused: "there is no such secret"},
 		"set by a patch":          {contract: "v1.14", patch: "talos-ca=[own]", ask: []cluster.SecretName{"talos-ca"}, refused: "a config patch for group cp"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
-			s.rec.Pinned.Contract = tc.contract
+			s.rec.Pinned.Contract, s.rec.Pinned.TalosVersion = tc.contract, tc.contract+".1"
 			if tc.patch != "" {
 				s.rec.Spec.Talos.Patches = append(s.rec.Spec.Talos.Patches, source("p", "own"))
 				s.bodies["p@own"] = tc.patch

@@ -28,11 +28,12 @@ to make a leaked kubeconfig or talosconfig useless before it expires.
   aggregator-ca        signs the certificates with which API servers vouch for users
   service-account-key  signs the tokens of service accounts
   bootstrap-token      lets kubelets join
+  machine-token        gets worker nodes the certificates of their machine API
   encryption-key       encrypts Kubernetes Secrets in etcd
 
-Without SECRET, rotate replaces all that the cluster's machine configs allow. With several,
-it replaces them in this order, one after the other. The question and the result name what is
-not replaced, with what it leaves open.
+Without SECRET, rotate replaces all that the cluster's Talos and machine configs allow. With
+several, it replaces them in this order, one after the other. The question and the result name
+what is not replaced, with what it leaves open.
 
 The nodes first accept the new secret, then use it, and drop the old one last. Ichor proves
 each phase on every node before the next one begins. Programs in the cluster that may use the
@@ -48,10 +49,11 @@ continue is shown. It has the names of the secrets that are left.`,
 	old := c.Flags().Duration("old-tokens", 0, "how long tokens of the old service-account-key are still accepted; default until no pod uses one")
 	pause := c.Flags().Bool("pause-before-signing", false, "wait for ichor resume before the new service-account-key signs the first token")
 	lockOut := c.Flags().Bool("lock-out-other-nodes", false, "go on although nodes that are in no node group do not get the new secrets")
+	first := c.Flags().Bool("control-planes-first", false, "continue a stopped replacement of machine-token although worker nodes do not answer")
 	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation; required where standard input is no terminal")
 	detach := c.Flags().Bool("detach", false, "start the workflow and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		name, in := args[0], api.RotateInput{Cluster: args[0], PauseBeforeSigning: *pause, LockOutOtherNodes: *lockOut}
+		name, in := args[0], api.RotateInput{Cluster: args[0], PauseBeforeSigning: *pause, LockOutOtherNodes: *lockOut, ControlPlanesFirst: *first}
 		what := "all certificate authorities and keys that can be replaced"
 		for _, s := range args[1:] {
 			secret := cluster.SecretName(s)
@@ -91,7 +93,7 @@ func (a *app) confirmRotation(ctx context.Context, in api.RotateInput) error {
 	var replaced []cluster.SecretName
 	refusals := map[string]string{}
 	for _, name := range cluster.SecretNames() {
-		switch why := plan.NotRotatable(rec.Pinned.Contract, name); {
+		switch why := plan.NotRotatable(rec.Pinned, name); {
 		case why != "":
 			refusals[string(name)] = "\n    It cannot be replaced: " + why
 		case len(in.Secrets) == 0 || slices.Contains(in.Secrets, name):

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -21,10 +22,11 @@ func (s state) leftWork() []problem {
 	}
 	out := s.leftControlPlanes()
 	if r := s.record.Rotation; r != nil {
-		out = append(out, problem{
-			fmt.Sprintf("the replacement of the %s has not finished, and no operation runs", r.Secret),
-			fmt.Sprintf("continue it with: ichor rotate %s %s", s.Cluster.Name, r.Secret),
-		})
+		text := fmt.Sprintf("the replacement of the %s has not finished, and no operation runs", r.Secret)
+		if plan.WorkersAhead(*r) {
+			text += ": " + plan.WorkersAheadHarm
+		}
+		out = append(out, problem{text, fmt.Sprintf("continue it with: ichor rotate %s %s", s.Cluster.Name, r.Secret)})
 	}
 	return slices.Concat(out, s.leftChange(), s.leftNodes())
 }

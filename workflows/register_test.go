@@ -41,7 +41,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"ObserveNodes", "OpenAccount", "OpenRecord", "PlanNetworkChange", "PlanRotation", "ProveEtcdLost", "ProveRotation", "PruneAddons",
 		"PruneBackups", "PruneManifests", "PublishNotices", "PullComponentImages", "PullImage", "ReadGroup", "ReadSource", "RebootNode",
 		"ReleaseImage", "ReleaseNode", "RemoveEtcdMember", "RenewTokens", "ReopenRecord", "ReplaceMember", "ReportSource", "ResolveCloud",
-		"ResolveUpgrade", "RestartClients", "RestoreEtcd", "RestoreNodes", "RevokeSecret", "RollbackNode", "SendNotice", "SetKubeSecrets",
+		"ResolveUpgrade", "RestartClients", "RestoreEtcd", "RestoreNodes", "RevokeAgain", "RevokeSecret", "RollbackNode", "SendNotice", "SetKubeSecrets",
 		"SettleRecord", "SnapshotEtcd", "StopControlPlanes", "StoreSnapshot", "SyncBootstrapManifests", "SyncEndpoint", "TakeBackup", "UpdateRecord",
 		"UpgradeTalosWhole", "WaitAddons", "WaitBooted", "WaitComponent", "WaitDeleted", "WaitEtcd", "WaitEtcdGate", "WaitGates", "WaitImage",
 		"WaitKubernetesAPI", "WaitMachineAPI", "WaitReplaced", "WaitResource", "WaitRollout", "WatchGroup", "WatchNodes",

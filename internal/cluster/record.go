@@ -91,6 +91,8 @@ type Record struct {
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// FormerKeys are base configs of control planes with encryption keys that older snapshots of etcd need.
 	FormerKeys []BaseConfig `json:"formerKeys,omitempty"`
+	// Revoked is removed again from a restored cluster.
+	Revoked Revoked `json:"revoked,omitzero"`
 	// Made lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
 	Made Made `json:"made,omitzero"`
 	// Failure is the message of the failure that ended creation, if any.

@@ -17,13 +17,15 @@ const (
 	ServiceAccountKey SecretName = "service-account-key"
 	// BootstrapToken gets a kubelet its first certificate.
 	BootstrapToken SecretName = "bootstrap-token"
+	// MachineToken gets a worker node the certificate of its machine API from a control plane.
+	MachineToken SecretName = "machine-token"
 	// EncryptionKey encrypts Kubernetes Secrets in etcd.
 	EncryptionKey SecretName = "encryption-key"
 )
 
 // SecretNames lists them in the order in which they are replaced. Those that can read another come before it.
 func SecretNames() []SecretName {
-	return []SecretName{TalosCA, KubernetesCA, AggregatorCA, ServiceAccountKey, BootstrapToken, EncryptionKey}
+	return []SecretName{TalosCA, KubernetesCA, AggregatorCA, ServiceAccountKey, BootstrapToken, MachineToken, EncryptionKey}
 }
 
 // RotationPhase says which of two secrets a machine config uses, and which it accepts.
@@ -55,6 +57,26 @@ type Rotation struct {
 	Since   time.Time `json:"since"`
 	Settled time.Time `json:"settled,omitzero"`
 }
+
+// Revoked is what finished rotations have removed from the objects of a cluster. An older snapshot of etcd brings it back.
+type Revoked struct {
+	// Tokens are the ids of bootstrap tokens, which are their public part.
+	Tokens []string `json:"tokens,omitempty"`
+	// Authorities means that extension API servers have trusted another authority.
+	Authorities bool `json:"authorities,omitempty"`
+}
+
+// IsZero reports whether nothing was revoked.
+func (r Revoked) IsZero() bool { return len(r.Tokens) == 0 && !r.Authorities }
+
+// Names of objects in kube-system.
+const (
+	// ExtensionTrust is the ConfigMap with the authorities whose clients extension API servers accept. Each API server adds its own, also when
+	// the ConfigMap is gone, and removes only expired ones (Kubernetes' controller clusterauthenticationtrust).
+	ExtensionTrust = "extension-apiserver-authentication"
+	// TokenSecretPrefix and the id of a bootstrap token are the name of its Secret.
+	TokenSecretPrefix = "bootstrap-token-"
+)
 
 // ClientTier is a part of the workloads that use the Kubernetes API.
 type ClientTier string

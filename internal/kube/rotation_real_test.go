@@ -128,6 +128,7 @@ func TestRotation(t *testing.T) {
 	t.Run("extension API servers", p.replacesExtensionTrust)
 	t.Run("authority of the aggregator", p.replacesAggregator)
 	t.Run("bootstrap token", p.replacesBootstrapToken)
+	t.Run("after a restore", p.revokesAgain)
 	t.Run("more Secrets than a page", p.rewritesManySecrets)
 }
 

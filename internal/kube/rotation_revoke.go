@@ -2,30 +2,28 @@ package kube
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// extensionTrust is the ConfigMap in kube-system with the authorities whose clients extension API servers accept. Each API server adds its own,
-// also when the ConfigMap is gone, and removes only expired ones (Kubernetes' controller clusterauthenticationtrust).
-const extensionTrust = "extension-apiserver-authentication"
-
 // ReplaceExtensionTrust returns nil when extension API servers are told to accept the current authority and not the former one, both as PEM. It
 // deletes a list that has the former one, so no API server may accept that any more. Error: NotYet until the API servers have written a new list.
 func (r Rotation) ReplaceExtensionTrust(ctx context.Context, former, current []byte) error {
-	const op = "renew ConfigMap kube-system/" + extensionTrust
+	const op = "renew ConfigMap kube-system/" + cluster.ExtensionTrust
 	maps := r.all.CoreV1().ConfigMaps(metav1.NamespaceSystem)
-	m, err := maps.Get(ctx, extensionTrust, metav1.GetOptions{})
+	m, err := maps.Get(ctx, cluster.ExtensionTrust, metav1.GetOptions{})
 	if err == nil {
 		trusted := []byte(m.Data["client-ca-file"] + m.Data["requestheader-client-ca-file"])
 		switch {
 		case bytes.Contains(trusted, bytes.TrimSpace(former)):
-			err = maps.Delete(ctx, extensionTrust, *metav1.NewPreconditionDeleteOptions(string(m.UID)))
+			err = maps.Delete(ctx, cluster.ExtensionTrust, *metav1.NewPreconditionDeleteOptions(string(m.UID)))
 		case bytes.Contains(trusted, bytes.TrimSpace(current)):
 			return nil
 		}
@@ -57,8 +55,27 @@ func (r Rotation) DeleteBootstrapToken(ctx context.Context, former, current secr
 	return others, nil
 }
 
+// Revoke deletes the Secrets of revoked bootstrap tokens. After a revoked authority it deletes the list that extension API servers trust, which
+// the API servers write again. Safe to repeat.
+func (r Rotation) Revoke(ctx context.Context, revoked cluster.Revoked) error {
+	var errs []error
+	deleted := func(what string, err error) {
+		if err := apiError("delete "+what, err); !fault.Is(err, fault.NotFound) {
+			errs = append(errs, err)
+		}
+	}
+	for _, id := range revoked.Tokens {
+		name := cluster.TokenSecretPrefix + id
+		deleted("Secret "+name, r.all.CoreV1().Secrets(metav1.NamespaceSystem).Delete(ctx, name, metav1.DeleteOptions{}))
+	}
+	if name := cluster.ExtensionTrust; revoked.Authorities {
+		deleted("ConfigMap "+name, r.all.CoreV1().ConfigMaps(metav1.NamespaceSystem).Delete(ctx, name, metav1.DeleteOptions{}))
+	}
+	return cmp.Or(errs...)
+}
+
 // tokenSecret is the name of a bootstrap token's Secret. It has the public part of the token.
 func tokenSecret(token secrets.Value) string {
 	id, _, _ := bytes.Cut(token.Reveal(), []byte("."))
-	return "bootstrap-token-" + string(id)
+	return cluster.TokenSecretPrefix + string(id)
 }

@@ -1,6 +1,7 @@
 package kube_test
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -9,7 +10,9 @@ import (
 	machinery "github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"go.yaml.in/yaml/v4"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
@@ -144,4 +147,30 @@ func (p realPlane) replacesBootstrapToken(t *testing.T) {
 	}
 	await(p.bundle, false)
 	await(renewed, true)
+}
+
+// What a snapshot has brought back is removed, and the API server writes its own authorities again.
+func (p realPlane) revokesAgain(t *testing.T) {
+	maps, all := p.objects.CoreV1().ConfigMaps(metav1.NamespaceSystem), p.objects.CoreV1().Secrets(metav1.NamespaceSystem)
+	current := mustHave(talos.Authority(p.bundle, cluster.KubernetesCA))(t)
+	former := mustHave(talos.Authority(p.renewed(t, cluster.KubernetesCA), cluster.KubernetesCA))(t)
+	trust := mustHave(json.Marshal(map[string]any{"data": map[string]string{"client-ca-file": string(current) + string(former)}}))(t)
+	mustHave(maps.Patch(t.Context(), cluster.ExtensionTrust, types.MergePatchType, trust, metav1.PatchOptions{}))(t)
+	token := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "bootstrap-token-former"}, Type: corev1.SecretTypeBootstrapToken}
+	mustHave(all.Create(t.Context(), token, metav1.CreateOptions{}))(t)
+	for range 2 {
+		if err := p.r.Revoke(t.Context(), cluster.Revoked{Tokens: []string{"absent", "former"}, Authorities: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := all.Get(t.Context(), token.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+		t.Errorf("the Secret of the former token: %v", err)
+	}
+	eventually(t, "the list is new", func() error {
+		_, err := maps.Get(t.Context(), cluster.ExtensionTrust, metav1.GetOptions{})
+		return fault.Wrap(fault.NotYet, "read the list", err)
+	}, fault.NotYet)
+	if p.extensionsTrust(t, former) || !p.extensionsTrust(t, current) {
+		t.Error("extension API servers do not trust the current authority alone")
+	}
 }

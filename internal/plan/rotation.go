@@ -26,6 +26,10 @@ type RotationStep struct {
 //
 // A bootstrap token is accepted while its Secret exists. Talos creates that of the token in a control plane's config,
 // and deletes none. So both are accepted from the first step on, until the old one is revoked after the last.
+//
+// Control planes accept one machine token. A worker with another keeps the certificate of its machine API for at least twelve hours or until it
+// reboots, and asks for a new one without end. So workers get the new token first: control planes can follow at any time, whereas a worker that
+// is left with the old one could no longer be reached. The steps before and after these two change nothing, and prove that all nodes answer.
 func RotationSteps(secret cluster.SecretName) []RotationStep {
 	const planes, workers = cluster.RoleControlPlane, cluster.RoleWorker
 	switch secret {
@@ -48,6 +52,14 @@ func RotationSteps(secret cluster.SecretName) []RotationStep {
 		}
 	case cluster.BootstrapToken:
 		return []RotationStep{{cluster.RotationUse, planes}, {cluster.RotationUse, workers}}
+	case cluster.MachineToken:
+		return []RotationStep{
+			{cluster.RotationAccept, planes},
+			{cluster.RotationAccept, workers},
+			{cluster.RotationUse, workers},
+			{cluster.RotationUse, planes},
+			{cluster.RotationDrop, workers},
+		}
 	case cluster.AggregatorCA, cluster.ServiceAccountKey, cluster.EncryptionKey: // only control planes have them
 		return []RotationStep{
 			{cluster.RotationAccept, planes},
@@ -109,6 +121,21 @@ func ClientPhase(r cluster.Rotation) cluster.RotationPhase {
 	return rotationOrder[max(slices.Index(rotationOrder, r.ControlPlanes), slices.Index(rotationOrder, r.Workers))]
 }
 
+// WorkersAhead reports whether worker nodes may have a machine token that control planes refuse. Their machine API may not answer then.
+func WorkersAhead(r cluster.Rotation) bool {
+	return r.Secret == cluster.MachineToken && r.Workers == cluster.RotationUse
+}
+
+// WorkersAheadHarm says what WorkersAhead means for people.
+//
+// Source: StartAllServices of machined 1.14 waits for the machine API until BootTimeout, and the API renews its certificate after half a day.
+const WorkersAheadHarm = "worker nodes lose their machine API after 12 hours, and those that boot have none and reboot every 70 minutes"
+
+// ChangedNothing reports whether no node has anything of a rotation yet, so that another one may take its place.
+func ChangedNothing(r cluster.Rotation) bool {
+	return r.Secret == cluster.MachineToken && !IsRecorded(r, RotationStep{cluster.RotationUse, cluster.RoleWorker})
+}
+
 // SecretVersion tells the two secrets of a rotation apart.
 type SecretVersion string
 
@@ -156,11 +183,28 @@ func RotationProofs(phase cluster.RotationPhase) []RotationProof {
 // listsOfKeys is the first config contract whose machine configs have several service account keys and encryption keys.
 var listsOfKeys = cluster.Version{Major: 1, Minor: 14}
 
-// NotRotatable returns why a secret cannot be replaced in machine configs of a contract, such as "v1.13"; empty if it can.
-func NotRotatable(contract string, secret cluster.SecretName) string {
+// tokenAtOnce is the first Talos that takes another machine token without a reboot.
+//
+// Source: CanApplyImmediate of machined 1.13, which 1.14 no longer has.
+var tokenAtOnce = cluster.Version{Major: 1, Minor: 14}
+
+// KeepsMachineToken returns why a node with a version of Talos cannot get another machine token; empty if it can.
+func KeepsMachineToken(talos string) string {
+	if v, ok := cluster.ParseVersion(cluster.MinorOf(talos)); ok && v.GTE(tokenAtOnce) {
+		return ""
+	}
+	return "Talos " + talos + " takes another one only with a reboot; upgrade to v1.14 first"
+}
+
+// NotRotatable returns why a secret cannot be replaced with the config contract and the Talos of a cluster; empty if it can.
+func NotRotatable(pinned cluster.Pinned, secret cluster.SecretName) string {
 	if !slices.Contains(cluster.SecretNames(), secret) {
 		return "there is no such secret"
 	}
+	if secret == cluster.MachineToken {
+		return KeepsMachineToken(pinned.TalosVersion)
+	}
+	contract := pinned.Contract
 	v, ok := cluster.ParseVersion(contract)
 	if !ok {
 		return "the contract " + contract + " of its machine configs is not known"

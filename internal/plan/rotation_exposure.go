@@ -15,8 +15,7 @@ type Exposure struct {
 // exposures has all that a talosconfig or a kubeconfig of an administrator can read or leave behind. The machine config of a control plane has
 // the whole PKI bundle.
 //
-// Source: Talos v1.13 and v1.14. Neither etcd nor trustd can accept two authorities or tokens, and a worker whose token trustd refuses has no
-// machine API after its next boot, through which it could get another.
+// Source: Talos v1.13 and v1.14. It gives etcd one authority, and each node one secret for discovery.
 var exposures = []Exposure{
 	{"talos-ca", "talosconfigs stay valid, and read all other secrets"},
 	{"kubernetes-ca", "kubeconfigs stay valid"},

@@ -214,8 +214,13 @@ func TestNotRotatable(t *testing.T) {
 		{"v1.14", "etcd-ca", true},
 		{"", cluster.TalosCA, true},
 	} {
-		if why := NotRotatable(tc.contract, tc.secret); (why != "") != tc.refused {
+		if why := NotRotatable(cluster.Pinned{Contract: tc.contract}, tc.secret); (why != "") != tc.refused {
 			t.Errorf("%s of %s: %q", tc.secret, tc.contract, why)
+		}
+	}
+	for talos, refused := range map[string]bool{"v1.13.9": true, "": true, "v1.14.0-rc.1": false, "v1.14.1": false, "v1.15.0": false} {
+		if why := NotRotatable(cluster.Pinned{Contract: "v1.13", TalosVersion: talos}, cluster.MachineToken); (why != "") != refused {
+			t.Errorf("the machine token with Talos %s: %q", talos, why)
 		}
 	}
 }

@@ -50,6 +50,8 @@ func RenewSecret(bundle secrets.Value, contract string, name cluster.SecretName,
 		b.Certs.K8sServiceAccount = fresh.Certs.K8sServiceAccount
 	case cluster.BootstrapToken:
 		b.Secrets.BootstrapToken = fresh.Secrets.BootstrapToken
+	case cluster.MachineToken:
+		b.TrustdInfo = fresh.TrustdInfo
 	case cluster.EncryptionKey:
 		b.Secrets.SecretboxEncryptionSecret, b.Secrets.AESCBCEncryptionSecret = fresh.Secrets.SecretboxEncryptionSecret, ""
 	default:
@@ -129,6 +131,11 @@ func SetSecret(base secrets.Value, name cluster.SecretName, v Versions, order []
 	case cluster.BootstrapToken:
 		next, err = cfg.PatchV1Alpha1(func(c *v1alpha1.Config) error {
 			c.ClusterConfig.BootstrapToken = all[order[0]].Secrets.BootstrapToken
+			return nil
+		})
+	case cluster.MachineToken:
+		next, err = cfg.PatchV1Alpha1(func(c *v1alpha1.Config) error {
+			c.MachineConfig.MachineToken = all[order[0]].TrustdInfo.Token
 			return nil
 		})
 	case cluster.EncryptionKey:
@@ -221,7 +228,7 @@ func setAggregatorCA(cfg coreconfig.Provider, all bundles, order []plan.SecretVe
 
 // holdsOne reports whether a config has room for only one version of a secret that can be replaced all the same.
 func holdsOne(cfg coreconfig.Provider, name cluster.SecretName) bool {
-	return name == cluster.BootstrapToken || name == cluster.AggregatorCA && !cfg.Has(k8s.KubeAggregatorCAConfig)
+	return name == cluster.BootstrapToken || name == cluster.MachineToken || name == cluster.AggregatorCA && !cfg.Has(k8s.KubeAggregatorCAConfig)
 }
 
 func setServiceAccountKey(cfg coreconfig.Provider, all bundles, order []plan.SecretVersion) (coreconfig.Provider, error) {

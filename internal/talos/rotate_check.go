@@ -62,6 +62,8 @@ func idOf(b *machinery.Bundle, name cluster.SecretName) (string, error) {
 		return string(key.GetPublicKeyPEM()), nil
 	case cluster.BootstrapToken:
 		return b.Secrets.BootstrapToken, nil
+	case cluster.MachineToken:
+		return b.TrustdInfo.Token, nil
 	case cluster.EncryptionKey:
 		return b.Secrets.SecretboxEncryptionSecret, nil
 	}
@@ -96,6 +98,8 @@ func secretsIn(cfg coreconfig.Provider, name cluster.SecretName) ([]string, erro
 	case cluster.BootstrapToken:
 		token := cfg.Cluster().Token()
 		out = []string{token.ID() + "." + token.Secret()}
+	case cluster.MachineToken:
+		out = []string{cfg.Machine().Security().Token()}
 	case cluster.EncryptionKey:
 		for _, doc := range cfg.Documents() {
 			d, ok := doc.(*k8s.KubeEtcdEncryptionConfigV1Alpha1)

@@ -37,9 +37,10 @@ func digest(t *testing.T, config secrets.Value) string {
 	return sum
 }
 
-// rotatable are the secrets that configs of a contract can have in two versions.
+// rotatable are the secrets that can be replaced in configs of a contract, with the newest Talos.
 func rotatable(contract string) []cluster.SecretName {
-	return slices.DeleteFunc(cluster.SecretNames(), func(name cluster.SecretName) bool { return plan.NotRotatable(contract, name) != "" })
+	pinned := cluster.Pinned{Contract: contract, TalosVersion: "v1.14.1"}
+	return slices.DeleteFunc(cluster.SecretNames(), func(name cluster.SecretName) bool { return plan.NotRotatable(pinned, name) != "" })
 }
 
 // A config goes through the phases and has each of them, also when a phase is set twice. In the end it is the one that would
@@ -84,7 +85,7 @@ func TestSetSecret(t *testing.T) {
 						t.Errorf("as made of the new secret: %v", same)
 					}
 					if needs := role == cluster.RoleControlPlane || name == cluster.TalosCA || name == cluster.BootstrapToken ||
-						name == cluster.KubernetesCA; (digest(t, first) != digest(t, base)) != needs {
+						name == cluster.KubernetesCA || name == cluster.MachineToken; (digest(t, first) != digest(t, base)) != needs {
 						t.Errorf("changed: %v, want %v", !needs, needs)
 					}
 				})

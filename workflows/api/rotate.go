@@ -21,6 +21,8 @@ type RotateInput struct {
 	PauseBeforeSigning bool `json:"pauseBeforeSigning,omitempty"`
 	// LockOutOtherNodes goes on although Nodes that are no member of a group are Ready. They do not get the new secrets.
 	LockOutOtherNodes bool `json:"lockOutOtherNodes,omitempty"`
+	// ControlPlanesFirst continues a replacement of the machine token with the control planes, although worker nodes may still lack it.
+	ControlPlanesFirst bool `json:"controlPlanesFirst,omitempty"`
 	// State is carried through continue-as-new only.
 	State *RotateState `json:"state,omitempty"`
 

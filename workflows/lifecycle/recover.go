@@ -59,7 +59,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if r.backup.Outdated {
 		out.Message += ". The store had an older record, so spec and secrets are those that were copied beside the backups"
 	}
-	out.Message += r.addonText() + r.left.text(in.Cluster)
+	out.Message += r.unrevoked + r.addonText() + r.left.text(in.Cluster)
 	if out.Moved {
 		out.Message += fmt.Sprintf(". Its Kubernetes API has moved to %s, so older kubeconfigs do not work", out.Endpoint)
 	}
@@ -73,6 +73,8 @@ type recovery struct {
 	backup   activities.FindBackupResult
 	endpoint string // before the loss
 	left     leftWorkers
+	// unrevoked is what the result says about former secrets that may be accepted.
+	unrevoked string
 }
 
 // steps are those of ProvisionCluster. The first one is replaced, etcd is restored instead of bootstrapped, and nodes may be lost.
@@ -218,9 +220,10 @@ func (r *recovery) restoreOn(ctx workflow.Context, nodes []activities.UpgradeTar
 		})
 }
 
-// clean deletes the Node objects of machines that are gone, and updates the objects that name the endpoint: Talos only
-// creates them, and the restored ones name the former one.
+// clean deletes revoked secrets and the Node objects of machines that are gone, and updates the objects that name the endpoint:
+// Talos only creates them, and the restored ones name the former one.
 func (r *recovery) clean(ctx workflow.Context) error {
+	r.unrevoked = r.RevokeAgain(ctx, r.backup.Record.Revoked)
 	if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepClean, r.Timing().Joined), runbook.AEtcd.DeleteLostNodes,
 		activities.DeleteLostNodesInput{Ref: r.Ref()}); err != nil {
 		return err

@@ -63,7 +63,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		return s.result, s.finish(ctx, s.withOldMachines(err))
 	}
 	s.result.Message = fmt.Sprintf("cluster %q is restored from the snapshot %s on the control planes %s; later changes are lost",
-		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", ")) + s.missingText()
+		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", ")) + s.unrevoked + s.missingText()
 	return s.result, s.finish(ctx, nil)
 }
 
@@ -80,6 +80,8 @@ type restoration struct {
 	takenBy time.Time
 	// missing are the parts of the spec that could not be applied again.
 	missing []string
+	// unrevoked is what the result says about former secrets that may be accepted.
+	unrevoked string
 }
 
 // withOldMachines adds the kept old control planes to an error.
@@ -233,10 +235,14 @@ func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 }
 
 func (s *restoration) waitKubernetes(ctx workflow.Context) error {
-	return s.RetryWhenResumed(ctx, "Kubernetes API", func(ctx workflow.Context) error {
+	err := s.RetryWhenResumed(ctx, "Kubernetes API", func(ctx workflow.Context) error {
 		return runbook.Do(ctx, &s.Caller, s.Waiting("Kubernetes API", s.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI,
 			activities.WaitAPIInput{Ref: s.Ref()})
 	})
+	if err == nil {
+		s.unrevoked = s.RevokeAgain(ctx, s.record.Revoked)
+	}
+	return err
 }
 
 func (s *restoration) waitVoters(ctx workflow.Context) error { return s.allVote(ctx, stepVoteAll) }

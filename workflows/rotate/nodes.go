@@ -130,7 +130,7 @@ func boots(m runbook.AnsweredMember) bool {
 func (r *rotation) awaitBooting(ctx workflow.Context, s plan.RotationStep, members []runbook.AnsweredMember) ([]runbook.AnsweredMember, error) {
 	var waits []string
 	for _, m := range members {
-		if boots(m) {
+		if r.awaits(s, m) {
 			waits = append(waits, m.Name)
 		}
 	}
@@ -140,7 +140,7 @@ func (r *rotation) awaitBooting(ctx workflow.Context, s plan.RotationStep, membe
 	err := r.RetryWhenResumed(ctx, "machines that boot", func(ctx workflow.Context) error {
 		for end := workflow.Now(ctx).Add(r.Timing().Joined); len(waits) > 0; {
 			if workflow.Now(ctx).After(end) {
-				return runbook.Fail(fault.NotYet, "%s did not join; see ichor status %s", strings.Join(waits, ", "), r.in.Cluster)
+				return r.withWayOut(s, runbook.Fail(fault.NotYet, "%s did not join; see ichor status %s", strings.Join(waits, ", "), r.in.Cluster))
 			}
 			r.SetDetail(ctx, r.stepName(s), "waits until %s has joined", strings.Join(waits, ", "))
 			if err := runbook.Sleep(ctx, 10*r.Timing().Poll, "wait for machines that boot"); err != nil {
@@ -175,7 +175,7 @@ func (r *rotation) node(ctx workflow.Context, s plan.RotationStep, planes []acti
 		if lost == nil && !remains {
 			return nil
 		}
-		return err
+		return r.withWayOut(s, err)
 	})
 }
 

@@ -63,6 +63,9 @@ func (r *rotation) replace(ctx workflow.Context, name cluster.SecretName) error 
 
 // phase brings the nodes of a role to a phase.
 func (r *rotation) phase(ctx workflow.Context, s plan.RotationStep) error {
+	if r.skipsWorkers(s) {
+		return nil
+	}
 	if err := r.pause(ctx, s); err != nil {
 		return err
 	}
@@ -311,7 +314,10 @@ func (r *rotation) rest() string {
 		return ""
 	}
 	var text string
-	if begun != nil {
+	switch {
+	case begun != nil && plan.WorkersAhead(*begun):
+		text = "the replacement of machine-token is not finished: until it is, " + plan.WorkersAheadHarm + "; "
+	case begun != nil:
 		text = fmt.Sprintf("the replacement of %s is not finished, and both the old and the new one may be accepted; ", begun.Secret)
 	}
 	command := "ichor rotate " + r.in.Cluster

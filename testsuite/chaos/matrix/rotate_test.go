@@ -60,7 +60,7 @@ func TestKillMatrixRotate(t *testing.T) {
 	}
 	t.Logf("%s in %s, %d workers killed", out.Message, time.Since(started).Round(time.Second), h.Kills()-kills)
 
-	s.begin([]string{"AcceptFormerKeys"})
+	s.begin([]string{"AcceptFormerKeys", "RevokeAgain"})
 	for _, m := range planesOf(t, h)[1:] { // etcd has no quorum then
 		if err := h.ByHand(t.Context(), m, stack.Delete); err != nil {
 			t.Fatal(err)
@@ -76,8 +76,10 @@ func TestKillMatrixRotate(t *testing.T) {
 	if got, err := objects.CoreV1().Secrets(metav1.NamespaceDefault).Get(t.Context(), kept, metav1.GetOptions{}); err != nil || string(got.Data["a"]) != "b" {
 		t.Errorf("the Secret from before the rotation: %v", err)
 	}
-	if left := s.left["AcceptFormerKeys"]; len(left) > 0 {
-		t.Errorf("AcceptFormerKeys was not killed %v", left)
+	for name, moments := range s.left {
+		if len(moments) > 0 {
+			t.Errorf("%s was not killed %v", name, moments)
+		}
 	}
 	h.MustDelete(t)
 }

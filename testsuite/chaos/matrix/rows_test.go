@@ -56,6 +56,7 @@ var notHere = map[string]string{
 	"EncryptSecrets":   "for new secrets",
 	"RevokeSecret":     "for new secrets",
 	"FinishRotation":   "for new secrets",
+	"RevokeAgain":      "for clusters that are restored after a rotation",
 	"AcceptFormerKeys": "for clusters that are restored after they got a new encryption key",
 
 	// Kills around this are in TestKillMatrixApply.

@@ -37,6 +37,7 @@ type config struct {
 	// aggregatorCAs are the authorities whose clients an API server believes who the user is.
 	aggregatorCAs  authorities
 	bootstrapToken string
+	machineToken   string
 }
 
 func (c *configs) parse(text secrets.Value) (*config, error) {
@@ -72,7 +73,7 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 func (c *config) readSecrets(cfg coreconfig.Provider) {
 	c.bootstrapToken = cfg.Cluster().Token().ID() + "." + cfg.Cluster().Token().Secret()
 	security := cfg.Machine().Security()
-	c.talosCAs = authoritiesOf(security.IssuingCA().Crt)
+	c.machineToken, c.talosCAs = security.Token(), authoritiesOf(security.IssuingCA().Crt)
 	for _, ca := range security.AcceptedCAs() {
 		c.talosCAs = append(c.talosCAs, authoritiesOf(ca.Crt)...)
 	}

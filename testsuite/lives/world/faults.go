@@ -1,9 +1,11 @@
 package world
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // Fault is a condition that lasts until it is turned off.
@@ -25,6 +27,8 @@ const (
 	// BudgetIsStuck does the same in a way that the pre-flight can foresee.
 	BudgetIsStuck Fault = "the disruption budget can never allow an eviction"
 	GatesFail     Fault = "no health gate holds"
+	// WebhookFails refuses the deletion of revoked secrets in a restored cluster.
+	WebhookFails Fault = "a webhook does not answer"
 )
 
 // Broken marks what does harm. A node is not Ready while the config that it runs has this text, and Kubernetes refuses an
@@ -81,4 +85,12 @@ func (w *World) AddOrphan(like string) (name string) {
 		}
 	})
 	return name
+}
+
+// DeleteEndpoint deletes the load balancer of a cluster, as a person does in the cloud's panel.
+func (w *World) DeleteEndpoint(of cluster.Ref) {
+	w.change(func() {
+		lb := w.resource(of.UID, endpointKey)
+		w.resources = slices.DeleteFunc(w.resources, func(r *resource) bool { return r == lb })
+	})
 }

@@ -2,6 +2,7 @@ package world
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -13,6 +14,8 @@ const (
 	// bootTime ends when Talos answers, and serviceTime when kubelet and static pods run with the config.
 	bootTime    = 20 * time.Second
 	serviceTime = 6 * time.Second
+	// bootTimeout ends with a reboot if the machine API has not started.
+	bootTimeout = 70 * time.Minute
 )
 
 // machine is a machine of the cloud with the Talos on it.
@@ -52,6 +55,8 @@ type node struct {
 	left bool
 	// kubeletCA is the authority that has signed the kubelet's certificate.
 	kubeletCA string
+	// certified says that it has got the certificate of its machine API in this boot.
+	certified bool
 }
 
 func (m *machine) cluster() cluster.Ref { return m.Ref.Owner.Cluster }
@@ -82,7 +87,7 @@ func (w *World) halt(m *machine) {
 		w.after(nodeGrace, func() {})
 	}
 	m.life++
-	m.since, m.services, m.installing, m.trial = time.Time{}, nil, false, 0
+	m.since, m.services, m.installing, m.trial, m.certified = time.Time{}, nil, false, 0, false
 }
 
 // restart stops a machine, and boots its default slot with the saved config.
@@ -95,6 +100,18 @@ func (w *World) restart(m *machine) {
 		m.boots++
 		m.since, m.booted, m.savedNow, m.left = time.Now(), m.saved, false, false
 		w.activate(m, m.saved)
+		w.later(m, bootTimeout, func() {
+			if !m.certified {
+				w.restart(m)
+			}
+		})
+	})
+}
+
+// runTrustd gives a node its certificate if a control plane has the same machine token.
+func (w *World) runTrustd(m *machine) {
+	m.certified = m.certified || m.up() && slices.ContainsFunc(w.machines, func(p *machine) bool {
+		return p.up() && p.controlPlane() && p.cluster() == m.cluster() && p.active.machineToken == m.active.machineToken
 	})
 }
 

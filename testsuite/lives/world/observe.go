@@ -24,6 +24,8 @@ type Machine struct {
 	// Config is the one that it runs, NextConfig that of its next boot, and BootConfig the one with which it has booted.
 	Config, NextConfig, BootConfig string
 	Boots                          int
+	// MachineToken is that of Config.
+	MachineToken string
 }
 
 // Machines returns the machines of all clusters, oldest first.
@@ -36,7 +38,7 @@ func (w *World) Machines() []Machine {
 			ID: m.Ref.ID, CloudID: m.Ref.Cloud, Name: m.Name, Group: m.Ref.Owner.Group, Flavor: m.Flavor, Cluster: m.cluster(),
 			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(), Public: m.Public, Private: m.Private,
 			Talos: m.system.version, Kubelet: m.active.versions[plan.ComponentKubelet], APIServer: m.active.versions[plan.ComponentAPIServer],
-			Config: m.active.text, NextConfig: m.saved.text, BootConfig: m.booted.text, Boots: m.boots,
+			Config: m.active.text, NextConfig: m.saved.text, BootConfig: m.booted.text, Boots: m.boots, MachineToken: m.active.machineToken,
 		}
 		if n := w.nodeObject(m); n != nil {
 			seen.Ready, seen.Cordoned, seen.Holder = m.healthy(), n.Cordoned, n.Holder

@@ -3,7 +3,9 @@ package world
 import (
 	"context"
 	"encoding/pem"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -76,6 +78,30 @@ func (k kubeAPI) DeleteBootstrapToken(ctx context.Context, former, _ secrets.Val
 		s.setToken(string(former.Reveal()), false)
 		return nil
 	})
+}
+
+func (k kubeAPI) Revoke(ctx context.Context, revoked cluster.Revoked) error {
+	return k.write(ctx, func(s *kubeState) error {
+		if k.w.faults[WebhookFails] {
+			return fault.New(fault.Unavailable, "delete a Secret", "%s", WebhookFails)
+		}
+		for token := range s.tokens {
+			if id, _, _ := strings.Cut(token, "."); slices.Contains(revoked.Tokens, id) {
+				s.setToken(token, false)
+			}
+		}
+		return nil
+	})
+}
+
+// BootstrapTokens returns how many the Kubernetes API of a cluster accepts; 0 if it does not answer.
+func (w *World) BootstrapTokens(of cluster.Ref) (n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if servers := w.apiServers(of); len(servers) > 0 {
+		n = count(slices.Collect(maps.Values(servers[0].etcd.state.tokens)), func(exists bool) bool { return exists })
+	}
+	return n
 }
 
 func (k kubeAPI) RootPublished(ctx context.Context, authority []byte) error {

@@ -40,7 +40,7 @@ func (a machineAPI) call(
 	err = by(ctx, func() error {
 		for _, m := range a.w.machines {
 			switch {
-			case !m.up() || !a.w.reaches(m, address):
+			case !m.certified || !a.w.reaches(m, address):
 			case !m.active.talosCAs.admit(client.talosCAs):
 				return fault.New(fault.Unauthorized, op, "%s has another certificate authority", address)
 			default:

@@ -66,6 +66,7 @@ func (w *World) change(f func()) {
 	defer w.mu.Unlock()
 	f()
 	for _, m := range w.machines {
+		w.runTrustd(m)
 		w.runEtcd(m)
 	}
 	for _, m := range w.machines {
