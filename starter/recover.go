@@ -25,8 +25,9 @@ workers, and for one that was deleted by mistake. It needs the store, its key an
 account. It creates network, endpoint and machines as the recorded spec says, with the former
 keys, and restores etcd from a backup. All changes in Kubernetes since the backup are lost.
 
-recover refuses while a control plane exists, because ichor restore keeps more then. It
-deletes nothing: after a failure, run it again to continue.
+recover refuses while the machine of a control plane exists; ichor restore is for that. It
+deletes nothing: after a failure, run it again to continue. While the node groups still run in
+Temporal, they create the machines, and recover takes the steps of ichor restore.
 
 Afterwards only the workers of this Temporal namespace manage the cluster; those of the former
 one stop. --take-over does only that, for a cluster that runs: it changes no machine.`,
@@ -65,6 +66,9 @@ one stop. --take-over does only that, for a cluster that runs: it changes no mac
 			return err
 		}
 		defer t.Close()
+		if *from == "" && rec.Phase == cluster.PhaseReady && isRunning(ctx, t, groupName{name, cluster.ControlPlaneGroup}) {
+			return a.restore(ctx, api.RestoreInput{Cluster: name, OnlyIfGone: true}, found, false) // the groups make the machines
+		}
 		if err := a.served(ctx, t, api.TypeRecoverCluster); err != nil {
 			return err
 		}

@@ -55,11 +55,15 @@ ready. After a failure, run restore again to continue.`,
 		} else {
 			fmt.Fprintln(a.err, printable(text))
 		}
-		in := api.RestoreInput{Cluster: name, UnreachableIsLost: *unreachable}
-		in.Snapshot.Key, in.Snapshot.SHA256, in.Snapshot.Bytes = found.Key, found.SHA256, found.Bytes
-		return a.repair(ctx, name, name, api.TypeRestoreCluster, name+": restore from "+found.Key, in, *detach)
+		return a.restore(ctx, api.RestoreInput{Cluster: name, UnreachableIsLost: *unreachable}, found, *detach)
 	}
 	return c
+}
+
+// restore runs RestoreCluster with a snapshot.
+func (a *app) restore(ctx context.Context, in api.RestoreInput, from chosen, detach bool) error {
+	in.Snapshot.Key, in.Snapshot.SHA256, in.Snapshot.Bytes = from.Key, from.SHA256, from.Bytes
+	return a.repair(ctx, in.Cluster, in.Cluster, api.TypeRestoreCluster, in.Cluster+": restore from "+from.Key, in, detach)
 }
 
 // snapshot finds a stored snapshot of a cluster.

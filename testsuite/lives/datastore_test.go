@@ -137,7 +137,8 @@ func TestAClusterWithARefusedPatchIsLookedAfter(t *testing.T) {
 }
 
 func TestOneControlPlaneLosesMinutes(t *testing.T) {
-	for name, command := range map[string]string{"the groups run": "restore demo --snapshot latest --yes", "the groups are lost": "recover demo --yes"} {
+	const command = "recover demo --yes"
+	for name, groupsRun := range map[string]bool{"the groups run": true, "the groups are lost": false} {
 		afterCreation(t, name, file{planes: 1, max: 3}, func(l *life) {
 			l.disturb()
 			l.forecast = nil
@@ -148,10 +149,14 @@ func TestOneControlPlaneLosesMinutes(t *testing.T) {
 				l.pass(7 * time.Minute)
 			}
 			want := fmt.Sprint(l.world.Objects(demo))
+			l.dies(l.names(planes)[0], l.world.Kill)
+			if a := l.run(strings.Fields(command)...); a.code != exitConflict || !strings.Contains(a.errOut, "ichor restore demo") {
+				l.t.Fatalf("while the machine exists, ichor %s exits with %d:\n%s", command, a.code, a.errOut)
+			}
 			for _, m := range l.world.Machines() {
 				l.dies(m.Name, l.world.Vanish)
 			}
-			if strings.HasPrefix(command, "recover") {
+			if !groupsRun {
 				for _, id := range l.record().GroupWorkflows {
 					l.must(l.client.TerminateWorkflow(l.t.Context(), id, "", "lost with the machines"))
 				}

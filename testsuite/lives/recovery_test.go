@@ -1,12 +1,19 @@
 package lives
 
 import (
+	"context"
+	"path"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -100,6 +107,58 @@ func TestRecoveryKeepsSilentWorkers(t *testing.T) {
 	})
 }
 
+// Only RecoverCluster creates a load balancer, and it needs the groups to have ended.
+func TestRecoveryWithoutTheLoadBalancer(t *testing.T) {
+	afterCreation(t, "the groups run", file{planes: 1, max: 3}, func(l *life) {
+		l.ichor("backup", demo)
+		l.floor[planes], l.forecast = 1, nil
+		l.dies(l.names(planes)[0], l.world.Vanish)
+		l.world.DeleteEndpoint(l.record().Ref)
+		since, a := len(l.world.Events()), l.run("recover", demo, "--yes")
+		l.wantEvents(since, world.Created, 0)
+		for _, id := range l.record().GroupWorkflows {
+			if a.code != exitConflict || !strings.Contains(a.errOut, "temporal workflow terminate -w "+id) {
+				l.t.Fatalf("exit code %d, without advice about %s:\n%s", a.code, id, a.errOut)
+			}
+			l.must(l.client.TerminateWorkflow(l.t.Context(), id, "", "as advised"))
+		}
+		l.ichor("recover", demo, "--yes")
+		l.await("the cluster is healthy", func() bool { return l.unhealthy() == "" })
+	})
+}
+
+// breakingStops breaks each call that ends a schedule or a workflow twice, as the death of a worker does: before its effect, and after it.
+func breakingStops(broken map[string]int) grpc.DialOption {
+	var mu sync.Mutex
+	attempts := map[string]int{}
+	return grpc.WithChainUnaryInterceptor(func(
+		ctx context.Context, method string, in, out any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		var id string
+		switch r := in.(type) {
+		case *workflowservice.DeleteScheduleRequest:
+			id = r.GetScheduleId()
+		case *workflowservice.TerminateWorkflowExecutionRequest:
+			id = r.GetWorkflowExecution().GetWorkflowId()
+		}
+		mu.Lock()
+		attempt := attempts[method+id]
+		breaks := id != "" && attempt < 2
+		if breaks {
+			attempts[method+id]++
+			broken[path.Base(method)]++
+		}
+		mu.Unlock()
+		if !breaks {
+			return call(ctx, method, in, out, conn, opts...)
+		}
+		if attempt == 1 {
+			_ = call(ctx, method, in, out, conn, opts...) // its answer is lost
+		}
+		return status.Error(codes.DeadlineExceeded, "no answer")
+	})
+}
+
 func TestFormerInstallationStops(t *testing.T) {
 	afterCreation(t, "after a recovery", file{planes: 1, max: 3}, func(l *life) {
 		former := l.loseControlPlanes()
@@ -110,8 +169,14 @@ func TestFormerInstallationStops(t *testing.T) {
 
 		l.say("The former Temporal and its worker come back.")
 		present := l.goTo(former)
+		options, broken := l.options, map[string]int{}
+		l.options.ConnectionOptions.DialOptions = []grpc.DialOption{breakingStops(broken)}
 		l.startWorker()
+		l.options = options
 		l.pass(2 * time.Hour)
+		if broken["DeleteSchedule"] < 2 || broken["TerminateWorkflowExecution"] < 2 {
+			l.t.Errorf("only these calls were broken: %v", broken)
+		}
 		l.wantNoWorkflows()
 		for _, args := range [][]string{{"apply", "-f", "-", "--yes"}, {"provision", "-f", "-"}, {"delete", demo, "--yes"}} {
 			l.says("--take-over", args...)
@@ -124,8 +189,15 @@ func TestFormerInstallationStops(t *testing.T) {
 
 		l.loseTemporal()
 		l.says("--take-over", "apply", "-f", "-", "--yes")
+		epoch := l.record().Epoch
+		var both sync.WaitGroup
 		for range 2 {
-			l.ichor("recover", demo, "--take-over", "--yes")
+			both.Go(func() { l.run("recover", demo, "--take-over", "--yes") }) // the later one may find the record changed
+		}
+		both.Wait()
+		l.ichor("recover", demo, "--take-over", "--yes")
+		if got := l.record().Epoch; got != epoch+1 {
+			l.t.Fatalf("the cluster has moved %d times", got-epoch)
 		}
 		l.applyNow(l.file)
 		l.wantEvents(since, world.Created, 0)

@@ -84,6 +84,8 @@ type RestoreInput struct {
 	// UnreachableIsLost treats control planes as lost that do not answer although the cloud says
 	// that their machines run.
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
+	// OnlyIfGone refuses while the machine of a recorded control plane exists, so that none is deleted.
+	OnlyIfGone bool `json:"onlyIfGone,omitempty"`
 
 	Problem string `json:"-"`
 }

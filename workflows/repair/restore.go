@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -116,6 +117,9 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 	if len(s.old) == 0 {
 		return runbook.Fail(fault.Unsafe, "the record names no control planes")
 	}
+	if err := s.proveGone(ctx); err != nil {
+		return err
+	}
 	if err := s.AskGroups(ctx, s.record.GroupWorkflows); err != nil {
 		return err
 	}
@@ -127,6 +131,34 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 		}
 	}
 	return runbook.Do(ctx, &s.Caller, s.Waiting("confirm that etcd is lost", s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
+}
+
+// proveGone is for a recovery. It fails if the cloud has the machine of an old control plane, or has lost the endpoint, which only RecoverCluster creates.
+func (s *restoration) proveGone(ctx workflow.Context) error {
+	if !s.in.OnlyIfGone {
+		return nil
+	}
+	owned, err := s.Owned(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range owned.Machines {
+		if m.State != cloud.MachineDeleting && slices.ContainsFunc(s.old, func(n cluster.NodeAddress) bool { return n.MachineID == m.Ref.ID }) {
+			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists; to replace it and restore etcd, run: "+
+				"ichor restore %s --snapshot latest", m.Name, s.in.Cluster)
+		}
+	}
+	if s.Spec.Endpoint.Address != "" {
+		return nil
+	}
+	_, err = runbook.Call(ctx, &s.Caller, s.Short("find the endpoint"), runbook.ACloud.GetEndpointHost,
+		activities.EndpointInput{Cloud: s.Spec.Cloud, Have: owned.Resources})
+	if runbook.KindOf(err) != fault.Internal {
+		return err
+	}
+	const terminate = "temporal workflow terminate -w "
+	return runbook.Fail(fault.Conflict, "the load balancer is gone, too, and the node groups still run; end them, and run ichor recover %s again: %s",
+		s.in.Cluster, terminate+strings.Join(s.record.GroupWorkflows, "; "+terminate))
 }
 
 // targets are the old machines, with the addresses that their group knows.
