@@ -36,9 +36,12 @@ func (l *life) putRight() {
 	if !l.within(time.Hour, func() bool { return l.unhealthy() == "" }) {
 		l.t.Fatalf("the cluster has its file, but %s", l.unhealthy())
 	}
-	if !l.try("status", demo, "--drift") { // groups compare themselves with the cloud every 15 minutes
+	// Groups compare themselves with the cloud every 15 minutes, and back off for up to 30 after failed creates.
+	for waits := 0; !l.try("status", demo, "--drift"); waits++ {
+		if waits == 2 {
+			l.ichor("status", demo, "--drift")
+		}
 		l.pass(20 * time.Minute)
-		l.ichor("status", demo, "--drift")
 	}
 	l.settled()
 }

@@ -72,6 +72,8 @@ type life struct {
 	dead     map[string]bool
 	// pinned are the nodes with local volumes.
 	pinned []string
+	// volumes are the claims that have one in the cloud, and whether it is retained.
+	volumes map[string]bool
 
 	seen seen
 }
@@ -81,7 +83,7 @@ func newLife(t *testing.T, random *rapid.T) *life {
 	l := &life{
 		t: t, random: random, temporal: temporal.New(t), world: world.New(t),
 		commits: map[string]file{}, approved: map[file]bool{}, faults: map[world.Fault]bool{}, dead: map[string]bool{},
-		seen: seen{machines: map[string]bool{}},
+		volumes: map[string]bool{}, seen: seen{machines: map[string]bool{}},
 	}
 	l.options.Identity = installation.Identity("ichor-worker", l.world.Store().Location())
 	l.must(codec.StrictOptions(&l.options, nil, codec.Accept))

@@ -1,6 +1,9 @@
 package lives
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +19,11 @@ func (l *life) rotate() {
 	l.say("Secrets are rotated.")
 	l.heal()
 	l.disturb()
-	l.ichor("rotate", demo, oneOf(l, "talos-ca", "kubernetes-ca", "aggregator-ca", "bootstrap-token"), "--yes", "--detach")
+	secrets := []string{"talos-ca", "kubernetes-ca", "aggregator-ca", "bootstrap-token"}
+	if l.file.talos == len(talosVersions)-1 {
+		secrets = append(secrets, "machine-token", "machine-token")
+	}
+	l.ichor("rotate", demo, oneOf(l, secrets...), "--yes", "--detach")
 	l.pass(oneOf(l, 0, 20*time.Second, time.Minute))
 	if oneOf(l, true, false) {
 		l.killWorker()
@@ -49,6 +56,29 @@ func (l *life) restoreEtcd() {
 	}
 }
 
+// loseAllMachines leaves Temporal and the node groups running.
+func (l *life) loseAllMachines() {
+	l.say("After a backup, all machines are deleted in the cloud's panel.")
+	l.heal()
+	l.ichor("backup", demo)
+	for _, m := range l.world.Machines() {
+		l.dies(m.Name, l.world.Vanish)
+	}
+	l.floor[planes], l.forecast = 0, nil
+	l.ichor("recover", demo, "--yes")
+	l.await("the worker nodes follow", func() bool { return l.unhealthy() == "" })
+	clear(l.dead)
+	l.putRight()
+}
+
+// claimVolume has a controller make a volume in the cloud, with the reclaim policy Delete or Retain.
+func (l *life) claimVolume() {
+	claim, retain := fmt.Sprint("data-", l.taken), oneOf(l, true, false)
+	l.say("The claim %s gets a volume; it is retained: %t.", claim, retain)
+	l.volumes[claim] = retain
+	l.world.SetVolume(l.record().Ref, claim, retain)
+}
+
 func (l *life) deleteAndRecover() {
 	l.heal()
 	l.ichor("backup", demo)
@@ -66,7 +96,7 @@ func (l *life) recoverWithWorkers() {
 	l.putRight()
 }
 
-// delete deletes the cluster, of which only backups may be left.
+// delete deletes the cluster, of which only backups and volumes may be left. No volume goes unless people ask for that.
 func (l *life) delete() {
 	l.say("The cluster is deleted.")
 	if l.hasRival { // it may create the next cluster of this name
@@ -79,8 +109,16 @@ func (l *life) delete() {
 	if rec := l.record(); rec.Phase == cluster.PhaseReady {
 		l.world.AddBalancer(rec.Ref, "web") // the network stays while it does
 	}
-	l.ichor("delete", demo, "--yes")
+	args := []string{"delete", demo, "--yes"}
+	if len(l.volumes) > 0 && oneOf(l, true, false) {
+		args = append(args, "--delete-volumes")
+		maps.DeleteFunc(l.volumes, func(_ string, retain bool) bool { return !retain })
+	}
+	l.ichor(args...)
 	l.pass(2 * readEvery)
+	if got, want := l.world.Made(), slices.Sorted(maps.Keys(l.volumes)); !slices.Equal(got, want) {
+		l.t.Fatalf("of what controllers made, the deletion has left %v, want %v", got, want)
+	}
 	left := l.world.Resources()
 	for _, m := range l.world.Machines() {
 		left = append(left, m.Name)

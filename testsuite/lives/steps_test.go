@@ -46,10 +46,12 @@ var steps = []step{
 	{func(l *life) int { return when(!l.faults[world.NoCapacity], 1) }, lasting(world.NoCapacity)},
 	{func(l *life) int { return 2 + when(l.busy(), 2) }, (*life).pinVolume},
 	{func(l *life) int { return 1 + when(l.file.waits == forWindow, 2) }, (*life).weekPasses},
+	{func(l *life) int { return when(l.steady, 3) }, (*life).claimVolume},
 
 	{always(1), (*life).backup},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).rotate},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
+	{func(l *life) int { return when(l.steady, 1) }, (*life).loseAllMachines},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).deleteAndRecover},
 	{func(l *life) int { return when(l.steady && !l.followed && !l.hasRival, 4) }, (*life).recoverWithWorkers},
 }
@@ -71,7 +73,7 @@ func (l *life) disturb() {
 
 // begin creates the cluster, from Git or by hand. Another source may have had its name first.
 func (l *life) begin() {
-	l.file = file{planes: oneOf(l, 1, 3, 3), max: 3, batch: oneOf(l, true, false)}
+	l.file = file{planes: oneOf(l, 1, 3, 3), max: 3, batch: oneOf(l, true, false), talos: oneOf(l, 0, 0, 0, 2), private: oneOf(l, true, false, false, false)}
 	if oneOf(l, true, false, false) {
 		l.say("Another source fails to create a cluster of this name.")
 		l.commitRival(flaws{noSuchFlavor: true})
