@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -24,7 +25,12 @@ func TestRestore(t *testing.T) {
 	add(c, maps.Create, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "before"}})
 	c.fillEtcd(plane)
 	c.ichor("backup", name)
-	c.must(maps.Delete(t.Context(), "filler", metav1.DeleteOptions{})) // a full etcd takes deletions
+	c.eventually("the filler is deleted", func(ctx context.Context) error { // a full etcd takes deletions
+		if err := maps.Delete(ctx, "filler", metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
+			return err
+		}
+		return nil
+	})
 
 	c.must(c.stack.ByHand(t.Context(), plane, stack.Vanish))
 	c.ichor("restore", name, "--snapshot", "latest", "--yes")

@@ -19,6 +19,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 )
@@ -27,6 +28,7 @@ import (
 // talosconfig and kubeconfig could read.
 func TestRotate(t *testing.T) {
 	c := ready(t)
+	c.spreadDNS()
 	c.deployWeb()
 	// With permissions the web server is restarted, and gets a new address that the nodes and CoreDNS must follow.
 	add(c, c.kube.RbacV1().RoleBindings(namespace).Create, &rbacv1.RoleBinding{
@@ -60,6 +62,22 @@ func TestRotate(t *testing.T) {
 		}
 	}
 	c.wantRefusedOrNamed(old, run.last)
+}
+
+// spreadDNS gives each node a pod of CoreDNS, as in a cluster whose worker nodes have no taint. A kubelet that restarts reports its pods as not
+// ready for a moment.
+func (c *cluster) spreadDNS() {
+	const patch = `{"spec": {"template": {"spec": {
+		"tolerations": [{"key": "` + workloadTaint + `"}, {"key": "node-role.kubernetes.io/control-plane"}],
+		"topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule",
+			"labelSelector": {"matchLabels": {"k8s-app": "kube-dns"}}, "matchLabelKeys": ["pod-template-hash"]}]}}}}`
+	c.eventually("CoreDNS runs on both nodes", func(ctx context.Context) error {
+		d, err := c.kube.AppsV1().Deployments(metav1.NamespaceSystem).Patch(ctx, "coredns", types.MergePatchType, []byte(patch), metav1.PatchOptions{})
+		if s := d.Status; err == nil && (s.ObservedGeneration != d.Generation || s.UpdatedReplicas != 2 || s.Replicas != 2 || s.ReadyReplicas != 2) {
+			err = fmt.Errorf("of %d pods, %d are new and %d are Ready", s.Replicas, s.UpdatedReplicas, s.ReadyReplicas)
+		}
+		return err
+	})
 }
 
 // caller is the pod that calls the Service.
