@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/klauspost/compress/gzip"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -151,7 +152,7 @@ func unzip(key string, from io.Reader, w io.Writer) error {
 		return fault.New(fault.Invalid, "read "+key, "is not compressed: %v", err)
 	}
 	to := &recorded{w: w}
-	if _, err := io.Copy(to, zip); err != nil && to.err == nil { //nolint:gosec // authenticated, so Ichor has compressed it
+	if _, err := io.Copy(to, zip); err != nil && to.err == nil { // authenticated, so Ichor has compressed it
 		return fault.New(fault.Invalid, "read "+key, "cannot be decompressed: %v", err)
 	}
 	return to.err

@@ -26,14 +26,21 @@ func (s *Store) GetObject(ctx context.Context, key string) (secrets.Value, error
 // PutObject writes an object, in place of an older one, and returns the SHA-256
 // of its plain content in hexadecimal.
 func (s *Store) PutObject(ctx context.Context, key string, v secrets.Value) (string, error) {
-	sealed, err := s.seal(ctx, key, v)
-	if err != nil {
+	if err := s.put(ctx, key, v); err != nil {
 		return "", err
 	}
-	if err := s.back.put(ctx, key, sealed); err != nil {
-		return "", writeFault(err, fault.Unavailable)
-	}
 	return digestOf(v.Reveal()), nil
+}
+
+func (s *Store) put(ctx context.Context, key string, v secrets.Value) error {
+	sealed, err := s.seal(ctx, key, v)
+	if err != nil {
+		return err
+	}
+	if err := s.back.put(ctx, key, sealed); err != nil {
+		return writeFault(err, fault.Unavailable)
+	}
+	return nil
 }
 
 // CreateObject writes an object that must not exist: of concurrent calls with

@@ -209,7 +209,7 @@ func (w *streamWriter) flush() error {
 	if len(w.buf) == 0 {
 		return nil
 	}
-	if _, err := w.store.PutObject(w.ctx, partKey(w.folder, w.parts), secrets.NewValue(w.buf)); err != nil {
+	if err := w.store.put(w.ctx, partKey(w.folder, w.parts), secrets.NewValue(w.buf)); err != nil {
 		return err
 	}
 	// A hash never fails to write.
