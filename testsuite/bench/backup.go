@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +20,8 @@ import (
 const (
 	backupSpeed   = 20
 	backupTimeout = time.Hour
+	// backupRounds is how often the plain backup is measured. On a shared host, one measurement can take half as long again as the next.
+	backupRounds = 3
 )
 
 // databases are the sizes of etcd in megabytes: a usual one, and ten times that.
@@ -62,9 +66,9 @@ func backups(ctx context.Context, s settings) (string, error) {
 	}
 	t.row("Most memory of the weekly test's etcd", func(d database) string { return mebibytes(d.steps[1].etcd) })
 	return introduction("Backup and restore", "-only backup", host(),
-		"The times are those of `ichor backup` and `ichor restore` for one control plane, with a folder as the store. They include the work of the\n"+
-			"simulated node. Objects have 3 KiB, and some 250 KiB. The weekly test runs a real etcd beside the worker; its memory does not count the pages\n"+
-			"of its files, which the kernel can take back.") + t.String(), nil
+		"The times are those of `ichor backup` and `ichor restore` for one control plane, with a folder as the store. They include that the\n"+
+			"simulated node sends and receives the snapshot. Objects have 3 KiB, and some 250 KiB. The weekly test runs a real etcd beside the worker;\n"+
+			"its memory does not count the pages of its files, which the kernel can take back. The plain backup is the median of three.") + t.String(), nil
 }
 
 func (s settings) measureBackups(ctx context.Context, megabytes int64) (out database, err error) {
@@ -90,20 +94,29 @@ func (s settings) measureBackups(ctx context.Context, megabytes int64) (out data
 	out.megabytes = megabytes
 	for _, step := range []struct {
 		before func() error
+		rounds int
 		args   []string
 	}{
-		{func() error { return nil }, []string{"backup", clusterName}},
-		{func() error { return os.Symlink(filepath.Join(s.bin, "tools", "newest"), programs) }, []string{"backup", clusterName}},
-		{func() error { return sys.ByHand(ctx, plane, stack.Vanish) }, []string{"restore", clusterName, "--snapshot", "latest", "--yes"}},
+		{func() error { return nil }, backupRounds, []string{"backup", clusterName}},
+		{func() error { return os.Symlink(filepath.Join(s.bin, "tools", "newest"), programs) }, 1, []string{"backup", clusterName}},
+		{func() error { return sys.ByHand(ctx, plane, stack.Vanish) }, 1, []string{"restore", clusterName, "--snapshot", "latest", "--yes"}},
 	} {
 		if err := step.before(); err != nil {
 			return out, err
 		}
-		l, err := sys.measureLoad(ctx, step.args)
-		if err != nil {
-			return out, err
+		loads := make([]load, step.rounds)
+		for i := range loads {
+			if loads[i], err = sys.measureLoad(ctx, step.args); err != nil {
+				return out, err
+			}
+			fmt.Fprintf(os.Stderr, "  ichor %s: %s\n", step.args[0], seconds(loads[i].took))
 		}
-		out.steps = append(out.steps, l)
+		slices.SortFunc(loads, func(a, b load) int { return cmp.Compare(a.took, b.took) })
+		median := loads[len(loads)/2]
+		for _, l := range loads {
+			median.memory = max(median.memory, l.memory)
+		}
+		out.steps = append(out.steps, median)
 	}
 	return out, sys.wantOneTested(ctx, megabytes*1e6)
 }
@@ -122,16 +135,19 @@ func (s *system) filled(ctx context.Context, size int64) (stack.Resource, error)
 	return stack.Resource{}, errors.Join(err, errors.New("the account has no control plane"))
 }
 
-// wantOneTested requires that both backups had the size, and that an etcd was started from exactly one.
+// wantOneTested requires that all backups had the size, and that an etcd was started from exactly one.
 func (s *system) wantOneTested(ctx context.Context, size int64) error {
 	r, err := s.Ichor(ctx, "backups", clusterName, "-o", "json")
 	var all []cluster.StoredBackup
 	if err := errors.Join(err, json.Unmarshal([]byte(r.Stdout), &all)); err != nil {
 		return err
 	}
-	if len(all) != 2 || !all[0].Sound() || !all[1].Sound() || min(all[0].Proof.Size, all[1].Proof.Size) < size ||
-		all[0].Proof.Started.IsZero() == all[1].Proof.Started.IsZero() {
-		return fmt.Errorf("want two backups of %d bytes, and one of them tested:\n%s", size, r)
+	count := len(all)
+	all = slices.DeleteFunc(all, func(b cluster.StoredBackup) bool {
+		return b.Sound() && b.Proof.Size >= size && b.Proof.Started.IsZero()
+	})
+	if count != backupRounds+1 || len(all) != 1 || !all[0].Sound() || all[0].Proof.Size < size {
+		return fmt.Errorf("want %d backups of %d bytes, and one of them tested:\n%s", backupRounds+1, size, r)
 	}
 	return nil
 }

@@ -302,18 +302,26 @@ func (a *machineAPI) EtcdSnapshot(_ *machine.EtcdSnapshotRequest, out grpc.Serve
 		return etcdError("snapshot", err)
 	}
 
-	snapshot, err := data.cluster.Snapshot(data.id, keys, a.s.node.Faults().EtcdBytes)
-	if err != nil {
+	if err := data.cluster.WriteSnapshot(chunks{out}, data.id, keys, a.s.node.Faults().EtcdBytes); err != nil {
 		return etcdError("snapshot", err)
 	}
 
-	for chunk := range slices.Chunk(snapshot, snapshotChunk) {
-		if err := out.Send(&common.Data{Bytes: chunk}); err != nil {
-			return err
+	return nil
+}
+
+// chunks sends what is written to it.
+type chunks struct {
+	out grpc.ServerStreamingServer[common.Data]
+}
+
+func (c chunks) Write(p []byte) (int, error) {
+	for chunk := range slices.Chunk(p, snapshotChunk) {
+		if err := c.out.Send(&common.Data{Bytes: chunk}); err != nil {
+			return 0, err
 		}
 	}
 
-	return nil
+	return len(p), nil
 }
 
 // snapshotChunk is far below the limit of a message.

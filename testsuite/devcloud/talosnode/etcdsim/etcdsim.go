@@ -4,9 +4,11 @@
 package etcdsim
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 
@@ -66,6 +68,7 @@ type Cluster struct {
 	// minors are what members run, storage is what their data is of.
 	minors  map[uint64]int
 	storage int
+	large   filled
 }
 
 // changed tells the observer; mu is held.
@@ -312,12 +315,21 @@ func (c *Cluster) Status(id uint64) (Status, error) {
 // Snapshot returns the database of a living member with the keys of its
 // datastore; without keys a recovery goes on with the datastore itself. It is filled up to least bytes.
 func (c *Cluster) Snapshot(id uint64, keys []byte, least int64) ([]byte, error) {
+	var out bytes.Buffer
+
+	err := c.WriteSnapshot(&out, id, keys, least)
+
+	return out.Bytes(), err
+}
+
+// WriteSnapshot streams what Snapshot returns, as etcd does.
+func (c *Cluster) WriteSnapshot(w io.Writer, id uint64, keys []byte, least int64) error {
 	s, err := c.snapshot(id, keys)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
-	return s.encode(least)
+	return s.encode(w, &c.large, least)
 }
 
 func (c *Cluster) snapshot(id uint64, keys []byte) (snapshot, error) {

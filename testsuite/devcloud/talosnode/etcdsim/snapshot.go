@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -166,14 +168,17 @@ func (s *snapshot) read(tx *bbolt.Tx) error {
 	return err
 }
 
-// fill adds objects of 3 KiB and some of 250 KiB until the database has a size. A quarter of each is random.
-func (s snapshot) fill(db *bbolt.DB, size int64) (err error) {
-	random, main := rand.NewChaCha8([32]byte{}), s.Index+2
+// fill adds objects of 3 KiB and some of 250 KiB until the database has a size. A quarter of each is random. All are of revision 1.
+func fill(db *bbolt.DB, size int64) (err error) {
+	random := rand.NewChaCha8([32]byte{})
 
 	for full := size == 0; !full && err == nil; {
 		err = db.Update(func(tx *bbolt.Tx) error {
-			full = tx.Size() >= size
-			keys := tx.Bucket(bucketKey)
+			keys, err := tx.CreateBucketIfNotExists(bucketKey)
+			if full = tx.Size() >= size; err != nil {
+				return err
+			}
+
 			keys.FillPercent = 0.9 // as etcd
 
 			for n := 0; n < 400 && !full; n++ {
@@ -183,9 +188,9 @@ func (s snapshot) fill(db *bbolt.DB, size int64) (err error) {
 				}
 
 				_, _ = random.Read(value[:len(value)/4]) // never fails
-				main++
+				sub, _ := keys.NextSequence()            // nor in a writable transaction
 
-				if err := keys.Put(revision(main), stored(fmt.Sprint("/devcloud/filler/", main), main, value)); err != nil {
+				if err := keys.Put(binary.BigEndian.AppendUint64(revision(1)[:9], sub), stored(fmt.Sprint("/devcloud/filler/", sub), 1, value)); err != nil {
 					return err
 				}
 			}
@@ -197,25 +202,63 @@ func (s snapshot) fill(db *bbolt.DB, size int64) (err error) {
 	return err
 }
 
+// empty removes from a database what write has put into it, and another snapshot may lack.
+func empty(tx *bbolt.Tx) error {
+	keys := tx.Bucket(bucketKey)
+	if tx.Bucket(bucketMembers) == nil {
+		return nil
+	}
+
+	for key, _ := keys.Cursor().Seek(revision(2)); key != nil; key, _ = keys.Cursor().Seek(revision(2)) {
+		if err := keys.Delete(key); err != nil {
+			return err
+		}
+	}
+
+	return tx.DeleteBucket(bucketMembers)
+}
+
+// filled is a large database. It is kept for the next snapshot, as etcd has its own on the disk, in a file without a name.
+type filled struct {
+	sync.Mutex
+	file *os.File
+	size int64
+}
+
 // encode writes a database of at least a size in etcd's snapshot format, a bbolt
 // file followed by its SHA-256, so that etcd's own tools can check it.
-func (s snapshot) encode(least int64) (data []byte, err error) {
-	err = withFile(nil, func(path string) error {
+func (s snapshot) encode(w io.Writer, large *filled, least int64) error {
+	return withFile(nil, func(path string) (err error) {
+		if least > 0 {
+			large.Lock()
+			defer large.Unlock()
+
+			if large.size != least {
+				if large.file, err = os.Create(path); err != nil {
+					return err
+				}
+			}
+
+			large.size, path = least, fmt.Sprint("/proc/self/fd/", large.file.Fd())
+		}
+
 		db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 		if err != nil {
 			return err
 		}
 
-		err = errors.Join(db.Update(s.write), s.fill(db, least))
+		err = errors.Join(fill(db, least), db.Update(empty), db.Update(s.write))
 
 		// As etcd does it: exactly the pages in use, where the file has spare
 		// ones that tools cut off.
 		if err == nil {
 			err = db.View(func(tx *bbolt.Tx) error {
-				pages := bytes.NewBuffer(make([]byte, 0, tx.Size()+sha256.Size+bytes.MinRead))
+				sum := sha256.New()
+				if _, err := tx.WriteTo(io.MultiWriter(w, sum)); err != nil {
+					return err
+				}
 
-				_, err := tx.WriteTo(pages)
-				data = pages.Bytes()
+				_, err := w.Write(sum.Sum(nil))
 
 				return err
 			})
@@ -223,13 +266,6 @@ func (s snapshot) encode(least int64) (data []byte, err error) {
 
 		return errors.Join(err, db.Close())
 	})
-	if err != nil {
-		return nil, err
-	}
-
-	sum := sha256.Sum256(data)
-
-	return append(data, sum[:]...), nil
 }
 
 // decodeSnapshot checks and reads what encode wrote.
