@@ -22,6 +22,12 @@ addon:
           capabilities:
             ciliumAgent: [CHOWN, KILL, NET_ADMIN, NET_RAW, IPC_LOCK, SYS_ADMIN, SYS_RESOURCE, DAC_OVERRIDE, FOWNER, SETGID, SETUID]
             cleanCiliumState: [NET_ADMIN, SYS_ADMIN, SYS_RESOURCE]
+    # Cilium answers at node ports and host ports before the firewall of Talos sees a packet, by default at an address
+    # of each device, also the public one. Its pods read their settings only when they start.
+    - inline: |
+        nodePort: {addresses: [NODE_NETWORK]}
+        rollOutCiliumPods: true
+        operator: {rollOutPods: true}
 patches:
   - contract: v1.13
     inline: |
