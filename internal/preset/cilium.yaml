@@ -28,6 +28,9 @@ addon:
         nodePort: {addresses: [NODE_NETWORK]}
         rollOutCiliumPods: true
         operator: {rollOutPods: true}
+    # Hubble's certificates last a year, and the chart never replaces those that it has issued itself.
+    - inline: |
+        hubble: {tls: {auto: {method: cronJob}}}
 patches:
   - contract: v1.13
     inline: |
@@ -50,4 +53,4 @@ ports:
   - {name: cilium-hubble, protocol: tcp, ports: [4244]}
   - {name: cilium-wireguard, protocol: udp, ports: [51871]}
 needs: a new cluster
-tried: {version: 1.19.6, objects: 25, clouds: [aws, cloudscale]}
+tried: {version: 1.19.6, objects: 28, clouds: [aws, cloudscale]}

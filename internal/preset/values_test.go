@@ -46,3 +46,9 @@ func TestCiliumHasNodePortsInThePrivateNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestHubbleRenewsItsCertificates(t *testing.T) {
+	if got := valueOf(t, testCluster(), "cilium", "hubble.tls.auto.method"); got != "cronJob" {
+		t.Errorf("the method is %v", got)
+	}
+}
