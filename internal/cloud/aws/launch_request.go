@@ -29,8 +29,8 @@ const (
 const rootDevice = "/dev/xvda"
 
 // hopLimit lets pods without host network reach the metadata service, which the vendor's
-// controllers need.
-const hopLimit = 2
+// controllers need. Its answers take two hops to a pod with flannel, and three with Cilium (cilium/cilium#25232).
+const hopLimit = 3
 
 // clientToken is the token by which the cloud deduplicates creates. It is a digest of the
 // machine's identity and of the attempt, and of nothing else: a repeated create may differ in the

@@ -132,7 +132,7 @@ func TestLaunchRequest(t *testing.T) {
 		"Action": "RunInstances", "Version": "2016-11-15", "MinCount": "1", "MaxCount": "1", "ClientToken": token,
 		"ImageId": "ami-1", "InstanceType": "m7g.large", "UserData": "Y29uZmln",
 		"MetadataOptions.HttpEndpoint": "enabled", "MetadataOptions.HttpTokens": "required",
-		"MetadataOptions.HttpPutResponseHopLimit": "2", "MetadataOptions.InstanceMetadataTags": "disabled",
+		"MetadataOptions.HttpPutResponseHopLimit": "3", "MetadataOptions.InstanceMetadataTags": "disabled",
 		"Placement.AvailabilityZone": "eu-central-1a", "Placement.GroupName": "demo-workers-0",
 		"SubnetId": "subnet-1", "SecurityGroupId.1": "sg-1", "IamInstanceProfile.Name": "nodes",
 		"BlockDeviceMapping.1.DeviceName": "/dev/xvda", "BlockDeviceMapping.1.Ebs.VolumeSize": "20",

@@ -155,7 +155,7 @@ func testPolicy(t *testing.T) {
 		t.Error(err)
 	}
 	c.createOrphanVolume(t, have)
-	if i, err := c.account.Instances.Get(made.Ref.Cloud); err != nil || i.Metadata.Tokens != "required" || i.Metadata.HopLimit != 2 {
+	if i, err := c.account.Instances.Get(made.Ref.Cloud); err != nil || i.Metadata.Tokens != "required" || i.Metadata.HopLimit != 3 {
 		t.Errorf("metadata %+v, %v", i.Metadata, err)
 	}
 	eventually(t, "machine is gone", func() (bool, error) { return p.DeleteMachine(t.Context(), made.Ref) })
