@@ -11,6 +11,9 @@ addon:
     - inline: |
         providerRegex: ^CLUSTER_NAME-
         bypassDnsResolution: true
+    # With a certificate for localhost or the address of a Service, a node could pose as the Kubernetes API.
+    - inline: |
+        providerIpPrefixes: [NODE_ADDRESSES]
 cloudValues:
   # The cloud controller of AWS gives nodes the names of its DNS.
   - cloud: aws

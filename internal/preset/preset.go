@@ -173,7 +173,7 @@ func Expand(c *cluster.Cluster, contract string) cluster.Problems {
 // into sets what an addon does not set itself, and adds the patches of the preset to the spec.
 func (p Preset) into(c *cluster.Cluster, a *cluster.Addon, contract string) {
 	names := strings.NewReplacer("CLUSTER_NAME", c.Metadata.Name, "NODE_NETWORK", c.Spec.Network.PrivateCIDR(),
-		"POD_NETWORK", cmp.Or(c.Spec.Network.PodCIDR, cluster.DefaultPodCIDR))
+		"POD_NETWORK", cmp.Or(c.Spec.Network.PodCIDR, cluster.DefaultPodCIDR), "NODE_ADDRESSES", nodeAddresses(c.Spec.Network))
 	a.Name, a.Permanent = cmp.Or(a.Name, p.Addon.Name, p.Name), a.Permanent || p.Addon.Permanent
 	a.Namespace = cmp.Or(a.Namespace, p.Addon.Namespace)
 	if a.Chart.File == "" {

@@ -86,7 +86,9 @@ func TestExpand(t *testing.T) {
 		Chart: cluster.Chart{
 			Repository: "https://mirror.example.com/charts", Name: "kubelet-csr-approver", Version: got.Chart.Version, SHA256: got.Chart.SHA256,
 		},
-		Values:   []cluster.Source{{Inline: "providerRegex: ^demo-\nbypassDnsResolution: true\n"}, own},
+		Values: []cluster.Source{
+			{Inline: "providerRegex: ^demo-\nbypassDnsResolution: true\n"}, {Inline: "providerIpPrefixes: [" + nodeAddresses(c.Spec.Network) + "]\n"}, own,
+		},
 		Rendered: cluster.Rendering{Preset: "kubelet-csr-approver"},
 	}
 	if diff := gocmp.Diff(want, got); diff != "" || len(c.Spec.Talos.Patches) != 1 || !strings.HasPrefix(c.Spec.Talos.Patches[0].Inline, "machine:") {
@@ -102,7 +104,7 @@ func TestExpandForCloud(t *testing.T) {
 		t.Fatal(problems)
 	}
 	got := c.Spec.Addons[0].Values
-	if len(got) != 3 || !strings.Contains(got[1].Inline, "providerRegex: ^(demo|") || got[2].File == "" {
+	if len(got) != 4 || !strings.Contains(got[2].Inline, "providerRegex: ^(demo|") || got[3].File == "" {
 		t.Errorf("%+v", got)
 	}
 }

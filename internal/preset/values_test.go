@@ -1,6 +1,8 @@
 package preset
 
 import (
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,5 +52,40 @@ func TestCiliumHasNodePortsInThePrivateNetwork(t *testing.T) {
 func TestHubbleRenewsItsCertificates(t *testing.T) {
 	if got := valueOf(t, testCluster(), "cilium", "hubble.tls.auto.method"); got != "cronJob" {
 		t.Errorf("the method is %v", got)
+	}
+}
+
+// A kubelet gets a certificate for every address that a node can have, and for none at which pods or nodes call the Kubernetes API by way of
+// a Service or of localhost.
+func TestAddressesOfKubeletCertificates(t *testing.T) {
+	for name, tc := range map[string]struct {
+		services, pods   string
+		approved, denied []string
+	}{
+		"default ranges": {
+			approved: []string{"10.200.0.7", "10.95.255.255", "10.112.0.0", "10.245.0.0", "192.168.1.1", "203.0.113.9", "128.0.0.0", "2001:db8::1", "fd00::1"},
+			denied:   []string{"10.96.0.0", "10.96.0.1", "10.111.255.255", "10.244.3.4", "127.0.0.1", "127.255.255.255", "0.0.0.0", "::1", "::"},
+		},
+		"own ranges": {
+			services: "172.20.0.16/28", pods: "100.64.0.0/14",
+			approved: []string{"10.96.0.1", "10.244.3.4", "172.20.0.15", "172.20.0.32", "100.68.0.0"},
+			denied:   []string{"172.20.0.17", "172.20.0.31", "100.67.255.255", "127.0.0.1"},
+		},
+		"ranges that validation refuses": {services: "none", pods: "fd00::/48", approved: []string{"10.200.0.7"}, denied: []string{"127.0.0.1"}},
+	} {
+		for _, provider := range []string{"aws", "cloudscale"} {
+			c := testCluster()
+			c.Spec.Cloud.Provider, c.Spec.Network.ServiceCIDR, c.Spec.Network.PodCIDR = provider, tc.services, tc.pods
+			list, _ := valueOf(t, c, "kubelet-csr-approver", "providerIpPrefixes").([]any)
+			got := slices.DeleteFunc(slices.Concat(tc.approved, tc.denied), func(address string) bool {
+				return !slices.ContainsFunc(list, func(item any) bool {
+					text, _ := item.(string)
+					return netip.MustParsePrefix(text).Contains(netip.MustParseAddr(address))
+				})
+			})
+			if diff := cmp.Diff(tc.approved, got); diff != "" {
+				t.Errorf("%s on %s: approved (-want +got):\n%s", name, provider, diff)
+			}
+		}
 	}
 }
