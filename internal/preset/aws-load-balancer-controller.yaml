@@ -13,5 +13,7 @@ addon:
         clusterName: CLUSTER_NAME
         enableServiceMutatorWebhook: false
 policies: [ichor-load-balancer-controller]
-needs: that policy in the account, created once as the guide for AWS says
+needs: >-
+  that policy in the account, created once as the guide for AWS says; subnets in two zones; for public subnets, Ingresses with the scheme
+  internet-facing
 tried: {version: 3.5.0, objects: 19, clouds: [aws]}

@@ -9,5 +9,5 @@ addon:
         gateway:
           listeners: {web: {namespacePolicy: {from: All}}}
 with: [gateway-api]
-needs: the cloud controller manager, which creates the load balancer
+needs: the cloud controller manager, which creates the load balancer, on AWS with the policy for Services from the guide
 tried: {version: 41.3.0, objects: 34, clouds: [aws, cloudscale], lacks: "all but its load balancer, which a container requests"}

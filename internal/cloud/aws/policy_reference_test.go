@@ -65,6 +65,45 @@ func TestPoliciesFitTheReference(t *testing.T) {
 	}
 }
 
+// The policy for Services lets the cloud controller manager make load balancers and admit them to the nodes, and keeps it from the endpoint.
+func TestPolicyForServices(t *testing.T) {
+	body, err := os.ReadFile("../../../docs/reference/aws-iam-services-policy.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy, err := iam.Parse(body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const (
+		elb = "arn:aws:elasticloadbalancing:eu-central-1:123456789012:"
+		ec2 = "arn:aws:ec2:eu-central-1:123456789012:"
+	)
+	for _, tc := range []struct {
+		action, resource string
+		ofIchor, ofOther bool
+	}{
+		{"elasticloadbalancing:CreateLoadBalancer", elb + "loadbalancer/a1", false, true},
+		{"elasticloadbalancing:RegisterInstancesWithLoadBalancer", elb + "loadbalancer/a1", false, true},
+		{"elasticloadbalancing:DeleteLoadBalancer", elb + "loadbalancer/net/a/1", false, true},
+		{"elasticloadbalancing:DeleteListener", elb + "listener/net/a/1/2", false, true},
+		{"elasticloadbalancing:DeregisterTargets", elb + "targetgroup/a/1", false, true},
+		{"elasticloadbalancing:ModifyTargetGroupAttributes", elb + "targetgroup/a/1", false, true},
+		{"ec2:CreateSecurityGroup", ec2 + "vpc/vpc-1", true, true},
+		{"ec2:AuthorizeSecurityGroupIngress", ec2 + "security-group/sg-1", true, true},
+		{"ec2:DeleteSecurityGroup", ec2 + "security-group/sg-1", false, true},
+		{"ec2:CreateTags", ec2 + "security-group/sg-1", false, true},
+		{"ec2:CreateTags", ec2 + "instance/i-1", false, false},
+	} {
+		need := iam.Need{Action: tc.action, Resource: tc.resource}
+		ofOther := policy.Allows(need)
+		need.Context = map[string][]string{"aws:ResourceTag/ichor/cluster": {"u-1"}}
+		if ofIchor := policy.Allows(need); ofIchor != tc.ofIchor || ofOther != tc.ofOther {
+			t.Errorf("%s on %s: allowed %t with Ichor's tag and %t without, want %t and %t", tc.action, tc.resource, ofIchor, ofOther, tc.ofIchor, tc.ofOther)
+		}
+	}
+}
+
 func (p partition) check(policy iam.Policy, s iam.Statement, action string) string {
 	row, ok := access.Reference().Actions[action]
 	if !ok {
