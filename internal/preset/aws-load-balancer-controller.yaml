@@ -10,7 +10,7 @@ addon:
   values:
     # Services of type LoadBalancer stay with the cloud controller manager.
     - inline: |
-        clusterName: CLUSTER_NAME
+        clusterName: "CLUSTER_NAME"
         enableServiceMutatorWebhook: false
 policies: [ichor-load-balancer-controller]
 needs: >-

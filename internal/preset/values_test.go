@@ -89,3 +89,16 @@ func TestAddressesOfKubeletCertificates(t *testing.T) {
 		}
 	}
 }
+
+// Charts refuse a number or a boolean where they expect the name of the cluster.
+func TestClusterNameStaysText(t *testing.T) {
+	for _, name := range []string{"demo", "2026", "007", "1e3", "no", "null"} {
+		c := testCluster()
+		c.Metadata.Name, c.Spec.Cloud.Provider = name, "aws"
+		for preset, path := range map[string]string{"external-dns": "txtOwnerId", "aws-load-balancer-controller": "clusterName"} {
+			if got := valueOf(t, c, preset, path); got != name {
+				t.Errorf("%s of %s is %#v, want %q", path, preset, got, name)
+			}
+		}
+	}
+}
