@@ -250,6 +250,15 @@ linters:
           files: ["${config-path}/internal/kube/**", "!$test"]
           allow: *below
           deny: *outside
+        helm:
+          list-mode: lax
+          files: ["${config-path}/internal/helm/**", "!$test"]
+          allow:
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/kube$
+            - github.com/ichor-project/ichor/internal/secrets$
+          deny: *outside
         gitsource:
           list-mode: lax
           files: ["${config-path}/internal/etcd/**", "${config-path}/internal/gitsource/**", "${config-path}/internal/chart/**", "!$test"]

@@ -27,7 +27,7 @@ func withEBS() *clusterFixture {
 // withoutEBS is the same cluster after the addon was removed from its spec.
 func withoutEBS() *clusterFixture {
 	s := withEBS()
-	s.rec.FormerAddons = s.rec.Spec.AddonManifests()[1:]
+	s.rec.FormerAddons = []cluster.FormerAddon{formerAddon("ebs", "ebs", source("aebs", "rebs"))}
 	s.rec.Spec.Addons, s.rec.Policies, s.policies = s.rec.Spec.Addons[:1], ebsOf, []string{ebsPolicy}
 	return s
 }
@@ -140,7 +140,7 @@ func TestPoliciesOfAddonsThatBecomeManifests(t *testing.T) {
 	_, err := prune(s, "ebs")
 	wantType(t, err, "")
 	gone := s.rec.FormerAddons
-	s.rec.FormerAddons = []cluster.Manifest{{Name: "addon/cni", Source: source("acni", "rcni")}}
+	s.rec.FormerAddons = []cluster.FormerAddon{formerAddon("cni", "", source("acni", "rcni"))}
 	out, err := prune(s, "cni")
 	if wantType(t, err, ""); len(out.Kept) > 0 {
 		t.Errorf("kept: %q", out.Kept)
@@ -217,7 +217,7 @@ func TestPoliciesThatStay(t *testing.T) {
 	}
 	t.Run("the removal is not confirmed", func(t *testing.T) {
 		s := withoutEBS()
-		s.rec.FormerAddons = append(s.rec.FormerAddons, cluster.Manifest{Name: "addon/cni", Source: source("acni", "rcni")})
+		s.rec.FormerAddons = append(s.rec.FormerAddons, formerAddon("cni", "", source("acni", "rcni")))
 		_, err := act(t, s.upgrades().PruneAddons, PruneAddonsInput{Ref: testRef, Names: []string{"cni"}})
 		wantType(t, err, "")
 		s.wantPolicies(t, ebsOf, ebsPolicy)
@@ -231,9 +231,9 @@ func TestInstallAddonsWithoutRights(t *testing.T) {
 	out, err := act(t, s.upgrades().InstallAddons, InstallAddonsInput{Ref: testRef})
 	wantType(t, err, "")
 	want := InstallAddonsResult{
-		Applied: []string{"cni"}, Problems: []AddonProblem{{Addon: "ebs", ObjectProblem: cluster.ObjectProblem{Problem: "attach: no right"}}},
+		Applied: []string{"cni"}, Problems: []AddonProblem{FailedAddon("ebs", "attach: no right")},
 	}
-	if diff := cmp.Diff(want, out); diff != "" || !slices.Contains(s.applied, "ebs rebs=fine") {
+	if diff := cmp.Diff(want, out); diff != "" || !slices.Contains(s.applied, "ebs=fine") {
 		t.Errorf("(-want +got):\n%s\napplied %v", diff, s.applied)
 	}
 	// What a person attaches now is not Ichor's.

@@ -205,7 +205,13 @@ func (b *Backups) copyRecord(ctx context.Context, backups BackupStore, at time.T
 	}
 	spec := cluster.Cluster{Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}
 	documents := spec.Sources()
-	for _, m := range slices.Concat(rec.FormerManifests, rec.FormerAddons) { // they tell what to delete
+	former := slices.Clone(rec.FormerManifests)
+	for _, f := range rec.FormerAddons {
+		if f.Ref != "" {
+			former = append(former, f.Manifest)
+		}
+	}
+	for _, m := range former { // they tell what to delete
 		documents = append(documents, cluster.NamedSource{Field: "former manifest " + m.Name, Source: &m.Source})
 	}
 	for _, s := range documents {

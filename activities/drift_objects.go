@@ -52,8 +52,13 @@ func (k *Kube) CompareObjects(ctx context.Context, in CompareObjectsInput) (Comp
 			c.add(plan.NodeObjectDrift(n.Name, rec.Spec, group, n.Labels, n.Taints)...)
 		}
 	}
-	for _, m := range slices.Concat(rec.Spec.Manifests, rec.Spec.AddonManifests()) {
+	for _, m := range rec.Spec.Manifests {
 		c.manifest(ctx, m)
+	}
+	for _, a := range rec.Spec.Addons {
+		if !rec.LacksAddon(a.Name) { // that is a difference of its own
+			c.addon(ctx, a)
+		}
 	}
 	for _, s := range rec.Spec.Secrets {
 		c.secret(ctx, s)
@@ -90,7 +95,7 @@ func (c *objectComparison) unknown(what string, err error) {
 // manifest compares the objects of a manifest. People and controllers may have changed them for good reasons, so they
 // are put right only on request.
 func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
-	name := titleOf(m)
+	name := "manifest " + m.Name
 	body, err := c.Kube.manifest(ctx, c.rec.Ref, m)
 	if err != nil {
 		c.unknown(name, err)
@@ -100,11 +105,20 @@ func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 	if err != nil {
 		c.unknown(name, err)
 	}
-	d := plan.Difference{Remedy: plan.RemedyRestore}
-	if cluster.AddonOf(m) == "" {
-		d.Manifest = m.Name
+	c.objects(name+", ", plan.Difference{Remedy: plan.RemedyRestore, Manifest: m.Name}, changes)
+}
+
+// addon is manifest for the release of an addon.
+func (c *objectComparison) addon(ctx context.Context, a cluster.Addon) {
+	var changes []cluster.ObjectChange
+	r, err := c.release(ctx, c.rec, c.rec.Spec, a)
+	if err == nil {
+		changes, err = c.api.CompareRelease(ctx, r)
 	}
-	c.objects(name+", ", d, changes)
+	if err != nil {
+		c.unknown("addon "+a.Name, err)
+	}
+	c.objects("addon "+a.Name+", ", plan.Difference{Remedy: plan.RemedyRestore}, changes)
 }
 
 // objects adds the objects that would be created or changed. Controllers set fields, and delete Jobs and Pods that have ended.

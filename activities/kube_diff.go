@@ -18,8 +18,6 @@ type DiffUpgradeManifestsInput struct {
 	// Stage is the last stage of the upgrade. Before are the manifests of the current spec.
 	Stage  PinnedStage        `json:"leg"`
 	Before []cluster.Manifest `json:"before,omitempty"`
-	// Addons are the rendered addons of the current spec.
-	Addons []cluster.Manifest `json:"addons,omitempty"`
 	// Nodes are the control planes to ask for the manifests that Talos renders.
 	Nodes []UpgradeTarget `json:"nodes,omitempty"`
 	// ConfigChanged means that machine configs differ in more than versions.
@@ -36,6 +34,9 @@ type DiffUpgradeManifestsResult struct {
 	Unchanged int                    `json:"unchanged,omitempty"`
 	// Omitted counts the objects beyond the size limit.
 	Omitted int `json:"omitted,omitempty"`
+	// Addons are those whose objects are among Changes, and Failing those that would fail.
+	Addons  []string       `json:"addons,omitempty"`
+	Failing []AddonProblem `json:"failing,omitempty"`
 	// Notes describe the basis and the limits of the comparison.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -54,23 +55,65 @@ const (
 func (k *Kube) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeManifestsInput) (DiffUpgradeManifestsResult, error) {
 	defer heartbeat(ctx, "comparing manifests")()
 	var out DiffUpgradeManifestsResult
-	api, _, err := k.api(ctx, in.Ref)
+	api, rec, err := k.api(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
-	changed := append(changedManifests(in.Before, in.Stage.Spec.Manifests), changedManifests(in.Addons, in.Stage.Spec.AddonManifests())...)
-	for _, m := range changed {
+	for _, m := range changedManifests(in.Before, in.Stage.Spec.Manifests) {
 		body, err := k.manifest(ctx, in.Ref, m)
 		if err != nil {
 			return out, err
 		}
 		changes, err := api.DiffManifests(ctx, m.Name, body.Reveal())
-		if err := out.note(err, titleOf(m)+" is not compared"); err != nil {
+		if err := out.note(err, "manifest "+m.Name+" is not compared"); err != nil {
 			return out, err
 		}
 		out.add(&out.Changes, changes)
 	}
+	if err := k.diffAddons(ctx, api, rec, in.Stage.Spec, &out); err != nil {
+		return out, err
+	}
 	return out, k.diffBootstrap(ctx, in, api, &out)
+}
+
+// diffAddons makes dry runs of the releases that a spec changes or lacks.
+func (k *Kube) diffAddons(ctx context.Context, api KubeAPI, rec cluster.Record, spec cluster.Spec, out *DiffUpgradeManifestsResult) error {
+	type action func(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]cluster.ObjectChange, error)
+	diff := func(r cluster.Release, do action) error {
+		changes, err := do(ctx, r, cluster.ReleaseOptions{DryRun: true}, nil)
+		if fault.Is(err, fault.Invalid) {
+			out.Failing = append(out.Failing, FailedAddon(r.Name, fmt.Sprintf("%.1500s", err)))
+		}
+		if err != nil || len(changes) == 0 && r.Digest == "" { // an earlier Ichor has made no release
+			return out.note(err, "addon "+r.Name+" is not compared")
+		}
+		for i := range changes {
+			changes[i].Addon = r.Name
+		}
+		out.Addons = append(out.Addons, r.Name)
+		out.add(&out.Changes, changes)
+		return nil
+	}
+	for _, name := range sorted(append(changedAddons(rec.Spec, spec), DueAddons(rec)...)) {
+		a, has := spec.Addon(name)
+		r, err := k.release(ctx, rec, spec, a)
+		if err == nil && has {
+			err = diff(r, api.InstallRelease)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, f := range cluster.FormerAddons(rec, spec) {
+		r, err := k.formerRelease(ctx, rec, spec, f)
+		if err == nil && r.Namespace != "" {
+			err = diff(r, api.UninstallRelease)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // note adds an error to the notes, and returns it instead if a repetition may succeed.

@@ -22,6 +22,32 @@ type PruneManifestsResult struct {
 	Kept []string `json:"kept,omitempty"`
 	// Done are the digests of the former manifests that have no object left to delete.
 	Done []string `json:"done,omitempty"`
+	// Problems are those of addons that could not be removed.
+	Problems []AddonProblem `json:"problems,omitempty"`
+}
+
+func (r *PruneManifestsResult) add(changes []cluster.ObjectChange) {
+	for _, c := range changes {
+		if c.Change == cluster.ChangeDeleted {
+			r.Deleted, r.Count = append(r.Deleted, c.String()), r.Count+1
+		}
+	}
+	r.Kept = append(r.Kept, keptOf(changes)...)
+}
+
+// keptOf lists the objects that stay, each with the reason. Definitions are many, and come last.
+func keptOf(changes []cluster.ObjectChange) []string {
+	var out, definitions []string
+	for _, c := range changes {
+		switch {
+		case c.Why == "":
+		case c.Kind == "CustomResourceDefinition":
+			definitions = append(definitions, cut(c.String()+": "+c.Why))
+		default:
+			out = append(out, cut(c.String()+": "+c.Why))
+		}
+	}
+	return append(out, firstOf(definitions, shownFields)...)
 }
 
 // PruneManifests deletes the objects that only former manifests of the record have. Objects that hold data stay, as do
@@ -33,41 +59,34 @@ func (k *Kube) PruneManifests(ctx context.Context, in PruneManifestsInput) (Prun
 	if err != nil {
 		return PruneManifestsResult{}, err
 	}
-	return k.prune(ctx, api, rec, rec.FormerManifests)
-}
-
-// prune deletes the objects of some former manifests of a cluster that its spec lacks.
-func (k *Kube) prune(ctx context.Context, api KubeAPI, rec cluster.Record, list []cluster.Manifest) (PruneManifestsResult, error) {
 	var out PruneManifestsResult
-	if len(list) == 0 {
+	if due := DueAddons(rec); len(due) > 0 {
+		out.Kept = []string{"the objects of former manifests, which may have moved into the addon " + due[0] + " that has failed"}
 		return out, nil
 	}
-	former, err := k.bodies(ctx, rec.Ref, list)
+	changes, err := k.prune(ctx, api, rec, rec.FormerManifests)
 	if err != nil {
 		return out, err
 	}
-	current, err := k.bodies(ctx, rec.Ref, slices.Concat(rec.Spec.Manifests, rec.Spec.AddonManifests()))
-	if err != nil {
-		return out, err
-	}
-	changes, err := api.Prune(ctx, former, append(current, secretObjects(rec.Spec.Secrets)...))
-	if err != nil {
-		return out, err
-	}
-	for _, c := range changes {
-		switch {
-		case c.Change == cluster.ChangeDeleted:
-			out.Deleted = append(out.Deleted, c.String())
-			out.Count++
-		case c.Why != "":
-			out.Kept = append(out.Kept, cut(c.String()+": "+c.Why))
-		}
-	}
+	out.add(changes)
 	out.Deleted, out.Kept = firstOf(out.Deleted, mostNames), firstOf(out.Kept, mostNames)
-	for _, m := range list {
+	for _, m := range rec.FormerManifests {
 		out.Done = append(out.Done, m.SHA256)
 	}
 	return out, nil
+}
+
+// prune deletes the objects of some former manifests of a cluster that its spec lacks.
+func (k *Kube) prune(ctx context.Context, api KubeAPI, rec cluster.Record, list []cluster.Manifest) ([]cluster.ObjectChange, error) {
+	former, err := k.bodies(ctx, rec.Ref, list)
+	if err != nil || len(list) == 0 {
+		return nil, err
+	}
+	current, err := k.bodies(ctx, rec.Ref, slices.Concat(rec.Spec.Manifests, rec.Spec.AddonManifests()))
+	if err != nil {
+		return nil, err
+	}
+	return api.Prune(ctx, former, append(current, secretObjects(rec.Spec.Secrets)...))
 }
 
 // bodies reads manifests of a cluster.

@@ -105,9 +105,7 @@ func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
 	for _, m := range changedManifests(rec.Spec.Manifests, spec.Manifests) {
 		out = append(out, dueManifest+m.Name)
 	}
-	for _, m := range changedManifests(rec.Spec.AddonManifests(), spec.AddonManifests()) {
-		out = append(out, dueAddon+cluster.AddonOf(m))
-	}
+	out = append(out, DueOf(changedAddons(rec.Spec, spec))...)
 	for _, s := range plan.ChangedSecrets(rec.Spec.Secrets, spec.Secrets) {
 		out = append(out, dueSecret+secretName(s))
 	}
@@ -271,7 +269,7 @@ type SettleRecordInput struct {
 	Unhealthy []string `json:"unhealthy,omitempty"`
 	// Pruned are the digests of former manifests whose objects are deleted.
 	Pruned []string `json:"pruned,omitempty"`
-	// PrunedAddons are the digests of former addons whose objects are deleted.
+	// PrunedAddons are the ids of former addons whose objects are deleted.
 	PrunedAddons []string `json:"prunedAddons,omitempty"`
 }
 
@@ -292,7 +290,7 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 		groups := slices.DeleteFunc(slices.Clone(rec.GroupWorkflows), ended)
 		admins, due := except(rec.FormerAdmins, in.Admins), except(rec.Due, in.Done)
 		manifests := slices.DeleteFunc(slices.Clone(rec.FormerManifests), func(m cluster.Manifest) bool { return slices.Contains(in.Pruned, m.SHA256) })
-		addons := slices.DeleteFunc(slices.Clone(rec.FormerAddons), func(m cluster.Manifest) bool { return slices.Contains(in.PrunedAddons, m.SHA256) })
+		addons := slices.DeleteFunc(slices.Clone(rec.FormerAddons), func(f cluster.FormerAddon) bool { return slices.Contains(in.PrunedAddons, f.ID()) })
 		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.FormerAdmins) || len(due) != len(rec.Due) ||
 			len(manifests) != len(rec.FormerManifests) || len(addons) != len(rec.FormerAddons)
 		if isUnfinished(*rec) && slices.Contains(in.Done, dueGroups) {

@@ -41,17 +41,9 @@ func (f *follower) deletions(ctx context.Context, wanted cluster.Spec) ([]string
 			out = append(out, g.Name+aboveMax)
 		}
 	}
-	var addons []string
-	for _, a := range was.Addons {
-		addons = append(addons, a.Name)
-	}
-	for _, m := range f.rec.FormerAddons {
-		addons = append(addons, cluster.AddonOf(m))
-	}
-	for _, name := range addons {
-		stays := slices.ContainsFunc(want.Addons, func(o cluster.Addon) bool { return o.Name == name })
-		if !stays && !slices.Contains(out, removedAddon+name) {
-			out = append(out, removedAddon+name)
+	for _, a := range cluster.FormerAddons(f.rec, want) {
+		if name := removedAddon + cluster.AddonOf(a.Manifest); !a.StaysIn(want) && !slices.Contains(out, name) {
+			out = append(out, name)
 		}
 	}
 	return out, nil

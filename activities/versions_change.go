@@ -22,7 +22,7 @@ type UpgradeChange struct {
 	Schematic         string        `json:"schematic,omitempty"`
 	// Extensions replaces the list of system extensions unless it is nil.
 	Extensions []string `json:"extensions,omitzero"`
-	// Addons are the recorded ones, rendered for KubernetesVersion.
+	// Addons are the recorded ones, checked for KubernetesVersion.
 	Addons []cluster.Addon `json:"addons,omitempty"`
 	// RemoveGroups are node groups that Spec lacks and whose deletion the operator has confirmed.
 	// Unknown names are ignored.
@@ -88,7 +88,7 @@ func renderedForAnother(was, want cluster.Spec) problemList {
 	}
 	for i, a := range want.Addons {
 		if is := a.Rendered.Kubernetes; is != "" && is != to {
-			out.add(fmt.Sprintf("spec.addons[%d]", i), "its chart was rendered for Kubernetes %s, not for %s: write the new version into the spec that names "+
+			out.add(fmt.Sprintf("spec.addons[%d]", i), "its chart was checked for Kubernetes %s, not for %s: write the new version into the spec that names "+
 				"the chart, and use ichor apply or ichor spec publish", is, to)
 		}
 	}

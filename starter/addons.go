@@ -3,7 +3,6 @@ package starter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,14 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/internal/chart"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/specfile"
 )
 
 func newAddons(a *app) *cobra.Command {
@@ -70,8 +66,9 @@ func newAddonsRender(a *app) *cobra.Command {
 		Use:   "render -f FILE",
 		Short: "Print the Kubernetes objects of a spec's addons",
 		Long: `render fetches the charts of spec.addons, checks the values against their schemas, and prints
-the objects in the order in which a worker applies them. What the cluster has is printed
-unchanged if nothing has changed of which it was made. Nothing is stored or applied.`,
+the objects of an installation in their order. It asks no cluster, so lookup finds nothing, and
+generated passwords are new. An unchanged addon of an earlier Ichor is printed as that has rendered
+it. Nothing is stored or applied.`,
 		Example: `  ichor addons render -f demo.yaml
   ichor addons render -f demo.yaml --addon cilium > manifests/cilium.yaml`,
 		Args: cobra.NoArgs,
@@ -88,13 +85,14 @@ unchanged if nothing has changed of which it was made. Nothing is stored or appl
 			if *only != "" && addon.Name != *only {
 				continue
 			}
-			body, ok := l.Documents[fmt.Sprintf("spec.addons[%d].rendered.manifest", i)]
-			if !ok {
-				if body, err = (recordedAddons{a}).document(cmd.Context(), addon.Rendered.Manifest); err != nil {
-					return err
-				}
+			made, err := a.specReader(nil).Render(cmd.Context(), l, i)
+			if made.Undecided != "" {
+				err = fault.New(fault.Invalid, "addon "+addon.Name, "%s", made.Undecided)
 			}
-			out = append(out, renderedAddon{Name: addon.Name, Chart: addon.Chart, Manifest: string(body)})
+			if err != nil {
+				return err
+			}
+			out = append(out, renderedAddon{Name: addon.Name, Chart: addon.Chart, Manifest: string(made.Manifest)})
 		}
 		if len(out) == 0 && *only != "" {
 			return fault.New(fault.NotFound, "render addons", "%s has no addon %s", a.specName(), *only)
@@ -108,12 +106,6 @@ unchanged if nothing has changed of which it was made. Nothing is stored or appl
 		return nil
 	}
 	return c
-}
-
-// renderer renders addons, and keeps what a cluster has of them.
-func (a *app) renderer() *specfile.Renderer {
-	had := recordedAddons{a}
-	return &specfile.Renderer{Charts: chart.Charts{Secrets: chartLogins{resolve.New(resolve.Options{})}}, Recorded: had.addons, Document: had.document}
 }
 
 // loginVariable begins the names of the variables that are sent to chart repositories.
@@ -131,52 +123,11 @@ func (l chartLogins) Resolve(ctx context.Context, ref secrets.Ref) (secrets.Valu
 	return l.Resolver.Resolve(ctx, ref)
 }
 
-// recordedAddons reads what the store has of addons.
-type recordedAddons struct{ *app }
-
-func (a recordedAddons) open(ctx context.Context) (*store.Store, error) {
-	return store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
-}
-
-// addons returns the recorded addons of a cluster, and the names of those that are not applied completely; none if there is no such
-// cluster.
-func (a recordedAddons) addons(ctx context.Context, name string) (had []cluster.Addon, unfinished []string, err error) {
-	st, err := a.open(ctx)
-	if errors.Is(err, store.ErrNoStore) {
-		return nil, nil, nil
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() { _ = st.Close() }() // nothing is buffered
-	rec, _, err := st.Record(ctx, name)
-	if fault.Is(err, fault.NotFound) || rec.Phase == cluster.PhaseDeleted {
-		return nil, nil, nil
-	}
-	for _, m := range rec.Spec.AddonManifests() {
-		if rec.Phase != cluster.PhaseReady || slices.Contains(rec.Due, m.Name) {
-			unfinished = append(unfinished, cluster.AddonOf(m))
-		}
-	}
-	return slices.Clone(rec.Spec.Addons), unfinished, err
-}
-
-// document reads a stored document.
-func (a recordedAddons) document(ctx context.Context, s cluster.Source) ([]byte, error) {
-	st, err := a.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = st.Close() }() // nothing is buffered
-	v, err := st.GetBody(ctx, s.Ref, s.SHA256)
-	return v.Reveal(), err
-}
-
-// addonsFor returns the recorded addons of a cluster for another version of Kubernetes, with their manifests in the store.
+// addonsFor returns the recorded addons of a cluster for another version of Kubernetes, with their charts in the store.
 func (a *app) addonsFor(ctx context.Context, st *store.Store, rec cluster.Record, kubernetes string) ([]cluster.Addon, error) {
 	l, err := a.specReader(nil).ForKubernetes(ctx, rec, kubernetes)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "render the addons for Kubernetes "+kubernetes,
+		return nil, fault.New(fault.Invalid, "check the addons for Kubernetes "+kubernetes,
 			"%v; change them in the spec, and apply it with the new version", err)
 	}
 	published, err := publish(ctx, st, l)
@@ -186,9 +137,9 @@ func (a *app) addonsFor(ctx context.Context, st *store.Store, rec cluster.Record
 // removedAddons returns the names of the addons that a cluster has or had, and that another spec lacks.
 func removedAddons(rec cluster.Record, spec cluster.Spec) []string {
 	var out []string
-	for _, m := range slices.Concat(rec.FormerAddons, rec.Spec.AddonManifests()) {
-		name := cluster.AddonOf(m)
-		if !slices.Contains(out, name) && !slices.ContainsFunc(spec.Addons, func(a cluster.Addon) bool { return a.Name == name }) {
+	for _, f := range cluster.FormerAddons(rec, spec) {
+		name := cluster.AddonOf(f.Manifest)
+		if !f.StaysIn(spec) && !slices.Contains(out, name) {
 			out = append(out, name)
 		}
 	}
@@ -205,10 +156,19 @@ func (u *upgradeFlags) consentAddons(a *app, rec cluster.Record, l *loaded) ([]s
 		if u.yes {
 			break
 		}
-		text := fmt.Sprintf("The given spec lacks the addon %q of cluster %q: its objects are deleted, unless spec.manifests has them.", name, rec.Ref.Name)
+		text := fmt.Sprintf("The given spec lacks the addon %q of cluster %q: its release is uninstalled.", name, rec.Ref.Name)
 		if err := a.confirmed("remove addon "+name, text, name); err != nil {
 			return nil, err
 		}
 	}
 	return gone, nil
+}
+
+// addonsError is the error of a run in which addons have failed; nil if none has.
+func addonsError(name string, failed []string) error {
+	if len(failed) == 0 {
+		return nil
+	}
+	return &runError{Message: fmt.Sprintf("%s of cluster %q failed: %s; remove the cause, then run: ichor apply -f FILE", count(len(failed), "addon"), name,
+		someNames(failed))}
 }

@@ -49,7 +49,7 @@ func (s *server) sendsAddons(t *testing.T) {
 		t.Fatal(err)
 	}
 	var in api.UpgradeInput
-	if err := v.Get(&in); err != nil || in.Problem != "" || in.Spec != nil || len(in.Addons) != 1 || in.Addons[0].Rendered.Manifest.Ref == "" {
+	if err := v.Get(&in); err != nil || in.Problem != "" || in.Spec != nil || len(in.Addons) != 1 || in.Addons[0].Rendered.Archive.Ref == "" {
 		t.Errorf("%v, %+v", err, in)
 	}
 }

@@ -171,7 +171,9 @@ func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planA
 	case p.Running != nil && p.Supersedes == "":
 		return p, a.locked(ctx, t, p.Cluster, p.Running.RunID)
 	}
-	err = p.compareCluster(ctx, a, t)
+	if err = p.compareCluster(ctx, a, t); err == nil && len(p.Rendered) > 0 {
+		_, _ = p.planByWorker(ctx, a, t, l, plan.UpgradeStrategy{}) // for its dry run; without one the plan says that it has rendered
+	}
 	return p, err
 }
 

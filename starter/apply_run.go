@@ -56,7 +56,7 @@ func (a *app) followApply(ctx context.Context, t client.Client, name string, run
 	var r api.ApplyResult
 	err := a.follow(ctx, t, name, api.TypeApplyCluster, run, &r)
 	if err == nil {
-		return cmp.Or(a.printApplied(name, r), unmetError(name, r))
+		return cmp.Or(a.printApplied(name, r), addonsError(name, r.FailedAddons), unmetError(name, r))
 	}
 	if _, failed := errors.AsType[*runError](err); failed && a.cfg.Output != outputJSON {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil { // it changed a cluster

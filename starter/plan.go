@@ -52,6 +52,8 @@ type planAnswer struct {
 	Removed []string `json:"removed,omitempty"`
 	// Addons are the objects that a change of the addons of a ready cluster creates, changes and deletes.
 	Addons []cluster.ObjectChange `json:"addons,omitempty"`
+	// Rendered are the addons of which these come from their charts alone, not from a dry run against the cluster.
+	Rendered []string `json:"rendered,omitempty"`
 	// Objects are those that changed manifests of a ready cluster create and change.
 	Objects []cluster.ObjectChange `json:"objects,omitempty"`
 	// Drift is how a ready cluster differs from its record. Unknown says what could not be compared or checked, and why.
@@ -158,7 +160,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 			if p.Objects, err = manifestObjects(ctx, rec, l, st); err != nil {
 				p.Unknown = append(p.Unknown, "the objects of changed manifests: "+err.Error())
 			}
-			if p.Addons, err = addonObjects(ctx, rec, l, st); err != nil {
+			if err := p.renderAddons(ctx, a.specReader(nil), rec, l); err != nil {
 				return p, err
 			}
 		}
@@ -310,7 +312,7 @@ func (p planAnswer) printContent(out io.Writer) error {
 	}
 	printStageNodes(out, p.Stages)
 	printObjectChanges(out, "Objects of manifests", p.Objects)
-	printObjectChanges(out, "Objects of addons", p.Addons)
+	printObjectChanges(out, p.addonsTitle(), p.Addons)
 	printNeeds(out, p)
 	printRemoved(out, p.Removed)
 	p.printDrift(out)

@@ -1,7 +1,9 @@
 package starter
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,58 +14,102 @@ import (
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preset"
-	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/specfile"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// addonObjects returns the objects that a change of the addons of a cluster creates, changes and deletes, by what was
-// rendered for it. Objects that move into spec.manifests stay.
-func addonObjects(ctx context.Context, rec cluster.Record, l loaded, st *store.Store) ([]cluster.ObjectChange, error) {
-	had := slices.Concat(rec.FormerAddons, rec.Spec.AddonManifests())
-	var before, after [][]byte
-	for _, m := range had {
-		v, err := st.GetBody(ctx, m.Ref, m.SHA256)
-		if err != nil {
-			return nil, fmt.Errorf("read what the cluster has of %s: %w", m.Name, err)
-		}
-		before = append(before, v.Reveal())
-	}
-	for i, a := range l.Cluster.Spec.Addons {
-		body, ok := l.Documents[fmt.Sprintf("spec.addons[%d].rendered.manifest", i)]
-		if !ok { // the cluster has it
-			v, err := st.GetBody(ctx, a.Rendered.Manifest.Ref, a.Rendered.Manifest.SHA256)
-			if err != nil {
-				return nil, fmt.Errorf("read what the cluster has of addon %s: %w", a.Name, err)
+// renderAddons adds the objects that a change of the addons of a cluster creates, changes and deletes, by rendering their charts before and
+// after it. Objects that move into spec.manifests stay.
+func (p *planAnswer) renderAddons(ctx context.Context, r specfile.Reader, rec cluster.Record, l loaded) error {
+	render := func(of loaded, name string) (manifests [][]byte, err error) {
+		if i := slices.IndexFunc(of.Cluster.Spec.Addons, func(a cluster.Addon) bool { return a.Name == name }); i >= 0 {
+			made, err := r.Render(ctx, of, i)
+			if made.Undecided != "" {
+				err = errors.New("its templates need the cluster")
 			}
-			body = v.Reveal()
+			return [][]byte{made.Manifest}, err
 		}
-		after = append(after, body)
+		return nil, nil
 	}
-	objects, err := compare.Objects(before, after)
-	if err != nil {
-		return nil, err
+	names := removedAddons(rec, l.Cluster.Spec)
+	for _, a := range l.Cluster.Spec.Addons {
+		if was, _ := rec.Spec.Addon(a.Name); was.Rendered.From != a.Rendered.From || rec.LacksAddon(a.Name) {
+			names = append(names, a.Name)
+		}
 	}
-	lost := func(o cluster.ObjectChange) bool {
-		return o.Change == cluster.ChangeDeleted || o.Change == cluster.ChangeLeft
+	moved, err := manifestIDs(ctx, r, l, len(names) > 0)
+	for _, name := range names {
+		before, beforeErr := render(loaded{Cluster: cluster.Cluster{Spec: rec.Spec}}, name)
+		after, afterErr := render(l, name)
+		for _, f := range rec.FormerAddons {
+			switch {
+			case cluster.AddonOf(f.Manifest) != name:
+			case f.Ref != "":
+				body, readErr := r.Stored(ctx, f.Source)
+				before, err = append(before, body), cmp.Or(err, readErr)
+			case after == nil:
+				p.Addons = append(p.Addons, cluster.ReleaseChange(name, f.Namespace, cluster.ChangeDeleted))
+			}
+		}
+		objects, compareErr := compare.Objects(before, after)
+		if err != nil {
+			return fmt.Errorf("compare the objects of addon %s: %w", name, err)
+		}
+		if err := cmp.Or(beforeErr, afterErr, compareErr); err != nil { // the change may be what corrects it
+			objects = []cluster.ObjectChange{cluster.ReleaseChange(name, "", cluster.ChangeChanged)}
+			objects[0].Fields = []string{"objects that cannot be listed: " + err.Error()}
+		}
+		for _, o := range objects {
+			if o.Addon = name; !moved[objectID(o)] || o.Change == cluster.ChangeCreated || o.Change == cluster.ChangeChanged {
+				p.Addons = append(p.Addons, o)
+			}
+		}
 	}
-	if !slices.ContainsFunc(objects, lost) {
-		return objects, nil
-	}
-	stay := map[string]bool{}
+	p.Rendered = names
+	return nil
+}
+
+// manifestIDs returns the objects of the manifests of a spec, if they are needed.
+func manifestIDs(ctx context.Context, r specfile.Reader, l loaded, needed bool) (out map[string]bool, err error) {
+	out = map[string]bool{}
 	for i, m := range l.Cluster.Spec.Manifests {
 		body, ok := l.Documents[fmt.Sprintf("spec.manifests[%d]", i)]
-		if !ok {
-			v, err := st.GetBody(ctx, m.Ref, m.SHA256)
-			if err != nil {
-				return nil, fmt.Errorf("read manifest %s: %w", m.Name, err)
+		if !ok && needed {
+			if body, err = r.Stored(ctx, m.Source); err != nil {
+				return nil, err
 			}
-			body = v.Reveal()
 		}
 		list, _ := check.Objects(body) // it has been checked
 		for _, o := range list {
-			stay[objectID(o)] = true
+			out[objectID(o)] = true
 		}
 	}
-	return slices.DeleteFunc(objects, func(o cluster.ObjectChange) bool { return lost(o) && stay[objectID(o)] }), nil
+	return out, nil
+}
+
+// takeDryRun replaces the rendered objects of addons by those of a worker's dry run, as far as there was one.
+func (p *planAnswer) takeDryRun(r api.UpgradeResult) {
+	d := r.Manifests
+	if d == nil {
+		return
+	}
+	p.Rendered = slices.DeleteFunc(p.Rendered, func(name string) bool { return slices.Contains(d.Addons, name) })
+	p.Addons = slices.DeleteFunc(p.Addons, func(o cluster.ObjectChange) bool { return slices.Contains(d.Addons, o.Addon) })
+	p.Addons = append(p.Addons, slices.DeleteFunc(slices.Clone(d.Changes), func(o cluster.ObjectChange) bool { return o.Addon == "" })...)
+	if d.Omitted > 0 && len(d.Addons) > 0 {
+		p.Unknown = append(p.Unknown, count(d.Omitted, "more changed object")+", which the worker does not list")
+	}
+	for _, f := range d.Failing {
+		p.Warnings = append(p.Warnings, plan.Refusal{Field: "addon " + f.Addon, Reason: "it would fail: " + f.Problem})
+	}
+}
+
+// addonsTitle says how the objects of addons were compared.
+func (p planAnswer) addonsTitle() string {
+	if len(p.Rendered) == 0 {
+		return "Objects of addons"
+	}
+	return "Objects of addons (" + someNames(p.Rendered) + " rendered without the cluster, so generated values may differ)"
 }
 
 // printObjectChanges lists the objects that a change creates, changes and deletes.
@@ -86,7 +132,12 @@ func printObjectChanges(out io.Writer, title string, objects []cluster.ObjectCha
 
 // addonChange says what happens to an object of an addon.
 func addonChange(o cluster.ObjectChange) string {
-	if o.Change == cluster.ChangeLeft {
+	switch {
+	case o.Change == cluster.ChangeHook:
+		return "runs as " + o.Why + " hook"
+	case o.Why != "":
+		return "stays: " + o.Why
+	case o.Change == cluster.ChangeLeft:
 		return "stays, although no addon has it"
 	}
 	return o.Change

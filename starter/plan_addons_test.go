@@ -16,11 +16,11 @@ func TestPlanOfAnAddonThatBecomesAManifest(t *testing.T) {
 	moved := object("ConfigMap", "ccm") + "---\n" + object("Namespace", "shop")
 	recorded(t, specWithManifest(t, moved+"---\n"+object("ConfigMap", "gone")))
 	changeRecord(t, func(rec *cluster.Record) {
-		rec.FormerAddons = []cluster.Manifest{{Name: "addon/shop", Source: rec.Spec.Manifests[0].Source}}
+		rec.FormerAddons = []cluster.FormerAddon{{Manifest: cluster.Manifest{Name: "addon/shop", Source: rec.Spec.Manifests[0].Source}}}
 		rec.Spec.Manifests = nil
 	})
 	out, _ := ichor(t, exitOK, "plan", "-f", specWithManifest(t, moved), "--offline")
-	wantText(t, out, "Objects of addons:\n  ConfigMap gone: deleted\n\n")
+	wantText(t, out, "Objects of addons (shop rendered without the cluster, so generated values may differ):\n  ConfigMap gone: deleted\n\n")
 }
 
 // Who adds a driver for volumes learns from the plan which rights it needs, not from volumes that are never made.

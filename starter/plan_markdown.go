@@ -127,7 +127,7 @@ func (p planAnswer) diffObjects(diff, disrupts *commentPart) {
 		diff.line("- %s", o)
 	}
 	diffList(diff, "Objects of manifests", p.Objects)
-	if deleted := diffList(diff, "Objects of addons", p.Addons); deleted > 0 {
+	if deleted := diffList(diff, p.addonsTitle(), p.Addons); deleted > 0 {
 		disrupts.line("Objects of addons that are deleted: %d", deleted)
 	}
 }

@@ -43,11 +43,6 @@ func removedObjects(ctx context.Context, rec cluster.Record, l loaded, st *store
 			seen[objectID(o)] = true
 		}
 	}
-	for i, m := range want.Spec.Addons { // objects may have moved into one
-		for _, o := range objects(m.Rendered.Manifest, "of addon "+m.Name, l.Documents[fmt.Sprintf("spec.addons[%d].rendered.manifest", i)]) {
-			seen[objectID(o)] = true
-		}
-	}
 	for _, m := range former {
 		for _, o := range objects(m.Source, m.Name, nil) {
 			if !seen[objectID(o)] && !cluster.IsKeptKind(o.Kind) {

@@ -70,29 +70,36 @@ func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client
 	return nil
 }
 
-// preflight lets a worker plan the change with the code that applies it. The error says why it has not.
-func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.UpgradeStrategy) error {
+// planByWorker lets a worker plan the change with the code that applies it.
+func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.UpgradeStrategy) (r api.UpgradeResult, err error) {
 	switch {
 	case p.Running != nil:
-		return errors.New("another operation changes the cluster")
+		return r, errors.New("another operation changes the cluster")
 	case slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early }):
-		return errors.New("it runs after apply has put right groups and the cloud")
+		return r, errors.New("it runs after apply has put right groups and the cloud")
 	}
 	if err := a.needWorker(ctx, t, api.TypePlanCluster); err != nil {
-		return err
+		return r, err
 	}
 	st, err := storeAccess{a}.openStore(ctx)
 	if err != nil {
-		return err
+		return r, err
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
 	published, err := publish(ctx, st, l)
 	if err != nil {
-		return err
+		return r, err
 	}
 	in := api.UpgradeInput{Cluster: p.Cluster, Strategy: strategy, PlanOnly: true}
 	in.Spec = &published.Spec
-	r, err := upgradeCommands{a}.planCluster(ctx, t, in)
+	r, err = upgradeCommands{a}.planCluster(ctx, t, in)
+	p.takeDryRun(r)
+	return r, err
+}
+
+// preflight adds the plan of a worker. The error says why there is none.
+func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.UpgradeStrategy) error {
+	r, err := p.planByWorker(ctx, a, t, l, strategy)
 	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
 	p.markWaiting()
 	kind := fault.Unsafe

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -79,7 +80,7 @@ func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l lo
 		}
 		return err
 	}
-	return a.provisioned(name, result, result.Warnings())
+	return cmp.Or(a.provisioned(name, result, result.Warnings()), addonsError(name, result.FailedAddons()))
 }
 
 // refuseChange refuses another spec for an existing cluster, and lists the fields that differ. The workflow

@@ -83,11 +83,11 @@ one stop. --take-over does only that, for a cluster that runs: it changes no mac
 			return err
 		}
 		if a.cfg.Output == outputJSON {
-			return a.printResult(out)
+			return cmp.Or(a.printResult(out), addonsError(name, out.FailedAddons()))
 		}
 		fmt.Fprintf(a.out, "\n%s\n", printable(sentence(out.Message)))
 		printRefusals(a.out, "Warnings", out.Warnings())
-		return nil
+		return addonsError(name, out.FailedAddons())
 	}
 	return c
 }

@@ -8,10 +8,13 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/ichor-project/ichor/internal/chart"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -48,19 +51,33 @@ func (folder hostFiles) Open(name string) (fs.File, error) {
 
 // specReader reads specs, and compares them with the clusters in the store, if there is one.
 func (a *app) specReader(files fs.FS) specfile.Reader {
-	had := recordedAddons{a}
-	return specfile.Reader{Files: files, Stored: had.document, Renderer: a.renderer(), Record: func(ctx context.Context, name string) (cluster.Record, error) {
-		st, err := had.open(ctx)
-		if errors.Is(err, store.ErrNoStore) {
-			return cluster.Record{}, fault.New(fault.NotFound, "find cluster "+name, "there is no store")
-		}
-		if err != nil {
-			return cluster.Record{}, err
-		}
-		defer func() { _ = st.Close() }() // nothing is buffered
-		rec, _, err := st.Record(ctx, name)
-		return rec, err
-	}}
+	open := func(ctx context.Context) (*store.Store, error) {
+		return store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
+	}
+	return specfile.Reader{
+		Files: files, Charts: specfile.Charts{Fetch: chart.Charts{Secrets: chartLogins{resolve.New(resolve.Options{})}}.Fetch, Render: helm.Render},
+		Stored: func(ctx context.Context, s cluster.Source) ([]byte, error) {
+			st, err := open(ctx)
+			if err != nil {
+				return nil, err
+			}
+			defer func() { _ = st.Close() }() // nothing is buffered
+			v, err := st.GetBody(ctx, s.Ref, s.SHA256)
+			return v.Reveal(), err
+		},
+		Record: func(ctx context.Context, name string) (cluster.Record, error) {
+			st, err := open(ctx)
+			if errors.Is(err, store.ErrNoStore) {
+				return cluster.Record{}, fault.New(fault.NotFound, "find cluster "+name, "there is no store")
+			}
+			if err != nil {
+				return cluster.Record{}, err
+			}
+			defer func() { _ = st.Close() }() // nothing is buffered
+			rec, _, err := st.Record(ctx, name)
+			return rec, err
+		},
+	}
 }
 
 // warningsOf returns all warnings about a spec.

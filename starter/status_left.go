@@ -28,6 +28,9 @@ func (s state) leftWork() []problem {
 		}
 		out = append(out, problem{text, fmt.Sprintf("continue it with: ichor rotate %s %s", s.Cluster.Name, r.Secret)})
 	}
+	for _, text := range s.record.FailedAddons() {
+		out = append(out, problem{text, "remove the cause, then run: ichor apply -f FILE"})
+	}
 	return slices.Concat(out, s.leftChange(), s.leftNodes())
 }
 
@@ -60,8 +63,8 @@ func (s state) leftChange() []problem {
 	if v := rec.Ahead.APIServer; v != "" {
 		left, do = append(left, "control planes may already run Kubernetes "+v), do+" --kubernetes "+v
 	}
-	// An addon stays due after an operation that has ended well, which has warned of it.
-	if slices.ContainsFunc(rec.Due, func(due string) bool { return !strings.HasPrefix(due, "addon/") }) {
+	// An addon that has failed is a problem of its own.
+	if slices.ContainsFunc(rec.Due, func(due string) bool { return rec.AddonProblems[strings.TrimPrefix(due, "addon/")] == "" }) {
 		left = append(left, "nodes, groups and objects may lack what the record has")
 	}
 	if len(rec.FormerAdmins) > 0 {

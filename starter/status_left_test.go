@@ -48,7 +48,7 @@ func TestLeftWorkIsNamed(t *testing.T) {
 		"a deletion":        {func(s *state) { s.Phase = cluster.PhaseDeleting }, "ichor delete demo"},
 		"a deleted cluster": {func(s *state) { s.Phase, s.record.Due = cluster.PhaseDeleted, []string{"groups"} }, ""},
 		"a stage":           {func(s *state) { s.record.Due = []string{"groups"} }, "ichor upgrade demo"},
-		"a failed addon":    {func(s *state) { s.record.Due = []string{"addon/cilium"} }, ""},
+		"an addon":          {func(s *state) { s.record.Due = []string{"addon/cilium"} }, "ichor upgrade demo"},
 		"API servers":       {func(s *state) { s.record.Ahead.APIServer = "v1.37.0" }, "ichor upgrade demo --kubernetes v1.37.0"},
 		"administrators":    {func(s *state) { s.record.FormerAdmins = []string{"192.0.2.0/24"} }, "ichor upgrade demo"},
 		"a removed group":   {func(s *state) { s.record.Spec.NodeGroups = nil }, "ichor upgrade demo"},
@@ -56,6 +56,10 @@ func TestLeftWorkIsNamed(t *testing.T) {
 		"a replacement":     {func(s *state) { s.Groups[0].Members[1].ID = "other" }, "ichor replace demo demo-cp-aaaa1"},
 		"a restoration":     {func(s *state) { s.Groups[0].Members[0].Kept = true }, "ichor restore demo --snapshot latest"},
 		"its last step":     {func(s *state) { s.record.ControlPlanes = []cluster.NodeAddress{{MachineID: "old"}} }, "ichor restore demo --snapshot latest"},
+		"a failed addon": {func(s *state) {
+			s.record.Spec.Addons, s.record.Due = []cluster.Addon{{Name: "cilium"}}, []string{"addon/cilium"}
+			s.record.AddonProblems = map[string]string{"cilium": "refused"}
+		}, "ichor apply -f FILE"},
 		"a control plane more": {func(s *state) {
 			s.Groups[0].Members = append(s.Groups[0].Members, member("demo-cp-bbbbb", api.MemberReady, nil))
 		}, "ichor apply -f FILE"},

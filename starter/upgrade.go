@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -367,7 +368,7 @@ func (a upgradeCommands) followUpgrade(ctx context.Context, t client.Client, nam
 	var r api.UpgradeResult
 	err := a.follow(ctx, t, name, api.TypeRollingUpgrade, run, &r)
 	if err == nil {
-		return a.upgraded(r)
+		return cmp.Or(a.upgraded(r), addonsError(name, r.FailedAddons))
 	}
 	if _, failed := errors.AsType[*runError](err); failed && a.cfg.Output != outputJSON {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil {

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +50,7 @@ func (a *app) watch(ctx context.Context, t client.Client, name string, l *lifecy
 		if err := a.follow(ctx, t, name, l.Type, run, &r); err != nil {
 			return err
 		}
-		return a.provisioned(name, r, r.Warnings())
+		return cmp.Or(a.provisioned(name, r, r.Warnings()), addonsError(name, r.FailedAddons()))
 	}
 	if l.Type == api.TypeApplyCluster {
 		return a.followApply(ctx, t, name, run)

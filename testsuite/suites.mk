@@ -28,7 +28,7 @@ export RAPID_NOFAILFILE := true
 # $(shell) does not see exported variables before make 4.4, so the flags are named.
 packages = $(or $(patsubst $(MODULE)/%,./%,$(shell GOFLAGS= GOWORK= $(GO) list ./...)),$(error go list found no packages))
 # These have targets of their own. Every other package is one of make unit.
-NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy layers realtalos% realcluster)
+NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy releases layers realtalos% realcluster)
 # The longest begin first, so that no core is idle at the end.
 LONGEST := ./workflows ./starter ./internal/kube
 units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
@@ -168,6 +168,11 @@ test-released: $(RELEASES:%=$(BIN)/released/%/ichor-worker) ## Change clusters t
 test-presets: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
 test-presets: ## Apply the presets of addons; CHARTS=folder has the archives of their charts
 	$(call suite,./testsuite/e2e/presets)
+
+.PHONY: test-releases
+test-releases: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
+test-releases: $(RUNNER) $(DEMO_TOOLS) $(TOOLBIN)/helm ## Compare the releases of addons with helm's, and interrupt them; CHARTS=folder has real charts
+	$(call suite,-parallel 4 ./testsuite/releases)
 
 test-peers: ## Reference clients check devcloud: the cloudscale SDK's suite, talosctl
 	$(call suite,./testsuite/peers ./testsuite/peers-talos)

@@ -2,7 +2,7 @@
 # to the root. tools/download explains the lines, and testsuite/deps compares them with the recipes.
 
 system_targets := test-tctl autoscaler systems systems-aws matrix-short
-server_targets := demo test charts $(system_targets)
+server_targets := demo test charts test-releases $(system_targets)
 
 # Where conda-forge does not deliver a server, it is compiled, so that its modules are needed instead.
 server = $(if $(and $(filter conda,$(SERVERS)),$(shell test -e $(TOOLBIN)/conda/$(1)/checked && echo yes)),,$(server_targets): modules $(2))
@@ -21,7 +21,7 @@ lint: modules tools/golangci-lint tool
 lint: modules tools/workflowcheck tool
 lint: modules tools/gofumpt tool
 lint: modules tools/protoc tool .
-charts: modules tools/helm helm.sh/helm/v4/cmd/helm
+$(system_targets) charts test-releases: modules tools/helm helm.sh/helm/v4/cmd/helm
 charts: files tools/crds
 charts image lint: modules deploy/image -test ./...
 image real-talos: modules tools/etcd-newest .

@@ -171,7 +171,7 @@ $(TOOLBIN)/ichor-image: $(wildcard deploy/image/*.go deploy/image/go.*)
 # The tools of a demo and of make test, those that further suites add, and those that check source code.
 DEMO_TOOLS   := $(addprefix $(TOOLBIN)/,temporal kine) $(KUBE)
 AWS_TOOLS    := $(TOOLBIN)/aws-cloud-controller-manager
-TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl)
+TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl helm)
 PROTO_TOOLS  := $(addprefix $(TOOLBIN)/,protoc protoc-gen-go protoc-gen-go-grpc)
 LINT_TOOLS   := $(addprefix $(TOOLBIN)/,golangci-lint workflowcheck gofumpt) $(PROTO_TOOLS)
 DEPLOY_TOOLS := $(addprefix $(TOOLBIN)/,helm ichor-image kine kube-apiserver temporal cluster-autoscaler)

@@ -32,8 +32,8 @@ func (a applied) OpenKubeconfig(context.Context, secrets.Value) (activities.Kube
 	return a, nil
 }
 
-func (applied) ApplyAddon(context.Context, string, string, string, []byte) (string, error) {
-	return "", nil
+func (applied) InstallRelease(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]cluster.ObjectChange, error) {
+	return nil, nil
 }
 
 // Two clusters with the same role need a policy for their addon. With the documented rights, a real store and the real provider, the

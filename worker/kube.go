@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
@@ -18,13 +19,20 @@ func (kubeAdapter) Open(_ context.Context, rec cluster.Record, bundle secrets.Va
 	return opened(open(rec, bundle, node))
 }
 
-func open(rec cluster.Record, bundle secrets.Value, node string) (*kube.Client, error) {
+// kubeClient implements activities.KubeAPI.
+type kubeClient struct {
+	*kube.Client
+	helm.Releases
+}
+
+func open(rec cluster.Record, bundle secrets.Value, node string) (kubeClient, error) {
 	access := talos.Access{Bundle: bundle, Cluster: rec.Ref.Name, TTL: 2 * activities.KubeClientLife, Now: time.Now()}
 	kubeconfig, err := talos.Kubeconfig(access, rec.Endpoint)
 	if err != nil {
-		return nil, err
+		return kubeClient{}, err
 	}
-	return kube.New(kubeconfig, kube.Options{Node: node})
+	c, err := kube.New(kubeconfig, kube.Options{Node: node})
+	return kubeClient{c, helm.Releases{API: c, Kubeconfig: kubeconfig, Node: node}}, err
 }
 
 // OpenRotation implements activities.RotationObjects.
@@ -33,19 +41,21 @@ func (kubeAdapter) OpenRotation(_ context.Context, rec cluster.Record, bundle se
 	if err != nil {
 		return nil, err
 	}
-	return kube.NewRotation(c)
+	return kube.NewRotation(c.Client)
 }
 
 // OpenKubeconfig implements activities.Kubernetes.
 func (kubeAdapter) OpenKubeconfig(_ context.Context, kubeconfig secrets.Value) (activities.KubeAPI, error) {
 	if kubeconfig.Empty() {
-		return opened(kube.NewInCluster(kube.Options{}))
+		c, err := kube.NewInCluster(kube.Options{})
+		return opened(kubeClient{Client: c}, err)
 	}
-	return opened(kube.New(kubeconfig, kube.Options{}))
+	c, err := kube.New(kubeconfig, kube.Options{})
+	return opened(kubeClient{Client: c}, err) // such clusters have no addons
 }
 
 // opened returns a nil interface with an error, not one that contains a nil client.
-func opened(c *kube.Client, err error) (activities.KubeAPI, error) {
+func opened(c kubeClient, err error) (activities.KubeAPI, error) {
 	if err != nil {
 		return nil, err
 	}

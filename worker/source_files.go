@@ -11,9 +11,11 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/chart"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitsource"
+	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -112,6 +114,7 @@ func (r repositories) spec(ctx context.Context, src cluster.GitSource, files fs.
 	f.Path = name
 	reader := specfile.Reader{
 		Files: files, Record: r.record, Stored: r.stored, Silent: r.silent,
+		Charts: specfile.Charts{Fetch: chart.Charts{Secrets: r.secrets}.Fetch, Render: helm.Render},
 		Policy: &specfile.Policy{References: src.References, URLs: src.URLs},
 	}
 	l, err := reader.Read(ctx, data)

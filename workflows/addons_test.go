@@ -102,13 +102,14 @@ func TestUpgradeChangesAddons(t *testing.T) {
 	}
 }
 
-// As long as a new version is not applied, the objects of the former one stay. The next run tries it again.
+// As long as a new version is not applied, the objects of the former one stay. Other addons are removed. The next run tries it again.
 func TestUpgradeKeepsFormerAddons(t *testing.T) {
 	f := newFleet(3, 1, v13, v13)
-	f.record.Spec.Addons = []cluster.Addon{testAddon("cni", "old")}
+	f.record.Spec.Addons = []cluster.Addon{testAddon("cni", "old"), testAddon("db", "db")}
 	f.wanted = func(s *cluster.Spec) { s.Addons = []cluster.Addon{testAddon("cni", "waits")} }
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil)
-	if err != nil || f.index("prune old") >= 0 || !slices.Equal(f.record.Due, []string{"addon/cni"}) || len(out.Warnings) != 1 {
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", RemoveAddons: []string{"db"}}, nil)
+	if err != nil || f.index("prune old") >= 0 || f.index("prune db") < 0 || !slices.Equal(f.record.Due, []string{"addon/cni"}) || len(out.Warnings) != 1 ||
+		!slices.Equal(out.FailedAddons, []string{"cni"}) {
 		t.Fatalf("%v, %v, due %v, %+v", err, f.log, f.record.Due, out.Warnings)
 	}
 	f.record.Spec.Addons[0].Rendered.Manifest.SHA256 = "now it works"

@@ -23,7 +23,7 @@ func installs(spec cluster.Spec, names []string) (out activities.InstallAddonsRe
 		switch name := cluster.AddonOf(m); {
 		case names != nil && !slices.Contains(names, name):
 		case m.SHA256 == "waits":
-			out.Problems = append(out.Problems, activities.AddonProblem{Addon: name, ObjectProblem: cluster.ObjectProblem{Problem: "a hook runs"}})
+			out.Problems = append(out.Problems, activities.FailedAddon(name, "a hook runs"))
 		default:
 			out.Applied = append(out.Applied, name)
 		}
@@ -82,7 +82,7 @@ func (f *fakeFleet) PruneAddons(_ context.Context, in activities.PruneAddonsInpu
 	defer f.mu.Unlock()
 	var out activities.PruneManifestsResult
 	for _, m := range f.record.FormerAddons {
-		if slices.Contains(in.Names, cluster.AddonOf(m)) {
+		if slices.Contains(in.Names, cluster.AddonOf(m.Manifest)) {
 			f.log = append(f.log, "prune "+m.SHA256)
 			out.Done, out.Count = append(out.Done, m.SHA256), out.Count+1
 		}

@@ -97,7 +97,7 @@ func (f *fakeFleet) SettleRecord(_ context.Context, in activities.SettleRecordIn
 	f.record.FormerManifests = slices.DeleteFunc(slices.Clone(f.record.FormerManifests),
 		func(m cluster.Manifest) bool { return slices.Contains(in.Pruned, m.SHA256) })
 	f.record.FormerAddons = slices.DeleteFunc(slices.Clone(f.record.FormerAddons),
-		func(m cluster.Manifest) bool { return slices.Contains(in.PrunedAddons, m.SHA256) })
+		func(m cluster.FormerAddon) bool { return slices.Contains(in.PrunedAddons, m.SHA256) })
 	f.record.Due = slices.DeleteFunc(slices.Clone(f.record.Due), func(due string) bool { return slices.Contains(in.Done, due) })
 	return f.record, nil
 }

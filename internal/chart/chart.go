@@ -1,12 +1,11 @@
-// Package chart fetches Helm charts from repositories and registries, and renders them with Helm's template engine. It
-// makes no releases and reaches no cluster.
+// Package chart fetches Helm charts from repositories and registries.
 package chart
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -19,8 +18,8 @@ import (
 )
 
 const (
-	// maxArchive is the size limit of an archive, in bytes. Helm has none; the largest charts in use have 2 MB.
-	maxArchive = 32 << 20
+	// maxArchive is the size limit of an archive, in bytes. The store takes 16 MiB; the largest charts in use have 2 MB.
+	maxArchive = 15 << 20
 	// maxIndex is the size limit of the index of a repository, in bytes. Large repositories have 30 MB.
 	maxIndex = 128 << 20
 	// fetchTimeout limits the download of a chart with all requests that it needs.
@@ -29,17 +28,15 @@ const (
 	opFetch = "fetch the chart"
 )
 
-// Charts implements specfile.Charts.
+// Charts fetches charts.
 type Charts struct {
 	// Secrets resolves logins.
 	Secrets secrets.Resolver
-	// Allows limits the URLs that are requested; nil allows all.
-	Allows func(*url.URL) bool
 }
 
-// Fetch returns the archive of a chart from its repository, or from files. Errors: Invalid when there is no such chart,
-// Unauthorized, and Unavailable, NotFound and others of the login.
-func (c Charts) Fetch(ctx context.Context, from cluster.Chart, files fs.FS) ([]byte, error) {
+// Fetch returns the archive of a chart from files, or from its repository as far as allows, unless nil, lets it. Errors: Invalid
+// when there is no such chart, Unauthorized, and Unavailable, NotFound and others of the login.
+func (c Charts) Fetch(ctx context.Context, from cluster.Chart, files fs.FS, allows func(*url.URL) bool) ([]byte, error) {
 	if from.File != "" {
 		return readArchive(files, from.File)
 	}
@@ -52,14 +49,14 @@ func (c Charts) Fetch(ctx context.Context, from cluster.Chart, files fs.FS) ([]b
 	if base.Path == "" {
 		base.Path = "/"
 	}
-	s := server{allows: c.Allows, host: base.Host}
+	s := server{allows: allows, host: base.Host}
 	if from.Login != "" {
 		if s.login, err = c.Secrets.Resolve(ctx, secrets.Ref(from.Login)); err != nil {
 			return nil, fault.New(fault.KindOf(err), opFetch, "the login of its repository: %v", err)
 		}
 	}
 	if base.Scheme == "oci" {
-		return registry{s}.chart(ctx, base, from)
+		return s.pull(ctx, base, from)
 	}
 	return s.chart(ctx, base, from)
 }
@@ -104,36 +101,23 @@ func (s server) basic() (user, password string, ok bool) {
 	return "token", text, true
 }
 
-// get requests a URL. The header Authorization is only sent to the host of the request, not to where it redirects.
-func (s server) get(ctx context.Context, at *url.URL, header http.Header) (*http.Response, error) {
-	if s.allows != nil && !s.allows(at) {
-		return nil, fault.New(fault.Invalid, opFetch, "it leads to %s, which is not allowed", at.Host)
+// RoundTrip makes a request, and follows its redirects. The header Authorization is only sent to the host of the request.
+func (s server) RoundTrip(req *http.Request) (*http.Response, error) {
+	if s.allows != nil && !s.allows(req.URL) {
+		return nil, fault.New(fault.Invalid, opFetch, "it leads to %s://%s/, which is not allowed; who administers Ichor can allow it",
+			req.URL.Scheme, req.URL.Host)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
-	if err != nil {
-		return nil, fault.New(fault.Invalid, opFetch, "a URL of its repository is malformed")
-	}
-	req.Header = header
 	resp, err := download.Do(req, s.allows)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, opFetch, "%s does not answer: %v", at.Host, err)
+		return nil, fault.New(fault.Unavailable, opFetch, "%s does not answer: %v", req.URL.Host, err)
 	}
 	return resp, nil
 }
 
-// bodyOf reads and closes an answer, up to a limit; missing says what is not there.
-func bodyOf(resp *http.Response, most int64, missing string) ([]byte, error) {
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, refusal(resp, missing)
-	}
-	return readAll(resp.Body, most, "what "+resp.Request.URL.Host+" sends")
-}
-
 // refusal is the error for an answer without success; missing says what is not there.
-func refusal(resp *http.Response, missing string) error {
-	kind, text := fault.Unavailable, resp.Request.URL.Host+" answers "+resp.Status
-	switch code := resp.StatusCode; {
+func refusal(host string, code int, missing string) error {
+	kind, text := fault.Unavailable, fmt.Sprint(host, " answers ", code, " ", http.StatusText(code))
+	switch {
 	case code == http.StatusNotFound:
 		kind, text = fault.Invalid, missing
 	case code == http.StatusUnauthorized || code == http.StatusForbidden:
@@ -144,14 +128,4 @@ func refusal(resp *http.Response, missing string) error {
 		kind = fault.Invalid
 	}
 	return fault.New(kind, opFetch, "%s", text)
-}
-
-// isLoopback reports whether a host with an optional port is this machine, to which registries speak http.
-func isLoopback(host string) bool {
-	name, _, err := net.SplitHostPort(host)
-	if err != nil {
-		name = host
-	}
-	ip := net.ParseIP(strings.Trim(name, "[]"))
-	return name == "localhost" || ip != nil && ip.IsLoopback()
 }

@@ -61,7 +61,7 @@ func TestFetch(t *testing.T) {
 		"no such file":               {cluster.Chart{File: "app.tgz"}, fault.Invalid, "file does not exist"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			body, err := chart.Charts{Secrets: logins{}}.Fetch(t.Context(), tc.chart, fstest.MapFS{"charts/app.tgz": {Data: app.Archive}})
+			body, err := chart.Charts{Secrets: logins{}}.Fetch(t.Context(), tc.chart, fstest.MapFS{"charts/app.tgz": {Data: app.Archive}}, nil)
 			if fault.KindOf(err) != tc.kind || err == nil && string(body) != string(app.Archive) || err != nil && !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("%d bytes, %v; want %q", len(body), err, tc.want)
 			}
@@ -77,12 +77,23 @@ func TestFetchAsksForEachURL(t *testing.T) {
 	s := httptest.NewServer(charts.Repository("", charts.New("app", "1.0.0", map[string]string{})))
 	defer s.Close()
 	var asked []string
-	c := chart.Charts{Allows: func(u *url.URL) bool {
+	allows := func(u *url.URL) bool {
 		asked = append(asked, u.Path)
 		return u.Path == "/index.yaml"
-	}}
-	_, err := c.Fetch(t.Context(), cluster.Chart{Repository: s.URL, Name: "app", Version: "1.0.0"}, nil)
+	}
+	_, err := chart.Charts{}.Fetch(t.Context(), cluster.Chart{Repository: s.URL, Name: "app", Version: "1.0.0"}, nil, allows)
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "not allowed") || len(asked) != 2 {
 		t.Errorf("%v, asked for %v", err, asked)
+	}
+}
+
+// So is each URL of a registry, also that of its tokens.
+func TestPullAsksForEachURL(t *testing.T) {
+	s := httptest.NewServer(charts.Registry("", charts.New("app", "1.0.0", map[string]string{})))
+	defer s.Close()
+	from := cluster.Chart{Repository: "oci://" + strings.TrimPrefix(s.URL, "http://") + "/charts", Name: "app", Version: "1.0.0"}
+	_, err := chart.Charts{}.Fetch(t.Context(), from, nil, func(u *url.URL) bool { return u.Path != "/token" })
+	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "not allowed") {
+		t.Error(err)
 	}
 }

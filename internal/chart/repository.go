@@ -83,13 +83,17 @@ func (i repositoryIndex) find(from cluster.Chart) (indexEntry, error) {
 
 // read requests a file. The login is sent to the host of the repository only.
 func (s server) read(ctx context.Context, at *url.URL, most int64, missing string) ([]byte, error) {
-	header := http.Header{}
+	req := (&http.Request{Method: http.MethodGet, URL: at, Header: http.Header{}}).WithContext(ctx)
 	if user, password, ok := s.basic(); ok && at.Host == s.host {
-		header.Set("Authorization", basicAuth(user, password))
+		req.SetBasicAuth(user, password)
 	}
-	resp, err := s.get(ctx, at, header)
+	resp, err := s.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
-	return bodyOf(resp, most, missing)
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, refusal(resp.Request.URL.Host, resp.StatusCode, missing)
+	}
+	return readAll(resp.Body, most, "what "+resp.Request.URL.Host+" sends")
 }

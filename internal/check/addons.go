@@ -22,12 +22,12 @@ func checkValues(field string, body []byte, p *cluster.Problems) {
 	}
 }
 
-// checkRendered refuses addons that the worker would have to render.
+// checkRendered refuses addons whose charts are not in the store.
 func checkRendered(addons []cluster.Addon, p *cluster.Problems) {
 	for i, a := range addons {
-		if a.Rendered.From == "" {
+		if r := a.Rendered; r.From == "" || r.Archive.SHA256+r.Manifest.SHA256 == "" {
 			p.Add(at("spec.addons", i),
-				"its chart is not rendered, which the command line does; use `ichor apply -f FILE`, or the output of `ichor spec publish -f FILE`")
+				"its chart is not in the store; use `ichor apply -f FILE`, or the output of `ichor spec publish -f FILE`")
 		}
 	}
 }

@@ -18,7 +18,7 @@ func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
 	controller := len(c.Spec.Manifests)+len(c.Spec.Addons) > 0 || !hasPatches(c.Spec) // the last is a problem of its own
 	for _, s := range c.Sources() {
 		docs, isPatch := patches[s.Field]
-		if body := opt.Bodies[s.Field]; !isPatch && len(body) <= MaxBody && !strings.HasSuffix(s.Field, ".rendered.manifest") {
+		if body := opt.Bodies[s.Field]; !isPatch && len(body) <= MaxBody && !s.Archive {
 			docs, _ = documents(body) // checkBodies reports the error
 		}
 		for _, d := range docs {

@@ -23,7 +23,7 @@ const MaxBody = 8 << 20
 func checkBodies(c cluster.Cluster, have map[string][]byte, p *cluster.Problems) {
 	for _, s := range c.Sources() {
 		body, ok := have[s.Field]
-		if !ok {
+		if !ok || s.Archive {
 			continue
 		}
 		if len(body) > MaxBody {
@@ -34,12 +34,12 @@ func checkBodies(c cluster.Cluster, have map[string][]byte, p *cluster.Problems)
 			p.Add(s.Field+".sha256", "is not the digest of the document, which is %x", sum)
 		}
 		switch {
+		case s.Chart:
+			checkValues(s.Field, body, p)
 		case len(bytes.TrimSpace(body)) == 0:
 			p.Add(s.Field, "is an empty document")
 		case s.Manifest:
 			checkManifest(s.Field, body, p)
-		case s.Values:
-			checkValues(s.Field, body, p)
 		default:
 			checkPatch(s, body, c.Spec, p)
 		}

@@ -35,7 +35,7 @@ func reviewRendered(c cluster.Cluster, opt Options, known cluster.Problems) clus
 func patchesOf(c cluster.Cluster, bodies map[string][]byte) map[string][]*yaml.Node {
 	out := map[string][]*yaml.Node{}
 	for _, s := range c.Sources() {
-		if s.Manifest || s.Values {
+		if s.Manifest || s.Chart {
 			continue
 		}
 		out[s.Field] = nil

@@ -8,22 +8,24 @@ import (
 	"strings"
 )
 
-// Addon is a Helm chart whose objects belong to the cluster. The command line renders the chart. The worker
-// applies the objects, waits until they are healthy, and deletes them when the spec lacks the addon.
+// Addon is a Helm release that belongs to the cluster. The worker installs and upgrades it, waits until its
+// objects are healthy, and uninstalls it when the spec lacks the addon.
 type Addon struct {
 	// Preset is a chart with settings for clusters of Ichor; "ichor addons list" shows all. The other fields override
 	// its own, and the values here win over its values.
 	Preset string `json:"preset,omitempty"`
-	// Name is a DNS label of at most 53 characters, unique in the cluster; default: that of the preset. Templates know
-	// it as the name of the release.
+	// Name is a DNS label of at most 53 characters, unique in the cluster; default: that of the preset. It is the name
+	// of the release.
 	Name  string `json:"name,omitempty" jsonschema:"maxLength=53,pattern=^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"`
 	Chart Chart  `json:"chart,omitzero"`
-	// Namespace of the objects that name none; required without a preset. It is created unless it exists.
+	// Namespace of the release; required without a preset. It is created unless it exists.
 	Namespace string `json:"namespace,omitempty"`
 	// NamespaceLabels are labels of the namespace, such as that of its pod security.
 	NamespaceLabels map[string]string `json:"namespaceLabels,omitempty"`
 	// Values are documents with values for the chart. They are merged, and later ones win.
 	Values []Source `json:"values,omitempty"`
+	// SkipCRDs leaves out the CustomResourceDefinitions in the chart's folder crds.
+	SkipCRDs bool `json:"skipCRDs,omitempty"`
 	// Permanent says that a cluster keeps the addon from its creation to its end, such as its CNI. An apply cannot add
 	// or remove it.
 	Permanent bool      `json:"permanent,omitempty"`
@@ -43,7 +45,8 @@ type Chart struct {
 	// SHA256 is the digest of the archive in hexadecimal. Another archive is refused.
 	SHA256 string `json:"sha256,omitempty" jsonschema:"pattern=^[0-9a-f]{64}$"`
 	// Login is for a private repository: env: and the name of an environment variable with user:password, or with a
-	// token. The name begins with CHARTS_LOGIN. The command line reads it.
+	// token. The name begins with CHARTS_LOGIN. The command line reads it. A spec from a source has any reference that the
+	// source allows.
 	Login string `json:"login,omitempty"`
 }
 
@@ -54,16 +57,18 @@ func (c Chart) SameVersion(o Chart) bool {
 	return c.File == "" && c.Repository == o.Repository && c.Name == o.Name && c.Version == o.Version
 }
 
-// Rendering is what the command line has made of an addon. It stays the same until something changes of which it
-// was made, since templates may generate other passwords and certificates each time.
+// Rendering is what Ichor adds to an addon when it publishes the spec.
 type Rendering struct {
-	// Manifest has the objects, in the order in which they are applied.
-	Manifest Source `json:"manifest"`
-	// From is the digest of all that the manifest was made of.
+	// Archive is the chart.
+	Archive Source `json:"archive,omitzero"`
+	// Manifest has the objects that an earlier Ichor has rendered for this chart and these values. Without
+	// Archive it takes the place of the chart.
+	Manifest Source `json:"manifest,omitzero"`
+	// From is the digest of the chart, the values and the minor version of Kubernetes. The release is upgraded when it changes.
 	From string `json:"from"`
 	// APIs are the versions and kinds of APIs that its definitions add, such as monitoring.coreos.com/v1.
 	APIs []string `json:"apis,omitempty"`
-	// Installs says that the manifest has the hooks of an installation, not those of an upgrade.
+	// Installs says that an earlier Ichor has rendered it for an installation, not for an upgrade.
 	Installs bool `json:"installs,omitempty"`
 	// Kubernetes is the minor version it is for.
 	Kubernetes string `json:"kubernetes,omitempty"`
@@ -71,22 +76,47 @@ type Rendering struct {
 	Preset string `json:"preset,omitempty"`
 }
 
-// Release is what a chart is rendered for.
+// Release is an addon with its documents.
 type Release struct {
-	Name      string
-	Namespace string
-	// NamespaceLabels are those of the namespace. OwnNamespace says that another manifest has it.
+	Name, Namespace string
 	NamespaceLabels map[string]string
-	OwnNamespace    bool
-	// Kubernetes is the version of the cluster. APIs are those that it serves beside its own.
-	Kubernetes string
-	APIs       []string
-	// Values are documents; later ones win.
-	Values [][]byte
-	// Former is the manifest that the cluster has of the addon. Templates find its objects. It is nil at first.
-	Former []byte
-	// Installed says that the addon was applied completely at least once.
-	Installed bool
+	SkipCRDs        bool
+	// Digest, Archive and Manifest are From, Archive and Manifest of its Rendering. Of Values, later ones win.
+	Digest            string
+	Archive, Manifest []byte
+	Values            [][]byte
+	Earlier           EarlierAddon
+	// Others are manifests whose objects are not deleted with the release. SharedNamespace says that another addon has its namespace.
+	Others          [][]byte
+	SharedNamespace bool
+	// Kubernetes, APIs and OwnNamespace stand for the cluster when it is rendered: its version, what it serves beside its
+	// own APIs, and that a manifest has the namespace.
+	Kubernetes   string
+	APIs         []string
+	OwnNamespace bool
+}
+
+// EarlierAddon is what an Ichor without releases may have applied of an addon.
+type EarlierAddon struct {
+	Manifest []byte
+	// Same says that it is of the present chart and values, and Installing that its installation has not ended.
+	Same, Installing bool
+}
+
+// ReleaseOptions change what is done with a release.
+type ReleaseOptions struct {
+	DryRun bool
+	// Prepare applies only its namespaces and CustomResourceDefinitions.
+	Prepare bool
+	// Restore applies the objects of an unchanged release again, without hooks.
+	Restore bool
+	// Behind says that the cluster may lack what an earlier Ichor has applied, as after a restore of etcd. It is applied when it is adopted.
+	Behind bool
+}
+
+// ReleaseChange is a change of a release itself.
+func ReleaseChange(name, namespace, change string) ObjectChange {
+	return ObjectChange{Kind: "Helm release", Namespace: namespace, Name: name, Change: change}
 }
 
 // RenderedChart is the result of a chart.
@@ -94,6 +124,8 @@ type RenderedChart struct {
 	Manifest []byte
 	// Name and Version are those in the archive.
 	Name, Version string
+	// Undecided, instead of Manifest, is the error of templates that have looked for objects in the cluster.
+	Undecided string
 }
 
 // LabelAddon names the addon of an object, for kubectl get --selector.
@@ -102,22 +134,29 @@ const LabelAddon = "ichor.dev/addon"
 // HookAnnotation marks the hooks of Helm charts.
 const HookAnnotation = "helm.sh/hook"
 
-// RunsOnce reports whether hooks of a kind do work and end. Other hooks are objects that charts create once, such as generated
-// passwords; Helm never deletes them.
+// RunsOnce reports whether hooks of a kind do work and end. Other hooks are objects, such as generated passwords.
 func RunsOnce(kind string) bool { return kind == "Job" || kind == "Pod" }
 
 // addonManifest begins the names of rendered addons among manifests, which are DNS labels.
 const addonManifest = "addon/"
 
-// AddonManifests returns the rendered addons of a spec, in their order. Their names begin with "addon/".
+// AddonManifests returns what an earlier Ichor has rendered of the addons of a spec. The names begin with "addon/".
 func (s Spec) AddonManifests() []Manifest {
 	var out []Manifest
 	for _, a := range s.Addons {
-		if a.Rendered.From != "" {
-			out = append(out, Manifest{Name: addonManifest + a.Name, Source: a.Rendered.Manifest})
+		if a.Rendered.Manifest != (Source{}) {
+			out = append(out, a.former().Manifest)
 		}
 	}
 	return out
+}
+
+// Addon returns the addon with a name, and whether there is one.
+func (s Spec) Addon(name string) (Addon, bool) {
+	if i := slices.IndexFunc(s.Addons, func(a Addon) bool { return a.Name == name }); i >= 0 {
+		return s.Addons[i], true
+	}
+	return Addon{}, false
 }
 
 // AddonOf returns the name of the addon that a manifest is of; empty if it is of none.
@@ -129,10 +168,69 @@ func AddonOf(m Manifest) string {
 	return name
 }
 
-// FormerAddons returns the rendered addons that a cluster had and another spec lacks. Their objects may still be in
-// the cluster.
-func FormerAddons(rec Record, spec Spec) []Manifest {
-	return formerOf(slices.Concat(rec.FormerAddons, rec.Spec.AddonManifests()), spec.AddonManifests())
+// FormerAddon is an addon of an earlier spec: a release to uninstall, or a manifest of an earlier Ichor to prune, or both.
+type FormerAddon struct {
+	Manifest
+	// Namespace is that of the release; empty if an earlier Ichor has removed the addon.
+	Namespace string `json:"namespace,omitempty"`
+	// Problem is why its removal has failed.
+	Problem string `json:"problem,omitempty"`
+}
+
+// ID tells former addons apart.
+func (f FormerAddon) ID() string { return cmp.Or(f.SHA256, f.Namespace+"/"+f.Name) }
+
+// StaysIn reports whether a spec has the same release.
+func (f FormerAddon) StaysIn(spec Spec) bool {
+	a, has := spec.Addon(AddonOf(f.Manifest))
+	return has && cmp.Or(f.Namespace, a.Namespace) == a.Namespace
+}
+
+func (a Addon) former() FormerAddon {
+	return FormerAddon{Manifest: Manifest{Name: addonManifest + a.Name, Source: a.Rendered.Manifest}, Namespace: a.Namespace}
+}
+
+// FormerAddons returns what a cluster had of addons and another spec lacks. Their objects may still be in the cluster.
+func FormerAddons(rec Record, spec Spec) []FormerAddon {
+	all := slices.Clone(rec.FormerAddons)
+	for _, a := range rec.Spec.Addons {
+		all = append(all, a.former())
+	}
+	var out []FormerAddon
+	for _, f := range all {
+		a, _ := spec.Addon(AddonOf(f.Manifest))
+		stays := f.StaysIn(spec) && (f.SHA256 == "" || f.SHA256 == a.Rendered.Manifest.SHA256)
+		if !stays && !slices.ContainsFunc(out, func(o FormerAddon) bool { return o.ID() == f.ID() && o.Namespace == f.Namespace }) {
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// LacksAddon reports whether the cluster may not have an addon of its record yet.
+func (r Record) LacksAddon(name string) bool {
+	return slices.Contains(r.Due, addonManifest+name) || r.Phase != PhaseReady && r.Recovery == nil
+}
+
+// Installing reports whether an earlier Ichor may have left the installation of an addon unfinished. A manifest gets its archive only after that.
+func (r Record) Installing(a Addon) bool {
+	return a.Rendered.Installs && r.LacksAddon(a.Name) && (a.Rendered.Manifest == Source{} || a.Rendered.Archive == Source{})
+}
+
+// FailedAddons says of each addon whose installation, upgrade or removal has failed why that was.
+func (r Record) FailedAddons() []string {
+	var out []string
+	for _, a := range r.Spec.Addons {
+		if why := r.AddonProblems[a.Name]; why != "" && r.LacksAddon(a.Name) {
+			out = append(out, "addon "+a.Name+" has failed: "+why)
+		}
+	}
+	for _, f := range r.FormerAddons {
+		if f.Problem != "" {
+			out = append(out, "addon "+AddonOf(f.Manifest)+" is not removed: "+f.Problem)
+		}
+	}
+	return out
 }
 
 func (s Spec) normaliseAddons() []Addon {
@@ -150,9 +248,12 @@ func (s *Spec) addonSources() []NamedSource {
 	for i := range s.Addons {
 		a, field := &s.Addons[i], index("spec.addons", i)
 		for j := range a.Values {
-			out = append(out, NamedSource{Field: index(field+".values", j), Values: true, Source: &a.Values[j]})
+			out = append(out, NamedSource{Field: index(field+".values", j), Chart: true, Source: &a.Values[j]})
 		}
-		if a.Rendered.From != "" {
+		if a.Rendered.Archive != (Source{}) {
+			out = append(out, NamedSource{Field: field + ".rendered.archive", Chart: true, Archive: true, Source: &a.Rendered.Archive})
+		}
+		if a.Rendered.Manifest != (Source{}) {
 			out = append(out, NamedSource{Field: field + ".rendered.manifest", Manifest: true, Source: &a.Rendered.Manifest})
 		}
 	}

@@ -83,8 +83,10 @@ type ObjectChange struct {
 	// Kept are the paths of bootstrap manifests that are not changed because another field manager has
 	// set them, with its name, sorted.
 	Kept []string `json:"kept,omitempty"`
-	// Why is the reason why an object of a former manifest is not deleted.
+	// Why is the reason why an object is left as it is, or the event of a hook.
 	Why string `json:"why,omitempty"`
+	// Addon is the one that has the object, in a plan.
+	Addon string `json:"addon,omitempty"`
 }
 
 // Values of ObjectChange.Change. The last three occur for bootstrap and for former manifests only, and the
@@ -94,6 +96,7 @@ const (
 	ChangeChanged   = "changed"
 	ChangeUnchanged = "unchanged"
 	ChangeDeleted   = "deleted"
+	ChangeHook      = "hook"    // a Job or a Pod of a chart runs
 	ChangeAbsent    = "absent"  // was applied before and deleted since
 	ChangeForeign   = "foreign" // belongs to another tool's inventory
 	ChangeLeft      = "left"    // was applied before, and is no longer in the manifests

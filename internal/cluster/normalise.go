@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -129,7 +130,7 @@ func (c Cluster) Digest() string {
 	c = c.Normalise()
 	for i := range c.Spec.Addons {
 		if r := &c.Spec.Addons[i].Rendered; r.From != "" {
-			r.Manifest = Source{}
+			r.Manifest, r.Archive = Source{}, Source{}
 		}
 	}
 	for _, s := range c.Spec.sources() {
@@ -142,7 +143,8 @@ func (c Cluster) Digest() string {
 		// The type has strings, numbers, lists and maps of strings only.
 		panic("cluster: a spec cannot be written as JSON: " + err.Error())
 	}
-	sum := sha256.Sum256(b)
+	// Digests in records were made while this field was always written.
+	sum := sha256.Sum256(bytes.ReplaceAll(b, []byte(`"rendered":{"from":`), []byte(`"rendered":{"manifest":{},"from":`)))
 	return hex.EncodeToString(sum[:])
 }
 
@@ -153,10 +155,10 @@ type NamedSource struct {
 	// is limited to, or empty for all nodes.
 	Group string
 	Role  Role
-	// Manifest says that this is a Kubernetes manifest, and Values that it has values for the chart of an addon.
-	// Others are config patches.
-	Manifest, Values bool
-	Source           *Source
+	// Manifest says that this is a Kubernetes manifest, and Chart that it has values for the chart of an addon or, with
+	// Archive, that chart, which is no text. Others are config patches.
+	Manifest, Chart, Archive bool
+	Source                   *Source
 }
 
 // Sources returns every document of the spec in the order in which they apply: patches for all nodes,
@@ -186,7 +188,7 @@ func (s *Spec) sources() []NamedSource {
 // nodes, then those of the control plane or of its group. The pointers refer to s.
 func (s *Spec) PatchesOf(role Role, group string) []NamedSource {
 	return slices.DeleteFunc(s.sources(), func(n NamedSource) bool {
-		return n.Manifest || n.Values || n.Role != "" && (n.Role != role || role == RoleWorker && n.Group != group)
+		return n.Manifest || n.Chart || n.Role != "" && (n.Role != role || role == RoleWorker && n.Group != group)
 	})
 }
 

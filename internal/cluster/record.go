@@ -61,8 +61,10 @@ type Record struct {
 	Documents []string `json:"documents,omitempty"`
 	// FormerManifests are those of earlier specs whose objects may still be in the cluster.
 	FormerManifests []Manifest `json:"formerManifests,omitempty"`
-	// FormerAddons are the rendered addons of earlier specs whose objects may still be in the cluster.
-	FormerAddons []Manifest `json:"formerAddons,omitempty"`
+	// FormerAddons are the addons of earlier specs whose objects may still be in the cluster.
+	FormerAddons []FormerAddon `json:"formerAddons,omitempty"`
+	// AddonProblems say by the names of addons why their last installation or upgrade has failed.
+	AddonProblems map[string]string `json:"addonProblems,omitempty"`
 	// FormerBackups are the URLs of stores that earlier specs named for the backups, and which may still have some; empty for the
 	// worker's store.
 	FormerBackups []string `json:"formerBackups,omitempty"`

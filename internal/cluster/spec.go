@@ -46,7 +46,7 @@ type Spec struct {
 	Manifests []Manifest `json:"manifests,omitempty"`
 	// Secrets are created as Kubernetes Secrets before the manifests are applied.
 	Secrets []KubeSecret `json:"secrets,omitempty"`
-	// Addons are Helm charts, in the order in which they are applied.
+	// Addons are Helm releases, in the order in which they are installed.
 	Addons []Addon `json:"addons,omitempty"`
 	// OnFailure says what happens when the creation fails: "rollback" (default)
 	// deletes what was created, "keep" leaves it.

@@ -131,7 +131,7 @@ func (w scenario) specFields() fields {
 	for _, s := range c.Sources() {
 		path := s.Field
 		switch {
-		case s.Manifest, s.Values:
+		case s.Manifest, s.Chart:
 			path = ""
 		case s.Role == cluster.RoleWorker:
 			_, at, _ := strings.Cut(strings.TrimPrefix(path, "spec.nodeGroups["), "]")
@@ -200,7 +200,7 @@ func notCompared(a, b scenario) []string {
 	for _, w := range []scenario{a, b} {
 		c := cluster.Cluster{Spec: w.spec}
 		for _, s := range c.Sources() {
-			if s.Source.Inline == "" && !s.Manifest && !s.Values {
+			if s.Source.Inline == "" && !s.Manifest && !s.Chart {
 				out = append(out, w.name+": "+s.Field+" lies in the store; it counts by its digest and is in no machine config")
 			}
 		}

@@ -204,3 +204,11 @@ func RetryAfter(err error) time.Duration {
 	}
 	return 0
 }
+
+// HTTPStatusOf returns the status of the answer that an error is about; 0 if there was none.
+func HTTPStatusOf(err error) int {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.HTTPStatus
+	}
+	return 0
+}

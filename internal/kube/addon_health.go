@@ -33,7 +33,7 @@ func (c *Client) AddonHealth(ctx context.Context, name string, manifest []byte) 
 	}
 	var out []cluster.ObjectProblem
 	for _, obj := range objects {
-		if runsOnce(obj) || !hasHealth(obj) {
+		if !hasHealth(obj) {
 			continue
 		}
 		op := "read " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName())
@@ -64,7 +64,7 @@ func (c *Client) AddonHealth(ctx context.Context, name string, manifest []byte) 
 			if err != nil {
 				return nil, apiError(op, err)
 			}
-			why = strings.TrimSuffix(why+": "+podProblem(pods.Items), ": ")
+			why = strings.TrimSuffix(why+": "+cmp.Or(podProblem(pods.Items), c.refusedPod(ctx, live)), ": ")
 		}
 		out = append(out, problemOf(live, why))
 	}
@@ -140,8 +140,27 @@ func podProblem(pods []corev1.Pod) string {
 	return ""
 }
 
+// refusedPod returns why the API server refuses the pods of a workload, as Pod Security does; empty if that is not known.
+func (c *Client) refusedPod(ctx context.Context, live *unstructured.Unstructured) string {
+	for _, state := range conditionsOf(live) { // of a Deployment, whose ReplicaSet has the events
+		if state.kind == "ReplicaFailure" && state.status == "True" {
+			return state.message
+		}
+	}
+	which := metav1.ListOptions{FieldSelector: "reason=FailedCreate,involvedObject.uid=" + string(live.GetUID()), Limit: 1}
+	if events, err := c.core.Events(live.GetNamespace()).List(ctx, which); err == nil && len(events.Items) > 0 {
+		return events.Items[0].Message
+	}
+	return ""
+}
+
 // problemOf names an object with its problem, and with the command that shows more.
 func problemOf(obj *unstructured.Unstructured, why string) cluster.ObjectProblem {
+	return cluster.ObjectProblem{Object: describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()), Problem: why, Command: Command("describe", obj)}
+}
+
+// Command returns a command of kubectl for an object.
+func Command(verb string, obj *unstructured.Unstructured) string {
 	command := "kubectl "
 	if obj.GetNamespace() != "" {
 		command += "-n " + obj.GetNamespace() + " "
@@ -150,7 +169,21 @@ func problemOf(obj *unstructured.Unstructured, why string) cluster.ObjectProblem
 	if group := obj.GroupVersionKind().Group; group != "" && group != appsv1.GroupName {
 		kind += "." + group
 	}
-	return cluster.ObjectProblem{
-		Object: describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()), Problem: why, Command: command + "describe " + kind + " " + obj.GetName(),
+	return command + verb + " " + kind + " " + obj.GetName()
+}
+
+// condition is one of an object's status.
+type condition struct{ kind, status, reason, message string }
+
+func (c condition) text() string { return strings.Trim(c.reason+": "+c.message, ": ") }
+
+func conditionsOf(live *unstructured.Unstructured) []condition {
+	list, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions")
+	var out []condition
+	for _, item := range list {
+		c, _ := item.(map[string]any)
+		text := func(key string) string { s, _ := c[key].(string); return s }
+		out = append(out, condition{text("type"), text("status"), text("reason"), text("message")})
 	}
+	return out
 }

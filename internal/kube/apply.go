@@ -113,7 +113,6 @@ func rank(obj *unstructured.Unstructured) int {
 type manifests struct {
 	core    corev1.CoreV1Interface
 	dynamic dynamic.Interface
-	large   dynamic.Interface // waits longer for an answer
 	mapper  *restmapper.DeferredDiscoveryRESTMapper
 }
 
@@ -129,7 +128,7 @@ func (m *manifests) Apply(ctx context.Context, name string, manifest []byte) err
 	slices.SortStableFunc(objects, func(a, b *unstructured.Unstructured) int { return rank(a) - rank(b) })
 	var waiting []string
 	for _, obj := range objects {
-		err := m.applyObject(ctx, name, obj)
+		err := m.applyObject(ctx, " of manifest "+name, obj, FieldManager)
 		switch {
 		case err == nil:
 		case fault.Is(err, fault.NotYet):
@@ -144,13 +143,18 @@ func (m *manifests) Apply(ctx context.Context, name string, manifest []byte) err
 	return nil
 }
 
-func (m *manifests) applyObject(ctx context.Context, manifest string, obj *unstructured.Unstructured) error {
-	op := fmt.Sprintf("apply %s of manifest %s", describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()), manifest)
+// ApplyObject is Apply for one object, in the name of a field manager.
+func (m *manifests) ApplyObject(ctx context.Context, obj *unstructured.Unstructured, manager string) error {
+	return m.applyObject(ctx, "", obj, manager)
+}
+
+func (m *manifests) applyObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) error {
+	op := "apply " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()) + of
 	resource, err := m.resource(obj)
 	if err != nil {
 		return apiError(op, err)
 	}
-	_, err = resource.Apply(ctx, obj.GetName(), obj, metav1.ApplyOptions{FieldManager: FieldManager, Force: true})
+	_, err = resource.Apply(ctx, obj.GetName(), obj, metav1.ApplyOptions{FieldManager: manager, Force: true})
 	err = apiError(op, err)
 	if fault.Is(err, fault.NotFound) {
 		// An apply creates what is missing, so it is the namespace or, right
@@ -160,15 +164,21 @@ func (m *manifests) applyObject(ctx context.Context, manifest string, obj *unstr
 	return err
 }
 
-// resource finds where objects of a kind live. What the API serves is asked
+// mapping finds the resource of an object's kind. What the API serves is asked
 // again when the kind is not known: its definition may be new.
-func (m *manifests) resource(obj *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
+func (m *manifests) mapping(obj *unstructured.Unstructured) (*meta.RESTMapping, error) {
 	gvk := obj.GroupVersionKind()
 	mapping, err := m.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
 	if meta.IsNoMatchError(err) {
 		m.mapper.Reset()
 		mapping, err = m.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
 	}
+	return mapping, err
+}
+
+// resource finds where an object is read and written.
+func (m *manifests) resource(obj *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
+	mapping, err := m.mapping(obj)
 	if err != nil {
 		return nil, err
 	}

@@ -32,10 +32,7 @@ func (m *manifests) DiffManifests(ctx context.Context, name string, manifest []b
 	slices.SortStableFunc(objects, func(a, b *unstructured.Unstructured) int { return rank(a) - rank(b) })
 	out := make([]cluster.ObjectChange, 0, len(objects))
 	for _, obj := range objects {
-		if runsOnce(obj) && cluster.AddonOf(cluster.Manifest{Name: name}) != "" {
-			continue // it has run, and need not exist
-		}
-		change, err := m.diffObject(ctx, name, obj)
+		change, err := m.diffObject(ctx, " of manifest "+name, obj, FieldManager)
 		if err != nil {
 			return nil, err
 		}
@@ -44,8 +41,13 @@ func (m *manifests) DiffManifests(ctx context.Context, name string, manifest []b
 	return out, nil
 }
 
-func (m *manifests) diffObject(ctx context.Context, manifest string, obj *unstructured.Unstructured) (cluster.ObjectChange, error) {
-	op := fmt.Sprintf("compare %s of manifest %s", describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()), manifest)
+// DiffObject is DiffManifests for one object, in the name of a field manager.
+func (m *manifests) DiffObject(ctx context.Context, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
+	return m.diffObject(ctx, "", obj, manager)
+}
+
+func (m *manifests) diffObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
+	op := "compare " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()) + of
 	out := cluster.ObjectChange{
 		APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName(), Change: cluster.ChangeCreated,
 	}
@@ -56,7 +58,7 @@ func (m *manifests) diffObject(ctx context.Context, manifest string, obj *unstru
 	if err != nil {
 		return out, apiError(op, err)
 	}
-	live, then, err := dryRunApply(ctx, resource, obj, FieldManager, true)
+	live, then, err := dryRunApply(ctx, resource, obj, manager, true)
 	if err := apiError(op, err); err != nil {
 		if live == nil && fault.Is(err, fault.NotFound) { // its namespace is to be made first
 			return out, nil

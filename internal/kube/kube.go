@@ -44,18 +44,21 @@ type Options struct {
 	// Node is the address of a control plane to connect to instead of the kubeconfig's host. Its
 	// certificate must be valid for that host.
 	Node string
+	// Wrap, unless nil, sees each request.
+	Wrap func(http.RoundTripper) http.RoundTripper
 }
 
 // Client speaks to the API of one cluster. It is safe for concurrent use.
 type Client struct {
 	manifests
-	all     kubernetes.Interface
-	core    corev1.CoreV1Interface
-	policy  policyv1.PolicyV1Interface
-	dynamic dynamic.Interface
-	rest    rest.Interface
-	config  *rest.Config
-	now     func() time.Time
+	all       kubernetes.Interface
+	core      corev1.CoreV1Interface
+	policy    policyv1.PolicyV1Interface
+	dynamic   dynamic.Interface
+	rest      rest.Interface
+	config    *rest.Config
+	discovery discovery.CachedDiscoveryInterface
+	now       func() time.Time
 }
 
 // New makes a client from a kubeconfig that carries its credentials inline; it
@@ -106,6 +109,7 @@ func open(cfg *rest.Config, opts Options, invalid error) (*Client, error) {
 		}
 	}
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return noRetries{next} })
+	cfg.Wrap(opts.Wrap)
 	h, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return nil, invalid
@@ -118,21 +122,14 @@ func open(cfg *rest.Config, opts Options, invalid error) (*Client, error) {
 	if err != nil {
 		return nil, invalid
 	}
-	// Charts have definitions of a megabyte, which a busy API server processes for long.
-	forLarge := *h
-	forLarge.Timeout *= 4
-	large, err := dynamic.NewForConfigAndClient(cfg, &forLarge)
-	if err != nil {
-		return nil, invalid
-	}
 	disc, err := discovery.NewDiscoveryClientForConfigAndClient(cfg, h)
 	if err != nil {
 		return nil, invalid
 	}
-	mapper := restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(disc))
+	cached := memory.NewMemCacheClient(disc)
 	return &Client{
-		all: all, core: all.CoreV1(), policy: all.PolicyV1(), dynamic: dyn, rest: disc.RESTClient(), config: cfg, now: time.Now,
-		manifests: manifests{core: all.CoreV1(), dynamic: dyn, large: large, mapper: mapper},
+		all: all, core: all.CoreV1(), policy: all.PolicyV1(), dynamic: dyn, rest: disc.RESTClient(), config: cfg, discovery: cached, now: time.Now,
+		manifests: manifests{core: all.CoreV1(), dynamic: dyn, mapper: restmapper.NewDeferredDiscoveryRESTMapper(cached)},
 	}, nil
 }
 

@@ -55,7 +55,7 @@ func (m *manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 	}
 	slices.Reverse(gone)
 	slices.SortStableFunc(gone, func(a, b *unstructured.Unstructured) int { return pruneRank(a) - pruneRank(b) })
-	owners := sync.OnceValues(func() (map[types.UID]string, error) { return m.claimOwners(ctx) })
+	keeps := m.Keeps(ctx)
 	var out []cluster.ObjectChange
 	for _, obj := range gone {
 		key, resource, err := m.locate(ctx, obj)
@@ -67,14 +67,14 @@ func (m *manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 		}
 		wanted[key] = true // several former manifests may have it
 		change := cluster.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: key.kind, Namespace: key.namespace, Name: key.name}
-		if err := pruneObject(ctx, resource, obj, owners, &change); err != nil {
+		if err := pruneObject(ctx, resource, obj, keeps, &change); err != nil {
 			return out, err
 		}
 		out = append(out, change)
 	}
 	for _, o := range out {
 		if o.APIVersion == "v1" && o.Kind == "Namespace" && o.Change == cluster.ChangeLeft {
-			if err := m.takeLabelsBack(ctx, o.Name); err != nil {
+			if err := m.TakeLabelsBack(ctx, o.Name, FieldManager); err != nil {
 				return out, err
 			}
 		}
@@ -82,9 +82,9 @@ func (m *manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 	return out, nil
 }
 
-// takeLabelsBack removes the labels and annotations of a namespace that only Ichor has set, such as that of its pod security. They
+// TakeLabelsBack removes the labels and annotations of a namespace that only one field manager has set, such as that of its pod security. They
 // stay while a workload is there, which may need them: a CronJob does for pods that it has yet to create.
-func (m *manifests) takeLabelsBack(ctx context.Context, name string) error {
+func (m *manifests) TakeLabelsBack(ctx context.Context, name, manager string) error {
 	op := "take back the labels of Namespace " + name
 	namespaces := m.dynamic.Resource(corev1.SchemeGroupVersion.WithResource("namespaces"))
 	live, err := namespaces.Get(ctx, name, metav1.GetOptions{})
@@ -111,14 +111,14 @@ func (m *manifests) takeLabelsBack(ctx context.Context, name string) error {
 		}
 	}
 	nothing := &unstructured.Unstructured{}
-	if managedBy(live, nothing) != "" {
+	if manager == FieldManager && managedBy(live, nothing) != "" {
 		return nil
 	}
 	nothing.SetAPIVersion("v1")
 	nothing.SetKind("Namespace")
 	nothing.SetName(name)
 	nothing.SetUID(live.GetUID()) // otherwise it would be created again if it is deleted meanwhile
-	_, err = namespaces.Apply(ctx, name, nothing, metav1.ApplyOptions{FieldManager: FieldManager, Force: true})
+	_, err = namespaces.Apply(ctx, name, nothing, metav1.ApplyOptions{FieldManager: manager, Force: true})
 	return apiError(op, err)
 }
 
@@ -217,11 +217,38 @@ func (m *manifests) proveUnserved(ctx context.Context, op string, version schema
 	return apiError(op, err)
 }
 
-// pruneObject deletes an object, or says why it stays. owners returns the owners of PersistentVolumeClaims.
-func pruneObject(
-	ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, owners func() (map[types.UID]string, error),
-	out *cluster.ObjectChange,
-) error {
+// Keeper says why an object is not deleted although its owner lacks it; empty if it is deleted.
+type Keeper func(live *unstructured.Unstructured) (why string, err error)
+
+// Keeps returns the Keeper for objects that hold data, and for those whose chart says that they stay.
+func (m *manifests) Keeps(ctx context.Context) Keeper {
+	owners := sync.OnceValues(func() (map[types.UID]string, error) { return m.claimOwners(ctx) })
+	return func(live *unstructured.Unstructured) (string, error) {
+		claims, _, _ := unstructured.NestedString(live.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
+		switch {
+		case cluster.IsKeptKind(live.GetKind()):
+			return "it may hold data; delete it yourself", nil
+		case live.GetAnnotations()[policyAnnotation] == "keep":
+			return "its Helm chart says that it stays; delete it yourself", nil
+		case isHook(live) && !cluster.RunsOnce(live.GetKind()):
+			return "a hook of its Helm chart made it, and its next version may need it; delete it yourself", nil
+		case live.GetKind() == "StatefulSet" && claims == "Delete":
+			return "its PersistentVolumeClaims would be deleted with it; delete it yourself", nil
+		}
+		own, err := owners()
+		if claim := own[live.GetUID()]; claim != "" {
+			return "its PersistentVolumeClaim " + claim + " would be deleted with it; delete it yourself", nil
+		}
+		return "", err
+	}
+}
+
+func isHook(obj *unstructured.Unstructured) bool {
+	return obj.GetAnnotations()[cluster.HookAnnotation] != ""
+}
+
+// pruneObject deletes an object, or says why it stays.
+func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, keeps Keeper, out *cluster.ObjectChange) error {
 	op := "delete " + out.String()
 	if resource == nil {
 		out.Change = cluster.ChangeAbsent
@@ -240,15 +267,11 @@ func pruneObject(
 			out.Change = cluster.ChangeDeleted
 			return nil
 		}
-		if out.Change, out.Why = stays(live, obj); out.Why != "" {
-			return nil
-		}
-		own, err := owners()
-		if err != nil {
+		out.Change = cluster.ChangeLeft
+		if out.Why, err = keeps(live); err != nil || out.Why != "" {
 			return err
 		}
-		if claim := own[live.GetUID()]; claim != "" {
-			out.Change, out.Why = cluster.ChangeLeft, "its PersistentVolumeClaim "+claim+" would be deleted with it; delete it yourself"
+		if out.Change, out.Why = stays(live, obj); out.Why != "" {
 			return nil
 		}
 		uid, version, dependents := live.GetUID(), live.GetResourceVersion(), metav1.DeletePropagationBackground
@@ -274,24 +297,13 @@ func pruneObject(
 // policyAnnotation says in Helm charts whether an object stays when the chart is removed.
 const policyAnnotation = "helm.sh/resource-policy"
 
-// stays returns why an object is not deleted, with the change to report; the reason is empty when it is.
+// stays returns why an object of another client is not deleted, with the change to report; the reason is empty when it is.
 func stays(live, obj *unstructured.Unstructured) (change, why string) {
-	claims, _, _ := unstructured.NestedString(live.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
-	switch {
-	case cluster.IsKeptKind(live.GetKind()):
-		return cluster.ChangeLeft, "it may hold data; delete it yourself"
-	case live.GetAnnotations()[policyAnnotation] == "keep" || obj.GetAnnotations()[policyAnnotation] == "keep":
-		return cluster.ChangeLeft, "its Helm chart says that it stays; delete it yourself"
-	case obj.GetAnnotations()[cluster.HookAnnotation] != "" && !cluster.RunsOnce(obj.GetKind()):
-		return cluster.ChangeLeft, "a hook of its Helm chart made it, and its next version may need it; delete it yourself"
-	case live.GetKind() == "StatefulSet" && claims == "Delete":
-		return cluster.ChangeLeft, "its PersistentVolumeClaims would be deleted with it; delete it yourself"
-	}
 	if by := managedBy(live, obj); by != "" {
 		return cluster.ChangeForeign, "managed by " + by
 	}
 	// An object that was applied without any field has no manager, either.
-	if !slices.ContainsFunc(live.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == FieldManager && isApply(e) }) {
+	if !AppliedBy(live, FieldManager) {
 		return cluster.ChangeForeign, "Ichor is not among its field managers"
 	}
 	return cluster.ChangeDeleted, ""

@@ -12,12 +12,18 @@ import (
 var (
 	addonApplied = fieldRule{effect: EffectNow, staged: true}
 	addonKept    = fieldRule{effect: EffectNow, note: "its objects stay as they are", staged: true}
-	addonRemoved = fieldRule{effect: EffectNow, note: "its objects are deleted, except namespaces, definitions and volumes", staged: true}
+	addonRemoved = fieldRule{effect: EffectNow, note: "its release is uninstalled, except namespaces, definitions and volumes", staged: true}
 )
 
 // addonPermanent is for permanent addons that only one of two specs has.
 var addonPermanent = fieldRule{
 	effect: EffectRefused, note: "it is permanent: a running cluster neither gets nor loses it" + secondCluster,
+}
+
+// addonRenamed is for another release of the same chart. It would not get the data of the former one, or not its passwords.
+var addonRenamed = fieldRule{
+	effect: EffectRefused,
+	note:   "a Helm release keeps its name and its namespace; write the former ones, or remove the addon in one change and add a new one in the next",
 }
 
 // compareAddons compares addons by name and by what they were made of.
@@ -33,12 +39,18 @@ func compareAddons(at difference, was, want []cluster.Addon) []difference {
 		if i < 0 && a.Permanent {
 			d.rule = addonPermanent
 		}
+		if slices.ContainsFunc(was, func(o cluster.Addon) bool { return i < 0 && o.Chart.Name == a.Chart.Name && named(want, o.Name) < 0 }) {
+			d.rule = addonRenamed
+		}
 		if i >= 0 {
 			if reflect.DeepEqual(was[i], a) {
 				continue
 			}
 			if d.From = addonText(was[i]); a.Rendered.From != "" && a.Rendered.From == was[i].Rendered.From {
 				d.rule = addonKept
+			}
+			if was[i].Namespace != a.Namespace {
+				d.rule = addonRenamed
 			}
 		}
 		out = append(out, d)

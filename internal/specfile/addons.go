@@ -5,10 +5,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"slices"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -17,54 +18,19 @@ import (
 )
 
 // Charts fetches and renders Helm charts.
-type Charts interface {
-	// Fetch returns the archive of a chart, from its repository or from files. Errors say what to change, and have no
-	// URL. Unavailable: it may succeed later.
-	Fetch(ctx context.Context, c cluster.Chart, files fs.FS) ([]byte, error)
-	// Render renders an archive. Errors are for the author of the values, and do not quote them.
-	Render(archive []byte, r cluster.Release) (cluster.RenderedChart, error)
+type Charts struct {
+	// Fetch returns the archive of a chart, from files or from the URLs that are allowed. Errors say what to change.
+	// Unavailable: it may succeed later.
+	Fetch func(ctx context.Context, c cluster.Chart, files fs.FS, allows func(*url.URL) bool) ([]byte, error)
+	// Render renders a release without a cluster. Errors are for the author of the values, and do not quote them.
+	Render func(ctx context.Context, r cluster.Release) (cluster.RenderedChart, error)
 }
 
-// Renderer renders the addons of a spec. What the cluster has of an addon is kept until something changes of which it
-// was made.
-type Renderer struct {
-	Charts Charts
-	// Recorded returns the recorded addons of a cluster, and the names of those that are not applied completely; none if there
-	// is no such cluster.
-	Recorded func(ctx context.Context, name string) (had []cluster.Addon, unfinished []string, err error)
-	// Document reads a stored document of a cluster.
-	Document func(ctx context.Context, s cluster.Source) ([]byte, error)
-}
-
-// addons renders the addons of a spec whose fields are valid, in their order.
-func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string) bool) cluster.Problems {
-	var out cluster.Problems
-	s := l.Cluster.Spec
-	if len(s.Addons) == 0 || invalid("spec.kubernetes.version") || invalid("metadata.name") {
-		return nil
-	}
-	run := rendering{Reader: r, Loaded: l, namespaces: map[string]bool{}}
-	if err := run.begin(ctx); err != nil {
-		out.Add("spec.addons", "cannot be rendered, since it is not known what the cluster has: %v", err)
-		l.Unread = l.Unread || fault.Is(err, fault.Unavailable, fault.RateLimited)
-		return out
-	}
-	for i := range s.Addons {
-		field := fmt.Sprintf("spec.addons[%d]", i)
-		a := &s.Addons[i]
-		if invalid(field) {
-			continue
-		}
-		if a.Rendered.From == "" { // otherwise it is published
-			if err := run.addon(ctx, field, a); err != nil {
-				out.Add(field, "%v", err)
-				l.Unread = l.Unread || fault.Is(err, fault.Unavailable, fault.RateLimited)
-			}
-		}
-		run.apis = append(run.apis, a.Rendered.APIs...)
-	}
-	return out
-}
+const (
+	opChart = "read the chart"
+	// archiveField ends the field of a chart's archive.
+	archiveField = ".rendered.archive"
+)
 
 // presets replaces the presets of a spec by their settings.
 func (r Reader) presets(ctx context.Context, c *cluster.Cluster) cluster.Problems {
@@ -75,158 +41,194 @@ func (r Reader) presets(ctx context.Context, c *cluster.Cluster) cluster.Problem
 	return preset.Expand(c, cmp.Or(c.Spec.Talos.Contract, has.Spec.Talos.Contract, cluster.MinorOf(c.Spec.Talos.Version)))
 }
 
-// rendering is a run over the addons of a spec.
-type rendering struct {
-	Reader
-	*Loaded
-	had        []cluster.Addon
-	unfinished []string
-	// apis are those that manifests and addons before add, and namespaces the names of those in manifests.
-	apis       []string
-	namespaces map[string]bool
-}
-
-// begin reads what the cluster has of addons, and what the manifests of the spec add to its API.
-func (r *rendering) begin(ctx context.Context) error {
-	if r.Renderer == nil {
+// addons pins the charts of the addons whose fields are valid, and checks those that change by rendering them.
+func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string) bool) (out cluster.Problems) {
+	if len(l.Cluster.Spec.Addons) == 0 || invalid("spec.kubernetes.version") || invalid("metadata.name") {
 		return nil
 	}
-	var err error
-	if r.had, r.unfinished, err = r.Renderer.Recorded(ctx, r.Cluster.Metadata.Name); err != nil {
+	add := func(field string, err error) {
+		out.Add(field, "%v", err)
+		l.Unread = l.Unread || fault.Retryable(err)
+	}
+	var rec cluster.Record
+	if r.Record != nil {
+		switch has, err := r.Record(ctx, l.Cluster.Metadata.Name); {
+		case err == nil && has.Phase != cluster.PhaseDeleted:
+			rec = has
+		case err != nil && !fault.Is(err, fault.NotFound):
+			add("spec.addons", fmt.Errorf("it is not known what the cluster has: %w", err))
+			return out
+		}
+	}
+	for i, a := range l.Cluster.Spec.Addons {
+		// A published addon stays as it is, unless it is the cluster's and lacks its archive.
+		was, _ := rec.Spec.Addon(a.Name)
+		open := a.Rendered.From == "" || a.Rendered.From == was.Rendered.From && a.Rendered.Archive == cluster.Source{}
+		if field := fmt.Sprintf("spec.addons[%d]", i); !invalid(field) && open {
+			if err := r.addon(ctx, l, i, rec); err != nil {
+				add(field, err)
+			}
+		}
+	}
+	return out
+}
+
+// addon publishes one addon. It stays as the cluster has it until its chart, its values or the minor version of Kubernetes change.
+func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record) error {
+	a, field := &l.Cluster.Spec.Addons[i], fmt.Sprintf("spec.addons[%d]", i)
+	was, _ := rec.Spec.Addon(a.Name)
+	values, err := r.documents(ctx, l.Documents, field+".values", a.Values)
+	had, hadErr := r.documents(ctx, nil, "", was.Values)
+	if err := cmp.Or(err, hadErr); err != nil {
 		return err
 	}
-	for i, m := range r.Cluster.Spec.Manifests {
-		body, err := r.document(ctx, fmt.Sprintf("spec.manifests[%d]", i), m.Source)
-		if err != nil {
-			return err
-		}
-		r.apis = append(r.apis, check.APIs(body)...)
-		for _, name := range check.Namespaces(body) {
-			r.namespaces[name] = true
+	sum, archive, err := r.archive(ctx, l, a.Chart, was)
+	from := cluster.Rendering{Kubernetes: cluster.MinorOf(l.Cluster.Spec.Kubernetes.Version), Preset: a.Rendered.Preset, Installs: rec.Installing(was)}
+	from.From = madeOf(sum, a.SkipCRDs, from.Kubernetes, values)
+	same := was.Rendered.From != "" && from.From == madeOf(was.Chart.SHA256, was.SkipCRDs, was.Rendered.Kubernetes, had)
+	if err != nil && !same {
+		return err
+	}
+	if same {
+		from = was.Rendered
+		from.Preset = a.Rendered.Preset
+		if a.Chart.File != "" {
+			a.Chart = was.Chart
 		}
 	}
-	return nil
-}
-
-// document returns a document of the spec, also a stored one; nil if it has a problem, which is reported elsewhere.
-func (r *rendering) document(ctx context.Context, field string, s cluster.Source) ([]byte, error) {
-	if body, ok := r.Documents[field]; ok || s.Ref == "" {
-		return body, nil
+	a.Chart.SHA256, a.Rendered = sum, from
+	switch { // what an earlier Ichor has rendered takes the place of the chart
+	case err != nil:
+		l.Warnings.Add(field, "its release cannot get its chart: %v", err)
+		return nil
+	case same && (from.Archive != cluster.Source{} || rec.LacksAddon(a.Name)):
+		return nil
 	}
-	return r.Renderer.Document(ctx, s)
+	a.Rendered.Archive, l.Documents[field+archiveField] = cluster.Source{Ref: cluster.BodyPrefix(l.Cluster.Metadata.Name) + sum, SHA256: sum}, archive
+	if same {
+		return nil
+	}
+	made, err := r.Render(ctx, *l, i)
+	if a.Rendered.APIs = check.APIs(made.Manifest); a.Chart.File != "" {
+		a.Chart = cluster.Chart{Name: made.Name, Version: made.Version, SHA256: sum}
+	}
+	if made.Undecided != "" {
+		l.Warnings.Add(field, "it needs objects in the cluster, so only a worker can check it: %s", made.Undecided)
+	}
+	return err
 }
 
-// addon renders one addon, or takes over what the cluster has of it.
-func (r *rendering) addon(ctx context.Context, field string, a *cluster.Addon) error {
-	const op = "render the chart"
-	if r.Renderer == nil {
-		return fault.New(fault.Invalid, op,
-			"only the command line renders charts; write the output of `ichor addons render` into the repository, as a manifest")
+// archive returns the archive of a chart with its digest: from the store, if the digest is known and the store has it. With an error the
+// digest is the expected one.
+func (r Reader) archive(ctx context.Context, l *Loaded, c cluster.Chart, was cluster.Addon) (sum string, archive []byte, err error) {
+	if sum = c.SHA256; sum == "" && was.Chart.SameVersion(c) && c.File == "" {
+		sum = was.Chart.SHA256
+	}
+	if sum != "" && r.Stored != nil {
+		if archive, err := r.Stored(ctx, cluster.Source{Ref: cluster.BodyPrefix(l.Cluster.Metadata.Name) + sum, SHA256: sum}); err == nil {
+			return sum, archive, nil
+		}
+	}
+	if c.Repository == "" && c.File == "" {
+		return sum, nil, fault.New(fault.Invalid, opChart, "the archive of chart %s came from a file; give the spec with -f, beside which that file is", c)
+	}
+	if archive, err = r.fetchChart(ctx, c); err != nil {
+		return sum, nil, err
+	}
+	switch got := digestOf(archive); {
+	case sum == "" || got == sum:
+		return got, archive, nil
+	case c.SHA256 != "":
+		err = fault.New(fault.Invalid, opChart, "the archive of chart %s has another digest than sha256: %s", c, got)
+	default:
+		err = fault.New(fault.Invalid, opChart,
+			"the repository has another archive of chart %s than the cluster, which has %s; if that is right, add sha256: %s", c, sum, got)
+	}
+	return sum, nil, err
+}
+
+// fetchChart downloads an archive. A repository that hangs leaves time for the specs after this one.
+func (r Reader) fetchChart(ctx context.Context, c cluster.Chart) ([]byte, error) {
+	if r.Silent[c.Repository] {
+		return nil, fault.New(fault.Unavailable, opChart, "its repository does not answer in time")
+	}
+	if end, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(end)/5)
+		defer cancel()
+	}
+	// An allowed URL ends with a slash, and that of a registry's tokens does not.
+	archive, err := r.Charts.Fetch(ctx, c, r.Files, func(u *url.URL) bool { return r.Policy.allowsURL(u) || r.Policy.allowsURL(withSlash(*u)) })
+	if err != nil && ctx.Err() != nil && r.Silent != nil {
+		r.Silent[c.Repository] = true
+	}
+	return archive, err
+}
+
+func withSlash(u url.URL) *url.URL {
+	u.Path += "/"
+	return &u
+}
+
+// documents returns a list of documents of a spec, from those at hand or from the store. One with a problem is nil.
+func (r Reader) documents(ctx context.Context, have map[string][]byte, field string, list []cluster.Source) (out [][]byte, err error) {
+	for i, s := range list {
+		body, ok := have[fmt.Sprintf("%s[%d]", field, i)]
+		if !ok && s.Ref != "" {
+			if body, err = r.Stored(ctx, s); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, body)
+	}
+	return out, nil
+}
+
+// Render returns the objects of an addon of a spec as far as they are known without a cluster. Templates see the APIs of manifests and of
+// earlier addons.
+func (r Reader) Render(ctx context.Context, l Loaded, i int) (cluster.RenderedChart, error) {
+	s, field := l.Cluster.Spec, fmt.Sprintf("spec.addons[%d]", i)
+	a := s.Addons[i]
+	if a.Rendered.Manifest != (cluster.Source{}) {
+		body, err := r.Stored(ctx, a.Rendered.Manifest)
+		return cluster.RenderedChart{Manifest: body}, err
 	}
 	release := cluster.Release{
-		Name: a.Name, Namespace: a.Namespace, NamespaceLabels: a.NamespaceLabels, OwnNamespace: r.namespaces[a.Namespace],
-		Kubernetes: r.Cluster.Spec.Kubernetes.Version, APIs: slices.Compact(slices.Sorted(slices.Values(r.apis))),
+		Name: a.Name, Namespace: a.Namespace, NamespaceLabels: a.NamespaceLabels, SkipCRDs: a.SkipCRDs, Kubernetes: s.Kubernetes.Version,
+		Archive: l.Documents[field+archiveField],
 	}
-	for i, v := range a.Values {
-		body, err := r.document(ctx, fmt.Sprintf("%s.values[%d]", field, i), v)
-		if err != nil {
-			return err
-		}
-		release.Values = append(release.Values, body)
+	var sources []cluster.Source
+	for _, m := range s.Manifests {
+		sources = append(sources, m.Source)
 	}
-	var was cluster.Addon
-	if i := slices.IndexFunc(r.had, func(o cluster.Addon) bool { return o.Name == a.Name }); i >= 0 {
-		was = r.had[i]
+	manifests, err := r.documents(ctx, l.Documents, "spec.manifests", sources)
+	for _, body := range manifests {
+		release.APIs = append(release.APIs, check.APIs(body)...)
+		release.OwnNamespace = release.OwnNamespace || slices.Contains(check.Namespaces(body), a.Namespace)
 	}
-	expected := a.Chart.SHA256
-	if expected == "" && was.Chart.SameVersion(a.Chart) {
-		expected = was.Chart.SHA256
+	for _, earlier := range s.Addons[:i] {
+		release.APIs = append(release.APIs, earlier.Rendered.APIs...)
 	}
-	if keep(a, was, expected, release) {
-		return nil
+	if err == nil && release.Archive == nil {
+		release.Archive, err = r.Stored(ctx, a.Rendered.Archive)
 	}
-	if a.Chart.Repository == "" && a.Chart.File == "" {
-		return fault.New(fault.Invalid, op, "the archive of chart %s came from a file; give the spec with -f, beside which that file is", a.Chart)
+	if err == nil {
+		release.Values, err = r.documents(ctx, l.Documents, field+".values", a.Values)
 	}
-	archive, err := r.Renderer.Charts.Fetch(ctx, a.Chart, r.Files)
 	if err != nil {
-		return err
+		return cluster.RenderedChart{}, err
 	}
-	sum := digestOf(archive)
-	switch {
-	case expected == "" || sum == expected:
-	case a.Chart.SHA256 != "":
-		return fault.New(fault.Invalid, op, "the archive of chart %s has another digest than sha256: %s", a.Chart, sum)
-	default:
-		return fault.New(fault.Invalid, op, "the repository has another archive of chart %s than the cluster, which has %s; if that is right, add sha256: %s",
-			a.Chart, expected, sum)
-	}
-	if keep(a, was, sum, release) {
-		return nil
-	}
-	release.Installed = was.Rendered.From != "" && (!was.Rendered.Installs || !slices.Contains(r.unfinished, a.Name))
-	if was.Rendered.From != "" {
-		// Without it, passwords and certificates that templates generate would be replaced.
-		if release.Former, err = r.Renderer.Document(ctx, was.Rendered.Manifest); err != nil {
-			return err
-		}
-	}
-	made, err := r.Renderer.Charts.Render(archive, release)
-	if err != nil {
-		return err
-	}
-	if a.Chart.File != "" {
-		a.Chart = cluster.Chart{Name: made.Name, Version: made.Version}
-	}
-	a.Chart.SHA256 = sum
-	a.Rendered = cluster.Rendering{
-		From: madeOf(sum, release), APIs: check.APIs(made.Manifest), Installs: !release.Installed, Kubernetes: cluster.MinorOf(release.Kubernetes),
-		Preset: a.Rendered.Preset,
-	}
-	r.Documents[field+".rendered.manifest"] = made.Manifest
-	return nil
+	return r.Charts.Render(ctx, release)
 }
 
-// keep takes over what the cluster has of an addon if it was made of the same, and reports whether it did.
-func keep(a *cluster.Addon, was cluster.Addon, chart string, release cluster.Release) bool {
-	if chart == "" || was.Rendered.From != madeOf(chart, release) {
-		return false
+// madeOf is the digest of all for which a release is upgraded. Values count by their meaning. Clusters have it in their records.
+func madeOf(chart string, skipCRDs bool, kubernetes string, values [][]byte) string {
+	parts := fmt.Appendln(nil, chart, skipCRDs, kubernetes)
+	for _, body := range values {
+		said, _ := cluster.ContentDigest(body)
+		parts = fmt.Appendln(parts, cmp.Or(said, digestOf(body)))
 	}
-	if a.Chart.File != "" {
-		a.Chart = was.Chart
-	}
-	from := a.Rendered.Preset
-	a.Chart.SHA256, a.Rendered = chart, was.Rendered
-	a.Rendered.Preset = from
-	return true
-}
-
-// madeOf is the digest of all of which an addon is made. Values count by their meaning, and of the version of Kubernetes
-// its minor.
-func madeOf(chart string, r cluster.Release) string {
-	// Clusters have this digest in their records, so its parts keep their names and their order.
-	parts := struct {
-		Chart      string            `json:"chart"`
-		Values     []string          `json:"values"`
-		Name       string            `json:"name"`
-		Namespace  string            `json:"namespace"`
-		Labels     map[string]string `json:"labels,omitempty"`
-		Own        bool              `json:"ownNamespace,omitempty"`
-		Kubernetes string            `json:"kubernetes"`
-		APIs       []string          `json:"apis,omitempty"`
-	}{chart, nil, r.Name, r.Namespace, r.NamespaceLabels, r.OwnNamespace, cluster.MinorOf(r.Kubernetes), r.APIs}
-	for _, body := range r.Values {
-		said, ok := cluster.ContentDigest(body)
-		if !ok {
-			said = digestOf(body)
-		}
-		parts.Values = append(parts.Values, said)
-	}
-	body, err := json.Marshal(parts)
-	if err != nil {
-		panic("specfile: a release cannot be written as JSON: " + err.Error()) // strings, lists and maps of strings only
-	}
-	return digestOf(body)
+	return digestOf(parts)
 }
 
 func digestOf(body []byte) string {
@@ -235,7 +237,7 @@ func digestOf(body []byte) string {
 }
 
 // ForKubernetes returns the recorded spec of a cluster with another version of Kubernetes, for which its addons are
-// rendered again if it is another minor. Error: cluster.Problems when a chart is not made for that version.
+// upgraded if it is another minor. Error: cluster.Problems when a chart is not made for that version.
 func (r Reader) ForKubernetes(ctx context.Context, rec cluster.Record, version string) (Loaded, error) {
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}.Normalise()
 	c.Spec.Kubernetes.Version = version

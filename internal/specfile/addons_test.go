@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -23,13 +24,13 @@ type fakeCharts struct {
 	err      error
 }
 
-func (f *fakeCharts) Fetch(_ context.Context, c cluster.Chart, _ fs.FS) ([]byte, error) {
+func (f *fakeCharts) Fetch(_ context.Context, c cluster.Chart, _ fs.FS, _ func(*url.URL) bool) ([]byte, error) {
 	f.fetched++
 	return []byte(f.archives[c.Version]), f.err
 }
 
-func (f *fakeCharts) Render(archive []byte, r cluster.Release) (cluster.RenderedChart, error) {
-	if string(archive) == "broken" {
+func (f *fakeCharts) Render(_ context.Context, r cluster.Release) (cluster.RenderedChart, error) {
+	if string(r.Archive) == "broken" {
 		return cluster.RenderedChart{}, fault.New(fault.Invalid, "render the chart", "it is broken")
 	}
 	f.rendered = append(f.rendered, r)
@@ -42,10 +43,10 @@ func (f *fakeCharts) Render(archive []byte, r cluster.Release) (cluster.Rendered
 // fixture is a store with the record of the cluster, and charts.
 type fixture struct {
 	*fakeCharts
-	had        []cluster.Addon
-	unfinished []string
-	documents  map[string][]byte // by digest
-	storeErr   error
+	had       []cluster.Addon
+	due       []string
+	documents map[string][]byte // by digest
+	storeErr  error
 }
 
 func (f *fixture) read(t *testing.T, kubernetes, addons string) (Loaded, error) {
@@ -56,17 +57,15 @@ func (f *fixture) read(t *testing.T, kubernetes, addons string) (Loaded, error) 
 
 func (f *fixture) reader() Reader {
 	return Reader{
-		Files: fs.FS(nil),
-		Renderer: &Renderer{
-			Charts: f, Recorded: func(context.Context, string) ([]cluster.Addon, []string, error) {
-				return f.had, f.unfinished, f.storeErr
-			},
-			Document: func(_ context.Context, s cluster.Source) ([]byte, error) {
-				if body, ok := f.documents[s.SHA256]; ok {
-					return body, nil
-				}
-				return nil, errors.New("it is not in the store")
-			},
+		Charts: Charts{Fetch: f.Fetch, Render: f.Render},
+		Record: func(context.Context, string) (cluster.Record, error) {
+			return cluster.Record{Phase: cluster.PhaseReady, Due: f.due, Spec: cluster.Spec{Addons: f.had}}, f.storeErr
+		},
+		Stored: func(_ context.Context, s cluster.Source) ([]byte, error) {
+			if body, ok := f.documents[s.SHA256]; ok {
+				return body, nil
+			}
+			return nil, fault.New(fault.NotFound, "read", "it is not in the store")
 		},
 	}
 }
@@ -82,8 +81,8 @@ func (f *fixture) apply(t *testing.T, l Loaded) {
 
 const one = `[{name: app, namespace: apps, chart: {repository: "https://example.com", name: app, version: 1.0.0}, values: [{inline: "{a: %s}"}]}]`
 
-// What was generated stays as long as nothing changes of which it was made, and then no repository is asked.
-func TestAddonsAreRenderedOnce(t *testing.T) {
+// An addon keeps its digest as long as nothing changes of which it was made, and then no repository is asked.
+func TestUnchangedAddons(t *testing.T) {
 	f := &fixture{fakeCharts: &fakeCharts{archives: map[string]string{"1.0.0": "first", "1.1.0": "second"}}, documents: map[string][]byte{}}
 	first, err := f.read(t, "v1.36.3", fmt.Sprintf(one, "b"))
 	if err != nil {
@@ -115,11 +114,8 @@ func TestAddonsAreRenderedOnce(t *testing.T) {
 				t.Fatalf("%v, rendered %d times", err, len(f.rendered))
 			}
 			after := l.WithDigests().Spec.Addons[0].Rendered
-			if same := after.Manifest == before.Spec.Addons[0].Rendered.Manifest; same != (tc.renders == 0) {
-				t.Errorf("the same manifest: %v", same)
-			}
-			if tc.renders > 0 && len(f.rendered[0].Former) == 0 {
-				t.Error("templates do not find what the cluster has")
+			if same := after.From == before.Spec.Addons[0].Rendered.From; same != (tc.renders == 0) || after.Archive.SHA256 == "" {
+				t.Errorf("the same digest: %v, archive %+v", same, after.Archive)
 			}
 		})
 	}
@@ -129,23 +125,44 @@ func TestAddonsAreRenderedOnce(t *testing.T) {
 	}
 }
 
-// As long as an addon was never applied completely, its next rendering has the hooks of an installation.
-func TestAddonsAreInstalledOnce(t *testing.T) {
-	f := &fixture{fakeCharts: &fakeCharts{archives: map[string]string{"1.0.0": "first"}}, documents: map[string][]byte{}}
-	for _, step := range []struct {
-		value      string
-		unfinished []string
-		installed  bool
-	}{{value: "a"}, {value: "b", unfinished: []string{"app"}}, {value: "c", installed: true}, {value: "d", unfinished: []string{"app"}, installed: true}} {
-		f.rendered, f.unfinished = nil, step.unfinished
-		l, err := f.read(t, "v1.36.3", fmt.Sprintf(one, step.value))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := f.rendered[0].Installed; got != step.installed {
-			t.Errorf("values %s: rendered as an upgrade: %t, want %t", step.value, got, step.installed)
-		}
-		f.apply(t, l)
+// An addon of an earlier Ichor gets its archive, and keeps its digest and that of the spec. Until then its manifest is its chart.
+func TestEarlierAddons(t *testing.T) {
+	for name, tc := range map[string]struct {
+		value                       string
+		due                         []string
+		err                         error
+		archive, manifest, installs bool
+	}{
+		"the same":               {value: "b", archive: true, manifest: true},
+		"not finished":           {value: "b", due: []string{"addon/app"}, manifest: true, installs: true},
+		"its repository is gone": {value: "b", err: fault.New(fault.Invalid, "fetch", "gone"), manifest: true, installs: true},
+		"changed":                {value: "c", archive: true},
+		"changed, not finished":  {value: "c", due: []string{"addon/app"}, archive: true, installs: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &fixture{fakeCharts: &fakeCharts{archives: map[string]string{"1.0.0": "first"}}, documents: map[string][]byte{}}
+			first, err := f.read(t, "v1.36.3", fmt.Sprintf(one, "b"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.apply(t, first)
+			delete(f.documents, digestOf([]byte("first")))
+			earlier, sum := first.WithDigests(), digestOf(nil)
+			earlier.Spec.Addons[0].Rendered = cluster.Rendering{
+				From: "earlier", Manifest: cluster.Source{Ref: cluster.BodyPrefix("demo") + sum, SHA256: sum}, Installs: true, Kubernetes: "v1.36",
+			}
+			f.had, f.due, f.err = earlier.Spec.Addons, tc.due, tc.err
+			l, err := f.read(t, "v1.36.3", fmt.Sprintf(one, tc.value))
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := l.WithDigests()
+			a, due := got.Spec.Addons[0], cluster.Record{Phase: cluster.PhaseReady, Due: []string{"addon/app"}}
+			if (a.Rendered.Archive.Ref != "") != tc.archive || (a.Rendered.Manifest.Ref != "") != tc.manifest || due.Installing(a) != tc.installs ||
+				(got.Digest() == earlier.Digest()) != tc.manifest {
+				t.Errorf("%+v; the same digest: %t", a.Rendered, got.Digest() == earlier.Digest())
+			}
+		})
 	}
 }
 
@@ -163,9 +180,6 @@ func TestAddonsAreRefused(t *testing.T) {
 		"a store that does not answer": {"first", fmt.Sprintf(chart, ""), "it is not known what the cluster has", func(f *fixture) {
 			f.storeErr = fault.New(fault.Unavailable, "read", "no answer")
 		}},
-		"a lost rendering": {"first", fmt.Sprintf(chart, ""), "it is not in the store", func(f *fixture) {
-			f.had = []cluster.Addon{{Name: "app", Rendered: cluster.Rendering{From: "x", Manifest: cluster.Source{Ref: "a", SHA256: "b"}}}}
-		}},
 		"no name": {"first", `[{chart: {repository: "https://example.com", name: app, version: 1.0.0}, namespace: a}]`, "spec.addons[0].name", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -182,11 +196,6 @@ func TestAddonsAreRefused(t *testing.T) {
 				t.Errorf("may pass: %v", l.Unread)
 			}
 		})
-	}
-	_, problems := read(t, nil, nil,
-		"inline: '"+strings.TrimSpace(manifest)+"'}]\n  addons: [{name: a, namespace: b, chart: {repository: 'https://example.com', name: a, version: 1.0.0}")
-	if len(problems) != 1 || !strings.Contains(problems[0].Reason, "only the command line renders charts") {
-		t.Errorf("without a renderer: %v", problems)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -45,7 +46,7 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 	for i, a := range c.Spec.Addons {
 		field := fmt.Sprintf("spec.addons[%d].chart", i)
 		reference(field+".login", a.Chart.Login)
-		p.checkChart(field, a.Chart, &out)
+		p.checkChart(field, a, &out)
 	}
 	if c.Spec.Updates != nil {
 		for i, g := range c.Spec.Updates.Gates {
@@ -72,14 +73,15 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 	return out
 }
 
-func (p *Policy) checkChart(field string, c cluster.Chart, out *cluster.Problems) {
+func (p *Policy) checkChart(field string, a cluster.Addon, out *cluster.Problems) {
+	c := a.Chart
 	if c.Repository == "" {
 		return
 	}
 	switch u, err := url.Parse(strings.TrimSuffix(c.Repository, "/") + "/" + c.Name); {
-	case err != nil || !p.allowsURL(u):
+	case err != nil || u.Scheme != "oci" && !p.allowsURL(u): // the requests to a registry have other URLs, which Fetch checks
 		out.Add(field+".repository", "is a URL that specs from here may not refer to; who administers Ichor can allow it")
-	case c.SHA256 == "":
+	case c.SHA256 == "" && !c.SameVersion(preset.All()[a.Rendered.Preset].Addon.Chart): // Ichor has chosen that one, and its first archive is kept
 		out.Add(field, "needs sha256, the digest of the chart's archive")
 	}
 }

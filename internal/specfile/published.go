@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -36,10 +37,15 @@ func (l *Loaded) ReuseRecorded(ctx context.Context, rec cluster.Record, st Store
 	made := map[string]string{} // references by digest
 	was := cluster.Cluster{Spec: rec.Spec}
 	for _, s := range was.Sources() {
-		made[s.Source.SHA256] = s.Source.Ref
+		if !s.Archive {
+			made[s.Source.SHA256] = s.Source.Ref
+		}
 	}
 	var meanings map[string][]byte
 	for field, body := range l.Documents {
+		if strings.HasSuffix(field, archiveField) {
+			continue
+		}
 		exact := false
 		// A document that was read is text.
 		l.Documents[field], _ = cluster.CanonicalBody(body, func(sum string) bool { _, exact = made[sum]; return exact })

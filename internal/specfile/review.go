@@ -74,7 +74,7 @@ func (r Reader) storedPatches(ctx context.Context, c cluster.Cluster) (map[strin
 	return patches, nil
 }
 
-func isPatch(s cluster.NamedSource) bool { return !s.Manifest && !s.Values }
+func isPatch(s cluster.NamedSource) bool { return !s.Manifest && !s.Chart }
 
 // reviewWith renders a config of each kind of node with throwaway keys.
 func reviewWith(c cluster.Cluster, documents map[string][]byte) cluster.Review {

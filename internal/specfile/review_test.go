@@ -3,6 +3,7 @@ package specfile
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"regexp"
 	"slices"
 	"strconv"
@@ -202,8 +203,9 @@ func TestPatchesOfPresetsAreValid(t *testing.T) {
 			continue
 		}
 		for _, talos := range []string{oldTalos, newTalos} {
-			problems, warnings := verdict(t, Reader{}, patchedSpec(talos, workers)+"  addons: [{preset: "+name+"}]\n")
-			// Without a renderer the addon itself is refused.
+			absent := Reader{Charts: Charts{Fetch: (&fakeCharts{err: fs.ErrNotExist}).Fetch}}
+			problems, warnings := verdict(t, absent, patchedSpec(talos, workers)+"  addons: [{preset: "+name+"}]\n")
+			// Without its chart the addon itself is refused.
 			if problems = slices.DeleteFunc(problems, func(p cluster.Problem) bool { return strings.HasPrefix(p.Field, "spec.addons") }); len(problems) > 0 {
 				t.Errorf("%s with Talos %s: %v", name, talos, problems)
 			}

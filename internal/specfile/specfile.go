@@ -38,8 +38,8 @@ type Reader struct {
 	Silent map[string]bool
 	// Policy limits what specs may refer to; nil allows everything.
 	Policy *Policy
-	// Renderer renders addons; without one a spec cannot have any.
-	Renderer *Renderer
+	// Charts is required for specs with addons.
+	Charts Charts
 }
 
 // Read reads a spec and its documents and checks everything. All problems come at once, as cluster.Problems with
@@ -75,7 +75,7 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	if err != nil && len(first)+len(found.Problems) == 0 {
 		return l, fmt.Errorf("%s; that is accepted if the cluster has it already, which is not known: %w", all.Error(), err)
 	}
-	l.Warnings = pos.Locate(found.Warnings)
+	l.Warnings = pos.Locate(append(l.Warnings, found.Warnings...))
 	return l, all.Err()
 }
 

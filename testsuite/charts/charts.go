@@ -118,6 +118,8 @@ func Registry(login string, charts ...Chart) http.Handler {
 			http.Error(w, "", http.StatusUnauthorized)
 			return
 		}
+		w.Header().Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+		w.Header().Set("Content-Length", fmt.Sprint(max(len(files[r.URL.Path]), 1)))
 		serve(w, files, r.URL.Path)
 	})
 }

@@ -73,7 +73,8 @@ var table = []layer{
 	{path: "internal/check", may: below, never: join(temporal, clouds)},
 	{path: "internal/gitsource", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/etcd", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
-	// Helm's engine knows the types of Kubernetes.
+	{path: "internal/helm", may: append([]string{"internal/kube"}, below...), never: join(temporal, clouds, stores)},
+	// Helm's media types come with the types of Kubernetes.
 	{path: "internal/chart", may: below, never: join(temporal, talos, clouds, stores)},
 	{
 		path:  "internal/compare",
@@ -126,7 +127,7 @@ var table = []layer{
 		path: "starter",
 		may: []string{
 			"docs/reference", "workflows/api", "internal/build", "internal/catalog", "internal/chart", "internal/check", "internal/cloud", "internal/cluster",
-			"internal/codec",
+			"internal/codec", "internal/helm",
 			"internal/compare", "internal/connect", "internal/fault",
 			"internal/installation", "internal/plan", "internal/preset", "internal/secrets/...", "internal/specfile", "internal/talos", "internal/telemetry",
 		},

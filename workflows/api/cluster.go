@@ -96,6 +96,16 @@ func (r ProvisionResult) Warnings() []plan.Refusal {
 	return out
 }
 
+// FailedAddons are the names of those whose installation has failed.
+func (r ProvisionResult) FailedAddons() (out []string) {
+	for _, p := range r.Addons {
+		if p.Failed {
+			out = append(out, p.Addon)
+		}
+	}
+	return out
+}
+
 // DeleteInput names a cluster to delete.
 type DeleteInput struct {
 	Name string `json:"name"`

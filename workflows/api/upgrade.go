@@ -111,6 +111,8 @@ type UpgradeResult struct {
 	Nodes []plan.UpgradeNode `json:"nodes,omitempty"`
 	// Warnings are those of the pre-flight and of addons.
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
+	// FailedAddons are those whose installation, upgrade or removal has failed. Warnings has the reasons.
+	FailedAddons []string `json:"failedAddons,omitempty"`
 	// Manifests lists the objects that the manifests would have changed when the upgrade began; nil if
 	// the comparison failed.
 	Manifests *activities.DiffUpgradeManifestsResult `json:"manifests,omitempty"`

@@ -36,9 +36,8 @@ type addons struct {
 	applied, tried, left []string
 }
 
-// beginAddons applies the addons that are due, as far as that is possible at once, if manifests are to be applied that are not the same
-// in the spec before: these may have objects of kinds that an addon brings. Hooks run later, since they may need manifests. It fails only
-// when it is cancelled: an addon may need the manifests, too, and installAddons applies what is left.
+// beginAddons applies the namespaces and definitions of the addons that are due, if manifests are to be applied that are not the same
+// in the spec before: these may have objects of kinds that an addon brings. It fails only when it is cancelled.
 func (a *addons) beginAddons(ctx workflow.Context, before cluster.Spec) error {
 	rec := a.cluster.Resolved.Record
 	names := activities.DueAddons(rec)
@@ -55,7 +54,7 @@ func (a *addons) beginAddons(ctx workflow.Context, before cluster.Spec) error {
 }
 
 // installAddons applies the addons that the record says are to be applied, and returns the entries of its Due that stay. An addon
-// that cannot be applied is a warning: the cluster itself is as wanted, and the next upgrade tries it again.
+// that fails does not stop the run: the result names it, and the next run tries it again.
 func (a *addons) installAddons(ctx workflow.Context) (left []string, err error) {
 	names := activities.DueAddons(a.cluster.Resolved.Record)
 	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(a.tried, name) })
@@ -70,6 +69,9 @@ func (a *addons) installAddons(ctx workflow.Context) (left []string, err error) 
 		}
 		a.applied = append(a.applied, out.Applied...)
 		a.warnOfAddons(out.Problems)
+		for _, object := range out.Kept {
+			a.book.Note(ctx, "left as it is: %s", object)
+		}
 		for _, name := range names {
 			if slices.Contains(out.Applied, name) {
 				a.outcome.others = append(a.outcome.others, "addon "+name+" applied")
@@ -102,14 +104,17 @@ func (a *addons) applyAddons(ctx workflow.Context, in activities.InstallAddonsIn
 func (a *addons) warnOfAddons(problems []activities.AddonProblem) {
 	for _, p := range problems {
 		a.outcome.warnings = append(a.outcome.warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})
+		if p.Failed {
+			a.outcome.failedAddons = append(a.outcome.failedAddons, p.Addon)
+		}
 	}
 }
 
 // prune deletes the objects that only former addons have.
 func (a *addons) prune(ctx workflow.Context) error {
-	// As long as a new version is not applied completely, the objects of the former one may be needed.
-	names := a.prunedAddons(ctx)
-	if len(names) == 0 || len(a.left) > 0 {
+	// As long as a new version is not deployed, the objects of the former one may be needed.
+	names := slices.DeleteFunc(a.prunedAddons(ctx), func(name string) bool { return slices.Contains(a.left, activities.DueOf([]string{name})[0]) })
+	if len(names) == 0 || len(a.left) > 0 && workflow.GetVersion(ctx, changePruneEach, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
 	return a.book.Step(ctx, stepPruneAddons, func(ctx workflow.Context) error { return a.pruneAddons(ctx, names) })
@@ -139,11 +144,10 @@ func (a *addons) await(ctx workflow.Context) error {
 func (a *addons) prunedAddons(ctx workflow.Context) []string {
 	var out []string
 	for _, f := range a.cluster.Resolved.Record.FormerAddons {
-		name := cluster.AddonOf(f)
-		stays := slices.ContainsFunc(a.cluster.Resolved.Record.Spec.Addons, func(o cluster.Addon) bool { return o.Name == name })
+		name := cluster.AddonOf(f.Manifest)
 		switch {
 		case slices.Contains(out, name):
-		case stays || a.removeAll || slices.Contains(a.remove, name):
+		case f.StaysIn(a.cluster.Resolved.Record.Spec) || a.removeAll || slices.Contains(a.remove, name):
 			out = append(out, name)
 		default:
 			a.book.Note(ctx, "addon %s is not in the spec, and its objects stay, since their deletion was not confirmed", name)
@@ -159,6 +163,7 @@ func (a *addons) pruneAddons(ctx workflow.Context, names []string) error {
 	if err != nil {
 		return err
 	}
+	a.warnOfAddons(out.Problems)
 	for _, object := range out.Kept {
 		a.book.Note(ctx, "not deleted: %s", object)
 	}

@@ -68,8 +68,9 @@ type application struct {
 	revived []string
 	// corrected names what was put right, since it had been changed without Ichor.
 	corrected []string
-	// warnings are about addons that could not be put right.
-	warnings []plan.Refusal
+	// warnings are about the failedAddons that could not be put right.
+	failedAddons []string
+	warnings     []plan.Refusal
 	// waitedForMin says that groups have had their time to grow after the change.
 	waitedForMin bool
 }
@@ -119,6 +120,7 @@ func (a *application) create(ctx workflow.Context) error {
 	made, err := lifecycle.ProvisionCluster(ctx, api.ProvisionInput{Cluster: a.in.Cluster, Source: a.source(ctx)})
 	a.result = api.ApplyResult{Created: true, Endpoint: made.Endpoint, Machines: made.Nodes}
 	a.result.Cluster, a.result.Message, a.result.Warnings = made.Cluster, made.Message, made.Warnings()
+	a.result.FailedAddons = made.FailedAddons()
 	return err
 }
 
@@ -148,7 +150,7 @@ func (a *application) change(ctx workflow.Context, c *change, all phases) (api.A
 	if same, err := a.isUnchanged(ctx, changed); err == nil { // otherwise the change is done all the same
 		out.Unchanged = same
 	}
-	out.Warnings = append(out.Warnings, a.warnings...)
+	out.Warnings, out.FailedAddons = append(out.Warnings, a.warnings...), append(out.FailedAddons, a.failedAddons...)
 	a.reportCorrected(&out)
 	return out, nil
 }

@@ -137,10 +137,11 @@ func (a *application) correctNodes(ctx workflow.Context) error {
 			return err
 		}
 		addons, err := runbook.Call(ctx, &a.Caller, a.Waiting("addons", a.Timing().Joined), runbook.AKube.InstallAddons,
-			activities.InstallAddonsInput{Ref: a.Ref()})
+			activities.InstallAddonsInput{Ref: a.Ref(), Restore: true})
 		a.corrected = append(a.corrected, fmt.Sprintf("addons (%d)", len(addons.Applied)))
 		for _, p := range addons.Problems {
 			a.warnings = append(a.warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})
+			a.failedAddons = append(a.failedAddons, p.Addon)
 		}
 		return err
 	})

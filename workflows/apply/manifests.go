@@ -58,7 +58,7 @@ func (m *manifests) compare(ctx workflow.Context) error {
 	}
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("compare manifests with the cluster", compareWithin),
 		runbook.AKube.DiffUpgradeManifests, activities.DiffUpgradeManifestsInput{
-			Ref: m.book.Ref(), Stage: m.cluster.Final, Before: m.book.Spec.Manifests, Addons: m.book.Spec.AddonManifests(),
+			Ref: m.book.Ref(), Stage: m.cluster.Final, Before: m.book.Spec.Manifests,
 			Nodes: m.cluster.ControlPlanes(), ConfigChanged: m.cluster.Resolved.ConfigChanged,
 		})
 	switch {

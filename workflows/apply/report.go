@@ -20,6 +20,7 @@ type outcome struct {
 	warnings upgrade.Warnings
 	// reduced are the groups that were reduced to their max, and others has a phrase for each thing that was done.
 	reduced, others []string
+	failedAddons    []string
 }
 
 // reporter describes what an upgrade has done, and what not.
@@ -49,7 +50,7 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 		Cluster: r.book.Ref(), Plan: r.course.Plan, From: r.state.From, To: activities.VersionsOf(r.cluster.Resolved.Record.Pinned),
 		Upgraded: len(r.state.Upgraded), Nodes: r.cluster.Observed, Warnings: r.outcome.warnings,
 		Manifests: r.manifests.diff, Bootstrap: r.manifests.bootstrap, Pruned: r.manifests.pruned,
-		Reduced: r.outcome.reduced, Skipped: r.skippedNames(),
+		Reduced: r.outcome.reduced, Skipped: r.skippedNames(), FailedAddons: r.outcome.failedAddons,
 	}
 	r.book.Progress.Failure = runbook.FailureOf(err)
 	switch {

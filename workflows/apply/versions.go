@@ -13,6 +13,8 @@ const (
 	changeOwner = "apply-asks-owner"
 	// changeAddonsFirst begins with addons before it applies manifests.
 	changeAddonsFirst = "upgrade-addons-first"
+	// changePruneEach removes former addons although another addon has failed.
+	changePruneEach = "prune-each-addon"
 	// changeControlPlanes adds, replaces and removes control planes.
 	changeControlPlanes = "upgrade-control-planes"
 	// replaceFirst replaces control planes before it replaces other machines and removes groups.

@@ -129,6 +129,9 @@ func (c *check) unfinished() {
 	if due := c.rec.Due; len(due) > 0 {
 		add("has not finished: " + strings.Join(due, ", "))
 	}
+	for _, text := range c.rec.FailedAddons() {
+		add("has left work: " + text)
+	}
 	if open := c.rec.FormerAdmins; len(open) > 0 {
 		add("has left access to " + strings.Join(open, ", "))
 	}

@@ -8,7 +8,6 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -22,7 +21,7 @@ const (
 // cancelled: finishAddons tries the others again.
 func (c *controlPlane) beginAddons(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("apply addons", c.Timing().Bootstrap+c.Timing().Joined), runbook.AKube.InstallAddons,
-		activities.InstallAddonsInput{Ref: c.Ref(), Node: c.bootstrapped, Begin: true})
+		activities.InstallAddonsInput{Ref: c.Ref(), Node: c.bootstrapped, Begin: true, Behind: true})
 	if temporal.IsCanceledError(err) {
 		return err
 	}
@@ -67,7 +66,7 @@ func (p *provision) addonsWithout(list []string) []string {
 // installAddons applies addons completely, and removes those that are from what is due.
 func (p *provision) installAddons(ctx workflow.Context, names []string) {
 	out, err := runbook.Call(ctx, &p.Caller, p.Waiting("apply the other addons", p.Timing().Joined), runbook.AKube.InstallAddons,
-		activities.InstallAddonsInput{Ref: p.Ref(), Names: names})
+		activities.InstallAddonsInput{Ref: p.Ref(), Names: names, Behind: true})
 	p.addonProblems(names, err, out.Problems...)
 	if len(out.Applied) == 0 {
 		return
@@ -83,9 +82,9 @@ func (p *provision) installAddons(ctx workflow.Context, names []string) {
 // addonProblems adds problems of addons to the result, and an error of a call for some of them.
 func (p *provision) addonProblems(names []string, err error, list ...activities.AddonProblem) {
 	if err != nil {
-		list = append(list, activities.AddonProblem{
-			Addon: strings.Join(names, ", "), ObjectProblem: cluster.ObjectProblem{Problem: runbook.MessageOf(err)},
-		})
+		problem := activities.FailedAddon(strings.Join(names, ", "), runbook.MessageOf(err))
+		problem.Failed = slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(p.appliedAddons, name) })
+		list = append(list, problem)
 	}
 	p.result.Addons = append(p.result.Addons, list...)
 }

@@ -55,7 +55,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		failed("Secrets", err)
 	}
 	if len(spec.Addons) > 0 { // manifests may need their kinds
-		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AKube.InstallAddons, activities.InstallAddonsInput{Ref: ref})
+		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AKube.InstallAddons, activities.InstallAddonsInput{Ref: ref, Behind: true})
 		failed("addons", err)
 		for _, p := range out.Problems {
 			s.missing = append(s.missing, p.String())

@@ -166,7 +166,7 @@ func TestWhatIsLeftWaitsForApproval(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rec.FormerAddons = []cluster.Manifest{{Name: "addon/metrics"}, {Name: "addon/metrics"}}
+	rec.FormerAddons = slices.Repeat([]cluster.FormerAddon{{Manifest: cluster.Manifest{Name: "addon/metrics"}}}, 2)
 	if _, err := w.st.PutRecord(t.Context(), rec, rev); err != nil {
 		t.Fatal(err)
 	}

@@ -89,6 +89,12 @@ func (p *plan) check(t *testing.T) {
 	}
 }
 
+// firstAddons are those of a new cluster: one whose hook waits for a node, and one that is refused, so that it is tried again at the end.
+func firstAddons(t *testing.T, h *harness.Harness) []cluster.Addon {
+	t.Helper()
+	return []cluster.Addon{h.Addon(t, hooked, hookedAddon("first")), h.Addon(t, "refused", "{apiVersion: v1, kind: ConfigMap, metadata: {name: No Name}}")}
+}
+
 // TestKillMatrix kills the worker at every activity of ProvisionCluster and DeleteCluster, at
 // each of three moments.
 func TestKillMatrix(t *testing.T) {
@@ -99,7 +105,7 @@ func TestKillMatrix(t *testing.T) {
 			t.Parallel()
 			p := &plan{moment: moment}
 			h := harness.Start(t, harness.Options{Hook: p.hook, SharedAPIServers: true, Settings: map[string]string{"ICHOR_NODE_INTERVAL": "1h"}})
-			h.Spec.Spec.Addons = []cluster.Addon{h.Addon(t, hooked, hookedAddon("first"))}
+			h.Spec.Spec.Addons = firstAddons(t, h)
 			for idle := 0; ; {
 				before := len(p.missed())
 				h.MustProvision(t)
@@ -117,7 +123,7 @@ func TestKillMatrix(t *testing.T) {
 				t.Logf("%s: another round for %v", moment, missed)
 				p.restrict(missed)
 				h.Republish(t)
-				h.Spec.Spec.Addons = []cluster.Addon{h.Addon(t, hooked, hookedAddon("first"))}
+				h.Spec.Spec.Addons = firstAddons(t, h)
 			}
 			p.check(t)
 			if h.Kills() < len(p.fired)/2 { // one kill may serve rows that run together

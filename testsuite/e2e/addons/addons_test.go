@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -59,9 +58,9 @@ func TestAddons(t *testing.T) {
 	file = with(from(oci, second, "size: 3"))
 	r := s.Ichor(e2e.OK, []string{
 		"Objects of addons:", "ConfigMap shop/only-1-1-0: created", "ConfigMap shop/settings: changed in ", "ConfigMap shop/only-1-0-0: deleted",
-		"Deployment lost/web: deleted", "Shelf lost/second: deleted",
+		"Deployment lost/web: deleted", "Shelf lost/second: deleted", "Job shop/prepare: runs as pre-upgrade hook",
 	}, "plan", "-f", file)
-	if strings.Contains(r.Stdout, "shop/large") {
+	if strings.Contains(r.Stdout, "shop/large") || strings.Contains(r.Stdout, "shop/password") {
 		t.Errorf("the plan has an object that stays as it is: %s", r)
 	}
 	release := holdApply(s)
@@ -95,8 +94,10 @@ func TestAddons(t *testing.T) {
 	s.CheckResult(<-out, e2e.OK, nil, "apply while the worker is killed")
 	wantShop(s, "1.0.0", "2")
 
+	failsAlone(s, with, from(oci, first, "size: 2"))
+
 	file = s.Write(without)
-	s.Ichor(e2e.OK, []string{"ConfigMap shop/settings: deleted", "Namespace shop: stays, although no addon has it"}, "plan", "-f", file)
+	s.Ichor(e2e.OK, []string{"ConfigMap shop/settings: deleted", "ConfigMap shop/orders: stays: its Helm chart says"}, "plan", "-f", file)
 	s.Ichor(e2e.OK, nil, "apply", "-f", file, "--yes")
 	wantShop(s, "", "")
 	if _, err := s.Kube(equipped).CoreV1().Namespaces().Get(t.Context(), "shop", metav1.GetOptions{}); err != nil {
@@ -106,6 +107,19 @@ func TestAddons(t *testing.T) {
 	takesPresetBack(s, without)
 	s.Ichor(e2e.OK, nil, "delete", "--yes", equipped)
 	s.WantEmpty()
+}
+
+// failsAlone renames an addon, which is refused. Then it adds one that has an object of another: that is a failure, with the way out.
+func failsAlone(s *e2e.System, with func(...cluster.Addon) string, shop cluster.Addon) {
+	s.T.Helper()
+	renamed := shop
+	renamed.Name = "store"
+	s.Ichor(e2e.Invalid, []string{"a Helm release keeps its name and its namespace"}, "apply", "-f", with(renamed), "--yes")
+	chart := charts.New("thief", "1.0.0", map[string]string{"templates/own.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: password}}"})
+	thief := cluster.Addon{Name: "thief", Namespace: "shop", Chart: cluster.Chart{File: s.File(string(chart.Archive))}}
+	const why = "take over Secret shop/password: it belongs to the Helm release shop"
+	s.Ichor(e2e.Failed, []string{"it would fail: " + why, `1 addon of cluster "equipped" failed: thief`}, "apply", "-f", with(shop, thief), "--yes")
+	s.Ichor(e2e.OK, []string{"addon thief has failed: " + why}, "status", equipped)
 }
 
 // holdApply keeps a change of shop from ending: the Job of its last hook cannot be deleted, so the next one does not begin.
@@ -155,7 +169,7 @@ func refusesKubernetes(s *e2e.System, spec cluster.Cluster, addon cluster.Addon)
 	s.Ichor(e2e.Usage, why, "upgrade", equipped, "--kubernetes", e2e.NewKubernetes)
 	var in api.UpgradeInput // as other clients of Temporal send it, which render no charts
 	in.KubernetesVersion = e2e.NewKubernetes
-	if _, err := s.EndUpgrade(s.BeginUpgrade(equipped, in)); err == nil || !strings.Contains(err.Error(), "its chart was rendered for Kubernetes v1.35") {
+	if _, err := s.EndUpgrade(s.BeginUpgrade(equipped, in)); err == nil || !strings.Contains(err.Error(), "its chart was checked for Kubernetes v1.35") {
 		s.T.Errorf("an upgrade without the command line: %v", err)
 	}
 }
@@ -169,6 +183,10 @@ func wantShop(s *e2e.System, version, size string) map[string]string {
 	if err != nil {
 		s.T.Fatal(err)
 	}
+	server, err := kube.Discovery().ServerVersion() // templates see the API server, which is the same for all versions of the simulated nodes
+	if err != nil {
+		s.T.Fatal(err)
+	}
 	want, got := []string{"orders"}, []string{}
 	if version != "" {
 		want = []string{"cellar", "large", "only-" + strings.ReplaceAll(version, ".", "-"), "orders", "settings"}
@@ -178,20 +196,19 @@ func wantShop(s *e2e.System, version, size string) map[string]string {
 			continue
 		}
 		got = append(got, m.Name)
-		if m.Name == "settings" && (m.Data["version"] != version || m.Data["size"] != size || m.Data["kubernetes"] != e2e.OldKubernetes) {
-			s.T.Errorf("want version %s with size %s for Kubernetes %s, got %v", version, size, e2e.OldKubernetes, m.Data)
+		if m.Name == "settings" && (m.Data["version"] != version || m.Data["size"] != size || m.Data["kubernetes"] != server.GitVersion) {
+			s.T.Errorf("want version %s with size %s for Kubernetes %s, got %v", version, size, server.GitVersion, m.Data)
 		}
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
 		s.T.Errorf("want the objects %q, got %q", want, got)
 	}
-	for _, name := range []string{"prepare", "announce", "index"} {
-		job, err := kube.BatchV1().Jobs("shop").Get(s.T.Context(), name, metav1.GetOptions{})
-		if version == "" && !apierrors.IsNotFound(err) || version != "" && (err != nil || job.Status.Succeeded != 1) {
+	for _, name := range []string{"prepare", "announce"} { // Helm leaves hooks
+		if job, err := kube.BatchV1().Jobs("shop").Get(s.T.Context(), name, metav1.GetOptions{}); err != nil || job.Status.Succeeded != 1 {
 			s.T.Errorf("version %q, hook %s: %v, %v", version, name, job.Status, err)
 		}
 	}
-	secrets, err := kube.CoreV1().Secrets("shop").List(s.T.Context(), metav1.ListOptions{})
+	secrets, err := kube.CoreV1().Secrets("shop").List(s.T.Context(), metav1.ListOptions{LabelSelector: "owner!=helm"})
 	if err != nil || (len(secrets.Items) == 3) != (version != "") || len(secrets.Items) == 0 { // a hook has created one, which stays
 		s.T.Fatalf("version %q has %d Secrets, %v", version, len(secrets.Items), err)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // shop is a chart with what real ones have: a chart in it, a definition and an object of its kind, hooks that have work to do, one that
-// creates a key, a Job that is another in each version, a password that is generated once, a certificate that is new in each version, an
+// creates a key, a password that is generated once, a certificate that is new in each version, an
 // object that is to be kept, one that is nearly as large as the API accepts, and one that only this version has.
 func shop(version string) charts.Chart {
 	return charts.New("shop", version, map[string]string{
@@ -48,8 +48,6 @@ apiVersion: shop.example.com/v1
 kind: Shelf
 metadata: {name: first}
 ` + "---\n" + deploymentOf("web", ""),
-		"templates/job.yaml": strings.NewReplacer(`, annotations: {helm.sh/hook: "", helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}`, "",
-			"c:1", "c:{{ .Chart.Version }}").Replace(jobOf("index", "", "")),
 		"templates/hooks.yaml": `apiVersion: v1
 kind: Secret
 metadata: {name: key, annotations: {helm.sh/hook: pre-install}}
@@ -99,7 +97,7 @@ func jobOf(name, when, settings string) string {
 	return strings.NewReplacer("NAME", name, "WHEN", when, "SETTINGS", settings).Replace(`---
 apiVersion: batch/v1
 kind: Job
-metadata: {name: NAME, annotations: {helm.sh/hook: "WHEN", helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}}
+metadata: {name: NAME, annotations: {helm.sh/hook: "WHEN", helm.sh/hook-delete-policy: before-hook-creation}}
 spec: {template: {spec: {SETTINGSrestartPolicy: Never, containers: [{name: c, image: "example.com/c:1"}]}}}
 `)
 }

@@ -95,14 +95,6 @@ func (k kubeAPI) Bootstrap(ctx context.Context, manifest []byte, opts cluster.Bo
 	return k.apply(ctx, "of Talos", manifest, opts.DryRun)
 }
 
-func (k kubeAPI) ApplyAddon(ctx context.Context, name, _, _ string, manifest []byte) (string, error) {
-	return "", k.Apply(ctx, name, manifest)
-}
-
-func (k kubeAPI) AddonHealth(ctx context.Context, _ string, _ []byte) ([]cluster.ObjectProblem, error) {
-	return nil, k.Ready(ctx)
-}
-
 func (k kubeAPI) EnsureSecret(ctx context.Context, namespace, name, key string, value secrets.Value) error {
 	return k.Apply(ctx, "secrets", fmt.Appendf(nil, "apiVersion: v1\nkind: Secret\nmetadata: {namespace: %q, name: %q}\ndata: {%q: %q}\n",
 		namespace, name, key, base64.StdEncoding.EncodeToString(value.Reveal())))

@@ -69,10 +69,10 @@ spec:
             description: Spec is the wanted state of the cluster.
             properties:
               addons:
-                description: Addons are Helm charts, in the order in which they are
-                  applied.
+                description: Addons are Helm releases, in the order in which they
+                  are installed.
                 items:
-                  description: Addon is a Helm chart whose objects belong to the cluster.
+                  description: Addon is a Helm release that belongs to the cluster.
                   properties:
                     chart:
                       description: Chart names the archive of a Helm chart, in a repository
@@ -86,7 +86,8 @@ spec:
                           description: 'Login is for a private repository: env: and
                             the name of an environment variable with user:password,
                             or with a token. The name begins with CHARTS_LOGIN. The
-                            command line reads it.'
+                            command line reads it. A spec from a source has any reference
+                            that the source allows.'
                           type: string
                         name:
                           description: Name of the chart in the repository.
@@ -107,14 +108,14 @@ spec:
                       type: object
                     name:
                       description: 'Name is a DNS label of at most 53 characters,
-                        unique in the cluster; default: that of the preset. Templates
-                        know it as the name of the release.'
+                        unique in the cluster; default: that of the preset. It is
+                        the name of the release.'
                       maxLength: 53
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     namespace:
-                      description: Namespace of the objects that name none; required
-                        without a preset. It is created unless it exists.
+                      description: Namespace of the release; required without a preset.
+                        It is created unless it exists.
                       type: string
                     namespaceLabels:
                       additionalProperties:
@@ -133,8 +134,8 @@ spec:
                         its own, and the values here win over its values.
                       type: string
                     rendered:
-                      description: Rendering is what the command line has made of
-                        an addon.
+                      description: Rendering is what Ichor adds to an addon when it
+                        publishes the spec.
                       properties:
                         apis:
                           description: APIs are the versions and kinds of APIs that
@@ -142,20 +143,56 @@ spec:
                           items:
                             type: string
                           type: array
+                        archive:
+                          description: Archive is the chart.
+                          oneOf:
+                          - required:
+                            - file
+                          - required:
+                            - url
+                          - required:
+                            - inline
+                          - required:
+                            - ref
+                            - sha256
+                          properties:
+                            file:
+                              description: File is a path, relative to the spec file.
+                              type: string
+                            inline:
+                              description: Inline is the document itself.
+                              type: string
+                            ref:
+                              description: Ref is the key of the document in the store,
+                                as "ichor spec publish" prints it.
+                              type: string
+                            sha256:
+                              description: SHA256 is the digest of the document in
+                                hexadecimal. It is required with Ref; with File and
+                                URL another document is refused.
+                              pattern: ^[0-9a-f]{64}$
+                              type: string
+                            url:
+                              description: URL is downloaded once, by the command
+                                ichor; https, or http with SHA256.
+                              type: string
+                          type: object
                         from:
-                          description: From is the digest of all that the manifest
-                            was made of.
+                          description: From is the digest of the chart, the values
+                            and the minor version of Kubernetes. The release is upgraded
+                            when it changes.
                           type: string
                         installs:
-                          description: Installs says that the manifest has the hooks
-                            of an installation, not those of an upgrade.
+                          description: Installs says that an earlier Ichor has rendered
+                            it for an installation, not for an upgrade.
                           type: boolean
                         kubernetes:
                           description: Kubernetes is the minor version it is for.
                           type: string
                         manifest:
-                          description: Manifest has the objects, in the order in which
-                            they are applied.
+                          description: Manifest has the objects that an earlier Ichor
+                            has rendered for this chart and these values. Without
+                            Archive it takes the place of the chart.
                           oneOf:
                           - required:
                             - file
@@ -193,9 +230,12 @@ spec:
                             settings.
                           type: string
                       required:
-                      - manifest
                       - from
                       type: object
+                    skipCRDs:
+                      description: SkipCRDs leaves out the CustomResourceDefinitions
+                        in the chart's folder crds.
+                      type: boolean
                     values:
                       description: Values are documents with values for the chart.
                         They are merged, and later ones win.

@@ -1,4 +1,4 @@
-package chart_test
+package helm_test
 
 import (
 	"fmt"
@@ -9,9 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 
-	"github.com/ichor-project/ichor/internal/chart"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/testsuite/charts"
 )
 
@@ -19,7 +19,7 @@ import (
 var app = charts.New("app", "1.2.3", map[string]string{
 	"Chart.yaml":         "kubeVersion: '>=1.31.0-0'\ndependencies: [{name: sub, version: 0.1.0, condition: sub.enabled}]\n",
 	"values.yaml":        "replicas: 1\nsub: {enabled: false}\n",
-	"values.schema.json": `{"type": "object", "required": ["token"], "properties": {"replicas": {"type": "integer"}, "token": {"type": "string", "pattern": "^[a-z-]+$"}, "mode": {"enum": ["a", "b"]}, "affinity": {"$ref": "https://example.com/x.json#/definitions/a"}}}`,
+	"values.schema.json": `{"default": 1e999, "type": "object", "required": ["token"], "properties": {"replicas": {"type": "integer"}, "token": {"type": "string", "pattern": "^[a-z-]+$"}, "mode": {"enum": ["a", "b"]}, "affinity": {"$ref": "https://example.com/x.json#/definitions/a"}}}`,
 	"crds/widgets.yaml": `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: widgets.example.com}
@@ -55,7 +55,7 @@ func hook(name, when string, weight int) string {
 }
 
 func release(values string) cluster.Release {
-	return cluster.Release{Name: "demo", Namespace: "apps", Kubernetes: "v1.36.3", Values: [][]byte{[]byte(values)}}
+	return cluster.Release{Name: "demo", Namespace: "apps", Kubernetes: "v1.36.3", Archive: app.Archive, Values: [][]byte{[]byte(values)}}
 }
 
 // names returns the objects of a manifest in their order.
@@ -77,7 +77,7 @@ func names(t *testing.T, manifest []byte) []string {
 
 func TestRender(t *testing.T) {
 	r := release("{token: some-token, replicas: 3}")
-	made, err := chart.Charts{}.Render(app.Archive, r)
+	made, err := helm.Render(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,24 +92,27 @@ func TestRender(t *testing.T) {
 		t.Errorf("the values or the labels are not in:\n%s", text)
 	}
 
-	// An upgrade has other hooks, and keeps what was generated.
-	r.Installed, r.Former, r.OwnNamespace, r.APIs = true, made.Manifest, true, []string{"monitoring.coreos.com/v1/ServiceMonitor"}
+	r.OwnNamespace, r.SkipCRDs, r.APIs = true, true, []string{"monitoring.coreos.com/v1/ServiceMonitor"}
 	r.Values = append(r.Values, []byte("{replicas: 4, sub: {enabled: true}}"))
-	next, err := chart.Charts{}.Render(app.Archive, r)
+	next, err := helm.Render(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want = []string{
-		"CustomResourceDefinition /widgets.example.com", "Job apps/change", "Secret apps/generated", "ConfigMap apps/sub", "Deployment apps/demo-app",
-		"ServiceMonitor elsewhere/app", "Widget /one", "Job apps/late",
+		"Job apps/first", "Job apps/second", "Secret apps/generated", "ConfigMap apps/sub", "Deployment apps/demo-app",
+		"ServiceMonitor elsewhere/app", "Widget apps/one", "Job apps/late",
 	}
 	if diff := cmp.Diff(want, names(t, next.Manifest)); diff != "" {
-		t.Errorf("upgrade (-want +got):\n%s", diff)
+		t.Errorf("with other settings (-want +got):\n%s", diff)
 	}
-	r.Former = next.Manifest
-	third, err := chart.Charts{}.Render(app.Archive, r)
-	if err != nil || string(third.Manifest) != string(next.Manifest) {
-		t.Errorf("%v; what was generated has changed:\n%s\n%s", err, next.Manifest, third.Manifest)
+}
+
+// A template that fails for what it has not found may succeed in the cluster.
+func TestRenderLeavesLookupUndecided(t *testing.T) {
+	r := release("")
+	r.Archive = charts.New("a", "1.0.0", map[string]string{"templates/a.yaml": `{{ required "no password" (lookup "v1" "Secret" "a" "b").data }}`}).Archive
+	if made, err := helm.Render(t.Context(), r); err != nil || !strings.Contains(made.Undecided, "no password") {
+		t.Errorf("%+v, %v", made, err)
 	}
 }
 
@@ -122,10 +125,10 @@ func TestRenderRefuses(t *testing.T) {
 		change func(*cluster.Release)
 		want   []string
 	}{
-		"a missing value": {chart: app, values: "{}", want: []string{"values: lacks token"}},
+		"a missing value": {chart: app, values: "{}", want: []string{"missing property 'token'"}},
 		"values that do not fit": {
 			chart: app, values: "{token: CANARY-7, replicas: CANARY-7, mode: CANARY-7}",
-			want: []string{"values.token: does not match", "values.replicas: is string, not integer", "values.mode: must be one of [a b]"},
+			want: []string{"'/token': '…' does not match", "'/replicas': got string, want integer", "'/mode': value must be one of 'a', 'b'"},
 		},
 		"a template that fails": {chart: fails, values: "{token: CANARY-7}", want: []string{"… is no token"}},
 		"another Kubernetes": {
@@ -135,13 +138,9 @@ func TestRenderRefuses(t *testing.T) {
 		"a library": {chart: charts.New("lib", "1.0.0", map[string]string{"Chart.yaml": "type: library\n"}), want: []string{"is a library"}},
 		"missing charts": {
 			chart: charts.New("a", "1.0.0", map[string]string{"Chart.yaml": "dependencies: [{name: b, version: 1.0.0}]\n"}),
-			want:  []string{"lacks the charts b"},
+			want:  []string{"lacks the chart b"},
 		},
 		"no archive": {chart: charts.Chart{Archive: []byte("CANARY")}, want: []string{"is no Helm chart"}},
-		"no objects": {
-			chart: charts.New("a", "1.0.0", map[string]string{}), change: func(r *cluster.Release) { r.OwnNamespace = true },
-			want: []string{"renders no object"},
-		},
 		"no YAML of a template": {
 			chart: charts.New("a", "1.0.0", map[string]string{"templates/a.yaml": "a: {{ .Values.b }}: c"}), values: "{b: 'CANARY: 7'}",
 			want: []string{"a.yaml"},
@@ -152,7 +151,8 @@ func TestRenderRefuses(t *testing.T) {
 			if tc.change != nil {
 				tc.change(&r)
 			}
-			_, err := chart.Charts{}.Render(tc.chart.Archive, r)
+			r.Archive = tc.chart.Archive
+			_, err := helm.Render(t.Context(), r)
 			if !fault.Is(err, fault.Invalid) || strings.Contains(err.Error(), "CANARY") ||
 				slices.ContainsFunc(tc.want, func(s string) bool { return !strings.Contains(err.Error(), s) }) {
 				t.Errorf("%v, want %q", err, tc.want)

@@ -1,0 +1,158 @@
+package kube
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/discovery"
+	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// ToRESTConfig and the next three methods make a client the RESTClientGetter of Helm, whose watches need no timeout.
+func (c *Client) ToRESTConfig() (*rest.Config, error) {
+	out := rest.CopyConfig(c.config)
+	out.Timeout = 0
+	return out, nil
+}
+
+// ToDiscoveryClient returns what knows the groups of the API.
+func (c *Client) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error) {
+	return c.discovery, nil
+}
+
+// ToRESTMapper returns what knows its kinds.
+func (c *Client) ToRESTMapper() (meta.RESTMapper, error) { return c.mapper, nil }
+
+// ToRawKubeConfigLoader returns an empty kubeconfig.
+func (*Client) ToRawKubeConfigLoader() clientcmd.ClientConfig { return &clientcmd.DirectClientConfig{} }
+
+// Leases returns the client for Leases.
+func (c *Client) Leases() coordinationv1.LeasesGetter { return c.all.CoordinationV1() }
+
+// Secrets returns the client for the Secrets of a namespace.
+func (c *Client) Secrets(namespace string) typedcorev1.SecretInterface {
+	return c.core.Secrets(namespace)
+}
+
+// ServesAllGroups reports whether the API has named the kinds of each of its groups. Only then a kind that it lacks does not exist.
+func (c *Client) ServesAllGroups() bool {
+	_, _, err := c.discovery.ServerGroupsAndResources()
+	return err == nil
+}
+
+// DefaultNamespace gives an object a namespace, unless it has one or its kind has none.
+func (m *manifests) DefaultNamespace(obj *unstructured.Unstructured, namespace string) {
+	obj.SetNamespace(cmp.Or(obj.GetNamespace(), namespace))
+	if mapping, err := m.mapping(obj); err == nil && mapping.Scope.Name() != meta.RESTScopeNameNamespace {
+		obj.SetNamespace("")
+	}
+}
+
+// Find returns an object as the cluster has it; nil if it is proven to be absent.
+func (m *manifests) Find(ctx context.Context, obj *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	if obj.GetName() == "" {
+		return nil, nil
+	}
+	key, resource, err := m.locate(ctx, obj)
+	if err != nil || resource == nil {
+		return nil, err
+	}
+	live, err := resource.Get(ctx, obj.GetName(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	return live, apiError("read "+key.String(), err)
+}
+
+// AppliedBy reports whether a field manager has applied an object.
+func AppliedBy(live *unstructured.Unstructured, manager string) bool {
+	return slices.ContainsFunc(live.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == manager && isApply(e) })
+}
+
+// HandOver gives another field manager what Ichor has applied of an object, and lets mark change its metadata.
+func (m *manifests) HandOver(ctx context.Context, obj *unstructured.Unstructured, manager string, mark func(*unstructured.Unstructured)) error {
+	return m.edit(ctx, obj, manager, func(live *unstructured.Unstructured) {
+		entries := live.GetManagedFields()
+		for i, e := range entries {
+			if e.Manager == FieldManager && isApply(e) {
+				entries[i].Manager = manager
+			}
+		}
+		live.SetManagedFields(entries)
+		mark(live)
+	})
+}
+
+// Disown removes a field manager from an object, and some annotations.
+func (m *manifests) Disown(ctx context.Context, obj *unstructured.Unstructured, manager string, annotations ...string) error {
+	return m.edit(ctx, obj, manager, func(live *unstructured.Unstructured) {
+		live.SetManagedFields(slices.DeleteFunc(live.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == manager }))
+		for _, name := range annotations {
+			unstructured.RemoveNestedField(live.Object, "metadata", "annotations", name)
+		}
+	})
+}
+
+func (m *manifests) edit(ctx context.Context, obj *unstructured.Unstructured, manager string, change func(*unstructured.Unstructured)) error {
+	return apiError("change the metadata of "+keyOf(obj).String(), retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		resource, err := m.resource(obj)
+		if err != nil {
+			return err
+		}
+		live, err := resource.Get(ctx, obj.GetName(), metav1.GetOptions{})
+		if err == nil {
+			change(live)
+			_, err = resource.Update(ctx, live, metav1.UpdateOptions{FieldManager: manager})
+		}
+		return err
+	}))
+}
+
+// AwaitKinds waits until the API serves the kinds of the CustomResourceDefinitions among some objects. Errors: NotYet after a minute.
+func (m *manifests) AwaitKinds(ctx context.Context, objects []*unstructured.Unstructured) error {
+	for _, obj := range objects {
+		group, _, _ := unstructured.NestedString(obj.Object, "spec", "group")
+		kind, _, _ := unstructured.NestedString(obj.Object, "spec", "names", "kind")
+		versions, _, _ := unstructured.NestedSlice(obj.Object, "spec", "versions")
+		for _, item := range versions {
+			v, _ := item.(map[string]any)
+			version, _ := v["name"].(string)
+			of := &unstructured.Unstructured{}
+			of.SetGroupVersionKind(schema.GroupVersionKind{Group: group, Version: version, Kind: kind})
+			served := func(context.Context) (bool, error) { _, err := m.mapping(of); return err == nil, nil }
+			if obj.GetKind() == "CustomResourceDefinition" && v["served"] == true &&
+				wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, time.Minute, true, served) != nil {
+				return fault.New(fault.NotYet, "apply "+keyOf(obj).String(), "its kind is not served yet")
+			}
+		}
+	}
+	return nil
+}
+
+// Ended reports whether a Job or a Pod has ended, and whether it has succeeded.
+func Ended(live *unstructured.Unstructured) (ended, succeeded bool) {
+	phase, _, _ := unstructured.NestedString(live.Object, "status", "phase")
+	ended, succeeded = phase == string(corev1.PodFailed), phase == string(corev1.PodSucceeded)
+	for _, c := range conditionsOf(live) {
+		ended, succeeded = ended || c.status == "True" && c.kind == "Failed", succeeded || c.status == "True" && c.kind == "Complete"
+	}
+	return ended || succeeded, succeeded
+}
+
+// Error gives an error of client-go its kind, and takes the values of refused objects out of it.
+func Error(op string, err error) error { return apiError(op, err) }
