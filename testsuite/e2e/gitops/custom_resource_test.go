@@ -61,7 +61,13 @@ func (o *objects) apply(resource schema.GroupVersionResource, namespace string, 
 // cluster applies the output of ichor spec publish, with annotations.
 func (o *objects) cluster(c cluster.Cluster, annotations map[string]any) {
 	o.T.Helper()
-	body, err := os.ReadFile(o.Published(c))
+	o.fromFile(o.Published(c), annotations)
+}
+
+// fromFile applies a spec in JSON, with annotations.
+func (o *objects) fromFile(file string, annotations map[string]any) {
+	o.T.Helper()
+	body, err := os.ReadFile(file)
 	if err != nil {
 		o.T.Fatal(err)
 	}
@@ -155,10 +161,9 @@ func (o *objects) table() string {
 	return out.String()
 }
 
-// TestCustomResource lets a cluster follow a custom resource, with two workers.
-func TestCustomResource(t *testing.T) {
-	t.Parallel()
-	s := e2e.Start(t, e2e.Options{})
+// adminCluster creates the cluster admin with the definition of the custom resource, and returns the file with its credentials.
+func adminCluster(t *testing.T, s *e2e.System) (*objects, string) {
+	t.Helper()
 	empty := s.Spec("admin")
 	empty.Spec.NodeGroups[0].Min, empty.Spec.NodeGroups[0].Count = 0, new(0)
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(empty))
@@ -184,20 +189,30 @@ func TestCustomResource(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.apply(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}, "", definition)
+	return o, kubeconfig
+}
 
-	demo := s.Spec("demo")
-	demo.Spec.NodeGroups[0].Min, demo.Spec.NodeGroups[0].Count = 1, new(1)
+// TestCustomResource lets a cluster follow a custom resource, with two workers. It is examples/platform.yaml, at first as written and then
+// as published.
+func TestCustomResource(t *testing.T) {
+	t.Parallel()
+	s := e2e.Start(t, withCharts(map[string]string{}))
+	o, kubeconfig := adminCluster(t, s)
+	demo, mirrors := platform(s, "demo")
 	allow := []string{demo.Spec.Cloud.Credentials}
 	for _, k := range demo.Spec.Secrets {
 		allow = append(allow, k.From)
 	}
-	settings := []string{"KUBECONFIG=" + kubeconfig, "ICHOR_CUSTOM_RESOURCES=default", "ICHOR_CUSTOM_RESOURCES_ALLOW=" + strings.Join(allow, ",")}
+	settings := []string{
+		"KUBECONFIG=" + kubeconfig, "ICHOR_CUSTOM_RESOURCES=default", "ICHOR_CUSTOM_RESOURCES_ALLOW=" + strings.Join(allow, ","),
+		"ICHOR_CUSTOM_RESOURCES_ALLOW_URL=" + strings.Join(mirrors, ","),
+	}
 	s.RestartWorker(settings...)
 	s.StartWorker(settings...)
 
 	// The second worker is killed while the cluster is created.
 	s.HoldCreation()
-	o.cluster(demo, nil)
+	o.written(demo)
 	o.wait("the creation begins", "demo", func(is *kube.ClusterObject) bool { return is != nil && is.Status.ObservedGeneration > 0 })
 	s.KillWorker()
 	s.ClearFaults()
@@ -214,9 +229,12 @@ func TestCustomResource(t *testing.T) {
 	if got := o.get("demo").Status.Endpoint; !strings.HasPrefix(got, "https://") {
 		t.Errorf("the endpoint is %q", got)
 	}
+	deployed := wantDeployed(s, demo)
 
 	s.StartWorker(settings...)
+	stack.Step(t, "other-repository", func(t *testing.T) { o.on(t).otherRepository(demo) })
 	stack.Step(t, "removed-group", func(t *testing.T) { o.on(t).removedGroup(demo) })
+	wantReleases(s, "demo", deployed)
 	stack.Step(t, "deleted-object", func(t *testing.T) { o.on(t).deleted(demo) })
 
 	s.Ichor(e2e.OK, nil, "delete", "--yes", "admin")

@@ -129,21 +129,21 @@ func specFiles(t *testing.T, c cluster.Cluster) map[string]string {
 	return out
 }
 
-// gitSpec is a small cluster, with one worker node or none.
-func (f *fleet) gitSpec(name string, workers int) cluster.Cluster {
+// gitSpec is a small cluster without worker nodes.
+func (f *fleet) gitSpec(name string) cluster.Cluster {
 	f.T.Helper()
 	c := f.Spec(name)
-	c.Spec.NodeGroups[0].Min, c.Spec.NodeGroups[0].Count = workers, &workers
+	c.Spec.NodeGroups[0].Min, c.Spec.NodeGroups[0].Count = 0, new(0)
 	return c
 }
 
-// TestGit lets three clusters follow one folder of a repository, which a real Git serves.
+// TestGit lets three clusters follow one folder of a repository, which a real Git serves. The first is examples/platform.yaml.
 func TestGit(t *testing.T) {
 	t.Parallel()
 	messages := &chat{}
 	hook := httptest.NewServer(messages)
 	t.Cleanup(hook.Close)
-	s := e2e.Start(t, e2e.Options{Settings: map[string]string{"FLEET_TOKEN": gitToken, "FLEET_CHAT": hook.URL, "FLEET_STATUS_TOKEN": statusToken}})
+	s := e2e.Start(t, withCharts(map[string]string{"FLEET_TOKEN": gitToken, "FLEET_CHAT": hook.URL, "FLEET_STATUS_TOKEN": statusToken}))
 	git, err := gitserver.Start(t.Context(), t.TempDir(), gitToken)
 	if err != nil {
 		t.Fatal(err)
@@ -158,7 +158,8 @@ func TestGit(t *testing.T) {
 	t.Cleanup(api.Close)
 	f := &fleet{System: s, git: git, chat: messages, statuses: statuses}
 	all := []string{"one", "two", "three"}
-	specs := map[string]cluster.Cluster{"one": f.gitSpec("one", 1), "two": f.gitSpec("two", 0), "three": f.gitSpec("three", 0)}
+	one, mirrors := platform(s, "one")
+	specs := map[string]cluster.Cluster{"one": one, "two": f.gitSpec("two"), "three": f.gitSpec("three")}
 	files := map[string]string{}
 	for _, name := range all {
 		for file, text := range specFiles(t, specs[name]) {
@@ -173,7 +174,7 @@ func TestGit(t *testing.T) {
 	s.HoldCreation()
 	s.Ichor(e2e.OK, []string{"Source fleet follows branch main"}, "source", "add", "fleet", "--repository", git.URL, "--folder", "clusters",
 		"--login", "env:FLEET_TOKEN", "--webhook", "env:FLEET_CHAT", "--allow", strings.Join(allowed, ","), "--every", "1s",
-		"--status-token", "env:FLEET_STATUS_TOKEN", "--status-api", api.URL+"/api/v3")
+		"--status-token", "env:FLEET_STATUS_TOKEN", "--status-api", api.URL+"/api/v3", "--allow-url", strings.Join(mirrors, ","))
 
 	// The worker is killed while the clusters are created.
 	f.follows(first, cluster.FollowApplying, all...)
@@ -186,7 +187,9 @@ func TestGit(t *testing.T) {
 	if machines != 4 {
 		promise.NoDuplicate.If(machines > 4).Errorf(t, "%d machines, want 4:\n%s", machines, s.Account())
 	}
+	deployed := wantDeployed(s, one)
 
+	stack.Step(t, "other-repository", func(t *testing.T) { f.on(t).otherRepository(specs) })
 	stack.Step(t, "one-bad-file", func(t *testing.T) { f.on(t).badFile(specs) })
 	stack.Step(t, "emptied-folder", func(t *testing.T) { f.on(t).emptied(all) })
 	stack.Step(t, "wrong-branch", func(t *testing.T) { f.on(t).wrongBranch(all) })
@@ -197,6 +200,7 @@ func TestGit(t *testing.T) {
 	stack.Step(t, "removed-group", func(t *testing.T) { f.on(t).removedGroup(specs["one"]) })
 	stack.Step(t, "killed-at-statuses", func(t *testing.T) { f.on(t).killed(specs["two"]) })
 	statuses.wantNonePending(t)
+	wantReleases(s, "one", deployed)
 
 	s.Ichor(e2e.OK, []string{"its clusters stay"}, "source", "remove", "fleet")
 	s.Ichor(e2e.NotFound, []string{"no such source"}, "source", "show", "fleet")

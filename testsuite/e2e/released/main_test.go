@@ -7,4 +7,4 @@ import (
 	"github.com/ichor-project/ichor/testsuite/e2e"
 )
 
-func TestMain(m *testing.M) { e2e.Main(m) }
+func TestMain(m *testing.M) { e2e.Main(m, "tools/helm") }

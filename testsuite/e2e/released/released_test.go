@@ -17,7 +17,7 @@ import (
 const changed = e2e.EditedName
 
 // TestReleased creates a cluster with the programs of a released commit, and lets them begin an upgrade. The current worker
-// then takes over all running workflows, ends the upgrade, and changes the cluster by ichor apply.
+// then takes over all running workflows, ends the upgrade, and changes the cluster by ichor apply. Addons become Helm releases.
 func TestReleased(t *testing.T) {
 	t.Parallel()
 	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
@@ -29,7 +29,13 @@ func TestReleased(t *testing.T) {
 			t.Parallel()
 			e := createdBy(t, commit)
 			began := firstRuns(e)
-			takeOver(e)
+			if commit == rendersAddons {
+				a, was := equip(e.System), objectsOf(e.System, changed, "till")
+				takeOver(e)
+				adoptAddons(t, e, a, was)
+			} else {
+				takeOver(e)
+			}
 			e.Run(t, "same-file", sameFile)
 			e.Run(t, "another-office", (*e2e.Edited).AnotherOffice)
 			e.Run(t, "group-added", groupBesideReleased)
@@ -61,6 +67,9 @@ func createdBy(t *testing.T, commit string) *e2e.Edited {
 	e.StartWorker()
 	spec := e.Upgradable(changed, 1)
 	spec.Spec.Network.AdminCIDRs = []string{"127.0.0.1/32", e2e.OldOffice + "/32"}
+	if commit == rendersAddons {
+		spec.Spec.Addons = []cluster.Addon{addonOf(e.System, till)}
+	}
 	e.Save(spec)
 	e.Ichor(e2e.OK, nil, "provision", "-f", e.Path)
 	e.Use("")
