@@ -27,6 +27,7 @@
 //	behind         the same requests, answered by the released commit 7630e8e9
 //	comparing      some runs of apply, upgrade, phases and repair, since a change is recorded at its turn, pulls images ahead,
 //	               and ends with a comparison
+//	releasing      addons that are Helm releases, of which one is removed while another fails
 //	checking       a check of an account before a cluster is created
 //	running        waiting runs of the released commit f8892d5; see released
 //

@@ -33,7 +33,7 @@ spec:
 )
 
 // addons records a cluster that is created with an addon, gets another version of it, and loses it. Then it gets an addon together with a
-// manifest that has an object of its kind.
+// manifest that has an object of its kind, and loses that addon while another one fails.
 func (r *recorder) addons(ctx context.Context) error {
 	without, err := r.spec(equipped)
 	if err != nil {
@@ -46,7 +46,8 @@ func (r *recorder) addons(ctx context.Context) error {
 	}
 	first, second := shop("1.0.0"), shop("1.1.0")
 	orders := charts.New("orders", "1.0.0", map[string]string{"templates/kind.yaml": orderKind})
-	repository := httptest.NewServer(charts.Repository("", first, second, orders))
+	broken := charts.New("broken", "1.0.0", map[string]string{"templates/own.yaml": "{apiVersion: v1, kind: ConfigMap, metadata: {name: No Name}}"})
+	repository := httptest.NewServer(charts.Repository("", first, second, orders, broken))
 	defer repository.Close()
 	with := func(c charts.Chart) cluster.Cluster {
 		out := without
@@ -57,6 +58,7 @@ func (r *recorder) addons(ctx context.Context) error {
 	}
 	using := with(orders)
 	using.Spec.Manifests = append(slices.Clone(using.Spec.Manifests), cluster.Manifest{Name: "order", Source: cluster.Source{Inline: order}})
+	failing := with(broken)
 	id := cluster.LifecycleID(equipped)
 	return all(ctx,
 		r.applying(codeOK, with(first)),
@@ -67,6 +69,8 @@ func (r *recorder) addons(ctx context.Context) error {
 		r.saving("addons-removed", id),
 		r.applying(codeOK, using),
 		r.saving("addons-with-manifests", id),
+		r.applying(codeFailed, failing),
+		r.saving("addons-one-fails", id),
 		r.deleting(equipped),
 	)
 }
