@@ -27,6 +27,13 @@ func hooksOfAddons(t *testing.T, c *kube.Client) {
 	if err != nil || len(changes) != 1 || changes[0].Change != cluster.ChangeLeft {
 		t.Errorf("the Secret of the hook: %+v, %v", changes, err)
 	}
+	if err := c.Apply(t.Context(), "key", []byte("{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {a: b}}")); err != nil {
+		t.Fatal(err)
+	}
+	changes, err = c.Prune(t.Context(), [][]byte{key}, nil)
+	if err != nil || len(changes) != 1 || changes[0].Change != cluster.ChangeLeft {
+		t.Errorf("the same Secret without its annotation: %+v, %v", changes, err)
+	}
 }
 
 // namespacesOfAddons: a namespace loses the labels that its addon has set, unless a workload stays in it.

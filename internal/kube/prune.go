@@ -297,8 +297,11 @@ func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *u
 // policyAnnotation says in Helm charts whether an object stays when the chart is removed.
 const policyAnnotation = "helm.sh/resource-policy"
 
-// stays returns why an object of another client is not deleted, with the change to report; the reason is empty when it is.
+// stays returns why an object is not deleted, by its manifest and its managers, with the change to report; the reason is empty when it is.
 func stays(live, obj *unstructured.Unstructured) (change, why string) {
+	if obj.GetAnnotations()[policyAnnotation] == "keep" || isHook(obj) && !cluster.RunsOnce(obj.GetKind()) {
+		return cluster.ChangeLeft, "its Helm chart says that it stays; delete it yourself"
+	}
 	if by := managedBy(live, obj); by != "" {
 		return cluster.ChangeForeign, "managed by " + by
 	}
