@@ -262,33 +262,23 @@ func (b *Backups) CheckBackup(ctx context.Context, in CheckBackupInput) (CheckBa
 		return out, err
 	}
 	read := func(w io.Writer) error { return backups.ReadBackup(ctx, out.Backup, w) }
-	proof := cluster.BackupProof{At: b.Now().UTC()}
-	if proof.EtcdSnapshot, err = b.Files.Check(ctx, read); err == nil {
-		err = ofCluster(rec, proof.Members)
-	}
+	proof, due := cluster.BackupProof{At: b.Now().UTC()}, false
+	err = b.Files.Start(ctx, read, func(has cluster.EtcdSnapshot) (_ bool, err error) {
+		proof.EtcdSnapshot = has
+		if err = ofCluster(rec, has.Members); err == nil && !due {
+			// The weekly test needs more room and time, and must not keep a backup from being proven.
+			out.Backup.Proof = &proof
+			due, err = b.prove(ctx, backups, rec, out.Backup)
+		}
+		return due, err
+	})
 	switch {
-	case fault.Is(err, fault.Invalid):
-		proof.Damage = reasonOf(err)
-	case err != nil:
+	case out.Backup.Proof == nil && fault.Is(err, fault.Invalid):
+		proof.Damage, out.Backup.Proof = reasonOf(err), &proof
+	case !due, err != nil && ctx.Err() != nil:
 		return out, err
-	}
-	out.Backup.Proof = &proof
-	// The test of the week needs more room and time, and must not keep a backup from being proven.
-	if err := backups.PutProof(ctx, in.Key, proof); err != nil || !out.Backup.Proven() {
-		return out, err
-	}
-	if out.Backup.Sound() {
-		b.report(ctx, rec, out.Backup.At)
-	}
-	all, err := backups.Backups(ctx, in.Ref)
-	if err != nil || lastStarted(all, b.Now()) != "" {
-		return out, err
-	}
-	switch err := b.Files.Start(ctx, proof.Storage, read); {
 	case err == nil:
 		proof.Started = proof.At
-	case ctx.Err() != nil:
-		return out, err
 	case fault.Is(err, fault.Invalid): // all of it could be read, so this is no damage
 		proof.Refused = reasonOf(err)
 	default:
@@ -296,6 +286,18 @@ func (b *Backups) CheckBackup(ctx context.Context, in CheckBackupInput) (CheckBa
 	}
 	out.NotStarted = proof.Untested
 	return out, backups.PutProof(ctx, in.Key, proof)
+}
+
+// prove stores the proof of a backup that is not damaged, and reports whether the weekly test is due.
+func (b *Backups) prove(ctx context.Context, backups BackupStore, rec cluster.Record, backup cluster.StoredBackup) (bool, error) {
+	if err := backups.PutProof(ctx, backup.Key, *backup.Proof); err != nil {
+		return false, err
+	}
+	if backup.Sound() {
+		b.report(ctx, rec, backup.At)
+	}
+	all, err := backups.Backups(ctx, rec.Ref)
+	return err == nil && lastStarted(all, b.Now()) == "", err
 }
 
 // ofCluster returns an error (Invalid) if the members of etcd in a snapshot are machines of another cluster.

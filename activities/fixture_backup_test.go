@@ -45,7 +45,16 @@ func (f plainFiles) Raise(_ context.Context, write func(io.Writer) error, use fu
 	return use(strings.NewReader(text))
 }
 
-func (f plainFiles) Start(context.Context, string, func(io.Writer) error) error { return f.start() }
+func (f plainFiles) Start(_ context.Context, write func(io.Writer) error, due func(cluster.EtcdSnapshot) (bool, error)) error {
+	_, has, err := f.read(write)
+	if err != nil {
+		return err
+	}
+	if yes, err := due(has); err != nil || !yes {
+		return err
+	}
+	return f.start()
+}
 
 // fakeStores are stores of backups in memory, by URL.
 type fakeStores struct {

@@ -122,7 +122,7 @@ func TestLargeSnapshotsAreOnTheDisk(t *testing.T) {
 	}
 }
 
-// An etcd that is older than the data is not tried, and the snapshot is not read for it.
+// An etcd that is older than the data is not tried.
 func TestStartWithOlderPrograms(t *testing.T) {
 	files := Files{Dir: t.TempDir(), Programs: t.TempDir()}
 	for _, name := range []string{"etcd", "etcdutl"} {
@@ -130,9 +130,12 @@ func TestStartWithOlderPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	read := func(io.Writer) error { return fault.New(fault.Unauthorized, "read", "it was read") }
-	for storage, want := range map[string]fault.Kind{"3.10.0": fault.NotFound, "3.7.0": fault.NotFound, "3.6.0": fault.Unauthorized, "": fault.Unauthorized} {
-		if err := files.Start(t.Context(), storage, read); !fault.Is(err, want) {
+	for storage, want := range map[string]fault.Kind{"3.10.0": fault.NotFound, "3.7.0": fault.NotFound, "3.6.0": fault.Invalid, "": fault.Invalid} {
+		err := files.with(t.Context(), writing(snapshotOf(t, all, changes...)), func(_ string, file *os.File, has contents) error {
+			has.Storage = storage
+			return files.start(t.Context(), files.Dir, file, has) // Invalid: this etcd was tried, and has ended
+		})
+		if !fault.Is(err, want) {
 			t.Errorf("data of %q: %v, want %s", storage, err, want)
 		}
 	}

@@ -204,9 +204,11 @@ func testRaise(t *testing.T) {
 	}
 }
 
+func always(cluster.EtcdSnapshot) (bool, error) { return true, nil }
+
 // Without the programs of etcd nothing is started, which is no damage.
 func TestStartWithoutPrograms(t *testing.T) {
-	err := Files{Dir: t.TempDir(), Programs: t.TempDir()}.Start(t.Context(), "", writing(snapshotOf(t, all, changes...)))
+	err := Files{Dir: t.TempDir(), Programs: t.TempDir()}.Start(t.Context(), writing(snapshotOf(t, all, changes...)), always)
 	if !fault.Is(err, fault.NotFound) || !errors.Is(err, ErrNoProgram) {
 		t.Error(err)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/blang/semver/v4"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -40,10 +41,22 @@ var ErrNoProgram = errors.New("the programs etcd and etcdutl were not found")
 // starting has room for the one etcd that this process starts at a time.
 var starting = make(chan struct{}, 1)
 
-// Start restores a snapshot, which write writes, as Talos does it, starts an etcd with the result, and requires that it has all keys
-// and takes a write. storage is what Check has said of the snapshot. Errors: Invalid when etcd refuses the snapshot; NotFound when the
-// programs are missing (ErrNoProgram) or older than the data; those of Check.
-func (f Files) Start(ctx context.Context, storage string, write func(io.Writer) error) error {
+// Start is Check, and gives its result to due. If that returns true, it restores the snapshot as Talos does it, starts an etcd with
+// the result, and requires that it has all keys and takes a write. due is called again when the snapshot has to move from memory to the
+// disk. Errors: Invalid when etcd refuses the snapshot; NotFound when the programs are missing (ErrNoProgram) or older than the data;
+// those of Check and of due.
+func (f Files) Start(ctx context.Context, write func(io.Writer) error, due func(cluster.EtcdSnapshot) (bool, error)) error {
+	err := f.with(ctx, write, func(dir string, file *os.File, has contents) error {
+		if yes, err := due(has.EtcdSnapshot); err != nil || !yes {
+			return err
+		}
+		return f.start(ctx, dir, file, has)
+	})
+	return cmp.Or(ctx.Err(), err) // programs that were stopped have refused nothing
+}
+
+// start tests the database in a file, below a folder.
+func (f Files) start(ctx context.Context, parent string, file *os.File, has contents) error {
 	server, err := f.program("etcd")
 	if err != nil {
 		return err
@@ -52,7 +65,7 @@ func (f Files) Start(ctx context.Context, storage string, write func(io.Writer) 
 	if err != nil {
 		return err
 	}
-	if err := reads(ctx, server, storage); err != nil {
+	if err := reads(ctx, server, has.Storage); err != nil {
 		return err
 	}
 	select { // each needs memory for all keys
@@ -63,27 +76,24 @@ func (f Files) Start(ctx context.Context, storage string, write func(io.Writer) 
 	}
 	sweep(memory)
 	sweep(f.disk())
-	err = f.with(ctx, write, func(parent string, file *os.File, has contents) error {
-		dir, err := os.MkdirTemp(parent, prefix+"*") // mode 0700
-		if err != nil {
-			return fault.Wrap(fault.Unavailable, opStart, err)
-		}
-		defer func() { _ = os.RemoveAll(dir) }() // sweep deletes what stays
-		size, err := save(ctx, file, has, filepath.Join(dir, "snapshot"))
-		if err != nil {
-			return err
-		}
-		if room(dir) < size+logSize { // the programs would fail as if the snapshot were the cause
-			return syscall.ENOSPC
-		}
-		ctx, cancel := context.WithTimeout(ctx, startTimeout+time.Duration(size/startRate)*time.Second)
-		defer cancel()
-		if err := restore(ctx, dir, restorer); err != nil {
-			return err
-		}
-		return serve(ctx, dir, server, has.Keys)
-	})
-	return cmp.Or(ctx.Err(), err) // programs that were stopped have refused nothing
+	dir, err := os.MkdirTemp(parent, prefix+"*") // mode 0700
+	if err != nil {
+		return fault.Wrap(fault.Unavailable, opStart, err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // sweep deletes what stays
+	size, err := save(ctx, file, has, filepath.Join(dir, "snapshot"))
+	if err != nil {
+		return err
+	}
+	if room(dir) < size+logSize { // the programs would fail as if the snapshot were the cause
+		return syscall.ENOSPC
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout+time.Duration(size/startRate)*time.Second)
+	defer cancel()
+	if err := restore(ctx, dir, restorer); err != nil {
+		return err
+	}
+	return serve(ctx, dir, server, has.Keys)
 }
 
 // reads returns an error (NotFound) if an etcd is older than the data of a storage version, which it would refuse.

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/etcd"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/etcdsim"
@@ -19,11 +20,11 @@ func TestEtcdStartsFromABackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	var registry etcdsim.Registry
-	cluster, member, err := registry.Bootstrap("ca", "demo-cp-a", "https://192.0.2.1:2380", nil)
+	members, member, err := registry.Bootstrap("ca", "demo-cp-a", "https://192.0.2.1:2380", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	snapshot, err := cluster.Snapshot(member, []byte("objects"), 0)
+	snapshot, err := members.Snapshot(member, []byte("objects"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,11 +35,12 @@ func TestEtcdStartsFromABackup(t *testing.T) {
 			return err
 		}
 	}
-	if err := files.Start(t.Context(), "", write(snapshot)); err != nil {
+	due := func(cluster.EtcdSnapshot) (bool, error) { return true, nil }
+	if err := files.Start(t.Context(), write(snapshot), due); err != nil {
 		t.Error(err)
 	}
 	snapshot[len(snapshot)/2] ^= 1
-	if err := files.Start(t.Context(), "", write(snapshot)); !fault.Is(err, fault.Invalid) {
+	if err := files.Start(t.Context(), write(snapshot), due); !fault.Is(err, fault.Invalid) {
 		t.Errorf("with a flipped bit: %v", err)
 	}
 }
