@@ -64,12 +64,17 @@ func open(file *os.File, readOnly bool) (*bbolt.DB, error) {
 }
 
 // release gives back the memory of the pages that were touched. bbolt maps the whole file, and reads them again if it needs them.
-func release(tx *bbolt.Tx) {
-	_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), syscall.MADV_DONTNEED) // only advice
+func release(tx *bbolt.Tx) { advise(tx, syscall.MADV_DONTNEED) }
+
+// advise calls madvise for the pages of a database.
+func advise(tx *bbolt.Tx, advice uintptr) {
+	_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()), advice) // only advice
 }
 
 // walk calls visit for each entry of each bucket, in their order.
 func walk(ctx context.Context, tx *bbolt.Tx, visit func(bucket string, k, v []byte) error) error {
+	// bbolt turns off the kernel's readahead. A file that is too large for the page cache would be read 4 KiB at a time.
+	advise(tx, syscall.MADV_NORMAL)
 	read := 0
 	return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 		bucket := string(name)

@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
+const opRewrite = "prepare a snapshot for a restore"
+
 // raisedBy is what etcd's own documentation proposes to add to the revision for a restore.
 const raisedBy = 1_000_000_000
 
@@ -25,7 +27,7 @@ func raised(revision int64, now time.Time) int64 {
 	return revision + raisedBy // this clock or an earlier one is wrong
 }
 
-// rewrite writes the snapshot for a restore into an empty file, from a database that describe has read. It lacks
+// rewrite writes the database for a restore into an empty file, from one that describe has read. It lacks
 //   - the alarms, which etcd would raise again in the name of members that are gone, and then refuse all writes;
 //   - former values of keys and unused pages, which count against etcd's quota and would raise NOSPACE at the first write.
 //
@@ -33,14 +35,15 @@ func raised(revision int64, now time.Time) int64 {
 //
 // Source: modifyLatestRevision in etcdutl/snapshot, and restoreAlarms in server/etcdserver/apply of etcd 3.6.
 func rewrite(ctx context.Context, from *os.File, has contents, to *os.File) error {
-	const op = "prepare a snapshot for a restore"
 	size, err := copyLive(ctx, from, has, to)
 	if err == nil {
 		err = to.Truncate(size)
 	}
-	if err != nil {
-		return fault.Wrap(fault.Unavailable, op, err)
-	}
+	return fault.Wrap(fault.Unavailable, opRewrite, err)
+}
+
+// seal appends the checksum to a database, which makes it a snapshot, and rewinds the file.
+func seal(to *os.File) error {
 	sum, err := digest(to)
 	if err != nil {
 		return err
@@ -48,7 +51,7 @@ func rewrite(ctx context.Context, from *os.File, has contents, to *os.File) erro
 	if _, err = to.Write(sum); err == nil {
 		_, err = to.Seek(0, io.SeekStart)
 	}
-	return fault.Wrap(fault.Unavailable, op, err)
+	return fault.Wrap(fault.Unavailable, opRewrite, err)
 }
 
 // copyLive writes the new database, and returns its size.

@@ -72,6 +72,9 @@ func (f Files) Raise(ctx context.Context, write func(io.Writer) error, use func(
 			return err
 		}
 		_ = file.Close() // makes room
+		if err := seal(next); err != nil {
+			return err
+		}
 		return use(next)
 	})
 }

@@ -132,10 +132,11 @@ func versionOf(ctx context.Context, server string) (semver.Version, error) {
 	return semver.ParseTolerant(version)
 }
 
-// restore makes the data of an etcd from the snapshot in a folder, and deletes that.
+// restore makes the data of an etcd from the database in a folder, and deletes that. The database has no checksum: that of the
+// backup was verified, and computing and verifying another would take a third of the test's time.
 func restore(ctx context.Context, dir, restorer string) error {
 	peer := "unix://" + peerSocket
-	if out, err := command(ctx, dir, restorer, "snapshot", "restore", "snapshot", "--data-dir", "data", "--name", memberName,
+	if out, err := command(ctx, dir, restorer, "snapshot", "restore", "snapshot", "--skip-hash-check", "--data-dir", "data", "--name", memberName,
 		"--initial-cluster", memberName+"="+peer, "--initial-advertise-peer-urls", peer).CombinedOutput(); err != nil {
 		return fault.New(fault.Invalid, opStart, "etcdutl does not restore it: %v: %s", err, lastLine(out))
 	}
@@ -161,7 +162,7 @@ func (f Files) program(name string) (string, error) {
 	return "", fault.Wrap(fault.NotFound, opStart, ErrNoProgram)
 }
 
-// save writes the snapshot for a restore to a path, and returns its size. It closes the database, which makes room.
+// save writes the database for a restore to a path, and returns its size. It closes the original, which makes room.
 func save(ctx context.Context, from *os.File, has contents, path string) (int64, error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
