@@ -2,9 +2,11 @@ package etcd
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"time"
 
@@ -44,11 +46,12 @@ func rewrite(ctx context.Context, from *os.File, has contents, to *os.File) erro
 
 // seal appends the checksum to a database, which makes it a snapshot, and rewinds the file.
 func seal(to *os.File) error {
-	sum, err := digest(to)
-	if err != nil {
-		return err
+	sum := sha256.New()
+	size, err := io.Copy(sum, io.NewSectionReader(to, 0, math.MaxInt64))
+	if err == nil {
+		_, err = to.WriteAt(sum.Sum(nil), size)
 	}
-	if _, err = to.Write(sum); err == nil {
+	if err == nil {
 		_, err = to.Seek(0, io.SeekStart)
 	}
 	return fault.Wrap(fault.Unavailable, opRewrite, err)

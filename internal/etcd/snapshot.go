@@ -3,10 +3,8 @@
 package etcd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -22,10 +20,6 @@ import (
 
 const (
 	opRead = "read a snapshot of etcd"
-	// blockSize divides the size of every database; what follows the last whole block is the checksum.
-	//
-	// Source: hasChecksum in etcdutl/snapshot of etcd 3.6.
-	blockSize = 512
 	// prefix is that of the names of files and folders with the data of clusters.
 	prefix = "ichor-etcd-"
 	// memory is a file system in memory on Linux.
@@ -152,46 +146,14 @@ func unnamed(dir string) (*os.File, error) {
 
 // fill writes a snapshot into a file, checks its checksum and cuts it off.
 func fill(ctx context.Context, file *os.File, write func(io.Writer) error) error {
-	if err := write(file); err != nil {
+	sum := cluster.NewSnapshotChecksum()
+	if err := cmp.Or(write(io.MultiWriter(file, sum)), ctx.Err()); err != nil {
 		return err
 	}
-	if err := ctx.Err(); err != nil {
-		return err
+	if problem := sum.Problem(); problem != "" {
+		return fault.New(fault.Invalid, opRead, "%s", problem)
 	}
-	size, err := file.Seek(0, io.SeekEnd)
-	if err != nil {
-		return fault.Wrap(fault.Unavailable, opRead, err)
-	}
-	switch {
-	case size == 0:
-		return fault.New(fault.Invalid, opRead, "it is empty")
-	case size%blockSize != sha256.Size:
-		return fault.New(fault.Invalid, opRead, "it is cut off, or has no checksum")
-	}
-	want := make([]byte, sha256.Size)
-	if _, err := file.ReadAt(want, size-sha256.Size); err != nil {
-		return fault.Wrap(fault.Unavailable, opRead, err)
-	}
-	if err := file.Truncate(size - sha256.Size); err != nil {
-		return fault.Wrap(fault.Unavailable, opRead, err)
-	}
-	got, err := digest(file)
-	if err == nil && !bytes.Equal(got, want) {
-		err = fault.New(fault.Invalid, opRead, "it does not match its checksum")
-	}
-	return err
-}
-
-// digest returns the SHA-256 of a file.
-func digest(file *os.File) ([]byte, error) {
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return nil, fault.Wrap(fault.Unavailable, opRead, err)
-	}
-	sum := sha256.New()
-	if _, err := io.Copy(sum, file); err != nil {
-		return nil, fault.Wrap(fault.Unavailable, opRead, err)
-	}
-	return sum.Sum(nil), nil
+	return fault.Wrap(fault.Unavailable, opRead, file.Truncate(sum.DatabaseSize()))
 }
 
 // leftBehind is the age of a folder that a process has left when it was killed. The limit of a test of 8 GB is

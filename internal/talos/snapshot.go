@@ -1,11 +1,8 @@
 package talos
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
-	"hash"
 	"io"
 	"time"
 
@@ -13,15 +10,11 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
 const (
-	// snapshotPage is the unit of a database file: what follows its last whole
-	// page in a snapshot is the checksum.
-	//
-	// Source: hasChecksum in etcdutl/snapshot of etcd 3.6.
-	snapshotPage = 512
 	// snapshotChunk is how much of a snapshot is sent in one message; messages
 	// are limited to 32 MiB, gRPC's frames to 16 KiB.
 	snapshotChunk = 64 << 10
@@ -30,48 +23,13 @@ const (
 	recoverTimeout = 2 * time.Minute
 )
 
-// checksum follows a snapshot and proves that it ends with the SHA-256 of all
-// before it, as etcd writes it.
-type checksum struct {
-	sum  hash.Hash
-	tail []byte // the last bytes, not hashed yet
-	size int64
-}
-
-func newChecksum() *checksum { return &checksum{sum: sha256.New()} }
-
-// Write never fails.
-func (c *checksum) Write(p []byte) (int, error) {
-	c.size += int64(len(p))
-	c.tail = append(c.tail, p...)
-	if over := len(c.tail) - sha256.Size; over > 0 {
-		// A hash never fails to write.
-		_, _ = c.sum.Write(c.tail[:over])
-		c.tail = append(c.tail[:0], c.tail[over:]...)
-	}
-	return len(p), nil
-}
-
-// check returns what is wrong with the snapshot, or nothing.
-func (c *checksum) check() string {
-	switch {
-	case c.size == 0:
-		return "the snapshot is empty"
-	case c.size%snapshotPage != sha256.Size:
-		return "the snapshot is cut off or has no checksum"
-	case !bytes.Equal(c.sum.Sum(nil), c.tail):
-		return "the snapshot does not match its checksum"
-	}
-	return ""
-}
-
 // EtcdSnapshot streams a snapshot of etcd, as this node's member has it, and
 // proves its checksum. What was written is worthless after an error. Errors:
 // Unavailable when the stream breaks off or the snapshot is damaged; errors of to
 // are returned as they are.
 func (n *etcd) EtcdSnapshot(ctx context.Context, to io.Writer) error {
 	const op = "take a snapshot of etcd"
-	sum := newChecksum()
+	sum := cluster.NewSnapshotChecksum()
 	out := io.MultiWriter(sum, to)
 	err := receive(ctx, n.system, op, repeatable, stallTimeout,
 		func(ctx context.Context) (grpc.ServerStreamingClient[common.Data], error) {
@@ -84,7 +42,7 @@ func (n *etcd) EtcdSnapshot(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return etcdError(err)
 	}
-	if problem := sum.check(); problem != "" {
+	if problem := sum.Problem(); problem != "" {
 		return fault.New(fault.Unavailable, op+" of "+n.address, "%s", problem)
 	}
 	return nil
@@ -125,7 +83,7 @@ func (n *etcd) uploadSnapshot(ctx context.Context, from io.Reader) error {
 	if err != nil {
 		return failed(err)
 	}
-	sum := newChecksum()
+	sum := cluster.NewSnapshotChecksum()
 	buf := make([]byte, snapshotChunk)
 	for {
 		size, readErr := io.ReadFull(from, buf)
@@ -141,7 +99,7 @@ func (n *etcd) uploadSnapshot(ctx context.Context, from io.Reader) error {
 			watch.Reset(stallTimeout)
 		}
 		if errors.Is(readErr, io.EOF) || errors.Is(readErr, io.ErrUnexpectedEOF) {
-			if problem := sum.check(); problem != "" {
+			if problem := sum.Problem(); problem != "" {
 				return fault.New(fault.Invalid, op, "%s", problem)
 			}
 			break

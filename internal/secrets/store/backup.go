@@ -61,7 +61,7 @@ func (s *Store) EnsureBackup(ctx context.Context, ref cluster.Ref, name string, 
 		if err != nil {
 			return fault.Wrap(fault.Internal, "compress a backup", err)
 		}
-		if err := write(zip); err != nil {
+		if err := overlap(zip, write); err != nil {
 			return err // half a backup is not stored
 		}
 		return zip.Close()
@@ -137,7 +137,7 @@ func (s *Store) ReadBackup(ctx context.Context, b cluster.StoredBackup, w io.Wri
 		_ = pipe.CloseWithError(err) // never fails; the reader gets err or io.EOF
 		ended <- err
 	}()
-	err := unzip(b.Key, r, w)
+	err := overlap(w, func(w io.Writer) error { return unzip(b.Key, r, w) })
 	_ = r.Close() // never fails; the writer ends
 	// The error of the store says more than that of the archive, which is then incomplete.
 	if stored := <-ended; stored != nil && !errors.Is(stored, io.ErrClosedPipe) {

@@ -58,7 +58,7 @@ func TestDamagedBackups(t *testing.T) {
 		spoil func([]byte) []byte
 	}{
 		{what: "a flipped bit", says: "does not match its checksum", snapshot: flipped},
-		{what: "cut short", says: "it is cut off", snapshot: own[:len(own)/2]},
+		{what: "cut short", says: "is cut off", snapshot: own[:len(own)/2]},
 		{what: "of another cluster", says: "of another cluster, with the control planes shop-cp-a", snapshot: snapshotWith(t, "shop-cp-a")},
 		{what: "a flipped bit in the store", says: "it is damaged", snapshot: own, spoil: func(b []byte) []byte {
 			b[len(b)/2] ^= 1

@@ -1,4 +1,4 @@
-package talos
+package cluster
 
 import (
 	"bytes"
@@ -16,10 +16,10 @@ func sealed(body []byte) []byte {
 
 // A snapshot is whole however it is cut into messages, and one that was damaged
 // anywhere, or ended early, is not.
-func TestChecksum(t *testing.T) {
+func TestSnapshotChecksum(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pages := rapid.IntRange(1, 4).Draw(t, "pages")
-		body := bytes.Repeat(rapid.SliceOfN(rapid.Byte(), 64, 64).Draw(t, "body"), pages*snapshotPage/64)
+		body := bytes.Repeat(rapid.SliceOfN(rapid.Byte(), 64, 64).Draw(t, "body"), pages*snapshotBlock/64)
 		data := sealed(body)
 		if problem := follow(t, data); problem != "" {
 			t.Fatalf("whole: %s", problem)
@@ -38,7 +38,7 @@ func TestChecksum(t *testing.T) {
 }
 
 func follow(t *rapid.T, data []byte) string {
-	c := newChecksum()
+	c := NewSnapshotChecksum()
 	for rest := data; len(rest) > 0; {
 		n := rapid.IntRange(1, len(rest)).Draw(t, "message")
 		if written, err := c.Write(rest[:n]); written != n || err != nil {
@@ -46,5 +46,5 @@ func follow(t *rapid.T, data []byte) string {
 		}
 		rest = rest[n:]
 	}
-	return c.check()
+	return c.Problem()
 }
