@@ -57,12 +57,9 @@ func (s *session) keepsCRD(c loaded, live, next *unstructured.Unstructured) stri
 		return cmp.Or(by, s.ownerOf(live))
 	}
 	name, version, _ := strings.Cut(live.GetAnnotations()[chartAnnotation], " ")
-	if name == "" && s.last != nil && s.isMarked(live) {
-		name, version = c.chart.Name(), s.last.Chart.Metadata.Version
-	}
 	has, err := semver.NewVersion(version)
 	gets, otherErr := semver.NewVersion(c.chart.Metadata.Version)
-	if name == c.chart.Name() && err == nil && otherErr == nil {
+	if name == c.chart.Name() && version != renderedVersion && err == nil && otherErr == nil {
 		if has.GreaterThan(gets) {
 			return "the cluster has it from version " + version + " of the chart"
 		}

@@ -2,6 +2,8 @@ package helm
 
 import (
 	"cmp"
+	"errors"
+	"net"
 	"slices"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	releases "helm.sh/helm/v4/pkg/release"
 	"helm.sh/helm/v4/pkg/release/common"
 	release "helm.sh/helm/v4/pkg/release/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -39,6 +42,11 @@ func (s *session) install() error {
 	}
 	namespace := namespaceOf(s.Namespace)
 	namespace.SetLabels(with(c.namespaceLabels, s.NamespaceLabels))
+	if len(namespace.GetLabels())+len(c.crds) > 0 {
+		if err := s.refuseOthers(); err != nil {
+			return err
+		}
+	}
 	if err := s.api.ApplyObject(s.ctx, namespace, namespaceManager); err != nil {
 		return err
 	}
@@ -69,6 +77,31 @@ func (s *session) install() error {
 	return cmp.Or(err, s.api.AwaitKinds(s.ctx, objects))
 }
 
+// refuseOthers checks who owns the objects of a release that Ichor has not installed yet, before its namespace and definitions change.
+func (s *session) refuseOthers() error {
+	if s.last != nil && s.last.Labels[revisionLabel] != "" {
+		return nil
+	}
+	c, err := load(s.Release) // Helm changes the chart that it is given
+	if err != nil {
+		return err
+	}
+	next, err := s.deploy(c, action.DryRunServer)
+	var answer apierrors.APIStatus
+	var broken net.Error
+	switch {
+	case errors.As(err, &answer), errors.As(err, &broken):
+		return err
+	case err != nil:
+		return nil //nolint:nilerr // the templates may need those definitions, and review checks the objects again
+	}
+	objects, err := s.objects(next.Manifest)
+	if err == nil {
+		_, err = s.existing(objects)
+	}
+	return err
+}
+
 // wasDeployed reports whether an installation of the release has ended.
 func (s *session) wasDeployed() bool {
 	return s.last != nil && s.last.Info.Status != common.StatusUninstalled && slices.ContainsFunc(s.history, func(r *release.Release) bool {
@@ -79,6 +112,7 @@ func (s *session) wasDeployed() bool {
 // deploy runs Helm's upgrade. Until an installation has ended it runs that again: an upgrade would leave out the hooks that are still to run.
 // review checks whose the objects are.
 func (s *session) deploy(c loaded, dry action.DryRunStrategy) (*release.Release, error) {
+	s.cfg.Capabilities = nil // Helm would keep those of a dry run before the definitions
 	s.cfg.CustomTemplateFuncs, s.rendering = c.functions, s.child.limitRendering()
 	defer s.rendering.Stop()
 	defer func(was bool) { s.DryRun = was }(s.DryRun)

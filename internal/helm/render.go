@@ -3,12 +3,14 @@ package helm
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"text/template"
 
 	"helm.sh/helm/v4/pkg/chart/common"
 	"helm.sh/helm/v4/pkg/chart/common/util"
+	chart "helm.sh/helm/v4/pkg/chart/v2"
 	chartutil "helm.sh/helm/v4/pkg/chart/v2/util"
 	"helm.sh/helm/v4/pkg/engine"
 	release "helm.sh/helm/v4/pkg/release/v1"
@@ -46,7 +48,13 @@ func render(r cluster.Release) (cluster.RenderedChart, error) {
 	}
 	looked := false
 	lookup := func(_, _, _, _ string) map[string]any { looked = true; return map[string]any{} }
-	files, err := engine.Engine{CustomTemplateFuncs: template.FuncMap{"lookup": lookup}}.Render(c.chart, top)
+	renderer := engine.Engine{CustomTemplateFuncs: template.FuncMap{"lookup": lookup}}
+	files, err := renderer.Render(c.chart, top)
+	if err != nil && !looked { // a later addon or an operator may add an API that the chart requires
+		capabilities.APIVersions = append(capabilities.APIVersions, askedAPIs(c.chart)...)
+		_, again := renderer.Render(c.chart, top)
+		looked = looked || again == nil
+	}
 	if err != nil && looked {
 		out.Undecided = failed(err, r.Values).Error()
 		return out, nil
@@ -73,6 +81,21 @@ func render(r cluster.Release) (cluster.RenderedChart, error) {
 	objects, err := kube.Decode("of addon "+r.Name, []byte(strings.Join(slices.Concat(before, documents, after), "\n---\n")+"\n"))
 	out.Manifest = manifestOf(placed(r, append(c.crds, objects...)))
 	return out, err
+}
+
+var asksForAPI = regexp.MustCompile(`APIVersions\.Has\s+"([^"]+)"`)
+
+// askedAPIs returns the APIs for which the templates of a chart and its subcharts ask by name.
+func askedAPIs(c *chart.Chart) (out []string) {
+	for _, file := range c.Templates {
+		for _, match := range asksForAPI.FindAllSubmatch(file.Data, -1) {
+			out = append(out, string(match[1]))
+		}
+	}
+	for _, sub := range c.Dependencies() {
+		out = append(out, askedAPIs(sub)...)
+	}
+	return out
 }
 
 // placed gives objects the label and the namespace of their addon, and adds that namespace.

@@ -116,6 +116,20 @@ func TestRenderLeavesLookupUndecided(t *testing.T) {
 	}
 }
 
+// A chart may require an API that a later addon adds. Asking for one does not excuse another error.
+func TestRenderLeavesMissingAPIUndecided(t *testing.T) {
+	const needs = `{{ if not (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") }}{{ fail "install the operator" }}{{ end }}`
+	r := release("")
+	r.Archive = charts.New("a", "1.0.0", map[string]string{"templates/a.yaml": needs}).Archive
+	if made, err := helm.Render(t.Context(), r); err != nil || !strings.Contains(made.Undecided, "install the operator") {
+		t.Errorf("%+v, %v", made, err)
+	}
+	r.Archive = charts.New("a", "1.0.0", map[string]string{"templates/a.yaml": `{{ required "no name" .Values.name }}` + needs}).Archive
+	if made, err := helm.Render(t.Context(), r); !fault.Is(err, fault.Invalid) {
+		t.Errorf("without a required value: %+v, %v", made, err)
+	}
+}
+
 // Errors say what to change and do not quote values, which may be secrets.
 func TestRenderRefuses(t *testing.T) {
 	fails := charts.New("app", "1.0.0", map[string]string{"templates/a.yaml": `{{ fail (printf "%s is no token" .Values.token) }}`})

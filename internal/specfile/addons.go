@@ -113,7 +113,7 @@ func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record)
 		a.Chart = cluster.Chart{Name: made.Name, Version: made.Version, SHA256: sum}
 	}
 	if made.Undecided != "" {
-		l.Warnings.Add(field, "it needs objects in the cluster, so only a worker can check it: %s", made.Undecided)
+		l.Warnings.Add(field, "it needs objects or APIs of the cluster, so only a worker can check it: %s", made.Undecided)
 	}
 	return err
 }

@@ -81,6 +81,10 @@ func TestSameAsHelm(t *testing.T) {
 		}
 	}
 	for round, step := range []string{"install", "upgrade", "upgrade", "upgrade", "uninstall", "install again"} {
+		if step == "install again" {
+			ours.dropRevivedRoles(t)
+			theirs.dropRevivedRoles(t)
+		}
 		t.Run(fmt.Sprint(round+1, " ", step), func(t *testing.T) {
 			for _, s := range all {
 				t.Run(s.name, func(t *testing.T) {
@@ -145,6 +149,20 @@ func (s subject) step(t *testing.T, ours, theirs *plane, round int, uninstall bo
 	_, helmErr := theirs.helm(t, append(args, "--namespace", s.namespace)...)
 	if refused := s.name == "takes-over" && !uninstall; (err != nil) != refused || (helmErr != nil) != refused {
 		t.Errorf("Ichor: %v\nhelm: %v", err, helmErr)
+	}
+}
+
+// dropRevivedRoles deletes the aggregated ClusterRoles that their controller has created again, by applying their rules just after an
+// uninstall. Both helm and Ichor refuse them as objects of others, and it is chance in which cluster that happens.
+func (p *plane) dropRevivedRoles(t *testing.T) {
+	t.Helper()
+	roles := p.all.RbacV1().ClusterRoles()
+	for _, role := range must(roles.List(t.Context(), metav1.ListOptions{}))(t).Items {
+		if len(role.ManagedFields) == 1 && role.ManagedFields[0].Manager == "clusterrole-aggregation-controller" {
+			if err := roles.Delete(t.Context(), role.Name, metav1.DeleteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 }
 

@@ -25,7 +25,7 @@ func TestReleases(t *testing.T) {
 	for name, part := range map[string]func(*testing.T, *plane){
 		"kills": kills, "two at once": twoAtOnce, "long hook": longHook, "failed hook": failedHook, "definitions": definitions, "of others": ofOthers,
 		"of helm": ofHelm, "refused object": refusedObject, "dry run": dryRun, "removal": removal, "adoption": adoption, "refused pods": refusedPods,
-		"large chart": largeChart, "behind": behind,
+		"large chart": largeChart, "behind": behind, "adopted definitions": adoptedDefinitions,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -105,10 +105,12 @@ func definitions(t *testing.T, p *plane) {
 		body := must(os.ReadFile(filepath.Join("testdata/charts", folder, "crds/widgets.yaml")))(t)
 		return releaseOf("kinds", charts.New("kinds", v, map[string]string{
 			"crds/widgets.yaml":  strings.ReplaceAll(string(body), "example.com", group),
-			"templates/one.yaml": "{apiVersion: " + group + "/v1, kind: Widget, metadata: {name: a}}",
+			"templates/one.yaml": `{{ if .Capabilities.APIVersions.Has "` + group + `/v1" }}{apiVersion: ` + group + "/v1, kind: Widget, metadata: {name: a}}{{ end }}",
 		}), "")
 	}
-	must(finish(t, p.InstallRelease, version("1.0.0", "kind-old")))(t)
+	if must(finish(t, p.InstallRelease, version("1.0.0", "kind-old")))(t); p.get(t, group+"/v1", "Widget", "kinds", "a") == nil {
+		t.Error("the templates have not seen the API of the chart's own definition")
+	}
 	skipping := version("1.1.0", "kind-new")
 	skipping.SkipCRDs = true
 	if must(finish(t, p.InstallRelease, skipping))(t); hasColour() {
@@ -121,6 +123,27 @@ func definitions(t *testing.T, p *plane) {
 		left+"the chart's lacks v1.spec.colour, and may be older; to take it, apply it with kubectl")
 	if !hasColour() {
 		t.Error("the definition has lost a field")
+	}
+}
+
+// adoptedDefinitions have no known version, so an older chart does not replace them.
+func adoptedDefinitions(t *testing.T, p *plane) {
+	const group = "adopted.example.com"
+	newer := strings.NewReplacer("example.com", group, "metadata: {", "metadata: {labels: {ichor.dev/addon: adopted}, ").
+		Replace(string(must(os.ReadFile("testdata/charts/kind-new/crds/widgets.yaml"))(t)))
+	r := releaseOf("adopted", packed(t, "kind-old", group), "")
+	r.Earlier.Manifest = []byte(newer + `
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: adopted}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: adopted, labels: {ichor.dev/addon: adopted}}}`)
+	eventually(t, func() error { return p.API.Apply(t.Context(), "adopted", r.Earlier.Manifest) })
+	must(finish(t, p.InstallRelease, r))(t)
+	r.Digest += "again"
+	must(finish(t, p.InstallRelease, r))(t)
+	live := p.get(t, "apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "widgets."+group)
+	if !strings.Contains(fmt.Sprint(live.Object["spec"]), "colour") || live.GetAnnotations()["meta.helm.sh/release-name"] != "adopted" {
+		t.Errorf("the definition has lost a field, or was not adopted: %v", live)
 	}
 }
 
@@ -138,7 +161,11 @@ func ofOthers(t *testing.T, p *plane) {
 		p.create(t, fmt.Sprintf("{apiVersion: v1, kind: Secret, data: {a: Yg==}, metadata: {namespace: %s, name: db, %s}}", name, tc.marks))
 		marks := map[string]string{"hook": "annotations: {helm.sh/hook: pre-install}"}[name]
 		r := releaseOf(name, chartOf("{apiVersion: v1, kind: Secret, stringData: {a: CANARY}, metadata: {name: db, "+marks+"}}"), "")
+		r.NamespaceLabels = map[string]string{"team": "a"}
 		wantRefusal(t, p.InstallRelease, r, tc.want)
+		if name != "hook" && p.get(t, "v1", "Namespace", "", name).GetLabels()["team"] != "" { // hooks are checked with the revision
+			t.Errorf("%s: the namespace has got the labels of the refused addon", name)
+		}
 		must(finish(t, p.UninstallRelease, r))(t)
 		if history := p.history(t, name); len(history) > 0 || p.data(t, "Secret", name, "db", "a") != "Yg==" {
 			t.Errorf("%s: the Secret has changed, or there are the revisions %v", name, history)
