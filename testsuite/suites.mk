@@ -30,7 +30,7 @@ packages = $(or $(patsubst $(MODULE)/%,./%,$(shell GOFLAGS= GOWORK= $(GO) list .
 # These have targets of their own. Every other package is one of make unit.
 NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy releases layers realtalos% realcluster)
 # The longest begin first, so that no core is idle at the end.
-LONGEST := ./workflows ./starter ./internal/kube
+LONGEST := ./testsuite/lives ./workflows ./starter ./internal/kube
 units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
 # Without AWS and Git, the worker of a first demo must refuse what needs them.
 test_noaws = $(call suite,-tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
@@ -66,7 +66,7 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 
 # The packages below testsuite that CI runs in one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
-E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup addons gitops backup alerts lifecycle buttons cloud)
+E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud addons gitops backup lifecycle alerts buttons)
 SYSTEMS := peers-aws install peers $(E2E) e2e/released peers-talos standalone provider devcloud/machines
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
