@@ -263,12 +263,14 @@ func (b *Backups) CheckBackup(ctx context.Context, in CheckBackupInput) (CheckBa
 	}
 	read := func(w io.Writer) error { return backups.ReadBackup(ctx, out.Backup, w) }
 	proof, due := cluster.BackupProof{At: b.Now().UTC()}, false
-	err = b.Files.Start(ctx, read, func(has cluster.EtcdSnapshot) (_ bool, err error) {
+	var unstored error // kept from Start, which takes a full disk for its own
+	err = b.Files.Start(ctx, read, func(has cluster.EtcdSnapshot) (bool, error) {
 		proof.EtcdSnapshot = has
-		if err = ofCluster(rec, has.Members); err == nil && !due {
+		err := ofCluster(rec, has.Members)
+		if err == nil && !due {
 			// The weekly test needs more room and time, and must not keep a backup from being proven.
 			out.Backup.Proof = &proof
-			due, err = b.prove(ctx, backups, rec, out.Backup)
+			due, unstored = b.prove(ctx, backups, rec, out.Backup)
 		}
 		return due, err
 	})
@@ -276,7 +278,7 @@ func (b *Backups) CheckBackup(ctx context.Context, in CheckBackupInput) (CheckBa
 	case out.Backup.Proof == nil && fault.Is(err, fault.Invalid):
 		proof.Damage, out.Backup.Proof = reasonOf(err), &proof
 	case !due, err != nil && ctx.Err() != nil:
-		return out, err
+		return out, cmp.Or(unstored, err)
 	case err == nil:
 		proof.Started = proof.At
 	case fault.Is(err, fault.Invalid): // all of it could be read, so this is no damage

@@ -100,7 +100,7 @@ type SnapshotFiles interface {
 	Check(ctx context.Context, write func(io.Writer) error) (cluster.EtcdSnapshot, error)
 	// Raise gives use the snapshot without alarms and former values, and with a revision that is later than all that clients can know.
 	Raise(ctx context.Context, write func(io.Writer) error, use func(io.Reader) error) error
-	// Start is Check, and gives its result to due, perhaps twice. If that returns true, it restores the snapshot into an etcd of its own,
+	// Start is Check, and gives its result to due, perhaps repeatedly. If that returns true, it restores the snapshot into an etcd of its own,
 	// starts it, counts its keys and writes one. Errors: NotFound when the programs of etcd are not installed, or too old; those of due.
 	Start(ctx context.Context, write func(io.Writer) error, due func(cluster.EtcdSnapshot) (bool, error)) error
 }

@@ -206,6 +206,32 @@ func testRaise(t *testing.T) {
 
 func always(cluster.EtcdSnapshot) (bool, error) { return true, nil }
 
+// A test that waits for another one has given up its database, and reads it again.
+func TestStartWaitsWithoutItsDatabase(t *testing.T) {
+	snapshot := snapshotOf(t, all, changes...)
+	synctest.Test(t, func(t *testing.T) {
+		defer func(was chan struct{}) { starting = was }(starting)
+		starting = make(chan struct{}, 1) // of this bubble
+		starting <- struct{}{}
+		reads, ended := 0, make(chan error)
+		go func() {
+			ended <- Files{Dir: t.TempDir(), Programs: t.TempDir()}.Start(t.Context(), func(w io.Writer) error {
+				reads++
+				return writing(snapshot)(w)
+			}, always)
+		}()
+		if synctest.Wait(); inMemory.TryLock() {
+			inMemory.Unlock()
+		} else {
+			t.Error("it waits with its database")
+		}
+		<-starting
+		if err := <-ended; !errors.Is(err, ErrNoProgram) || reads != 2 || len(starting) > 0 {
+			t.Errorf("after %d reads, with %d tests running: %v", reads, len(starting), err)
+		}
+	})
+}
+
 // Without the programs of etcd nothing is started, which is no damage.
 func TestStartWithoutPrograms(t *testing.T) {
 	err := Files{Dir: t.TempDir(), Programs: t.TempDir()}.Start(t.Context(), writing(snapshotOf(t, all, changes...)), always)

@@ -38,20 +38,45 @@ const (
 // ErrNoProgram says that there is no program of etcd.
 var ErrNoProgram = errors.New("the programs etcd and etcdutl were not found")
 
-// starting has room for the one etcd that this process starts at a time.
+// starting has room for the one etcd that this process starts at a time: each needs memory for all keys.
 var starting = make(chan struct{}, 1)
 
+var errBusy = errors.New("another test runs")
+
 // Start is Check, and gives its result to due. If that returns true, it restores the snapshot as Talos does it, starts an etcd with
-// the result, and requires that it has all keys and takes a write. due is called again when the snapshot has to move from memory to the
-// disk. Errors: Invalid when etcd refuses the snapshot; NotFound when the programs are missing (ErrNoProgram) or older than the data;
-// those of Check and of due.
+// the result, and requires that it has all keys and takes a write. The snapshot is read again, and due is called again, after a wait for
+// another test or when memory lacks room. Errors: Invalid when etcd refuses the snapshot; NotFound when the programs are missing
+// (ErrNoProgram) or older than the data; those of Check and of due.
 func (f Files) Start(ctx context.Context, write func(io.Writer) error, due func(cluster.EtcdSnapshot) (bool, error)) error {
-	err := f.with(ctx, write, func(dir string, file *os.File, has contents) error {
+	locked := false
+	defer func() {
+		if locked {
+			<-starting
+		}
+	}()
+	test := func(dir string, file *os.File, has contents) error {
 		if yes, err := due(has.EtcdSnapshot); err != nil || !yes {
 			return err
 		}
+		if !locked {
+			select {
+			case starting <- struct{}{}:
+				locked = true
+			default:
+				return errBusy
+			}
+		}
 		return f.start(ctx, dir, file, has)
-	})
+	}
+	err := f.with(ctx, write, test)
+	if errors.Is(err, errBusy) { // it waits without its database, which would take the room of the running test
+		select {
+		case starting <- struct{}{}:
+			locked = true
+			err = f.with(ctx, write, test)
+		case <-ctx.Done():
+		}
+	}
 	return cmp.Or(ctx.Err(), err) // programs that were stopped have refused nothing
 }
 
@@ -67,12 +92,6 @@ func (f Files) start(ctx context.Context, parent string, file *os.File, has cont
 	}
 	if err := reads(ctx, server, has.Storage); err != nil {
 		return err
-	}
-	select { // each needs memory for all keys
-	case starting <- struct{}{}:
-		defer func() { <-starting }()
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 	sweep(memory)
 	sweep(f.disk())

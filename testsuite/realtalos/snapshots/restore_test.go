@@ -85,16 +85,17 @@ func TestSecondRestore(t *testing.T) {
 
 // The programs of the worker's image test the backups of both versions. Older programs do not try.
 func TestWeeklyTest(t *testing.T) {
+	due := func(cluster.EtcdSnapshot) (bool, error) { return true, nil }
 	for version, programs := range versions {
 		s := start(t, programs, nil)
 		s.put("key", "value")
 		s.must("maintenance/alarm", object{"action": "ACTIVATE", "memberID": "4711", "alarm": "NOSPACE"})
 		snapshot := s.snapshot()
-		if err := files(t, newest).Start(t.Context(), version, snapshot); err != nil {
+		if err := files(t, newest).Start(t.Context(), snapshot, due); err != nil {
 			t.Errorf("data of %s: %v", version, err)
 		}
 		want := map[string]fault.Kind{newest: fault.NotFound}[programs]
-		if err := files(t, older).Start(t.Context(), version, snapshot); fault.KindOf(err) != want {
+		if err := files(t, older).Start(t.Context(), snapshot, due); fault.KindOf(err) != want {
 			t.Errorf("data of %s with the older programs: %v, want %q", version, err, want)
 		}
 	}
