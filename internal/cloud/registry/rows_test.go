@@ -12,11 +12,8 @@ import (
 
 const intro = `# Clouds side by side
 
-The same spec creates the same cluster on every cloud, except for ` + "`spec.cloud`" + `, the flavors and the
-differences on this page. ` + "`go generate ./internal/cloud/registry`" + ` writes it from the catalog and the
-providers, and a test fails when it is out of date. [` + "`ichor compare`" + `](cli.md) lists the differences
-between the clusters of two specs. The [benchmarks](benchmarks.md) have the number of requests for a
-node. See also [how to add a cloud](../guides/add-a-cloud.md).
+A spec creates the same cluster on every cloud, except for ` + "`spec.cloud`" + `, the flavors and the differences below.
+` + "`go generate ./internal/cloud/registry`" + ` writes this page.
 `
 
 // row is a property of all clouds, with the value of each. The explanation is the same for all.
@@ -54,13 +51,13 @@ var sections = []section{{"In the spec", []row{
 		return "in all zones of a region"
 	}},
 	{
-		"Chain", "`spec.cloud.credentials`", "references that the worker resolves; for `chain:` it uses the credentials of its environment",
+		"Chain", "`spec.cloud.credentials`", "`chain:` uses the worker's own credentials",
 		func(_ *testing.T, c column) string {
 			return references(c.limits.Chain)
 		},
 	},
 	{"NetworkBits", "`spec.network.cidr`", "for a network that Ichor creates", func(_ *testing.T, c column) string { return c.ranges() }},
-	{"NetworkTaken", "… addresses that machines cannot get", "", func(_ *testing.T, c column) string {
+	{"NetworkTaken", "… reserved addresses", "", func(_ *testing.T, c column) string {
 		if c.limits.NetworkTaken == 0 {
 			return "network and broadcast address"
 		}
@@ -73,7 +70,7 @@ var sections = []section{{"In the spec", []row{
 		return fmt.Sprintf("%d, one for each zone; machines cannot get %d addresses of each", 1<<c.limits.ZoneBits, c.limits.ZoneTaken)
 	}},
 	{"MinDiskGiB", "`diskGiB`, at least", "", func(_ *testing.T, c column) string { return gib(c.limits.MinDiskGiB) }},
-	{"HypervisorMiB HypervisorPercent", "Memory that the hypervisor keeps, at most", "not promised to the autoscaler", func(_ *testing.T, c column) string {
+	{"HypervisorMiB HypervisorPercent", "Maximum hypervisor overhead", "subtracted from the autoscaler's node template", func(_ *testing.T, c column) string {
 		if c.limits.HypervisorMiB == 0 && c.limits.HypervisorPercent == 0 {
 			return "none"
 		}
@@ -111,7 +108,7 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "another one is sent after " + span(c.caps.Settle+c.caps.AbsenceWindow)
 	}},
-	{"SpreadLimit", "Spread over hosts", "groups with `antiAffinity` get as many as they need", func(t *testing.T, c column) string { return c.placement(t) }},
+	{"SpreadLimit", "Spread over hosts", "for groups with `antiAffinity`", func(t *testing.T, c column) string { return c.placement(t) }},
 	{"SpreadAtOnce", "… whose machines are created", "", func(_ *testing.T, c column) string {
 		if c.caps.SpreadAtOnce {
 			return "at the same time"
@@ -146,7 +143,7 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "the nodes: Talos ingress rules"
 	}},
-	{"SizeOf", "Names of flavors tell their size", "so that `ichor validate` compares alternatives", func(_ *testing.T, c column) string {
+	{"SizeOf", "Flavor names encode the size", "lets `ichor validate` compare alternatives", func(_ *testing.T, c column) string {
 		return yes(c.limits.SizeOf != nil)
 	}},
 	{"VolumeZoneLabel", "Labels by zone", "in the autoscaler's template of an empty group", func(_ *testing.T, c column) string {
@@ -175,7 +172,7 @@ var sections = []section{{"In the spec", []row{
 		return yes(ok)
 	}},
 }}, {"Network and endpoint", []row{
-	{"", "Created for a cluster, in this order", "each is a step of its own", func(t *testing.T, c column) string {
+	{"", "Created for a cluster, in this order", "one step each", func(t *testing.T, c column) string {
 		return c.kinds(t, func(*cloud.InfrastructureSpec) {})
 	}},
 	{"", "… in an existing network", "existing resources are checked and never deleted", func(t *testing.T, c column) string {
@@ -195,7 +192,7 @@ var sections = []section{{"In the spec", []row{
 	{"PrivateNodes", "Private nodes and endpoint", "[without public addresses](../guides/private.md)", func(_ *testing.T, c column) string {
 		return yes(c.limits.PrivateNodes)
 	}},
-	{"OpenEndpoint", "The load balancer admits", "the Kubernetes API demands client certificates in any case", func(_ *testing.T, c column) string {
+	{"OpenEndpoint", "The load balancer admits", "the Kubernetes API always requires authentication", func(_ *testing.T, c column) string {
 		if c.limits.OpenEndpoint {
 			return "any address"
 		}
@@ -208,13 +205,13 @@ var sections = []section{{"In the spec", []row{
 }}, {"Waits", []row{
 	{"Settle", "`--settle`", "how long a create without an answer may still take effect", func(_ *testing.T, c column) string { return span(c.caps.Settle) }},
 	{
-		"AbsenceWindow", "`--absence-window`", "least time between the reads that prove that it had no effect",
+		"AbsenceWindow", "`--absence-window`", "minimum time between the two reads that verify it had no effect",
 		func(_ *testing.T, c column) string { return span(c.caps.AbsenceWindow) },
 	},
-	{"CreateTimeout", "`--create-timeout`", "limit of one create request", func(_ *testing.T, c column) string { return span(c.caps.CreateTimeout) }},
+	{"CreateTimeout", "`--create-timeout`", "timeout of one create request", func(_ *testing.T, c column) string { return span(c.caps.CreateTimeout) }},
 	{
 		"PostWindow", "`--post-window`", "how late in an attempt the create request may be sent",
 		func(_ *testing.T, c column) string { return span(c.caps.PostWindow) },
 	},
-	{"Poll", "`--cloud-poll`", "time between two reads of something that takes a while", func(_ *testing.T, c column) string { return span(c.caps.Poll) }},
+	{"Poll", "`--cloud-poll`", "polling interval for cloud resources", func(_ *testing.T, c column) string { return span(c.caps.Poll) }},
 }}}
