@@ -3,8 +3,7 @@
 //
 //	go run ./testsuite/words [-all] [FOLDER...]
 //
-// Literals without a space (names, keys, units) are left out unless -all is given. With -retired it prints the places with
-// words that docs/reference/glossary.md has replaced, and how many there are of each.
+// Literals without a space (names, keys, units) are left out unless -all is given.
 package main
 
 import (
@@ -14,10 +13,8 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -28,16 +25,8 @@ var product = []string{"cmd", "starter", "workflows", "activities", "worker", "g
 
 func main() {
 	all := flag.Bool("all", false, "print literals without a space too")
-	retired := flag.Bool("retired", false, "print where retired words are used")
 	flag.Parse()
 	folders := flag.Args()
-	if *retired {
-		if err := printRetired(folders); err != nil {
-			fmt.Fprintln(os.Stderr, "words:", err)
-			os.Exit(1)
-		}
-		return
-	}
 	if len(folders) == 0 {
 		folders = product
 	}
@@ -53,32 +42,6 @@ func main() {
 			}
 		}
 	}
-}
-
-// printRetired prints each retired word with its place, and then the number of places per word.
-func printRetired(folders []string) error {
-	if len(folders) == 0 {
-		folders = []string{"."}
-	}
-	stored, err := storedNames("docs/reference/glossary.md")
-	if err != nil {
-		return err
-	}
-	count := map[string]int{}
-	for _, folder := range folders {
-		found, err := findRetired(folder, stored)
-		if err != nil {
-			return err
-		}
-		for _, f := range found {
-			count[f.word]++
-			fmt.Printf("%s:%d: %s (%s): %s\n", f.file, f.line, f.word, f.standard, printable(f.text.text))
-		}
-	}
-	for _, word := range slices.Sorted(maps.Keys(count)) {
-		fmt.Printf("%5d %s\n", count[word], word)
-	}
-	return nil
 }
 
 // printable is a text on one line, without control characters.
