@@ -155,7 +155,7 @@ func loadTLS(ctx context.Context, c config, tel *telemetry.Telemetry) (credentia
 		return nil, err
 	}
 	until := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "ichor_provider_certificate_not_after_seconds", Help: "When the server's certificate ends, in seconds since 1970.",
+		Name: "ichor_provider_certificate_not_after_seconds", Help: "Expiry time of the server's certificate, in seconds since 1970.",
 	}, func() float64 { return float64(files.NotAfter().Unix()) })
 	if err := errors.Join(tel.Registerer().Register(refused), tel.Registerer().Register(until)); err != nil {
 		return nil, err

@@ -28,11 +28,11 @@ func counter(name, help string, value func(snapshot.Numbers) int64) metric {
 var snapshotMetrics = []metric{
 	gauge("ichor_provider_left_out_groups", "Groups that were never read since the start and are not shown.",
 		func(n snapshot.Numbers) int { return n.LeftOut }),
-	gauge("ichor_provider_silent_groups", "Groups that do not answer, as without a worker: read from memo and history.",
+	gauge("ichor_provider_silent_groups", "Groups that do not answer queries, for example without a worker, and are read from memo and history.",
 		func(n snapshot.Numbers) int { return n.Silent }),
 	gauge("ichor_provider_unnamed_instances", "Instances whose machines are not known.",
 		func(n snapshot.Numbers) int { return n.Unnamed }),
-	gauge("ichor_provider_unconfirmed_requests", "Accepted requests that no state read from Temporal contains yet.",
+	gauge("ichor_provider_unconfirmed_requests", "Accepted requests that are not yet reflected in the state read from Temporal.",
 		func(n snapshot.Numbers) int { return n.Unconfirmed }),
 	gauge("ichor_provider_owed_cancellations", "Requests with an unknown outcome whose cancellation is not durable yet.",
 		func(n snapshot.Numbers) int { return n.Cancellations }),
@@ -52,13 +52,13 @@ var snapshotMetrics = []metric{
 		func(n snapshot.Numbers) int64 { return n.Discarded }),
 	counter("ichor_provider_cancelled_requests_total", "Requests with an unknown outcome that were cancelled.",
 		func(n snapshot.Numbers) int64 { return n.Cancelled }),
-	counter("ichor_provider_cloud_lists_total", "Lists of an account's machines that were begun.",
+	counter("ichor_provider_cloud_lists_total", "Requests to list an account's machines.",
 		func(n snapshot.Numbers) int64 { return n.Lists }),
-	counter("ichor_provider_cloud_list_failures_total", "Lists of an account's machines that failed.",
+	counter("ichor_provider_cloud_list_failures_total", "Failed requests to list an account's machines.",
 		func(n snapshot.Numbers) int64 { return n.ListsFailed }),
 	{prometheus.Opts{
 		Name: "ichor_provider_discovery_age_seconds",
-		Help: "Time since Temporal last listed all groups; known groups are read all the same.",
+		Help: "Time since Temporal last listed all groups. Known groups are still read when listing fails.",
 	}, prometheus.GaugeValue, func(n snapshot.Numbers) float64 {
 		if n.Discovered.IsZero() {
 			return -1

@@ -116,7 +116,7 @@ func (f *readiness) note(err error) {
 	defer f.mu.Unlock()
 	switch {
 	case err != nil && f.last == nil:
-		f.log.Error("the node groups cannot be read; what was read before is still served", "error", err)
+		f.log.Error("the node groups cannot be read; serving their last known state", "error", err)
 	case err == nil && f.last != nil:
 		f.log.Info("the node groups can be read again")
 	}

@@ -72,7 +72,7 @@ func standaloneGroups(ctx context.Context, c config, st *store.Store, t client.C
 		return nil, err
 	}
 	if c.Cluster != "" && c.Cluster != s.Cluster.Name {
-		return nil, fault.New(fault.Invalid, "read "+c.File, "--cluster is %s, the file is of %s", c.Cluster, s.Cluster.Name)
+		return nil, fault.New(fault.Invalid, "read "+c.File, "--cluster is %s, but the file is for %s", c.Cluster, s.Cluster.Name)
 	}
 	err = retryUnavailable(ctx, l, "start the groups of "+c.File, func(ctx context.Context) error {
 		return standalone.Start(ctx, t, s, standalone.StartOptions{TaskQueue: c.TaskQueue, Converter: cfg.Converter, Log: l})

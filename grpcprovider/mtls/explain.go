@@ -25,11 +25,11 @@ func explain(s *state, asked string, local net.Addr, err error) (Reason, string)
 	case errors.As(err, &name):
 		return WrongName, name.Error()
 	case errors.As(err, &foreign):
-		return ForeignCA, "the client certificate was issued by an authority that is not in the file of --tls-client-ca"
+		return ForeignCA, "the client certificate was issued by a CA that is not in the file of --tls-client-ca"
 	case errors.As(err, &invalid):
 		return dates(invalid, verify, err)
 	case hasNoCertificate(err):
-		return NoCertificate, "the client showed no certificate; the autoscaler's cloud config needs key and cert"
+		return NoCertificate, "the client presented no certificate; the autoscaler's cloud config needs key and cert"
 	case errors.As(err, &record):
 		return Plaintext, "the client does not speak TLS; the autoscaler's cloud config needs key, cert and cacert"
 	case errors.As(err, &remote) && remote.Op == "remote error": // the client's alert
@@ -58,7 +58,7 @@ func dates(invalid x509.CertificateInvalidError, verify *tls.CertificateVerifica
 	case invalid.Reason == x509.Expired:
 		return Expired, fmt.Sprintf("the certificate of %s expired at %s", invalid.Cert.Subject, invalid.Cert.NotAfter)
 	case invalid.Reason == x509.IncompatibleUsage:
-		return WrongUsage, fmt.Sprintf("the certificate of %s is not for clients", leaf.Subject)
+		return WrongUsage, fmt.Sprintf("the certificate of %s is not valid for client authentication", leaf.Subject)
 	}
 	return Protocol, err.Error()
 }

@@ -51,13 +51,13 @@ func TestRefusalsAreExplained(t *testing.T) {
 		reason mtls.Reason
 		line   string
 	}{
-		"no certificate":          {dial: client(nil, "provider.test"), reason: mtls.NoCertificate, line: "the client showed no certificate"},
-		"no certificate, TLS 1.2": {dial: client(nil, "provider.test", tls.VersionTLS12), reason: mtls.NoCertificate, line: "the client showed no certificate"},
+		"no certificate":          {dial: client(nil, "provider.test"), reason: mtls.NoCertificate, line: "the client presented no certificate"},
+		"no certificate, TLS 1.2": {dial: client(nil, "provider.test", tls.VersionTLS12), reason: mtls.NoCertificate, line: "presented no certificate"},
 		"foreign CA":              {dial: client(issued(theirs, nil), "provider.test"), reason: mtls.ForeignCA, line: "issuer=\"CN=theirs\""},
 		"foreign CA, TLS 1.2":     {dial: client(issued(theirs, nil), "provider.test", tls.VersionTLS12), reason: mtls.ForeignCA, line: "issuer=\"CN=theirs\""},
 		"expired":                 {dial: client(issued(ours, past), "provider.test"), reason: mtls.Expired, line: "CN=autoscaler expired at"},
 		"not yet valid":           {dial: client(issued(ours, future), "provider.test"), reason: mtls.NotYetValid, line: "CN=autoscaler is valid from"},
-		"a server's certificate":  {dial: client(issued(ours, onlyServer), "provider.test"), reason: mtls.WrongUsage, line: "is not for clients"},
+		"a server's certificate":  {dial: client(issued(ours, onlyServer), "provider.test"), reason: mtls.WrongUsage, line: "is not valid for client"},
 		"wrong client name": {
 			names: []string{"autoscaler"}, dial: client(issued(ours, other), "provider.test"),
 			reason: mtls.WrongName, line: "somebody.test",

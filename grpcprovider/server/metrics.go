@@ -53,7 +53,7 @@ var (
 	descMax     = prometheus.NewDesc("ichor_provider_max_size", "Maximum size, by group.", groupLabels, nil)
 	descPaused  = prometheus.NewDesc("ichor_provider_paused", "1 for groups that are paused.", groupLabels, nil)
 	descUnread  = prometheus.NewDesc("ichor_provider_unread",
-		"1 for groups that could not be read: they are shown as they were, and refuse requests.", groupLabels, nil)
+		"1 for groups that could not be read: they show their last known state and refuse requests.", groupLabels, nil)
 	descInst = prometheus.NewDesc("ichor_provider_instances",
 		"Instances by group and state: creating, running, deleting, failed.", []string{"group", "state"}, nil)
 	descAge  = prometheus.NewDesc("ichor_provider_snapshot_age_seconds", "Time since the state of all groups was last read.", nil, nil)

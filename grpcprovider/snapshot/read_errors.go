@@ -185,7 +185,7 @@ func (s reader) found(ctx, stop context.Context, d *discovery) ([]string, error)
 		if needed {
 			return nil, d.err
 		}
-		s.cfg.Log.Debug("groups cannot be listed; those that are known are read", "error", d.err)
+		s.cfg.Log.Debug("groups cannot be listed; known groups are still read", "error", d.err)
 	}
 	ids := s.indexed
 	s.indexed = nil

@@ -115,7 +115,7 @@ func (f File) credentials(known catalog.Cloud, p *cluster.Problems) string {
 	case f.CloudscaleAPIToken != "":
 		m := variable.FindStringSubmatch(cluster.Trim(f.CloudscaleAPIToken))
 		if m == nil {
-			p.Add("cloudscaleAPIToken", "is taken as ${NAME} of an environment variable only; write credentials: %s", advice)
+			p.Add("cloudscaleAPIToken", "supports ${NAME} only for an environment variable; write credentials: %s", advice)
 			return ""
 		}
 		return "env:" + m[1] + m[2]
@@ -185,7 +185,7 @@ func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p
 	r.params = g.Params
 	g.tags(&r, f.ClusterTag, s, p)
 	if r.adopt != nil && known.Name != "" && !known.Adopts {
-		p.Add(field+".tag", "machines of %s that exist cannot be taken over; leave out tag and clusterTag, and the group begins empty", s.cloud)
+		p.Add(field+".tag", "existing machines on %s cannot be adopted; omit tag and clusterTag to start with an empty group", s.cloud)
 	}
 	if g.UserData == "" {
 		p.Add(field+".userData", "is required: \"@path\" of a file with the machine config, or the text itself")
@@ -256,7 +256,7 @@ func (g Group) tags(r *group, clusterTag string, s *settings, p *cluster.Problem
 	case g.Tag == "" && clusterTag != "":
 		key = otherGroupTag
 	case g.Tag == "":
-		s.notes = append(s.notes, fmt.Sprintf("group %s has no tag, so no server that exists is taken over", g.Name))
+		s.notes = append(s.notes, fmt.Sprintf("group %s has no tag, so no existing server is adopted", g.Name))
 		key = ""
 	case key == "" || value == "" && pair:
 		p.Add(r.field+".tag", "must be the key of a tag, or key=value")
@@ -272,7 +272,7 @@ func (g Group) tags(r *group, clusterTag string, s *settings, p *cluster.Problem
 	}
 	for _, k := range slices.Sorted(maps.Keys(want)) {
 		if have, ok := r.Tags[k]; ok && have != want[k] {
-			p.Add(r.field+".tags", "sets %q to another value than the servers of the group have", k)
+			p.Add(r.field+".tags", "sets %q to a different value than the group's servers have", k)
 		}
 		if r.Tags == nil {
 			r.Tags = map[string]string{}
@@ -310,14 +310,14 @@ func (s settings) checkPrices(p *cluster.Problems) {
 		field := "prices." + flavor
 		switch v := s.prices[flavor]; {
 		case !used[flavor]:
-			p.Add(field, "is of a flavor that no group uses")
+			p.Add(field, "is for a flavor that no group uses")
 		case v <= 0 || math.IsInf(v, 0) || math.IsNaN(v):
 			p.Add(field, "must be more than 0")
 		}
 	}
 	for _, flavor := range slices.Sorted(maps.Keys(used)) {
 		if _, ok := s.prices[flavor]; !ok {
-			p.Add("prices", "has no price of %s; give all or none", flavor)
+			p.Add("prices", "has no price for %s; set prices for all flavors or for none", flavor)
 		}
 	}
 }

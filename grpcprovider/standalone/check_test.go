@@ -78,7 +78,7 @@ var badFiles = []struct {
 	}},
 	{
 		"machines of AWS that exist", strings.Replace(minimal, "rma1", "eu-central-1a", 1) + "cloud: aws\n",
-		[]string{"nodeGroups[0].tag (line 10): machines of aws that exist cannot be taken over"},
+		[]string{"nodeGroups[0].tag (line 10): existing machines on aws cannot be adopted"},
 	},
 	{
 		"parameters of another cloud", withGroup("  params: {securityGroup: sg-1}\n"),
@@ -87,7 +87,7 @@ var badFiles = []struct {
 	{"no such surroundings", strings.Replace(minimal, "env:CLOUDSCALE_API_TOKEN", `"chain:"`, 1), []string{"credentials (line 2): "}},
 	{"a token as credentials", strings.Replace(minimal, "env:CLOUDSCALE_API_TOKEN", canary, 1), []string{"credentials (line 2): is not a reference"}},
 	{"a token in the other spelling", strings.Replace(minimal, "credentials: env:CLOUDSCALE_API_TOKEN", "cloudscaleAPIToken: "+canary, 1), []string{
-		"cloudscaleAPIToken (line 2): is taken as ${NAME}",
+		"cloudscaleAPIToken (line 2): supports ${NAME}",
 	}},
 	{"two credentials", minimal + "cloudscaleAPIToken: $TOKEN\n", []string{"cloudscaleAPIToken (line 11): cannot be combined"}},
 	{"a kubeconfig as text", minimal + "kubeconfig: " + canary + "\n", []string{"kubeconfig (line 11): is not a reference"}},
@@ -114,11 +114,11 @@ var badFiles = []struct {
 		"nodeGroups[0].serverGroupUUID (line 12): is not supported", "nodeGroups[0].sshKeys (line 11): is not supported",
 	}},
 	{"prices", minimal + "prices: {flex-4-1: 1, flex-4-2: 0}\n", []string{
-		"prices.flex-4-1 (line 11): is of a flavor that no group uses", "prices.flex-4-2 (line 11): must be more than 0",
+		"prices.flex-4-1 (line 11): is for a flavor that no group uses", "prices.flex-4-2 (line 11): must be more than 0",
 	}},
 	{
 		"a price is missing", withGroup("  alternatives: [{flavor: flex-8-2}]\n") + "prices: {flex-4-2: 1}\n",
-		[]string{"prices (line 12): has no price of flex-8-2"},
+		[]string{"prices (line 12): has no price for flex-8-2"},
 	},
 	{
 		"a cluster tag that is no name", strings.Replace(minimal, "cluster: shop", "clusterTag: Shop", 1),

@@ -160,7 +160,7 @@ func (e runningGroup) refuse(id string, want api.GroupInput) error {
 	if len(changed) == 0 {
 		return nil
 	}
-	message := fmt.Sprintf("the running group has another %s than the file, and cannot change it. Restore the old value in the file",
+	message := fmt.Sprintf("the running group differs from the file in its %s, and cannot change it. Restore the old value in the file",
 		strings.Join(changed, ", "))
 	if e.started.Cluster == want.Cluster {
 		message += fmt.Sprintf("; or, to use the value of the file (the machines stay, and are found again by their tags), run\n"+

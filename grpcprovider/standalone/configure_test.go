@@ -182,14 +182,14 @@ func TestStartRefusesWhatAGroupCannotBeTold(t *testing.T) {
 		want   string
 		stays  bool // no advice to terminate
 	}{
-		{name: "cloud", change: func(g *api.GroupInput) { g.Cloud.Provider, g.Cluster.UID = "other", "other" }, want: "another cloud than", stays: true},
+		{name: "cloud", change: func(g *api.GroupInput) { g.Cloud.Provider, g.Cluster.UID = "other", "other" }, want: "in its cloud,", stays: true},
 		{name: "credentials", change: func(g *api.GroupInput) {
 			g.Cloud.Credentials, g.Cluster.UID, g.Standalone.Kube.Ref.UID = "env:B", "other", "other"
-		}, want: "another credentials than", stays: true},
-		{name: "tag", change: func(g *api.GroupInput) { g.Standalone.AdoptTag, g.Max = &cluster.Tag{Key: "a"}, 99 }, want: "another tag than"},
-		{name: "tag of all", change: func(g *api.GroupInput) { g.Standalone.AdoptAlso = []cluster.Tag{{Key: "a"}} }, want: "another tag than"},
-		{name: "no subnets any more", change: func(g *api.GroupInput) { g.Subnets = []string{"s"} }, want: "another subnets than"},
-		{name: "no params any more", change: func(g *api.GroupInput) { g.Params = []cluster.Tag{{Key: "a", Value: "b"}} }, want: "another params than"},
+		}, want: "in its credentials,", stays: true},
+		{name: "tag", change: func(g *api.GroupInput) { g.Standalone.AdoptTag, g.Max = &cluster.Tag{Key: "a"}, 99 }, want: "in its tag,"},
+		{name: "tag of all", change: func(g *api.GroupInput) { g.Standalone.AdoptAlso = []cluster.Tag{{Key: "a"}} }, want: "in its tag,"},
+		{name: "no subnets any more", change: func(g *api.GroupInput) { g.Subnets = []string{"s"} }, want: "in its subnets,"},
+		{name: "no params any more", change: func(g *api.GroupInput) { g.Params = []cluster.Tag{{Key: "a", Value: "b"}} }, want: "in its params,"},
 		{name: "a cluster of Ichor", change: func(g *api.GroupInput) { g.Standalone = nil }, want: "serve that with --cluster shop", stays: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -172,7 +172,7 @@ func (s settings) setup(uid string, userData []activities.UserData) Setup {
 	switch s.kubeconfig {
 	case KubeconfigNone:
 		kube.None = true
-		out.Notes = append(out.Notes, "kubeconfig is none: a machine that runs counts as joined, none is replaced, and no Node object is deleted")
+		out.Notes = append(out.Notes, "kubeconfig is none: a running machine counts as joined, no machine is replaced, and no Node object is deleted")
 	case KubeconfigInCluster:
 		kube.Kubeconfig = activities.InCluster
 	default:

@@ -147,7 +147,7 @@ func TestLoadWithoutKubeconfigSaysWhatThatMeans(t *testing.T) {
 	if k := s.Groups[0].Standalone.Kube; !k.None || k.Kubeconfig != "" {
 		t.Errorf("%+v", k)
 	}
-	if len(s.Notes) != 1 || !strings.Contains(s.Notes[0], "none is replaced, and no Node object is deleted") {
+	if len(s.Notes) != 1 || !strings.Contains(s.Notes[0], "no machine is replaced, and no Node object is deleted") {
 		t.Errorf("notes: %q", s.Notes)
 	}
 }

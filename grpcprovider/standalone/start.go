@@ -96,7 +96,7 @@ func (o StartOptions) ensure(ctx context.Context, c Temporal, in api.GroupInput)
 			return err
 		}
 	}
-	return fault.New(fault.Unavailable, "start "+id, "the workflow ends and starts again and again; another program seems to control it")
+	return fault.New(fault.Unavailable, "start "+id, "the workflow keeps ending and restarting; another program seems to control it")
 }
 
 func (o StartOptions) start(ctx context.Context, c Temporal, id string, in api.GroupInput) (runID string, err error) {
@@ -136,7 +136,7 @@ func latest(ctx context.Context, c Temporal, id string) (*latestRun, error) {
 	case errors.As(err, &missing):
 		return nil, nil
 	case err != nil:
-		return nil, temporalFault("look for "+id, err)
+		return nil, temporalFault("find "+id, err)
 	}
 	info := d.GetWorkflowExecutionInfo()
 	return &latestRun{id: info.GetExecution().GetRunId(), running: api.Running(info.GetStatus())}, nil

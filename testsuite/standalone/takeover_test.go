@@ -144,7 +144,7 @@ func (x *takeover) takenOver() {
 			x.t.Errorf("server %s: tags %v", uuid, tags)
 		}
 	}
-	if log := x.log("provider"); !strings.Contains(log, "none is replaced, and no Node object is deleted") {
+	if log := x.log("provider"); !strings.Contains(log, "no machine is replaced, and no Node object is deleted") {
 		x.t.Errorf("the log does not explain the consequences of having no kubeconfig:\n%s", log)
 	}
 }
@@ -326,7 +326,7 @@ func (x *takeover) changeTag() {
 		x.t.Error(err)
 	}
 	log := x.log("provider")
-	for _, want := range []string{"another tag than the file", "temporal workflow terminate --workflow-id " + workflowID} {
+	for _, want := range []string{"differs from the file in its tag", "temporal workflow terminate --workflow-id " + workflowID} {
 		if !strings.Contains(log, want) {
 			x.t.Errorf("the log lacks %q:\n%s", want, log)
 		}
