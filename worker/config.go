@@ -100,7 +100,7 @@ func parseConfig(args []string, getenv func(string) string, out io.Writer) (conf
 
 func (c *config) define(s *settings.Set) {
 	t := &c.Timing
-	s.Text("task-queue", &c.TaskQueue, "task queue to work on")
+	s.Text("task-queue", &c.TaskQueue, "Temporal task queue to poll")
 	s.Text("store", &c.Store, "URL of the encrypted store (default: in the user's data folder)")
 	s.Text("store-key", &c.StoreKey, "URL of the store's key (default: a key file beside a file store)")
 	s.Text("factory-url", &c.FactoryURL, "Image Factory")
@@ -113,35 +113,35 @@ func (c *config) define(s *settings.Set) {
 	s.Text("otlp-endpoint", &c.OTLPEndpoint, "where to send OpenTelemetry traces; empty for none")
 	s.Text("log-format", &c.LogFormat, "text or json")
 	s.Text("log-level", &c.LogLevel, "debug, info, warn or error")
-	s.Text("codec-keys", &c.CodecKeys, "references of payload encryption keys, comma-separated, the first encrypts; empty for none")
-	s.Text("codec-clear", (*string)(&c.CodecClear), "what to do with payloads that are not encrypted: accept, or refuse where there are keys")
+	s.Text("codec-keys", &c.CodecKeys, "references to payload encryption keys, comma-separated; the first one encrypts; empty for none")
+	s.Text("codec-clear", (*string)(&c.CodecClear), "what to do with unencrypted payloads: accept, or refuse if keys are set")
 	s.Text("secret-env", &c.SecretEnv, "environment variables that specs may refer to, comma-separated; empty for any")
-	s.Text("secret-files", &c.SecretFiles, "folders that specs may refer to files of, comma-separated; empty for any, or for none when secret-env is set")
-	s.Text("custom-resources", &c.Objects.Namespace, "Kubernetes namespace whose Cluster objects clusters follow; empty for none")
+	s.Text("secret-files", &c.SecretFiles, "folders whose files specs may refer to, comma-separated; empty for any, or for none when secret-env is set")
+	s.Text("custom-resources", &c.Objects.Namespace, "Kubernetes namespace to watch for Cluster objects; empty for none")
 	s.List("custom-resources-allow", &c.Objects.Allow,
-		"references to secrets that these objects may contain, comma-separated; one that ends with a slash allows all below it")
-	s.List("custom-resources-allow-url", &c.Objects.AllowURLs, "beginnings of URLs from which they may take documents, comma-separated")
-	s.List("custom-resources-adopt", &c.Objects.Adopt, "existing clusters that they may change although they have not created them, comma-separated")
+		"secret references that Cluster objects may use, comma-separated; a trailing slash allows everything below it")
+	s.List("custom-resources-allow-url", &c.Objects.AllowURLs, "URL prefixes from which Cluster objects may load documents, comma-separated")
+	s.List("custom-resources-adopt", &c.Objects.Adopt, "existing clusters that Cluster objects may adopt, comma-separated")
 	s.Number("request-rate", &c.RequestRate, "requests per second to one cloud account")
-	s.Count("activities", &c.Activities, 1, "activities at once")
+	s.Count("activities", &c.Activities, 1, "maximum number of concurrent activities")
 	s.Duration("heartbeat", &t.Heartbeat, "time without a heartbeat after which an activity counts as lost")
 	s.Duration("poll", &t.Poll, "time between two checks of a node")
-	s.Duration("backoff", &t.Backoff, "first pause before a failed call is repeated")
-	s.Duration("running-deadline", &t.Running, "how long a machine may take to run")
+	s.Duration("backoff", &t.Backoff, "initial back-off before a failed call is retried")
+	s.Duration("running-deadline", &t.Running, "how long a machine may take to start")
 	s.Duration("joined-deadline", &t.Joined, "how long a running machine may take to become a ready node")
 	s.Duration("image-deadline", &t.Image, "how long an image import may take")
 	s.Duration("bootstrap-deadline", &t.Bootstrap, "how long etcd and the Kubernetes API may take")
 	s.Duration("delete-deadline", &t.Delete, "how long the deletion of one resource may take")
-	s.Duration("provision-deadline", &t.Provision, "how long a machine for a larger group may take to become a ready node, replacements included")
-	s.Count("replacements", &t.Replacements, 0, "how often a machine that does not join is replaced within that time")
-	s.Duration("group-backoff", &t.GroupBackoff, "first pause of a group that cannot create its machines")
+	s.Duration("provision-deadline", &t.Provision, "how long a new machine of a growing group may take to become a ready node, including replacements")
+	s.Count("replacements", &t.Replacements, 0, "how many times a machine that does not join is replaced within that time")
+	s.Duration("group-backoff", &t.GroupBackoff, "initial back-off of a group that cannot create its machines")
 	s.Duration("drain-deadline", &t.Drain, "how long one attempt to drain a node may take")
 	s.DurationOrOff("reconcile-interval", &t.Reconcile, "time between two comparisons of a group with the cloud; off for never")
 	s.Duration("node-interval", &t.Nodes, "time between two checks of the ready nodes of a group")
-	s.Duration("repair-after", &t.Repair, "how long a node must be not ready before it is repaired, where its spec says auto")
-	s.Count("group-history", &t.HistoryLimit, 0, "events after which a group continues as new; 0 leaves it to the server")
+	s.Duration("repair-after", &t.Repair, "how long a node must be not ready before it is repaired, if its spec says auto")
+	s.Count("group-history", &t.HistoryLimit, 0, "history events after which a group's workflow continues as new; 0 lets the server decide")
 	s.DurationOf("settle", &c.Settle, "how long a create request without an answer may still take effect", ofCloud)
-	s.DurationOf("absence-window", &c.AbsenceWindow, "least time between the two reads that prove absence", ofCloud)
+	s.DurationOf("absence-window", &c.AbsenceWindow, "minimum time between the two reads that confirm that a resource does not exist", ofCloud)
 	s.DurationOf("create-timeout", &c.CreateTimeout, "time limit of one create request", ofCloud)
 	s.DurationOf("post-window", &c.PostWindow, "how late in an attempt the create request may be sent", ofCloud)
 	s.Text("sweep", (*string)(&c.Sweep.Mode), "what to do with machines that belong to no group: off, report or delete")
@@ -188,13 +188,13 @@ func (c *config) validate() []error {
 		}
 	}
 	if c.Timing.Replacements > maxReplacements {
-		problems = append(problems, fmt.Errorf("replacements: %d are too many, the most is %d", c.Timing.Replacements, maxReplacements))
+		problems = append(problems, fmt.Errorf("replacements: %d is too many; the maximum is %d", c.Timing.Replacements, maxReplacements))
 	} else if share := c.Timing.Provision / time.Duration(1+c.Timing.Replacements); share <= c.Timing.Poll {
-		problems = append(problems, fmt.Errorf("provision-deadline %s, shared by %d machines, must be longer than poll %s each",
+		problems = append(problems, fmt.Errorf("provision-deadline %s, divided among %d machines, must leave each more than poll %s",
 			c.Timing.Provision, 1+c.Timing.Replacements, c.Timing.Poll))
 	}
 	if h := c.Timing.HistoryLimit; h != 0 && h < leastHistory {
-		problems = append(problems, fmt.Errorf("group-history: %d events are too few, the least is %d", h, leastHistory))
+		problems = append(problems, fmt.Errorf("group-history: %d events are too few; the minimum is %d", h, leastHistory))
 	}
 	if post, bound := cmp.Or(c.PostWindow, mostPostWindow), cmp.Or(c.CreateTimeout, leastCreateTimeout); post >= bound {
 		problems = append(problems, fmt.Errorf("post-window %s must be shorter than create-timeout %s", post, bound))

@@ -14,13 +14,13 @@ import (
 const snapshotEvery = "snapshot-every"
 
 func (c *config) defineBackups(s *settings.Set) {
-	s.DurationOrOff(snapshotEvery, &c.Backups.Every, "time between two backups of a cluster's etcd, if its spec has none; off for none")
+	s.DurationOrOff(snapshotEvery, &c.Backups.Every, "time between two backups of a cluster's etcd, unless its spec sets one; off for none")
 	s.Count("snapshots-kept", &c.SnapshotsKept, 0,
-		"how many backups are kept for each cluster, if its spec does not say it; 0 for those of the last 24 hours, 7 days and 4 weeks")
+		"how many backups to keep for each cluster, unless its spec sets it; 0 keeps those of the last 24 hours, 7 days and 4 weeks")
 	s.Text("backup-stores", &c.BackupStores,
-		"beginnings of the URLs of stores that specs may name for backups, comma-separated; empty for any, or for none when secret-env is set")
-	s.Text("scratch", &c.Scratch, "folder for the databases of backups above 64 MiB while they are read; empty for that of temporary files")
-	s.Text("etcd", &c.EtcdPrograms, "folder of the programs etcd and etcdutl, by which backups are tested; empty for that of the worker, or PATH")
+		"URL prefixes of the stores that specs may use for backups, comma-separated; empty for any, or for none when secret-env is set")
+	s.Text("scratch", &c.Scratch, "folder for temporary copies of backup databases above 64 MiB; empty for the system's temporary folder")
+	s.Text("etcd", &c.EtcdPrograms, "folder with the etcd and etcdutl programs for restore tests; empty for the worker's own folder, or PATH")
 }
 
 // keepOlderSettings gives --snapshots-kept the meaning that it had when one snapshot a day was the default.

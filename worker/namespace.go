@@ -91,7 +91,7 @@ func prepareNamespace(ctx context.Context, c client.Client, namespace string, lo
 		return fault.New(fault.NotYet, op, "there is no namespace %[1]q; make it: temporal operator namespace create --namespace %[1]s --retention 72h",
 			namespace)
 	case refused(err):
-		return fault.New(fault.Unauthorized, op, "Temporal refuses these credentials for namespace %q; they need a role that may write in it: %v",
+		return fault.New(fault.Unauthorized, op, "Temporal refuses these credentials for namespace %q; they need a role with write permission in it: %v",
 			namespace, err)
 	case err != nil:
 		return fmt.Errorf("describe namespace %s: %w", namespace, err)
@@ -133,11 +133,11 @@ func ensureSearchAttributes(ctx context.Context, c client.Client, namespace stri
 	case err == nil, errors.As(err, &exists): // another worker was faster
 		return nil
 	case refused(err):
-		return fault.New(fault.NotYet, op, "this worker may not add search attributes; %s", howToAdd(namespace, names))
+		return fault.New(fault.NotYet, op, "this worker lacks permission to add search attributes; %s", howToAdd(namespace, names))
 	case errors.As(err, &invalid):
 		// With an SQL database a namespace has ten attributes of a type.
 		return fault.New(fault.NotYet, op,
-			"namespace %[1]q takes no %[2]d more of type Keyword (%[3]v); give Ichor a namespace of its own by TEMPORAL_NAMESPACE, "+
+			"namespace %[1]q has no room for %[2]d more of type Keyword (%[3]v); give Ichor a namespace of its own by TEMPORAL_NAMESPACE, "+
 				"or remove unused ones: temporal operator search-attribute remove --namespace %[1]s --name NAME", namespace, len(names), err)
 	}
 	return fmt.Errorf("add search attributes: %w", err)

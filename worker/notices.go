@@ -29,8 +29,8 @@ type notifySettings struct {
 }
 
 func (s *notifySettings) define(set *settings.Set) {
-	set.List("notify", &s.Texts, "receivers of messages about clusters, comma-separated, such as: slack url=env:SLACK_URL")
-	set.Duration("notify-after", &s.Lasting, "how long a problem has to last that may pass by itself, before people get a message")
+	set.List("notify", &s.Texts, "receivers of notifications about clusters, comma-separated, such as: slack url=env:SLACK_URL")
+	set.Duration("notify-after", &s.Lasting, "delay before alerting on transient problems")
 }
 
 // read reads the receivers, and returns what is wrong with them.
@@ -79,7 +79,7 @@ type noticeQueue struct {
 
 // Publish implements activities.NoticeQueue. Without notices the workflow only matters if it runs: something may be over.
 func (q noticeQueue) Publish(ctx context.Context, u plan.NoticesUpdate) error {
-	const op = "publish notices"
+	const op = "publish notifications"
 	id := cluster.NoticesID(u.Cluster)
 	if len(u.Notices) == 0 {
 		err := q.temporal.SignalWorkflow(ctx, id, "", api.SignalNotices, api.Own{Message: u})
@@ -89,7 +89,7 @@ func (q noticeQueue) Publish(ctx context.Context, u plan.NoticesUpdate) error {
 		return temporalFault(op, err)
 	}
 	_, err := q.temporal.SignalWithStartWorkflow(ctx, id, api.SignalNotices, api.Own{Message: u},
-		client.StartWorkflowOptions{ID: id, TaskQueue: q.queue, StaticSummary: u.Cluster + ": messages to people"},
+		client.StartWorkflowOptions{ID: id, TaskQueue: q.queue, StaticSummary: u.Cluster + ": notifications"},
 		api.TypeSendNotices, api.SendNoticesInput{Cluster: u.Cluster})
 	return temporalFault(op, err)
 }

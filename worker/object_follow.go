@@ -259,13 +259,14 @@ func (f *objectFollower) end(ctx context.Context, o *kube.ClusterObject) (time.D
 		_, err := f.release(ctx, o)
 		return 0, err
 	}
-	v := verdict{reason: reasonDeleting, message: "the cluster is being deleted; to see how far it is: ichor watch " + o.Name}
+	v := verdict{reason: reasonDeleting, message: "the cluster is being deleted; to see the progress: ichor watch " + o.Name}
 	switch {
 	case run.Running && run.Type == api.TypeDeleteCluster:
 	case is.suspended():
-		v = verdict{reason: reasonSuspended, stuck: true, message: "the cluster is deleted once the object is not suspended: " + annotate(o) + suspend + "-"}
+		v = verdict{reason: reasonSuspended, stuck: true, message: "the cluster is deleted once the object is no longer " +
+			"suspended: " + annotate(o) + suspend + "-"}
 	case run.Running:
-		v.message = run.Type + " is cancelled and ends at its next safe point; the cluster is deleted then"
+		v.message = run.Type + " is cancelled and ends at its next safe point; then the cluster is deleted"
 		if err := f.announce(ctx, o, v); err != nil {
 			return 0, err
 		}
@@ -277,7 +278,7 @@ func (f *objectFollower) end(ctx context.Context, o *kube.ClusterObject) (time.D
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return 0, err
 		}
-		v = verdict{reason: reasonDeletionFailed, stuck: true, message: "the cluster could not be deleted, which is tried again soon: " + out.Message}
+		v = verdict{reason: reasonDeletionFailed, stuck: true, message: "the cluster could not be deleted; Ichor will retry soon: " + out.Message}
 		return idlePause, f.report(ctx, o, is, v)
 	default:
 		if err := f.announce(ctx, o, v); err != nil {
@@ -307,7 +308,7 @@ func (f *objectFollower) deletionDue(o *kube.ClusterObject) bool {
 func (f *objectFollower) delete(ctx context.Context, rec cluster.Record) error {
 	name := rec.Ref.Name
 	_, err := f.starter.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.LifecycleID(name), TaskQueue: f.queue, StaticSummary: name + ": delete, as its custom resource says",
+		ID: cluster.LifecycleID(name), TaskQueue: f.queue, StaticSummary: name + ": delete, as requested by its custom resource",
 		WorkflowIDConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
 		WorkflowIDReusePolicy:    enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 		TypedSearchAttributes: temporal.NewSearchAttributes(

@@ -66,7 +66,7 @@ func explain(o *kube.ClusterObject, is found) verdict {
 	stuck := func(reason, format string, args ...any) verdict {
 		return verdict{reason: reason, message: fmt.Sprintf(format, args...), stuck: true}
 	}
-	const again = "delete this object and apply it again to create the cluster anew"
+	const again = "delete this object and apply it again to recreate the cluster"
 	if is.State == cluster.FollowApplied && is.exists() && !is.source.MayChange(is.record, is.FollowedCluster) {
 		is.State = cluster.FollowRefused // as the source finds before its next comparison
 	}
@@ -75,7 +75,7 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		if !is.exists() {
 			return stuck(reasonDeleted, "the cluster was deleted; %s", again)
 		}
-		return verdict{reason: reasonApplied, message: cmp.Or(is.Message, "the cluster is what the spec says"), ready: true}
+		return verdict{reason: reasonApplied, message: cmp.Or(is.Message, "the cluster matches the spec"), ready: true}
 	case cluster.FollowApplying:
 		if blocked := cmp.Or(is.progress.Blocked, is.Message); blocked != "" {
 			return stuck(reasonBlocked, "%s; for the remedy: ichor status %s", blocked, name)
@@ -89,11 +89,11 @@ func explain(o *kube.ClusterObject, is found) verdict {
 			return stuck(reasonRefused, "%s", notOwned(name, is))
 		}
 		if is.record.Phase != cluster.PhaseReady {
-			return stuck(reasonRefused, "%s; to go on: %s", is.Message, tryAgain)
+			return stuck(reasonRefused, "%s; to continue: %s", is.Message, tryAgain)
 		}
 		return stuck(reasonRefused, "%s", is.Message)
 	case cluster.FollowStopped:
-		return stuck(reasonStopped, "%s; to go on: %s", is.Message, tryAgain)
+		return stuck(reasonStopped, "%s; to continue: %s", is.Message, tryAgain)
 	case cluster.FollowFailed:
 		return stuck(reasonFailed, "%s; for the remedy: ichor status %s; to try again: %s", is.Message, name, tryAgain)
 	case cluster.FollowInvalid:
@@ -102,9 +102,9 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		return stuck(reasonDeleted, "the cluster was deleted; %s", again)
 	}
 	if is.suspended() {
-		return stuck(reasonSuspended, "the spec is applied once the object is not suspended: %s%s-", annotate(o), suspend)
+		return stuck(reasonSuspended, "the spec is applied once the object is no longer suspended: %s%s-", annotate(o), suspend)
 	}
-	return verdict{reason: reasonWaiting, message: cmp.Or(is.Message, "the cluster is changed soon")}
+	return verdict{reason: reasonWaiting, message: cmp.Or(is.Message, "the change will start soon")}
 }
 
 // notOwned says whose the cluster of an object is, and how the object gets it.
@@ -114,10 +114,10 @@ func notOwned(name string, is found) string {
 		why = "the cluster belongs to " + o.String()
 	}
 	if is.source.Adopts(name) {
-		return fmt.Sprintf("%s, which got it after this object was allowed to; to take it, who administers Ichor removes %s from the worker's "+
-			"--custom-resources-adopt, waits until this message changes, and adds it again", why, name)
+		return fmt.Sprintf("%s, which took it over after this object was allowed to adopt it; to adopt it again, "+
+			"Ichor's administrator must remove %s from the worker's --custom-resources-adopt, wait until this message changes, and add it again", why, name)
 	}
-	return why + "; who administers Ichor can allow this object to change the cluster, with the worker's --custom-resources-adopt " + name
+	return why + "; Ichor's administrator can allow this object to change the cluster, with the worker's --custom-resources-adopt " + name
 }
 
 // stepText names the step that an operation is at.
@@ -190,7 +190,7 @@ func drifted(name string, is found) (c metav1.Condition, known bool) {
 		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, reasonNotCompared, strings.Join(d.Unknown, "; ")
 	default:
 		c.Status, c.Reason = metav1.ConditionFalse, reasonNoDifference
-		c.Message = "the cluster is as its record says, as of " + d.Read.UTC().Format(api.Minutes)
+		c.Message = "the cluster has no drift, as of " + d.Read.UTC().Format(api.Minutes)
 	}
 	return c, true
 }

@@ -75,7 +75,7 @@ type sources struct {
 // object reads a Cluster object.
 func (s sources) object(ctx context.Context, name string) (*kube.ClusterObject, error) {
 	if s.api == nil {
-		return nil, fault.New(fault.Unavailable, "read Cluster "+name, "this worker follows no custom resources; give all workers the same settings")
+		return nil, fault.New(fault.Unavailable, "read Cluster "+name, "this worker does not watch custom resources; give all workers the same settings")
 	}
 	return s.api.Get(ctx, name)
 }
@@ -230,7 +230,7 @@ type noFiles struct{}
 
 // Open implements fs.FS.
 func (noFiles) Open(string) (fs.File, error) {
-	return nil, errors.New("a custom resource has no files beside it; put the text into inline, or apply the output of: ichor spec publish -f FILE")
+	return nil, errors.New("a custom resource cannot refer to files; put the text into inline, or apply the output of: ichor spec publish -f FILE")
 }
 
 // withoutLines removes the lines of problems: those of an object are not the ones that people have written.

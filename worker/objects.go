@@ -47,7 +47,7 @@ func followObjects(ctx context.Context, objects *kube.ClusterObjects, s sources,
 	var running sync.WaitGroup
 	running.Go(func() {
 		if err := objects.Follow(ctx, log, f.reconcile); err != nil {
-			log.ErrorContext(ctx, "Cluster objects are not followed", "error", err)
+			log.ErrorContext(ctx, "Cluster objects are not watched", "error", err)
 		}
 	})
 	return running.Wait

@@ -42,7 +42,7 @@ func (s schedules) DeleteSchedule(ctx context.Context, ref cluster.Ref) error {
 }
 
 func (s schedules) sweep(ref cluster.Ref, settings activities.SweepSettings) client.ScheduleOptions {
-	return s.options(cluster.SweepID(ref.Name), "looks for machines of cluster "+ref.Name+" that no group claims",
+	return s.options(cluster.SweepID(ref.Name), "finds machines of cluster "+ref.Name+" that no group claims",
 		spread(ref, settings.Every), api.TypeSweepOrphans, api.SweepInput{Cluster: ref, Settings: settings})
 }
 

@@ -69,7 +69,7 @@ func (r repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 		return out, err
 	}
 	for _, name := range others {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("%q is not read: it is a symbolic link or a submodule, or its name is no UTF-8", name))
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%q is not read: it is a symbolic link or a submodule, or its name is not UTF-8", name))
 	}
 	slices.Sort(names)
 	r.silent = map[string]bool{}
