@@ -187,7 +187,7 @@ func (s *stable) holds() (done bool, saw string) {
 		s.since = time.Now()
 	}
 	held := time.Since(s.since)
-	return held >= s.need, strings.TrimSpace(fmt.Sprintf("all is well for %s of %s", held.Round(time.Second), s.need))
+	return held >= s.need, strings.TrimSpace(fmt.Sprintf("healthy for %s of %s", held.Round(time.Second), s.need))
 }
 
 // within limits one call inside an activity to d, or to the heartbeat timeout if that is shorter.

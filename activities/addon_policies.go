@@ -190,7 +190,7 @@ func (r rolePolicies) whoNeeds(ctx context.Context, rec cluster.Record, p cluste
 		switch {
 		case fault.Is(err, fault.NotFound):
 		case err != nil:
-			return nil, fault.New(fault.KindOf(err), "find out who needs the policy "+p.Policy, "it is not known whether cluster %q does: %v", name, err)
+			return nil, fault.New(fault.KindOf(err), "find users of the policy "+p.Policy, "cannot determine whether cluster %q needs it: %v", name, err)
 		case other.Ref == rec.Ref && needing(other, p.Policy) == "":
 		case holding(other, p) != "" && other.Spec.Cloud.Provider == rec.Spec.Cloud.Provider && mayShareAccount(rec.Accounts, other.Accounts):
 			return &other.Ref, nil

@@ -195,7 +195,7 @@ func TestPoliciesThatStay(t *testing.T) {
 		"in another region":  {others: other(func(r *cluster.Record) { r.Accounts = []string{"1.us-east-1"} }), stays: true},
 		"on another cloud":   {others: other(func(r *cluster.Record) { r.Spec.Cloud.Provider = "another" })},
 		"being deleted":      {others: other(func(r *cluster.Record) { r.Phase = cluster.PhaseDeleting })},
-		"a record not read":  {others: other(func(r *cluster.Record) { r.Schema = 0 }), stays: true, kept: `it is not known whether cluster "other" does`},
+		"a record not read":  {others: other(func(r *cluster.Record) { r.Schema = 0 }), stays: true, kept: `cannot determine whether cluster "other" needs it`},
 		"manifests need it": {others: other(func(r *cluster.Record) {
 			r.Spec.Addons, r.Policies = nil, []cluster.RolePolicy{{Addon: "manifests/volumes", Role: "nodes", Policy: ebsPolicy}}
 		}), stays: true},

@@ -74,7 +74,7 @@ func (k *Kube) InstallAddons(ctx context.Context, in InstallAddonsInput) (Instal
 		return run.out, err
 	}
 	for _, a := range run.left {
-		run.out.Problems = append(run.out.Problems, FailedAddon(a.Name, "it has not ended: "+run.waits[a.Name]))
+		run.out.Problems = append(run.out.Problems, FailedAddon(a.Name, "it has not finished: "+run.waits[a.Name]))
 	}
 	_, err = (&Records{Store: k.Store, Now: time.Now}).swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
 		was := rec.AddonProblems
@@ -149,7 +149,7 @@ func (i *installation) await(ctx context.Context) error {
 	start := func(a cluster.Addon) *helmCall {
 		c := &helmCall{hooked: make(chan struct{}), done: make(chan struct{})}
 		reached := sync.OnceFunc(func() { close(c.hooked) })
-		c.hook.Store("Helm works on it")
+		c.hook.Store("Helm is running")
 		calls.Go(func() {
 			defer close(c.done)
 			c.changes, c.err = i.install(outer, a, cluster.ReleaseOptions{Restore: i.in.Restore}, func(hook string) { c.hook.Store(hook); reached() })
@@ -196,7 +196,7 @@ func (i *installation) pass(ctx context.Context, start func(cluster.Addon) *helm
 			delete(i.running, a.Name)
 		default:
 			if i.waits[a.Name] = fmt.Sprint(c.hook.Load()); ctx.Err() != nil {
-				return fault.New(fault.NotYet, "install addons", "the time is over")
+				return fault.New(fault.NotYet, "install addons", "timed out")
 			}
 			continue
 		}

@@ -22,7 +22,7 @@ type PruneAddonsInput struct {
 // stay, as do those that manifests of the spec have, with their policies. One that fails does not stop the others; the result and the
 // record name it. Safe to repeat. Errors: those of the store, and Unavailable.
 func (k *Kube) PruneAddons(ctx context.Context, in PruneAddonsInput) (PruneManifestsResult, error) {
-	defer heartbeat(ctx, "uninstalling former addons")()
+	defer heartbeat(ctx, "uninstalling removed addons")()
 	var out PruneManifestsResult
 	api, rec, err := k.api(ctx, in.Ref)
 	if err != nil {
@@ -102,11 +102,11 @@ func (k *Kube) uninstall(
 			ctx, cancel = context.WithTimeout(ctx, time.Until(end)*9/10/time.Duration(shares))
 			defer cancel()
 		}
-		waits := "Helm works on it"
+		waits := "Helm is running"
 		err := poll(ctx, "uninstall it", 4*k.Timing.Poll, func(ctx context.Context) (done bool, saw string, err error) {
 			changes, err = api.UninstallRelease(ctx, r, cluster.ReleaseOptions{}, func(hook string) { waits = hook })
 			if ctx.Err() != nil {
-				return false, waits, fault.New(fault.NotYet, "", "the time is over")
+				return false, waits, fault.New(fault.NotYet, "", "timed out")
 			}
 			return err == nil, "", err
 		})

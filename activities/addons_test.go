@@ -31,7 +31,7 @@ func TestInstallAddons(t *testing.T) {
 	wantType(t, err, "")
 	want := InstallAddonsResult{
 		Applied:  []string{"cni", "later"},
-		Problems: []AddonProblem{FailedAddon("broken", "apply: refused"), FailedAddon("jobs", "it has not ended: its kind is not served yet")},
+		Problems: []AddonProblem{FailedAddon("broken", "apply: refused"), FailedAddon("jobs", "it has not finished: its kind is not served yet")},
 	}
 	s.rec.Due = DueOf([]string{"broken"})
 	if got := s.rec.FailedAddons(); !slices.Equal(got, []string{"addon broken has failed: apply: refused"}) {
@@ -64,7 +64,7 @@ func TestInstallAddonsPassesAHook(t *testing.T) {
 	s := withAddons("jobs", "hook", "cni", "fine", "kinds", "fine")
 	s.rec.Spec.Addons[2].Rendered.APIs = []string{"example.com/v1"}
 	out, err := act(t, s.upgrades().InstallAddons, InstallAddonsInput{Ref: testRef})
-	want := InstallAddonsResult{Applied: []string{"cni", "kinds"}, Problems: []AddonProblem{FailedAddon("jobs", "it has not ended: a hook runs")}}
+	want := InstallAddonsResult{Applied: []string{"cni", "kinds"}, Problems: []AddonProblem{FailedAddon("jobs", "it has not finished: a hook runs")}}
 	if wantType(t, err, ""); !cmp.Equal(want, out) || !slices.Equal(s.applied, []string{"kinds=fine prepared", "cni=fine", "kinds=fine"}) {
 		t.Errorf("%+v after %q", out, s.applied)
 	}

@@ -70,7 +70,7 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		return TakeBackupResult{}, err
 	}
 	if in.Scheduled && rec.Spec.Backup.Interval(b.Settings.Every) <= 0 {
-		return TakeBackupResult{Skipped: "backups are switched off by spec.backup or --snapshot-every"}, nil
+		return TakeBackupResult{Skipped: "backups are disabled by spec.backup or --snapshot-every"}, nil
 	}
 	backups, err := b.Stores.Open(ctx, rec.Spec.Backup.Store())
 	if err == nil { // the copy of an outdated record would take the place of the right keys
@@ -96,7 +96,7 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		out.Leaderless = true
 	}
 	if errors.Is(err, errNoneLeft) {
-		err = fault.New(fault.Unavailable, "back up etcd", "no control plane gives a snapshot: %s", strings.Join(from.why, "; "))
+		err = fault.New(fault.Unavailable, "back up etcd", "no control plane could provide a snapshot: %s", strings.Join(from.why, "; "))
 	}
 	if err != nil {
 		return TakeBackupResult{}, err
@@ -217,7 +217,7 @@ func (b *Backups) copyRecord(ctx context.Context, backups BackupStore, at time.T
 	for _, s := range documents {
 		body, err := b.Store.Body(ctx, rec.Ref, s.Source.Ref, s.Source.SHA256)
 		if fault.Is(err, fault.NotFound) { // the backup must not fail for it
-			activity.GetLogger(ctx).Warn("a document of the spec is lost", "field", s.Field)
+			activity.GetLogger(ctx).Warn("a document of the spec is missing from the store", "field", s.Field)
 			continue
 		}
 		if err != nil {
@@ -308,7 +308,7 @@ func ofCluster(rec cluster.Record, members []string) error {
 	if len(members) == 0 || slices.ContainsFunc(members, func(m string) bool { return strings.HasPrefix(m, own) }) {
 		return nil
 	}
-	return fault.New(fault.Invalid, "check a backup", "it is of another cluster, with the control planes %s", listed(members))
+	return fault.New(fault.Invalid, "check a backup", "it belongs to another cluster, with the control planes %s", listed(members))
 }
 
 // lastStarted returns the key of the newest backup from which an etcd was started for a test, empty when the next test is due.

@@ -124,7 +124,7 @@ func (b *Backups) forgetEmpty(ctx context.Context, ref cluster.Ref, former []*ke
 	former = slices.DeleteFunc(former, func(p *keptBackups) bool { return p.where == rec.Spec.Backup.Store() })
 	for _, p := range former {
 		if err := p.DeleteBackups(ctx, ref); err != nil {
-			return fmt.Errorf("delete the copies of the record in a former store of backups: %w", err)
+			return fmt.Errorf("delete the copies of the record in a previous backup store: %w", err)
 		}
 	}
 	_, err = records.swap(ctx, ref, func(rec *cluster.Record) (bool, error) {
@@ -160,7 +160,7 @@ func (b *Backups) ExpireBackups(ctx context.Context, _ ExpireBackupsInput) (Expi
 		}
 		switch deleted, err := b.expire(ctx, e); {
 		case fault.Is(err, fault.Unauthorized, fault.Invalid): // protected by the owner of the store
-			activity.GetLogger(ctx).Warn("the backups of a deleted cluster stay", "cluster", e.Ref.Name, "uid", e.Ref.UID, "error", err)
+			activity.GetLogger(ctx).Warn("the backups of a deleted cluster are kept", "cluster", e.Ref.Name, "uid", e.Ref.UID, "error", err)
 		case err != nil: // those of other clusters go on
 			failed = append(failed, fmt.Errorf("backups of the deleted cluster %q (uid %s): %w", e.Ref.Name, e.Ref.UID, err))
 		case deleted:
@@ -191,7 +191,8 @@ func (b *Backups) expire(ctx context.Context, e EndedBackups) (deleted bool, err
 			break
 		}
 		if last != nil && last.At.After(e.At) {
-			activity.GetLogger(ctx).Warn("the backups of a deleted cluster stay, since it was recovered elsewhere", "cluster", e.Ref.Name, "uid", e.Ref.UID)
+			activity.GetLogger(ctx).Warn("the backups of a deleted cluster are kept, "+
+				"because it was recovered elsewhere", "cluster", e.Ref.Name, "uid", e.Ref.UID)
 			return false, b.Stores.ForgetEnded(ctx, e.Ref)
 		}
 		stores, open = append(stores, backups), b.Stores.OpenFormer

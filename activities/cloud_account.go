@@ -61,7 +61,7 @@ func (a accounts) prove(ctx context.Context, ref cluster.Ref, p cloud.Provider, 
 	const op = "verify the cloud account"
 	if have.Empty() && unnamed {
 		return fault.Prove(op, fault.Proof{
-			Statement: fmt.Sprintf("this is the account of cluster %q", ref.Name), Source: "the cloud's service for identities",
+			Statement: fmt.Sprintf("this is the account of cluster %q", ref.Name), Source: "the cloud's identity service",
 			Remedy: "Until then no resource counts as deleted",
 		})
 	}

@@ -35,7 +35,7 @@ type CheckAccountResult struct {
 // the schematic at the Image Factory, which costs nothing. Errors: Unauthorized, NotFound or
 // Invalid for the credentials; Unavailable.
 func (c *Cloud) CheckAccount(ctx context.Context, in CheckAccountInput) (CheckAccountResult, error) {
-	defer heartbeat(ctx, "asking the account")()
+	defer heartbeat(ctx, "checking the account")()
 	return c.lacks(ctx, in)
 }
 
@@ -103,7 +103,7 @@ func clockLack(ahead time.Duration) cloud.AccountProblem {
 		way = "behind"
 	}
 	return cloud.AccountProblem{
-		Problem: fmt.Sprintf("the clock of ichor-worker's machine is %s %s the cloud's, so machines and clusters will refuse the certificates that it makes",
+		Problem: fmt.Sprintf("the clock of ichor-worker's machine is %s %s the cloud's, so machines and clusters will refuse the certificates that it issues",
 			ahead.Abs().Round(time.Second), way),
 		Remedy: "synchronise it there, for example with: timedatectl set-ntp true",
 	}
@@ -113,7 +113,7 @@ func clockLack(ahead time.Duration) cloud.AccountProblem {
 func lackOf(field string, err error) cloud.AccountProblem {
 	lack := cloud.AccountProblem{Field: field, Problem: err.Error()}
 	if fault.Is(err, fault.Unavailable) {
-		lack.Remedy = "see that ichor-worker can reach it, and ask again"
+		lack.Remedy = "check that ichor-worker can reach it, and try again"
 	}
 	return lack
 }

@@ -67,8 +67,9 @@ func TestCheckAccountTellsAWrongClock(t *testing.T) {
 	for ahead, want := range map[time.Duration]string{
 		0: "",
 		20 * time.Minute: "the clock of ichor-worker's machine is 20m0s ahead of the cloud's, so machines and clusters will refuse the certificates " +
-			"that it makes",
-		-2 * time.Hour: "the clock of ichor-worker's machine is 2h0m0s behind the cloud's, so machines and clusters will refuse the certificates that it makes",
+			"that it issues",
+		-2 * time.Hour: "the clock of ichor-worker's machine is 2h0m0s behind the cloud's, " +
+			"so machines and clusters will refuse the certificates that it issues",
 	} {
 		a := &askable{groupFixture: &groupFixture{flavors: mixedFlavors}, ahead: ahead}
 		got, err := (&Cloud{Clouds: a}).lacks(t.Context(), CheckAccountInput{Name: "demo", Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}})

@@ -69,7 +69,7 @@ func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) problemList {
 			field, flavor := fmt.Sprintf("spec.nodeGroups[%d].alternatives[%d].flavor", i, j), cmp.Or(a.Flavor, g.Flavor)
 			check(field, flavor, cmp.Or(a.Zone, g.Zone))
 			if have, want := arch(flavor), arch(g.Flavor); have != "" && want != "" && have != want {
-				out.add(field, "flavor %q is %s and the group's own is %s: one group has one image", flavor, have, want)
+				out.add(field, "flavor %q is %s, but the group's flavor is %s; all machines of a group use the same image", flavor, have, want)
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problem
 			kept := was.Flavor == g.Flavor && slices.ContainsFunc(was.Alternatives, func(b cluster.Alternative) bool { return b.Flavor == a.Flavor })
 			if known && !kept && g.Min < g.Max && less(other, own) {
 				out.add(fmt.Sprintf("spec.nodeGroups[%d].alternatives[%d].flavor", i, j), "%s (%s) is smaller than the group's %s (%s), so the autoscaler "+
-					"would get machines that its pods do not fit; name a flavor of the same size, or give this one a group of its own",
+					"would add machines that are too small for the pending pods; use a flavor of the same size, or put this one in a separate group",
 					a.Flavor, size(other), g.Flavor, size(own))
 			}
 		}

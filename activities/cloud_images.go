@@ -19,7 +19,7 @@ type PinVersionsInput struct {
 // FreezeVersions resolves versions, contract, schematic and image, which are pinned from
 // then on. Safe to repeat: a schematic is identified by its content.
 func (c *Cloud) FreezeVersions(ctx context.Context, in PinVersionsInput) (cluster.Pinned, error) {
-	defer heartbeat(ctx, "asking the Image Factory")()
+	defer heartbeat(ctx, "querying the Image Factory")()
 	flavors, err := c.flavors(ctx, in.Spec.Cloud)
 	if err != nil {
 		return cluster.Pinned{}, err
@@ -71,7 +71,7 @@ func archOf(flavors []cloud.Flavor, name string) string {
 }
 
 func images(ctx context.Context, clouds Clouds, c cluster.Cloud) (cloud.Images, cloud.Capabilities, error) {
-	return openAs[cloud.Images](ctx, clouds, c, "imports no images")
+	return openAs[cloud.Images](ctx, clouds, c, "does not support image imports")
 }
 
 // EnsureImageInput names an image and the cluster that uses it; Create as in

@@ -66,7 +66,7 @@ func (c *Cloud) EnsureMachine(ctx context.Context, in EnsureMachineInput) (Ensur
 		if late := time.Since(begun); late > p.Capabilities().PostWindow {
 			// The workflow may have given this attempt up already.
 			return EnsureMachineResult{}, fault.New(fault.Unavailable, "create machine "+in.Machine.Name,
-				"rendering its config took %s, longer than a create may be sent after its start; nothing was sent", late.Round(time.Second))
+				"rendering its config took %s, which is past the deadline for sending the create request; nothing was sent", late.Round(time.Second))
 		}
 	}
 	out.MachineResult, err = p.EnsureMachine(ctx, req)
@@ -144,7 +144,7 @@ func recorded(ctx context.Context, p cloud.Provider, account string, rec cluster
 			return nil
 		}
 	}
-	return fault.New(fault.Unsafe, op, "%s is no image of cluster %q", image, rec.Ref.Name)
+	return fault.New(fault.Unsafe, op, "%s is not an image of cluster %q", image, rec.Ref.Name)
 }
 
 // ListMachinesInput names an account and an owner.

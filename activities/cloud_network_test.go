@@ -88,7 +88,7 @@ func TestAdministratorsKeepTheWorker(t *testing.T) {
 				wantType(t, err, "")
 				return
 			}
-			wantType(t, err, fault.Invalid, "spec.network.adminCIDRs: this worker calls nodes from 198.51.100.7")
+			wantType(t, err, fault.Invalid, "spec.network.adminCIDRs: this worker connects to nodes from 198.51.100.7")
 		})
 	}
 }

@@ -142,7 +142,7 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 	}
 	out := FindOrphansResult{Mode: s.Settings.Mode}
 	if out.Mode == SweepOff {
-		out.Skipped = "sweeps are switched off by --sweep"
+		out.Skipped = "sweeps are disabled by --sweep"
 		return out, nil
 	}
 	rec, _, err := (&Records{Store: s.Store}).record(ctx, in.Ref)

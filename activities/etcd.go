@@ -73,7 +73,7 @@ func readEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []Upg
 			v.silent[t.Node.Name] = etcdDown
 			if healths[i].Service == etcdFailed {
 				v.failed = append(v.failed, t.Node.Name)
-				v.silent[t.Node.Name] += ", and Talos has given up starting it; see its console, and reboot it"
+				v.silent[t.Node.Name] += ", and Talos has stopped trying to start it; check its console, and reboot it"
 			}
 		default:
 			nameMembers(healths[i].Members, nodes)
@@ -310,7 +310,7 @@ func (e *Etcd) wait(ctx context.Context, in EtcdGateInput, repair func(context.C
 func (e *Etcd) readsDataAfter(ctx context.Context, bundle secrets.Value, v etcdView, in EtcdGateInput) error {
 	i := slices.IndexFunc(in.Nodes, func(t UpgradeTarget) bool { return t.Node.Name == in.Leaving })
 	if i < 0 {
-		return fault.New(fault.Internal, "roll back", "%s is no control plane", in.Leaving)
+		return fault.New(fault.Internal, "roll back", "%s is not a control plane", in.Leaving)
 	}
 	f, err := facts(ctx, e.Machines, bundle, in.Nodes[i])
 	if err != nil {
@@ -322,8 +322,8 @@ func (e *Etcd) readsDataAfter(ctx context.Context, bundle secrets.Value, v etcdV
 	}
 	if ok, why := plan.EtcdReadableAfterRollback(f.Version, in.Other, storage); !ok {
 		return fault.New(fault.Unsafe, "roll back",
-			"%s would lose its etcd: %s. Upgrade to a later Talos instead (ichor upgrade %s --talos VERSION), or replace the node (ichor replace %s %s). If "+
-				"the Talos in its other slot can read the data, give its version: --other-slot VERSION",
+			"%s would lose its etcd: %s. Upgrade to a later Talos instead (ichor upgrade %s --talos VERSION), or replace the node (ichor replace %s %s). "+
+				"If the Talos in its other slot can read the data, specify its version: --other-slot VERSION",
 			in.Leaving, why, in.Ref.Name, in.Ref.Name, in.Leaving)
 	}
 	return nil
@@ -356,7 +356,8 @@ func (v etcdView) gate(in EtcdGateInput) (missing string, err error) {
 	switch {
 	case in.Leaving != "" && len(in.Nodes) == 1 && !in.Single:
 		return "", fault.New(fault.Unsafe, op,
-			"%s is the only control plane: the Kubernetes API is out while it is worked on, and that needs consent (strategy.singleControlPlane)", in.Leaving)
+			"%s is the only control plane, so the Kubernetes API will be down while it is changed; "+
+				"allow this with --single-control-plane (strategy.singleControlPlane)", in.Leaving)
 	case in.Leaving != "" && len(in.Nodes) == 2 && !in.ForGood:
 		_, why := plan.QuorumAllows(2, 2, 0, 1)
 		return "", fault.New(fault.Unsafe, op, "%s", why)
@@ -413,13 +414,13 @@ func (v etcdView) unhealthy(in EtcdGateInput) string {
 	case v.split != "":
 		return v.split
 	case len(unknown) > 0:
-		return "members of etcd that are no control plane of this cluster: " + listed(unknown)
+		return "etcd members that are not control planes of this cluster: " + listed(unknown)
 	case len(absent) > 0:
-		return "control planes that are no member of etcd: " + listed(absent)
+		return "control planes that are not etcd members: " + listed(absent)
 	case len(v.learners) > 0:
-		return "learners that do not vote yet: " + listed(v.learners) + "; one that takes more than ten minutes will not succeed: replace it"
+		return "learners that do not vote yet: " + listed(v.learners) + "; a learner that takes more than ten minutes will not catch up, so replace it"
 	case v.leader == "":
-		return "there is no leader on which all agree"
+		return "the members do not agree on a leader"
 	case len(v.alarms) > 0:
 		return "alarms: " + strings.Join(v.alarms, "; ")
 	}
@@ -451,9 +452,9 @@ func (e *Etcd) ForfeitLeadership(ctx context.Context, in EtcdGateInput) error {
 		case !runs && !slices.Contains(v.down, in.Leaving):
 			return false, in.Leaving + ": " + v.silent[in.Leaving], nil
 		case !runs || own.Leader != 0 && own.Leader != own.MemberID:
-			return true, "another leads", nil
+			return true, "another member is the leader", nil
 		case own.Leader == 0 && in.Broken:
-			return true, "it does not lead", nil
+			return true, "it is not the leader", nil
 		case own.Leader == 0:
 			return false, "there is no leader now", nil
 		case len(own.Members) == 1:
@@ -463,7 +464,7 @@ func (e *Etcd) ForfeitLeadership(ctx context.Context, in EtcdGateInput) error {
 			return false, missing, err
 		}
 		err = e.Machines.Forfeit(ctx, bundle, address(in.Nodes, in.Leaving))
-		return false, "asked it to hand over", err
+		return false, "leadership transfer requested", err
 	})
 }
 

@@ -43,7 +43,7 @@ func (e *Etcd) BootstrapEtcd(ctx context.Context, in BootstrapEtcdInput) error {
 		}
 		// Each call stops the service, and Talos does not start it again if etcd has just written its first file.
 		if time.Since(asked) < e.Timing.settle() {
-			return false, "watching whether an earlier call starts etcd", nil
+			return false, "checking whether an earlier request has started etcd", nil
 		}
 		if len(in.Peers) > 0 {
 			proofs, err := e.noEtcd(ctx, bundle, in)
@@ -74,7 +74,7 @@ func (e *Etcd) noEtcd(ctx context.Context, bundle secrets.Value, in BootstrapEtc
 		switch {
 		case fault.Is(err, fault.Unavailable, fault.NotYet):
 			p.Source = fmt.Sprintf("the machine API of %s (%s:50000)", peer.Name, peer.Address)
-			p.Remedy = fmt.Sprintf("Look at its console, and whether port 50000 lets this worker in: %v", err)
+			p.Remedy = fmt.Sprintf("Check its console, and that this worker can reach port 50000: %v", err)
 		case err != nil:
 			return nil, err
 		case runs:

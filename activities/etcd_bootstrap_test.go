@@ -43,7 +43,7 @@ func TestBootstrapEtcd(t *testing.T) {
 		},
 		{
 			name: "a peer runs etcd", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.nodes["192.0.2.52"].etcd = running }, want: fault.Unsafe,
-			words: []string{"demo-cp-n3 says that this is not so"},
+			words: []string{"demo-cp-n3, it is not true that"},
 		},
 		{
 			name: "a peer's etcd has no leader", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.nodes["192.0.2.52"].etcd.Running = true },
@@ -51,7 +51,7 @@ func TestBootstrapEtcd(t *testing.T) {
 		},
 		{
 			name: "a network split hides a peer", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.silent(freshPlane("n3", "192.0.2.52")) },
-			want: fault.Unavailable, words: []string{"demo-cp-n3 (192.0.2.52:50000) does not answer, which proves nothing"},
+			want: fault.Unavailable, words: []string{"demo-cp-n3 (192.0.2.52:50000) is unreachable, so Ichor cannot verify"},
 		},
 		{name: "wrong credential", set: func(s *clusterFixture, _ *BootstrapEtcdInput) {
 			s.nodes["192.0.2.52"].err = fault.New(fault.Unauthorized, "dial", "another cluster")

@@ -32,7 +32,7 @@ type EtcdLossInput struct {
 // a leader or the Kubernetes API is ready, which needs an etcd with quorum; Unsafe, after a
 // while, when a machine runs and does not answer.
 func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
-	const op = "prove that etcd is lost"
+	const op = "verify that etcd is lost"
 	rec, bundle, err := open(ctx, e.Store, in.Ref)
 	if err != nil {
 		return err
@@ -108,13 +108,13 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 		case errs[i] != nil:
 			p.says = errs[i].Error()
 		case !healths[i].Running:
-			p.lost, p.says = fault.Yes, t.Node.Name+" says that etcd does not run there"
+			p.lost, p.says = fault.Yes, t.Node.Name+" reports that etcd is not running"
 		case healths[i].Leader == 0:
-			p.lost, p.runs, p.says = fault.Yes, true, t.Node.Name+" says that its member of etcd has no leader"
+			p.lost, p.runs, p.says = fault.Yes, true, t.Node.Name+" reports that its etcd member has no leader"
 		case isOther(healths[i], t):
 			p.other, p.says = true, "another control plane has the address of "+t.Node.Name
 		default:
-			p.lost, p.says = fault.No, t.Node.Name+" has a leader of etcd"
+			p.lost, p.says = fault.No, t.Node.Name+" has an etcd leader"
 		}
 		out.list = append(out.list, p)
 	}
@@ -138,9 +138,9 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 			case t.other && !restored:
 				t.lost = fault.No
 			case !exists || m.State == cloud.MachineDeleting:
-				t.lost, t.says = fault.Yes, "the cloud says that the machine of "+t.Node.Name+" is gone"
+				t.lost, t.says = fault.Yes, "the cloud reports that the machine of "+t.Node.Name+" is gone"
 			case m.State == cloud.MachineStopped:
-				t.lost, t.says = fault.Yes, "the cloud says that the machine of "+t.Node.Name+" is stopped"
+				t.lost, t.says = fault.Yes, "the cloud reports that the machine of "+t.Node.Name+" is stopped"
 			case fault.Is(errs[i], fault.Unauthorized):
 				return out, errs[i]
 			}
@@ -192,14 +192,14 @@ func (e *Etcd) firewallHint(rec cluster.Record, groups bool, silent []etcdPlane)
 	}
 	from := ""
 	if ip := e.Machines.CallsFrom(silent[0].Node.Address); ip != "" {
-		from = " from " + ip + ", or from the address that its network gives it outside,"
+		from = " from " + ip + ", or from its NAT address,"
 	}
 	rule := "the rule ichor-machine-api in the firewall of the nodes"
 	if groups {
 		rule = "the cluster's security groups"
 	}
-	return fmt.Sprintf("The cloud says that it runs, so check the firewalls: this worker calls%s and spec.network.adminCIDRs (%s), by %s, must let it in "+
-		"on port 50000",
+	return fmt.Sprintf("The cloud reports that it is running, so check the firewalls: this worker connects%s and spec.network.adminCIDRs (%s), "+
+		"enforced by %s, must allow it on port 50000",
 		from, listed(rec.Spec.Network.AdminCIDRs), rule)
 }
 

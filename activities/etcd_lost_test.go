@@ -32,10 +32,10 @@ func TestProveEtcdLost(t *testing.T) {
 			s.stopped(planes...)
 			s.machines = nil
 		}},
-		{name: "no node is named", none: true, want: fault.Unsafe, words: []string{"nothing proves"}},
+		{name: "no node is named", none: true, want: fault.Unsafe, words: []string{"no precondition was verified"}},
 		{
 			name: "one knows a leader", set: func(s *clusterFixture) { s.nodes["192.0.2.2"].etcd.Leader = 2 },
-			want: fault.Unsafe, words: []string{"demo-cp-2 says that this is not so", "Etcd works", "ichor replace demo NODE"},
+			want: fault.Unsafe, words: []string{"demo-cp-2, it is not true that", "Etcd works", "ichor replace demo NODE"},
 		},
 		{
 			name: "no way to port 50000", set: func(s *clusterFixture) {
@@ -51,7 +51,7 @@ func TestProveEtcdLost(t *testing.T) {
 		},
 		{
 			name: "only the smaller side of a split answers", set: func(s *clusterFixture) { s.silent(planes[1]) },
-			want: fault.Unsafe, words: []string{"demo-cp-2 (192.0.2.2:50000) does not answer, which proves nothing"},
+			want: fault.Unsafe, words: []string{"demo-cp-2 (192.0.2.2:50000) is unreachable, so Ichor cannot verify"},
 		},
 		{name: "a person knows better", set: func(s *clusterFixture) { s.silent(planes[1]) }, unreachable: true},
 		{
@@ -150,7 +150,7 @@ func TestLossOfWhatWasTurnedOff(t *testing.T) {
 		t.Errorf("%d were told to turn off: %v", n, s.calls)
 	}
 	in := EtcdLossInput{Ref: testRef, Nodes: planes, Off: names(planes[:2])}
-	wantType(t, do(t, u.ProveEtcdLost, in), fault.Unsafe, "demo-cp-3 (192.0.2.3:50000) does not answer")
+	wantType(t, do(t, u.ProveEtcdLost, in), fault.Unsafe, "demo-cp-3 (192.0.2.3:50000) is unreachable")
 	in.Off = names(planes)
 	wantType(t, do(t, u.ProveEtcdLost, in), "")
 	wantType(t, do(t, u.StopControlPlanes, StopControlPlanesInput{Ref: testRef, Nodes: planes}), "")

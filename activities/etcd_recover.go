@@ -111,9 +111,9 @@ func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) e
 		case v.split != "":
 			return false, v.split, nil
 		case peer == "":
-			return false, "no other control plane leads or follows", nil
+			return false, "no other control plane is an etcd leader or follower", nil
 		case !found:
-			return true, in.Name + " is no member", nil
+			return true, in.Name + " is not a member", nil
 		}
 		if own, alive := v.seen[in.Name]; alive && own.Leader != 0 {
 			err := e.Machines.Leave(ctx, bundle, address(in.Nodes, in.Name))
@@ -154,7 +154,7 @@ func (p etcdPlanes) removalProof(in RemoveEtcdMemberInput, why string) fault.Pro
 	}
 	switch {
 	case len(in.Nodes) == 1 && p.list[0].lost == fault.No:
-		proof.Remedy = "It is the only control plane, so the data of etcd would be lost"
+		proof.Remedy = "It is the only control plane, so all etcd data would be lost"
 	case len(p.silent()) > 0:
 		proof.Answer, proof.Source, proof.Remedy = fault.NoAnswer, machineAPI(p.silent()), p.remedy
 	case slices.ContainsFunc(p.list, func(t etcdPlane) bool { return t.lost == fault.No }):
@@ -310,7 +310,7 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 	case r.accepted && own.Service != etcdFailed:
 		return false, "the node has the snapshot; its etcd is " + own.Service, nil
 	case !r.sent.IsZero() && own.Service != etcdFailed && time.Since(r.sent) < r.reading():
-		return false, "watching whether the node has the snapshot already", nil
+		return false, "checking whether the node already has the snapshot", nil
 	}
 	planes, err := e.etcdPlanes(ctx, r.rec, r.bundle, r.in.Peers)
 	if err != nil {
@@ -345,7 +345,7 @@ func (p etcdPlanes) noneProofs() []fault.Proof {
 	for i, t := range p.list {
 		out[i] = fault.Proof{
 			Statement: "no other control plane runs etcd", Source: t.Node.Name, Answer: t.lost,
-			Remedy: t.says + "; a cluster that works is not overwritten",
+			Remedy: t.says + "; Ichor does not overwrite a working cluster",
 		}
 		switch {
 		case t.runs:

@@ -104,14 +104,14 @@ func TestRestoreEtcd(t *testing.T) {
 		},
 		{
 			name: "a peer lives", set: func(_ *clusterFixture, in *RestoreEtcdInput) { in.Peers = planes }, want: fault.Unsafe,
-			words: []string{"demo-cp-1 has a leader", "a cluster that works is not overwritten"},
+			words: []string{"demo-cp-1 has an etcd leader", "does not overwrite a working cluster"},
 		},
 		{name: "a peer runs etcd without a leader", set: func(s *clusterFixture, _ *RestoreEtcdInput) {
 			s.nodes["192.0.2.51"].etcd = cluster.EtcdHealth{Running: true, MemberID: 5}
-		}, want: fault.Unsafe, words: []string{"demo-cp-n2 says that this is not so"}},
+		}, want: fault.Unsafe, words: []string{"demo-cp-n2, it is not true that"}},
 		{
 			name: "a network split hides a peer", set: func(s *clusterFixture, in *RestoreEtcdInput) { s.silent(in.Peers[1]) }, want: fault.Unavailable,
-			words: []string{"demo-cp-n3 (192.0.2.52:50000) does not answer"},
+			words: []string{"demo-cp-n3 (192.0.2.52:50000) is unreachable"},
 		},
 		{name: "a peer is off", sent: 1, set: func(s *clusterFixture, in *RestoreEtcdInput) { s.stopped(in.Peers[1]) }},
 		{name: "wrong credential", set: func(s *clusterFixture, in *RestoreEtcdInput) {

@@ -151,8 +151,8 @@ func markDamaged(ctx context.Context, backups BackupStore, key string, now time.
 		return err
 	}
 	if failed := backups.PutProof(ctx, key, cluster.BackupProof{At: now.UTC(), Damage: reasonOf(err)}); failed != nil {
-		activity.GetLogger(ctx).Warn("the damage of a backup cannot be stored", "backup", key, "error", failed)
+		activity.GetLogger(ctx).Warn("the backup cannot be marked as damaged", "backup", key, "error", failed)
 		return err
 	}
-	return fault.New(fault.Invalid, "use the backup "+key, "%s. It is marked as damaged, so that latest is an older one", reasonOf(err))
+	return fault.New(fault.Invalid, "use the backup "+key, "%s. It is marked as damaged, so \"latest\" now selects an older backup", reasonOf(err))
 }

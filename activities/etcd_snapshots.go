@@ -72,7 +72,7 @@ func (e *Etcd) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (StoreS
 	report, stop := progress(ctx, "storing a snapshot of etcd")
 	defer stop()
 	if in.Scheduled && e.Snapshots.Interval <= 0 {
-		out.Skipped = "scheduled snapshots are switched off by --snapshot-every"
+		out.Skipped = "scheduled snapshots are disabled by --snapshot-every"
 		return out, nil
 	}
 	name := askedSnapshot
@@ -95,7 +95,7 @@ func (e *Etcd) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (StoreS
 		err = from.store(ctx, name+leaderless, &from.alone, &out)
 	}
 	if errors.Is(err, errNoneLeft) {
-		err = fault.New(fault.Unavailable, "store a snapshot of etcd", "no control plane gives one: %s", strings.Join(from.why, "; "))
+		err = fault.New(fault.Unavailable, "store a snapshot of etcd", "no control plane could provide a snapshot: %s", strings.Join(from.why, "; "))
 	}
 	if err != nil {
 		return StoreSnapshotResult{}, err

@@ -104,20 +104,20 @@ func TestWaitEtcdGate(t *testing.T) {
 		{name: "no leader", in: EtcdGateInput{Nodes: planes}, set: func(s *clusterFixture) { s.lead(0) }, want: fault.NotYet, words: []string{"no leader"}},
 		{
 			name: "two leaders", in: EtcdGateInput{Nodes: planes}, set: func(s *clusterFixture) { s.nodes["192.0.2.1"].etcd.Leader = 1 }, want: fault.NotYet,
-			words: []string{"no leader on which all agree"},
+			words: []string{"do not agree on a leader"},
 		},
 		{name: "another member", in: EtcdGateInput{Nodes: planes}, set: func(s *clusterFixture) {
 			for _, n := range s.nodes {
 				n.etcd.Members = append([]cluster.EtcdMember{{ID: 7, Name: "ghost"}}, n.etcd.Members...)
 			}
-		}, want: fault.NotYet, words: []string{"no control plane of this cluster: ghost"}},
+		}, want: fault.NotYet, words: []string{"not control planes of this cluster: ghost"}},
 		{name: "no member", in: EtcdGateInput{Nodes: planes}, set: func(s *clusterFixture) {
 			for _, n := range s.nodes {
 				if n.etcd.Running {
 					n.etcd.Members = n.etcd.Members[:2]
 				}
 			}
-		}, want: fault.NotYet, words: []string{"no member of etcd: demo-cp-3"}},
+		}, want: fault.NotYet, words: []string{"not etcd members: demo-cp-3"}},
 		{
 			name: "they disagree", in: EtcdGateInput{Nodes: planes},
 			set:  func(s *clusterFixture) { s.nodes["192.0.2.3"].etcd.Members = s.nodes["192.0.2.3"].etcd.Members[:2] },
@@ -303,7 +303,7 @@ func TestRemoveEtcdMember(t *testing.T) {
 				s.silent(planes[0])
 				s.silent(planes[1])
 				s.lead(0)
-			}, want: fault.Unsafe, words: []string{"demo-cp-2 (192.0.2.2:50000) does not answer, which proves nothing", "198.51.100.7"}, not: "restore",
+			}, want: fault.Unsafe, words: []string{"demo-cp-2 (192.0.2.2:50000) is unreachable, so Ichor cannot verify", "198.51.100.7"}, not: "restore",
 			calls: map[string]int{"remove": 0},
 		},
 		{
@@ -316,7 +316,7 @@ func TestRemoveEtcdMember(t *testing.T) {
 		},
 		{
 			name: "the only one is silent", single: true, set: func(s *clusterFixture) { s.silent(planes[0]) },
-			want: fault.Unsafe, words: []string{"demo-cp-1 (192.0.2.1:50000) does not answer"}, not: "restore",
+			want: fault.Unsafe, words: []string{"demo-cp-1 (192.0.2.1:50000) is unreachable"}, not: "restore",
 		},
 		{
 			name: "the only one is well", single: true, set: func(s *clusterFixture) {

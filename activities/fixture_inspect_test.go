@@ -27,8 +27,8 @@ var fixtureNow = time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
 func newInspection() fixtureInspection {
 	return fixtureInspection{
 		authorities: []cluster.Certificate{
-			{Name: "Talos authority", NotAfter: fixtureNow.AddDate(9, 0, 0)},
-			{Name: "etcd authority", NotAfter: fixtureNow.AddDate(9, 0, 0)},
+			{Name: "Talos CA", NotAfter: fixtureNow.AddDate(9, 0, 0)},
+			{Name: "etcd CA", NotAfter: fixtureNow.AddDate(9, 0, 0)},
 		},
 		nodes: map[string]cluster.Inspection{}, nodeErr: map[string]error{}, bytes: 150 << 20,
 	}

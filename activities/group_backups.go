@@ -23,7 +23,7 @@ func (w *Watch) seeBackups(ctx context.Context, in WatchNodesInput) *cluster.Sto
 	if err == nil {
 		return out
 	}
-	activity.GetLogger(ctx).Warn("it is not known whether the cluster is backed up", "cluster", in.Cluster.Name, "error", err)
+	activity.GetLogger(ctx).Warn("cannot determine whether the cluster is backed up", "cluster", in.Cluster.Name, "error", err)
 	return cmp.Or(in.Known.Backups, &cluster.StoppedBackups{Unread: err.Error()})
 }
 

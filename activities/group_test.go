@@ -271,7 +271,7 @@ func TestWatchGroup(t *testing.T) {
 			known: []MemberFact{fact("a", "1", booting), fact("b", "2", booting)},
 			want: WatchGroupResult{Members: []MemberFact{{
 				ID: "a", CloudID: "1", Name: "demo-worker-a", State: cloud.MachineCreating, ProviderID: "fake://1",
-				Detail: "the cloud says creating",
+				Detail: "the cloud reports creating",
 			}, fact("b", "2", booting)}, Missing: []string{"b"}},
 		},
 		{

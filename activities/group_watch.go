@@ -289,7 +289,7 @@ func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, fa
 		facts[i].ProviderID = m.ProviderID
 		facts[i].Detail = ""
 		if m.State != cloud.MachineRunning {
-			facts[i].Detail = "the cloud says " + string(m.State)
+			facts[i].Detail = "the cloud reports " + string(m.State)
 		}
 	}
 	return missing, nil

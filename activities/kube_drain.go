@@ -59,7 +59,7 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	if err != nil {
 		return out, err
 	}
-	defer heartbeat(ctx, "looking for local volumes")()
+	defer heartbeat(ctx, "checking for local volumes")()
 	return out, k.spare(ctx, in.Kube, in.Name, in.Volumes)
 }
 

@@ -51,7 +51,7 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 		if in.Component == plan.ComponentKubelet {
 			o, missing, err := k.nodeReady(ctx, in.NodeWorkInput)
 			if err == nil && missing == "" && !reached(o.Version) {
-				missing = fmt.Sprintf("it runs %s, wanted is %s", o.Version, in.Version)
+				missing = fmt.Sprintf("it runs %s instead of %s", o.Version, in.Version)
 			}
 			return err == nil && missing == "", missing, err
 		}
@@ -64,7 +64,7 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 		case err != nil:
 			return false, apiSilent, err
 		case !reached(pod.Version):
-			return false, fmt.Sprintf("it runs %s, wanted is %s", pod.Version, in.Version), nil
+			return false, fmt.Sprintf("it runs %s instead of %s", pod.Version, in.Version), nil
 		case !pod.Ready:
 			return false, "its pod is not ready", nil
 		}

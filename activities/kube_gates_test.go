@@ -72,7 +72,7 @@ func TestWaitComponent(t *testing.T) {
 		}},
 		{name: "old pod", component: "kube-apiserver", set: func(s *clusterFixture) {
 			s.pods["demo-cp-1 kube-apiserver"] = cluster.StaticPod{Version: "v1.35.1", Ready: true}
-		}, want: fault.NotYet, words: []string{"it runs v1.35.1, wanted is v1.36.2"}},
+		}, want: fault.NotYet, words: []string{"it runs v1.35.1 instead of v1.36.2"}},
 		{
 			name: "pod not ready", component: "kube-scheduler",
 			set:  func(s *clusterFixture) { s.pods["demo-cp-1 kube-scheduler"] = cluster.StaticPod{Version: "v1.36.2"} },

@@ -162,7 +162,7 @@ func openDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (
 		return rec, nil, err
 	}
 	if rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted {
-		return rec, nil, fault.New(fault.Unsafe, "ask the record", "cluster %q is %s; nothing was deleted", ref.Name, rec.Phase)
+		return rec, nil, fault.New(fault.Unsafe, "check the cluster record", "cluster %q is %s; nothing was deleted", ref.Name, rec.Phase)
 	}
 	p, _, err := clouds.Open(ctx, rec.Spec.Cloud)
 	return rec, p, err

@@ -54,14 +54,14 @@ func keptOf(changes []cluster.ObjectChange) []string {
 // those that another client manages. Safe to repeat. Errors: those of the store when a manifest cannot be read; then
 // nothing is deleted.
 func (k *Kube) PruneManifests(ctx context.Context, in PruneManifestsInput) (PruneManifestsResult, error) {
-	defer heartbeat(ctx, "deleting objects of former manifests")()
+	defer heartbeat(ctx, "pruning objects of previous manifests")()
 	api, rec, err := k.api(ctx, in.Ref)
 	if err != nil {
 		return PruneManifestsResult{}, err
 	}
 	var out PruneManifestsResult
 	if due := DueAddons(rec); len(due) > 0 {
-		out.Kept = []string{"the objects of former manifests, which may have moved into the addon " + due[0] + " that has failed"}
+		out.Kept = []string{"the objects of previous manifests, which may have moved into the addon " + due[0] + " that has failed"}
 		return out, nil
 	}
 	changes, err := k.prune(ctx, api, rec, rec.FormerManifests)

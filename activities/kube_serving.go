@@ -23,7 +23,7 @@ func (k *Kube) serving(ctx context.Context, ref cluster.Ref, t UpgradeTarget, da
 	defer cancel()
 	boot, err := k.Machines.Boot(reading, bundle, t.Node.Address)
 	if err != nil {
-		return "its machine API does not tell its boot", err
+		return "its machine API does not report its current boot", err
 	}
 	node, missing, err := k.nodeReady(ctx, NodeWorkInput{Ref: ref, Target: t})
 	if err != nil || missing != "" {

@@ -55,7 +55,7 @@ type FindLocalVolumesResult struct {
 
 // FindLocalVolumes finds the claims whose data may be only on the disks of some nodes. It reads only, and once.
 func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (FindLocalVolumesResult, error) {
-	defer heartbeat(ctx, "looking for local volumes")()
+	defer heartbeat(ctx, "checking for local volumes")()
 	var out FindLocalVolumesResult
 	groupOf := map[string]string{}
 	maps.Copy(groupOf, in.Nodes)

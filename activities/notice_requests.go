@@ -36,13 +36,13 @@ func (d delivery) request(kind string) (postRequest, error) {
 	case cluster.ReceiverWebhook:
 		return d.webhook()
 	}
-	return postRequest{}, fault.New(fault.Invalid, "write a message", "this version of Ichor knows no receiver of this kind")
+	return postRequest{}, fault.New(fault.Invalid, "build a notification", "this version of Ichor does not support this kind of receiver")
 }
 
 // encoded returns a request with a JSON document.
 func (d delivery) encoded(to string, document any) (postRequest, error) {
 	body, err := json.Marshal(document)
-	return postRequest{url: to, body: body}, fault.Wrap(fault.Internal, "write a message", err)
+	return postRequest{url: to, body: body}, fault.Wrap(fault.Internal, "build a notification", err)
 }
 
 // NoticeDocument is what a webhook gets. Chats show the field text.
@@ -102,7 +102,7 @@ func signed(key, prefix string, body []byte) (string, error) {
 	if encoded, ok := strings.CutPrefix(key, "whsec_"); ok {
 		var err error
 		if secret, err = base64.StdEncoding.DecodeString(encoded); err != nil {
-			return "", fault.New(fault.Invalid, "sign a message", "the key begins with whsec_, and the rest is not base64")
+			return "", fault.New(fault.Invalid, "sign a notification", "the key starts with whsec_, but the rest is not base64")
 		}
 	}
 	h := hmac.New(sha256.New, secret)
@@ -121,7 +121,7 @@ var slackEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 func (d delivery) slack() (postRequest, error) {
 	text := d.text()
 	if d.again {
-		text = "(Sent again, since Slack's answer was lost.) " + text
+		text = "(Sent again, because Slack's response was lost.) " + text
 	}
 	return d.encoded(d.url, struct {
 		Text   string `json:"text"`
@@ -150,7 +150,7 @@ type alert struct {
 func (d delivery) alertmanager() (postRequest, error) {
 	base, err := url.Parse(d.url)
 	if err != nil {
-		return postRequest{}, fault.New(fault.Invalid, "write an alert", "the URL of Alertmanager is not valid")
+		return postRequest{}, fault.New(fault.Invalid, "build an alert", "the URL of Alertmanager is not valid")
 	}
 	severity := "critical"
 	if d.Info {

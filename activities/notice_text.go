@@ -28,9 +28,9 @@ func (m NoticeMessage) headline() string {
 	case m.Outcome != "" && m.Info:
 		return m.Cluster + ": " + m.Outcome
 	case m.Outcome != "":
-		return fmt.Sprintf("%s: this is over (%s): %s", m.Cluster, m.Outcome, m.What)
+		return fmt.Sprintf("%s: resolved (%s): %s", m.Cluster, m.Outcome, m.What)
 	}
-	return fmt.Sprintf("%s: this is over, after %s: %s", m.Cluster, lasted(m.Ended.Sub(m.Since)), m.What)
+	return fmt.Sprintf("%s: resolved after %s: %s", m.Cluster, lasted(m.Ended.Sub(m.Since)), m.What)
 }
 
 // text is the message for people: what has happened, what it means, and what to type.

@@ -117,7 +117,7 @@ func (n *Notices) SendNotice(ctx context.Context, in SendNoticeInput) error {
 	}
 	if activity.GetInfo(ctx).Attempt > 1 {
 		if err := n.send(ctx, in); err != nil { // Temporal would not repeat some kinds, and the alert would end
-			activity.GetLogger(ctx).Warn("an alert was not posted again", "cluster", in.Message.Cluster, "receiver", in.Receiver.Kind, "error", err)
+			activity.GetLogger(ctx).Warn("an alert could not be resent", "cluster", in.Message.Cluster, "receiver", in.Receiver.Kind, "error", err)
 		}
 	}
 	return errStands
@@ -177,7 +177,7 @@ func (n *Notices) alertmanagerTime(ctx context.Context, d delivery) (time.Time, 
 }
 
 // errStands ends each attempt to keep an alert.
-var errStands = fault.New(fault.NotYet, "keep an alert", "it stands, and is posted again later")
+var errStands = fault.New(fault.NotYet, "resend an alert", "the alert is still firing and will be resent")
 
 // unreadableReceivers lists the references of receivers that the worker cannot read.
 func unreadableReceivers(ctx context.Context, from secrets.Resolver, all []cluster.Receiver) []cloud.AccountProblem {

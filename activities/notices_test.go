@@ -67,7 +67,7 @@ func TestNoticeRequests(t *testing.T) {
 		},
 		{
 			"slack, over", cluster.ReceiverSlack, "https://hooks.example.com/a", "", overMessage(), "https://hooks.example.com/a",
-			object{"text": "demo: this is over, after 12m: RollingUpgrade is blocked: &lt;quota&gt; &amp; more", "mrkdwn": false},
+			object{"text": "demo: resolved after 12m: RollingUpgrade is blocked: &lt;quota&gt; &amp; more", "mrkdwn": false},
 		},
 		{
 			"alertmanager", cluster.ReceiverAlertmanager, "http://alerts:9093/am/", "", blockedMessage(), "http://alerts:9093/am/api/v2/alerts",
@@ -94,7 +94,7 @@ func TestNoticeRequests(t *testing.T) {
 		{
 			"webhook", cluster.ReceiverWebhook, "https://example.com/hook", "", overMessage(), "https://example.com/hook",
 			object{
-				"text": "demo: this is over, after 12m: RollingUpgrade is blocked: <quota> & more", "id": "run-1/7", "cluster": "demo", "state": "over",
+				"text": "demo: resolved after 12m: RollingUpgrade is blocked: <quota> & more", "id": "run-1/7", "cluster": "demo", "state": "over",
 				"type": "OperationBlocked", "what": "RollingUpgrade is blocked: <quota> & more", "means": "It waits.", "do": "ichor resume demo",
 				"since": "2026-11-01T03:00:00Z", "ended": "2026-11-01T03:12:00Z",
 			},

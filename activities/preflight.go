@@ -110,7 +110,7 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 func (c *findings) nodes(ctx context.Context) {
 	rules, rulesErr := c.Releases.Rules(ctx)
 	if rulesErr != nil {
-		c.problem("versions", "the list of releases cannot be read: %v; see that the worker reaches the image factory", rulesErr)
+		c.problem("versions", "the list of releases cannot be read: %v; check that the worker reaches the image factory", rulesErr)
 	}
 	objects, unseen := c.Kube.nodeObjects(ctx, c.in.Ref)
 	read := make([]nodeCheck, len(c.in.Nodes))
@@ -125,26 +125,27 @@ func (c *findings) nodes(ctx context.Context) {
 			c.unhealthy(name, "cannot be reached: %v; repair it, or replace it with: ichor replace %s %s", read[i].err, c.in.Ref.Name, name)
 			continue
 		case f.Stage == maintenance:
-			c.problem(name, "waits for a config (maintenance mode): it is no node of the cluster; replace it with: ichor replace %s %s", c.in.Ref.Name, name)
+			c.problem(name, "is in maintenance mode, waiting for a config, so it is not a node of the cluster; replace it with: "+
+				"ichor replace %s %s", c.in.Ref.Name, name)
 			continue
 		case f.Version == "":
-			c.unhealthy(name, "does not say which version it runs; see whether it is still booting (talosctl -n %s dmesg), and reboot it if not",
+			c.unhealthy(name, "does not report its version; check whether it is still booting (talosctl -n %s dmesg), and reboot it if not",
 				t.Node.Address)
 			continue
 		}
 		if _, known := rules.UpgradeableFrom(f.Version, f.Version); rulesErr == nil && !known {
-			c.problem(name, "runs Talos %s, of which this Ichor knows no rules; use a newer Ichor", f.Version)
+			c.problem(name, "runs Talos %s, which this Ichor does not support; use a newer Ichor", f.Version)
 		}
 		if f.Stage != "running" || !f.Ready {
 			report := c.warning
 			if t.Role == cluster.RoleControlPlane {
 				report = c.unhealthy
 			}
-			report(name, "is not ready: stage %s, missing %s; wait until it is, or see why it is not (talosctl -n %s services)", f.Stage, listed(f.Unmet),
+			report(name, "is not ready: stage %s, missing %s; wait until it is, or find the cause (talosctl -n %s services)", f.Stage, listed(f.Unmet),
 				t.Node.Address)
 		}
 		if images := c.unsigned(t, f); len(images) > 0 {
-			c.problem(name, "starts signed systems only (secure boot), and the installers of this upgrade are not signed; upgrade it yourself first: "+
+			c.problem(name, "boots only signed images (Secure Boot), and the installers of this upgrade are not signed; upgrade it yourself first: "+
 				"talosctl -n %s upgrade --image %s",
 				t.Node.Address, strings.Join(images, ", then --image "))
 		}
@@ -156,13 +157,13 @@ func (c *findings) nodes(ctx context.Context) {
 			c.unhealthy(name, "has no Node object: its kubelet has not joined, or the object was deleted; restart the kubelet "+
 				"(talosctl -n %s service kubelet restart)", t.Node.Address)
 		case o.Cordoned && !o.HolderCordoned && !o.RemovalCordoned: // Ichor ends its own cordons
-			c.warning(name, "is cordoned, and stays so; nothing is scheduled there after the upgrade, unless you run: kubectl uncordon %s", name)
+			c.warning(name, "is cordoned and will stay cordoned; nothing is scheduled there after the upgrade, unless you run: kubectl uncordon %s", name)
 		case !o.Ready:
 			c.warning(name, "its node is not Ready: %s; see: kubectl describe node %s", o.Reason, name)
 		}
 	}
 	if unseen != "" {
-		c.unhealthy("kubernetes", "the nodes cannot be listed: %s; see that a control plane runs and that the worker reaches the cluster's endpoint",
+		c.unhealthy("kubernetes", "the nodes cannot be listed: %s; check that a control plane runs and that the worker reaches the cluster's endpoint",
 			unseen)
 	}
 }
@@ -180,7 +181,7 @@ func (c *findings) etcd(ctx context.Context) {
 	}
 	v, err := readEtcd(ctx, c.Machines, c.bundle, nodes)
 	if err != nil {
-		c.problem("etcd", "cannot be checked: %v; see that the worker's store has this cluster's secrets", err)
+		c.problem("etcd", "cannot be checked: %v; check that the worker's store has this cluster's secrets", err)
 		return
 	}
 	for _, name := range sortedKeys(v.silent) {
@@ -196,34 +197,34 @@ func (c *findings) etcd(ctx context.Context) {
 		unknown, absent = v.compare(names(nodes))
 	}
 	for _, name := range unknown {
-		c.problem("etcd", "member %s is no control plane of this cluster; remove it (talosctl etcd remove-member), or bring its machine back", name)
+		c.problem("etcd", "member %s is not a control plane of this cluster; remove it (talosctl etcd remove-member), or bring its machine back", name)
 	}
 	for _, name := range absent {
-		c.problem("etcd", "%s is no member; replace it with: ichor replace %s %s", name, c.in.Ref.Name, name)
+		c.problem("etcd", "%s is not a member; replace it with: ichor replace %s %s", name, c.in.Ref.Name, name)
 	}
 	for _, name := range v.learners {
 		c.unhealthy("etcd",
-			"%s does not vote yet. It catches up within ten minutes; one that has taken longer has given up, also after a restart, and is replaced with: "+
+			"%s does not vote yet. A learner normally catches up within ten minutes; after that it stops trying, even if restarted, so replace it with: "+
 				"ichor replace %s %s", name, c.in.Ref.Name, name)
 	}
 	for _, alarm := range v.alarms {
-		c.unhealthy("etcd", "%s; resolve its cause, then clear the alarm (of NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)", alarm)
+		c.unhealthy("etcd", "%s; resolve its cause, then clear the alarm (for NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)", alarm)
 	}
 	for _, name := range v.broken("") {
 		c.unhealthy("etcd", "%s; replace that control plane with: ichor replace %s %s", v.errors(name), c.in.Ref.Name, name)
 	}
 	if v.split != "" {
-		c.unhealthy("etcd", "%s; see that the control planes reach each other, and wait until all agree", v.split)
+		c.unhealthy("etcd", "%s; check that the control planes can reach each other, and wait until they agree", v.split)
 	}
 	if v.leader == "" {
-		c.unhealthy("etcd", "there is no leader on which all agree; see that the control planes reach each other, and wait for an election")
+		c.unhealthy("etcd", "the members do not agree on a leader; check that the control planes can reach each other, and wait for an election")
 	}
 	switch {
 	case c.in.Grows:
 	case len(v.voters) == 1:
 		if !c.in.Strategy.SingleControlPlane {
 			c.problem("strategy.singleControlPlane",
-				"the cluster has one control plane: the Kubernetes API is out while it is worked on; consent to that with --single-control-plane")
+				"the cluster has one control plane, so the Kubernetes API will be down while it is changed; allow this with --single-control-plane")
 		}
 	case len(v.voters) == 2:
 		_, why := plan.QuorumAllows(2, 2, 0, 1)
@@ -233,6 +234,6 @@ func (c *findings) etcd(ctx context.Context) {
 
 func (c *findings) store(ctx context.Context) {
 	if err := c.Store.Probe(ctx, c.in.Ref); err != nil {
-		c.problem("store", "snapshots of etcd could not be stored: %v; see the worker's settings of its store", err)
+		c.problem("store", "snapshots of etcd could not be stored: %v; check the worker's store settings", err)
 	}
 }

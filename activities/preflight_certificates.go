@@ -14,16 +14,16 @@ const authorityLife = 30 * 24 * time.Hour
 // authorities checks when the certificate authorities expire. Ichor's own client certificates are
 // signed by them for each call.
 func (c *findings) authorities(context.Context) {
-	const field, do = "certificates", "Ichor cannot replace an authority: move to a new cluster before"
+	const field, do = "certificates", "before then, replace it with ichor rotate, or move to a new cluster if it cannot be rotated"
 	list, err := c.Inspect.Authorities(c.bundle)
 	if err != nil {
-		c.problem(field, "the cluster's authorities cannot be read: %v; see that the worker's store has this cluster's secrets", err)
+		c.problem(field, "the cluster's CAs cannot be read: %v; check that the worker's store has this cluster's secrets", err)
 	}
 	now := c.Now()
 	for _, a := range list {
 		switch {
 		case a.NotAfter.Before(now):
-			c.problem(field, "the %s expired on %s; nothing of this cluster is trusted any more", a.Name, day(a.NotAfter))
+			c.problem(field, "the %s expired on %s; no certificate of this cluster is trusted any more", a.Name, day(a.NotAfter))
 		case a.NotAfter.Before(now.Add(authorityLife)):
 			c.problem(field, "the %s expires on %s; %s", a.Name, day(a.NotAfter), do)
 		}
@@ -59,7 +59,7 @@ func (c *findings) inspected(t UpgradeTarget, read nodeCheck) {
 	c.room(t, read.inspection.FreeBytes, read.inspection.DiskBytes)
 	now := c.Now()
 	for _, cert := range read.inspection.Certificates {
-		const do = "check the node's clock, and that it reaches the control planes; a reboot asks for a new one"
+		const do = "check the node's clock, and that it can reach the control planes; a reboot requests a new certificate"
 		switch {
 		case cert.NotAfter.Before(now):
 			c.problem(t.Node.Name, "its %s expired at %s; %s", cert.Name, minute(cert.NotAfter), do)

@@ -69,7 +69,7 @@ func (c *findings) flagSteps() []flagStep {
 	}
 	return append(out, flagStep{
 		spec: &c.in.Last, from: c.in.Stages[0].From.Kubernetes, to: c.in.Last.Pinned.KubernetesVersion,
-		do: "remove it from the spec, and give the spec to the upgrade with -f",
+		do: "remove it from the spec, and pass the spec to the upgrade with -f",
 	})
 }
 

@@ -26,7 +26,7 @@ func TestCheckUpgradeFlags(t *testing.T) {
 		{Kind: plan.StageKubernetes, From: v("v1.35.1"), To: v("v1.36.2")},
 		{Kind: plan.StageKubernetes, From: v("v1.36.2"), To: v("v1.37.0")},
 	}
-	const first, last = "remove it first", "give the spec to the upgrade with -f"
+	const first, last = "remove it first", "pass the spec to the upgrade with -f"
 	for _, tc := range []struct {
 		name       string
 		have, want string

@@ -65,7 +65,7 @@ func (c *findings) images(ctx context.Context) {
 		if !slices.Contains(one.groups, cluster.ControlPlaneGroup) {
 			whose = " of " + strings.Join(one.groups, " and ")
 		}
-		c.problem("images", "%s%s: %v; see that schematic and version are right, and that the factory is reached", one.image, whose, err)
+		c.problem("images", "%s%s: %v; check the schematic and the version, and that the Image Factory is reachable", one.image, whose, err)
 	}
 	c.installers = all
 }
@@ -181,15 +181,15 @@ func (c *findings) need(t UpgradeTarget) (int64, string) {
 // room checks that a node has enough disk space for the images of the upgrade.
 func (c *findings) room(t UpgradeTarget, free, disk int64) {
 	need, parts := c.need(t)
-	const do = "make room (images, logs and volumes of type emptyDir are there), or give its group a larger disk and replace it"
+	const do = "free up space (it is shared by images, logs and emptyDir volumes), or give its group a larger disk and replace the node"
 	switch {
 	case free < 0:
 	case free < need:
-		c.problem(t.Node.Name, "has %d MiB free where images go, and this upgrade needs %d (%s): %s", free>>20, mebi(need), parts, do)
+		c.problem(t.Node.Name, "has %d MiB free for images, but this upgrade needs %d (%s): %s", free>>20, mebi(need), parts, do)
 	case free-need < disk/diskReserve:
 		c.warning(t.Node.Name,
-			"has %d MiB free where images go; with the %d of this upgrade less than %d%% of the disk remain free, below which a kubelet with its defaults "+
-				"evicts pods: %s",
+			"has %d MiB free for images; after the %d of this upgrade, less than %d%% of the disk is free, "+
+				"which is the kubelet's default eviction threshold: %s",
 			free>>20, mebi(need), diskReserve, do)
 	}
 }

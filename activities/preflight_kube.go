@@ -13,7 +13,7 @@ import (
 func (c *findings) kubernetes(ctx context.Context) {
 	api, _, err := c.Kube.api(ctx, c.in.Ref)
 	if err != nil {
-		c.unhealthy("kubernetes", "cannot be reached: %v; see that a control plane runs and that the worker reaches the cluster's endpoint", err)
+		c.unhealthy("kubernetes", "cannot be reached: %v; check that a control plane runs and that the worker reaches the cluster's endpoint", err)
 		return
 	}
 	c.removedAPIs(ctx, api)
@@ -21,7 +21,7 @@ func (c *findings) kubernetes(ctx context.Context) {
 	c.autoscaler(ctx, api)
 	for _, g := range c.in.Strategy.Gates {
 		if err := holds(ctx, api, g); err != nil {
-			c.unhealthy(GateField(g), "does not hold now: %v; the upgrade would stop at its first node: repair what it checks, or change the gate",
+			c.unhealthy(GateField(g), "is failing: %v; the upgrade would stop at its first node, so fix what the gate checks, or change the gate",
 				err)
 		}
 	}

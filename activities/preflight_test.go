@@ -166,17 +166,17 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		},
 		{name: "disk full", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.inspected.nodes["192.0.2.11"] = cluster.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
-		}, field: "demo-worker-1", words: "has 300 MiB free where images go, and this upgrade needs"},
+		}, field: "demo-worker-1", words: "has 300 MiB free for images, but this upgrade needs"},
 		{
 			name: "what it takes", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 				s.inspected.nodes["192.0.2.11"] = cluster.Inspection{FreeBytes: 300 << 20, DiskBytes: 20 << 30}
 			}, field: "demo-worker-1",
 			words: "needs 1412 (450 for the installer of v1.13.9, 450 for the installer of v1.14.1, 512 for 2 images of Kubernetes v1.36.2, by " +
-				"estimate): make room", alone: true,
+				"estimate): free up space", alone: true,
 		},
 		{name: "disk nearly full", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.inspected.nodes["192.0.2.1"] = cluster.Inspection{FreeBytes: 4 << 30, DiskBytes: 20 << 30}
-		}, field: "demo-cp-1", words: "of this upgrade less than 10% of the disk remain free", warning: true},
+		}, field: "demo-cp-1", words: "of this upgrade, less than 10% of the disk is free", warning: true},
 		{name: "installer of unknown size", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.inspected.bytesErr = fault.New(fault.Unauthorized, "read size", "no")
 			s.inspected.nodes["192.0.2.12"] = cluster.Inspection{FreeBytes: 1 << 30, DiskBytes: 20 << 30}
@@ -200,7 +200,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		{
 			name: "removed flag", set: func(s *clusterFixture, in *CheckUpgradeInput) { patchWorkers(s, in, "kubelet:gone-in-1.36") }, field: "demo-worker-1",
 			words: "the kubelet would not start: its config sets the feature gate gone-in-1.36, which Kubernetes 1.36 has removed " +
-				"(spec.nodeGroups[0].patches[0]); remove it from the spec, and give",
+				"(spec.nodeGroups[0].patches[0]); remove it from the spec, and pass",
 		},
 		{name: "removed flag of a control plane", set: func(s *clusterFixture, in *CheckUpgradeInput) {
 			in.Last.Spec.ControlPlane.Patches = []cluster.Source{source("p", "api")}
@@ -218,7 +218,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		},
 		{
 			name: "unknown version", set: func(s *clusterFixture, _ *CheckUpgradeInput) { s.nodes["192.0.2.2"].facts.Version = "v1.99.0" }, field: "demo-cp-2",
-			words: "runs Talos v1.99.0, of which this Ichor knows no rules",
+			words: "runs Talos v1.99.0, which this Ichor does not support",
 		},
 		{
 			name: "secure boot", set: func(s *clusterFixture, _ *CheckUpgradeInput) { s.nodes["192.0.2.11"].facts.SecureBoot = true }, field: "demo-worker-1",
@@ -246,7 +246,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 					n.etcd.Members = append(slices.Clone(n.etcd.Members), cluster.EtcdMember{ID: 7, Name: "ghost", Learner: true})
 				}
 			}
-		}, field: "etcd", words: "member ghost is no control plane"},
+		}, field: "etcd", words: "member ghost is not a control plane"},
 		{name: "learner", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			for _, n := range s.nodes {
 				if n.etcd.Running {
@@ -254,7 +254,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 				}
 			}
 		}, field: "etcd", words: "demo-cp-1 does not vote yet", alone: true},
-		{name: "no leader", set: func(s *clusterFixture, _ *CheckUpgradeInput) { s.lead(0) }, field: "etcd", words: "no leader", alone: true},
+		{name: "no leader", set: func(s *clusterFixture, _ *CheckUpgradeInput) { s.lead(0) }, field: "etcd", words: "do not agree on a leader", alone: true},
 		{name: "store", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.storeErr = fault.New(fault.Unauthorized, "put object", "denied")
 		}, field: "store", words: "could not be stored: put object: denied"},
@@ -263,7 +263,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		}, field: "images", words: ":v1.13.9: look for the installer"},
 		{name: "authorities", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.inspected.authorities[1].NotAfter = time.Date(2026, 11, 9, 0, 0, 0, 0, time.UTC)
-		}, field: "certificates", words: "the etcd authority expires on 2026-11-09; Ichor cannot replace"},
+		}, field: "certificates", words: "the etcd CA expires on 2026-11-09; before then, replace it with ichor rotate"},
 		{name: "removed API", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.removed = []plan.Refusal{{Field: "Ingress apps/web", Reason: "extensions/v1beta1 is not served any more"}}
 		}, field: "Ingress apps/web", words: "not served any more"},
@@ -274,22 +274,22 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		{name: "gate", set: func(s *clusterFixture, in *CheckUpgradeInput) {
 			in.Strategy.Gates = []plan.Gate{{Name: "shop"}}
 			s.gates["shop"] = fault.New(fault.NotYet, "gate", "2 of 3 replicas")
-		}, field: "gate shop", words: "does not hold now: gate: 2 of 3 replicas"},
+		}, field: "gate shop", words: "is failing: gate: 2 of 3 replicas"},
 		{name: "group", set: func(_ *clusterFixture, in *CheckUpgradeInput) {
 			in.Groups = []plan.Refusal{{Field: "worker", Reason: "is paused"}}
 		}, field: "worker", words: "is paused"},
 		{name: "authorities expired", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.inspected.authorities[0].NotAfter = time.Date(2026, 10, 9, 0, 0, 0, 0, time.UTC)
-		}, field: "certificates", words: "the Talos authority expired on 2026-10-09"},
+		}, field: "certificates", words: "the Talos CA expired on 2026-10-09"},
 		{name: "authorities unreadable", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.inspected.authoritiesErr = fault.New(fault.Internal, "read bundle", "no")
-		}, field: "certificates", words: "authorities cannot be read: read bundle: no", alone: true},
+		}, field: "certificates", words: "CAs cannot be read: read bundle: no", alone: true},
 		{name: "maintenance", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.nodes["192.0.2.11"].facts = cluster.NodeFacts{Stage: "maintenance"}
 		}, field: "demo-worker-1", words: "maintenance mode", alone: true},
 		{name: "mute", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.nodes["192.0.2.11"].facts = cluster.NodeFacts{Stage: "running"}
-		}, field: "demo-worker-1", words: "which version", alone: true},
+		}, field: "demo-worker-1", words: "does not report its version", alone: true},
 		{name: "Kubernetes away", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			s.kubeErr = fault.New(fault.Unavailable, "list nodes", "refused")
 		}, field: "kubernetes", words: "the nodes cannot be listed: list nodes: refused", alone: true},
@@ -307,7 +307,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		{name: "single", set: func(s *clusterFixture, in *CheckUpgradeInput) {
 			in.Nodes = planes[1:2]
 			s.nodes["192.0.2.2"].etcd.Members = s.nodes["192.0.2.2"].etcd.Members[1:2]
-		}, field: "strategy.singleControlPlane", words: "consent", alone: true},
+		}, field: "strategy.singleControlPlane", words: "allow this with --single-control-plane", alone: true},
 		{name: "etcd down everywhere", set: func(s *clusterFixture, _ *CheckUpgradeInput) {
 			for _, n := range s.nodes {
 				n.etcd = cluster.EtcdHealth{}

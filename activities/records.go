@@ -71,7 +71,7 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 	case old.Recovery != nil: // provisioning would start an empty etcd
 		return out, fault.New(fault.Conflict, op, "cluster %q is being recovered from a backup; run: ichor recover %s", name, name)
 	case old.Phase == cluster.PhaseDeleting:
-		return out, fault.New(fault.Conflict, op, "cluster %q is half deleted; run: ichor delete %s", name, name)
+		return out, fault.New(fault.Conflict, op, "cluster %q is partially deleted; run: ichor delete %s", name, name)
 	default:
 		if old.Phase != cluster.PhaseReady {
 			if err := r.haveBodies(ctx, spec); err != nil {
@@ -373,7 +373,7 @@ type ForgetClusterResult struct {
 // and sets the record's phase to deleted. Its backups stay for the time that the spec says. Safe to repeat. Errors: Unsafe
 // while the cluster is ready.
 func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (ForgetClusterResult, error) {
-	defer heartbeat(ctx, "forgetting secrets")()
+	defer heartbeat(ctx, "deleting secrets")()
 	var out ForgetClusterResult
 	rec, _, err := r.record(ctx, in.Ref)
 	if err != nil {

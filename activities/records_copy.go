@@ -57,7 +57,7 @@ func (c recordCopies) catchUp(ctx context.Context, ref cluster.Ref, newer func(c
 	return true, nil
 }
 
-const outdatedStore = "the store had an older record of the cluster than the copy beside its backups, which has replaced it"
+const outdatedStore = "the store's cluster record was older than the copy kept with the backups, and was replaced by that copy"
 
 // refuseOutdated is catchUp for a caller that has read the record already. It only minds secrets, with which a backup or a restore
 // would do harm. Errors: of the given kind if the record was replaced; those of catchUp.

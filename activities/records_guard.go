@@ -26,7 +26,7 @@ func mayCreate(ctx context.Context, s Store, owner cloud.Owner) error {
 
 // stillWanted is mayCreate for a record that was read.
 func stillWanted(rec cluster.Record, ref cluster.Ref) error {
-	const op = "ask the record"
+	const op = "check the cluster record"
 	switch {
 	case rec.Ref.UID != ref.UID:
 		return fault.New(fault.Unsafe, op, "the name %q belongs to another cluster now, with uid %s; nothing was created", ref.Name, rec.Ref.UID)
@@ -52,7 +52,7 @@ func notReady(rec cluster.Record, ref cluster.Ref) error {
 	if rec.Ref.UID != ref.UID || rec.Phase != cluster.PhaseReady {
 		return nil
 	}
-	err := fault.New(fault.Unsafe, "ask the record", "cluster %q is ready; nothing was deleted", ref.Name)
+	err := fault.New(fault.Unsafe, "check the cluster record", "cluster %q is ready; nothing was deleted", ref.Name)
 	err.Reason = fault.WasReady
 	return err
 }

@@ -40,7 +40,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		}
 		switch {
 		case in.Pinned.Bundle != rec.Pinned.Bundle || in.Pinned.Contract != rec.Pinned.Contract:
-			return false, fault.New(fault.Unsafe, op, "PKI bundle and config contract stay for the life of the cluster")
+			return false, fault.New(fault.Unsafe, op, "the PKI bundle and the config contract cannot change during the life of the cluster")
 		case len(in.Pinned.BaseConfig) != len(rec.Pinned.BaseConfig):
 			return false, fault.New(fault.Internal, op, "the stage has %d base configs, not %d", len(in.Pinned.BaseConfig), len(rec.Pinned.BaseConfig))
 		case in.From != "" && rec.SpecDigest != in.From && rec.SpecDigest != in.SpecDigest:
@@ -186,7 +186,7 @@ func upgradeable(rec cluster.Record) error {
 	why := map[cluster.Phase]string{
 		cluster.PhaseCreating: "it is still being created; wait for that run",
 		cluster.PhaseFailed:   "its creation failed and what exists was kept; run ichor provision again with the same spec, or ichor delete " + name,
-		cluster.PhaseDeleting: "it is half deleted; run: ichor delete " + name,
+		cluster.PhaseDeleting: "it is partially deleted; run: ichor delete " + name,
 		cluster.PhaseDeleted:  "it was deleted",
 	}
 	if rec.Phase == cluster.PhaseReady {

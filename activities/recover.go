@@ -57,7 +57,7 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	out.FromCopy = err != nil || deleted
 	if !out.FromCopy && rec.Ref != ref {
 		return out, fault.New(fault.Conflict, op,
-			"the backup is of a deleted cluster (uid %s), and another one has its name (uid %s): delete that first, with: "+
+			"the backup belongs to a deleted cluster (uid %s), and another cluster now has its name (uid %s); delete that one first: "+
 				"ichor delete %s", ref.UID, rec.Ref.UID, ref.Name)
 	}
 	backups, err := b.Stores.Open(ctx, cmp.Or(in.Where, rec.RestoresFrom()))
@@ -149,7 +149,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		moved := rec.MoveTo(namespace, r.Now())
 		switch {
 		case rec.Phase == cluster.PhaseDeleting:
-			return false, fault.New(fault.Conflict, "recover the cluster", "it is half deleted; run: ichor delete %s", in.Ref.Name)
+			return false, fault.New(fault.Conflict, "recover the cluster", "it is partially deleted; run: ichor delete %s", in.Ref.Name)
 		case rec.Recovers():
 			changed := moved || rec.Phase != cluster.PhaseCreating
 			rec.Phase = cluster.PhaseCreating

@@ -145,11 +145,11 @@ func (w *Watch) repairGroup(rec cluster.Record, name string, state GroupState, n
 		}
 		switch {
 		case m.Leased != "" && m.Leased != cluster.RepairID(rec.Ref.Name):
-			down.Held = m.Leased + " works on it"
+			down.Held = m.Leased + " is changing it"
 		case hasTaint(n, cluster.AutoscalerTaint):
-			down.Held = "the Cluster Autoscaler removes it"
+			down.Held = "the Cluster Autoscaler is removing it"
 		case n.Cordoned:
-			down.Held = "it is cordoned, so a person works on it"
+			down.Held = "it is cordoned, so it may be under manual maintenance"
 		}
 		g.NotReady = append(g.NotReady, down)
 	}

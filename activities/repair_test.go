@@ -78,7 +78,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			delete(s.objectsOf, "demo-worker-1")
 		}},
 		{
-			name: "the autoscaler removes it", want: with(func(n *plan.RepairNode) { n.Held = "the Cluster Autoscaler removes it" }),
+			name: "the autoscaler removes it", want: with(func(n *plan.RepairNode) { n.Held = "the Cluster Autoscaler is removing it" }),
 			change: func(_ *clusterFixture, _ *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, n.Taints = false, []cluster.Taint{{Key: cluster.AutoscalerTaint, Value: "1", Effect: "NoSchedule"}}
 			},
@@ -96,11 +96,11 @@ func TestFindUnreadyNodes(t *testing.T) {
 			},
 		},
 		{
-			name: "cordoned", want: with(func(n *plan.RepairNode) { n.Held = "it is cordoned, so a person works on it" }),
+			name: "cordoned", want: with(func(n *plan.RepairNode) { n.Held = "it is cordoned, so it may be under manual maintenance" }),
 			change: func(_ *clusterFixture, _ *unreadyFixture, n *cluster.KubeNode) { n.Ready, n.Cordoned = false, true },
 		},
 		{
-			name: "leased", want: with(func(n *plan.RepairNode) { n.Held = "cluster/demo/node/x works on it" }),
+			name: "leased", want: with(func(n *plan.RepairNode) { n.Held = "cluster/demo/node/x is changing it" }),
 			change: func(_ *clusterFixture, f *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready = false
 				member(f, func(m *GroupMember) { m.Leased = "cluster/demo/node/x" })

@@ -102,7 +102,7 @@ func (a *Rotations) open(ctx context.Context, in RotationInput) (rotating, error
 		return rotating{}, err
 	}
 	if rec.Rotation == nil || rec.Rotation.ID != in.ID {
-		return rotating{}, fault.New(fault.Conflict, "open rotation "+in.ID, "the record has another one, or none")
+		return rotating{}, fault.New(fault.Conflict, "open rotation "+in.ID, "the record has a different rotation, or none")
 	}
 	out := rotating{Rotation: *rec.Rotation, rec: rec, bundle: bundle}
 	out.versions, err = a.readVersions(ctx, in.Ref, *rec.Rotation)

@@ -46,7 +46,7 @@ func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) 
 	if err != nil {
 		return out, err
 	}
-	err = poll(ctx, "publish the new authority", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	err = poll(ctx, "publish the new CA", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		call, cancel := within(ctx, objectsTimeout)
 		defer cancel()
 		if err := api.RootPublished(call, authority); err != nil {
@@ -71,7 +71,7 @@ func (a *Rotations) EvictOldPods(ctx context.Context, in EvictOldPodsInput) erro
 	if err != nil {
 		return err
 	}
-	return poll(ctx, "replace the pods of the network", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	return poll(ctx, "replace the CNI pods", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		left := 0
 		for _, w := range in.Workloads {
 			call, cancel := within(ctx, objectsTimeout)

@@ -44,7 +44,8 @@ func (a *Rotations) PlanRotation(ctx context.Context, in PlanRotationInput) (Pla
 	wanted := in.Secrets
 	if r := rec.Rotation; r != nil && len(wanted) == 0 {
 		return out, fault.New(fault.Conflict, "check the rotation",
-			"the replacement of %[1]s is not finished; continue it with: ichor rotate %[2]s %[1]s, and name others only if they are to be replaced, too",
+			"the replacement of %[1]s is not finished; continue it with: ichor rotate %[2]s %[1]s, and name other secrets only if you want to replace them, "+
+				"too",
 			r.Secret, in.Name)
 	}
 	if len(wanted) == 0 {
@@ -115,7 +116,7 @@ func (a *Rotations) hindered(ctx context.Context, rec cluster.Record, name clust
 			return "", err
 		}
 		if group != "" {
-			return "a config patch for group " + group + " sets it, too, and would keep the old one", nil
+			return "a config patch for group " + group + " also sets it, and would keep the old value", nil
 		}
 	}
 	return "", nil

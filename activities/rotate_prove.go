@@ -31,7 +31,7 @@ func (a *Rotations) ProveRotation(ctx context.Context, in ProveRotationInput) er
 	}
 	p := proof{Rotations: a, rotating: r, in: in}
 	hold := stable{need: in.Stable}
-	return poll(ctx, fmt.Sprintf("prove that %s has the phase %s", in.Target.Node.Name, in.Phase), a.Timing.Poll,
+	return poll(ctx, fmt.Sprintf("verify that %s has reached the phase %s", in.Target.Node.Name, in.Phase), a.Timing.Poll,
 		func(ctx context.Context) (bool, string, error) {
 			missing, err := p.check(ctx)
 			if err != nil || missing != "" {
@@ -150,9 +150,9 @@ func (p *proof) connections(ctx context.Context, connect func(context.Context, s
 		case err != nil && !refused:
 			return "it does not answer", err
 		case refused && try.Accepted:
-			return fmt.Sprintf("it refuses the %s authority, or shows a certificate of the old one: %s", try.Shows, reasonOf(err)), nil
+			return fmt.Sprintf("it rejects the %s CA, or presents a certificate of the old one: %s", try.Shows, reasonOf(err)), nil
 		case !refused && !try.Accepted:
-			return "it still accepts certificates of the " + string(try.Shows) + " authority", nil
+			return "it still accepts certificates of the " + string(try.Shows) + " CA", nil
 		}
 	}
 	return "", nil
@@ -177,7 +177,7 @@ func (p *proof) kubelet(ctx context.Context) (string, error) {
 	// The node answers clients of the record's bundle, and that has the new authority of Kubernetes in this phase.
 	signed, err := p.Secrets.KubeletSigned(ctx, p.bundle, p.in.Target.Node.Address)
 	if err == nil && !signed {
-		return "its kubelet has a certificate of the old authority", nil
+		return "its kubelet has a certificate of the old CA", nil
 	}
 	return "", err
 }
@@ -235,7 +235,7 @@ func (p *proof) tokenKeys(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if has, want := slices.Contains(accepted, id), slices.Contains(order, version); has != want {
-			return fmt.Sprintf("its API server accepts tokens of the %s key: %t, wanted is %t", version, has, want), nil
+			return fmt.Sprintf("its API server accepts tokens of the %s key: %t, expected %t", version, has, want), nil
 		}
 		if (signing == id) != (order[0] == version) {
 			return "its API server signs tokens with the other key", nil

@@ -36,7 +36,7 @@ func (a *Rotations) BeginRotation(ctx context.Context, in BeginRotationInput) (c
 			return false, err
 		}
 		if rec.Pinned.Bundle != in.From {
-			return false, fault.New(fault.Conflict, op, "another secret was replaced since this was decided")
+			return false, fault.New(fault.Conflict, op, "another secret has been replaced since this step was planned")
 		}
 		old, err := a.Store.Object(ctx, rec.Ref, rec.Pinned.Bundle)
 		if err != nil {
@@ -174,7 +174,7 @@ func (a *Rotations) FinishRotation(ctx context.Context, in RotationInput) (clust
 		}
 		steps := plan.RotationSteps(r.Secret)
 		if last := steps[len(steps)-1]; !plan.IsRecorded(*r, last) {
-			return false, fault.New(fault.Internal, "finish the rotation", "the step %s of %s is left", last.Phase, last.Role)
+			return false, fault.New(fault.Internal, "finish the rotation", "the step %s of %s is not done yet", last.Phase, last.Role)
 		}
 		rec.Rotation = nil
 		return true, a.noteRevoked(ctx, rec, *r)
@@ -185,7 +185,7 @@ func (a *Rotations) FinishRotation(ctx context.Context, in RotationInput) (clust
 // That is the phase of a rotation in which both are accepted, and RotateSecrets finishes it. Without former keys it changes nothing. Safe to
 // repeat.
 func (a *Rotations) AcceptFormerKeys(ctx context.Context, in RotationInput) (cluster.Record, error) {
-	defer heartbeat(ctx, "accepting former encryption keys")()
+	defer heartbeat(ctx, "accepting previous encryption keys")()
 	return a.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if len(rec.FormerKeys) == 0 || rec.Rotation != nil && rec.Rotation.ID == in.ID {
 			return false, nil

@@ -73,7 +73,7 @@ func (a *Rotations) RevokeAgain(ctx context.Context, in RevokeAgainInput) error 
 	if err != nil {
 		return err
 	}
-	return poll(ctx, "revoke former secrets", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	return poll(ctx, "revoke previous secrets", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		ctx, cancel := within(ctx, objectsTimeout)
 		defer cancel()
 		if err := api.Revoke(ctx, rec.Revoked); err != nil {

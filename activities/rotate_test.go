@@ -171,7 +171,7 @@ func TestRotationRefused(t *testing.T) {
 	wantType(t, advance("r0", steps[0]), fault.Conflict)
 	wantType(t, advance("r1", steps[1]), fault.Internal, "would skip")
 	_, err := act(t, r.FinishRotation, rotationID)
-	wantType(t, err, fault.Internal, "is left")
+	wantType(t, err, fault.Internal, "is not done yet")
 	if s.rec.Rotation.ControlPlanes != "" || s.rec.Pinned.Bundle != "bundle" {
 		t.Errorf("%+v", s.rec)
 	}

@@ -159,7 +159,7 @@ func (f *follower) onHold() bool {
 	case f.src.Pauses(f.c.Name):
 		f.set(cluster.FollowWaiting, "the cluster is paused%s", f.resume())
 	case f.behind:
-		f.set(cluster.FollowWaiting, "the newest commit is not followed, and may have taken this change back")
+		f.set(cluster.FollowWaiting, "the newest commit has not been synced, and may have reverted this change")
 	default:
 		return false
 	}
@@ -174,7 +174,7 @@ func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 		f.set(cluster.FollowApplying, "%s", run.Blocked)
 	case f.onHold():
 	case run.ID == f.c.Drift.Correcting && run.Idle() && ready:
-		f.set(cluster.FollowWaiting, "the run that puts drift right %s, and ends at its next safe point", idleText(run))
+		f.set(cluster.FollowWaiting, "the run that corrects drift %s, and ends at its next safe point", idleText(run))
 		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
 	case !own:
 		f.set(cluster.FollowWaiting, "%s is changing the cluster", run.Type)

@@ -114,7 +114,7 @@ func unreported(src cluster.GitSource, status cluster.SourceStatus, now time.Tim
 // sourceNews returns what the webhook does not know about the source itself.
 func sourceNews(src cluster.GitSource, status cluster.SourceStatus, now time.Time) []news {
 	m := SourceMessage{Source: src.Name, Repository: src.Repository, Commit: status.Head, State: cluster.FollowRefused, Message: status.Refused}
-	m.Text = fmt.Sprintf("Source %s is not followed: %s", src.Name, status.Refused)
+	m.Text = fmt.Sprintf("Source %s cannot be synced: %s", src.Name, status.Refused)
 	problem := status.Refused
 	switch {
 	case status.Unreachable != "" && now.Sub(status.Since) < reportAfter:
@@ -125,7 +125,7 @@ func sourceNews(src cluster.GitSource, status cluster.SourceStatus, now time.Tim
 		m.State, m.Message = unreachable, status.Unreachable
 		m.Text = fmt.Sprintf("Source %s cannot be read since %s: %s", src.Name, since, status.Unreachable)
 	case problem == "":
-		m.State, m.Text = cluster.FollowApplied, fmt.Sprintf("Source %s is followed again", src.Name)
+		m.State, m.Text = cluster.FollowApplied, fmt.Sprintf("Source %s is syncing again", src.Name)
 	}
 	if problem == status.Reported {
 		return nil
@@ -145,7 +145,7 @@ func (s *Sources) post(ctx context.Context, src cluster.GitSource, status *clust
 	for _, n := range all {
 		body, err := json.Marshal(n.SourceMessage)
 		if err != nil {
-			return fault.Wrap(fault.Internal, "write a message", err)
+			return fault.Wrap(fault.Internal, "build a notification", err)
 		}
 		if err := s.Post.send(ctx, postRequest{url: url, body: body}); err != nil {
 			return err

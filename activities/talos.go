@@ -56,9 +56,9 @@ func (a *Talos) WaitMachineAPI(ctx context.Context, in WaitMachineAPIInput) (clu
 		case time.Since(since) >= 10*a.Timing.Poll:
 			return false, "",
 				fault.New(fault.Unsafe, op,
-					"%s (%s:50000) waits for a machine config, so the cloud did not give it its user data, or another machine has its address. Ichor does "+
-						"not send it one, since a config contains secrets of the cluster. Delete the machine in the cloud's panel, and run the same command "+
-						"again; for a control plane that is missing then: ichor replace %s %s",
+					"%s (%s:50000) waits for a machine config, so either the cloud did not pass it its user data, or another machine has its address. Ichor "+
+						"does not send it one, since a config contains secrets of the cluster. Delete the machine in the cloud's panel, "+
+						"and run the same command again; for a control plane that is missing then: ichor replace %s %s",
 					in.Node.Name, in.Node.Address, in.Ref.Name, in.Node.Name)
 		}
 		return false, "it waits for its config", nil

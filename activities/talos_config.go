@@ -89,7 +89,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		}
 		fit, err := r.fit(ctx, a.Machines, t.Node.Address, f.ConfigSHA256, g.wanted)
 		if err != nil {
-			return false, "does not tell its config or its volumes", err
+			return false, "does not report its config or its volumes", err
 		}
 		g.config, g.out.SHA256 = fit.config, fit.sha256
 		ctx, cancel := within(ctx, 2*factsTimeout)
@@ -109,7 +109,7 @@ func (a *Talos) configuredVersions(ctx context.Context, bundle secrets.Value, t 
 		}
 		n := nodeOf(t, f)
 		out = cluster.Components{APIServer: n.APIServer, ControllerManager: n.ControllerManager, Scheduler: n.Scheduler, Kubelet: n.Kubelet}
-		return n.Kubelet != "" || f.Stage == maintenance, "does not tell its versions", nil
+		return n.Kubelet != "" || f.Stage == maintenance, "does not report its versions", nil
 	})
 	return out, err
 }
@@ -234,8 +234,8 @@ func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts, running
 func (g *configChange) try(ctx context.Context, config secrets.Value) error {
 	if g.trials == mostTrials {
 		return fault.New(fault.Unsafe, "apply the config of "+g.node.Name,
-			"with the new firewall rules this worker did not reach the node, which has restored the former ones: spec.network.adminCIDRs must "+
-				"contain the worker's address as nodes see it, and no patch may close port 50000 to it")
+			"with the new firewall rules this worker could not reach the node, so the node restored the previous rules: "+
+				"spec.network.adminCIDRs must contain the worker's address as nodes see it, and no patch may close port 50000 to it")
 	}
 	g.trials++
 	g.onTrial, g.out.Changed = true, true
@@ -250,7 +250,7 @@ func (g *configChange) send(ctx context.Context, staged bool) (done bool, saw st
 	err = g.control.Apply(ctx, g.bundle, g.node.Address, g.config, staged)
 	if needsReboot(err) && !staged {
 		g.refusedAtOnce = true
-		return false, "takes it only with a reboot", nil
+		return false, "needs a reboot to apply it", nil
 	}
 	if !fault.Is(err, fault.Invalid) {
 		g.undo = nil

@@ -112,7 +112,7 @@ func TestApplyMachineConfigProvesThatTheWorkerGetsIn(t *testing.T) {
 	s.rec.FormerAdmins, s.shutOut = []string{"192.0.2.0/24"}, true
 	s.nodes[workers[0].Node.Address].needsReboot = true // for the rest of the config
 	_, err = act(t, s.upgrades().ApplyMachineConfig, in)
-	wantType(t, err, fault.Unsafe, "spec.network.adminCIDRs", "restored the former ones")
+	wantType(t, err, fault.Unsafe, "spec.network.adminCIDRs", "restored the previous rules")
 	if s.count("apply") != 0 {
 		t.Errorf("it was made to keep what shuts the worker out: %v", s.calls)
 	}

@@ -125,7 +125,7 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 		out, err = a.Machines.Install(ctx, bundle, in.Target.Node.Address, in.Image, in.BootID, report)
 		switch {
 		case fault.Is(err, fault.Conflict):
-			return false, "an installer runs there", err
+			return false, "an installer is already running", err
 		case fault.Is(err, fault.NotFound) && !pulled:
 			err = a.Machines.Pull(ctx, bundle, in.Target.Node.Address, in.Image, cluster.SystemImage, report)
 			if pulled = err == nil; !pulled && calls > 0 { // what has stopped the installer, such as a full disk, may stop the pull
@@ -136,7 +136,8 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 			pulled = false // the image may have been removed as damaged
 			return failed("the installer's result is not known", err)
 		case err == nil && in.BootID == "" && out.Version != "" && out.Version != tagOf(in.Image):
-			return false, "", fault.New(fault.Unsafe, op, "it has installed %s and not booted it; resume the upgrade, which takes that back", out.Version)
+			return false, "", fault.New(fault.Unsafe, op, "it has installed %s but not booted it; resume the upgrade, "+
+				"which reverts that installation", out.Version)
 		}
 		return err == nil, "", err
 	})
@@ -179,7 +180,7 @@ func (a *Talos) restart(ctx context.Context, in NodeWorkInput, bootID string, c 
 		case fault.Is(err, fault.Unavailable) && accepted:
 			return true, "went down", nil
 		case err != nil:
-			return false, "does not answer; it may be on its way already", err
+			return false, "does not answer; it may already be rebooting", err
 		case f.BootID == "":
 			return false, "does not report its boot id", nil
 		case f.BootID != bootID:
@@ -187,7 +188,7 @@ func (a *Talos) restart(ctx context.Context, in NodeWorkInput, bootID string, c 
 		case slices.Contains(goingDown, f.Stage):
 			return true, "is " + f.Stage, nil
 		case time.Since(asked) < c.watch:
-			return false, "watching whether it goes down", nil
+			return false, "checking whether it goes down", nil
 		}
 		err = c.do(ctx, bundle)
 		switch {
@@ -306,7 +307,7 @@ func (a *Talos) booted(ctx context.Context, bundle secrets.Value, in WaitBootedI
 			"booted the old slot: runs %s, wanted %s; its new system did not start, and the boot loader went back",
 			imageText(n.Talos, n.Schematic), imageText(in.Want.Talos, in.Want.Schematic))
 	case !sameImage(n, in.Want):
-		return n, fmt.Sprintf("it runs %s, wanted is %s", imageText(n.Talos, n.Schematic), imageText(in.Want.Talos, in.Want.Schematic)), nil
+		return n, fmt.Sprintf("it runs %s instead of %s", imageText(n.Talos, n.Schematic), imageText(in.Want.Talos, in.Want.Schematic)), nil
 	}
 	o, missing, err := a.Kube.nodeReady(ctx, in.NodeWorkInput)
 	n.Cordoned, n.NodeReady = o.Cordoned, o.Ready

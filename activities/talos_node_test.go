@@ -59,7 +59,7 @@ func TestInstallTalos(t *testing.T) {
 		s := newFixture()
 		s.hook = func(string, string, bool) error { return fault.New(fault.Conflict, "install", "busy") }
 		_, err := act(t, s.upgrades().InstallTalos, InstallInput{NodeWorkInput: workOn(workers[0]), Image: "img"})
-		wantType(t, err, fault.NotYet, "an installer runs there")
+		wantType(t, err, fault.NotYet, "an installer is already running")
 	})
 }
 
@@ -208,7 +208,7 @@ func TestWaitBootedUntilItIsStable(t *testing.T) {
 	s := newFixture()
 	s.nodes[workers[0].Node.Address].facts.BootID = "boot-1"
 	_, err := act(t, s.upgrades().WaitBooted, WaitBootedInput{NodeWorkInput: workOn(workers[0]), BootID: "boot-0", Stable: time.Hour})
-	wantType(t, err, fault.NotYet, "all is well for", "of 1h0m0s")
+	wantType(t, err, fault.NotYet, "healthy for", "of 1h0m0s")
 }
 
 // A control plane pulls the etcd image of its next Talos version before it boots that.

@@ -124,7 +124,7 @@ func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t UpgradeTarg
 	case f.Stage == maintenance:
 		n.Problem = "waits for a config (maintenance mode)"
 	case f.Version == "":
-		n.Problem = "does not say which version it runs"
+		n.Problem = "does not report its version"
 	}
 	return n, f
 }

@@ -124,8 +124,8 @@ func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 			err = fault.New(fault.Capacity, op, "the new machine failed: %s", p.Failed)
 		}
 		if err == nil && p.Unreplaced {
-			err = fault.New(fault.NotFound, op, "the old machine is deleted, and so is its replacement %s: the autoscaler, another request or "+
-				"the group's own replacement of a lost machine came between; check its size with: ichor group %s/%s", in.By, in.Ref.Name, in.Group)
+			err = fault.New(fault.NotFound, op, "the old machine is deleted, and so is its replacement %s: the autoscaler, another request or the group's "+
+				"replacement of a lost machine interfered; check the group's size with: ichor group %s/%s", in.By, in.Ref.Name, in.Group)
 		}
 		return err == nil && p.Done, p.Note, err
 	})

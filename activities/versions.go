@@ -75,7 +75,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		return out, err
 	}
 	if from := in.Change.From; from != "" && from != rec.SpecDigest {
-		return out, fault.New(fault.Conflict, "check the reviewed plan", "the cluster has another spec than when the plan was made; make and review a new one")
+		return out, fault.New(fault.Conflict, "check the reviewed plan", "the cluster's spec has changed since the plan was made; make and review a new plan")
 	}
 	spec, digest, err := v.resolveSpec(ctx, rec, in)
 	if err != nil {
@@ -176,7 +176,7 @@ func (v *Versions) lockedOut(rec cluster.Record, want cluster.Spec) problemList 
 	}
 	var out problemList
 	out.add("spec.network.adminCIDRs",
-		"this worker calls nodes from %s, which none of the ranges contains: it would lose access to the cluster; keep one that does", from)
+		"this worker connects to nodes from %s, which none of the ranges contains, so it would lose access to the cluster; keep a range that contains it", from)
 	return out
 }
 

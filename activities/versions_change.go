@@ -51,7 +51,7 @@ func mergeChange(rec cluster.Record, c UpgradeChange, problems *problemList) clu
 	}
 	switch {
 	case c.Schematic != "" && c.Extensions != nil:
-		problems.add("change.schematic", "a schematic has its own extensions; give either it or extensions")
+		problems.add("change.schematic", "a schematic already defines its extensions; set either schematic or extensions")
 	case c.Schematic != "":
 		spec.Talos.Schematic, spec.Talos.Extensions = c.Schematic, nil
 	case c.Extensions != nil:
@@ -101,7 +101,7 @@ func unconsented(was, want cluster.Spec, consented []string) problemList {
 	for _, g := range plan.RemovedGroups(was, want) {
 		if !slices.Contains(consented, g.Name) {
 			out.add("spec.nodeGroups",
-				"group %q is missing: to have its nodes drained and its machines deleted, consent with removeGroups (ichor upgrade asks, or takes --yes)",
+				"group %q is missing: to drain its nodes and delete its machines, approve this with removeGroups (ichor upgrade asks, or takes --yes)",
 				g.Name)
 		}
 	}

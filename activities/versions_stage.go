@@ -214,7 +214,7 @@ func pinned(images cluster.Images, group, version string) error {
 	} {
 		if c.image != "" && tagOf(c.image) != version {
 			return fault.New(fault.Invalid, "render the configs of group "+group,
-				"a config patch keeps %s at %s, and the cluster shall run %s: change or remove that patch", c.name, tagOf(c.image), version)
+				"a config patch keeps %s at %s, but the cluster should run %s: change or remove that patch", c.name, tagOf(c.image), version)
 		}
 	}
 	return nil

@@ -137,7 +137,7 @@ func TestResolveUpgradeRefusesAllAtOnce(t *testing.T) {
 		Strategy: plan.UpgradeStrategy{MaxUnavailable: "0", Groups: []plan.GroupStrategy{{Group: "gone"}}},
 	})
 	wantType(t, err, fault.Invalid,
-		"change.schematic: a schematic has its own extensions", "spec.talos.contract: is v1.13 for the life of the cluster",
+		"change.schematic: a schematic already defines its extensions", "spec.talos.contract: is v1.13 for the life of the cluster",
 		"spec.cloud.provider:", "spec.cloud.zone:", "spec.network.cidr:", "spec.network.podCIDR:",
 		"spec.network.serviceCIDR:", "spec.endpoint:", "spec.secrets[0].from:", `group "worker" is missing`,
 		"strategy.maxUnavailable:", "strategy.groups[0].group:", "spec.kubernetes.version: is no version")
@@ -168,7 +168,7 @@ func TestResolveUpgradeRefusesAddonsForAnotherKubernetes(t *testing.T) {
 
 func TestResolveUpgradeNeedsAReadyCluster(t *testing.T) {
 	for phase, words := range map[cluster.Phase]string{
-		cluster.PhaseCreating: "still being created", cluster.PhaseFailed: "its creation failed", cluster.PhaseDeleting: "half deleted",
+		cluster.PhaseCreating: "still being created", cluster.PhaseFailed: "its creation failed", cluster.PhaseDeleting: "partially deleted",
 		cluster.PhaseDeleted: "was deleted", "later": "a newer Ichor",
 	} {
 		s := newFixture()

@@ -37,7 +37,7 @@ func TestStatusTellsOfAllThatNeedsAPerson(t *testing.T) {
 	}{
 		"a member has left etcd": {
 			planes(func(g *api.GroupStatus) { g.Etcd = []cluster.EtcdProblem{{Node: "demo-cp-aaaa1"}} }),
-			"✘ control plane demo-cp-aaaa1 is no member of etcd\n  → ichor replace demo demo-cp-aaaa1\n",
+			"✘ control plane demo-cp-aaaa1 is not a member of etcd\n  → ichor replace demo demo-cp-aaaa1\n",
 		},
 		"a control plane is down": {
 			planes(func(g *api.GroupStatus) {
@@ -58,18 +58,18 @@ func TestStatusTellsOfAllThatNeedsAPerson(t *testing.T) {
 				g.Members = append(g.Members, member("demo-worker-bbbbb", api.MemberFailed, &api.Failure{Kind: fault.Quota, Message: "the account is full"}))
 			}),
 			"✘ group worker: demo-worker-bbbbb: the account is full (Quota); backs off until 03:10:06 after failing once\n" +
-				"  → ask the cloud for a higher quota, then retry: ichor resume demo/worker; or do without: ichor scale demo/worker --to 3\n",
+				"  → ask the cloud for a higher quota, then retry: ichor resume demo/worker; or give up these machines: ichor scale demo/worker --to 3\n",
 		},
 		"a group could not grow, and need not any more": {
 			workers(func(g *api.GroupStatus) { g.Backoff = &api.BackoffStatus{Until: at(361), Failures: 1} }), "",
 		},
 		"the last backup is too old": {
 			backups(backupState{Last: old}),
-			"✘ the last complete backup of etcd is of 2026-01-02 00:04:05\n  → make one, which shows the cause: ichor backup demo\n",
+			"✘ the last complete backup of etcd is of 2026-01-02 00:04:05\n  → run a backup to see the cause: ichor backup demo\n",
 		},
 		"there was never a backup": {
 			backups(backupState{}),
-			"✘ there is no complete backup of etcd\n  → make one, which shows the cause: ichor backup demo\n",
+			"✘ there is no complete backup of etcd\n  → run a backup to see the cause: ichor backup demo\n",
 		},
 		"the backups are paused": {
 			backups(backupState{Last: old, Paused: "paused: too large"}),

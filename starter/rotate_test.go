@@ -10,7 +10,7 @@ func TestRotateNamesWhatStaysOpen(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
 	_, question := ichor(t, exitUsage, "rotate", "demo")
 	wantText(t, question, "This replaces talos-ca, kubernetes-ca", "service-account-key: tokens stay valid", "contract v1.13 hold one key",
-		"etcd-ca: its key reads", "machine-token: ", "only with a reboot; upgrade to v1.14", "--yes")
+		"etcd-ca: its key can read", "machine-token: ", "needs a reboot to change it; upgrade to v1.14", "--yes")
 	if strings.Contains(question, "kubeconfigs stay valid") {
 		t.Errorf("a secret that is replaced is named as open:\n%s", question)
 	}

@@ -247,15 +247,15 @@ func TestOtherFilesForASpec(t *testing.T) {
 		"flavors: {flex-4-2: 0.11}\n":                                "ichor-grpcprovider --prices FILE",
 		"maxUnavailable: 1\ncanary: true\n":                          "ichor upgrade NAME --strategy FILE",
 		"version: v1alpha1\nmachine: {type: worker}\n":               "this is a Talos machine config",
-		"apiVersion: v1\nkind: Pod\nmetadata: {name: x}\nspec: {}\n": "it belongs into spec.manifests",
-		"hello: world\n": "is no cluster spec, which has apiVersion: ichor.dev/v1alpha1, kind: Cluster and spec",
+		"apiVersion: v1\nkind: Pod\nmetadata: {name: x}\nspec: {}\n": "it belongs in spec.manifests",
+		"hello: world\n": "is not a cluster spec, which has apiVersion: ichor.dev/v1alpha1, kind: Cluster and spec",
 	} {
 		file := filepath.Join(t.TempDir(), "other.yaml")
 		if err := os.WriteFile(file, []byte(doc), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		_, errOut := ichor(t, exitInvalid, "validate", "-f", file)
-		wantText(t, errOut, "  is no cluster spec", want)
+		wantText(t, errOut, "  is not a cluster spec", want)
 		if n := strings.Count(errOut, "\n"); n != 2 {
 			t.Errorf("%d lines for %q:\n%s", n, doc, errOut)
 		}

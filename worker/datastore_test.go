@@ -31,7 +31,7 @@ func TestKineInTheImageOfEtcdEndsTheWait(t *testing.T) {
 	f := newFleet(t, 1)
 	f.nodes[0].Inject(talosnode.Faults{EtcdIsKine: true})
 	_, err := act(t, f.etcd.WaitEtcd, activities.WaitEtcdInput{Ref: f.ref, Nodes: []cluster.NodeAddress{f.targets[0].Node}})
-	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "is not that node") || !strings.Contains(err.Error(), cluster.DatastoreGuide) {
+	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "server other than etcd") || !strings.Contains(err.Error(), cluster.DatastoreGuide) {
 		t.Error(err)
 	}
 }

@@ -170,7 +170,7 @@ func TestObjectsTakeAClusterOnce(t *testing.T) {
 	w.wants(metav1.ConditionFalse, reasonRefused, "belongs to source fleet", 1)
 	w.apply(w.spec(largerMax), "ichor.dev/retry=1")
 	w.follow()
-	w.wants(metav1.ConditionFalse, reasonRefused, "removes demo from the worker's --custom-resources-adopt", 1)
+	w.wants(metav1.ConditionFalse, reasonRefused, "must remove demo from the worker's --custom-resources-adopt", 1)
 
 	w.sources.settings.Adopt = nil
 	w.follow()

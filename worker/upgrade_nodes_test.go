@@ -285,7 +285,7 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 	refused(stage.Pinned.InstallerImage, "no space left on device; check the node's free space")
 	install()
 	// A run of an older Ichor would boot what it finds.
-	refused("factory.talos.dev/openstack-installer/x:v1.14.0", "it has installed v1.14.1 and not booted it")
+	refused("factory.talos.dev/openstack-installer/x:v1.14.0", "it has installed v1.14.1 but not booted it")
 	f.nodes[0].Inject(talosnode.Faults{BootOldSlot: true})
 	reboot(seen.BootID)
 	_, err := act(t, f.talos.WaitBooted, activities.WaitBootedInput{NodeWorkInput: f.work(0), BootID: seen.BootID, Want: to})

@@ -106,9 +106,9 @@ func TestApplyRefuses(t *testing.T) {
 		"a half deleted cluster": {phase: cluster.PhaseDeleting, kind: fault.Conflict, says: "ichor delete demo"},
 		"a stale plan": {
 			phase: cluster.PhaseReady, in: api.ApplyInput{From: "other"}, kind: fault.Conflict,
-			says: "another spec than when the plan was made",
+			says: "spec has changed since the plan was made",
 		},
-		"a stale plan of a cluster that is gone": {phase: cluster.PhaseDeleted, in: api.ApplyInput{From: "other"}, kind: fault.Conflict, says: "another spec"},
+		"a stale plan of a cluster that is gone": {phase: cluster.PhaseDeleted, in: api.ApplyInput{From: "other"}, kind: fault.Conflict, says: "has changed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFleet(3, 1, v13, v14)

@@ -34,7 +34,7 @@ func TestApplyComparesAfterwards(t *testing.T) {
 	}{
 		"nothing differs": {prepare: func(*fakeFleet, *api.ApplyInput) {}},
 		"an object is missing": {
-			func(f *fakeFleet, _ *api.ApplyInput) { f.drift.objects.Differences = missing }, `"demo" is not as its spec says: ConfigMap a: is missing`,
+			func(f *fakeFleet, _ *api.ApplyInput) { f.drift.objects.Differences = missing }, `"demo" does not match its spec: ConfigMap a: is missing`,
 		},
 		"no answer": {
 			func(f *fakeFleet, _ *api.ApplyInput) { f.silent = fault.New(fault.Unavailable, "compare", "no answer") },
@@ -95,7 +95,7 @@ func TestCorrectionChangesNoNode(t *testing.T) {
 	f := settled()
 	f.nodes[3].Kubelet = "v1.35.1"
 	_, err := f.apply(t, api.ApplyInput{DriftOnly: true}, nil)
-	if runbook.KindOf(err) != fault.Conflict || !strings.Contains(runbook.MessageOf(err), "a correction of drift changes no nodes") || len(f.log) > 0 {
+	if runbook.KindOf(err) != fault.Conflict || !strings.Contains(runbook.MessageOf(err), "drift correction does not change nodes") || len(f.log) > 0 {
 		t.Errorf("%v, %v", err, f.log)
 	}
 	f = settled()

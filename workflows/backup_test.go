@@ -32,8 +32,8 @@ func TestBackupCluster(t *testing.T) {
 		says      string
 		pruned    bool
 	}{
-		"asked":                     {phase: cluster.PhaseReady, says: "was read again", pruned: true},
-		"scheduled":                 {phase: cluster.PhaseReady, scheduled: true, says: "was read again", pruned: true},
+		"asked":                     {phase: cluster.PhaseReady, says: "is stored and verified", pruned: true},
+		"scheduled":                 {phase: cluster.PhaseReady, scheduled: true, says: "is stored and verified", pruned: true},
 		"one is damaged":            {phase: cluster.PhaseReady, damaged: 1, says: "from demo-cp-2", pruned: true},
 		"all are damaged":           {phase: cluster.PhaseReady, damaged: 3, want: fault.Invalid},
 		"switched off":              {phase: cluster.PhaseReady, scheduled: true, skipped: "off", says: "nothing was stored"},
@@ -102,7 +102,7 @@ func TestFailedBackupsArePublished(t *testing.T) {
 		"a backup as usual":              {scheduled: true, want: "over"},
 		"a backup by command":            {want: "over"},
 		"a backup by command that fails": {fails: true, want: "nothing"},
-		"no etcd starts from it":         {scheduled: true, refused: true, want: "no etcd starts from the last backup: too old"},
+		"no etcd starts from it":         {scheduled: true, refused: true, want: "the latest backup failed its restore test: too old"},
 		"etcd starts again":              {scheduled: true, wasRefused: true, want: "over"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -125,7 +125,7 @@ func TestApplyCorrectsDrift(t *testing.T) {
 	f.drift.nodes = []string{"demo-worker-01"}
 	out, err := f.apply(t, api.ApplyInput{}, nil)
 	if err != nil || out.Unchanged || !strings.HasSuffix(out.Message,
-		"is as its spec says again; put right: listener demo-api, load balancer, machine demo-worker-00, node demo-worker-01") {
+		"matches its spec again; corrected: listener demo-api, load balancer, machine demo-worker-00, node demo-worker-01") {
 		t.Fatalf("%+v, %v", out, err)
 	}
 	f.wantOrder(t, "ensure listener", "sync", "look worker", "gone worker00", "read worker", "restore demo-worker-01")

@@ -67,7 +67,7 @@ func oneManifestLess() *fakeFleet {
 func TestUpgradePrunesManifests(t *testing.T) {
 	f := oneManifestLess()
 	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, nil)
-	if err != nil || !strings.Contains(out.Message, "1 object of former manifests deleted") {
+	if err != nil || !strings.Contains(out.Message, "1 object of previous manifests deleted") {
 		t.Fatalf("%q, %v", out.Message, err)
 	}
 	f.wantOrder(t, "manifest cni", "prune old")
@@ -101,7 +101,7 @@ func TestUpgradeKeepsFormerManifestsUntilTheyArePruned(t *testing.T) {
 		return nil
 	}
 	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-		if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "delete objects of former manifests: the API does not answer") {
+		if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "delete objects of previous manifests: the API does not answer") {
 			t.Errorf("blocked: %q", s.Blocked)
 		}
 		env.CancelWorkflow()

@@ -46,7 +46,7 @@ type phaseRow struct {
 
 // Values that several cells have.
 const (
-	isPaused  = "paused: nodes in progress are finished, no other is started"
+	isPaused  = "paused: nodes in progress will finish, and no new ones start"
 	isNeither = "the upgrade of demo is neither paused nor blocked"
 	isNothing = "nothing waits for an approval"
 	isUnknown = "the nodes of demo are not known yet; try again in a moment"

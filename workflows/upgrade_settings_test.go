@@ -417,7 +417,7 @@ func TestCancelledUpgradeNamesFormerAdministrators(t *testing.T) {
 	var report string
 	canceled, ok := errors.AsType[*temporal.CanceledError](err)
 	if !ok || canceled.Details(&report) != nil ||
-		!strings.Contains(report, "former administrators with access until the next upgrade has ended: 198.51.100.0/24") {
+		!strings.Contains(report, "previous administrators keep access until the next upgrade ends: 198.51.100.0/24") {
 		t.Errorf("%v: %s", err, report)
 	}
 }

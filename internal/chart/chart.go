@@ -104,7 +104,7 @@ func (s server) basic() (user, password string, ok bool) {
 // RoundTrip makes a request, and follows its redirects. The header Authorization is only sent to the host of the request.
 func (s server) RoundTrip(req *http.Request) (*http.Response, error) {
 	if s.allows != nil && !s.allows(req.URL) {
-		return nil, fault.New(fault.Invalid, opFetch, "it leads to %s://%s/, which is not allowed; who administers Ichor can allow it",
+		return nil, fault.New(fault.Invalid, opFetch, "it leads to %s://%s/, which is not allowed; Ichor's administrator can allow it",
 			req.URL.Scheme, req.URL.Host)
 	}
 	resp, err := download.Do(req, s.allows)

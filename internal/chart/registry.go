@@ -50,7 +50,7 @@ func (s server) pull(ctx context.Context, base *url.URL, from cluster.Chart) ([]
 	var answer *errcode.ErrorResponse
 	switch {
 	case err == nil:
-		return nil, fault.New(fault.Invalid, opFetch, "%s is in the registry, and is no Helm chart of at most %d MiB", from, maxArchive>>20)
+		return nil, fault.New(fault.Invalid, opFetch, "%s is in the registry, but is not a Helm chart of at most %d MiB", from, maxArchive>>20)
 	case errors.As(err, &known):
 		return nil, known
 	case errors.As(err, &answer):

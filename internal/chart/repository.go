@@ -50,15 +50,15 @@ func (s server) chart(ctx context.Context, base *url.URL, from cluster.Chart) ([
 	case at.Scheme == "oci":
 		return nil, fault.New(fault.Invalid, opFetch, "its repository refers to the registry %s; name that one, with oci://", at.Host)
 	case base.Scheme == "https" && at.Scheme != "https":
-		return nil, fault.New(fault.Invalid, opFetch, "its repository is read by https and refers to an archive without it")
+		return nil, fault.New(fault.Invalid, opFetch, "its repository uses https, but refers to an archive without https")
 	}
-	archive, err := s.read(ctx, at, maxArchive, "its repository lists "+from.String()+" and does not have it")
+	archive, err := s.read(ctx, at, maxArchive, "its repository lists "+from.String()+" but does not have it")
 	if err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(archive)
 	if want := strings.TrimPrefix(entry.Digest, "sha256:"); want != "" && !strings.EqualFold(want, hex.EncodeToString(sum[:])) {
-		return nil, fault.New(fault.Invalid, opFetch, "its repository has another archive of %s than its index says", from)
+		return nil, fault.New(fault.Invalid, opFetch, "the archive of %s does not match the digest in its repository's index", from)
 	}
 	return archive, nil
 }

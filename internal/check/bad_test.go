@@ -208,9 +208,9 @@ func TestBadSpecs(t *testing.T) {
 			},
 			want: cluster.Problems{
 				problem("spec.nodeGroups[1].autoscaling.scaleDownUnreadyTime",
-					"must be a time span, for example 20m; all options are needed, since the autoscaler takes what is missing as zero"),
+					"must be a time span, for example 20m; all options are needed, because the autoscaler treats a missing option as zero"),
 				problem("spec.nodeGroups[1].autoscaling.maxNodeProvisionTime",
-					"must be a time span, for example 15m; all options are needed, since the autoscaler takes what is missing as zero"),
+					"must be a time span, for example 15m; all options are needed, because the autoscaler treats a missing option as zero"),
 			},
 		},
 		{
@@ -221,11 +221,11 @@ func TestBadSpecs(t *testing.T) {
 					"scaleDownUnreadyTime: 20m, maxNodeProvisionTime: 1m}",
 			}, want: cluster.Problems{
 				problem("spec.nodeGroups[1].autoscaling.scaleDownUtilizationThreshold",
-					"must be more than 0 and at most 1, for example 0.5; all options are needed, since the autoscaler takes what is missing as zero"),
+					"must be more than 0 and at most 1, for example 0.5; all options are needed, because the autoscaler treats a missing option as zero"),
 				problem("spec.nodeGroups[1].autoscaling.scaleDownGPUUtilizationThreshold",
-					"must be more than 0 and at most 1, for example 0.5; all options are needed, since the autoscaler takes what is missing as zero"),
+					"must be more than 0 and at most 1, for example 0.5; all options are needed, because the autoscaler treats a missing option as zero"),
 				problem("spec.nodeGroups[1].autoscaling.scaleDownUnneededTime",
-					"must be a time span, for example 10m; all options are needed, since the autoscaler takes what is missing as zero"),
+					"must be a time span, for example 10m; all options are needed, because the autoscaler treats a missing option as zero"),
 				problem("spec.nodeGroups[1].autoscaling.maxNodeProvisionTime", "must be longer than 1m0s: no machine becomes a node faster than that"),
 			},
 		},
@@ -379,7 +379,7 @@ func TestBadSpecs(t *testing.T) {
 		{
 			name: "network made and brought",
 			edit: []string{"cidr: 10.200.0.0/24", "cidr: 10.200.0.0/24\n    existing: {network: n, subnet: s, cidr: 10.201.0.0/24}"},
-			want: cluster.Problems{problem("spec.network.cidr", "cannot be combined with existing; the range belongs into existing.cidr")},
+			want: cluster.Problems{problem("spec.network.cidr", "cannot be combined with existing; the range belongs in existing.cidr")},
 		},
 		{name: "network half brought", edit: []string{"cidr: 10.200.0.0/24", "existing: {network: n}"}, want: cluster.Problems{
 			problem("spec.network.existing.subnet", "is required: the cloud's id of the subnet"),

@@ -24,7 +24,7 @@ type movedSetting struct {
 }
 
 const (
-	ofControlPlanes = "it belongs into spec.controlPlane.patches"
+	ofControlPlanes = "it belongs in spec.controlPlane.patches"
 	noSuchForm      = "has no form in the config contract v1.14"
 )
 

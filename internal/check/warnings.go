@@ -54,10 +54,10 @@ func otherSize(k catalog.Cloud, own, other string) string {
 		a, knowsOwn = k.SizeOf(own)
 		b, knowsOther = k.SizeOf(other)
 	}
-	const remedy = "name a flavor of the same size, or give this one a group of its own"
+	const remedy = "use a flavor of the same size, or put this one in a separate group"
 	switch {
 	case !knowsOwn || !knowsOther || a.Class != b.Class:
-		return fmt.Sprintf("the autoscaler takes all nodes of a group for equal; check that %s has the CPUs, memory and GPUs of %s", other, own)
+		return fmt.Sprintf("the autoscaler assumes that all nodes of a group are identical; check that %s has the CPUs, memory and GPUs of %s", other, own)
 	case b.CPUs < a.CPUs || b.Memory < a.Memory:
 		return fmt.Sprintf("%s is smaller than %s, so pods may not fit; it is refused unless the group has it already; %s", other, own, remedy)
 	case a != b:

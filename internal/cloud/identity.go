@@ -107,7 +107,7 @@ func (req EnsureMachineRequest) Valid(op string, c Capabilities) error {
 	case s.Spot && !c.Spot:
 		return fault.New(fault.Invalid, op, "the cloud has no spot machines")
 	case s.Spot && s.Role == cluster.RoleControlPlane:
-		return fault.New(fault.Invalid, op, "a control plane cannot be a spot machine: etcd would lose a member whenever the cloud ends it")
+		return fault.New(fault.Invalid, op, "a control plane cannot be a spot machine: etcd would lose a member at every spot interruption")
 	}
 	for _, t := range s.Tags {
 		if cluster.ReservedTag(t.Key) {

@@ -207,7 +207,7 @@ func (d *decoder) merge(path string, from *yaml.Node, seen map[string]int, f fun
 		return
 	}
 	if from.Kind != yaml.MappingNode {
-		d.fail(path, from, "has a merge key (<<) that is no mapping; write <<: *NAME of an anchor")
+		d.fail(path, from, "has a merge key (<<) that is not a mapping; write <<: *NAME of an anchor")
 		return
 	}
 	var further []*yaml.Node
@@ -284,7 +284,7 @@ func kindName(n *yaml.Node) string {
 	case "!!int", "!!float":
 		return "a number"
 	case "!!bool":
-		return "a truth value"
+		return "a boolean"
 	case "!!null":
 		return "empty"
 	case "!!timestamp":

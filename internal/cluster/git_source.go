@@ -228,7 +228,7 @@ func (s GitSource) Validate() Problems {
 		p.Add("known-hosts", "is required with SSH: a file with the output of ssh-keyscan")
 	}
 	if !isBranch(s.Branch) {
-		p.Add("branch", "is no name of a branch")
+		p.Add("branch", "is not a valid branch name")
 	}
 	if s.Folder != "" && !fs.ValidPath(s.Folder) {
 		p.Add("folder", "must be a path in the repository, such as clusters/prod")
@@ -265,7 +265,7 @@ func badRepository(s GitSource) string {
 		return "must be a URL, such as https://github.com/example/fleet or git@github.com:example/fleet"
 	}
 	if _, has := u.User.Password(); has {
-		return "must not have a password; store it and give its reference with --login"
+		return "must not contain a password; store it and pass a reference to it with --login"
 	}
 	switch u.Scheme {
 	case "https", "ssh":

@@ -70,7 +70,7 @@ func validateResources(field string, resources map[string]string, p *Problems) {
 		case badQualifiedName(name) != "":
 			p.Add(at, "%s", badQualifiedName(name))
 		case huge && (!sized || page < 1024 || page&(page-1) != 0 || HugePages(page) != name):
-			p.Add(at, "names no size of a page; write hugepages-2Mi or hugepages-1Gi")
+			p.Add(at, "does not name a page size; write hugepages-2Mi or hugepages-1Gi")
 		case !huge && (!named || strings.HasSuffix("."+domain, ".kubernetes.io")):
 			p.Add(at, "must be huge pages, or have a domain other than kubernetes.io, as example.com/device has; "+
 				"CPU, memory, storage and pods follow from flavor, disk and patches")

@@ -55,8 +55,8 @@ func validateSubnets(field string, all []ZoneSubnet, p *Problems) {
 // validatePrivate checks that the settings of a private cluster fit together.
 func (s Spec) validatePrivate(p *Problems) {
 	if s.Network.PrivateNodes && s.Network.Existing == nil {
-		p.Add("spec.network.privateNodes", "needs a network of your own, since the worker has no route to one that Ichor creates; "+
-			"set spec.network.existing to one with NAT that the worker reaches")
+		p.Add("spec.network.privateNodes", "needs an existing network, because the worker has no route to one that Ichor creates; "+
+			"set spec.network.existing to a network with NAT that the worker can reach")
 	}
 	lb := s.Endpoint.LoadBalancer
 	if lb == nil {
@@ -64,10 +64,12 @@ func (s Spec) validatePrivate(p *Problems) {
 	}
 	const field = "spec.endpoint.loadBalancer"
 	if lb.Private && !s.Network.PrivateNodes {
-		p.Add(field+".private", "needs private nodes, since others serve the Kubernetes API at their public addresses; set spec.network.privateNodes: true")
+		p.Add(field+".private", "needs private nodes, because public nodes serve the Kubernetes API at their own addresses; set spec.network.privateNodes: "+
+			"true")
 	}
 	if len(lb.Subnets) > 0 && (lb.Private || !s.Network.PrivateNodes) {
-		p.Add(field+".subnets", "is for the public load balancer of private nodes; any other is in the subnets of the nodes, so remove it")
+		p.Add(field+".subnets", "is only for a public load balancer in front of private nodes; any other load balancer uses the subnets of the nodes, "+
+			"so remove it")
 		return
 	}
 	var all []ZoneSubnet

@@ -216,7 +216,7 @@ func TestTypedWrong(t *testing.T) {
 			"must be a time span such as 90s or 10m; a number alone has no unit: write 10s or 10m")},
 		{
 			"merge key without a mapping", swap(t, "zone: lpg1", "zone: lpg1\n    <<: other"),
-			one("spec.cloud", 9, "has a merge key (<<) that is no mapping; write <<: *NAME of an anchor"),
+			one("spec.cloud", 9, "has a merge key (<<) that is not a mapping; write <<: *NAME of an anchor"),
 		},
 		{"misspelt field with a wrong value", swap(t, "replicas: 3", "replica: many"), Problems{
 			{Field: "spec.controlPlane.replica", Line: 19, Reason: "unknown field; did you mean replicas?"},

@@ -66,7 +66,7 @@ func (n Network) validate(machines int, p *Problems) {
 	var why string
 	switch {
 	case n.Existing != nil && n.CIDR != "":
-		p.Add("spec.network.cidr", "cannot be combined with existing; the range belongs into existing.cidr")
+		p.Add("spec.network.cidr", "cannot be combined with existing; the range belongs in existing.cidr")
 	case n.Existing != nil:
 		field = "spec.network.existing.cidr"
 		n.Existing.validate(p)

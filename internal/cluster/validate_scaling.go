@@ -51,7 +51,7 @@ func (a Autoscaling) validate(field string, p *Problems) {
 	} {
 		if f.value <= 0 || f.value > 1 {
 			p.Add(field+"."+f.name,
-				"must be more than 0 and at most 1, for example 0.5; all options are needed, since the autoscaler takes what is missing as zero")
+				"must be more than 0 and at most 1, for example 0.5; all options are needed, because the autoscaler treats a missing option as zero")
 		}
 	}
 	for _, f := range []struct {
@@ -63,7 +63,7 @@ func (a Autoscaling) validate(field string, p *Problems) {
 		{"maxNodeProvisionTime", "15m", a.MaxNodeProvisionTime},
 	} {
 		if f.value <= 0 {
-			p.Add(field+"."+f.name, "must be a time span, for example %s; all options are needed, since the autoscaler takes what is missing as zero",
+			p.Add(field+"."+f.name, "must be a time span, for example %s; all options are needed, because the autoscaler treats a missing option as zero",
 				f.example)
 		}
 	}

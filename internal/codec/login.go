@@ -33,7 +33,7 @@ func (l Login) check() error {
 	case l.Issuer == "" && len(l.Audiences) == 0:
 		return nil
 	case l.Issuer == "" || len(l.Audiences) == 0:
-		return errors.New("an issuer and an audience are given together or not at all")
+		return errors.New("the issuer and the audience must be set together")
 	case err != nil || u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || !loopback(u.Host)):
 		return errors.New("the issuer must be an https URL")
 	}
@@ -80,7 +80,7 @@ func newVerifier(l Login) *verifier {
 func (v *verifier) verify(ctx context.Context, token string) error {
 	parsed, err := jwt.ParseSigned(token, signing)
 	if err != nil {
-		return errors.New("it is no signed JWT")
+		return errors.New("it is not a signed JWT")
 	}
 	key, err := v.key(ctx, parsed.Headers[0].KeyID)
 	if err != nil {
@@ -138,7 +138,7 @@ func (v *verifier) fetch(ctx context.Context) error {
 		return err
 	}
 	if about.Issuer != v.Issuer {
-		return fmt.Errorf("%s calls itself %q", v.Issuer, about.Issuer)
+		return fmt.Errorf("%s reports its issuer as %q", v.Issuer, about.Issuer)
 	}
 	var keys jose.JSONWebKeySet
 	if err := v.get(ctx, about.Keys, &keys); err != nil {
@@ -166,7 +166,7 @@ func (v *verifier) get(ctx context.Context, from string, to any) error {
 		return fault.New(fault.Unavailable, op, "%s answers %s", from, res.Status)
 	}
 	if err := json.Unmarshal(body, to); err != nil {
-		return fault.New(fault.Unavailable, op, "the answer of %s makes no sense", from)
+		return fault.New(fault.Unavailable, op, "the response of %s is not valid", from)
 	}
 	return nil
 }

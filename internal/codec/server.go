@@ -63,7 +63,7 @@ func Serve(ctx context.Context, o ServerOptions) error {
 		o.Listen = DefaultListen
 	}
 	if (o.TLSCert == "") != (o.TLSKey == "") {
-		return fault.New(fault.Invalid, op, "a TLS certificate and its key are given together or not at all")
+		return fault.New(fault.Invalid, op, "the TLS certificate and its key must be set together")
 	}
 	if o.Token.RevealString() == "" && o.Login.Issuer == "" && !loopback(o.Listen) {
 		return fault.New(fault.Invalid, op, "%s can be reached from other machines; set a token or an issuer, or listen on %s", o.Listen, DefaultListen)
@@ -181,7 +181,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	case !s.guarded() && !loopback(r.Host):
 		// A page elsewhere may have pointed its own name at this machine.
-		http.Error(w, "ask for a loopback address", http.StatusForbidden)
+		http.Error(w, "use a loopback address", http.StatusForbidden)
 		return
 	case origin != "":
 		h := w.Header()

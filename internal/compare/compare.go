@@ -324,13 +324,13 @@ func facts(a, b scenario) []Difference {
 		}
 	}
 	if a.spec.Endpoint.Address == "" && b.spec.Endpoint.Address == "" {
-		add("load balancer: who is let in",
+		add("load balancer: allowed sources",
 			"the load balancers of some clouds cannot filter addresses without locking out nodes; certificates protect the API in any case",
 			func(k catalog.Cloud) string { return admitted[k.OpenEndpoint] })
 	}
 	add("machines of a group on hosts of their own", "placement groups have the size that the cloud gives them; large groups get several",
 		func(k catalog.Cloud) string { return "up to " + strconv.Itoa(k.SpreadLimit) + " together" })
-	add("node.spec.providerID", "each cloud's controller knows its machines by a form of its own",
+	add("node.spec.providerID", "each cloud's controller has its own format for provider IDs",
 		func(k catalog.Cloud) string { return k.Specifics.ProviderID })
 	add("user data", "the same config, compressed where the cloud takes few bytes",
 		func(k catalog.Cloud) string { return encoding[k.UserDataGzip] })

@@ -199,11 +199,11 @@ func (k *patchCheck) ask(ctx context.Context, g *groupChange) error {
 
 // refusal returns the patch that causes a change, and why the change is refused.
 func (k *patchCheck) refusal(g groupChange, c cluster.ConfigChange) (patch, reason string) {
-	does, undo := "changes", "set it back"
+	does, undo := "changes", "revert it"
 	if field, line := setBy(g.after, g.before, c.Path); field != "" {
 		patch, does = field, fmt.Sprintf("its line %d changes", line)
 	} else if field, line := setBy(g.before, g.after, c.Path); field != "" {
-		patch, does, undo = field, fmt.Sprintf("line %d of the recorded patch is gone, which changes", line), "put it back"
+		patch, does, undo = field, fmt.Sprintf("line %d of the recorded patch is gone, which changes", line), "restore it"
 	}
 	patch = cmp.Or(patch, "spec.talos.patches")
 	rule := talos.RuleOf(c.Path, k.want.Talos.Version)

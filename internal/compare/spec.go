@@ -201,7 +201,7 @@ func notCompared(a, b scenario) []string {
 		c := cluster.Cluster{Spec: w.spec}
 		for _, s := range c.Sources() {
 			if s.Source.Inline == "" && !s.Manifest && !s.Chart {
-				out = append(out, w.name+": "+s.Field+" lies in the store; it counts by its digest and is in no machine config")
+				out = append(out, w.name+": "+s.Field+" is in the store; it is compared by its digest and left out of the machine configs")
 			}
 		}
 	}

@@ -35,16 +35,16 @@ type Proof struct {
 // Unavailable, which may be asked again, when one has no answer.
 func Prove(op string, proofs ...Proof) error {
 	if len(proofs) == 0 {
-		return New(Unsafe, op, "nothing proves that it may be done")
+		return New(Unsafe, op, "no precondition was verified")
 	}
 	for _, p := range proofs {
 		if p.Answer == No {
-			return New(Unsafe, op, "%s", p.refusal(" says that this is not so: "))
+			return New(Unsafe, op, "precondition failed: according to %s", p.refusal(", it is not true that "))
 		}
 	}
 	for _, p := range proofs {
 		if p.Answer != Yes {
-			return New(Unavailable, op, "%s", p.refusal(" does not answer, which proves nothing. To go on it must be certain that "))
+			return New(Unavailable, op, "%s", p.refusal(" is unreachable, so Ichor cannot verify that "))
 		}
 	}
 	return nil

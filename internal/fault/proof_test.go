@@ -16,20 +16,24 @@ func TestProve(t *testing.T) {
 		kind   Kind
 		text   string
 	}{
-		{"nothing was asked", nil, Unsafe, "restore: nothing proves that it may be done"},
+		{"nothing was asked", nil, Unsafe, "restore: no precondition was verified"},
 		{"all say so", []Proof{dead, dead}, "", ""},
-		{"one says otherwise", []Proof{silent, alive, dead}, Unsafe, "restore: b says that this is not so: etcd has no leader. run: ichor status demo"},
+		{
+			"one says otherwise",
+			[]Proof{silent, alive, dead},
+			Unsafe, "restore: precondition failed: according to b, it is not true that etcd has no leader. run: ichor status demo",
+		},
 		{
 			"one is silent",
 			[]Proof{dead, silent},
 			Unavailable,
-			"restore: c does not answer, which proves nothing. To go on it must be certain that etcd has no leader. open port 50000",
+			"restore: c is unreachable, so Ichor cannot verify that etcd has no leader. open port 50000",
 		},
 		{
 			"an answer of no kind",
 			[]Proof{{Statement: "x", Source: "d", Answer: 7}},
 			Unavailable,
-			"restore: d does not answer, which proves nothing. To go on it must be certain that x",
+			"restore: d is unreachable, so Ichor cannot verify that x",
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

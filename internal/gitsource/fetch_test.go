@@ -368,7 +368,7 @@ func TestSSH(t *testing.T) {
 	_, stranger := sshKey(t)
 	wrong.KnownHosts = name + " " + stranger
 	_, err = wrong.Head(t.Context())
-	wantKind(t, "another host key", err, fault.Unavailable, "host key")
+	wantKind(t, "host key does not match", err, fault.Unavailable, "host key")
 	wrong = b
 	if block, err = ssh.MarshalPrivateKey(other, ""); err != nil {
 		t.Fatal(err)
@@ -378,7 +378,7 @@ func TestSSH(t *testing.T) {
 	wantKind(t, "another key", err, fault.Unavailable, "unable to authenticate")
 	wrong.Login = secrets.NewValue([]byte(token))
 	_, err = wrong.Head(t.Context())
-	wantKind(t, "no key", err, fault.Unauthorized, "no private key")
+	wantKind(t, "no key", err, fault.Unauthorized, "not a private key")
 }
 
 // A server may accept connections and say nothing.

@@ -44,7 +44,7 @@ func (f files) Open(name string) (fs.File, error) {
 		return failed(err)
 	}
 	if !isRegular(entry.Mode) {
-		return failed(errors.New("it is no regular file"))
+		return failed(errors.New("it is not a regular file"))
 	}
 	blob, err := object.GetBlob(f.objects, entry.Hash)
 	if err != nil {

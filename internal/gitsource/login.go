@@ -46,7 +46,7 @@ func (b Branch) auth() (transport.AuthMethod, error) {
 func (b Branch) key(at *transport.Endpoint) (transport.AuthMethod, error) {
 	key, err := gitssh.NewPublicKeys(cmp.Or(at.User, anyUser), b.Login.Reveal(), "")
 	if err != nil {
-		return nil, fault.New(fault.Unauthorized, opLogin, "the login is no private key without a passphrase")
+		return nil, fault.New(fault.Unauthorized, opLogin, "the login is not a private key without a passphrase")
 	}
 	address := at.Host
 	if at.Port != 0 {
@@ -60,7 +60,7 @@ func (b Branch) key(at *transport.Endpoint) (transport.AuthMethod, error) {
 		if slices.ContainsFunc(known, func(k ssh.PublicKey) bool { return bytes.Equal(k.Marshal(), offered.Marshal()) }) {
 			return nil
 		}
-		return errors.New("the server has another host key than the known one")
+		return errors.New("the server's host key does not match the known one")
 	}
 	login := keyLogin{PublicKeys: key}
 	for _, k := range known {
@@ -97,7 +97,7 @@ func hostKeys(text, host string) ([]ssh.PublicKey, error) {
 			break
 		}
 		if err != nil {
-			return nil, fault.New(fault.Invalid, opLogin, "the known hosts are not what ssh-keyscan prints: %v", err)
+			return nil, fault.New(fault.Invalid, opLogin, "the known hosts are not in the format of ssh-keyscan: %v", err)
 		}
 		if rest = next; marker == "" && slices.Contains(hosts, host) {
 			out = append(out, key)

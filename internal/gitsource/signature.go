@@ -97,7 +97,7 @@ func parseSigners(text string) (openpgp.EntityList, []ssh.PublicKey, error) {
 			}
 		}
 		if !ok {
-			return nil, nil, errors.New("cannot be checked: the signers have a line that is no public key; write TYPE KEY, or NAME TYPE KEY without options")
+			return nil, nil, errors.New("cannot be checked: the signers have a line that is not a public key; write TYPE KEY, or NAME TYPE KEY without options")
 		}
 		keys = append(keys, key)
 	}

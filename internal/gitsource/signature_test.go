@@ -102,8 +102,8 @@ func TestSignatures(t *testing.T) {
 		{"a stranger", withSSH("git"), stranger, "no valid signature"},
 		{"OpenPGP, where SSH is known", pgp, public, "no valid signature"},
 		{"another content", func(c []byte) string { return pgp(append(c, 'x')) }, both, "no valid signature"},
-		{"no key", pgp, "ann@example.com", "no public key"},
-		{"a key with options", withSSH("git"), `ann@example.com valid-before="20200101" ` + public, "no public key"},
+		{"no key", pgp, "ann@example.com", "not a public key"},
+		{"a key with options", withSSH("git"), `ann@example.com valid-before="20200101" ` + public, "not a public key"},
 	} {
 		signed(t, s, tc.sign)
 		b.Signers = tc.signers

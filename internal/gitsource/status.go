@@ -140,7 +140,7 @@ func refusal(resp *http.Response, body []byte) error {
 	if r := []rune(reason); len(r) > maxReason {
 		reason = string(r[:maxReason]) + "…"
 	}
-	out := fault.New(kindOf(resp), opStatus, "%s", cmp.Or(reason, http.StatusText(resp.StatusCode), "the server refuses"))
+	out := fault.New(kindOf(resp), opStatus, "%s", cmp.Or(reason, http.StatusText(resp.StatusCode), "the server refused the request"))
 	out.HTTPStatus = resp.StatusCode
 	if seconds, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && seconds > 0 {
 		out.RetryAfter = time.Duration(seconds) * time.Second

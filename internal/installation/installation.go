@@ -53,7 +53,7 @@ func Find(ctx context.Context, c client.Client, k Query) (Installation, error) {
 	case errors.As(err, &missing):
 		return out, nil // nothing was ever at work there
 	case err != nil && !errors.As(err, &unsupported):
-		return out, fault.Wrap(fault.Unavailable, "ask Temporal for node groups that run", err)
+		return out, fault.Wrap(fault.Unavailable, "list running node groups in Temporal", err)
 	}
 	for _, e := range page.GetExecutions() {
 		out.Group = e.GetExecution().GetWorkflowId()
@@ -108,8 +108,8 @@ func (s Installation) refuse(location string) error {
 	}
 	return &fault.Error{
 		Kind: fault.Unavailable, Op: "open the store", Err: store.ErrNoStore,
-		Message: fmt.Sprintf("there is no store at %s, and none is made there, since %s. Check the URL (--store, ICHOR_STORE), and that its volume is "+
-			"mounted; if it shall be another store, make it with: ichor store create", location, why),
+		Message: fmt.Sprintf("there is no store at %s, and none is created there, because %s. Check the URL (--store, ICHOR_STORE), "+
+			"and that its volume is mounted; if you do want another store, create it with: ichor store create", location, why),
 	}
 }
 
@@ -154,7 +154,7 @@ func FindWithRetries(k Query, logger *slog.Logger) func(context.Context) (Instal
 				return signs, err
 			}
 			if !told {
-				logger.WarnContext(ctx, "there is no store yet, and Temporal does not say whether there is another: waiting for it", "error", err)
+				logger.WarnContext(ctx, "there is no store yet; waiting for Temporal to confirm that no other store is in use", "error", err)
 			}
 			select {
 			case <-ctx.Done():

@@ -270,7 +270,7 @@ func (w *workloads) of(ctx context.Context, owner *metav1.OwnerReference) (workl
 		}
 	}
 	if err != nil && !apierrors.IsNotFound(err) {
-		return out, apiError("look at "+describe(owner.Kind, w.namespace, owner.Name), err)
+		return out, apiError("read "+describe(owner.Kind, w.namespace, owner.Name), err)
 	}
 	w.seen[owner.UID] = out
 	return out, nil

@@ -57,7 +57,7 @@ func (o *ClusterObjects) Follow(ctx context.Context, log *slog.Logger, reconcile
 		return fault.Wrap(fault.Internal, "watch Cluster objects", err)
 	}
 	err = informer.SetWatchErrorHandlerWithContext(func(ctx context.Context, _ *cache.Reflector, err error) {
-		log.WarnContext(ctx, "Cluster objects cannot be watched; it is tried again", "namespace", o.Namespace, "error", err)
+		log.WarnContext(ctx, "Cluster objects cannot be watched; retrying", "namespace", o.Namespace, "error", err)
 	})
 	if err != nil {
 		return fault.Wrap(fault.Internal, "watch Cluster objects", err)
@@ -96,7 +96,7 @@ func next(ctx context.Context, log *slog.Logger, queue workqueue.TypedRateLimiti
 	case ctx.Err() != nil:
 	case err != nil:
 		if !fault.Is(err, fault.Conflict) { // the object has changed meanwhile
-			log.WarnContext(ctx, "a Cluster object cannot be followed now", "cluster", name, "error", err)
+			log.WarnContext(ctx, "a Cluster object cannot be reconciled now", "cluster", name, "error", err)
 		}
 		queue.AddRateLimited(name)
 	default:

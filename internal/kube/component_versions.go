@@ -20,7 +20,7 @@ const annotationConfigVersion = "talos.dev/config-version"
 // "kube-apiserver". A pod that ends is not ready. Error: NotFound when the node has
 // none.
 func (c *Client) StaticPod(ctx context.Context, node, component string) (cluster.StaticPod, error) {
-	op := "look at the " + component + " of node " + node
+	op := "read the " + component + " of node " + node
 	p, err := c.core.Pods(metav1.NamespaceSystem).Get(ctx, component+"-"+node, metav1.GetOptions{})
 	if err != nil {
 		return cluster.StaticPod{}, apiError(op, err)
@@ -59,7 +59,7 @@ func (c *Client) AutoscalerVersion(ctx context.Context) (string, error) {
 	var lowest *cluster.Version
 	list, err := c.all.AppsV1().Deployments(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return "", apiError("look for a cluster autoscaler", err)
+		return "", apiError("find a cluster autoscaler", err)
 	}
 	for _, d := range list.Items {
 		if replicasOf(d.Spec.Replicas) == 0 {

@@ -138,7 +138,7 @@ func (c *Client) DrainRound(ctx context.Context, d cluster.Drain) (cluster.Drain
 	silent := readiness(n) == corev1.ConditionUnknown
 	if silent && !d.Final {
 		for i := range out.Pods {
-			out.Pods[i].Why += "; its node is silent, so it may run on"
+			out.Pods[i].Why += "; its node is unreachable, so it may still be running"
 		}
 	}
 	// A silent kubelet unmounts nothing, and a node that only gets taints runs on.
@@ -204,7 +204,7 @@ func readiness(n *corev1.Node) corev1.ConditionStatus {
 }
 
 // isEnding is why a pod is left whose deletion has begun.
-const isEnding = "is ending"
+const isEnding = "is terminating"
 
 // evictAll asks for the eviction of each pod once and returns those that are still there. evicted are those whose deletion it
 // has begun, also with an error.

@@ -220,7 +220,7 @@ func (l *lot) byIchor(c *kube.Client, d cluster.Drain, held func() bool) (end st
 			return err
 		case len(left.Pods)+len(left.Volumes) == 0:
 			end = drained
-		case slices.ContainsFunc(left.Pods, func(p cluster.RemainingPod) bool { return !strings.HasPrefix(p.Why, "is ending") }) && held():
+		case slices.ContainsFunc(left.Pods, func(p cluster.RemainingPod) bool { return !strings.HasPrefix(p.Why, "is terminating") }) && held():
 			end = waits
 		default:
 			return fault.New(fault.NotYet, "drain", "%+v", left)

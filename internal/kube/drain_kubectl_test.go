@@ -60,7 +60,7 @@ func TestDrainRound(t *testing.T) {
 				agent, podOn("n", "app", "ReplicaSet"), podOn("n", "agent-1", "", daemon), podOn("n", "etcd-n", "Node", static),
 				podOn("other", "b", ""),
 			},
-			asked: []string{"app"}, left: map[string]string{"app": "is ending"},
+			asked: []string{"app"}, left: map[string]string{"app": "is terminating"},
 		},
 		{
 			name: "one that no controller restarts", opts: keep, pods: []runtime.Object{podOn("n", "app", "ReplicaSet"), podOn("n", "bare", "")},
@@ -68,7 +68,7 @@ func TestDrainRound(t *testing.T) {
 		},
 		{
 			name: "forced", opts: force, pods: []runtime.Object{podOn("n", "bare", "")},
-			asked: []string{"bare"}, left: map[string]string{"bare": "is ending"},
+			asked: []string{"bare"}, left: map[string]string{"bare": "is terminating"},
 		},
 		{
 			name: "local data", opts: keep, pods: []runtime.Object{podOn("n", "app", "ReplicaSet", emptyDir), podOn("n", "other", "ReplicaSet", emptyDir)},
@@ -77,7 +77,7 @@ func TestDrainRound(t *testing.T) {
 		{
 			name: "local data given up", opts: cluster.DrainOptions{DeleteEmptyDir: true, GraceSeconds: -1},
 			pods:  []runtime.Object{podOn("n", "app", "ReplicaSet", emptyDir)},
-			asked: []string{"app"}, left: map[string]string{"app": "is ending"},
+			asked: []string{"app"}, left: map[string]string{"app": "is terminating"},
 		},
 		{
 			name: "both reasons", opts: keep, pods: []runtime.Object{podOn("n", "app", "ReplicaSet", emptyDir), podOn("n", "bare", "")},
@@ -86,7 +86,7 @@ func TestDrainRound(t *testing.T) {
 		{
 			name: "finished pods go whatever they are", opts: keep,
 			pods:  []runtime.Object{podOn("n", "job", "", finished), podOn("n", "scratch", "Job", finished, emptyDir)},
-			asked: []string{"job", "scratch"}, left: map[string]string{"job": "is ending", "scratch": "is ending"},
+			asked: []string{"job", "scratch"}, left: map[string]string{"job": "is terminating", "scratch": "is terminating"},
 		},
 		{
 			name: "ending pods need no permission", opts: keep,
@@ -94,7 +94,7 @@ func TestDrainRound(t *testing.T) {
 				agent, podOn("n", "bare", "", ending(drainStart)), podOn("n", "data", "ReplicaSet", emptyDir, ending(drainStart)),
 				podOn("n", "agent-1", "", daemon, ending(drainStart)), podOn("n", "etcd-n", "Node", static, ending(drainStart)),
 			},
-			left: map[string]string{"bare": "is ending", "data": "is ending"},
+			left: map[string]string{"bare": "is terminating", "data": "is terminating"},
 		},
 		{
 			name: "only pods that would not stay with new taints",
@@ -111,7 +111,7 @@ func TestDrainRound(t *testing.T) {
 				podOn("n", "for-a-while", "ReplicaSet", tolerating(corev1.Toleration{Operator: corev1.TolerationOpExists, TolerationSeconds: new(int64(60))})),
 			},
 			asked: []string{"app", "for-a-while", "one", "other-value"},
-			left:  map[string]string{"app": "is ending", "for-a-while": "is ending", "one": "is ending", "other-value": "is ending"},
+			left:  map[string]string{"app": "is terminating", "for-a-while": "is terminating", "one": "is terminating", "other-value": "is terminating"},
 		},
 		{
 			name: "orphan of a DaemonSet", opts: keep, pods: []runtime.Object{podOn("n", "agent-1", "", daemon)},
@@ -119,7 +119,7 @@ func TestDrainRound(t *testing.T) {
 		},
 		{
 			name: "orphan of a DaemonSet, forced", opts: force, pods: []runtime.Object{podOn("n", "agent-1", "", daemon)},
-			asked: []string{"agent-1"}, left: map[string]string{"agent-1": "is ending"},
+			asked: []string{"agent-1"}, left: map[string]string{"agent-1": "is terminating"},
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -166,8 +166,8 @@ func TestDrainRound(t *testing.T) {
 // with their volumes.
 func TestDrainOfASilentNode(t *testing.T) {
 	for status, why := range map[corev1.ConditionStatus]string{
-		corev1.ConditionUnknown: "is ending; its node is silent, so it may run on",
-		corev1.ConditionFalse:   "is ending", // which the kubelet says itself
+		corev1.ConditionUnknown: "is terminating; its node is unreachable, so it may still be running",
+		corev1.ConditionFalse:   "is terminating", // which the kubelet says itself
 	} {
 		api := fake.NewClientset(nodeNamed("n", status), podOn("n", "p", "StatefulSet", ending(drainStart)))
 		c := holding(api)

@@ -100,7 +100,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	// then the API refuses, too, but without saying why.
 	eventually(t, "the budget is judged", func() error {
 		left := remaining("app", "bare", "guarded")
-		if left[0].Why != "is ending" || !strings.Contains(left[1].Why, "no controller") {
+		if left[0].Why != "is terminating" || !strings.Contains(left[1].Why, "no controller") {
 			t.Fatalf("%+v", left)
 		}
 		if !strings.Contains(left[2].Why, "guard needs 1 healthy pods and has 1 currently") {
@@ -115,7 +115,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Fatal(err)
 	}
 	eventually(t, "the budget is gone", func() error {
-		if left := remaining("guarded"); left[0].Why != "is ending" {
+		if left := remaining("guarded"); left[0].Why != "is terminating" {
 			return fault.New(fault.NotYet, "evict", "%s", left[0].Why)
 		}
 		return nil

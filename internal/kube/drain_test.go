@@ -69,28 +69,28 @@ func TestEvict(t *testing.T) {
 		why     string // "" when the pod does not count
 		refused fault.Kind
 	}{
-		{name: "evicted", pod: podOn("n", "p", "ReplicaSet"), asked: true, why: "is ending"},
+		{name: "evicted", pod: podOn("n", "p", "ReplicaSet"), asked: true, why: "is terminating"},
 		{name: "with an empty dir", pod: podOn("n", "p", "ReplicaSet", func(p *corev1.Pod) {
 			p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
-		}), asked: true, why: "is ending"},
+		}), asked: true, why: "is terminating"},
 		{name: "elsewhere", pod: podOn("other", "p", "ReplicaSet")},
 		{name: "of a DaemonSet", pod: podOn("n", "p", "", daemon)},
-		{name: "of another kind of DaemonSet", pod: podOn("n", "p", "DaemonSet"), asked: true, why: "is ending"},
+		{name: "of another kind of DaemonSet", pod: podOn("n", "p", "DaemonSet"), asked: true, why: "is terminating"},
 		{name: "static", pod: podOn("n", "p", "Node", func(p *corev1.Pod) { p.Annotations = map[string]string{corev1.MirrorPodAnnotationKey: "x"} })},
 		{name: "without controller", pod: podOn("n", "p", ""), why: "has no controller that would start it again elsewhere; delete it yourself"},
 		{
 			name: "finished, without controller", pod: podOn("n", "p", "", func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded }), asked: true,
-			why: "is ending",
+			why: "is terminating",
 		},
-		{name: "ending already", pod: podOn("n", "p", "ReplicaSet", ending(drainStart)), why: "is ending"},
-		{name: "ending long on a live node", pod: podOn("n", "p", "ReplicaSet", ending(drainStart.Add(-time.Hour))), why: "is ending"},
+		{name: "ending already", pod: podOn("n", "p", "ReplicaSet", ending(drainStart)), why: "is terminating"},
+		{name: "ending long on a live node", pod: podOn("n", "p", "ReplicaSet", ending(drainStart.Add(-time.Hour))), why: "is terminating"},
 		{
 			name: "ending long on a silent node", ready: corev1.ConditionUnknown,
 			pod: podOn("n", "p", "ReplicaSet", ending(drainStart.Add(-silentPodTimeout-time.Second))),
 		},
 		{
 			name: "ending on a node that says it is not ready", ready: corev1.ConditionFalse,
-			pod: podOn("n", "p", "ReplicaSet", ending(drainStart.Add(-unreadyPodTimeout+time.Second))), why: "is ending",
+			pod: podOn("n", "p", "ReplicaSet", ending(drainStart.Add(-unreadyPodTimeout+time.Second))), why: "is terminating",
 		},
 		{
 			name: "ending long on a node that says it is not ready", ready: corev1.ConditionFalse,
@@ -98,7 +98,7 @@ func TestEvict(t *testing.T) {
 		},
 		{
 			name: "ending on a silent node", ready: corev1.ConditionUnknown,
-			pod: podOn("n", "p", "ReplicaSet", ending(drainStart.Add(-silentPodTimeout+time.Second))), why: "is ending",
+			pod: podOn("n", "p", "ReplicaSet", ending(drainStart.Add(-silentPodTimeout+time.Second))), why: "is terminating",
 		},
 		{name: "gone meanwhile", pod: podOn("n", "p", "ReplicaSet"), answer: apierrors.NewNotFound(pods, "p"), asked: true},
 		{

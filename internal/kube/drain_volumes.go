@@ -61,7 +61,7 @@ func (c *Client) volumesOf(ctx context.Context, p *corev1.Pod) ([]string, error)
 		}
 		names, err := c.volumeOfClaim(ctx, p.Namespace, name)
 		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
-			return nil, apiError("look at the volume of "+describe("claim", p.Namespace, name), err)
+			return nil, apiError("read the volume of "+describe("claim", p.Namespace, name), err)
 		}
 		out = append(out, names...)
 	}

@@ -94,7 +94,7 @@ func compile(op, expression string) (cel.Program, error) {
 		return nil, fault.New(fault.Invalid, op, "the expression does not compile: %s", issues.Err())
 	}
 	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
-		return nil, fault.New(fault.Invalid, op, "the expression gives %s, not true or false", t)
+		return nil, fault.New(fault.Invalid, op, "the expression returns %s, not true or false", t)
 	}
 	program, err := env.Program(ast, cel.CostLimit(gateCost), cel.InterruptCheckFrequency(1000))
 	if err != nil {
@@ -129,7 +129,7 @@ func evaluate(ctx context.Context, op string, program cel.Program, obj *unstruct
 	}
 	passed, ok := out.Value().(bool)
 	if !ok {
-		return "", fault.New(fault.Invalid, op, "the expression gives %s for %s, not true or false", out.Type().TypeName(), name)
+		return "", fault.New(fault.Invalid, op, "the expression returns %s for %s, not true or false", out.Type().TypeName(), name)
 	}
 	if !passed {
 		return name, nil
@@ -160,7 +160,7 @@ func (c *Client) selected(ctx context.Context, op string, g plan.Gate) ([]unstru
 	case !namespaced && g.Namespace != "":
 		return nil, fault.New(fault.Invalid, op, "%s has no namespaces", g.Resource)
 	case namespaced && g.Namespace == "" && g.ObjectName != "":
-		return nil, fault.New(fault.Invalid, op, "an object of %s is named by its namespace, too", g.Resource)
+		return nil, fault.New(fault.Invalid, op, "an object of %s also needs a namespace", g.Resource)
 	case namespaced && g.Namespace != "":
 		objects = c.dynamic.Resource(resource).Namespace(g.Namespace)
 	}

@@ -24,8 +24,8 @@ const (
 
 var (
 	errOtherHost        = errors.New("it redirects to another host or scheme, which a gate does not follow")
-	errTooManyRedirects = errors.New("it redirects again and again")
-	errMetadata         = errors.New("its address is one at which clouds keep the credentials of machines")
+	errTooManyRedirects = errors.New("it redirects too often")
+	errMetadata         = errors.New("its address is that of a cloud metadata service, which holds the credentials of machines")
 )
 
 // httpGate asks a URL once and looks at the status only: the body may be
@@ -45,7 +45,7 @@ func httpGate(ctx context.Context, op string, g plan.Gate) error {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, g.URL, http.NoBody)
 	if err != nil {
-		return fault.New(fault.Invalid, op, "%s cannot be asked", shown)
+		return fault.New(fault.Invalid, op, "%s cannot be requested", shown)
 	}
 	req.Header.Set("User-Agent", FieldManager)
 	dialer := &net.Dialer{Control: refuseMetadata}
@@ -72,12 +72,12 @@ func httpGate(ctx context.Context, op string, g plan.Gate) error {
 			reason = e.Err // without the URL
 		}
 		if errors.Is(err, errMetadata) {
-			return fault.New(fault.Invalid, op, "%s is not asked: %s", shown, errMetadata)
+			return fault.New(fault.Invalid, op, "%s was not requested: %s", shown, errMetadata)
 		}
 		return fault.New(fault.NotYet, op, "%s: %s", shown, reason)
 	}
 	if err := resp.Body.Close(); err != nil {
-		return fault.New(fault.NotYet, op, "%s: the answer broke off", shown)
+		return fault.New(fault.NotYet, op, "%s: the response was cut off", shown)
 	}
 	if resp.StatusCode != want {
 		return fault.New(fault.NotYet, op, "%s answers %d, not %d", shown, resp.StatusCode, want)
@@ -94,10 +94,10 @@ func gateURL(op string, g plan.Gate) (*url.URL, error) {
 	case target.User != nil:
 		return nil, fault.New(fault.Invalid, op, "the URL contains credentials, which would be stored with the gate")
 	case g.Status != 0 && (g.Status < 200 || g.Status > 599):
-		return nil, fault.New(fault.Invalid, op, "%d is not a status that an answer ends with", g.Status)
+		return nil, fault.New(fault.Invalid, op, "%d is not a final HTTP status", g.Status)
 	}
 	if ip, err := netip.ParseAddr(target.Hostname()); err == nil && isMetadataAddress(ip) { // a proxy would ask it for us
-		return nil, fault.New(fault.Invalid, op, "it is not asked: %s", errMetadata)
+		return nil, fault.New(fault.Invalid, op, "it was not requested: %s", errMetadata)
 	}
 	return target, nil
 }

@@ -114,8 +114,8 @@ func TestGateExpressions(t *testing.T) {
 		},
 		{"does not compile", with(full, "object.spec.replicas ="), fault.Invalid, "does not compile"},
 		{"unknown variable", with(full, "objekt.spec == 1"), fault.Invalid, "undeclared reference"},
-		{"no condition", with(full, `"yes"`), fault.Invalid, "gives string"},
-		{"no condition, as it turns out", with(full, "object.spec.replicas"), fault.Invalid, "gives int"},
+		{"no condition", with(full, `"yes"`), fault.Invalid, "returns string"},
+		{"no condition, as it turns out", with(full, "object.spec.replicas"), fault.Invalid, "returns int"},
 		{"wrong types", with(full, `object.spec.replicas == 2 && object.spec + 1 > 0`), fault.Invalid, "fails for web/full: no such overload"},
 		{
 			"too expensive",
@@ -132,7 +132,7 @@ func TestGateExpressions(t *testing.T) {
 		{"bad selector", plan.Gate{Resource: "v1/nodes", Selector: "a in", Expression: "true"}, fault.Invalid, "selector"},
 		{"selector and name", plan.Gate{Resource: "v1/nodes", Selector: "a=b", ObjectName: "n1", Expression: "true"}, fault.Invalid, "both a selector"},
 		{"namespace of nodes", plan.Gate{Resource: "v1/nodes", Namespace: "web", Expression: "true"}, fault.Invalid, "has no namespaces"},
-		{"name without namespace", plan.Gate{Resource: "v1/secrets", ObjectName: "s", Expression: "true"}, fault.Invalid, "named by its namespace"},
+		{"name without namespace", plan.Gate{Resource: "v1/secrets", ObjectName: "s", Expression: "true"}, fault.Invalid, "also needs a namespace"},
 		{"nothing", plan.Gate{}, fault.Invalid, "needs a resource"},
 		{"both", plan.Gate{URL: "http://x", Resource: "v1/nodes", Expression: "true"}, fault.Invalid, "both an expression and a URL"},
 	} {
@@ -195,13 +195,13 @@ func TestGateURL(t *testing.T) {
 		{s.URL + "/other", 0, fault.NotYet, "/other answers 202, not 200"},
 		{s.URL + "/down?token=" + canary, 0, fault.NotYet, "/down answers 503, not 200"},
 		{s.URL + "/away", 0, fault.NotYet, "redirects to another host"},
-		{s.URL + "/loop", 0, fault.NotYet, "again and again"},
+		{s.URL + "/loop", 0, fault.NotYet, "redirects too often"},
 		{"http://" + proc.Refusing(t) + "/?token=" + canary, 0, fault.NotYet, "refused"},
 		{"http://user:" + canary + "@" + strings.TrimPrefix(s.URL, "http://"), 0, fault.Invalid, "contains credentials"},
 		{"http://" + canary + " x/", 0, fault.Invalid, "not one of http or https"},
 		{"ftp://example.com/" + canary, 0, fault.Invalid, "not one of http or https"},
 		{"file:///etc/passwd", 0, fault.Invalid, "not one of http or https"},
-		{s.URL + "/ok", 100, fault.Invalid, "100 is not a status"},
+		{s.URL + "/ok", 100, fault.Invalid, "100 is not a final HTTP status"},
 	} {
 		err := c.Gate(t.Context(), plan.Gate{Name: "g", URL: tc.url, Status: tc.status})
 		if fault.KindOf(err) != tc.kind || err != nil && (!strings.Contains(err.Error(), tc.says) || strings.Contains(err.Error(), canary)) {

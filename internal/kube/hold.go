@@ -176,5 +176,5 @@ func (c *Client) changeNode(ctx context.Context, op, name string, decide func(*c
 			return apiError(op, err)
 		}
 	}
-	return fault.New(fault.Unavailable, op, "the node changed each of the %d times that it was to be changed", holdAttempts)
+	return fault.New(fault.Unavailable, op, "the update of the node conflicted with another change %d times", holdAttempts)
 }

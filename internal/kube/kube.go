@@ -150,7 +150,7 @@ func (o noRetries) RoundTrip(req *http.Request) (*http.Response, error) {
 // the checks that fail, Unavailable when nothing answers, Unauthorized when the
 // credentials or the server's certificate are wrong.
 func (c *Client) Ready(ctx context.Context) error {
-	const op = "look at the Kubernetes API"
+	const op = "check the Kubernetes API"
 	var status int
 	res := c.rest.Get().AbsPath("/readyz").Param("verbose", "").Do(ctx).StatusCode(&status)
 	body, err := res.Raw()

@@ -28,7 +28,7 @@ func (c *Client) getNode(ctx context.Context, op string, id cluster.NodeID) (*co
 		return nil, apiError(op, err)
 	}
 	if !matches(id, n) {
-		return nil, fault.New(fault.NotFound, op, "the node of this name is that of another machine, %s", n.Spec.ProviderID)
+		return nil, fault.New(fault.NotFound, op, "the node with this name belongs to another machine, %s", n.Spec.ProviderID)
 	}
 	return n, nil
 }

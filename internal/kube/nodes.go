@@ -36,7 +36,7 @@ func (c *Client) Nodes(ctx context.Context) ([]cluster.KubeNode, error) {
 func (c *Client) GetNode(ctx context.Context, name string) (cluster.KubeNode, error) {
 	n, err := c.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return cluster.KubeNode{}, apiError("look at node "+name, err)
+		return cluster.KubeNode{}, apiError("read node "+name, err)
 	}
 	return nodeOf(n), nil
 }

@@ -85,7 +85,7 @@ func (m *manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 // TakeLabelsBack removes the labels and annotations of a namespace that only one field manager has set, such as that of its pod security. They
 // stay while a workload is there, which may need them: a CronJob does for pods that it has yet to create.
 func (m *manifests) TakeLabelsBack(ctx context.Context, name, manager string) error {
-	op := "take back the labels of Namespace " + name
+	op := "remove the labels of Namespace " + name
 	namespaces := m.dynamic.Resource(corev1.SchemeGroupVersion.WithResource("namespaces"))
 	live, err := namespaces.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -145,7 +145,7 @@ func (m *manifests) remains(ctx context.Context, obj *unstructured.Unstructured,
 	if resource != nil { // otherwise its kind was deleted, and it with that
 		live, err := resource.Get(ctx, ref.Name, metav1.GetOptions{})
 		if err != nil && !apierrors.IsNotFound(err) {
-			return false, apiError("look for the owner "+key.String(), err)
+			return false, apiError("find the owner "+key.String(), err)
 		}
 		if err == nil && live.GetUID() == ref.UID {
 			if remains, err = m.remains(ctx, live, owners); err != nil {
@@ -188,7 +188,7 @@ func pruneRank(obj *unstructured.Unstructured) int {
 // read. The latter is nil when the API does not serve the kind, so that there is no such object.
 func (m *manifests) locate(ctx context.Context, obj *unstructured.Unstructured) (objectKey, dynamic.ResourceInterface, error) {
 	key := keyOf(obj)
-	op := "look for " + key.String()
+	op := "find " + key.String()
 	mapping, err := m.mapper.RESTMapping(schema.GroupKind{Group: key.group, Kind: key.kind})
 	switch {
 	case meta.IsNoMatchError(err):
@@ -229,7 +229,7 @@ func (m *manifests) Keeps(ctx context.Context) Keeper {
 		case cluster.IsKeptKind(live.GetKind()):
 			return "it may hold data; delete it yourself", nil
 		case live.GetAnnotations()[policyAnnotation] == "keep":
-			return "its Helm chart says that it stays; delete it yourself", nil
+			return "its Helm chart marks it to be kept; delete it yourself", nil
 		case isHook(live) && !cluster.RunsOnce(live.GetKind()):
 			return "a hook of its Helm chart made it, and its next version may need it; delete it yourself", nil
 		case live.GetKind() == "StatefulSet" && claims == "Delete":
@@ -291,7 +291,7 @@ func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *u
 		}
 		return err
 	}
-	return fault.New(fault.Unavailable, op, "it changed each of the %d times that it was to be deleted", diffAttempts)
+	return fault.New(fault.Unavailable, op, "its deletion conflicted with another change %d times", diffAttempts)
 }
 
 // policyAnnotation says in Helm charts whether an object stays when the chart is removed.
@@ -300,7 +300,7 @@ const policyAnnotation = "helm.sh/resource-policy"
 // stays returns why an object is not deleted, by its manifest and its managers, with the change to report; the reason is empty when it is.
 func stays(live, obj *unstructured.Unstructured) (change, why string) {
 	if obj.GetAnnotations()[policyAnnotation] == "keep" || isHook(obj) && !cluster.RunsOnce(obj.GetKind()) {
-		return cluster.ChangeLeft, "its Helm chart says that it stays; delete it yourself"
+		return cluster.ChangeLeft, "its Helm chart marks it to be kept; delete it yourself"
 	}
 	if by := managedBy(live, obj); by != "" {
 		return cluster.ChangeForeign, "managed by " + by

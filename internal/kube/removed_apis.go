@@ -25,7 +25,7 @@ import (
 // started, by its metrics. It also refuses unsupported upgrades. RemovedFlags finds removed settings of
 // components. Error: Invalid when a version cannot be read.
 func (c *Client) RemovedAPIs(ctx context.Context, from, to string) ([]plan.Refusal, error) {
-	const op = "look for removed Kubernetes APIs"
+	const op = "check for removed Kubernetes APIs"
 	w, err := findUpgradePath(op, from, to)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,7 @@ const (
 // not know has no removals here; RemovedAPIs refuses it. Error: Invalid when a version
 // cannot be read.
 func RemovedFlags(_ context.Context, from, to string, flags []cluster.ComponentFlags) ([]cluster.RemovedFlag, error) {
-	w, err := findUpgradePath("look for removed flags of Kubernetes", from, to)
+	w, err := findUpgradePath("check for removed Kubernetes flags", from, to)
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ func notReady(ctx context.Context, c *Client) (int32, error) {
 	return out, err
 }
 
-const notSeen = "its last change has not been seen by its controller"
+const notSeen = "its controller has not observed its latest change yet"
 
 func deploymentLacks(d *appsv1.Deployment) string {
 	want, s := replicasOf(d.Spec.Replicas), d.Status
@@ -73,9 +73,9 @@ func deploymentLacks(d *appsv1.Deployment) string {
 	case d.Spec.Paused:
 		return "" // an operator has paused it
 	case s.UpdatedReplicas < want:
-		return fmt.Sprintf("%d of %d pods are of its last version%s", s.UpdatedReplicas, want, stalledReason(d.Status.Conditions))
+		return fmt.Sprintf("%d of %d pods are up to date%s", s.UpdatedReplicas, want, stalledReason(d.Status.Conditions))
 	case s.Replicas > s.UpdatedReplicas:
-		return fmt.Sprintf("%d pods of the version before are still there", s.Replicas-s.UpdatedReplicas)
+		return fmt.Sprintf("%d old pods are still there", s.Replicas-s.UpdatedReplicas)
 	case s.AvailableReplicas < want:
 		return fmt.Sprintf("%d of %d pods are available%s", s.AvailableReplicas, want, stalledReason(d.Status.Conditions))
 	}
@@ -103,7 +103,7 @@ func daemonSetLacks(d *appsv1.DaemonSet, away int32) string {
 	case d.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType:
 		return "" // its pods are replaced when an operator deletes them
 	case s.UpdatedNumberScheduled < want:
-		return fmt.Sprintf("%d of %d pods are of its last version", s.UpdatedNumberScheduled, s.DesiredNumberScheduled)
+		return fmt.Sprintf("%d of %d pods are up to date", s.UpdatedNumberScheduled, s.DesiredNumberScheduled)
 	case s.NumberAvailable < want:
 		return fmt.Sprintf("%d of %d pods are available", s.NumberAvailable, s.DesiredNumberScheduled)
 	}
@@ -122,7 +122,7 @@ func statefulSetLacks(set *appsv1.StatefulSet) string {
 	case set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType:
 		return "" // its pods are replaced when an operator deletes them
 	case s.UpdateRevision != s.CurrentRevision && s.UpdatedReplicas < updated:
-		return fmt.Sprintf("%d of %d pods are of its last version", s.UpdatedReplicas, updated)
+		return fmt.Sprintf("%d of %d pods are up to date", s.UpdatedReplicas, updated)
 	case s.AvailableReplicas < want:
 		return fmt.Sprintf("%d of %d pods are available", s.AvailableReplicas, want)
 	}

@@ -24,10 +24,10 @@ func TestDeploymentLacks(t *testing.T) {
 		{name: "paused by an operator", paused: true, status: appsv1.DeploymentStatus{ObservedGeneration: 2}},
 		{
 			name: "under way", status: appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 4, UpdatedReplicas: 1, AvailableReplicas: 3},
-			want: "1 of 3 pods are of its last version",
+			want: "1 of 3 pods are up to date",
 		},
 		{
-			name: "stuck", want: "0 of 3 pods are of its last version: ProgressDeadlineExceeded",
+			name: "stuck", want: "0 of 3 pods are up to date: ProgressDeadlineExceeded",
 			status: appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 3, Conditions: []appsv1.DeploymentCondition{
 				{Type: appsv1.DeploymentAvailable, Status: corev1.ConditionTrue, Reason: "Enough"},
 				{Type: appsv1.DeploymentProgressing, Status: corev1.ConditionFalse, Reason: "ProgressDeadlineExceeded"},
@@ -35,7 +35,7 @@ func TestDeploymentLacks(t *testing.T) {
 		},
 		{
 			name: "old ones left", status: appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 4, UpdatedReplicas: 3, AvailableReplicas: 3},
-			want: "1 pods of the version before are still there",
+			want: "1 old pods are still there",
 		},
 		{
 			name: "not available", status: appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 3, UpdatedReplicas: 3, AvailableReplicas: 2},
@@ -50,7 +50,7 @@ func TestDeploymentLacks(t *testing.T) {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
 		}
 	}
-	if got := deploymentLacks(&appsv1.Deployment{}); got != "0 of 1 pods are of its last version" {
+	if got := deploymentLacks(&appsv1.Deployment{}); got != "0 of 1 pods are up to date" {
 		t.Errorf("the default of replicas: %q", got)
 	}
 }
@@ -67,7 +67,7 @@ func TestStatefulSetLacks(t *testing.T) {
 		{name: "done", status: appsv1.StatefulSetStatus{ObservedGeneration: 2, CurrentRevision: "b", UpdateRevision: "b", AvailableReplicas: 3}},
 		{name: "not seen", status: appsv1.StatefulSetStatus{ObservedGeneration: 1, AvailableReplicas: 3}, want: notSeen},
 		{
-			name: "under way", want: "1 of 3 pods are of its last version",
+			name: "under way", want: "1 of 3 pods are up to date",
 			status: appsv1.StatefulSetStatus{ObservedGeneration: 2, CurrentRevision: "a", UpdateRevision: "b", UpdatedReplicas: 1, AvailableReplicas: 3},
 		},
 		{
@@ -106,7 +106,7 @@ func TestDaemonSetLacks(t *testing.T) {
 		},
 		{
 			name: "under way", status: appsv1.DaemonSetStatus{ObservedGeneration: 2, DesiredNumberScheduled: 3, UpdatedNumberScheduled: 1, NumberAvailable: 3},
-			want: "1 of 3 pods are of its last version",
+			want: "1 of 3 pods are up to date",
 		},
 		{
 			name: "not available", status: appsv1.DaemonSetStatus{

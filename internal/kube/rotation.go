@@ -45,7 +45,7 @@ const mostNamed = 5
 // RootPublished returns nil when pods of every namespace are given an authority, as a PEM block. Error: NotYet, with the
 // namespaces that lack it.
 func (r Rotation) RootPublished(ctx context.Context, authority []byte) error {
-	const op = "look at the authority that pods trust"
+	const op = "read the CA that pods trust"
 	spaces, err := r.all.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return apiError(op, err)
@@ -67,7 +67,7 @@ func (r Rotation) RootPublished(ctx context.Context, authority []byte) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return fault.New(fault.NotYet, op, "%d namespaces have the former one: %s", len(missing), strings.Join(missing[:min(mostNamed, len(missing))], ", "))
+	return fault.New(fault.NotYet, op, "%d namespaces still have the previous CA: %s", len(missing), strings.Join(missing[:min(mostNamed, len(missing))], ", "))
 }
 
 // restartedAt is the annotation with which kubectl restarts the pods of a workload.

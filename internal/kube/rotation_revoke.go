@@ -31,7 +31,7 @@ func (r Rotation) ReplaceExtensionTrust(ctx context.Context, former, current []b
 	if err := apiError(op, err); err != nil && !fault.Is(err, fault.NotFound, fault.Conflict) {
 		return err
 	}
-	return fault.New(fault.NotYet, op, "the API servers have not written it with the new authority alone")
+	return fault.New(fault.NotYet, op, "the API servers have not yet rewritten it with only the new CA")
 }
 
 // DeleteBootstrapToken deletes the Secret of a bootstrap token, and returns the names of those that are neither this nor the current one. API

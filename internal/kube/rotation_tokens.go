@@ -18,7 +18,7 @@ import (
 
 // TokenKeys returns the ids of the keys whose tokens the API server accepts, and that of the key with which it signs new ones.
 func (r Rotation) TokenKeys(ctx context.Context) (accepted []string, signing string, err error) {
-	const op = "look at the keys of service accounts"
+	const op = "read the keys of service accounts"
 	raw, err := r.rest.Get().AbsPath("/openid/v1/jwks").Do(ctx).Raw()
 	if err != nil {
 		return nil, "", apiError(op, err)
@@ -72,7 +72,7 @@ const (
 func (r Rotation) TokenLife(ctx context.Context) (time.Duration, error) {
 	pods, err := r.all.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return 0, apiError("look at the tokens of pods", err)
+		return 0, apiError("check the tokens of pods", err)
 	}
 	life := usualTokenLife
 	for _, p := range pods.Items {

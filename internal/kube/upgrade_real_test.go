@@ -237,7 +237,7 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	for _, p := range left.Pods {
 		if strings.HasPrefix(p.Why, "The disruption budget web ") {
 			held++
-		} else if !strings.HasPrefix(p.Why, "is ending") { // no kubelet runs here, so its node is silent
+		} else if !strings.HasPrefix(p.Why, "is terminating") { // no kubelet runs here, so its node is silent
 			t.Errorf("%+v", p)
 		}
 	}

@@ -179,7 +179,7 @@ func (n *Notices) Farewells(to []cluster.Receiver, now time.Time) []Farewell {
 				continue
 			}
 			if s.Ended.IsZero() {
-				s.Ended, s.Outcome = now, "its messages go to other receivers"
+				s.Ended, s.Outcome = now, "its notifications now go to other receivers"
 			}
 			out = append(out, Farewell{r, s})
 		}

@@ -97,7 +97,7 @@ func (s *RepairState) choose(v RepairView, at time.Time, step *RepairStep) (meas
 			measures = true
 			note.Text = c.forecast(why)
 		case why != "":
-			note.Text, note.Do, note.Extent = "left alone: "+why, do, v.Extent(c.group)
+			note.Text, note.Do, note.Extent = "not repaired: "+why, do, v.Extent(c.group)
 		case current != "":
 			note.Text = "repaired after " + current
 		default:
@@ -190,9 +190,9 @@ func (c repairCase) forecast(spared string) string {
 	case spared != "":
 		return ""
 	case c.rebooted() && c.node.Volumes != "":
-		return fmt.Sprintf("rebooted at %s, and left to you if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
+		return fmt.Sprintf("rebooted at %s; needs manual action if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
 	case c.node.Volumes != "" && (c.node.Off || c.group.ControlPlanes):
-		return "it has local volumes, and is left to you if it is not ready by " + when
+		return "it has local volumes, and needs manual action if it is not ready by " + when
 	case c.rebooted():
 		return fmt.Sprintf("rebooted at %s, and replaced if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
 	}
@@ -212,9 +212,9 @@ func (c repairCase) spared() (why, do string) {
 	case c.node.Held != "":
 		return c.node.Held, ""
 	case c.view.Busy != "":
-		return c.view.Busy + " works on the cluster", ""
+		return c.view.Busy + " is changing the cluster", ""
 	case c.view.Waiting != "" && !c.view.Replaces && g.ControlPlanes:
-		return c.view.Waiting + " holds the lock, and no control plane is replaced before it has ended, so first run: " + cancel, cancel
+		return c.view.Waiting + " holds the lock, and no control plane is replaced until it ends, so first run: " + cancel, cancel
 	case c.changed():
 		return c.view.Waiting + " has changed it, which may be the cause; to revert that or to replace it, first run: " + cancel, cancel
 	case g.Held != "":
@@ -238,9 +238,9 @@ func (c repairCase) sparedControlPlane() string {
 	g, down := c.group, len(c.group.NotReady)
 	switch {
 	case g.Manual:
-		return "control planes are replaced by people"
+		return "control planes must be replaced manually"
 	case g.Size < leastControlPlanes:
-		return fmt.Sprintf("of %s none can be spared", countOf(g.Size, "control plane"))
+		return fmt.Sprintf("with only %s, none can be taken out", countOf(g.Size, "control plane"))
 	case down > 1:
 		return fmt.Sprintf("%d of %d control planes are not ready", down, g.Size)
 	case c.record.Answers:

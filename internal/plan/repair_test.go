@@ -271,7 +271,7 @@ func TestNextRepair(t *testing.T) {
 			world: repairWorld{groups: workers(5), down: func(n string, _ int, _ []int) bool { return n == "w1" || strings.HasPrefix(n, "new") }},
 		},
 		{
-			name: "a control plane, by default", minutes: 30, note: "control planes are replaced by people", do: "ichor replace demo cp1",
+			name: "a control plane, by default", minutes: 30, note: "control planes must be replaced manually", do: "ichor replace demo cp1",
 			world: repairWorld{groups: byPeople, down: from(0, "cp1")},
 		},
 		{
@@ -301,7 +301,7 @@ func TestNextRepair(t *testing.T) {
 			world: repairWorld{groups: planes(3), down: from(0, "cp1", "cp2"), deaf: true},
 		},
 		{
-			name: "the only control plane", minutes: 30, note: "of 1 control plane none can be spared", do: "ichor replace demo cp1",
+			name: "the only control plane", minutes: 30, note: "with only 1 control plane, none can be taken out", do: "ichor replace demo cp1",
 			world: repairWorld{groups: planes(1), down: from(0, "cp1"), deaf: true},
 		},
 	} {

@@ -129,7 +129,7 @@ func WorkersAhead(r cluster.Rotation) bool {
 // WorkersAheadHarm says what WorkersAhead means for people.
 //
 // Source: StartAllServices of machined 1.14 waits for the machine API until BootTimeout, and the API renews its certificate after half a day.
-const WorkersAheadHarm = "worker nodes lose their machine API after 12 hours, and those that boot have none and reboot every 70 minutes"
+const WorkersAheadHarm = "worker nodes lose their machine API after 12 hours; a node that boots has no machine API and reboots every 70 minutes"
 
 // ChangedNothing reports whether no node has anything of a rotation yet, so that another one may take its place.
 func ChangedNothing(r cluster.Rotation) bool {
@@ -193,7 +193,7 @@ func KeepsMachineToken(talos string) string {
 	if v, ok := cluster.ParseVersion(cluster.MinorOf(talos)); ok && v.GTE(tokenAtOnce) {
 		return ""
 	}
-	return "Talos " + talos + " takes another one only with a reboot; upgrade to v1.14 first"
+	return "Talos " + talos + " needs a reboot to change it; upgrade to v1.14 first"
 }
 
 // NotRotatable returns why a secret cannot be replaced with the config contract and the Talos of a cluster; empty if it can.

@@ -17,16 +17,16 @@ type Exposure struct {
 //
 // Source: Talos v1.13 and v1.14. It gives etcd one authority, and each node one secret for discovery.
 var exposures = []Exposure{
-	{"talos-ca", "talosconfigs stay valid, and read all other secrets"},
+	{"talos-ca", "talosconfigs stay valid, and can read all other secrets"},
 	{"kubernetes-ca", "kubeconfigs stay valid"},
-	{"aggregator-ca", "its key makes a client an administrator of Kubernetes"},
-	{"service-account-key", "tokens stay valid, and its key makes a client an administrator of Kubernetes"},
-	{"bootstrap-token", "it joins a node under any name"},
+	{"aggregator-ca", "its key grants administrator access to Kubernetes"},
+	{"service-account-key", "tokens stay valid, and its key grants administrator access to Kubernetes"},
+	{"bootstrap-token", "it can join a node under any name"},
 	{"encryption-key", "it decrypts the Secrets in etcd"},
-	{"etcd-ca", "its key reads and writes all objects, from the private network or a pod"},
-	{"machine-token", "it gets a server certificate of the machine API, from the private network or a pod"},
-	{"discovery-secret", "it lists and adds nodes in Talos' discovery service, which KubeSpan trusts"},
-	{"credentials in Secrets and config patches", "they stay valid, also those of the cloud"},
+	{"etcd-ca", "its key can read and write all objects, from the private network or a pod"},
+	{"machine-token", "it can obtain a server certificate for the machine API, from the private network or a pod"},
+	{"discovery-secret", "it can list and add nodes in Talos' discovery service, which KubeSpan trusts"},
+	{"credentials in Secrets and config patches", "they stay valid, including cloud credentials"},
 	{"objects that an administrator has created", "role bindings, pods and webhooks keep their access"},
 }
 

@@ -17,13 +17,14 @@ var (
 
 // addonPermanent is for permanent addons that only one of two specs has.
 var addonPermanent = fieldRule{
-	effect: EffectRefused, note: "it is permanent: a running cluster neither gets nor loses it" + secondCluster,
+	effect: EffectRefused, note: "it is permanent: it cannot be added to or removed from a running cluster" + secondCluster,
 }
 
 // addonRenamed is for another release of the same chart. It would not get the data of the former one, or not its passwords.
 var addonRenamed = fieldRule{
 	effect: EffectRefused,
-	note:   "a Helm release keeps its name and its namespace; write the former ones, or remove the addon in one change and add a new one in the next",
+	note: "the name and namespace of a Helm release cannot change; restore the previous ones, " +
+		"or remove the addon in one change and add a new one in the next",
 }
 
 // compareAddons compares addons by name and by what they were made of.

@@ -45,7 +45,7 @@ const (
 var fieldRules = map[string]fieldRule{
 	"cloud.provider":    {effect: EffectRefused, note: setAtCreation},
 	"cloud.zone":        {effect: EffectRefused, note: setAtCreation},
-	"cloud.credentials": {effect: EffectNow, note: "keep the former ones valid until the run has ended"},
+	"cloud.credentials": {effect: EffectNow, note: "keep the previous ones valid until the run has ended"},
 
 	"talos.version":    {effect: EffectReboot, staged: true},
 	"talos.contract":   {effect: EffectRefused, note: setAtCreation},

@@ -16,7 +16,7 @@ func ChangedSecrets(was, want []cluster.KubeSecret) []cluster.KubeSecret {
 func secretsEffect(was, want []cluster.KubeSecret) (Effect, string) {
 	note := ""
 	if slices.ContainsFunc(was, func(s cluster.KubeSecret) bool { return !hasKey(want, s) }) {
-		note = "those that the spec lacks stay in the cluster"
+		note = "Secrets that were removed from the spec stay in the cluster"
 	}
 	if len(ChangedSecrets(was, want)) > 0 {
 		return EffectNow, note

@@ -12,7 +12,7 @@ func TestChangedSecrets(t *testing.T) {
 	token := cluster.KubeSecret{Namespace: "kube-system", Name: "cloudscale", Key: "access-token", From: "env:TOKEN"}
 	renewed, url := token, token
 	renewed.From, url.Key = "env:NEW_TOKEN", "url"
-	const stay = "those that the spec lacks stay in the cluster"
+	const stay = "Secrets that were removed from the spec stay in the cluster"
 	for name, tc := range map[string]struct {
 		was, want, changed []cluster.KubeSecret
 		effect             Effect

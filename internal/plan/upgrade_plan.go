@@ -137,7 +137,7 @@ func withMachines(stages []Stage, to Versions, nodes []UpgradeNode) []Stage {
 		return stages
 	}
 	return append(stages, Stage{
-		Kind: StageMachines, From: to, To: to, Reason: "machines keep their flavor, zone, volumes, image and networks, so new ones take their place",
+		Kind: StageMachines, From: to, To: to, Reason: "flavor, zone, volumes, image and networks of a machine cannot change, so the machines are replaced",
 	})
 }
 

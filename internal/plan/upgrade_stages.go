@@ -32,8 +32,8 @@ type Stage struct {
 }
 
 // NeverDowngraded is why an older version is refused, and what to do instead.
-const NeverDowngraded = "never downgraded automatically; ichor rollback NAME NODE boots the other slot of a node, and when no node runs the newer one, " +
-	"ichor upgrade NAME --talos VERSION records the older"
+const NeverDowngraded = "never downgraded automatically; ichor rollback NAME NODE boots the other slot of a node, and once no node runs the newer version, " +
+	"ichor upgrade NAME --talos VERSION records the older one"
 
 // kubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
 func kubernetesStays(has string) string {

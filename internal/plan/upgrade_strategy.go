@@ -118,7 +118,7 @@ func (c *strategyCheck) groups(overrides []GroupStrategy, known []string) {
 		case g.Surge > 0 && g.Group == cluster.ControlPlaneGroup:
 			c.add(at+".surge", "is not possible for control planes; remove it")
 		case g.Surge > 0 && g.MaxUnavailable != "":
-			c.add(at+".maxUnavailable", "cannot be combined with surge, which adds a node before it removes one; give one of the two")
+			c.add(at+".maxUnavailable", "cannot be combined with surge, which adds a node before it removes one; set only one of the two")
 		}
 		if g.Group != cluster.ControlPlaneGroup {
 			c.unavailable(at+".maxUnavailable", g.MaxUnavailable)
@@ -183,7 +183,7 @@ func (c *strategyCheck) request(at string, g Gate) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		c.add(at+".url", "must be an http or https URL")
 	} else if u.User != nil {
-		c.add(at+".url", "must not contain credentials: all who can see the upgrade can read it")
+		c.add(at+".url", "must not contain credentials: anyone who can see the upgrade can read it")
 	}
 	if g.Status != 0 && (g.Status < 100 || g.Status > 599) {
 		c.add(at+".status", "must be an HTTP status, from 100 to 599")

@@ -157,7 +157,7 @@ func (s *Set) Count(name string, v *int, least int, usage string) {
 // Parse reads the flags. Its error has every problem, those of the environment among them; it
 // is flag.ErrHelp or ErrVersion when only that was asked for.
 func (s *Set) Parse(args []string) error {
-	version := s.flags.Bool("version", false, "print the version and end")
+	version := s.flags.Bool("version", false, "print the version and exit")
 	err := s.flags.Parse(args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):

@@ -15,7 +15,7 @@ var otherFiles = []struct{ field, what string }{
 	{"machine", "this is a Talos machine config, which Ichor writes itself; put your changes into patches"},
 	{"current-context", "this is a kubeconfig"},
 	{"context", "this is a talosconfig"},
-	{"metadata", "this is another Kubernetes object; it belongs into spec.manifests"},
+	{"metadata", "this is another Kubernetes object; it belongs in spec.manifests"},
 }
 
 // noSpec returns the reason if a file is no spec at all; otherwise the user would get a list of missing fields.
@@ -24,7 +24,7 @@ func noSpec(c cluster.Cluster, pos cluster.Positions) string {
 	if _, has := pos["spec"]; c.Kind == cluster.Kind || has && !foreign {
 		return ""
 	}
-	why := "is no cluster spec, which has apiVersion: " + cluster.APIVersion + ", kind: " + cluster.Kind + " and spec"
+	why := "is not a cluster spec, which has apiVersion: " + cluster.APIVersion + ", kind: " + cluster.Kind + " and spec"
 	for _, f := range otherFiles {
 		if _, has := pos[f.field]; has {
 			return why + "; " + f.what

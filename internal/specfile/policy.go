@@ -32,7 +32,7 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 	var out cluster.Problems
 	reference := func(field, ref string) {
 		if ref != "" && !p.allowsReference(ref) {
-			out.Add(field, "names a secret that specs from here may not refer to; who administers Ichor can allow it")
+			out.Add(field, "names a secret that specs from here may not refer to; Ichor's administrator can allow it")
 		}
 	}
 	reference("spec.cloud.credentials", c.Spec.Cloud.Credentials)
@@ -51,12 +51,12 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 	if c.Spec.Updates != nil {
 		for i, g := range c.Spec.Updates.Gates {
 			if u, err := url.Parse(g.URL); g.URL != "" && (err != nil || !p.allowsURL(u)) {
-				out.Add(fmt.Sprintf("spec.updates.gates[%d].url", i), "is a URL that specs from here may not refer to; who administers Ichor can allow it")
+				out.Add(fmt.Sprintf("spec.updates.gates[%d].url", i), "is a URL that specs from here may not refer to; Ichor's administrator can allow it")
 			}
 		}
 	}
 	if where := c.Spec.Backup.Store(); where != "" && !slices.Contains(p.URLs, where) {
-		out.Add("spec.backup.where", "is a store that specs from here may not refer to; who administers Ichor can allow its whole URL")
+		out.Add("spec.backup.where", "is a store that specs from here may not refer to; Ichor's administrator can allow its whole URL")
 	}
 	for _, s := range c.Sources() {
 		if s.Source.URL == "" {
@@ -65,7 +65,7 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 		u, err := url.Parse(s.Source.URL)
 		switch {
 		case err != nil || !p.allowsURL(u):
-			out.Add(s.Field, "has a URL that specs from here may not refer to; who administers Ichor can allow it")
+			out.Add(s.Field, "has a URL that specs from here may not refer to; Ichor's administrator can allow it")
 		case s.Source.SHA256 == "":
 			out.Add(s.Field, "needs sha256, the digest of the document behind the URL")
 		}
@@ -80,7 +80,7 @@ func (p *Policy) checkChart(field string, a cluster.Addon, out *cluster.Problems
 	}
 	switch u, err := url.Parse(strings.TrimSuffix(c.Repository, "/") + "/" + c.Name); {
 	case err != nil || u.Scheme != "oci" && !p.allowsURL(u): // the requests to a registry have other URLs, which Fetch checks
-		out.Add(field+".repository", "is a URL that specs from here may not refer to; who administers Ichor can allow it")
+		out.Add(field+".repository", "is a URL that specs from here may not refer to; Ichor's administrator can allow it")
 	case c.SHA256 == "" && !c.SameVersion(preset.All()[a.Rendered.Preset].Addon.Chart): // Ichor has chosen that one, and its first archive is kept
 		out.Add(field, "needs sha256, the digest of the chart's archive")
 	}

@@ -108,9 +108,8 @@ func offerContract(c cluster.Cluster, documents map[string][]byte, problems clus
 	c.Spec.Talos.Contract = talos.FirstContract
 	older := reviewWith(c, documents).Problems
 	if len(older) < len(problems) && !slices.ContainsFunc(older, func(p cluster.Problem) bool { return !slices.Contains(problems, p) }) {
-		problems.Add("spec.talos.contract", "instead of changing the form of the patches, you can write contract: %s; "+
-			"the cluster then keeps that form for life, also with newer Talos, and goes without the defaults of newer contracts, "+
-			"such as the isolation of workloads", talos.FirstContract)
+		problems.Add("spec.talos.contract", "instead of converting the patches, you can write contract: %s; the cluster then keeps that config format "+
+			"permanently, even with newer Talos, and does not get the defaults of newer contracts, such as the isolation of workloads", talos.FirstContract)
 	}
 	return problems
 }

@@ -81,7 +81,7 @@ func TestPatchesGetAroundNoRule(t *testing.T) {
 		{oldTalos, workers, kubelet("extraConfig: {registerWithTaints: [{key: a, effect: Never}]}"), "taint a must be NoSchedule", ""},
 		{oldTalos, oldTalos, "cluster: {network: {podSubnets: [10.200.0.0/16]}}", "overlaps with 10.200.0.0/24", ""},
 		{newTalos, newTalos, document("KubeNetworkConfig", "serviceSubnets: [10.244.0.0/20]"), "overlaps with 10.244.0.0/16", ""},
-		{oldTalos, oldTalos, "cluster: {network: {podSubnets: [10.32.0.0/16]}}", "", "another range than spec.network.podCIDR"},
+		{oldTalos, oldTalos, "cluster: {network: {podSubnets: [10.32.0.0/16]}}", "", "a different range than spec.network.podCIDR"},
 		{oldTalos, workers, kubelet("nodeIP: {validSubnets: [0.0.0.0/0]}"), "", "choose an address in 0.0.0.0/0"},
 		{
 			oldTalos, workers, document("NetworkRuleConfig", "name: a, portSelector: {ports: [1-60000], protocol: tcp}, ingress: [{subnet: 0.0.0.0/0}]"),
@@ -99,14 +99,14 @@ func TestPatchesGetAroundNoRule(t *testing.T) {
 		{oldTalos, workers, file("/var/mine.conf", "create"), "", ""},
 		{oldTalos, workers, file("/etc/cri/conf.d/20-customization.part", "create"), "", ""},
 		{oldTalos, workers, kubelet("extraArgs: {cert-dir: s3cr3t}"), "flag cert-dir of kubelet", ""},
-		{newTalos, planes, document("KubeAPIServerConfig", "extraArgs: {encryption-provider-config: s3cr3t}"), "Talos keeps for itself", ""},
+		{newTalos, planes, document("KubeAPIServerConfig", "extraArgs: {encryption-provider-config: s3cr3t}"), "Talos reserves", ""},
 		{oldTalos, planes, "cluster: {etcd: {extraArgs: {data-dir: s3cr3t}}}", "flag data-dir of etcd", ""},
 		{oldTalos, planes, "cluster: {etcd: {extraArgs: {election-timeout: '5000'}}}", "", ""},
 		{oldTalos, workers, kubelet("extraConfig: {maxPod: 200}"), "did you mean maxPods?", ""},
 		{newTalos, workers, document("KubeletConfig", "config: {somethingNew: 1}"), "", "as far as this Ichor knows"},
 		{oldTalos, workers, kubelet("extraConfig: {maxPods: '200'}"), "a whole number without quotes", ""},
 		{oldTalos, workers, kubelet("extraConfig: {systemReserved: {cpu: 1}}"), "with numbers in quotes", ""},
-		{oldTalos, workers, kubelet("extraConfig: {systemReserved: {memory: 1GB}}"), "is no quantity", ""},
+		{oldTalos, workers, kubelet("extraConfig: {systemReserved: {memory: 1GB}}"), "is not a quantity", ""},
 		{oldTalos, workers, kubelet("extraConfig: {evictionSoft: {memory.available: 1Gi}}"), "without a grace period", ""},
 		{oldTalos, workers, kubelet("extraConfig: {imageGCHighThresholdPercent: 70}"), "set both", ""},
 		{oldTalos, workers, kubelet("extraArgs: {image-gc-high-threshold: '70'}"), "set both", ""},
@@ -192,7 +192,7 @@ func TestAdviceForOlderFormsWorks(t *testing.T) {
 		})
 	}
 	problems, _ := verdict(t, Reader{}, patchedSpec(newTalos, newTalos, "cluster: {network: {cni: {name: none}}, proxy: {disabled: true}}"))
-	wantReasons(t, problems, "kind: KubeFlannelCNIConfig, $patch: delete}", "kind: KubeProxyConfig, enabled: false}", "for life")
+	wantReasons(t, problems, "kind: KubeFlannelCNIConfig, $patch: delete}", "kind: KubeProxyConfig, enabled: false}", "permanently")
 	problems, _ = verdict(t, Reader{}, patchedSpec(newTalos, newTalos, "machine: {kubelet: {extraMounts: [{source: /var/a, destination: /var/a}]}}"))
 	wantReasons(t, problems, "extraMounts has no form in the config contract v1.14", "contract: v1.13")
 }

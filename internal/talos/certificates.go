@@ -21,10 +21,10 @@ import (
 
 // Names of certificates.
 const (
-	TalosAuthority       = "Talos authority"
-	KubernetesAuthority  = "Kubernetes authority"
-	EtcdAuthority        = "etcd authority"
-	AggregationAuthority = "authority of aggregated APIs"
+	TalosAuthority       = "Talos CA"
+	KubernetesAuthority  = "Kubernetes CA"
+	EtcdAuthority        = "etcd CA"
+	AggregationAuthority = "aggregator CA"
 	// MachineAPICertificate is a node's own, for its machine API.
 	MachineAPICertificate = "machine API certificate"
 	// KubeletCertificate is what a kubelet shows the Kubernetes API.

@@ -48,7 +48,7 @@ func Talosconfig(a Access, endpoints, nodes []string) (secrets.Value, error) {
 	}
 	cert, err := b.GenerateTalosAPIClientCertificateWithTTL(role.MakeSet(role.Admin), a.TTL+clockSkew)
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's authority")
+		return secrets.Value{}, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
 	}
 	cfg := clientconfig.NewConfig(a.Cluster, endpoints, b.Certs.OS.Crt, cert)
 	cfg.Contexts[a.Cluster].Nodes = nodes
@@ -78,7 +78,7 @@ func Kubeconfig(a Access, endpoint string) (secrets.Value, error) {
 	}
 	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.Certs.K8s)
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's Kubernetes authority cannot be read")
+		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's Kubernetes CA cannot be read")
 	}
 	start := a.Now.Add(-clockSkew)
 	pair, err := x509.NewKeyPair(ca,
@@ -87,7 +87,7 @@ func Kubeconfig(a Access, endpoint string) (secrets.Value, error) {
 		x509.KeyUsage(stdx509.KeyUsageDigitalSignature),
 		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}))
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's authority")
+		return secrets.Value{}, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
 	}
 	id := x509.NewCertificateAndKeyFromKeyPair(pair)
 	out, err := yaml.Marshal(newKubeconfig(a.Cluster, endpoint, b.Certs.K8s.Crt, id.Crt, id.Key))

@@ -75,7 +75,7 @@ func Dial(ctx context.Context, opts DialOptions) (*Node, error) {
 	}
 	id, err := bundle.GenerateTalosAPIClientCertificateWithTTL(role.MakeSet(role.Admin), ttl+clockSkew)
 	if err != nil {
-		return nil, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's authority")
+		return nil, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
 	}
 	pair, err := tls.X509KeyPair(id.Crt, id.Key)
 	if err != nil {
@@ -83,7 +83,7 @@ func Dial(ctx context.Context, opts DialOptions) (*Node, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(bundle.Certs.OS.Crt) {
-		return nil, fault.New(fault.Internal, op, "the bundle's Talos authority cannot be read")
+		return nil, fault.New(fault.Internal, op, "the bundle's Talos CA cannot be read")
 	}
 	address := withPort(opts.Address)
 	cfg := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{pair}}
@@ -172,7 +172,7 @@ func refusedCertificate(address string, refused *tls.CertificateVerificationErro
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](refused.Err); ok {
 		why = "another cluster's certificate"
 	} else if _, ok := errors.AsType[x509.HostnameError](refused.Err); ok {
-		why = "a certificate for other addresses (is it behind an address translation?)"
+		why = "a certificate for other addresses (is it behind NAT?)"
 	} else if invalid, ok := errors.AsType[x509.CertificateInvalidError](refused.Err); ok && invalid.Reason == x509.Expired {
 		why = notValid(cert, time.Now())
 	}

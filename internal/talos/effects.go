@@ -31,7 +31,7 @@ type PathRule struct {
 	paths string
 }
 
-const trusted = "nodes and clients trust the present value; ichor rotate replaces certificate authorities and keys"
+const trusted = "nodes and clients trust the current value; ichor rotate replaces CAs and keys"
 
 // pathRules is the table of all paths. The longest one that matches counts, and of equal ones the last.
 //
@@ -103,9 +103,9 @@ var pathRules = []PathRule{
 		KubeAPIServerCAConfig KubeAggregatorCAConfig KubeServiceAccountConfig`},
 	{Effect: cluster.ConfigFixed, Why: trusted, Restorable: true, paths: `cluster.etcd.ca`},
 	{
-		Effect: cluster.ConfigFixed, Why: "the tokens of running pods have the present one as issuer and audience",
+		Effect: cluster.ConfigFixed, Why: "the tokens of running pods have the current one as issuer and audience",
 		ListedIn: []string{"KubeServiceAccountConfig.accepted.issuers", "KubeServiceAccountConfig.accepted.audiences"},
-		Instead:  "add the present URL to accepted.issuers and accepted.audiences of that document",
+		Instead:  "add the current URL to accepted.issuers and accepted.audiences of that document",
 		paths:    `KubeServiceAccountConfig.issuer.issuerURL`,
 	},
 	{Effect: cluster.ConfigFixed, Why: "nodes find each other by it", paths: `cluster.id cluster.secret DiscoveryIdentityConfig`},

@@ -91,11 +91,11 @@ func (n *etcd) readEtcdStatus(ctx context.Context, h *cluster.EtcdHealth) error 
 		return err
 	}
 	if len(resp.GetMessages()) == 0 || resp.GetMessages()[0].GetMemberStatus() == nil {
-		return fault.New(fault.Internal, op, "%s answered nothing", n.address)
+		return fault.New(fault.Internal, op, "%s returned an empty response", n.address)
 	}
 	s := resp.GetMessages()[0].GetMemberStatus()
 	if s.GetMemberId() == 0 { // etcd has an id also without a leader
-		return fault.New(fault.Invalid, op, "the member on %s is not that node: it has no id, so its image runs another server than etcd, such as kine; "+
+		return fault.New(fault.Invalid, op, "the etcd member on %s has no id, so its image runs a server other than etcd, such as kine; "+
 			"remove cluster.etcd.image from the patches; %s", n.address, seeDatastore)
 	}
 	h.MemberID, h.Leader, h.Learner, h.Storage, h.Errors = s.GetMemberId(), s.GetLeader(), s.GetIsLearner(), s.GetStorageVersion(), s.GetErrors()

@@ -125,7 +125,7 @@ func (f Factory) EnsureSchematic(ctx context.Context, extensions []string) (stri
 		return "", factoryError(op, err)
 	}
 	if got != want {
-		return "", fault.New(fault.Internal, op, "the factory calls the schematic %s, its content says %s", got, want)
+		return "", fault.New(fault.Internal, op, "the Image Factory returned the schematic id %s, but its content has the id %s", got, want)
 	}
 	return got, nil
 }
@@ -279,7 +279,7 @@ func (f Factory) client(op string) (*client.Client, error) {
 	}
 	c, err := client.New(f.base(), client.WithClient(*h))
 	if err != nil {
-		return nil, fault.New(fault.Invalid, op, "the image factory's URL is not one")
+		return nil, fault.New(fault.Invalid, op, "the image factory's URL is not valid")
 	}
 	return c, nil
 }

@@ -60,7 +60,7 @@ func (n *inspection) deniedFlags() {
 				if strings.HasPrefix(name, "etcd-") {
 					see = "; " + seeDatastore
 				}
-				n.flaw("sets the flag %s of %s, which Talos keeps for itself, so %[2]s would not work; remove it%s", name, c.Component, see)
+				n.flaw("sets the flag %s of %s, which Talos reserves, so %[2]s would not work; remove it%s", name, c.Component, see)
 			}
 		}
 	}

@@ -19,11 +19,11 @@ func (n *inspection) ranges() {
 		own := n.req.Spec.CheckRanges(n.net.pods.String(), n.net.services.String())
 		found := own.With(n.req.Spec.CheckRanges(pods.String(), services.String()))[len(own):]
 		for _, p := range found {
-			n.flaw("replaces the ranges of spec.network, whose rules hold for them, too: %s: %s", p.Field, p.Reason)
+			n.flaw("replaces the ranges of spec.network, so the same rules apply: %s: %s", p.Field, p.Reason)
 		}
 		if len(found) == 0 && pods != n.net.pods {
 			n.roomForNodes(pods, k.NodeCIDRMaskSizeIPv4())
-			n.warn("gives pods another range than spec.network.podCIDR, which is the one that the firewall of nodes lets in")
+			n.warn("gives pods a different range than spec.network.podCIDR, which is the range that the node firewall allows")
 		}
 	}
 	subnets := n.cfg.Cluster().Etcd().AdvertisedSubnets()
@@ -33,7 +33,7 @@ func (n *inspection) ranges() {
 	for _, text := range subnets {
 		p, err := netip.ParsePrefix(text)
 		if err == nil && p.Addr().Is4() && (p.Bits() < n.net.subnet.Bits() || !p.Overlaps(n.net.subnet)) {
-			n.warn("lets the kubelet or etcd choose an address in %s, but the firewall of nodes only lets the private network in", p)
+			n.warn("lets the kubelet or etcd choose an address in %s, but the node firewall allows only the private network", p)
 		}
 	}
 }

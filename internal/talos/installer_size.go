@@ -94,7 +94,7 @@ func (f Factory) reference(op, image string) (name, tag string, err error) {
 	rest, ours := strings.CutPrefix(image, f.host()+"/")
 	colon := strings.LastIndex(rest, ":")
 	if !ours || colon < 0 {
-		return "", "", fault.New(fault.Invalid, op, "%q is no installer image of the factory %s", image, f.base())
+		return "", "", fault.New(fault.Invalid, op, "%q is not an installer image of the factory %s", image, f.base())
 	}
 	return rest[:colon], rest[colon+1:], nil
 }
@@ -130,7 +130,7 @@ type answer struct {
 func (f Factory) get(ctx context.Context, op, address, token string) (answer, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return answer{}, fault.New(fault.Invalid, op, "the image factory or its registry names an address that is none")
+		return answer{}, fault.New(fault.Invalid, op, "the image factory or its registry returned an invalid address")
 	}
 	req.Header.Set("Accept", strings.Join([]string{ociIndex, ociManifest, dockerIndex, dockerManifest, "application/json"}, ", "))
 	if token != "" {
@@ -156,7 +156,7 @@ func (a answer) decode(op string, out any) error {
 		return factoryError(op, &client.HTTPError{Code: a.status, Message: a.from.Host + ": " + http.StatusText(a.status)})
 	}
 	if err := json.Unmarshal(a.body, out); err != nil {
-		return fault.New(fault.Internal, op, "%s answers something else than JSON", a.from.Host)
+		return fault.New(fault.Internal, op, "the response of %s is not JSON", a.from.Host)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (f Factory) anonymousToken(ctx context.Context, op, challenge string) (stri
 	_, values, err := mime.ParseMediaType("x/y;" + strings.ReplaceAll(rest, `",`, `";`))
 	realm, urlErr := url.Parse(values["realm"])
 	if err != nil || urlErr != nil || !strings.EqualFold(scheme, "bearer") || realm.Scheme != "https" {
-		return "", fault.New(fault.Unauthorized, op, "the registry of the image factory lets no anonymous readers in")
+		return "", fault.New(fault.Unauthorized, op, "the registry of the image factory requires authentication")
 	}
 	query := realm.Query()
 	for _, key := range []string{"service", "scope"} {

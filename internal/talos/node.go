@@ -31,7 +31,7 @@ func (n *system) Version(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if len(resp.GetMessages()) == 0 {
-		return "", fault.New(fault.Internal, op, "%s answered nothing", n.address)
+		return "", fault.New(fault.Internal, op, "%s returned an empty response", n.address)
 	}
 	return resp.GetMessages()[0].GetVersion().GetTag(), nil
 }

@@ -210,7 +210,7 @@ func (n *settings) flags(args map[string][]string, labels map[string]string) err
 func (n *settings) maxPods(text string) error {
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil || v < 0 || v > 1e6 {
-		return errors.New("the kubelet's maxPods is no number")
+		return errors.New("the kubelet's maxPods is not a number")
 	}
 	if v > 0 { // 0 is the default
 		n.Kubelet.MaxPods = int64(v)
@@ -220,7 +220,7 @@ func (n *settings) maxPods(text string) error {
 
 func (n *settings) podsPerCore(text string) (err error) {
 	if n.Kubelet.PodsPerCore, err = strconv.ParseInt(text, 10, 32); err != nil {
-		return errors.New("the kubelet's podsPerCore is no number")
+		return errors.New("the kubelet's podsPerCore is not a number")
 	}
 	return nil
 }
@@ -232,7 +232,7 @@ func (n *settings) reservedCPUs(text string) error {
 		first, firstErr := strconv.ParseInt(from, 10, 32)
 		last, lastErr := strconv.ParseInt(cmp.Or(to, from), 10, 32)
 		if firstErr != nil || lastErr != nil || last < first {
-			return errors.New(`the kubelet's reservedSystemCPUs is no list such as "0-1,4"`)
+			return errors.New(`the kubelet's reservedSystemCPUs is not a list such as "0-1,4"`)
 		}
 		n.Kubelet.ReservedCPUs += last - first + 1
 	}
@@ -258,7 +258,7 @@ func reserve(field string, into *plan.ReservedResources, m map[string]string) er
 		}
 		q, err := resource.ParseQuantity(text)
 		if err != nil {
-			return fmt.Errorf("the kubelet's %s.%s is no quantity", field, a.key)
+			return fmt.Errorf("the kubelet's %s.%s is not a quantity", field, a.key)
 		}
 		*a.into = a.read(q)
 	}
@@ -277,14 +277,14 @@ func (n *settings) evictionHard(m map[string]string) error {
 		if percent, ok := strings.CutSuffix(text, "%"); ok {
 			v, err := strconv.ParseFloat(percent, 64)
 			if err != nil || v < 0 || v > 100 {
-				return fmt.Errorf("the kubelet's evictionHard.%s is no percentage", key)
+				return fmt.Errorf("the kubelet's evictionHard.%s is not a percentage", key)
 			}
 			into.Fraction = v / 100
 			continue
 		}
 		q, err := resource.ParseQuantity(text)
 		if err != nil {
-			return fmt.Errorf("the kubelet's evictionHard.%s is no quantity", key)
+			return fmt.Errorf("the kubelet's evictionHard.%s is not a quantity", key)
 		}
 		into.Bytes = q.Value()
 	}

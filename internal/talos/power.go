@@ -22,7 +22,7 @@ func (n *system) Reboot(ctx context.Context, mode cluster.RebootMode) error {
 	case cluster.RebootPowerCycle:
 		want = machine.RebootRequest_POWERCYCLE
 	default:
-		return fault.New(fault.Internal, op, "there is no way to reboot called %q", string(mode))
+		return fault.New(fault.Internal, op, "there is no reboot mode %q", string(mode))
 	}
 	_, err := call(ctx, n, op, once, writeTimeout, func(ctx context.Context) (*machine.RebootResponse, error) {
 		return n.api.MachineClient.Reboot(ctx, &machine.RebootRequest{Mode: want})

@@ -288,14 +288,14 @@ func setEncryptionKey(cfg coreconfig.Provider, all bundles, order []plan.SecretV
 // AcceptEncryptionKeys returns the base config of a control plane that can read also what was encrypted with the keys of a
 // former one. It encrypts with the same key as before. Configs without a list of keys do not change.
 func AcceptEncryptionKeys(base, former secrets.Value) (secrets.Value, error) {
-	const op = "accept former encryption keys"
+	const op = "accept previous encryption keys"
 	cfg, err := configloader.NewFromBytes(base.Reveal())
 	if err != nil {
 		return secrets.Value{}, fault.New(fault.Internal, op, "the stored base config cannot be read")
 	}
 	old, err := configloader.NewFromBytes(former.Reveal())
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the former base config cannot be read")
+		return secrets.Value{}, fault.New(fault.Internal, op, "the previous base config cannot be read")
 	}
 	var add []encryptionKey
 	for _, doc := range old.Documents() {

@@ -41,13 +41,13 @@ func Credential(bundle secrets.Value, name cluster.SecretName, now time.Time) (s
 	}
 	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.Certs.K8sAggregator)
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's authority cannot be read")
+		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's CA cannot be read")
 	}
 	pair, err := x509.NewKeyPair(ca, x509.CommonName("front-proxy-client"), // the name that Talos lets API servers accept
 		x509.NotBefore(now.Add(-clockSkew)), x509.NotAfter(now.Add(clockSkew)),
 		x509.KeyUsage(stdx509.KeyUsageDigitalSignature), x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}))
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's authority does not sign it")
+		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's CA does not sign it")
 	}
 	return secrets.NewValue(slices.Concat(pair.CrtPEM, pair.KeyPEM)), nil
 }
@@ -91,7 +91,7 @@ func (n *system) KubeletSigned(ctx context.Context, bundle secrets.Value) (bool,
 	}
 	authority, err := b.Certs.K8s.GetCert()
 	if err != nil {
-		return false, fault.New(fault.Internal, "read the PKI bundle", "its Kubernetes authority cannot be read")
+		return false, fault.New(fault.Internal, "read the PKI bundle", "its Kubernetes CA cannot be read")
 	}
 	return signedBy(cert, authority), nil
 }

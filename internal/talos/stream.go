@@ -38,7 +38,7 @@ func receive[M any, S receiver[M]](ctx context.Context, n *system, op string, e 
 	failed := func(err error) error {
 		out := callError(op, e, err)
 		if f, ok := errors.AsType[*fault.Error](out); ok && errors.Is(context.Cause(ctx), silent) {
-			f.Message = "the node said nothing for " + stall.String()
+			f.Message = "the node sent nothing for " + stall.String()
 		}
 		return out
 	}

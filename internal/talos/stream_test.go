@@ -49,7 +49,7 @@ func TestReceive(t *testing.T) {
 	}{
 		"ends":                 {script: script{messages: []string{"a", "b"}, end: io.EOF}, through: 2},
 		"slow but talking":     {script: script{messages: []string{"a", "b", "c"}, pause: 50 * time.Second, end: io.EOF}, through: 3},
-		"falls silent":         {script: script{messages: []string{"a"}}, want: fault.Unavailable, text: "said nothing for 1m0s", through: 1},
+		"falls silent":         {script: script{messages: []string{"a"}}, want: fault.Unavailable, text: "sent nothing for 1m0s", through: 1},
 		"breaks":               {script: script{messages: []string{"a"}, end: io.ErrUnexpectedEOF}, want: fault.Internal, through: 1},
 		"there is no receiver": {script: script{messages: []string{"a", "b"}, end: io.EOF}, each: refused, want: fault.Internal, text: "disk full", through: 1},
 	} {

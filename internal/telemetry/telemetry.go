@@ -131,7 +131,7 @@ func (t *Telemetry) startMetrics() error {
 	t.cloudCallSeconds, errs[3] = m.Float64Histogram("ichor_cloud_request_duration", metric.WithUnit("s"),
 		metric.WithDescription("How long requests to cloud APIs took."))
 	t.failures, errs[4] = m.Int64Counter("ichor_activity_failures",
-		metric.WithDescription("Attempts of activities that failed, by kind of error. Every kind is there from the start."))
+		metric.WithDescription("Attempts of activities that failed, by kind of error. Every kind is exported from the start."))
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func TestRotateMachineToken(t *testing.T) {
 		l.pass(time.Hour)
 		l.says("ichor rotate demo machine-token --control-planes-first", "status", demo)
 		l.cancel()
-		l.says("reboot every 70 minutes", "status", demo)
+		l.says("reboots every 70 minutes", "status", demo)
 		f := l.file
 		f.env++
 		a := l.runWith(f.String(), "apply", "-f", "-", "--yes")

@@ -185,7 +185,7 @@ func (c *cluster) accepts(secret string, client *rest.Config) (accepted bool) {
 
 // wantRefusedOrNamed tries the old credentials. What still works, and what cannot be tried from outside the private network, must be in the result.
 func (c *cluster) wantRefusedOrNamed(old readable, result string) {
-	_, open, _ := strings.Cut(result, "open to a person")
+	_, open, _ := strings.Cut(result, "still usable by anyone")
 	trusted := c.credentials().CAData
 	for secret, client := range old.clients {
 		client.CAData = trusted // so that it is the server that refuses

@@ -51,7 +51,7 @@ func GrowthAdvice(s GroupStatus) string {
 	case why.Kind == fault.Quota:
 		do = "ask the cloud for a higher quota, then retry: ichor resume " + group
 	case why.Kind == fault.Capacity:
-		do = "it tries again by itself; add other flavors or zones to its alternatives in " + file
+		do = "it retries automatically; add other flavors or zones to its alternatives in " + file
 	default:
 		do = "fix the cause, then retry: ichor resume " + group
 	}
@@ -62,7 +62,7 @@ func GrowthAdvice(s GroupStatus) string {
 		}
 	}
 	if rest := s.Target - failed; failed > 0 && s.Max > 0 && rest >= s.Min {
-		do += fmt.Sprintf("; or do without: ichor scale %s --to %d", group, rest)
+		do += fmt.Sprintf("; or give up these machines: ichor scale %s --to %d", group, rest)
 	}
 	return do
 }

@@ -16,7 +16,7 @@ func TestGrowthAdvice(t *testing.T) {
 	}{
 		"quota": {
 			why:  &Failure{Kind: fault.Quota},
-			want: "ask the cloud for a higher quota, then retry: ichor resume demo/general; or do without: ichor scale demo/general --to 2",
+			want: "ask the cloud for a higher quota, then retry: ichor resume demo/general; or give up these machines: ichor scale demo/general --to 2",
 		},
 		"at its min": {
 			why: &Failure{Kind: fault.Quota}, change: func(s *GroupStatus) { s.Min = 3 },
@@ -24,7 +24,7 @@ func TestGrowthAdvice(t *testing.T) {
 		},
 		"sold out": {
 			why: &Failure{Kind: fault.Capacity}, change: func(s *GroupStatus) { s.Max = 0 },
-			want: "it tries again by itself; add other flavors or zones to its alternatives in the cluster's file, then: ichor apply -f FILE",
+			want: "it retries automatically; add other flavors or zones to its alternatives in the cluster's file, then: ichor apply -f FILE",
 		},
 		"another tool's cluster": {
 			why: &Failure{Kind: fault.Quota, Reason: fault.BeyondMax}, change: func(s *GroupStatus) { s.Standalone = true },

@@ -55,7 +55,7 @@ const (
 func BackupsStopped(name, last, paused string) cluster.Notice {
 	n := cluster.Notice{
 		ID: NoticeNoBackups, Type: cluster.NoticeBackup, What: "there is no complete backup of etcd", Means: BackupsMissed,
-		Do: "make one, which shows the cause: ichor backup " + name, Passing: true, // after an outage the next one is under way
+		Do: "run a backup to see the cause: ichor backup " + name, Passing: true, // after an outage the next one is under way
 	}
 	if last != "" {
 		n.What = "the last complete backup of etcd is of " + last

@@ -31,7 +31,7 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 	if s.Blocked != "" {
 		out = append(out, cluster.Notice{
 			ID: "blocked", Type: cluster.NoticeGroupBlocked, What: fmt.Sprintf("node group %s is blocked: %s", s.Group, s.Blocked),
-			Means: "It creates, repairs and deletes no machine until then.", Do: "ichor resume " + group,
+			Means: "It cannot create, repair or delete machines until it is resumed.", Do: "ichor resume " + group,
 		})
 	}
 	if s.Role == cluster.RoleControlPlane {
@@ -93,7 +93,7 @@ func RepairNotices(notes []plan.RepairNote) []cluster.Notice {
 		out = append(out, cluster.Notice{
 			ID: RepairNoticeID(group, first.Extent), Type: cluster.NoticeRepairStopped,
 			What:  fmt.Sprintf("nodes of group %s are not ready: %s", group, listed(names)),
-			Means: "Ichor waits for you. " + first.Node + " is " + first.Text + ".", Do: first.Do,
+			Means: "Manual action is needed. " + first.Node + " is " + first.Text + ".", Do: first.Do,
 		})
 	}
 	return out
@@ -127,7 +127,7 @@ func growthNotices(s GroupStatus, stands bool, now time.Time) []cluster.Notice {
 	}
 	return []cluster.Notice{{
 		ID: noticeGrowth, Type: cluster.NoticeCannotGrow, What: what,
-		Means: fmt.Sprintf("%d of %d nodes are ready. The group tries again by itself.", ready, s.Target),
+		Means: fmt.Sprintf("%d of %d nodes are ready. The group retries automatically.", ready, s.Target),
 		Do:    GrowthAdvice(s), Passing: true, Since: s.Backoff.Since,
 	}}
 }
@@ -144,9 +144,9 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 			ready++
 		}
 	}
-	means := "The others keep the Kubernetes API running. Another loss may end it."
+	means := "The other control planes keep the Kubernetes API running. Losing another one may take it down."
 	if ready < plan.Quorum(s.Target) {
-		means = "etcd may have no quorum, so the Kubernetes API accepts no changes."
+		means = "etcd may have lost quorum, in which case the Kubernetes API rejects writes."
 	}
 	for _, m := range s.Members {
 		if !m.Degraded() && m.Phase != MemberFailed {
@@ -165,14 +165,14 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 	if s.Store != "" {
 		out = append(out, cluster.Notice{
 			ID: "store", Type: cluster.NoticeStore, What: "the workers cannot read the store: " + s.Store, Do: StoreAdvice, Passing: true,
-			Means: "Pods go on, but Ichor makes no backup, changes and repairs nothing, and does not see whether nodes fail.",
+			Means: "Pods keep running; backups, changes, node repair and node monitoring have stopped.",
 		})
 	}
 	// Without the store the API is not asked, which neither begins nor ends its silence.
 	if !s.Silent.IsZero() && (s.Store == "" || slices.Contains(standing, noticeSilent)) {
 		out = append(out, cluster.Notice{
-			ID: noticeSilent, Type: cluster.NoticeKubernetes, What: "the Kubernetes API does not answer",
-			Means: "Pods go on, but nothing is scheduled, and Ichor repairs no node.", Do: "ichor status " + name, Passing: true, Since: s.Silent,
+			ID: noticeSilent, Type: cluster.NoticeKubernetes, What: "the Kubernetes API is unreachable",
+			Means: "Pods keep running; scheduling and node repair have stopped.", Do: "ichor status " + name, Passing: true, Since: s.Silent,
 		})
 	}
 	return out
@@ -184,15 +184,15 @@ func EtcdNotices(name string, problems []cluster.EtcdProblem) []cluster.Notice {
 	for _, p := range problems {
 		if p.Node != "" {
 			out = append(out, cluster.Notice{
-				ID: "member " + p.Node, Type: cluster.NoticeEtcdMember, What: "control plane " + p.Node + " is no member of etcd",
-				Means: "etcd has one member less, so it survives fewer losses.", Do: "ichor replace " + name + " " + p.Node, Passing: true,
+				ID: "member " + p.Node, Type: cluster.NoticeEtcdMember, What: "control plane " + p.Node + " is not a member of etcd",
+				Means: "etcd has one member less, so it tolerates fewer failures.", Do: "ichor replace " + name + " " + p.Node, Passing: true,
 			})
 			continue
 		}
 		out = append(out, cluster.Notice{
 			ID: "alarm " + p.Alarm, Type: cluster.NoticeEtcdAlarm, What: "etcd has raised an alarm: " + p.Alarm,
-			Means: "After NOSPACE it accepts no changes.",
-			Do:    "resolve its cause, then clear it (of NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)",
+			Means: "With a NOSPACE alarm, etcd rejects writes.",
+			Do:    "resolve its cause, then clear it (for NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)",
 		})
 	}
 	return out

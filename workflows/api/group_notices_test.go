@@ -55,11 +55,11 @@ func TestGroupNotices(t *testing.T) {
 		}, []string{"ControlPlaneDown: control plane demo-0 is down: the machine was stopped → if it does not come back: ichor replace demo demo-0" +
 			"; if a change is blocked, first: ichor cancel demo"}},
 		"etcd": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Etcd = []cluster.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE"}} }, []string{
-			"EtcdMemberMissing: control plane demo-2 is no member of etcd → ichor replace demo demo-2",
-			"EtcdAlarm: etcd has raised an alarm: NOSPACE → resolve its cause, then clear it (of NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)",
+			"EtcdMemberMissing: control plane demo-2 is not a member of etcd → ichor replace demo demo-2",
+			"EtcdAlarm: etcd has raised an alarm: NOSPACE → resolve its cause, then clear it (for NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)",
 		}},
 		"the Kubernetes API is silent": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Silent = since }, []string{
-			"KubernetesSilent: the Kubernetes API does not answer → ichor status demo",
+			"KubernetesSilent: the Kubernetes API is unreachable → ichor status demo",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestGroupNotices(t *testing.T) {
 	}
 	s := noticedGroup(cluster.RoleControlPlane, 3)
 	s.Members[0].NotReady, s.Members[1].NotReady = since, since
-	if n := GroupNotices(s, nil, since); len(n) != 2 || !strings.Contains(n[0].Means, "no quorum") {
+	if n := GroupNotices(s, nil, since); len(n) != 2 || !strings.Contains(n[0].Means, "lost quorum") {
 		t.Errorf("two of three control planes are down: %+v", n)
 	}
 	s = noticedGroup(cluster.RoleWorker, 3)
@@ -103,16 +103,16 @@ func TestGroupNotices(t *testing.T) {
 
 // TestRepairNotices has one message about all nodes of a group that need a person.
 func TestRepairNotices(t *testing.T) {
-	off := "left alone: repair is off for its group"
+	off := "not repaired: repair is off for its group"
 	got := RepairNotices([]plan.RepairNote{
 		{Group: "general", Node: "demo-2", Text: off, Do: "ichor replace demo demo-2"},
 		{Group: "general", Node: "demo-3", Text: off, Do: "ichor replace demo demo-3"},
 		{Group: "general", Node: "demo-4", Text: "is being replaced by demo-5"},
-		{Group: cluster.ControlPlaneGroup, Node: "demo-cp-1", Text: "left alone: control planes are replaced by people", Do: "ichor replace demo demo-cp-1"},
+		{Group: cluster.ControlPlaneGroup, Node: "demo-cp-1", Text: "not repaired: it must be replaced manually", Do: "ichor replace demo demo-cp-1"},
 	})
 	want := []cluster.Notice{{
 		ID: "nodes of general", Type: cluster.NoticeRepairStopped, What: "nodes of group general are not ready: demo-2, demo-3",
-		Means: "Ichor waits for you. demo-2 is " + off + ".", Do: "ichor replace demo demo-2",
+		Means: "Manual action is needed. demo-2 is " + off + ".", Do: "ichor replace demo demo-2",
 	}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -17,7 +17,7 @@ import (
 // Steps for addons.
 const (
 	stepAddons      = "apply addons"
-	stepPruneAddons = "delete objects of former addons"
+	stepPruneAddons = "delete objects of removed addons"
 	stepHealth      = "wait for addons"
 )
 
@@ -134,7 +134,7 @@ func (a *addons) await(ctx workflow.Context) error {
 	a.warnOfAddons(out.Problems)
 	if err != nil {
 		a.outcome.warnings = append(a.outcome.warnings,
-			plan.Refusal{Field: "addons", Reason: "it is not known whether they are healthy: " + runbook.MessageOf(err)})
+			plan.Refusal{Field: "addons", Reason: "cannot determine whether they are healthy: " + runbook.MessageOf(err)})
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (a *addons) prunedAddons(ctx workflow.Context) []string {
 		case f.StaysIn(a.cluster.Resolved.Record.Spec) || a.removeAll || slices.Contains(a.remove, name):
 			out = append(out, name)
 		default:
-			a.book.Note(ctx, "addon %s is not in the spec, and its objects stay, since their deletion was not confirmed", name)
+			a.book.Note(ctx, "addon %s is not in the spec, and its objects stay, because their deletion was not approved", name)
 		}
 	}
 	return out
@@ -168,7 +168,7 @@ func (a *addons) pruneAddons(ctx workflow.Context, names []string) error {
 		a.book.Note(ctx, "not deleted: %s", object)
 	}
 	if out.Count > 0 {
-		a.outcome.others = append(a.outcome.others, upgrade.Count(out.Count, "object")+" of former addons deleted")
+		a.outcome.others = append(a.outcome.others, upgrade.Count(out.Count, "object")+" of removed addons deleted")
 	}
 	return a.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{PrunedAddons: out.Done})
 }

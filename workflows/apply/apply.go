@@ -98,9 +98,9 @@ func (a *application) find(ctx workflow.Context) error {
 	a.record = rec
 	switch reviewed := a.in.From; {
 	case rec.Phase == cluster.PhaseDeleting:
-		return runbook.Fail(fault.Conflict, "cluster %q is half deleted; run: ichor delete %s", name, name)
+		return runbook.Fail(fault.Conflict, "cluster %q is partially deleted; run: ichor delete %s", name, name)
 	case reviewed != "" && reviewed != rec.SpecDigest && a.in.State == nil: // the run itself changes the record later
-		return runbook.Fail(fault.Conflict, "the cluster has another spec than when the plan was made; make and review a new one")
+		return runbook.Fail(fault.Conflict, "the cluster's spec has changed since the plan was made; make and review a new plan")
 	}
 	return a.refuseOthers(ctx)
 }
@@ -140,7 +140,7 @@ func (a *application) change(ctx workflow.Context, c *change, all phases) (api.A
 	}
 	if err != nil {
 		if done := strings.Join(a.corrected, ", "); done != "" {
-			err = runbook.Failed("put right "+done+"; then", err)
+			err = runbook.Failed("corrected "+done+"; then", err)
 		}
 		return out, err
 	}

@@ -122,7 +122,7 @@ func (m *membership) controlPlanesLeft() string {
 		out += ", and etcd needs both"
 	}
 	if len(former) > 0 {
-		out += ", with former settings " + strings.Join(former, ", ")
+		out += ", with outdated settings " + strings.Join(former, ", ")
 	}
 	return out
 }
@@ -247,7 +247,7 @@ func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
 	if len(m.cluster.Resolved.Spec.ControlPlane.Zones) < 2 {
 		return all, nil
 	}
-	machines, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("look for the zones of control planes"), runbook.ACloud.ListMachines,
+	machines, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("find the zones of control planes"), runbook.ACloud.ListMachines,
 		activities.ListMachinesInput{Cloud: m.book.Spec.Cloud, Owner: cloud.Owner{Cluster: m.book.Ref(), Group: cluster.ControlPlaneGroup}})
 	for i := range all {
 		for _, machine := range machines {

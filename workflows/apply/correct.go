@@ -18,8 +18,8 @@ import (
 
 // Steps that put right what was changed without Ichor.
 const (
-	stepCorrectCloud = "put right what was changed in the cloud"
-	stepCorrectNodes = "put right labels and taints"
+	stepCorrectCloud = "correct cloud drift"
+	stepCorrectNodes = "correct labels and taints"
 	stepRestore      = "restore manifests and Secrets"
 )
 
@@ -153,7 +153,7 @@ func (a *application) reportCorrected(out *api.ApplyResult) {
 		return
 	}
 	if out.Corrected = a.corrected; out.Unchanged {
-		out.Unchanged, out.Message = false, fmt.Sprintf("cluster %q is as its spec says again", a.Ref().Name)
+		out.Unchanged, out.Message = false, fmt.Sprintf("cluster %q matches its spec again", a.Ref().Name)
 	}
-	out.Message += "; put right: " + strings.Join(a.corrected, ", ")
+	out.Message += "; corrected: " + strings.Join(a.corrected, ", ")
 }

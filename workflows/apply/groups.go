@@ -212,7 +212,7 @@ func (s *settings) clearGroup(ctx workflow.Context, name string) error {
 }
 
 func (s *settings) machinesOf(ctx workflow.Context, group string) ([]cloud.Machine, error) {
-	return runbook.Call(ctx, &s.book.Caller, s.book.Short("look for machines of "+group), runbook.ACloud.ListMachines,
+	return runbook.Call(ctx, &s.book.Caller, s.book.Short("find machines of "+group), runbook.ACloud.ListMachines,
 		activities.ListMachinesInput{Cloud: s.book.Spec.Cloud, Owner: cloud.Owner{Cluster: s.book.Ref(), Group: group}})
 }
 

@@ -17,7 +17,7 @@ func (p *planner) checkVolumes(ctx workflow.Context) error {
 	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 || workflow.GetVersion(ctx, changeLocalVolumes, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
-	found, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("look for local volumes"), runbook.AKube.FindLocalVolumes, in)
+	found, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check for local volumes"), runbook.AKube.FindLocalVolumes, in)
 	if err != nil || len(found.Refusals) == 0 {
 		return err
 	}

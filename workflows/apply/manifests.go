@@ -18,7 +18,7 @@ import (
 const (
 	stepCompare  = "compare manifests"
 	stepRendered = "bootstrap manifests"
-	stepPrune    = "delete objects of former manifests"
+	stepPrune    = "delete objects of previous manifests"
 )
 
 // manifests compares and applies the Kubernetes objects of an upgrade.
@@ -103,7 +103,7 @@ func (m *manifests) prunes(workflow.Context) bool {
 // prune deletes the objects that only former manifests have.
 func (m *manifests) prune(ctx workflow.Context) error {
 	m.state.Begun = true
-	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("delete objects of former manifests", m.book.Timing().Joined),
+	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("delete objects of previous manifests", m.book.Timing().Joined),
 		runbook.AKube.PruneManifests, activities.PruneManifestsInput{Ref: m.book.Ref()})
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (m *manifests) prune(ctx workflow.Context) error {
 	out.Done = nil
 	m.pruned = out
 	if out.Count > 0 {
-		m.outcome.others = append(m.outcome.others, upgrade.Count(out.Count, "object")+" of former manifests deleted")
+		m.outcome.others = append(m.outcome.others, upgrade.Count(out.Count, "object")+" of previous manifests deleted")
 	}
 	return m.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Pruned: done})
 }

@@ -171,7 +171,7 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	}
 	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
 	if p.driftOnly && len(p.course.Plan.Stages) > 0 {
-		return runbook.Fail(fault.Conflict, "a correction of drift changes no nodes, and they need: %s; to do that: ichor apply -f FILE",
+		return runbook.Fail(fault.Conflict, "drift correction does not change nodes, but they need: %s; to do that: ichor apply -f FILE",
 			upgrade.DescribeStage(p.course.Plan.Stages[0].Stage))
 	}
 	// Problems of single nodes are reported together with those of the pre-flight.

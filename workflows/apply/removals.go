@@ -50,7 +50,7 @@ func (r *removals) findEnded(ctx workflow.Context) error {
 // awaitEnded waits until ended groups have deleted their machines, so that their workflows can start again.
 func (r *removals) awaitEnded(ctx workflow.Context) error {
 	for _, name := range r.ending {
-		if err := r.book.Step(ctx, "wait until the former group "+name+" has ended", func(ctx workflow.Context) error {
+		if err := r.book.Step(ctx, "wait until the removed group "+name+" has ended", func(ctx workflow.Context) error {
 			return r.book.EndGroup(ctx, name, "it was removed from the cluster's spec")
 		}); err != nil {
 			return err
@@ -75,7 +75,7 @@ func (r *removals) uncordon(ctx workflow.Context) error {
 	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.AKube.RestoreNodes,
 		activities.RestoreNodesInput{Ref: r.book.Ref(), Uncordon: names})
 	if err == nil {
-		r.outcome.others = append(r.outcome.others, "the removal of "+upgrade.Count(len(names), "node")+" was taken back")
+		r.outcome.others = append(r.outcome.others, "the removal of "+upgrade.Count(len(names), "node")+" was reverted")
 	}
 	return runbook.Failed("uncordon "+strings.Join(names, ", "), err)
 }

@@ -160,7 +160,7 @@ func (r *reporter) report() string {
 		out += "; the replacement of " + node + " has not ended, see: ichor status " + r.book.Ref().Name
 	}
 	if open := r.cluster.Resolved.Record.FormerAdmins; len(open) > 0 {
-		out += "; former administrators with access until the next upgrade has ended: " + strings.Join(open, ", ")
+		out += "; previous administrators keep access until the next upgrade ends: " + strings.Join(open, ", ")
 	}
 	return out + r.sizes.oversizedText() + r.skippedText() + "; start it again to continue"
 }

@@ -112,7 +112,7 @@ func (s *sizes) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
 			break
 		}
 		// After its start, a group applies requests when it has compared itself with the cloud.
-		if err := runbook.Sleep(ctx, time.Duration(try)*s.book.Timing().Backoff, "wait until group "+g.Name+" takes the request"); err != nil {
+		if err := runbook.Sleep(ctx, time.Duration(try)*s.book.Timing().Backoff, "wait until group "+g.Name+" accepts the request"); err != nil {
 			return err
 		}
 	}

@@ -113,7 +113,7 @@ func reportUnmet(out *api.ApplyResult) {
 	for _, d := range plan.Unmet(out.Differences) {
 		left = append(left, d.String())
 	}
-	verdict := "is not as its spec says"
+	verdict := "does not match its spec"
 	if len(left) == 0 {
 		verdict = "could not be compared with its spec"
 	}
@@ -127,7 +127,7 @@ func reportUnmet(out *api.ApplyResult) {
 	out.Message = fmt.Sprintf("cluster %q %s: %s", out.Cluster.Name, verdict, strings.Join(left, "; "))
 	switch {
 	case len(out.Corrected) > 0 && out.Upgraded == 0:
-		out.Message += "; put right: " + strings.Join(out.Corrected, ", ")
+		out.Message += "; corrected: " + strings.Join(out.Corrected, ", ")
 	case !out.Unchanged && !out.Created:
 		out.Message += "; the change of " + done
 	}

@@ -78,7 +78,7 @@ func (b *backup) run(ctx workflow.Context, out *api.BackupResult) error {
 			out.Skipped, out.Message = taken.Skipped, "nothing was stored: "+taken.Skipped
 			return nil
 		}
-		checked, err := runbook.Call(ctx, &b.Caller, b.limited("read the backup again"), runbook.ABackups.CheckBackup,
+		checked, err := runbook.Call(ctx, &b.Caller, b.limited("verify the backup"), runbook.ABackups.CheckBackup,
 			activities.CheckBackupInput{Ref: out.Cluster, Key: taken.Backup.Key})
 		if err != nil {
 			_, _ = b.prune(ctx, *out) // those that cannot be read must not pile up; the first error counts
@@ -100,7 +100,7 @@ func (b *backup) run(ctx workflow.Context, out *api.BackupResult) error {
 	}
 	out.Removed, out.Message = pruned.Removed, b.message(*out)
 	if len(pruned.Unread) > 0 {
-		out.Message += "; backups in a former store do not expire: " + strings.Join(pruned.Unread, "; ")
+		out.Message += "; backups in a previous store do not expire: " + strings.Join(pruned.Unread, "; ")
 	}
 	return nil
 }
@@ -124,15 +124,15 @@ func (b *backup) message(out api.BackupResult) string {
 		from += "; its etcd has no leader, so recent changes may be missing"
 	}
 	if out.Backup.Corrupt() {
-		from += "; its etcd has the alarm CORRUPT, so it replaces no other backup"
+		from += "; its etcd has a CORRUPT alarm, so it does not replace an older backup"
 	}
 	if out.NotStarted != "" {
-		from += "; no etcd was started from it for a test: " + out.NotStarted
+		from += "; the restore test was not run: " + out.NotStarted
 	}
 	if why := refused(out); why != "" {
-		from += "; but no etcd starts from it: " + why
+		from += "; but it failed its restore test: " + why
 	}
-	return fmt.Sprintf("a backup of cluster %q is stored and was read again: %s (%d objects, %d KiB%s)", b.in.Cluster, out.Backup.Key,
+	return fmt.Sprintf("a backup of cluster %q is stored and verified: %s (%d objects, %d KiB%s)", b.in.Cluster, out.Backup.Key,
 		out.Backup.Proof.Keys, (out.Backup.Bytes+1023)>>10, from)
 }
 

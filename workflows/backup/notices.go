@@ -19,9 +19,9 @@ func (b *backup) tell(ctx workflow.Context, out api.BackupResult, err error) {
 		return
 	case err == nil && why != "":
 		u.Notices = []cluster.Notice{{
-			ID: api.NoticeBackupsRefused, Type: cluster.NoticeBackup, What: "no etcd starts from the last backup: " + why,
-			Means: "All of it could be read, but a restore may fail.",
-			Do:    "update the workers, or the etcd beside them, then: ichor backup " + b.in.Cluster,
+			ID: api.NoticeBackupsRefused, Type: cluster.NoticeBackup, What: "the latest backup failed its restore test: " + why,
+			Means: "The backup is readable, but a restore may fail.",
+			Do:    "update the workers, or the etcd program that they use, then: ichor backup " + b.in.Cluster,
 		}}
 	case b.in.Scheduled && !failedBefore && !refusedBefore(ctx) && !tellsAlways(ctx):
 		return
@@ -32,7 +32,7 @@ func (b *backup) tell(ctx workflow.Context, out api.BackupResult, err error) {
 		u.Notices = []cluster.Notice{{
 			ID: api.NoticeNoBackups, Type: cluster.NoticeBackup, What: "the last two backups of etcd have failed: " + runbook.MessageOf(err),
 			Means: api.BackupsMissed,
-			Do:    "make one, which shows the cause: ichor backup " + b.in.Cluster,
+			Do:    "run a backup to see the cause: ichor backup " + b.in.Cluster,
 		}}
 	default:
 		u.Outcome = out.Message

@@ -31,7 +31,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	}
 	ev := &plan.CreateAttempt{}
 	find := func(ctx workflow.Context, create bool) (*cloud.Image, error) {
-		opts := d.Short("look for image " + in.Image.Name)
+		opts := d.Short("find image " + in.Image.Name)
 		if create {
 			opts = d.Once("import image " + in.Image.Name)
 		}

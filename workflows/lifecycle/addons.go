@@ -75,7 +75,7 @@ func (p *provision) installAddons(ctx workflow.Context, names []string) {
 	_, err = runbook.Call(ctx, &p.Caller, p.Short("update the record"), runbook.ARecords.SettleRecord,
 		activities.SettleRecordInput{Ref: p.Ref(), Done: activities.DueOf(out.Applied)})
 	if err != nil { // the next ichor apply applies them again, which changes nothing
-		workflow.GetLogger(ctx).Warn("addons stay due", "error", runbook.MessageOf(err))
+		workflow.GetLogger(ctx).Warn("addons remain pending", "error", runbook.MessageOf(err))
 	}
 }
 

@@ -110,7 +110,7 @@ func (d *deletion) find(ctx workflow.Context) error {
 		return err
 	}
 	if d.uid != "" && d.uid != rec.Ref.UID && d.Inbox.Strict(ctx) {
-		return runbook.Fail(fault.Conflict, "the request is for another cluster of the name %q than the one with uid %s; nothing was deleted",
+		return runbook.Fail(fault.Conflict, "the request is for a different cluster named %q than the one with uid %s; nothing was deleted",
 			rec.Ref.Name, rec.Ref.UID)
 	}
 	d.record, d.Spec, d.Progress.Cluster = rec, rec.Spec, rec.Ref
@@ -186,7 +186,7 @@ func (d *deletion) resources(ctx workflow.Context) error {
 		if err != nil || out.Waiting == 0 {
 			return err
 		}
-		d.SetDetail(ctx, stepResources, "%d resources wait for the end of the machines", out.Waiting)
+		d.SetDetail(ctx, stepResources, "%d resources wait for the machines to be deleted", out.Waiting)
 		if err := workflow.Await(ctx, func() bool { return d.cleared || d.stuck != nil }); err != nil || d.stuck != nil {
 			return cmp.Or(err, d.stuck)
 		}

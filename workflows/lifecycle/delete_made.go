@@ -69,7 +69,7 @@ func (d *deletion) awaitMade(ctx workflow.Context) error {
 	if d.made.listed.Balancers == 0 {
 		return nil
 	}
-	d.SetDetail(ctx, stepResources, "waits for the end of the load balancers")
+	d.SetDetail(ctx, stepResources, "waits for the load balancers to be deleted")
 	if err := workflow.Await(ctx, func() bool { return d.made.ended }); err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 		out.Message += fmt.Sprintf(". The replacement of its %[1]s is not finished; continue it with: ichor rotate %[2]s %[1]s", left.Secret, in.Cluster)
 	}
 	if r.backup.Outdated {
-		out.Message += ". The store had an older record, so spec and secrets are those that were copied beside the backups"
+		out.Message += ". The store had an older record, so the spec and secrets come from the copy kept with the backups"
 	}
 	out.Message += r.unrevoked + r.addonText() + r.left.text(in.Cluster)
 	if out.Moved {
@@ -246,5 +246,5 @@ func (r *recovery) failed(ctx workflow.Context, err error) error {
 	if temporal.IsCanceledError(err) {
 		return temporal.NewCanceledError("what was created stays; run the same command to continue")
 	}
-	return runbook.Fail(runbook.KindOf(err), "%s; what was created stays, and the same command continues there", runbook.MessageOf(err))
+	return runbook.Fail(runbook.KindOf(err), "%s; what was created is kept; run the same command to continue", runbook.MessageOf(err))
 }

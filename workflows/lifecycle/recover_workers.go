@@ -80,7 +80,7 @@ func (r *recovery) rejoinLeft(ctx workflow.Context) error {
 		case len(silent) == 0:
 			return nil
 		case read < readsOfLeft:
-			if err := runbook.Sleep(ctx, leftPause, "ask worker nodes again that do not answer"); err != nil {
+			if err := runbook.Sleep(ctx, leftPause, "retry unreachable worker nodes"); err != nil {
 				return err
 			}
 			continue

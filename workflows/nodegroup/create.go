@@ -139,7 +139,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 		if c.in.Standalone != nil {
 			in.UserData = c.in.Standalone.UserData
 		}
-		opts := c.Short("look for " + m.Name)
+		opts := c.Short("find " + m.Name)
 		if create {
 			opts = c.Once("create " + m.Name)
 		}

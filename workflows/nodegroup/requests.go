@@ -203,7 +203,7 @@ func (q *requests) applyRequest(now time.Time, op string, req api.ScaleRequest, 
 		if p := q.state.Paused; p == nil || p.Removal && !req.Removal {
 			q.state.Paused = &api.PauseStatus{Since: now, Reason: req.Reason, By: req.By, Removal: req.Removal}
 		}
-		return "paused: operations in progress are finished, and no other begins", nil
+		return "paused: operations in progress will finish, and no new ones start", nil
 	case api.SignalResume:
 		q.Resumed++
 		if q.state.Ending {

@@ -68,7 +68,7 @@ func (r *run) listMachines(ctx workflow.Context) ([]cloud.Machine, error) {
 		return runbook.Call(ctx, &r.Caller, r.Short("adopt machines tagged "+s.AdoptTag.Key+"="+s.AdoptTag.Value), runbook.ACloud.AdoptMachines,
 			activities.AdoptMachinesInput{Cloud: r.in.Cloud, Owner: r.owner(), Role: r.in.Role, Tag: *s.AdoptTag, Also: s.AdoptAlso})
 	}
-	return runbook.Call(ctx, &r.Caller, r.Short("look for machines of "+r.in.Group), runbook.ACloud.ListMachines,
+	return runbook.Call(ctx, &r.Caller, r.Short("find machines of "+r.in.Group), runbook.ACloud.ListMachines,
 		activities.ListMachinesInput{Cloud: r.in.Cloud, Owner: r.owner()})
 }
 

@@ -35,7 +35,7 @@ func (s *sender) keepAlerts(ctx workflow.Context, r cluster.Receiver) {
 		in := s.message(r, n)
 		in.Keeps = true
 		s.kept[alertKey(r, n)] = keptAlert{cancel, workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-			Summary: "keep the alert " + string(n.Type), StartToCloseTimeout: attemptTimeout, WaitForCancellation: true,
+			Summary: "resend the alert " + string(n.Type), StartToCloseTimeout: attemptTimeout, WaitForCancellation: true,
 			RetryPolicy: &temporal.RetryPolicy{InitialInterval: activities.AlertEvery, BackoffCoefficient: 1},
 		}), runbook.ANotices.SendNotice, in)}
 	}

@@ -59,7 +59,7 @@ func SendNotices(ctx workflow.Context, in api.SendNoticesInput) (api.SendNotices
 		}
 		to.Receivers = s.state.To
 		if to.BackupsOff { // no backup will report that this is over
-			s.state.End(api.SubjectBackups, workflow.Now(ctx), "backups are switched off")
+			s.state.End(api.SubjectBackups, workflow.Now(ctx), "backups are disabled")
 		}
 		if len(s.busy) == 0 {
 			s.state.Prune(to.Receivers, workflow.Now(ctx))
@@ -118,7 +118,7 @@ func (s *sender) findReceivers(ctx workflow.Context) (activities.FindReceiversRe
 		if err == nil || ctx.Err() != nil {
 			return out, ctx.Err()
 		}
-		workflow.GetLogger(ctx).Warn("the receivers of messages cannot be read", "cluster", s.in.Cluster, "error", runbook.MessageOf(err))
+		workflow.GetLogger(ctx).Warn("the notification receivers cannot be read", "cluster", s.in.Cluster, "error", runbook.MessageOf(err))
 		if err := runbook.Sleep(ctx, time.Minute, "ask the store again"); err != nil {
 			return out, err
 		}
@@ -150,7 +150,7 @@ func (s *sender) sendNext(ctx workflow.Context, r cluster.Receiver, lasting time
 		s.state.Unsent(r, n)
 		s.pauses[name] = workflow.Now(ctx).Add(refusedPause)
 		s.refused = name + ": " + runbook.MessageOf(err)
-		workflow.GetLogger(ctx).Warn("a receiver did not get a message", "cluster", s.in.Cluster, "receiver", name, "error", runbook.MessageOf(err))
+		workflow.GetLogger(ctx).Warn("a notification could not be delivered", "cluster", s.in.Cluster, "receiver", name, "error", runbook.MessageOf(err))
 	})
 }
 
@@ -179,7 +179,7 @@ func (s *sender) takeLeave(ctx workflow.Context, to []cluster.Receiver) {
 	if len(last) == 0 {
 		return
 	}
-	_ = runbook.ForEach(ctx, "take leave", len(last), last, func(ctx workflow.Context, f plan.Farewell) error {
+	_ = runbook.ForEach(ctx, "notify removed receivers", len(last), last, func(ctx workflow.Context, f plan.Farewell) error {
 		s.state.Sending(f.Receiver, f.StandingNotice)
 		return s.deliver(ctx, f.Receiver, f.StandingNotice, trialTimeout)
 	})
@@ -202,21 +202,21 @@ func (s *sender) awaitNews(ctx workflow.Context, to activities.FindReceiversResu
 	if next.IsZero() {
 		return workflow.Await(ctx, news)
 	}
-	_, err := runbook.Await(ctx, next.Sub(now), "the next message is due", news)
+	_, err := runbook.Await(ctx, next.Sub(now), "the next notification is due", news)
 	return err
 }
 
 // show lists what stands on the page of the run in the Temporal UI.
 func (s *sender) show(ctx workflow.Context) {
 	var b strings.Builder
-	b.WriteString("## What people should know about `" + s.in.Cluster + "`\n\n")
+	b.WriteString("## Alerts and notifications for `" + s.in.Cluster + "`\n\n")
 	for _, n := range s.state.All {
 		if n.Ended.IsZero() {
 			b.WriteString(fmt.Sprintf("- since %s: %s\n", n.Since.UTC().Format(api.Minutes), runbook.Cell(n.What)))
 		}
 	}
 	if s.refused != "" {
-		b.WriteString("\n**Last failed message:** " + runbook.Cell(s.refused) + "\n")
+		b.WriteString("\n**Last failed notification:** " + runbook.Cell(s.refused) + "\n")
 	}
 	workflow.SetCurrentDetails(ctx, b.String())
 }

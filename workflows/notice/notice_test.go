@@ -227,7 +227,7 @@ func TestTestMessage(t *testing.T) {
 	if err != nil || len(out.Sent) != 2 || !strings.Contains(out.Sent[0].Problem, "404") || out.Sent[1].Problem != "" {
 		t.Errorf("%+v, %v", out, err)
 	}
-	b.wants(t, pager.Kind, "+this is a test message", "-this is a test message")
+	b.wants(t, pager.Kind, "+this is a test notification", "-this is a test notification")
 	b.receivers = nil
 	if _, err = b.run(t, api.SendNoticesInput{Cluster: "demo", Test: true}, nil); err == nil {
 		t.Error("a cluster without receivers is no error")

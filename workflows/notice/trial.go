@@ -27,7 +27,7 @@ func (s *sender) test(ctx workflow.Context) (api.SendNoticesResult, error) {
 	}
 	if len(to.Receivers) == 0 {
 		return api.SendNoticesResult{}, runbook.Fail(fault.NotFound,
-			"nothing gets messages about cluster %q: its spec has no notify, and the workers run without --notify", s.in.Cluster)
+			"cluster %q has no notification receivers: its spec has no notify, and the workers run without --notify", s.in.Cluster)
 	}
 	out := api.SendNoticesResult{Sent: make([]api.SentNotice, len(to.Receivers))}
 	indexes := make([]int, len(to.Receivers))
@@ -43,13 +43,14 @@ func (s *sender) test(ctx workflow.Context) (api.SendNoticesResult, error) {
 		}
 		return ctx.Err()
 	})
-	out.Message = fmt.Sprintf("%d of %d receivers accepted a test message", len(indexes)-refused, len(indexes))
+	out.Message = fmt.Sprintf("%d of %d receivers accepted a test notification", len(indexes)-refused, len(indexes))
 	return out, err
 }
 
 func (s *sender) tryReceiver(ctx workflow.Context, r cluster.Receiver) error {
 	n := plan.StandingNotice{Subject: "test", Number: 1, Notice: cluster.Notice{
-		ID: "test", Type: cluster.NoticeTest, What: "this is a test message", Means: "Messages about this cluster arrive here.", Since: workflow.Now(ctx),
+		ID: "test", Type: cluster.NoticeTest, What: "this is a test notification", Means: "Notifications about this cluster arrive here.",
+		Since: workflow.Now(ctx),
 	}}
 	err := s.deliver(ctx, r, n, trialTimeout)
 	if err != nil || r.Kind == cluster.ReceiverSlack || r.Kind == cluster.ReceiverWebhook {

@@ -42,7 +42,7 @@ func RepairNodes(ctx workflow.Context, in api.RepairNodesInput) (api.RepairNodes
 			return out, err
 		}
 		r.act(ctx, step)
-		err = runbook.Sleep(ctx, step.Pause, "look at the nodes again")
+		err = runbook.Sleep(ctx, step.Pause, "check the nodes again")
 	}
 	if err != nil {
 		return out, err
@@ -116,7 +116,7 @@ func (r *nodeRepairs) show(ctx workflow.Context, unknown string, notes []plan.Re
 			continue
 		}
 		if n.Do != "" {
-			log.Warn("a node needs a person", "cluster", r.in.Cluster.Name, "node", n.Node, "reason", n.Text, "command", n.Do)
+			log.Warn("a node needs manual action", "cluster", r.in.Cluster.Name, "node", n.Node, "reason", n.Text, "command", n.Do)
 		} else {
 			log.Info("a node is not ready", "cluster", r.in.Cluster.Name, "node", n.Node, "state", n.Text)
 		}
@@ -127,7 +127,7 @@ func (r *nodeRepairs) show(ctx workflow.Context, unknown string, notes []plan.Re
 	if unknown != "" {
 		b.WriteString("Their state is not known: " + runbook.Cell(unknown) + "\n\n")
 	}
-	b.WriteString("| Node | | For you |\n|---|---|---|\n")
+	b.WriteString("| Node | State | Action |\n|---|---|---|\n")
 	for _, n := range notes {
 		b.WriteString(fmt.Sprintf("| %s | %s | %s |\n", n.Node, runbook.Cell(n.Text), runbook.Cell(n.Do)))
 	}

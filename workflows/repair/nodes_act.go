@@ -139,7 +139,7 @@ func (r *nodeRepairs) delegate(ctx workflow.Context, step plan.RepairStep) error
 	req := api.UpgradeRequest{Node: step.Node.Name, By: api.TypeRepairNodes}
 	err := workflow.SignalExternalWorkflow(ctx, cluster.LifecycleID(name), "", api.SignalReplaceNode, req).Get(ctx, nil)
 	if err == nil {
-		r.state = r.state.Failed(step, workflow.Now(ctx), "the waiting change was asked for them, and has a note with the cause")
+		r.state = r.state.Failed(step, workflow.Now(ctx), "they were requested from the waiting change, whose notes show the cause")
 	}
 	return err
 }

@@ -119,7 +119,7 @@ func (p *replacement) findNode(ctx workflow.Context) error {
 		p.isMember = !m.Leaving()
 	}
 	if p.group == "" {
-		return runbook.Fail(fault.NotFound, "cluster %q has no node %q, and no former node of that name is known", p.in.Cluster, p.in.Node)
+		return runbook.Fail(fault.NotFound, "cluster %q has no node %q, and no previous node of that name is known", p.in.Cluster, p.in.Node)
 	}
 	p.result.Cluster, p.result.Node = p.Ref(), p.old.Name
 	p.SetDetail(ctx, stepFindNode, "%s of group %s", p.old.Name, p.group)

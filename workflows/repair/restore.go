@@ -94,8 +94,8 @@ func (s *restoration) withOldMachines(err error) error {
 	for _, n := range s.old {
 		names = append(names, n.Name)
 	}
-	text := fmt.Sprintf("the old control planes are turned off and kept with their disks: %s. Run the same command to continue; docs/guides/control-plane.md "+
-		"tells how to go back to them", strings.Join(names, ", "))
+	text := fmt.Sprintf("the old control planes are turned off and kept with their disks: %s. Run the same command to continue; "+
+		"docs/guides/control-plane.md explains how to go back to them", strings.Join(names, ", "))
 	if temporal.IsCanceledError(err) {
 		s.Progress.Notes = append(s.Progress.Notes, text)
 		return err

@@ -14,13 +14,13 @@ func (s *restoration) acceptFormerKeys(ctx workflow.Context) error {
 	if len(s.record.FormerKeys) == 0 {
 		return nil
 	}
-	rec, err := runbook.Call(ctx, &s.Caller, s.Short("accept former encryption keys"), runbook.ARotations.AcceptFormerKeys,
+	rec, err := runbook.Call(ctx, &s.Caller, s.Short("accept previous encryption keys"), runbook.ARotations.AcceptFormerKeys,
 		activities.RotationInput{Ref: s.Ref(), ID: workflow.GetInfo(ctx).OriginalRunID + "-restore"})
 	if err != nil {
 		return err
 	}
 	s.record = rec
-	s.Note(ctx, "Kubernetes Secrets of the snapshot may be encrypted with a former key, which is accepted until this has ended: ichor rotate %s %s",
+	s.Note(ctx, "Kubernetes Secrets in the snapshot may be encrypted with a previous key, which is accepted until you complete: ichor rotate %s %s",
 		s.in.Cluster, cluster.EncryptionKey)
 	return nil
 }

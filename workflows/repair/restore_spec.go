@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	stepReapply = "apply what the spec has beyond the snapshot"
+	stepReapply = "apply spec changes made after the snapshot"
 	// reapplyWithin limits each part of it. Webhooks may need worker nodes that are still broken.
 	reapplyWithin = 3 * time.Minute
 )

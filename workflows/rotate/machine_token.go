@@ -29,7 +29,7 @@ func (r *rotation) withWayOut(s plan.RotationStep, err error) error {
 	if err == nil || !r.givesWorkersToken(s) {
 		return err
 	}
-	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), fmt.Sprintf("a node that has the new token may answer only when "+
-		"the control planes have it, too; to go on with these, run: ichor cancel %[1]s, then: ichor rotate %[1]s machine-token --control-planes-first",
+	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), fmt.Sprintf("a node with the new token may be unreachable until the control "+
+		"planes have it, too; to change them first, run: ichor cancel %[1]s, then: ichor rotate %[1]s machine-token --control-planes-first",
 		r.in.Cluster))
 }

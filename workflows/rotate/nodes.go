@@ -195,8 +195,8 @@ func (r *rotation) change(ctx workflow.Context, s plan.RotationStep, planes []ac
 		return err
 	}
 	if out.Staged {
-		return runbook.Fail(fault.NotYet, "it takes the config only with a reboot; reboot the node")
+		return runbook.Fail(fault.NotYet, "it needs a reboot to apply the config; reboot the node")
 	}
-	return runbook.Do(ctx, &r.Caller, r.Waiting("prove that "+t.Node.Name+" has it", r.Timing().Joined), runbook.ARotations.ProveRotation,
+	return runbook.Do(ctx, &r.Caller, r.Waiting("verify that "+t.Node.Name+" has it", r.Timing().Joined), runbook.ARotations.ProveRotation,
 		activities.ProveRotationInput{RotationInput: r.id(), Target: t, Phase: s.Phase, Stable: stable})
 }

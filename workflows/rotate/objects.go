@@ -37,7 +37,7 @@ func (r *rotation) restartTier(ctx workflow.Context, tier cluster.ClientTier) er
 	}
 	r.result.Restarted = append(r.result.Restarted, out.Workloads...)
 	if tier == cluster.TierNetwork {
-		if err := r.noteLate(ctx, runbook.Do(ctx, &r.Caller, r.Waiting("replace the pods of the network", limit), runbook.ARotations.EvictOldPods,
+		if err := r.noteLate(ctx, runbook.Do(ctx, &r.Caller, r.Waiting("replace the CNI pods", limit), runbook.ARotations.EvictOldPods,
 			activities.EvictOldPodsInput{RotationInput: r.id(), Workloads: out.Workloads})); err != nil {
 			return err
 		}

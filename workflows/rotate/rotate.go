@@ -215,7 +215,7 @@ func (r *rotation) backUp(ctx workflow.Context) error {
 		return err
 	}
 	r.result.Snapshots = append(r.result.Snapshots, activities.SnapshotResult{Key: out.Backup.Key, SHA256: out.Backup.SHA256, Bytes: out.Backup.Bytes})
-	opts.Summary = "read the backup again"
+	opts.Summary = "verify the backup"
 	checked, err := runbook.Call(ctx, &r.Caller, opts, runbook.ABackups.CheckBackup, activities.CheckBackupInput{Ref: r.Ref(), Key: out.Backup.Key})
 	if err == nil && !checked.Backup.Proven() {
 		err = runbook.Fail(fault.Invalid, "the backup %s is damaged", out.Backup.Key)
@@ -363,7 +363,7 @@ func (r *rotation) message() string {
 	for _, e := range r.result.Exposures {
 		open = append(open, e.Name+" ("+e.Allows+")")
 	}
-	return text + "; not replaced, and open to a person who has kept them: " + strings.Join(open, ", ")
+	return text + "; not replaced, and still usable by anyone who has a copy: " + strings.Join(open, ", ")
 }
 
 func names(list []cluster.SecretName) string {

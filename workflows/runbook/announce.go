@@ -146,7 +146,7 @@ func (a *announcer) end(ctx workflow.Context, outcome string, err error) {
 	case err == nil:
 		u.Outcome, u.Deleted = outcome, kind == api.TypeDeleteCluster
 	case temporal.IsCanceledError(err):
-		u.Outcome = "an operator has stopped it"
+		u.Outcome = "it was cancelled"
 	case !a.state().Changing:
 		if a.published == (RunState{}) && !a.unknown {
 			return
@@ -155,7 +155,7 @@ func (a *announcer) end(ctx workflow.Context, outcome string, err error) {
 	default:
 		u.Notices = []cluster.Notice{{
 			ID: failed, Type: cluster.NoticeFailed, What: kind + " has failed: " + MessageOf(err),
-			Means: "No part of it continues until it is run again.", Do: api.FailureAdvice(kind, a.cluster),
+			Means: "It stays stopped until it is run again.", Do: api.FailureAdvice(kind, a.cluster),
 		}}
 	}
 	Announce(detached, u)
@@ -201,7 +201,7 @@ func runNotices(ctx workflow.Context, name string, s RunState) []cluster.Notice 
 	if s.Blocked != "" {
 		out = append(out, cluster.Notice{
 			ID: "blocked", Type: cluster.NoticeBlocked, What: kind + " is blocked: " + s.Blocked,
-			Means: "It waits, and the cluster stays as it is until a person decides.", Do: "ichor status " + name + ", then ichor resume " + name,
+			Means: "The cluster stays as it is until you resume or cancel the operation.", Do: "ichor status " + name + ", then ichor resume " + name,
 		})
 	}
 	return out
@@ -230,17 +230,17 @@ func Announce(ctx workflow.Context, u plan.NoticesUpdate) bool {
 	}
 	u.At = workflow.Now(ctx)
 	opts := workflow.ActivityOptions{
-		Summary: "publish what people should know", StartToCloseTimeout: publishAttempt, ScheduleToCloseTimeout: publishTimeout,
+		Summary: "publish notifications", StartToCloseTimeout: publishAttempt, ScheduleToCloseTimeout: publishTimeout,
 		RetryPolicy: &temporal.RetryPolicy{InitialInterval: time.Second, BackoffCoefficient: 2, MaximumInterval: republishAfter},
 	}
 	err := Do(ctx, &Caller{}, opts, ANotices.PublishNotices, u)
 	if err != nil {
-		workflow.GetLogger(ctx).Warn("notices could not be published", "cluster", u.Cluster, "subject", u.Subject, "error", MessageOf(err))
+		workflow.GetLogger(ctx).Warn("notifications could not be published", "cluster", u.Cluster, "subject", u.Subject, "error", MessageOf(err))
 	}
 	return err == nil
 }
 
 // AwaitRepublishing waits until notices may be published again that Announce could not publish.
 func AwaitRepublishing(ctx workflow.Context) error {
-	return Sleep(ctx, republishAfter, "publish again what people should know")
+	return Sleep(ctx, republishAfter, "retry publishing notifications")
 }

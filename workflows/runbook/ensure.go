@@ -135,7 +135,7 @@ func Find[T any](ctx workflow.Context, d *Caller, ev *plan.CreateAttempt, f Find
 func ResourceTry(d *Caller, c cluster.Cloud, req cloud.EnsureResourceRequest) FindOrCreate[cloud.Resource] {
 	return func(ctx workflow.Context, create bool) (*cloud.Resource, error) {
 		req.Create = create
-		opts := d.Short("look for " + req.Step.Title)
+		opts := d.Short("find " + req.Step.Title)
 		if create {
 			opts = d.Once("create " + req.Step.Title)
 		}

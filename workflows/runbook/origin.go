@@ -41,7 +41,7 @@ func unlessReset(ctx workflow.Context, f func(workflow.Context), beside func(wor
 // endOfReset is the error with which a run ends that comes from a reset.
 func endOfReset(ctx workflow.Context) error {
 	info := workflow.GetInfo(ctx)
-	advice := "start it anew if it is needed"
+	advice := "start it again if it is needed"
 	if name := clusterOf(info.WorkflowExecution.ID); name != "" {
 		advice = "see what is left to do with: ichor status " + name
 	}
@@ -60,7 +60,7 @@ func RefuseByHand(ctx workflow.Context, instead string) error {
 	if !StartedByHand(ctx) {
 		return nil
 	}
-	return Fail(fault.Invalid, "only other workflows start %s, with an input that is true at that moment; nothing was changed. %s",
+	return Fail(fault.Invalid, "%s is started only by other workflows, which give it an up-to-date input; nothing was changed. %s",
 		workflow.GetInfo(ctx).WorkflowType.Name, instead)
 }
 

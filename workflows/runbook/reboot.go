@@ -21,7 +21,7 @@ func (l *Runbook) RebootToJoin(ctx workflow.Context, nodes []activities.RebootIn
 	return ForEach(ctx, "reboot", maxRebooting, nodes, func(ctx workflow.Context, in activities.RebootInput) error {
 		err := Do(ctx, &l.Caller, l.Waiting("reboot "+in.Target.Node.Name, RebootTimeout), ATalos.RebootNode, in)
 		if err != nil && ctx.Err() == nil {
-			l.Note(ctx, "it is not known whether %s reboots, which it needs to join: %s", in.Target.Node.Name, MessageOf(err))
+			l.Note(ctx, "cannot determine whether %s is rebooting, which it must do to join: %s", in.Target.Node.Name, MessageOf(err))
 			return nil
 		}
 		return err

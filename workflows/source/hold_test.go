@@ -135,7 +135,7 @@ func TestCommitsThatMayBeGoneAreNotApplied(t *testing.T) {
 			}
 			w.ends(file("a", larger), activities.RunOutcome{})
 			w.pass()
-			w.wants("a", cluster.FollowWaiting, "the newest commit is not followed")
+			w.wants("a", cluster.FollowWaiting, "the newest commit has not been synced")
 			w.read, w.readErr = activities.SourceFiles{}, nil
 			w.ask(cluster.SourceRequest{Commit: "d1"})
 			w.pass()

@@ -65,7 +65,7 @@ func followAll(ctx workflow.Context, d *runbook.Caller, source string, names []s
 			defer wg.Done()
 			c, err := follow(ctx, d, source, name)
 			if err != nil {
-				workflow.GetLogger(ctx).Warn("a cluster cannot be followed now", "source", source, "cluster", name, "error", runbook.MessageOf(err))
+				workflow.GetLogger(ctx).Warn("a cluster cannot be synced now", "source", source, "cluster", name, "error", runbook.MessageOf(err))
 				return
 			}
 			found[i] = &c

@@ -247,11 +247,11 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 	switch op {
 	case api.SignalPause:
 		c.State.Paused, c.State.Pause = true, &api.PauseStatus{Since: workflow.Now(ctx), Reason: req.Reason, By: req.By}
-		return "paused: nodes in progress are finished, no other is started", nil
+		return "paused: nodes in progress will finish, and no new ones start", nil
 	case api.SignalResume:
 		c.Book.Resumed++ // handleResumed does the rest
 		if c.replacing() != "" && c.Book.Blocked != "" {
-			return "the replacement of " + c.replacing() + " is tried again; a pause does not end with that", nil
+			return "the replacement of " + c.replacing() + " is retried; this does not end a pause", nil
 		}
 		return "resumed", nil
 	case api.SignalApprove:
@@ -446,7 +446,7 @@ func (c *Control) snapshot() api.Progress {
 func (c *Control) Page(ctx workflow.Context) {
 	var waits []string
 	if c.State.Paused {
-		waits = append(waits, fmt.Sprintf("**Paused%s:** nodes in progress are finished, no other is started — resume with the signal `%s`",
+		waits = append(waits, fmt.Sprintf("**Paused%s:** nodes in progress will finish, and no new ones start — resume with the signal `%s`",
 			runbook.Cell(c.State.Pause.String()), api.SignalResume))
 	}
 	if c.approvalFor.text != "" {

@@ -62,7 +62,7 @@ func (c *Control) validateReplacement(node string) error {
 	case other != "":
 		return runbook.Fail(fault.Conflict, "%s is being replaced; ask again when that has ended", other)
 	}
-	return runbook.Fail(fault.Conflict, "the upgrade of %s is at work or blocked; ask again when it waits, or cancel it", c.Book.Ref().Name)
+	return runbook.Fail(fault.Conflict, "the upgrade of %s is busy or blocked; try again when it is waiting, or cancel it", c.Book.Ref().Name)
 }
 
 // isInRemovedGroup goes by the name of a node, since such a group is not asked for its members.

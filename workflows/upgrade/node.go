@@ -126,7 +126,7 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 func (n *nodeUpgrade) activate(ctx workflow.Context, out activities.ApplyConfigResult, want plan.Versions) (err error) {
 	n.note = "its config was applied"
 	if out.Staged || out.NeedsReboot {
-		n.note = "it keeps its former config"
+		n.note = "it keeps its previous config"
 		if out.Staged {
 			n.note = "its config takes effect with its next reboot"
 		}
@@ -252,7 +252,7 @@ func (n *nodeUpgrade) result(err error) (api.NodeUpgradeResult, error) {
 	case err == nil:
 		return api.NodeUpgradeResult{Done: true, By: n.replacement, Note: n.drainNote}, nil
 	case n.notMember:
-		return api.NodeUpgradeResult{Gone: true, Note: "its group has no such member any more"}, nil
+		return api.NodeUpgradeResult{Gone: true, Note: "it is no longer a member of its group"}, nil
 	case temporal.IsCanceledError(err):
 		return api.NodeUpgradeResult{Cancelled: true, Note: n.note}, nil
 	}
@@ -309,7 +309,7 @@ func (n *nodeUpgrade) waitRolledBack(ctx workflow.Context) error {
 	err := n.waitBooted(ctx, false, plan.Versions{})
 	if runs := n.booted; err == nil && runs.Talos == before.Talos && runsSchematic(runs) == runsSchematic(before) {
 		return runbook.Fail(fault.Unsafe, "%s rebooted and still runs %s: its other slot has the same system or did not start, "+
-			"or the rollback has taken back an installation that was never booted", n.name(), SystemOf(runs))
+			"or the rollback has reverted an installation that was never booted", n.name(), SystemOf(runs))
 	}
 	return err
 }

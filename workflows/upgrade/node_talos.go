@@ -127,7 +127,7 @@ func (t talosUpgrade) pull(ctx workflow.Context) error {
 
 func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found cluster.Installation, err error) {
 	err = t.step(ctx, "install "+t.want.Talos, func(ctx workflow.Context) (err error) {
-		t.note = "its installation has not ended well, and may take effect with its next reboot"
+		t.note = "its installation did not finish cleanly, and may take effect with its next reboot"
 		found, err = runbook.Call(ctx, &t.Caller, t.Waiting("install "+t.image, t.Timing().Image), runbook.ATalos.InstallTalos,
 			activities.InstallInput{NodeWorkInput: t.work(), Image: t.image, BootID: bootID})
 		return err

@@ -123,7 +123,7 @@ func (s *Stages) configStage(ctx workflow.Context, stage plan.Stage, want activi
 		r.proven, record = record, func(ctx workflow.Context) error {
 			spec := want.Recorded().Spec
 			spec.Network.AdminCIDRs = had
-			first, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs with the former administrators"),
+			first, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs with the previous administrators"),
 				runbook.AVersions.FreezeLeg, activities.PinStageInput{Ref: s.Book.Ref(), Spec: spec, To: stage.Recorded()})
 			if err != nil {
 				return err

@@ -166,12 +166,12 @@ func (c *accountCheck) checkRights(ctx context.Context, n cloud.Needs, flavors [
 		switch {
 		case fault.Is(err, fault.Unauthorized):
 			out = append(out, cloud.AccountProblem{
-				Problem: "the credentials may not create " + d.creates + " (ec2:" + d.action + ")",
-				Remedy:  "give their user or role the policy in docs/reference/aws-iam-policy.json",
+				Problem: "the credentials lack permission to create " + d.creates + " (ec2:" + d.action + ")",
+				Remedy:  "attach the policy in docs/reference/aws-iam-policy.json to their user or role",
 			})
 		case fault.Is(err, fault.NotYet) && d.action == "RunInstances" && c.profiles[paramProfile] != "" && codeOf(err) == "InvalidParameterValue":
 			out = append(out, cloud.AccountProblem{
-				Problem: "the instance profile " + c.profiles[paramProfile] + ", which machines are to get, does not exist",
+				Problem: "the instance profile " + c.profiles[paramProfile] + ", which is configured for machines, does not exist",
 				Remedy:  "aws iam list-instance-profiles --query InstanceProfiles[].InstanceProfileName",
 			})
 		case fault.Is(err, fault.RateLimited, fault.Unavailable) && codeOf(err) != codeDryRunPassed:

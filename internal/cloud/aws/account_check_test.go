@@ -118,11 +118,11 @@ func testCheckRights(t *testing.T) {
 	s := account.DefaultSettings()
 	s.Denied = []string{"CreateVpc"}
 	c.account.SetSettings(s)
-	c.wantProblems(t, cloud.Needs{}, "|the credentials may not create a VPC (ec2:CreateVpc)")
+	c.wantProblems(t, cloud.Needs{}, "|the credentials lack permission to create a VPC (ec2:CreateVpc)")
 	s.Denied = []string{"RunInstances"}
 	c.account.SetSettings(s)
 	c.wantProblems(t, cloud.Needs{Machines: []cloud.MachineNeeds{group("spec.controlPlane", "m7g.large", 1, 1)}},
-		"|the credentials may not create a machine (ec2:RunInstances)")
+		"|the credentials lack permission to create a machine (ec2:RunInstances)")
 }
 
 // The dry run of a launch finds out that the instance profile does not exist.

@@ -67,7 +67,7 @@ func (e *endpoint) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest
 		return st, fault.New(fault.NotYet, op, "%d of %d members are listed", len(good), len(req.Members))
 	}
 	if len(good) > 0 && st.Healthy == 0 && countHealthy(stale) > 0 {
-		return st, fault.New(fault.NotYet, op, "no new member is healthy yet, so the former members stay")
+		return st, fault.New(fault.NotYet, op, "no new member is healthy yet, so the previous members are kept")
 	}
 	if len(stale) == 0 {
 		return st, nil

@@ -82,7 +82,7 @@ func (p *Provider) DeleteMade(ctx context.Context, owner cloud.Owner, r cluster.
 	if code := codeOf(err); code == "AccessDenied" || code == "UnauthorizedOperation" {
 		return &fault.Error{
 			Kind: fault.Unauthorized, Op: "delete " + what, Code: code,
-			Message: "the credentials may not do " + action + "; give their user or role the policy in docs/reference/aws-iam-delete-policy.json",
+			Message: "the credentials lack the permission " + action + "; attach the policy in docs/reference/aws-iam-delete-policy.json to their user or role",
 		}
 	}
 	return err

@@ -116,7 +116,7 @@ func confirmParts(req cloud.FindBalancersRequest, parts []balancerPart) []cluste
 // stays says why a part with the tags of the cluster's controllers is not deleted; empty if it is. goes has the load balancers that are.
 func (b balancerPart) stays(ref cluster.Ref, parts []balancerPart, goes map[string]bool, proven bool) string {
 	if !proven {
-		return "no listed object has it, and another cluster with the name " + ref.Name + " may use the VPC"
+		return "no listed object refers to it, and another cluster with the name " + ref.Name + " may use the VPC"
 	}
 	for _, user := range b.users {
 		if !goes[user] {

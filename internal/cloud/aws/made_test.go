@@ -187,7 +187,7 @@ func TestMadeInOwnVPC(t *testing.T) {
 		p := c.open(t)
 		going, _, _ := c.find()
 		err := p.DeleteMade(t.Context(), testOwner, going[0])
-		if !fault.Is(err, fault.Unauthorized) || !strings.Contains(err.Error(), "may not do elasticloadbalancing:DeleteLoadBalancer; give") {
+		if !fault.Is(err, fault.Unauthorized) || !strings.Contains(err.Error(), "permission elasticloadbalancing:DeleteLoadBalancer; attach") {
 			t.Errorf("without the policy: %v", err)
 		}
 		c.deletes([]string{serviceBalancer, "k8s-shop", "k8s-shop-targets", "k8s-elb-" + serviceBalancer, "k8s-traffic"}, nil)

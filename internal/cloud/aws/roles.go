@@ -16,7 +16,7 @@ var _ cloud.Roles = (*Provider)(nil)
 type machineRoles struct{ *account }
 
 // remedyRights is for accounts in which the worker still has the policy of an earlier Ichor.
-const remedyRights = "give their user or role the policy in docs/reference/aws-iam-policy.json again, and repeat ichor apply"
+const remedyRights = "update the policy of their user or role from docs/reference/aws-iam-policy.json, and repeat ichor apply"
 
 // call makes one call to IAM, as queryClient.do does.
 func (r *machineRoles) call(ctx context.Context, verb httpcall.Verb, op string, out any, action string, parameters ...string) error {
@@ -51,7 +51,7 @@ func (r *machineRoles) MachineRoles(ctx context.Context) ([]string, error) {
 	}
 	if len(out) == 0 {
 		return nil, fault.New(fault.Invalid, "read the role of machines",
-			"machines get none; name an instance profile with a role in the worker's setting ICHOR_AWS_INSTANCE_PROFILE, and repeat ichor apply")
+			"machines have no role; set the worker's ICHOR_AWS_INSTANCE_PROFILE to an instance profile with a role, and repeat ichor apply")
 	}
 	slices.Sort(out)
 	return slices.Compact(out), nil
@@ -102,7 +102,7 @@ func (r *machineRoles) DetachPolicy(ctx context.Context, role, policy string) er
 	case fault.Is(err, fault.NotFound):
 		return nil
 	case fault.Is(err, fault.Unauthorized):
-		return refused(op, "DetachRolePolicy", "type: aws iam detach-role-policy --role-name "+lastPart(role)+" --policy-arn "+arn, err)
+		return refused(op, "DetachRolePolicy", "run: aws iam detach-role-policy --role-name "+lastPart(role)+" --policy-arn "+arn, err)
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func (r *machineRoles) DetachPolicy(ctx context.Context, role, policy string) er
 func refused(op, action, remedy string, err error) error {
 	return &fault.Error{
 		Kind: fault.Unauthorized, Op: op, Code: codeOf(err), Err: err,
-		Message: "the worker's credentials may not do iam:" + action + "; " + remedy,
+		Message: "the worker's credentials lack the permission iam:" + action + "; " + remedy,
 	}
 }
 

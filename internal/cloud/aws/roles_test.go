@@ -78,15 +78,15 @@ func TestRolesRefused(t *testing.T) {
 	}{
 		"no right to read": {
 			settings: func(s *account.Settings) { s.Denied = []string{"GetInstanceProfile"} }, attach: true, kind: fault.Unauthorized,
-			want: "may not do iam:GetInstanceProfile; give their user or role the policy in docs/reference/aws-iam-policy.json",
+			want: "lack the permission iam:GetInstanceProfile; update the policy of their user or role from docs/reference/aws-iam-policy.json",
 		},
 		"no right to list": {
 			settings: func(s *account.Settings) { s.Denied = []string{"ListAttachedRolePolicies"} }, attach: true, kind: fault.Unauthorized,
-			want: "may not do iam:ListAttachedRolePolicies; give",
+			want: "lack the permission iam:ListAttachedRolePolicies; update",
 		},
 		"no right to attach": {
 			settings: func(s *account.Settings) { s.Denied = []string{"AttachRolePolicy"} }, attach: true, kind: fault.Unauthorized,
-			want: "may not do iam:AttachRolePolicy; give",
+			want: "lack the permission iam:AttachRolePolicy; update",
 		},
 		"no right to detach": {
 			settings: func(s *account.Settings) { s.Denied = []string{"DetachRolePolicy"} }, kind: fault.Unauthorized,

@@ -33,7 +33,7 @@ func (n *spotNotices) Interrupted(ctx context.Context) ([]string, error) {
 		return nil, nil
 	}
 	in := &ec2.DescribeSpotInstanceRequestsInput{MaxResults: sdk.Int32(pageSize), Filters: []types.Filter{filter("status-code", endingSoon...)}}
-	ids, err := pages(ctx, n.calls, "read notices to spot instances", n.ec2.DescribeSpotInstanceRequests, in, &in.NextToken,
+	ids, err := pages(ctx, n.calls, "read spot interruption notices", n.ec2.DescribeSpotInstanceRequests, in, &in.NextToken,
 		func(out *ec2.DescribeSpotInstanceRequestsOutput) ([]string, *string) {
 			page := make([]string, len(out.SpotInstanceRequests))
 			for i := range page {
@@ -43,7 +43,7 @@ func (n *spotNotices) Interrupted(ctx context.Context) ([]string, error) {
 		})
 	if fault.Is(err, fault.Unauthorized) {
 		n.refused.Store(time.Now().Unix())
-		n.log.WarnContext(ctx, "spot machines cannot be drained before the cloud ends them: allow ec2:DescribeSpotInstanceRequests", "error", err)
+		n.log.WarnContext(ctx, "spot machines cannot be drained before they are interrupted: allow ec2:DescribeSpotInstanceRequests", "error", err)
 	}
 	return ids, err
 }

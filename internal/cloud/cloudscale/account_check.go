@@ -59,7 +59,7 @@ const useFirstDocument = "start ichor-worker with --cloudscale-user-data=first-d
 // explainUserData adds the remedy to an error that may be about the number of YAML documents.
 func (m *machines) explainUserData(err error) error {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == codeUserData && !m.firstDocument {
-		f.Message += "; if it may be one YAML document only, " + useFirstDocument
+		f.Message += "; if the API rejects multi-document user data, " + useFirstDocument
 	}
 	return err
 }

@@ -29,7 +29,7 @@ func (m *machines) AdoptMachines(ctx context.Context, req cloud.AdoptRequest) ([
 	case req.Owner.Cluster.UID == "" || req.Owner.Group == "":
 		return nil, fault.New(fault.Internal, op, "an owner needs a cluster uid and a group")
 	case req.Tag.Key == "" || cluster.ReservedTag(req.Tag.Key):
-		return nil, fault.New(fault.Invalid, op, "the tag of servers to adopt must be one of your own, not %q", req.Tag.Key)
+		return nil, fault.New(fault.Invalid, op, "the tag that selects servers to adopt must be one of your own, not %q", req.Tag.Key)
 	}
 	have, err := listTagged(ctx, m.calls, "servers", m.sdk.Servers, req.Tag.Key, req.Tag.Value)
 	if err != nil {

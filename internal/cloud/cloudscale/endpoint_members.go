@@ -50,7 +50,7 @@ func (e *endpoint) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest
 		return st, fault.New(fault.NotYet, op, "%d of %d members are listed", len(good), len(req.Members))
 	}
 	if len(good) > 0 && st.Healthy == 0 && countUp(stale) > 0 {
-		return st, fault.New(fault.NotYet, op, "no new member is healthy yet, so the former members stay")
+		return st, fault.New(fault.NotYet, op, "no new member is healthy yet, so the previous members are kept")
 	}
 	for _, m := range stale {
 		err := remove(ctx, e.calls, "pool member "+m.Name, m.UUID, func(ctx context.Context, id string) error {

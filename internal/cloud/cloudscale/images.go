@@ -69,7 +69,7 @@ func importRequest(req cloud.EnsureImageRequest) (*sdk.CustomImageImportRequest,
 	}
 	u, err := url.Parse(req.Spec.URL)
 	if err != nil || u.Host == "" {
-		return nil, fault.New(fault.Invalid, op, "the image's URL is not one")
+		return nil, fault.New(fault.Invalid, op, "the image's URL is not valid")
 	}
 	format := strings.TrimPrefix(path.Ext(u.Path), ".")
 	if format != "qcow2" && format != "raw" {

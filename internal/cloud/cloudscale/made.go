@@ -56,7 +56,7 @@ func (p *Provider) FindBalancers(ctx context.Context, req cloud.FindBalancersReq
 		case ours == 0 || others > 0:
 			r.Stays = "the cloud does not show that it forwards only to this cluster's nodes"
 		case !listed && (req.Existing != nil || !strings.HasPrefix(b.Name, servicePrefix)):
-			r.Stays = "it forwards to this cluster's nodes, but no listed Service has it"
+			r.Stays = "it forwards to this cluster's nodes, but no listed Service refers to it"
 		}
 		out = append(out, r)
 	}

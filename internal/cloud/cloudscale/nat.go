@@ -89,7 +89,7 @@ func (c *accountCheck) checkNAT(ctx context.Context, subnet *sdk.Subnet) ([]clou
 	case err != nil || r != nil && r.InternetGateway:
 		return nil, err
 	case r != nil:
-		return lacks("its router " + r.Name + " is no internet gateway")
+		return lacks("its router " + r.Name + " is not an internet gateway")
 	}
 	var servers []sdk.Server
 	err := c.calls.Call(ctx, httpcall.Request{Op: "list servers"}, func(ctx context.Context) (err error) {

@@ -133,7 +133,7 @@ func TestCheckNAT(t *testing.T) {
 		"no gateway":                {"", func(*ownSubnet) {}, "it has no gateway"},
 		"nothing at the gateway":    {ownGateway, func(*ownSubnet) {}, "no router has its gateway address"},
 		"a router elsewhere":        {ownGateway, func(s *ownSubnet) { s.addRouter("10.1.0.2", true) }, "no router has its gateway address"},
-		"a router without internet": {ownGateway, func(s *ownSubnet) { s.addRouter(ownGateway, false) }, "its router edge is no internet gateway"},
+		"a router without internet": {ownGateway, func(s *ownSubnet) { s.addRouter(ownGateway, false) }, "its router edge is not an internet gateway"},
 		"a router with NAT":         {ownGateway, func(s *ownSubnet) { s.addRouter(ownGateway, true) }, ""},
 		"a private server":          {ownGateway, func(s *ownSubnet) { s.addMachine(true) }, "no server in its network has a public address"},
 		"a server with NAT, in an account without routers": {ownGateway, func(s *ownSubnet) {

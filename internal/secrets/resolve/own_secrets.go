@@ -43,7 +43,7 @@ func ownPath(name string) error {
 	}
 	for _, folder := range kernelFolders {
 		if name == folder || strings.HasPrefix(name, folder+"/") {
-			return refuseOwn("what lies in " + folder)
+			return refuseOwn("anything in " + folder)
 		}
 	}
 	return nil

@@ -118,7 +118,7 @@ func (r *Resolver) env(name string) (secrets.Value, error) {
 	}
 	if r.o.EnvNames != nil && !slices.Contains(r.o.EnvNames, name) {
 		return secrets.Value{},
-			fault.New(fault.Unsafe, "", "this process does not read this environment variable for a spec; --secret-env names those that it does")
+			fault.New(fault.Unsafe, "", "this process does not allow specs to read this environment variable; --secret-env lists the allowed ones")
 	}
 	text, ok := r.o.LookupEnv(name)
 	if !ok {
@@ -129,7 +129,8 @@ func (r *Resolver) env(name string) (secrets.Value, error) {
 
 func (r *Resolver) file(name string) (secrets.Value, error) {
 	if !filepath.IsAbs(name) {
-		return secrets.Value{}, fault.New(fault.Invalid, "", "the path must be absolute: the file is read by another process than the one that reads the spec")
+		return secrets.Value{}, fault.New(fault.Invalid, "", "the path must be absolute: "+
+			"the file is read by a different process than the one that reads the spec")
 	}
 	name = filepath.Clean(name)
 	if err := ownPath(name); err != nil {
@@ -186,8 +187,7 @@ func (r *Resolver) openFile(name string) (*os.File, error) {
 		return f, errors.Join(err, root.Close())
 	}
 	return nil, fault.New(fault.Unsafe, "",
-		"the file is outside the folders from which this process reads secrets for a spec; --secret-files names them, and with --secret-env alone "+
-			"there are none")
+		"the file is outside the folders that specs may read secrets from; --secret-files lists them, and with only --secret-env no folder is allowed")
 }
 
 func openIn(root *os.Root, rel string) (*os.File, error) {

@@ -249,7 +249,7 @@ func (s *Store) DeleteBackup(ctx context.Context, key string) error {
 // DeleteBackups deletes all backups of a cluster, and the copies of its record.
 func (s *Store) DeleteBackups(ctx context.Context, ref cluster.Ref) error {
 	if ref.Name == "" || ref.UID == "" {
-		return fault.New(fault.Invalid, "delete backups", "of which cluster?")
+		return fault.New(fault.Invalid, "delete backups", "no cluster is specified")
 	}
 	return s.DeletePrefix(ctx, BackupPrefix(ref))
 }

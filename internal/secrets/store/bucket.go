@@ -49,7 +49,7 @@ const (
 	conflictPause = 50 * time.Millisecond
 )
 
-var errIncomplete = errors.New("the object store's answer broke off")
+var errIncomplete = errors.New("the object store's response was cut off")
 
 func (s *bucket) get(ctx context.Context, key string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
@@ -105,7 +105,7 @@ func (s *bucket) put(ctx context.Context, key string, body []byte) error {
 			return err
 		}
 	}
-	return fault.New(fault.Unavailable, op, "the object store acknowledges it, but does not give it back, in %d attempts", attempts)
+	return fault.New(fault.Unavailable, op, "the object store acknowledged the write, but did not return the object in %d attempts", attempts)
 }
 
 // create relies on the store's own decision (If-None-Match: *), so it first
@@ -142,7 +142,7 @@ func (s *bucket) createOnce(ctx context.Context, key string, body []byte) error 
 		return err
 	}
 	if !bytes.Equal(have, body) {
-		return fault.New(fault.Unavailable, op, "the object store acknowledges it, but gives back another object")
+		return fault.New(fault.Unavailable, op, "the object store acknowledged the write, but returned a different object")
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (s *bucket) checkConditionalWrites(ctx context.Context) error {
 	if s.conditional {
 		return nil
 	}
-	const op = "prove that the object store creates an object only once"
+	const op = "verify that the object store creates an object only once"
 	body, err := s.get(ctx, markerKey)
 	if fault.Is(err, fault.NotFound) {
 		return fault.New(fault.Unavailable, op, "the store has lost its object %s; open it again", markerKey)
@@ -173,8 +173,8 @@ func (s *bucket) checkConditionalWrites(ctx context.Context) error {
 		return err
 	default:
 		return fault.New(fault.Invalid, op,
-			"it ignores the condition If-None-Match: *, so two workers could both believe that they made a cluster's record; take an object store "+
-				"that honours it")
+			"it ignores the condition If-None-Match: *, so two workers could both believe that they made a cluster's record; "+
+				"use an object store that honours it")
 	}
 }
 

@@ -55,7 +55,7 @@ func openKey(ctx context.Context, key string, mayCreate func() error) (*wrapper,
 	}
 	keeper, err := gosecrets.OpenKeeper(ctx, key)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, opKey, "no key service answers to %s:// URLs, or its parameters are wrong", u.Scheme)
+		return nil, fault.New(fault.Invalid, opKey, "no key service supports %s:// URLs, or the parameters are wrong", u.Scheme)
 	}
 	return &wrapper{keeper: keeper, id: u.Scheme + "://" + u.Host + u.Path}, nil
 }

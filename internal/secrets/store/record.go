@@ -99,7 +99,7 @@ func decodeRecord(name string, v secrets.Value) (cluster.Record, error) {
 	var rec cluster.Record
 	// The decoder's own message may quote content, so it is not passed on.
 	if err := json.Unmarshal(v.Reveal(), &rec); err != nil {
-		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q is not readable as one", name)
+		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q cannot be decoded", name)
 	}
 	if rec.Schema > recordSchema {
 		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q has schema %d and this Ichor knows %d; use a newer Ichor", name, rec.Schema,

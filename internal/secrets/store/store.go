@@ -146,7 +146,7 @@ func openBackend(ctx context.Context, u *url.URL) (backend, error) {
 	b, err := blob.OpenBucket(ctx, u.String())
 	if err != nil {
 		// The URL may carry credentials in its parameters; the error repeats it.
-		return nil, fault.New(fault.Invalid, opOpen, "no object store answers to %s:// URLs, or its parameters are wrong", u.Scheme)
+		return nil, fault.New(fault.Invalid, opOpen, "no object store supports %s:// URLs, or the parameters are wrong", u.Scheme)
 	}
 	return &bucket{b: b, fault: cloudFault}, nil
 }

@@ -195,7 +195,7 @@ func (k *faultGenerator) alarm() *fault {
 func (k *faultGenerator) learner() *fault {
 	node := k.one(k.planes...)
 	return &fault{
-		kind: "learner", node: node, says: []string{"vote", "learner", "not ready", "no member"},
+		kind: "learner", node: node, says: []string{"vote", "learner", "not ready", "not a member", "not etcd members"},
 		arm: func(ctx context.Context) error {
 			if err := k.setGuestFault(ctx, node, "learnerNeverPromotes", true); err != nil {
 				return err
@@ -267,7 +267,7 @@ func (k *faultGenerator) planeOff() *fault {
 
 func (k *faultGenerator) off(kind, node string, at moment, may func(context.Context) (bool, error)) *fault {
 	return &fault{
-		kind: kind, node: node, at: at, after: k.lasts(), says: []string{"answer", "reached", "etcd", "ready", "Ready", "wait", "API", "timeout", "connect"},
+		kind: kind, node: node, at: at, after: k.lasts(), says: []string{"answer", "reach", "etcd", "ready", "Ready", "wait", "API", "timeout", "connect"},
 		trigger: func(ctx context.Context) (bool, error) {
 			if ok, err := may(ctx); err != nil || !ok {
 				return false, err
@@ -283,7 +283,7 @@ func (k *faultGenerator) deleted() *fault {
 	node := k.one(k.works...)
 	x := &fault{
 		kind: "deleted by hand", node: node,
-		says: []string{"answer", "reached", "gone", "Node object", "member", "deleted", "exist", "wait", "API", "not found", "connect"},
+		says: []string{"answer", "reach", "gone", "Node object", "member", "deleted", "exist", "wait", "API", "not found", "connect"},
 	}
 	remove := func(ctx context.Context) error {
 		v, ok, err := k.server(ctx, node)

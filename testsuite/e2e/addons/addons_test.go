@@ -97,7 +97,7 @@ func TestAddons(t *testing.T) {
 	failsAlone(s, with, from(oci, first, "size: 2"))
 
 	file = s.Write(without)
-	s.Ichor(e2e.OK, []string{"ConfigMap shop/settings: deleted", "ConfigMap shop/orders: stays: its Helm chart says"}, "plan", "-f", file)
+	s.Ichor(e2e.OK, []string{"ConfigMap shop/settings: deleted", "ConfigMap shop/orders: stays: its Helm chart marks it to be kept"}, "plan", "-f", file)
 	s.Ichor(e2e.OK, nil, "apply", "-f", file, "--yes")
 	wantShop(s, "", "")
 	if _, err := s.Kube(equipped).CoreV1().Namespaces().Get(t.Context(), "shop", metav1.GetOptions{}); err != nil {
@@ -114,7 +114,7 @@ func failsAlone(s *e2e.System, with func(...cluster.Addon) string, shop cluster.
 	s.T.Helper()
 	renamed := shop
 	renamed.Name = "store"
-	s.Ichor(e2e.Invalid, []string{"a Helm release keeps its name and its namespace"}, "apply", "-f", with(renamed), "--yes")
+	s.Ichor(e2e.Invalid, []string{"the name and namespace of a Helm release cannot change"}, "apply", "-f", with(renamed), "--yes")
 	chart := charts.New("thief", "1.0.0", map[string]string{"templates/own.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: password}}"})
 	thief := cluster.Addon{Name: "thief", Namespace: "shop", Chart: cluster.Chart{File: s.File(string(chart.Archive))}}
 	const why = "take over Secret shop/password: it belongs to the Helm release shop"

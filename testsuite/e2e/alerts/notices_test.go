@@ -101,7 +101,7 @@ func awaitIncidents(s *e2e.System, r *receivers, count int, open bool) {
 	s.Until("the chat knows the state of the nodes", func() bool {
 		// The message that is sent again may be the first to arrive.
 		once := func(wanted int, all, again int) bool { return all == wanted || all-again == wanted }
-		over, overAgain := r.said(words, "this is over"), r.said(words, "this is over", "Sent again")
+		over, overAgain := r.said(words, ": resolved"), r.said(words, ": resolved", "Sent again")
 		begun, begunAgain := r.said(words)-over, r.said(words, "Sent again")-overAgain
 		ended := count
 		if open {

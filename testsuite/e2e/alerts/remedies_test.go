@@ -35,7 +35,7 @@ func TestStatusNamesRemedies(t *testing.T) {
 		do := untilTold(s, "(Quota)")
 		untilOpen(s, r, "node group general cannot create its machines", true)
 		s.ClearFaults()
-		_, less, _ := strings.Cut(do, "; or do without: ")
+		_, less, _ := strings.Cut(do, "; or give up these machines: ")
 		typed(s, less)
 		untilNothingIsTold(s)
 		untilOpen(s, r, "node group general cannot create its machines", false)
@@ -44,14 +44,14 @@ func TestStatusNamesRemedies(t *testing.T) {
 		s := s.On(t)
 		gone := s.NodesOf(broken, cluster.ControlPlaneGroup)[2]
 		s.Talosctl(broken, gone, "etcd", "leave")
-		do := untilTold(s, "control plane "+gone+" is no member of etcd")
-		untilOpen(s, r, gone+" is no member of etcd", true)
+		do := untilTold(s, "control plane "+gone+" is not a member of etcd")
+		untilOpen(s, r, gone+" is not a member of etcd", true)
 		typed(s, do)
 		if planes := s.NodesOf(broken, cluster.ControlPlaneGroup); len(planes) != 3 || slices.Contains(planes, gone) {
 			promise.NoSurplus.If(len(planes) > 3).Errorf(t, "the control planes are %v", planes)
 		}
 		untilNothingIsTold(s)
-		untilOpen(s, r, gone+" is no member of etcd", false)
+		untilOpen(s, r, gone+" is not a member of etcd", false)
 	})
 	stack.Step(t, "the last backup is old", func(t *testing.T) {
 		s := s.On(t)

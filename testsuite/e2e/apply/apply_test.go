@@ -119,7 +119,7 @@ func anotherNetwork(e *e2e.Edited) {
 func lockedOut(e *e2e.Edited) {
 	was := e.Cluster
 	e.Edit(func(s *cluster.Spec) { s.Network.AdminCIDRs = []string{e2e.NewOffice + "/32"} })
-	e.Ichor(e2e.Invalid, []string{"this worker calls nodes from 127.0.0.1"}, e.Command("--single-control-plane")...)
+	e.Ichor(e2e.Invalid, []string{"this worker connects to nodes from 127.0.0.1"}, e.Command("--single-control-plane")...)
 	e.Save(was)
 	e.WantAccess(changed, "127.0.0.1", true)
 	e.WantAccess(changed, e2e.NewOffice, false)

@@ -44,7 +44,7 @@ func consentForWorkersOnly(s *e2e.System, spec cluster.Cluster) {
 		s.T.Errorf("it asks for consent to an outage: %s", r)
 	}
 	other.Spec.ControlPlane.Labels = map[string]string{"example.com/a": "b"}
-	s.Ichor(e2e.Conflict, []string{"consent to that with --single-control-plane"}, "upgrade", changed, "-f", s.Write(other), "--plan")
+	s.Ichor(e2e.Conflict, []string{"allow this with --single-control-plane"}, "upgrade", changed, "-f", s.Write(other), "--plan")
 }
 
 // groupsInTheFile changes the limits of a group, and adds a group to the file and removes it again.
@@ -110,7 +110,7 @@ func officeAddedAndRemoved(s *e2e.System, spec cluster.Cluster) cluster.Cluster 
 	without.Spec.Network.AdminCIDRs = []string{e2e.NewOffice + "/32"}
 	file = s.Write(without)
 	s.Ichor(e2e.Usage, []string{"contains 127.0.0.1, this host's address", "confirm with --yes"}, "upgrade", changed, "-f", file, "--single-control-plane")
-	s.Ichor(e2e.Invalid, []string{"this worker calls nodes from 127.0.0.1"}, "upgrade", changed, "-f", file, "--single-control-plane", "--yes")
+	s.Ichor(e2e.Invalid, []string{"this worker connects to nodes from 127.0.0.1"}, "upgrade", changed, "-f", file, "--single-control-plane", "--yes")
 	file = s.Write(spec)
 	s.Ichor(e2e.OK, nil, "upgrade", changed, "-f", file, "--single-control-plane")
 	s.WantAccess(changed, e2e.NewOffice, false)

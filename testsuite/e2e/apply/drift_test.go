@@ -61,7 +61,7 @@ func TestDrift(t *testing.T) {
 	}
 
 	s.Ichor(e2e.Failed, []string{
-		"Drift that apply puts right:", "put right: ", "machine " + gone, "node " + changed, "ConfigMap default/kept: is missing", "says: 1 difference;",
+		"Drift that apply puts right:", "corrected: ", "machine " + gone, "node " + changed, "ConfigMap default/kept: is missing", "says: 1 difference;",
 	}, "apply", "-f", file)
 	s.WantNodes(name, 3)
 	if open, err := s.OpenTo(t.Context(), s.Provider, admins); err != nil || !open {
@@ -77,7 +77,7 @@ func TestDrift(t *testing.T) {
 	if strings.Count(r.Stdout, plan.RemedyApply) != 1 {
 		t.Errorf("there is more: %s", r)
 	}
-	s.Ichor(e2e.OK, []string{"put right: manifests"}, "apply", "-f", file, "--restore")
+	s.Ichor(e2e.OK, []string{"corrected: manifests"}, "apply", "-f", file, "--restore")
 	s.Ichor(e2e.OK, nil, "status", name, "--drift")
 	s.Ichor(e2e.OK, []string{"nothing was changed"}, "apply", "-f", file)
 	s.Ichor(e2e.OK, nil, "delete", "--yes", name)

@@ -35,7 +35,7 @@ func secretsAndManifests(s *e2e.System, spec cluster.Cluster) {
 	}
 
 	file := s.Write(spec)
-	r := s.Ichor(e2e.OK, []string{"which ichor apply --prune deletes", "  ConfigMap default/extra\n", "those that the spec lacks stay"}, "plan", "-f", file)
+	r := s.Ichor(e2e.OK, []string{"which ichor apply --prune deletes", "  ConfigMap default/extra\n", "removed from the spec stay"}, "plan", "-f", file)
 	if strings.Contains(r.Stdout, "Secret default/extra") {
 		s.T.Errorf("Secrets of the spec are pruned: %s", r)
 	}
@@ -43,7 +43,7 @@ func secretsAndManifests(s *e2e.System, spec cluster.Cluster) {
 	if !exists() {
 		s.T.Fatal("the object went without --prune")
 	}
-	s.Ichor(e2e.OK, []string{"1 object of former manifests deleted", "deleted: ConfigMap default/extra"}, "apply", "-f", file, "--yes", "--prune")
+	s.Ichor(e2e.OK, []string{"1 object of previous manifests deleted", "deleted: ConfigMap default/extra"}, "apply", "-f", file, "--yes", "--prune")
 	if exists() {
 		promise.NoLeak.Errorf(s.T, "the object is still there")
 	}

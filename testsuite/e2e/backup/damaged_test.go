@@ -59,7 +59,7 @@ func TestDamagedBackups(t *testing.T) {
 	}{
 		{what: "a flipped bit", says: "does not match its checksum", snapshot: flipped},
 		{what: "cut short", says: "is cut off", snapshot: own[:len(own)/2]},
-		{what: "of another cluster", says: "of another cluster, with the control planes shop-cp-a", snapshot: snapshotWith(t, "shop-cp-a")},
+		{what: "of another cluster", says: "belongs to another cluster, with the control planes shop-cp-a", snapshot: snapshotWith(t, "shop-cp-a")},
 		{what: "a flipped bit in the store", says: "it is damaged", snapshot: own, spoil: func(b []byte) []byte {
 			b[len(b)/2] ^= 1
 			return b
@@ -120,7 +120,7 @@ func TestDamagedBackups(t *testing.T) {
 		promise.NoDuplicate.If(err == nil).Errorf(t, "%d machines were made, %v", now.Created-made.Created, err)
 	}
 	spoil(s, newest.Key, func(b []byte) []byte { return b[:len(b)/2] })
-	s.Ichor(e2e.Invalid, []string{newest.Key, "latest is an older one"}, "restore", name, "--yes", "--snapshot", "latest")
+	s.Ichor(e2e.Invalid, []string{newest.Key, "now selects an older backup"}, "restore", name, "--yes", "--snapshot", "latest")
 	s.Ichor(e2e.OK, []string{"is restored"}, "restore", name, "--yes", "--snapshot", "latest")
 	s.Ichor(e2e.OK, nil, "delete", "--yes", name)
 	s.WantEmpty()

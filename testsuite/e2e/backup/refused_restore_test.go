@@ -43,7 +43,7 @@ func TestRestoreRefusedWhileEtcdWorks(t *testing.T) {
 	way := []string{planes[0], s.Address(name, planes[0]) + ":50000", "ichor-machine-api", "adminCIDRs"}
 	s.Ichor(e2e.Conflict, append(way, "Etcd works"), "restore", name, "--snapshot", "latest", "--yes")
 	s.Ichor(e2e.Conflict, append(way, "Etcd works"), "restore", name, "--snapshot", "latest", "--yes", "--unreachable-is-lost")
-	s.Ichor(e2e.Conflict, append(way, "proves nothing"), "replace", name, planes[0])
+	s.Ichor(e2e.Conflict, append(way, "so Ichor cannot verify"), "replace", name, planes[0])
 
 	if now := s.NodesOf(name, cluster.ControlPlaneGroup); !slices.Equal(now, planes) {
 		t.Errorf("control planes were %v, now %v", planes, now)

@@ -160,7 +160,7 @@ func withAddonFrom(c cluster.Cluster, repository string) cluster.Cluster {
 }
 
 // refusedRepository is what people read about a chart repository that is not allowed, after the field.
-const refusedRepository = "is a URL that specs from here may not refer to; who administers Ichor can allow it"
+const refusedRepository = "is a URL that specs from here may not refer to; Ichor's administrator can allow it"
 
 // otherRepository names a chart repository and a registry that the source does not allow.
 func (f *fleet) otherRepository(specs map[string]cluster.Cluster) {
@@ -171,7 +171,7 @@ func (f *fleet) otherRepository(specs map[string]cluster.Cluster) {
 	maps.Copy(before, specFiles(f.T, specs["three"]))
 	f.follows(f.push(files), cluster.FollowInvalid, "two", "three")
 	f.Ichor(e2e.OK, []string{
-		"spec.addons[0].chart.repository", refusedRepository, "it leads to " + other.URL + "/, which is not allowed; who administers Ichor can allow it",
+		"spec.addons[0].chart.repository", refusedRepository, "it leads to " + other.URL + "/, which is not allowed; Ichor's administrator can allow it",
 	}, "source", "show", "fleet")
 	f.shows(f.push(before), "success", "two", "three")
 }

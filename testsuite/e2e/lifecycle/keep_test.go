@@ -86,7 +86,7 @@ func TestKeep(t *testing.T) {
 		spec := s.Spec(name)
 		spec.Spec.OnFailure = cluster.OnFailureKeep
 		s.BreakNew(name+"-cp-", -1, map[string]any{"etcdIsKine": true})
-		s.Ichor(e2e.Invalid, []string{"is not that node", cluster.DatastoreGuide}, "provision", "-f", s.Write(spec))
+		s.Ichor(e2e.Invalid, []string{"runs a server other than etcd", cluster.DatastoreGuide}, "provision", "-f", s.Write(spec))
 		wantNamed(s, name)
 		s.Ichor(e2e.OK, nil, "delete", "--yes", name)
 		s.WantEmpty()

@@ -34,7 +34,7 @@ func TestRecover(t *testing.T) {
 	}
 	s.UntilBackedUp(name)
 	create("kept")
-	s.Ichor(e2e.OK, []string{"was read again"}, "backup", name)
+	s.Ichor(e2e.OK, []string{"is stored and verified"}, "backup", name)
 	s.Ichor(e2e.OK, []string{"complete", "/etcd/asked-"}, "backups", name)
 	create("lost")
 	s.Ichor(e2e.Conflict, []string{"ichor restore " + name}, "recover", name, "--yes")

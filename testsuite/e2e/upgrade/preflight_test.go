@@ -31,7 +31,7 @@ func (u *upgrades) allAtOnce() {
 		"UserNamespacesPodSecurityStandards=true}\n"}}
 	const gone = ", which Kubernetes 1.35 has removed (spec.nodeGroups[0].patches[0]); remove it"
 	texts := []string{
-		u.workers[0], "has 0 MiB free where images go, and this upgrade needs", "make room",
+		u.workers[0], "has 0 MiB free for images, but this upgrade needs", "free up space",
 		u.workers[1], "its kubelet client certificate expires at", "should have been renewed by",
 		"its config sets the flag pod-infra-container-image" + gone, "its config sets the feature gate SizeMemoryBackedVolumes" + gone,
 		u.cp, "the kube-apiserver would not start: its config sets the feature gate UserNamespacesPodSecurityStandards",

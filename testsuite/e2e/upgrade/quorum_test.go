@@ -179,7 +179,7 @@ func twoMembers(s *e2e.System) {
 	if err == nil {
 		s.T.Fatal("the upgrade began")
 	}
-	for _, text := range []string{"Unsafe", "nothing was changed", planes[2] + " is no member", "etcd has two members"} {
+	for _, text := range []string{"Unsafe", "nothing was changed", planes[2] + " is not a member", "etcd has two members"} {
 		if !strings.Contains(err.Error(), text) {
 			s.T.Errorf("the error lacks %q: %v", text, err)
 		}
