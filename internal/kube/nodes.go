@@ -63,7 +63,7 @@ func nodeOf(n *corev1.Node) cluster.KubeNode {
 		out.Ready = cond.Status == corev1.ConditionTrue
 		out.Reason = ""
 		if !out.Ready {
-			out.Reason = strings.TrimPrefix(strings.TrimSuffix(cond.Reason+": "+cond.Message, ": "), ": ")
+			out.Reason = notReadyReason(cond)
 		}
 	}
 	return out
