@@ -22,8 +22,12 @@ func TestUpgradeStagesAConfigAfterTheDrain(t *testing.T) {
 	for _, kubelet := range []string{v13.Kubernetes, "v1.35.0"} {
 		f := outdated()
 		f.nodes[3].Kubelet = kubelet
-		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
+		out, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil)
+		if err != nil {
 			t.Fatal(err)
+		}
+		if onlyConfig := out.Message == `cluster "demo": 1 node got a new machine config`; onlyConfig != (kubelet == v13.Kubernetes) {
+			t.Errorf("with kubelet %s: %s", kubelet, out.Message)
 		}
 		f.wantOrder(t, "drain demo-worker-00", "apply demo-worker-00", "reboot demo-worker-00", "boot demo-worker-00", "release demo-worker-00")
 	}

@@ -81,6 +81,9 @@ func (r *reporter) doneText() string {
 	if len(r.state.Upgraded) == 0 && len(r.state.Changes)+len(r.outcome.others) > 0 {
 		done[0] = "no node had to change"
 	}
+	if n := r.course.Reconfigured; n > 0 && n == len(r.state.Upgraded) {
+		done[0] = upgrade.Count(n, "node") + " got a new machine config"
+	}
 	for _, c := range r.state.Changes {
 		done = append(done, c.String())
 	}
