@@ -10,8 +10,8 @@ import (
 	"github.com/ichor-project/ichor/internal/settings"
 )
 
-// snapshotEvery is the flag with the time between two backups.
-const snapshotEvery = "snapshot-every"
+// backupEvery is the flag with the time between two backups, and snapshotEvery its older name.
+const backupEvery, snapshotEvery = "backup-every", "snapshot-every"
 
 func (c *config) defineBackups(s *settings.Set) {
 	s.DurationOrOff(snapshotEvery, &c.Backups.Every, "time between two backups of a cluster's etcd, unless its spec sets one; off for none")
@@ -29,9 +29,9 @@ func (c *config) keepOlderSettings(args []string, getenv func(string) string) {
 		return
 	}
 	c.Backups.Keep = cluster.BackupKeep{Hourly: c.SnapshotsKept}
-	given := getenv("ICHOR_SNAPSHOT_EVERY") != "" || slices.ContainsFunc(args, func(arg string) bool {
+	given := getenv("ICHOR_BACKUP_EVERY")+getenv("ICHOR_SNAPSHOT_EVERY") != "" || slices.ContainsFunc(args, func(arg string) bool {
 		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		return arg != name && name == snapshotEvery
+		return arg != name && (name == backupEvery || name == snapshotEvery)
 	})
 	if !given {
 		c.Backups.Every = 24 * time.Hour
