@@ -23,7 +23,7 @@ import (
 const defaultTTL = 12 * time.Hour
 
 func newKubeconfig(a *app) *cobra.Command {
-	return accessCommand(a, "kubeconfig NAME", "Create administrator credentials for the cluster's Kubernetes API", cluster.KubernetesCA,
+	return accessCommand(a, "kubeconfig NAME", "Create an admin kubeconfig", cluster.KubernetesCA,
 		func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
 			if rec.Endpoint == "" {
 				return secrets.Value{}, fault.New(fault.NotFound, "make the kubeconfig", "cluster %q has no endpoint yet (phase %s)", rec.Ref.Name, rec.Phase)
@@ -33,7 +33,7 @@ func newKubeconfig(a *app) *cobra.Command {
 }
 
 func newTalosconfig(a *app) *cobra.Command {
-	return accessCommand(a, "talosconfig NAME", "Create administrator credentials for the machine API of the cluster's nodes", cluster.TalosCA,
+	return accessCommand(a, "talosconfig NAME", "Create an admin talosconfig", cluster.TalosCA,
 		func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
 			var endpoints []string
 			for _, n := range rec.ControlPlanes {
@@ -51,19 +51,19 @@ func accessCommand(a *app, use, short string, authority cluster.SecretName, mint
 	c := &cobra.Command{
 		Use:   use,
 		Short: short,
-		Long: short + ".\n\nThe credentials are signed by the cluster's certificate authorities in the store; this\nneeds neither a node nor Temporal. " +
-			"Anyone who has them is an administrator until they\nexpire.",
+		Long: short + ".\n\nIt is signed with the cluster's CA in the store, so neither Temporal nor a node is needed.\n" +
+			"Anyone who has it is an administrator until it expires.",
 		Args: cobra.ExactArgs(1),
 	}
 	ttl := c.Flags().Duration("ttl", defaultTTL, "how long the credentials are valid")
-	file := c.Flags().String("write", "", "write to this file, readable by its owner only, instead of standard output")
+	file := c.Flags().String("write", "", "write to this file (mode 0600) instead of standard output")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *ttl <= 0 {
 			return usageError{errors.New("--ttl must be positive")}
 		}
 		v, err := storeAccess{a}.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
 			if r := rec.Rotation; r != nil && r.Secret == authority && plan.SecretsOf(plan.ClientPhase(*r))[0] == plan.OldSecret {
-				fmt.Fprintf(a.err, "The %s is being replaced. These credentials end with the old one; create others when the nodes use the new one.\n",
+				fmt.Fprintf(a.err, "The %s is being rotated. These credentials will stop working; create new ones after the rotation.\n",
 					authority)
 			}
 			return mint(rec, access)
@@ -89,7 +89,7 @@ func (a storeAccess) mint(ctx context.Context, name string, ttl time.Duration, m
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
 	if rec.Pinned.Bundle == "" || rec.Phase == cluster.PhaseDeleted {
-		return secrets.Value{}, fault.New(fault.NotFound, "create credentials", "the store has no certificate authorities of cluster %q (phase %s)", name,
+		return secrets.Value{}, fault.New(fault.NotFound, "create credentials", "the store has no CAs of cluster %q (phase %s)", name,
 			rec.Phase)
 	}
 	bundle, err := st.GetObject(ctx, rec.Pinned.Bundle)

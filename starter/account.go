@@ -43,7 +43,7 @@ func (a *app) askAccount(ctx context.Context, t client.Client, name string, spec
 	defer cancel()
 	id, what := "cluster/"+name+"/check-", name+": check the account"
 	if name == "" {
-		id, what = "clock/", "tell the worker's time"
+		id, what = "clock/", "read the worker's clock"
 	}
 	sent := time.Now()
 	out.id = id + uuid.NewString()
@@ -173,6 +173,6 @@ func missingError(lacks []cloud.AccountProblem) error {
 	}
 	return &runError{
 		Kind:    fault.Invalid,
-		Message: fmt.Sprintf("provision would fail: %s missing", count(n, "thing")+map[bool]string{true: " is", false: " are"}[n == 1]),
+		Message: fmt.Sprintf("the cluster cannot be created: %s missing", count(n, "requirement")+map[bool]string{true: " is", false: " are"}[n == 1]),
 	}
 }

@@ -57,7 +57,7 @@ func TestDoctorAndPlanAskTheAccount(t *testing.T) {
 	var answer api.CheckAccountResult
 	var refusal error
 	s.answers(t, location, func() (api.CheckAccountResult, error) { return answer, refusal })
-	s.ichor(t, "plan", "-f", spec).wants(t, exitOK, "Provision creates the cluster")
+	s.ichor(t, "plan", "-f", spec).wants(t, exitOK, "Apply creates the cluster")
 	s.ichor(t, "doctor", "-f", spec).wants(t, exitOK, "✔ worker", "✔ clocks", "✔ credentials of cloudscale in lpg1")
 
 	answer.Lacks = []cloud.AccountProblem{
@@ -65,7 +65,7 @@ func TestDoctorAndPlanAskTheAccount(t *testing.T) {
 		{Field: "spec.controlPlane", Problem: "2 servers are left, 3 are needed", Remedy: "ask for more"},
 	}
 	s.ichor(t, "plan", "-f", spec).wants(t, exitInvalid, "Missing, and needed now", "2 servers are left, 3 are needed", "→ ask for more", "to their max",
-		"provision would fail: 1 thing is missing")
+		"the cluster cannot be created: 1 requirement is missing")
 	s.ichor(t, "doctor", "-f", spec).wants(t, exitFailed, "✘ spec.controlPlane", "→ ask for more", "1 problem")
 	answer.Lacks = answer.Lacks[:1]
 	s.ichor(t, "plan", "-f", spec).wants(t, exitOK, "to their max")

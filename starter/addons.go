@@ -19,7 +19,7 @@ import (
 )
 
 func newAddons(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "addons", Short: "List addons that specs can name, and show what those of a spec render", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "addons", Short: "List addon presets and render addons", Args: cobra.NoArgs}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	c.AddCommand(newAddonsList(a), newAddonsRender(a))
 	return c
@@ -29,12 +29,13 @@ func newAddonsList(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the presets for spec.addons",
-		Long: `list shows charts with settings for clusters of Ichor. A spec has one of them by its name:
+		Long: `list shows the presets: Helm charts that are preconfigured for Ichor's clusters.
+
+TRIED is the version that was tested on a simulated cluster, where no containers run. To use
+a preset, name it in the spec:
 
   addons:
-    - preset: cert-manager
-
-TRIED is the version that was applied to a simulated cluster, in which no containers run.`,
+    - preset: cert-manager`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			all := preset.All()
@@ -65,10 +66,14 @@ func newAddonsRender(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "render -f FILE",
 		Short: "Print the Kubernetes objects of a spec's addons",
-		Long: `render fetches the charts of spec.addons, checks the values against their schemas, and prints
-the objects of an installation in their order. It asks no cluster, so lookup finds nothing, and
-generated passwords are new. An unchanged addon of an earlier Ichor is printed as that has rendered
-it. Nothing is stored or applied.`,
+		Long: `render prints the Kubernetes objects of spec.addons in installation order. It stores and
+applies nothing.
+
+It contacts no cluster, so lookup finds nothing and generated passwords are new.
+
+An unchanged addon that an older Ichor installed is printed as that version rendered it.
+
+JSON: a list of name, chart and manifest.`,
 		Example: `  ichor addons render -f demo.yaml
   ichor addons render -f demo.yaml --addon cilium > manifests/cilium.yaml`,
 		Args: cobra.NoArgs,
@@ -117,7 +122,7 @@ type chartLogins struct{ secrets.Resolver }
 
 func (l chartLogins) Resolve(ctx context.Context, ref secrets.Ref) (secrets.Value, error) {
 	if ref.Scheme() != "env" || !strings.HasPrefix(ref.Path(), loginVariable) {
-		return secrets.Value{}, fault.New(fault.Unsafe, "read a login", "only environment variables are sent to chart repositories whose names begin with "+
+		return secrets.Value{}, fault.New(fault.Unsafe, "read a login", "a chart login must be an environment variable whose name starts with "+
 			loginVariable)
 	}
 	return l.Resolver.Resolve(ctx, ref)
@@ -156,7 +161,7 @@ func (u *upgradeFlags) consentAddons(a *app, rec cluster.Record, l *loaded) ([]s
 		if u.yes {
 			break
 		}
-		text := fmt.Sprintf("The given spec lacks the addon %q of cluster %q: its release is uninstalled.", name, rec.Ref.Name)
+		text := fmt.Sprintf("The spec no longer has the addon %q of cluster %q: its release will be uninstalled.", name, rec.Ref.Name)
 		if err := a.confirmed("remove addon "+name, text, name); err != nil {
 			return nil, err
 		}
@@ -169,6 +174,6 @@ func addonsError(name string, failed []string) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	return &runError{Message: fmt.Sprintf("%s of cluster %q failed: %s; remove the cause, then run: ichor apply -f FILE", count(len(failed), "addon"), name,
+	return &runError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: ichor apply -f FILE", count(len(failed), "addon"), name,
 		someNames(failed))}
 }

@@ -18,21 +18,25 @@ import (
 func newApply(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Create the cluster of a spec, or change it to what the spec says",
-		Long: `apply creates the cluster of a spec if it does not exist, as ichor provision does. Otherwise
-it changes the cluster to what the spec says, node by node, as ichor upgrade does. It first
-shows what will be created or changed, and asks; --yes answers where standard input is no
-terminal. Then it shows the progress. Ctrl-C only stops watching.
+		Short: "Create a cluster, or update it to match its spec",
+		Long: `apply creates the cluster of a spec, or updates it node by node. It shows the plan and asks
+for confirmation first. Running it again finishes an interrupted change and corrects drift.
 
-Applied again, it finishes what an earlier run has left, puts right what was changed without
-Ichor, and otherwise changes nothing. At the end it compares nodes, cloud and objects with the
-spec. The exit code is 1 if something is missing or does not answer.
+Exit codes: 1 if the cluster does not match the spec afterwards, 3 if the account lacks
+something or a field cannot be changed, 4 if another operation is running, the reviewed plan
+is stale or the pre-flight checks fail.
 
-A run for another file that is blocked or only waits is canceled first, unless a source has
-started it; the plan says so. While any other operation runs, apply refuses.
+If a change from another spec is blocked or waiting, apply cancels it after the
+confirmation, unless a Git source started it. If the plan has grown by then, apply asks
+again, or refuses with --plan.
 
-With --plan it does what was reviewed, without a question: it refuses if the cluster or the
-spec has changed since ichor plan -o json wrote that file.`,
+Without a terminal, correcting drift needs --yes only if the drift may be intentional, such
+as a node with another version.
+
+--prune never deletes Namespaces, CustomResourceDefinitions, PersistentVolumes, their
+claims, objects that own a claim, or objects that another client manages.
+
+JSON: the first line is the event "plan", the last one the event "result".`,
 		Example: `  ichor apply -f demo.yaml
   ichor plan -f demo.yaml -o json > plan.json && ichor apply -f demo.yaml --plan plan.json
   ichor apply -f demo.yaml --yes --max-unavailable 10% --window "sat,sun 22:00 6h"`,
@@ -40,11 +44,12 @@ spec has changed since ichor plan -o json wrote that file.`,
 	}
 	file := fileFlag(c)
 	var u upgradeFlags
-	c.Flags().BoolVar(&u.detach, "detach", false, "start the workflow and return")
-	c.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask; required where standard input is no terminal")
-	planFile := c.Flags().String("plan", "", "reviewed output of ichor plan -o json, instead of --yes; another plan is refused")
-	c.Flags().BoolVar(&u.restore, "restore", false, "apply all manifests and Secrets again, although their objects were changed in the cluster")
-	prune := c.Flags().Bool("prune", false, "delete the objects of manifests that the spec lacks, as the plan lists them")
+	c.Flags().BoolVar(&u.detach, "detach", false, "start the operation and return")
+	c.Flags().BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
+	planFile := c.Flags().String("plan", "", "apply this reviewed output of ichor plan -o json without asking; fails if it is stale")
+	c.Flags().BoolVar(&u.restore, "reapply", false, "apply all manifests, addons and Secrets again, overwriting changes in the cluster")
+	olderFlag(c, "restore", "reapply")
+	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")
 	u.strategyFlags.add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		ctx := cmd.Context()
@@ -95,6 +100,7 @@ spec has changed since ichor plan -o json wrote that file.`,
 			return err
 		}
 		in.Shrink, in.Prune = p.shrinks(), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
+		u.configs = p.Configs
 		return u.apply(ctx, a, t, st, rec, l, in)
 	}
 	return c
@@ -119,7 +125,7 @@ func (u *upgradeFlags) applyByOlder(ctx context.Context, a *app, t client.Client
 	case rec.Phase != cluster.PhaseReady:
 		return a.create(ctx, t, st, *l, u.detach)
 	case u.restore:
-		return &runError{Kind: fault.Conflict, Message: "--restore needs newer workers; nothing was changed"}
+		return &runError{Kind: fault.Conflict, Message: "--reapply needs newer workers; nothing was changed"}
 	}
 	return u.start(ctx, a, t, st, rec, l, in)
 }

@@ -45,6 +45,9 @@ func (u *upgradeFlags) applyCluster(
 		return a.started(name, run.GetRunID())
 	}
 	err = a.followApply(ctx, t, name, run)
+	if err == nil && a.cfg.Output != outputJSON {
+		printChangedConfigs(a.out, u.configs)
+	}
 	if kindOf(err) == fault.Invalid { // documents may be missing where the workers look
 		err = storeAccess{a}.withWorkerStore(ctx, t, st.Location(), err)
 	}
@@ -85,7 +88,7 @@ func unmetError(name string, r api.ApplyResult) error {
 		return nil
 	}
 	return &runError{Message: fmt.Sprintf(
-		"the run has ended, and cluster %q was not seen to be as its spec says: %s; to compare again: ichor status %s --drift",
+		"the run has ended, but cluster %q could not be verified against its spec: %s; to compare again: ichor status %s --drift",
 		name, foundText(len(plan.Unmet(r.Differences)), len(r.Unknown)), name)}
 }
 
@@ -99,10 +102,10 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 	}
 	var out []problem
 	for _, d := range plan.Unmet(r.Differences) {
-		out = append(out, problem{"after the last apply: " + d.String(), d.Remedy})
+		out = append(out, problem{"after the last apply: " + d.String(), remedyText(d)})
 	}
 	for _, u := range r.Unknown {
-		out = append(out, problem{"not known after the last apply: " + u, "compare again: ichor status " + name + " --drift"})
+		out = append(out, problem{"not verified after the last apply: " + u, "compare again: ichor status " + name + " --drift"})
 	}
 	if more := len(out) - mostNamed; more > 0 {
 		out = append(out[:mostNamed], problem{fmt.Sprintf("after the last apply: %d more", more), "list all: ichor status " + name + " --drift"})

@@ -175,9 +175,9 @@ func (p planAnswer) printRunning(out io.Writer) {
 	if p.Running == nil {
 		return
 	}
-	next := "Other changes can begin when it has ended, and the plan may be another one then."
+	next := "Other changes must wait for it, and the plan may differ afterwards."
 	if p.Supersedes != "" {
-		next = "It is blocked or only waits, and has another spec: apply cancels it (run " + p.Supersedes + ") and begins when it has ended."
+		next = "It has another spec and is blocked or waiting: apply cancels it (run " + p.Supersedes + ") and then starts."
 	}
 	fmt.Fprintf(out, "\n%s has been running since %s. %s\n", p.Running.Type, p.Running.Started.Local().Format(time.DateTime), next)
 }

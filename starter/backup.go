@@ -23,12 +23,11 @@ func newBackup(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup NAME",
 		Short: "Back up a cluster's etcd now",
-		Long: `backup stores an encrypted backup of etcd, from a healthy control plane, and reads it again
-to prove that it is complete. It changes nothing in the cluster, and works while an upgrade
-runs or is blocked. The backup stays as long as the cluster, and after its deletion for the
-time in spec.backup.afterDelete.
+		Long: `backup stores an encrypted backup of etcd and verifies it. It also works during an upgrade.
 
-Workers back up every cluster each hour; spec.backup changes that.`,
+Workers also back up every cluster hourly, unless spec.backup says otherwise.
+
+A manual backup is kept as long as the cluster exists, and then for spec.backup.afterDelete.`,
 		Example: `  ichor backup demo`,
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.backUp(cmd.Context(), args[0]) },
@@ -76,7 +75,7 @@ func (a *app) backUp(ctx context.Context, name string) error {
 	case a.cfg.Output == outputJSON:
 		return a.printResult(out)
 	}
-	fmt.Fprintln(a.out, printable(sentence(out.Message)))
+	printMessage(a.out, out.Message)
 	return nil
 }
 
@@ -84,13 +83,14 @@ func newBackups(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "backups NAME",
 		Short: "List the backups of a cluster's etcd",
-		Long: `backups lists the backups of a cluster, newest first, with the result of the check that
-follows each of them. It reads the store and needs neither Temporal nor a worker. Backups of
-a deleted cluster are listed until they expire.`,
+		Long: `backups lists a cluster's backups, newest first, with their verification results. It needs
+only the store, and also works for deleted clusters.
+
+The text output also names the latest snapshot taken by an upgrade.`,
 		Example: `  ichor backups demo`,
 		Args:    cobra.ExactArgs(1),
 	}
-	from := c.Flags().String("from", "", "URL of the store of the backups, if it is another one than the record names, or there is no record")
+	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost or names another")
 	c.RunE = func(cmd *cobra.Command, args []string) error { return a.listBackups(cmd.Context(), args[0], *from) }
 	return c
 }
@@ -150,7 +150,7 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 	}
 	a.printUpgradeSnapshot(ctx, st, rec.Ref)
 	if len(former) > 0 {
-		fmt.Fprintf(a.out, "\nOf deleted clusters with this name, for: ichor recover %s --backup KEY\n", name)
+		fmt.Fprintf(a.out, "\nBackups of deleted clusters with this name; to use one: ichor recover %s --backup KEY\n", name)
 		if err := a.backupTable(former); err != nil {
 			return err
 		}
@@ -205,10 +205,10 @@ func (a *app) printMoved(all []formerStore) error {
 	for _, f := range all {
 		switch {
 		case f.err != nil:
-			fmt.Fprintf(a.out, "\nThe former store %s cannot be read: %s\nWhile the workers cannot read it either, its backups do not expire.\n",
+			fmt.Fprintf(a.out, "\nThe previous store %s cannot be read: %s\nIts backups do not expire until the workers can read it.\n",
 				printable(f.location), printable(f.err.Error()))
 		case len(f.backups) > 0:
-			fmt.Fprintf(a.out, "\nIn the former store %s, until newer ones replace them:\n", printable(f.location))
+			fmt.Fprintf(a.out, "\nIn the previous store %s, until newer ones replace them:\n", printable(f.location))
 			if err := a.backupTable(f.backups); err != nil {
 				return err
 			}
@@ -265,11 +265,11 @@ func checkText(b cluster.StoredBackup) string {
 	}
 	switch {
 	case p.Refused != "":
-		return out + ", but etcd did not start from it: " + p.Refused
+		return out + ", but failed its restore test: " + p.Refused
 	case p.Untested != "":
 		return out + ", but not tested: " + p.Untested
 	case !p.Started.IsZero():
-		return out + ", and etcd started from it"
+		return out + ", passed its restore test"
 	}
 	return out
 }

@@ -41,7 +41,7 @@ func (a storeAccess) storeAt(ctx context.Context, st *store.Store, where string)
 func (a storeAccess) openFormer(ctx context.Context, st *store.Store, where string) (*store.Store, error) {
 	former, err := a.storeAt(ctx, st, where)
 	if err != nil {
-		return nil, fmt.Errorf("the former store %s of the backups cannot be opened: %w", store.Location(store.Options{URL: where}), err)
+		return nil, fmt.Errorf("the previous backup store %s cannot be opened: %w", store.Location(store.Options{URL: where}), err)
 	}
 	return former, nil
 }
@@ -83,13 +83,13 @@ func chosenBackup(b cluster.StoredBackup) chosen {
 		out.objects = b.Proof.Keys
 	}
 	if b.Leaderless() {
-		out.doubts += " Its member of etcd had no leader, so earlier changes may be missing, too."
+		out.doubts += " Its etcd member had no leader, so earlier changes may be missing, too."
 	}
 	if b.Corrupt() {
-		out.doubts += " etcd had the alarm CORRUPT, so its data may be wrong."
+		out.doubts += " etcd had a CORRUPT alarm, so its data may be wrong."
 	}
 	if b.Proven() && slices.Contains(b.Proof.Alarms, cluster.AlarmNoSpace) {
-		out.doubts += " etcd had the alarm NOSPACE, which returns if the objects alone fill its quota."
+		out.doubts += " etcd had a NOSPACE alarm, which will recur if the data still exceeds its quota."
 	}
 	return out
 }
@@ -145,7 +145,7 @@ func newestOf(ctx context.Context, backups *store.Store, rec cluster.Record) (ch
 	}
 	best, _ := newestAmong(all)
 	if best.Key == "" && len(rec.FormerBackups) > 0 {
-		return chosen{}, fault.New(fault.NotFound, "find a backup", "the store has no backup of cluster %[1]q yet. Those in its former stores are listed by: "+
+		return chosen{}, fault.New(fault.NotFound, "find a backup", "the store has no backup of cluster %[1]q yet. List those in its previous stores with: "+
 			"ichor backups %[1]s. If all its machines are lost, run: ichor recover %[1]s --from URL", rec.Ref.Name)
 	}
 	if best.Key == "" {

@@ -16,7 +16,7 @@ func (a *app) changeAdvice(rec cluster.Record, want cluster.Spec) (advice string
 	case cluster.PhaseCreating:
 		return fmt.Sprintf("it is still being created: wait until it is ready (ichor watch %s), then `ichor apply -f %s` changes it", name, a.specFile), nil
 	case cluster.PhaseFailed:
-		return fmt.Sprintf("its creation failed and its resources were kept: run ichor provision again with the recorded spec, or remove them with "+
+		return fmt.Sprintf("its creation failed and its resources were kept: run ichor apply again with the recorded spec, or remove them with "+
 			"`ichor delete %s`", name), nil
 	case cluster.PhaseDeleting:
 		return fmt.Sprintf("its deletion has not finished: run `ichor delete %s`, then the name is free", name), nil
@@ -30,5 +30,5 @@ func (a *app) changeAdvice(rec cluster.Record, want cluster.Spec) (advice string
 	if len(cannot) == 0 {
 		return command + " changes it", nil
 	}
-	return command + " changes the other fields once you have set these back; a new cluster needs another name", cannot
+	return command + " changes the other fields once you revert these; a new cluster needs another name", cannot
 }

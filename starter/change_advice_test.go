@@ -32,7 +32,7 @@ func TestAdviceForAnotherSpec(t *testing.T) {
 		"in use":           {cluster.PhaseReady, more, "`ichor apply -f demo.yaml` changes it", 0},
 		"in use elsewhere": {cluster.PhaseReady, moved, "a new cluster needs another name", 1},
 		"in the making":    {cluster.PhaseCreating, more, "ichor watch demo", 0},
-		"kept":             {cluster.PhaseFailed, more, "run ichor provision again with the recorded spec", 0},
+		"kept":             {cluster.PhaseFailed, more, "run ichor apply again with the recorded spec", 0},
 		"half deleted":     {cluster.PhaseDeleting, more, "run `ichor delete demo`", 0},
 		"of later":         {"later", more, "a newer version of Ichor", 0},
 	} {

@@ -19,14 +19,19 @@ func newCompare(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "compare FILE FILE",
 		Aliases: []string{"diff-clouds"},
-		Short:   "Compare the clusters of two specs, and show which differences their clouds require",
-		Long: `compare renders the machine configs of two clusters, typically of one spec for each of
-two clouds, with the code of the worker. It shows the fields that differ, and whether the
-clouds require the difference or the files specify it. It needs no cloud, no Temporal, no
-store and no credentials.
+		Short:   "Compare two specs, for example for two clouds",
+		Long: `compare renders the machine configs of two specs offline and classifies each difference:
+required by the clouds, specified by the files, or unexplained (a bug in Ichor).
 
-Exit codes: 0 all differences are required by the clouds, 1 the files specify different
-clusters or a difference is unexplained, 3 a file is not valid.`,
+Exit codes: 0 if the clouds require all differences, 1 if there are others, 3 if a file is
+invalid.
+
+One file may be - for standard input. Node groups and manifests are matched by name; cluster
+names are ignored. Values that only a running cluster has, such as the PKI, are replaced by
+placeholders. Fields that may contain secrets are compared but not shown.
+
+JSON: a, b, compared, differences (class, nodes, field, a, b, because, why), standIns,
+notCompared, and the counts cloud, file and unexplained.`,
 		Args: cobra.ExactArgs(2),
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error { return a.compare(cmd.Context(), args[0], args[1]) }

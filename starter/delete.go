@@ -20,20 +20,20 @@ import (
 func newDelete(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a cluster and every cloud resource with its tags",
-		Long: `delete removes every cloud resource with the cluster's tags, and lists them again to
-confirm that none is left. It also works for clusters whose creation failed, after
-Temporal has lost its database, and when it is run twice. A running operation of the
-cluster is canceled first; it stops at its next safe point and rolls back or keeps its
-resources, as the spec says.
+		Short: "Delete a cluster and its cloud resources",
+		Long: `delete cancels any running operation, deletes every cloud resource with the cluster's tags,
+and verifies that none is left. It is safe to repeat, and also works after a failed creation
+or the loss of Temporal's database.
 
-The load balancers that controllers in the cluster made are deleted, too, as far as the
-cloud confirms that they are the cluster's. Volumes stay and are listed, unless
---delete-volumes is given. That also works after the deletion.`,
+Load balancers created by the cluster's controllers are deleted too. Volumes are kept unless
+you pass --delete-volumes, which also works later. Backups are kept for 30 days by default.
+
+The request includes the cluster's uid, so it cannot delete a later cluster with the same
+name. If the store is unreadable, delete says so and uses only the name.`,
 		Args: cobra.ExactArgs(1),
 	}
-	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation; required where standard input is no terminal")
-	volumes := c.Flags().Bool("delete-volumes", false, "also delete the volumes of the cluster's claims, except those with the reclaim policy Retain")
+	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
+	volumes := c.Flags().Bool("delete-volumes", false, "also delete persistent volumes, except those with reclaim policy Retain")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if err := validName(name); err != nil {
@@ -66,7 +66,8 @@ cloud confirms that they are the cluster's. Volumes stay and are listed, unless
 		if a.cfg.Output == outputJSON {
 			return a.printResult(result)
 		}
-		fmt.Fprintf(a.out, "\n%s (%s, %s)\n", sentence(result.Message), count(result.Machines, "machine"), count(result.Resources, "resource"))
+		fmt.Fprintln(a.out)
+		printMessage(a.out, fmt.Sprintf("%s (%s, %s)", result.Message, count(result.Machines, "machine"), count(result.Resources, "resource")))
 		printKept(a.out, result, time.Now())
 		return nil
 	}
@@ -143,7 +144,7 @@ func (a *app) stillMeant(ctx context.Context, name string, meant cluster.Record)
 		return nil
 	}
 	return fault.New(fault.Conflict, "delete cluster "+name,
-		"the cluster with uid %s has been deleted meanwhile; nothing was changed; see what has its name now: ichor status %s", meant.Ref.UID, name)
+		"the cluster with uid %s was already deleted; nothing was changed; check which cluster has its name now: ichor status %s", meant.Ref.UID, name)
 }
 
 // confirm asks before a cluster is deleted.
@@ -158,7 +159,7 @@ func (a *app) confirm(name string, volumes bool) error {
 // confirmed asks for a name before something is deleted for good. Without a terminal only --yes confirms.
 func (a *app) confirmed(op, text, name string) error {
 	if !a.isInteractive() {
-		return usageError{fmt.Errorf("%s: %s Standard input is no terminal; confirm with --yes", op, text)}
+		return usageError{fmt.Errorf("%s: %s Standard input is not a terminal; confirm with --yes", op, text)}
 	}
 	fmt.Fprint(a.err, text+" Type its name to confirm: ")
 	line, err := bufio.NewReader(a.in).ReadString('\n')

@@ -18,23 +18,23 @@ func printMade(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
 	fmt.Fprintf(w, "Load balancers and volumes of the cluster, as listed %s ago:\n", clock(now.Sub(made.ListedAt)))
 	if !deleted {
 		for _, b := range made.Balancers {
-			fmt.Fprintf(w, "  goes   the load balancer of %s\n", b.Object)
+			fmt.Fprintf(w, "  delete the load balancer of %s\n", b.Object)
 		}
 	}
 	for _, v := range made.Volumes {
 		switch {
 		case v.Stays() != "":
-			fmt.Fprintf(w, "  stays  the volume of %s: %s\n", v, v.Stays())
+			fmt.Fprintf(w, "  keep   the volume of %s: %s\n", v, v.Stays())
 		case volumes:
-			fmt.Fprintf(w, "  goes   the volume of %s\n", v)
+			fmt.Fprintf(w, "  delete the volume of %s\n", v)
 		default:
-			fmt.Fprintf(w, "  stays  the volume of %s: --delete-volumes is not given\n", v)
+			fmt.Fprintf(w, "  keep   the volume of %s: --delete-volumes is not given\n", v)
 		}
 	}
 	if !deleted {
-		fmt.Fprint(w, "The deletion lists them again if Kubernetes answers. ")
+		fmt.Fprint(w, "The list is refreshed first if Kubernetes is reachable. ")
 	}
-	fmt.Fprintln(w, "Only what the cloud confirms as the cluster's is deleted.")
+	fmt.Fprintln(w, "Resources are deleted only if the cloud confirms that they belong to the cluster.")
 }
 
 // printKept says what a deletion has left in the cloud, and what it may not have known of.
@@ -47,7 +47,7 @@ func printKept(w io.Writer, r api.DeleteResult, now time.Time) {
 			s.Reason, clock(now.Sub(s.ListedAt)))
 	}
 	if r.OmittedObjects > 0 {
-		fmt.Fprintf(w, "The list has room for %d objects. The load balancers and volumes of %d more may stay in the cloud.\n",
+		fmt.Fprintf(w, "The list is limited to %d objects. The load balancers and volumes of %d more may stay in the cloud.\n",
 			cluster.MaxMade, r.OmittedObjects)
 	}
 	if len(r.Kept) > 0 {

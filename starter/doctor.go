@@ -47,11 +47,13 @@ const clockLimit = 30 * time.Second
 func newDoctor(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "doctor [-f FILE]",
-		Short: "Check Temporal, workers, store, key, cloud credentials and clocks",
-		Long: `doctor checks everything that Ichor needs and prints a remedy for each problem. It changes
-nothing. A worker checks the cloud credentials of all clusters in the store; with -f it
-also checks that the account has everything that the cluster of the spec needs. The exit
-code is 1 when there is a problem.`,
+		Short: "Check Temporal, workers, store, credentials and clocks",
+		Long: `doctor checks Temporal, the workers, the store, the clocks and the cloud credentials of all
+clusters. With -f it also checks that the account has what the spec needs.
+
+It prints a remedy for each problem and exits with 1 if there is any.
+
+JSON: a list of name, state (ok, problem or unknown), detail and remedy.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
@@ -165,7 +167,7 @@ func (e *doctor) temporal(ctx context.Context, t client.Client) {
 		f := temporalFault("list workflows", err)
 		remedy := "create it: temporal operator namespace create --namespace " + namespace + ", or use another: --namespace NAME"
 		if fault.Is(f, fault.Unauthorized) {
-			remedy = "give these credentials the right to read and to start workflows in the namespace " + namespace
+			remedy = "give these credentials permission to read and to start workflows in the namespace " + namespace
 		}
 		e.problem("namespace", f.Error(), remedy)
 		e.unknown("search attributes", "the namespace cannot be read")
@@ -190,7 +192,7 @@ func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) b
 	}
 	d, err := t.DescribeTaskQueue(ctx, e.app.cfg.TaskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
 	if err != nil {
-		e.problem("worker", temporalFault("ask for workers", err).Error(), "give these credentials the right to read task queues")
+		e.problem("worker", temporalFault("ask for workers", err).Error(), "give these credentials permission to read task queues")
 		return false
 	}
 	var versions, stores []string
@@ -205,7 +207,7 @@ func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) b
 	versions, stores = distinct(versions), distinct(stores)
 	own := build.Version()
 	if !slices.Equal(versions, []string{own}) {
-		e.problem("worker", fmt.Sprintf("its version is %s, and that of this command is %s", strings.Join(versions, " and "), own),
+		e.problem("worker", fmt.Sprintf("has version %s, but this command has %s", strings.Join(versions, " and "), own),
 			"install the same version of both, the worker first")
 	} else {
 		e.ok("worker", "%s on task queue %s, version %s", count(len(pollers), "worker"), e.app.cfg.TaskQueue, own)

@@ -84,11 +84,11 @@ func (a upgradeCommands) drift(ctx context.Context, name string) error {
 	if err != nil || len(failing)+len(d.Unknown) == 0 {
 		return err
 	}
-	advice := "see what puts them right above"
+	advice := "see the remedies above"
 	if d.Running != nil {
 		advice = d.Running.Type + " is changing the cluster; watch it with: ichor watch " + name
 	}
-	return &runError{Message: fmt.Sprintf("cluster %q is not as recorded: %s; %s", name, foundText(len(failing), len(d.Unknown)), advice)}
+	return &runError{Message: fmt.Sprintf("cluster %q has drifted: %s; %s", name, foundText(len(failing), len(d.Unknown)), advice)}
 }
 
 // foundText counts what a comparison has found.
@@ -96,7 +96,7 @@ func foundText(differences, unknown int) string {
 	if unknown == 0 {
 		return count(differences, "difference")
 	}
-	return fmt.Sprintf("%s, %d not known", count(differences, "difference"), unknown)
+	return fmt.Sprintf("%s, %d unknown", count(differences, "difference"), unknown)
 }
 
 // checkDrift runs CheckDrift. within limits the time for each part of the cluster; 0 is the workflow's default.
@@ -210,16 +210,16 @@ func (d drift) printDifferences(out io.Writer) error {
 	if len(d.Differences) > 0 {
 		fmt.Fprintln(out)
 		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-		fmt.Fprintln(w, "WHERE\tDIFFERENCE\tPUT RIGHT BY")
+		fmt.Fprintln(w, "WHERE\tDIFFERENCE\tREMEDY")
 		for _, x := range d.Differences {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", printable(x.Where), printable(x.What), printable(x.Remedy))
+			fmt.Fprintf(w, "%s\t%s\t%s\n", printable(x.Where), printable(x.What), printable(remedyText(x)))
 		}
 		if err := w.Flush(); err != nil {
 			return err
 		}
 	}
 	if len(d.Unknown) > 0 {
-		fmt.Fprintln(out, "\nNot known:")
+		fmt.Fprintln(out, "\nUnknown:")
 		for _, u := range d.Unknown {
 			fmt.Fprintf(out, "  %s\n", printable(u))
 		}

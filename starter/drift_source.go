@@ -18,16 +18,16 @@ func printFollowedDrift(out io.Writer, name string, d cluster.FollowedDrift) {
 		fmt.Fprintf(out, "  %s\n", printable(text))
 	}
 	for _, text := range d.Unknown {
-		fmt.Fprintf(out, "  not known: %s\n", printable(text))
+		fmt.Fprintf(out, "  unknown: %s\n", printable(text))
 	}
 	switch {
 	case d.Correcting != "" && d.Failure != "":
-		fmt.Fprintf(out, "  being put right, and blocked: %s\n", printable(d.Failure))
+		fmt.Fprintf(out, "  correction is blocked: %s\n", printable(d.Failure))
 	case d.Correcting != "":
-		fmt.Fprintln(out, "  being put right")
+		fmt.Fprintln(out, "  being corrected")
 	case d.Failure != "":
-		fmt.Fprintf(out, "  not put right: %s\n", printable(d.Failure))
+		fmt.Fprintf(out, "  not corrected: %s\n", printable(d.Failure))
 	case d.Tried != "":
-		fmt.Fprintln(out, "  an attempt to put it right has changed nothing; it is not repeated")
+		fmt.Fprintln(out, "  a correction had no effect and will not be retried")
 	}
 }

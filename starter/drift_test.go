@@ -34,7 +34,7 @@ func (s *server) showsAllDrift(t *testing.T) {
 	t.Helper()
 	s.ichor(t, "status", "refused", "--drift").wants(t, exitFailed,
 		"listener refused-api  does not admit 192.0.2.0/24 to the Kubernetes API  ichor apply -f FILE",
-		"Not known:\n  the objects in Kubernetes: no answer", `cluster "refused" is not as recorded: 1 difference, 1 not known`)
+		"Unknown:\n  the objects in Kubernetes: no answer", `cluster "refused" has drifted: 1 difference, 1 unknown`)
 	c := s.ichor(t, "status", "refused", "--drift", "-o", "json")
 	c.wants(t, exitFailed)
 	var d drift
@@ -54,11 +54,11 @@ func TestFollowedDrift(t *testing.T) {
 		"none":       {cluster.FollowedDrift{Read: read}, ""},
 		"some": {
 			cluster.FollowedDrift{Read: read, Found: []string{"node n: another machine config"}, Unknown: []string{"the cloud: no answer"}},
-			"\ndemo, drift on 2026-01-02 03:04:05:\n  node n: another machine config\n  not known: the cloud: no answer\n",
+			"\ndemo, drift on 2026-01-02 03:04:05:\n  node n: another machine config\n  unknown: the cloud: no answer\n",
 		},
-		"blocked": {cluster.FollowedDrift{Correcting: "r", Failure: "refused"}, "  being put right, and blocked: refused\n"},
-		"failed":  {cluster.FollowedDrift{Found: []string{"x"}, Tried: "1", Failure: "refused"}, "  not put right: refused\n"},
-		"in vain": {cluster.FollowedDrift{Found: []string{"x"}, Tried: "1"}, "it is not repeated\n"},
+		"blocked": {cluster.FollowedDrift{Correcting: "r", Failure: "refused"}, "  correction is blocked: refused\n"},
+		"failed":  {cluster.FollowedDrift{Found: []string{"x"}, Tried: "1", Failure: "refused"}, "  not corrected: refused\n"},
+		"in vain": {cluster.FollowedDrift{Found: []string{"x"}, Tried: "1"}, "will not be retried\n"},
 	} {
 		var out strings.Builder
 		if printFollowedDrift(&out, "demo", tc.drift); !strings.HasSuffix(out.String(), tc.want) || tc.want == "" && out.Len() > 0 {

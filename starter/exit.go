@@ -159,7 +159,7 @@ func (a *app) report(err error) int {
 			e["error"], e["problems"] = what+" is not valid", problems
 		}
 		if several {
-			e["error"], e["problems"] = "not both files are valid", files.located()
+			e["error"], e["problems"] = "at least one file is not valid", files.located()
 		}
 		if b, jsonErr := json.Marshal(e); jsonErr == nil {
 			fmt.Fprintln(a.err, string(b))

@@ -35,8 +35,8 @@ func newGroups(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "groups [CLUSTER]",
 		Short: "List node groups with their sizes and problems",
-		Long: `groups lists the running node groups of one cluster or of all. While no worker runs, it
-shows the last saved state of the groups, marked as not current.`,
+		Long: `groups lists the node groups of one cluster or of all clusters. If no worker is running, it
+shows their last saved state, marked "not current".`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, only := cmd.Context(), ""
@@ -71,8 +71,11 @@ shows the last saved state of the groups, marked as not current.`,
 func newGroup(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "group CLUSTER/GROUP",
-		Short: "Show a node group, its problems, its machines and its last requests",
-		Args:  cobra.ExactArgs(1),
+		Short: "Show a node group with its machines and recent requests",
+		Long: `group shows a node group with its problems, its machines and its last ten requests.
+
+JSON: the result of the query "group", plus name, counts, and stale if no worker is running.`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			g, err := parseGroup(args[0])
 			if err != nil {

@@ -78,7 +78,7 @@ func groupConditions(s api.GroupStatus, now time.Time) []string {
 		out = append(out, "being deleted")
 	}
 	if s.Adopting {
-		out = append(out, "restarted, and looks for its machines")
+		out = append(out, "restarted, rediscovering its machines")
 	}
 	if p := s.Paused; p != nil {
 		out = append(out, "paused"+p.String())
@@ -264,7 +264,7 @@ func memberRows(s api.GroupStatus) []api.MemberStatus {
 		}
 		row.Phase = displayPhase(row)
 		if m.MadeOf != "" {
-			row.Note = strings.TrimSpace(fmt.Sprintf("%s [made of former settings: %s]", row.Note, m.MadeOf))
+			row.Note = strings.TrimSpace(fmt.Sprintf("%s [created with previous settings: %s]", row.Note, m.MadeOf))
 		}
 		if m.Failure != nil {
 			row.Note = fmt.Sprintf("%s (%s)", m.Failure.Message, m.Failure.Kind)

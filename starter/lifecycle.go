@@ -140,7 +140,7 @@ func (a *app) start(ctx context.Context, c client.Client, name, kind, summary, d
 	case errors.As(err, &started):
 		return nil, a.locked(ctx, c, name, started.RunId)
 	case callCode(err) == codes.DeadlineExceeded, callCode(err) == codes.Unavailable:
-		return nil, fmt.Errorf("%w; the run may have started all the same, see: ichor watch %s", temporalFault("start "+kind, err), name)
+		return nil, fmt.Errorf("%w; the run may have started anyway, see: ichor watch %s", temporalFault("start "+kind, err), name)
 	}
 	return nil, temporalFault("start "+kind, err)
 }
@@ -156,9 +156,9 @@ func (a *app) locked(ctx context.Context, c client.Client, name, runID string) e
 	}
 	blocked := ""
 	if s, err := upgradeOf(ctx, c, name, ""); err == nil && s.Blocked != "" {
-		blocked = "; it is blocked, and ends at a safe point with: ichor cancel " + name
+		blocked = "; it is blocked; stop it at a safe point with: ichor cancel " + name
 	} else if err == nil && s.OnlyWaits() {
-		blocked = "; it only waits, and ends with: ichor cancel " + name
+		blocked = "; it is waiting; stop it with: ichor cancel " + name
 	}
 	return fault.New(fault.Conflict, "lock cluster "+name,
 		"%s holds the lock (workflow %s, run %s); watch it with: ichor watch %s%s", who, cluster.LifecycleID(name), runID, name, blocked)

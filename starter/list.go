@@ -36,8 +36,8 @@ type listedCluster struct {
 const problemsListed = 3
 
 func newList(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "list", Short: "List the clusters of the store, with their problems", Args: cobra.NoArgs}
-	all := c.Flags().Bool("all", false, "deleted clusters too")
+	c := &cobra.Command{Use: "list", Short: "List clusters and their problems", Args: cobra.NoArgs}
+	all := c.Flags().Bool("all", false, "include deleted clusters")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		st, err := storeAccess{a}.openStore(cmd.Context())
 		if err != nil {
@@ -90,7 +90,7 @@ func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedC
 	t, err := a.dial(ctx)
 	if err != nil {
 		if len(items) > 0 {
-			fmt.Fprintf(a.err, "ichor: problems are not known: %v\n", err)
+			fmt.Fprintf(a.err, "ichor: cannot check for problems: %v\n", err)
 		}
 		return items
 	}
@@ -129,7 +129,7 @@ func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedC
 	wg.Wait()
 	for _, i := range items {
 		if len(i.Unknown) > 0 && i.Problem == "" {
-			fmt.Fprintf(a.err, "ichor: not all is known of %s: %s\n", i.Name, printable(i.Unknown[0]))
+			fmt.Fprintf(a.err, "ichor: the status of %s is incomplete: %s\n", i.Name, printable(i.Unknown[0]))
 		}
 	}
 	return items

@@ -61,7 +61,7 @@ func (c *commentPart) markdown(most int) string {
 			line = strings.ToValidUTF8(line[:longest], "") + " … (the rest of this line is left out)"
 		}
 		if kept.Len()+len(line) > most {
-			note = fmt.Sprintf("\nLeft out for the size of a comment: %d of %d lines. `ichor plan -o json` has all changes.\n", len(lines)-i, len(lines))
+			note = fmt.Sprintf("\nOmitted to fit the comment size limit: %d of %d lines. `ichor plan -o json` has all changes.\n", len(lines)-i, len(lines))
 			break
 		}
 		kept.WriteString(line + "\n")

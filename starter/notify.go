@@ -16,10 +16,11 @@ import (
 func newNotify(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "notify NAME",
-		Short: "Send a test message to all that get messages about a cluster",
-		Long: `notify sends a test message to each receiver of a cluster: those of spec.notify or, without
-it, those of the workers' setting --notify. It prints which of them accepted the message.
-Incidents and alerts that the message opens end at once.`,
+		Short: "Send a test notification to a cluster's receivers",
+		Long: `notify sends a test notification to the receivers in spec.notify, or else to those in the
+workers' --notify setting. Test alerts are resolved immediately.
+
+Exit codes: 1 if a receiver rejects it, 5 if there are no receivers.`,
 		Example: `  ichor notify demo`,
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.testReceivers(cmd.Context(), args[0]) },
@@ -37,11 +38,11 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 	}
 	defer t.Close()
 	if has, err := a.workerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
-		return fault.New(fault.Unavailable, "send a test message", "no worker answers that can send messages; start ichor-worker of this version")
+		return fault.New(fault.Unavailable, "send a test notification", "no running worker can send notifications; start ichor-worker of this version")
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: cluster.NoticesID(name) + "-test-" + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: planTimeout,
-		StaticSummary: name + ": test messages",
+		StaticSummary: name + ": test notifications",
 	}, api.TypeSendNotices, api.SendNoticesInput{Cluster: name, Test: true})
 	if err != nil {
 		return temporalFault("start "+api.TypeSendNotices, err)

@@ -24,7 +24,7 @@ func outcome(ctx context.Context, run client.WorkflowRun, result any) error {
 			return err
 		case codes.NotFound, codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument, codes.FailedPrecondition:
 			return fault.New(fault.Unavailable, "wait for workflow "+run.GetID(),
-				"Temporal does not tell how the run ends (%v); it may go on, see: ichor status", temporalMessage(err))
+				"cannot read the run's result from Temporal (%v); it may still be running, see: ichor status", temporalMessage(err))
 		}
 		select {
 		case <-ctx.Done():

@@ -88,21 +88,39 @@ func newPlan(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "plan -f FILE",
 		Short: "Show what a spec would create or change",
-		Long: `plan checks a spec and lists the resources that provisioning would create. A worker checks
-the account for quotas, sizes, images, credentials and secrets. Without Temporal or a worker
-it says that the account was not checked. The exit code is 3 when something is missing
-without which provisioning would fail.
+		Long: `plan shows what apply would do, and takes no lock. For a new cluster it lists the resources
+and checks the account's quotas, flavors, images and credentials. For an existing cluster it
+lists each changed field with its effect, changed machine configs and Kubernetes objects,
+drift, and the pre-flight results. Pass the same strategy flags as to apply.
 
-If the cluster exists, plan lists the changed fields, and what each of them does to its
-machines; for patches, the changed paths of machine configs and whether nodes reboot or are replaced;
-and what was changed without Ichor. A worker makes the checks of ichor apply, so give plan the
-same strategy flags. The exit code is 3 when the cluster cannot change a field, and 4 when the
-pre-flight finds problems. plan changes no cluster and takes no lock, so it also works during
-an upgrade.`,
+Exit codes: 3 if the account lacks something or a field cannot be changed, 4 if the
+pre-flight checks fail. Drift does not affect the exit code.
+
+Anything that could not be checked, for example without a worker, is listed as unknown. For
+the pre-flight checks, the spec's documents are written to the store, where they have no
+effect. Values of Kubernetes objects are hidden, except images, replicas and resources.
+
+The effects, with their names in JSON:
+
+  now            applies at once; with withNodes, when the nodes change
+  new-machines   affects only machines created from now on
+  config         changes the machine config or Kubernetes version of running nodes
+  reboot         drains and reboots nodes
+  replace        replaces machines; each new one is ready before the old one is drained
+  create, delete creates machines, or drains and deletes them
+  none           the field is only used at creation
+  refused        the field cannot be changed
+
+-o markdown prints a pull request comment of at most 60,000 bytes.
+
+JSON: changes (field, from, to, effect, machines, note), configs (group, reboots, replaces,
+changes), objects, addons, rendered (addons without a dry run), removed (what --prune
+deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, supersedes
+(the run that apply cancels) and planDigest.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
-	offline := c.Flags().Bool("offline", false, "do not ask Temporal or the account")
+	offline := c.Flags().Bool("offline", false, "do not contact Temporal, the cloud or nodes")
 	var flags strategyFlags
 	flags.add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -200,16 +218,16 @@ func (p *planAnswer) decide(c cluster.Cluster, rec cluster.Record, recorded bool
 	switch {
 	case p.Exists == "":
 		p.Create = createdBy(c)
-		p.Verdict = fmt.Sprintf("provision creates the cluster with %d machines", c.Spec.Machines())
+		p.Verdict = fmt.Sprintf("apply creates the cluster with %d machines", c.Spec.Machines())
 	case !same:
 		p.Verdict = "the cluster exists with another spec: " + advice
 	case p.Exists == cluster.PhaseReady:
-		p.Verdict = "provision changes nothing: the cluster exists and its spec is the same"
+		p.Verdict = "no changes: the cluster exists and its spec is the same"
 	case p.Exists == cluster.PhaseDeleting:
-		p.Verdict = "provision refuses: the deletion of the cluster has not finished; run ichor delete " + p.Cluster
+		p.Verdict = "apply refuses: the deletion of the cluster has not finished; run ichor delete " + p.Cluster
 	default:
 		p.Create = createdBy(c)
-		p.Verdict = "provision continues an earlier run that did not finish"
+		p.Verdict = "apply continues an earlier run that did not finish"
 	}
 }
 
@@ -254,7 +272,7 @@ func createdBy(c cluster.Cluster) []planned {
 	} else {
 		moves := ""
 		if _, err := netip.ParseAddr(s.Endpoint.Address); err == nil {
-			moves = "; it is for the life of the cluster, while a host name could lead to another load balancer later"
+			moves = "; it can never change, while a host name could point to another load balancer later"
 		}
 		out = append(out,
 			planned{Kind: "endpoint", Name: s.Endpoint.Address, Count: 0, Detail: "set in the spec; must forward port 6443 to the control planes" + moves})
@@ -360,7 +378,7 @@ func (p planAnswer) printUnknown(out io.Writer) {
 		fmt.Fprintf(out, "\nThe account was not checked: %s\n", printable(p.NotAsked))
 	}
 	if len(p.Unknown) > 0 {
-		fmt.Fprintln(out, "\nNot known:")
+		fmt.Fprintln(out, "\nUnknown:")
 	}
 	for _, u := range p.Unknown {
 		fmt.Fprintf(out, "  %s\n", printable(u))

@@ -21,6 +21,7 @@ func (p *planAnswer) compare(ctx context.Context, a *app, rec cluster.Record, l 
 	sizes, madeOf, machines := p.askGroups(ctx, a, rec, via)
 	p.Changes = plan.WithMadeOf(plan.ChangedFields(rec.Spec, l.Wanted(), sizes), rec.Spec, l.Wanted(), madeOf)
 	p.Changes = plan.WithWithdrawnTalos(p.Changes, rec)
+	p.Warnings = append(p.Warnings, capacityWarnings(rec.Spec, l.Wanted(), sizes)...)
 	nameRemoved(p.Changes, machines)
 	keepRestored(p.Changes, machines)
 	if len(p.Changes) == 0 && p.unread == nil { // no number is missing
@@ -57,7 +58,7 @@ func keepRestored(changes []plan.FieldChange, machines map[string][]string) {
 		group, isGroup := strings.CutPrefix(c.Field, "spec.nodeGroups[")
 		if n := len(machines[strings.TrimSuffix(group, "]")]); isGroup && c.Effect == plan.EffectCreate && n > 0 {
 			changes[i].Effect, changes[i].Machines = plan.EffectNow, nil
-			changes[i].Note = "its removal is taken back, and it keeps " + count(n, "machine")
+			changes[i].Note = "its removal is canceled, and it keeps " + count(n, "machine")
 		}
 	}
 }
@@ -258,7 +259,7 @@ func effectText(c plan.FieldChange) string {
 		plan.EffectCreate:  affects("creates", "machine"), plan.EffectDelete: affects("drains and deletes", "machine"),
 	}[c.Effect]
 	if c.WithNodes {
-		text = "with the change of the nodes (sooner if applied alone)"
+		text = "together with the node changes (at once if applied alone)"
 	}
 	if c.Note != "" {
 		text += ": " + c.Note

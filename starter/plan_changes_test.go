@@ -65,7 +65,8 @@ func TestPlanDuringAnOperation(t *testing.T) {
 		return c.wait(t) == exitOK && strings.Contains(c.out.String(), ", it was flex-4-1, 50 GiB  replaces 1 machine: an earlier change was stopped")
 	})
 	edit(t, file, "name: general", "name: other")
-	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "drains and deletes 2 machines: demo-general-aaaa0, demo-general-aaaa1")
+	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "drains and deletes 2 machines: demo-general-aaaa0, demo-general-aaaa1",
+		"start with 1 machine, but the removed ones have 2, so their pods may not fit")
 	edit(t, file, "name: other", "name: general")
 	if _, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: cluster.LifecycleID("demo"), TaskQueue: api.TaskQueue},
 		api.TypeRollingUpgrade); err != nil {

@@ -50,7 +50,7 @@ func replacements(groups []cluster.GroupConfig) []plan.FieldChange {
 		if r.Exact {
 			c.Machines = new(len(r.Nodes))
 		} else {
-			c.Note = strings.TrimPrefix(c.Note+", as far as they lack it", ", ")
+			c.Note = strings.TrimPrefix(c.Note+", unless they already have it", ", ")
 		}
 		c.Note += "; " + plan.DataIsLost
 		out = append(out, c)
@@ -174,6 +174,19 @@ func configEffect(g cluster.GroupConfig, c cluster.ConfigChange) string {
 		return "new machine"
 	}
 	return map[cluster.ConfigEffect]string{
-		cluster.ConfigAtOnce: "at once", cluster.ConfigReboot: "reboot", cluster.ConfigNewMachine: "goes back", cluster.ConfigFixed: "goes back",
+		cluster.ConfigAtOnce: "at once", cluster.ConfigReboot: "reboot", cluster.ConfigNewMachine: "reverted", cluster.ConfigFixed: "reverted",
 	}[c.Effect]
+}
+
+// printChangedConfigs ends the result of an apply with the paths that it has changed in machine configs.
+func printChangedConfigs(out io.Writer, groups []cluster.GroupConfig) {
+	for _, g := range groups {
+		var paths []string
+		for _, c := range g.Changes {
+			paths = append(paths, c.Path)
+		}
+		if len(paths) > 0 {
+			fmt.Fprintf(out, "  config:  %s: %s\n", groupText(g.Group), printable(someNames(paths)))
+		}
+	}
 }

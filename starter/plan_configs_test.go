@@ -19,7 +19,7 @@ func TestPlanComparesMachineConfigs(t *testing.T) {
 		{"a secret", "machine: {env: {A: " + key + "}}", exitOK, []string{"machine.env.A is new: (not shown)"}},
 		{"a new machine", "machine: {kubelet: {registerWithFQDN: true}}", exitOK, []string{
 			"Machine config of the control planes: replaces machines", "new machine  machine.kubelet.registerWithFQDN is new: true",
-			"replaces machines: as far as they lack it; the data on the volumes of a replaced machine is lost",
+			"replaces machines: unless they already have it; the data on the volumes of a replaced machine is lost",
 		}},
 		{"the key of Secrets", "cluster: {secretboxEncryptionSecret: " + key + "}", exitInvalid, []string{
 			"refused  cluster.secretboxEncryptionSecret changes (not shown)",

@@ -99,7 +99,7 @@ func objectID(o cluster.ObjectChange) string {
 	return strings.Join([]string{group, o.Kind, namespace, o.Name}, "/")
 }
 
-const removedTitle = "Objects of former manifests, which ichor apply --prune deletes unless another client manages them"
+const removedTitle = "Objects removed from the manifests, which ichor apply --prune deletes unless another client manages them"
 
 // printRemoved lists objects that only former manifests have.
 func printRemoved(out io.Writer, objects []string) {

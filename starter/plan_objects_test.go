@@ -23,7 +23,7 @@ func TestPlanListsObjectsOfFormerManifests(t *testing.T) {
 		out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline")
 		return out
 	}
-	const title = "Objects of former manifests, which ichor apply --prune deletes unless another client manages them:\n"
+	const title = "Objects removed from the manifests, which ichor apply --prune deletes unless another client manages them:\n"
 	wantText(t, plan(object("ConfigMap", "ccm")), title+"  ConfigMap gone\n\n")
 	if out := plan(first); strings.Contains(out, "--prune") {
 		t.Errorf("nothing was removed:\n%s", out)

@@ -23,7 +23,7 @@ const driftWithin = 30 * time.Second
 func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy plan.UpgradeStrategy, via planTemporal) error {
 	t, done, err := via.reach(ctx, a)
 	if err != nil {
-		p.Unknown = append(p.Unknown, "drift, and what the pre-flight would find: "+err.Error())
+		p.Unknown = append(p.Unknown, "drift and pre-flight checks: "+err.Error())
 		return nil
 	}
 	defer done()
@@ -34,7 +34,7 @@ func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy p
 	if _, stopped := errors.AsType[interrupted](err); err == nil || stopped {
 		return err
 	}
-	p.Unknown = append(p.Unknown, "what the pre-flight would find: "+err.Error())
+	p.Unknown = append(p.Unknown, "pre-flight checks: "+err.Error())
 	return nil
 }
 
@@ -65,7 +65,7 @@ func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client
 	}
 	p.Drift, p.Unknown = r.Differences, append(p.Unknown, r.Unknown...)
 	if len(p.Changes) == 0 && len(p.Drift) > 0 {
-		p.Verdict = "the spec is the recorded one, and the cluster differs from it"
+		p.Verdict = "the spec is unchanged, but the cluster has drifted"
 	}
 	return nil
 }
@@ -74,9 +74,9 @@ func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client
 func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.UpgradeStrategy) (r api.UpgradeResult, err error) {
 	switch {
 	case p.Running != nil:
-		return r, errors.New("another operation changes the cluster")
+		return r, errors.New("another operation is changing the cluster")
 	case slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early }):
-		return r, errors.New("it runs after apply has put right groups and the cloud")
+		return r, errors.New("they run after apply has corrected the drift of groups and cloud resources")
 	}
 	if err := a.needWorker(ctx, t, api.TypePlanCluster); err != nil {
 		return r, err
@@ -132,10 +132,10 @@ func (p planAnswer) printDrift(out io.Writer) {
 		if isCorrected(d) {
 			corrected = append(corrected, plan.Refusal{Field: d.Where, Reason: d.What})
 		} else {
-			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + d.Remedy})
+			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + remedyText(d)})
 		}
 	}
-	printRefusals(out, "Drift that apply puts right", corrected)
+	printRefusals(out, "Drift that apply corrects", corrected)
 	printRefusals(out, "Other drift", others)
 }
 

@@ -22,10 +22,10 @@ func TestPlanAndApplyCompareWithTheCluster(t *testing.T) {
 	s.newWorker(t)
 	file := specNamed(t, "drifted")
 	recorded(t, file)
-	shown := []string{"Drift that apply puts right:\n  " + rolledBack.String(), "Other drift:\n  " + byController.String() + " → " + plan.RemedyRestore}
+	shown := []string{"Drift that apply corrects:\n  " + rolledBack.String(), "Other drift:\n  " + byController.String() + " → ichor apply -f FILE --reapply"}
 	ask := func(args ...string) *command { return s.ichor(t, append([]string{"plan", "-f", file}, args...)...) }
 
-	ask().wants(t, exitOK, append(shown, "drains and reboots drifted-cp-", "the cluster differs from it")...)
+	ask().wants(t, exitOK, append(shown, "drains and reboots drifted-cp-", "the cluster has drifted")...)
 	ask("-o", "markdown").wants(t, exitOK, append(shown, "; drift: 2 differences", "drains and reboots drifted-cp-")...)
 	c := ask("-o", "json")
 	c.wants(t, exitOK)
@@ -33,14 +33,14 @@ func TestPlanAndApplyCompareWithTheCluster(t *testing.T) {
 	if err := json.Unmarshal([]byte(c.out.String()), &p); err != nil || !cmp.Equal(p.Drift, []plan.Difference{rolledBack, byController}) || len(p.Stages) != 2 {
 		t.Errorf("%+v, %v", p, err)
 	}
-	ask("--offline").wants(t, exitOK, "Not known:\n  drift")
+	ask("--offline").wants(t, exitOK, "Unknown:\n  drift")
 
 	// The correction reboots a node, so it needs consent.
 	s.ichor(t, "apply", "-f", file).wants(t, exitUsage, append(shown, "confirm with --yes")...)
-	s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitFailed, "A node was skipped", "PUT RIGHT BY", "as its spec says: 1 difference, 1 not known")
+	s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitFailed, "A node was skipped", "REMEDY", "against its spec: 1 difference, 1 unknown")
 	s.ichor(t, "apply", "-f", file, "--yes", "-o", "json").wants(t, exitFailed, `"event":"result"`, `"unknown":["the cloud: no answer"]`, `"exitCode":1`)
 	c = s.ichor(t, "status", "drifted")
-	c.wants(t, exitOK, "✘ after the last apply: "+rolledBack.String(), "✘ not known after the last apply: the cloud: no answer")
+	c.wants(t, exitOK, "✘ after the last apply: "+rolledBack.String(), "✘ not verified after the last apply: the cloud: no answer")
 	if strings.Contains(c.out.String(), byController.What) {
 		t.Errorf("what controllers set is a problem:\n%s", c.out.String())
 	}

@@ -55,7 +55,7 @@ func (s state) problems(now time.Time) []problem {
 		if s.Upgrade.Blocked != "" {
 			do := fmt.Sprintf("retry: ichor resume %[1]s; skip the node: ichor skip-node %[1]s NODE; stop the upgrade: ichor cancel %[1]s", name)
 			if s.Upgrade.Work == api.WorkReplace { // the cloud may not have the new machines
-				do += fmt.Sprintf("; keep the former machines: ichor cancel %s, then ichor apply -f FILE with their settings", name)
+				do += fmt.Sprintf("; keep the previous machines: ichor cancel %s, then ichor apply -f FILE with their settings", name)
 			}
 			out = append(out, problem{"Blocked: " + s.Upgrade.Blocked, do})
 		}
@@ -103,7 +103,7 @@ func (s state) lastRun() []problem {
 func (s state) failedRun() problem {
 	p := s.Lifecycle.problem(s.Cluster.Name)
 	if s.Lifecycle.Type == api.TypeDeleteCluster && s.Phase != cluster.PhaseDeleting && s.Phase != cluster.PhaseDeleted {
-		p.Do = "the cluster is unchanged; only if it is to be deleted, run: ichor delete " + s.Cluster.Name
+		p.Do = "the cluster is unchanged; if you do want to delete it, run: ichor delete " + s.Cluster.Name
 	}
 	if s.Lifecycle.Type == api.TypeRotateSecrets && s.Lifecycle.Status == terminated { // no error names a command
 		p.Do = "run the same command again"

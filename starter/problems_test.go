@@ -91,7 +91,7 @@ func TestWhatCountsAsTrouble(t *testing.T) {
 		t.Errorf("groups that end: %q", got)
 	}
 	soldOut := state{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Upgrade: &api.UpgradeStatus{Blocked: "flex-8-2 is sold out", Work: api.WorkReplace}}
-	if got := soldOut.problems(t0); len(got) != 1 || !strings.Contains(got[0].Do, "keep the former machines: ichor cancel demo, then ichor apply -f FILE") {
+	if got := soldOut.problems(t0); len(got) != 1 || !strings.Contains(got[0].Do, "keep the previous machines: ichor cancel demo, then ichor apply -f FILE") {
 		t.Errorf("a flavor that is sold out: %q", got)
 	}
 	gone := workerGroup("demo", "cp", 1)

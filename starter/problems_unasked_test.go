@@ -76,9 +76,9 @@ func TestStatusTellsOfAllThatNeedsAPerson(t *testing.T) {
 			"✘ the last complete backup of etcd is of 2026-01-02 00:04:05; backups are paused: too large\n" +
 				"  → resume them: temporal schedule toggle --unpause --schedule-id cluster/demo/snapshot\n",
 		},
-		"no etcd starts from the last backup": {
+		"the latest backup failed its restore test": {
 			backups(backupState{Last: &cluster.StoredBackup{At: t0, Proof: &cluster.BackupProof{Refused: "invalid downgrade"}}}),
-			"✘ no etcd starts from the last backup: invalid downgrade\n  → update the workers, or the etcd beside them, then: ichor backup demo\n",
+			"✘ the latest backup failed its restore test: invalid downgrade\n  → update the workers or their etcd binary, then run: ichor backup demo\n",
 		},
 		"a backup is late, and the next is due": {
 			backups(backupState{Last: &cluster.StoredBackup{At: t0.Add(-90 * time.Minute), Proof: &cluster.BackupProof{}}}), "",

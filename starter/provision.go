@@ -21,17 +21,15 @@ import (
 func newProvision(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "provision -f FILE",
-		Short: "Create the cluster of a spec and show the progress",
-		Long: `provision checks a spec, stores its documents encrypted, and starts the workflow that
-creates the cluster. It shows the progress until the cluster is ready. Ctrl-C only stops
-watching: the workflow continues, and ichor watch shows it again.
+		Short: "Create a cluster; ichor apply does this too",
+		Long: `provision creates the cluster of a spec without asking, and shows the progress. Ctrl-C only
+stops watching. It never changes an existing cluster, and refuses if that has another spec.
 
-If the cluster exists with the same spec, provision changes nothing and says so. If it
-exists with another spec, provision refuses; ichor apply changes a cluster.`,
+Prefer ichor apply, which both creates and updates clusters.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
-	detach := c.Flags().Bool("detach", false, "start the workflow and return")
+	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		ctx := cmd.Context()
 		l, err := a.loadSpec(ctx, *file)
@@ -53,7 +51,7 @@ exists with another spec, provision refuses; ichor apply changes a cluster.`,
 		defer t.Close()
 		return a.create(ctx, t, st, l, *detach)
 	}
-	return c
+	return olderCommand(c, "apply")
 }
 
 // create starts the creation of a cluster, and shows it until it ends.
@@ -124,7 +122,8 @@ func (a *app) provisioned(name string, r api.ProvisionResult, warnings []plan.Re
 	if a.cfg.Output == outputJSON {
 		return a.printResult(r)
 	}
-	fmt.Fprintf(a.out, "\n%s\n", sentence(r.Message))
+	fmt.Fprintln(a.out)
+	printMessage(a.out, r.Message)
 	if r.Endpoint != "" {
 		fmt.Fprintf(a.out, "  endpoint:     %s\n", r.Endpoint)
 	}

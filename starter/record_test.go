@@ -111,7 +111,7 @@ func TestTheRecordIsEnoughWithoutTemporal(t *testing.T) {
 	wantText(t, out, `"phase": "ready"`, `"health": "unknown"`)
 
 	out, _ = ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "Provision changes nothing: the cluster exists and its spec is the same")
+	wantText(t, out, "No changes: the cluster exists and its spec is the same")
 }
 
 func TestAnotherSpecIsRefusedFieldByField(t *testing.T) {
@@ -156,7 +156,7 @@ func TestCredentialsOfAnOldAuthority(t *testing.T) {
 		if err := st.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if _, errOut := ichor(t, exitOK, "kubeconfig", "demo"); strings.Contains(errOut, "kubernetes-ca is being replaced") != tc.warns {
+		if _, errOut := ichor(t, exitOK, "kubeconfig", "demo"); strings.Contains(errOut, "kubernetes-ca is being rotated") != tc.warns {
 			t.Errorf("phase %q: %q", tc.phase, errOut)
 		}
 		if _, errOut := ichor(t, exitOK, "talosconfig", "demo"); errOut != "" {

@@ -19,26 +19,27 @@ import (
 func newRecover(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "recover NAME",
-		Short: "Create a lost cluster again, on new machines, from a backup",
-		Long: `recover is for a cluster whose machines are gone, also together with Temporal and all
-workers, and for one that was deleted by mistake. It needs the store, its key and the cloud
-account. It creates network, endpoint and machines as the recorded spec says, with the former
-keys, and restores etcd from a backup. All changes in Kubernetes since the backup are lost.
+		Short: "Recreate a lost or deleted cluster from a backup",
+		Long: `recover recreates a cluster that was deleted or has lost all its machines, even if Temporal
+is lost too. It uses the recorded spec and keys, and restores etcd from a backup. All
+Kubernetes changes since the backup are lost.
 
-recover refuses while the machine of a control plane exists; ichor restore is for that. It
-deletes nothing: after a failure, run it again to continue. While the node groups still run in
-Temporal, they create the machines, and recover takes the steps of ichor restore.
+Exit codes: 4 if a control plane machine still exists (use ichor restore), 5 if there is no
+backup.
 
-Afterwards only the workers of this Temporal namespace manage the cluster; those of the former
-one stop. --take-over does only that, for a cluster that runs: it changes no machine.`,
+It needs the store, its key and the cloud account. It deletes nothing; after a failure, run
+it again. If the node groups are still running in Temporal, it works like ichor restore.
+
+Afterwards this Temporal namespace manages the cluster, and workers of the previous one
+stop. --take-over makes only that switch, for a running cluster.`,
 		Example: `  ichor recover demo
   ichor recover demo --from s3://backups?region=eu-central-1`,
 		Args: cobra.ExactArgs(1),
 	}
-	key := c.Flags().String("backup", newestSnapshot, "store key of a backup, or latest for the newest one that is complete")
-	from := c.Flags().String("from", "", "URL of the store of the backups, if it is another one than the record names, or there is no record")
-	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation; required where standard input is no terminal")
-	takeOver := c.Flags().Bool("take-over", false, "recover nothing, and let this Temporal namespace manage the cluster instead of any other")
+	key := c.Flags().String("backup", newestSnapshot, "key of a backup, or latest for the newest verified one")
+	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost or names another")
+	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
+	takeOver := c.Flags().Bool("take-over", false, "only transfer a running cluster to this Temporal namespace")
 	c.MarkFlagsMutuallyExclusive("take-over", "backup")
 	c.MarkFlagsMutuallyExclusive("take-over", "from")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -85,7 +86,8 @@ one stop. --take-over does only that, for a cluster that runs: it changes no mac
 		if a.cfg.Output == outputJSON {
 			return cmp.Or(a.printResult(out), addonsError(name, out.FailedAddons()))
 		}
-		fmt.Fprintf(a.out, "\n%s\n", printable(sentence(out.Message)))
+		fmt.Fprintln(a.out)
+		printMessage(a.out, out.Message)
 		printRefusals(a.out, "Warnings", out.Warnings())
 		return addonsError(name, out.FailedAddons())
 	}
@@ -120,7 +122,7 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 			return chosen{}, rec, usageError{errors.New("--backup: is not the key of a backup of this cluster; ichor backups " + name + " lists them")}
 		case !missing && ref != rec.Ref:
 			return chosen{}, rec,
-				fault.New(fault.Conflict, "recover the cluster", "the backup is of a deleted cluster, and another one has its name; delete that "+
+				fault.New(fault.Conflict, "recover the cluster", "the backup belongs to a deleted cluster, and another one now has its name; delete that "+
 					"first, with: ichor delete %s", name)
 		}
 		uid = ref.UID

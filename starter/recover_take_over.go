@@ -28,7 +28,7 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 		return fmt.Errorf("read the id of namespace %s: %w", a.namespace, err)
 	}
 	if !yes {
-		text := fmt.Sprintf("This stops all workflows of cluster %q in other Temporal namespaces, also an operation in progress.", name)
+		text := fmt.Sprintf("This stops all workflows of cluster %q in other Temporal namespaces, including any operation in progress.", name)
 		if err := a.confirmed("take over cluster "+name, text, name); err != nil {
 			return err
 		}

@@ -142,7 +142,7 @@ func TestBackupsInFormerStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, _ := ichor(t, exitOK, "backups", "demo")
-	wantText(t, out, newer, "In the former store "+st.Location()+", until newer ones replace them", older, "The former store "+gone+" cannot be read")
+	wantText(t, out, newer, "In the previous store "+st.Location()+", until newer ones replace them", older, "The previous store "+gone+" cannot be read")
 	out, _ = ichor(t, exitOK, "backups", "demo", "-o", "json")
 	wantText(t, out, newer, older, `"store": "`+st.Location())
 

@@ -36,7 +36,7 @@ func (a upgradeCommands) replaceThrough(ctx context.Context, t client.Client, l 
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "%s waits, and holds the lock of the cluster. It replaces the node, and then waits on; ichor cancel ends both.\n", l.Type)
+	fmt.Fprintf(a.err, "%s is waiting and holds the cluster's lock. It will replace the node and then continue to wait; ichor cancel stops both.\n", l.Type)
 	if detach {
 		return a.started(name, l.RunID)
 	}

@@ -59,7 +59,7 @@ type requestFlags struct {
 
 func (f *requestFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.reason, "reason", "", "reason, shown with the request")
-	c.Flags().StringVar(&f.id, "request-id", "", "id of the request; a repeated id is applied once and gets the first answer again")
+	c.Flags().StringVar(&f.id, "request-id", "", "idempotency key: requests with the same id are applied once")
 	c.Flags().DurationVar(&f.timeout, "timeout", requestTimeout, "how long to wait for the answer")
 }
 
@@ -165,7 +165,7 @@ func (a *app) sendUpdate(ctx context.Context, t client.Client, u updateRequest, 
 			return interrupted{}
 		}
 		if refusal != nil {
-			return fault.New(fault.Conflict, u.op+" "+u.receiver, "its run does not take this request yet; nothing was changed; repeat the command later")
+			return fault.New(fault.Conflict, u.op+" "+u.receiver, "its run does not accept this request yet; nothing was changed; repeat the command later")
 		}
 		return unanswered{receiver: u.receiver, requestID: u.id, waited: wait, why: a.noAnswerReason(context.WithoutCancel(ctx), t, u.workflowID, err)}
 	}

@@ -19,25 +19,27 @@ const newestSnapshot = "latest"
 func newRestore(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore NAME",
-		Short: "Restore a cluster from an etcd snapshot after its control planes are lost",
-		Long: `restore is for a cluster that has lost its etcd for good: all control planes, or so many
-that there is no quorum. It replaces all control planes, starts a new etcd from a snapshot
-on one of them, and adds the others; workers reconnect by themselves. All changes in
-Kubernetes since the snapshot are lost. The snapshot is read first: if it is damaged, nothing
-changes.
+		Short: "Restore etcd from a backup after quorum is lost",
+		Long: `restore is for a cluster that has permanently lost etcd quorum. It replaces all control
+planes and restores etcd from a backup or snapshot. All Kubernetes changes since then are
+lost.
 
-restore refuses while a control plane has an etcd leader, while the Kubernetes API is
-ready, and while a control plane whose machine runs does not answer: a firewall may be the
-cause. The old control planes are turned off, and deleted when the restored cluster is
-ready. After a failure, run restore again to continue.`,
+Exit codes: 4 if etcd may still be working, 5 if there is no snapshot.
+
+restore refuses while etcd has a leader, while the Kubernetes API is ready, or while a
+running control plane is unreachable, since a firewall may be the cause.
+
+The snapshot is verified before anything changes. The old control planes are powered off,
+and deleted once the restored cluster is ready. Worker nodes reconnect by themselves. After
+a failure, run restore again.`,
 		Example: `  ichor restore demo --snapshot latest
   ichor restore demo --snapshot backups/demo/8cfcea34f534/etcd/scheduled-20261224T080000.000Z`,
 		Args: cobra.ExactArgs(1),
 	}
-	snapshot := c.Flags().String("snapshot", "", "store key of a backup or snapshot, or latest for the newest one that is complete")
-	unreachable := c.Flags().Bool("unreachable-is-lost", false, "treat control planes as lost whose machines run but do not answer")
-	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation; required where standard input is no terminal")
-	detach := c.Flags().Bool("detach", false, "start the workflow and return")
+	snapshot := c.Flags().String("snapshot", "", "key of a backup or snapshot, or latest (required)")
+	unreachable := c.Flags().Bool("unreachable-is-lost", false, "treat running but unreachable control planes as lost")
+	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
+	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if *snapshot == "" {

@@ -20,12 +20,11 @@ import (
 func newResume(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume NAME | CLUSTER/GROUP",
-		Short: "Retry blocked operations of a cluster, or resume a paused upgrade or node group",
-		Long: `resume NAME retries all blocked operations of a cluster after you have fixed the cause:
-its running operation, its node groups and the import of its image. Paused node groups stay
-paused. A paused upgrade continues, and its blocked and failed nodes are tried again.
+		Short: "Retry blocked operations, or resume after a pause",
+		Long: `resume NAME retries everything that is blocked in a cluster, resumes a paused upgrade and
+retries its failed nodes. Paused node groups stay paused.
 
-resume CLUSTER/GROUP ends the pause of one group and retries its failed machines.`,
+resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 		Args: cobra.ExactArgs(1),
 	}
 	var flags requestFlags
@@ -70,7 +69,7 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 	}
 	upgrading := l != nil && l.Running && l.runsAs() == api.TypeRollingUpgrade
 	if given != "" && !upgrading {
-		return usageError{fmt.Errorf("--%s goes with CLUSTER/GROUP or a running upgrade only", given)}
+		return usageError{fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", given)}
 	}
 	told, paused, err := a.resumeBlocked(ctx, t, name, rec, upgrading)
 	if err != nil {
@@ -88,7 +87,7 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 		out["told"], out["upgrade"], out["requestID"] = told, answer.Message, flags.id
 	}
 	if told == 0 && len(paused) == 0 {
-		return fault.New(fault.NotFound, "resume cluster "+name, "no operation of it runs")
+		return fault.New(fault.NotFound, "resume cluster "+name, "no operation is running")
 	}
 	if a.cfg.Output == outputJSON {
 		return a.printJSON(out)

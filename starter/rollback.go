@@ -17,26 +17,24 @@ import (
 func newRollback(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rollback NAME NODE",
-		Short: "Boot one node into the system that it ran before its last upgrade",
-		Long: `rollback boots one node from its other slot, which holds the system that it ran before its
-last upgrade, and shows the progress. As in an upgrade, the node is drained and etcd keeps
-its quorum. Afterwards rollback prints the version that the node runs.
+		Short: "Boot a node into its previous Talos version",
+		Long: `rollback drains a node and boots it from its other slot, which holds the system from before
+its last upgrade. Running it twice returns to the first system.
 
-A control plane is refused when the Talos version in its other slot has an etcd that cannot
-read the current data, as after a minor upgrade of all control planes with a new etcd.
+It exits with 4 if that slot is empty, does not boot, or has an etcd version that cannot
+read the current data.
 
-The cluster's record does not change: ichor upgrade brings the node back to the recorded
-version. Running rollback twice returns to the first system, since the other slot is always
-the one that does not run.`,
+etcd keeps its quorum. The cluster's record does not change, so ichor upgrade returns the
+node to the recorded version.`,
 		Example: `  ichor rollback demo demo-worker-k3vxa
   ichor rollback demo demo-cp-7hq2c --other-slot v1.14.0`,
 		Args: cobra.ExactArgs(2),
 	}
-	drain := c.Flags().Duration("drain-timeout", 0, "how long the drain may take before the operation waits for you (default 10m)")
-	single := c.Flags().Bool("single-control-plane", false, "accept an outage of the Kubernetes API of a cluster with one control plane")
+	drain := c.Flags().Duration("drain-timeout", 0, "how long a drain may take before the operation blocks (default 10m)")
+	single := c.Flags().Bool("single-control-plane", false, "allow Kubernetes API downtime on a cluster with one control plane")
 	other := c.Flags().String("other-slot", "",
-		"Talos version in the other slot of a control plane, like v1.14.0 (default: one minor older than the running version)")
-	detach := c.Flags().Bool("detach", false, "start the workflow and return")
+		"Talos version in a control plane's other slot (default: the previous minor version)")
+	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *drain < 0 || *drain > 0 && *drain < time.Second {
 			return usageError{errors.New("--drain-timeout must be a second or more")}
@@ -92,6 +90,7 @@ func (a *app) printRepaired(result any, message string) error {
 	if a.cfg.Output == outputJSON {
 		return a.printResult(result)
 	}
-	fmt.Fprintf(a.out, "\n%s\n", printable(sentence(message)))
+	fmt.Fprintln(a.out)
+	printMessage(a.out, message)
 	return nil
 }

@@ -12,16 +12,16 @@ import (
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ichor",
-		Short: "Create, watch, scale, upgrade and delete Talos clusters",
-		Long: `ichor creates, watches, scales, upgrades and deletes Talos clusters. One file describes a
-cluster. Workflows on Temporal create and change it, and continue after a crash.
+		Short: "Create and manage Talos clusters",
+		Long: `ichor creates and manages Talos clusters. One file describes a cluster. Operations run as
+Temporal workflows, so they continue after a crash or Ctrl-C.
 
-Settings come from flags, then ICHOR_* variables, then the configuration file.
-Temporal's address, namespace and TLS are configured as for the temporal CLI.
+Settings come from flags, then ICHOR_* variables, then the configuration file. Temporal's
+address, namespace and TLS are configured as for the temporal CLI.
 
 Exit codes: 0 done, 1 failed, 2 usage, 3 invalid spec or request, 4 conflict, locked or
-paused, 5 no such cluster or group, 6 unavailable, 7 not answered (the request may still be
-applied), 130 interrupted (the run continues).`,
+paused, 5 no such cluster or group, 6 unavailable, 7 no answer (the request may still be
+applied), 130 interrupted (the operation continues).`,
 		Version:       build.Version(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -36,6 +36,7 @@ applied), 130 interrupted (the run continues).`,
 		}
 		return err
 	}
+	groupCommandsInHelp(root)
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.AddCommand(
 		newDoctor(a), newValidate(a), newCompare(a), newPlan(a), newApply(a), newProvision(a), newSpec(a), newStatus(a), newWatch(a), newResume(a), newList(a),

@@ -18,43 +18,42 @@ import (
 func newRotate(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rotate NAME [SECRET...]",
-		Short: "Replace certificate authorities and keys of a cluster",
-		Long: `rotate replaces secrets of a cluster while it runs, without a reboot, and shows the
-progress. Afterwards all nodes refuse what the old secrets have signed. That is the only way
-to make a leaked kubeconfig or talosconfig useless before it expires.
+		Short: "Rotate a cluster's CAs and keys",
+		Long: `rotate replaces secrets of a running cluster without reboots, which revokes leaked
+credentials. By default it rotates all secrets that the Talos version and machine configs
+allow; naming another one exits with 3. The secrets, in rotation order:
 
-  talos-ca             signs talosconfigs and the certificates of the machine API
-  kubernetes-ca        signs kubeconfigs and the certificates of Kubernetes
-  aggregator-ca        signs the certificates with which API servers vouch for users
-  service-account-key  signs the tokens of service accounts
+  talos-ca             signs talosconfigs and machine API certificates
+  kubernetes-ca        signs kubeconfigs and Kubernetes certificates
+  aggregator-ca        signs front-proxy certificates
+  service-account-key  signs service account tokens
   bootstrap-token      lets kubelets join
-  machine-token        gets worker nodes the certificates of their machine API
-  encryption-key       encrypts Kubernetes Secrets in etcd
+  machine-token        lets worker nodes request machine API certificates
+  encryption-key       encrypts Secrets in etcd
 
-Without SECRET, rotate replaces all that the cluster's Talos and machine configs allow. With
-several, it replaces them in this order, one after the other. The question and the result name
-what is not replaced, with what it leaves open.
+Nodes first accept the new secret, then use it, and finally drop the old one. Each phase is
+verified on every node. The confirmation and the result list the secrets that are not
+rotated.
 
-The nodes first accept the new secret, then use it, and drop the old one last. Ichor proves
-each phase on every node before the next one begins. Programs in the cluster that may use the
-Kubernetes API are restarted for a new kubernetes-ca or service-account-key. Until no pod uses a token of the old
-service-account-key, about an hour passes; --old-tokens shortens that.
+A new kubernetes-ca or service-account-key restarts the workloads that may use the
+Kubernetes API. Old service account tokens stay in use for about an hour; --old-tokens
+shortens that.
 
-Upgrades and restorations wait meanwhile. After a failure or ichor cancel, the command to
-continue is shown. It has the names of the secrets that are left.`,
+Upgrades and restores cannot run during a rotation. After a failure or ichor cancel, rotate
+prints the command that continues it.`,
 		Example: `  ichor rotate demo kubernetes-ca
   ichor rotate demo talos-ca kubernetes-ca --yes`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	old := c.Flags().Duration("old-tokens", 0, "how long tokens of the old service-account-key are still accepted; default until no pod uses one")
-	pause := c.Flags().Bool("pause-before-signing", false, "wait for ichor resume before the new service-account-key signs the first token")
-	lockOut := c.Flags().Bool("lock-out-other-nodes", false, "go on although nodes that are in no node group do not get the new secrets")
-	first := c.Flags().Bool("control-planes-first", false, "continue a stopped replacement of machine-token although worker nodes do not answer")
-	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation; required where standard input is no terminal")
-	detach := c.Flags().Bool("detach", false, "start the workflow and return")
+	old := c.Flags().Duration("old-tokens", 0, "how long old service account tokens stay valid (default: until no pod uses one)")
+	pause := c.Flags().Bool("pause-before-signing", false, "wait for ichor resume before signing with the new service-account-key")
+	lockOut := c.Flags().Bool("lock-out-other-nodes", false, "continue even though nodes outside of node groups will be locked out")
+	first := c.Flags().Bool("control-planes-first", false, "continue a stopped machine-token rotation although worker nodes are unreachable")
+	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
+	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		name, in := args[0], api.RotateInput{Cluster: args[0], PauseBeforeSigning: *pause, LockOutOtherNodes: *lockOut, ControlPlanesFirst: *first}
-		what := "all certificate authorities and keys that can be replaced"
+		what := "all CAs and keys that can be rotated"
 		for _, s := range args[1:] {
 			secret := cluster.SecretName(s)
 			if !slices.Contains(cluster.SecretNames(), secret) {
@@ -101,9 +100,9 @@ func (a *app) confirmRotation(ctx context.Context, in api.RotateInput) error {
 		}
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "This replaces %s of cluster %q, except what a config patch sets. All credentials that the old ones have signed end.\n",
+	fmt.Fprintf(&text, "This replaces %s of cluster %q, except what a config patch sets. Credentials signed by the old ones stop working.\n",
 		cmp.Or(secretNames(replaced), "no secret"), in.Cluster)
-	text.WriteString("These are not replaced, and stay open to a person who has kept them:\n")
+	text.WriteString("These are not replaced, so anyone who has a copy can still use them:\n")
 	for _, e := range plan.Exposures(replaced) {
 		fmt.Fprintf(&text, "  %s: %s%s\n", e.Name, e.Allows, refusals[e.Name])
 	}

@@ -20,18 +20,18 @@ import (
 func newScale(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "scale CLUSTER/GROUP",
-		Short: "Change the number of machines of a node group",
-		Long: `scale changes the number of machines of a node group, or deletes named nodes. The group
-accepts or refuses the request at once; --wait waits until the group has its size.
+		Short: "Change the size of a node group",
+		Long: `scale resizes a node group or deletes specific nodes. Pass exactly one of --to, --by and
+--delete. Nodes are drained first, respecting PodDisruptionBudgets. --to keeps nodes with
+local volumes; --delete and --force delete them with their data.
 
-Exactly one of --to, --by and --delete is needed. Nodes are drained before they are
-deleted, which respects PodDisruptionBudgets; --force deletes without draining.
+Exit codes: 3 for a size outside min and max or an unknown node, 4 if the group is paused or
+being deleted, 1 if machines fail during --wait.
 
---to keeps nodes with local volumes, and deletes others instead. --delete and --force
-delete such nodes, with their data.
+A request that gets no answer (exit code 7) may still be applied. Repeat it with the same
+--request-id, which is applied only once.
 
-A request without an answer (exit code 7) may still be applied. Repeat it with its
---request-id: it is applied only once.`,
+JSON: the group's answer. With --wait, the event "result" has request and group.`,
 		Example: `  ichor scale demo/worker --to 5 --wait
   ichor scale demo/worker --by +2 --reason "release day"
   ichor scale demo/worker --delete demo-worker-k3vxa`,
@@ -39,12 +39,12 @@ A request without an answer (exit code 7) may still be applied. Repeat it with i
 	}
 	var flags requestFlags
 	flags.add(c)
-	to := c.Flags().Int("to", 0, "the wanted number of machines, within min and max of the group")
-	by := c.Flags().String("by", "", "machines to add, as +2")
+	to := c.Flags().Int("to", 0, "target number of machines, between min and max")
+	by := c.Flags().String("by", "", "number of machines to add, such as +2")
 	nodes := c.Flags().StringSlice("delete", nil,
-		"nodes to delete, comma-separated: names, provider IDs or machine ids; reduces the group's size by their number")
-	force := c.Flags().Bool("force", false, "delete without draining, and without a check for local volumes")
-	wait := c.Flags().Bool("wait", false, "wait until the group has its size or has failed, and show its machines")
+		"nodes to delete, by name, provider ID or machine id; the group shrinks")
+	force := c.Flags().Bool("force", false, "skip the drain and the check for local volumes")
+	wait := c.Flags().Bool("wait", false, "wait until the group reaches its size or fails")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		g, err := parseGroup(args[0])
 		if err != nil {
@@ -106,13 +106,11 @@ func increase(s string) (int, error) {
 func newPause(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause NAME | CLUSTER/GROUP",
-		Short: "Pause an upgrade, or the creation and deletion of a node group's machines",
-		Long: `pause NAME pauses the running upgrade of a cluster: nodes in progress are finished, and no
-other node is started until ichor resume.
+		Short: "Pause an upgrade or a node group",
+		Long: `pause NAME pauses a cluster's upgrade after the nodes in progress, until ichor resume.
 
-pause CLUSTER/GROUP stops a node group from creating and deleting machines until ichor
-resume. Operations in progress are finished. A paused group refuses scaling requests, also
-those of the Cluster Autoscaler.`,
+pause CLUSTER/GROUP stops a node group from creating, replacing and deleting machines. It
+then refuses scaling requests, including the Cluster Autoscaler's.`,
 		Args: cobra.ExactArgs(1),
 	}
 	var flags requestFlags

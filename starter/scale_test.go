@@ -148,7 +148,7 @@ func (s *server) resumesImports(t *testing.T) {
 	if strings.Contains(c.out.String(), "resumed by signal") {
 		t.Errorf("the paused group was resumed:\n%s", c.out.String())
 	}
-	s.ichor(t, "resume", "demo", "--reason", "x").wants(t, exitUsage, "--reason goes with CLUSTER/GROUP or a running upgrade only")
+	s.ichor(t, "resume", "demo", "--reason", "x").wants(t, exitUsage, "--reason requires CLUSTER/GROUP or a running upgrade")
 }
 
 func (s *server) waitsUntilFailed(t *testing.T) {

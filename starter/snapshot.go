@@ -4,11 +4,11 @@ import "github.com/spf13/cobra"
 
 // newSnapshot is the name of backup in older releases.
 func newSnapshot(a *app) *cobra.Command {
-	return &cobra.Command{
+	return olderCommand(&cobra.Command{
 		Use:   "snapshot NAME",
 		Short: "Older name of ichor backup",
 		Long:  `snapshot does the same as ichor backup, and prints the same.`,
 		Args:  cobra.ExactArgs(1),
 		RunE:  func(cmd *cobra.Command, args []string) error { return a.backUp(cmd.Context(), args[0]) },
-	}
+	}, "backup")
 }

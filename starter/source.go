@@ -25,10 +25,9 @@ type sourceCommands struct{ *app }
 func newSource(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "source",
-		Short: "Let clusters follow the specs in a Git repository",
-		Long: `A source is a folder of cluster specs on a branch of a Git repository. The workers look for new
-commits, and create and change each cluster as its file says. A file that is gone deletes
-nothing.`,
+		Short: "Sync clusters from a Git repository",
+		Long: `A source is a folder of cluster specs on a Git branch. Workers poll it, and create or update
+each cluster to match its file. Removing a file does not delete its cluster.`,
 		Args: cobra.NoArgs,
 	}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
@@ -53,12 +52,12 @@ type sourceFlags struct {
 func newSourceAdd(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME",
-		Short: "Follow a Git repository, or change the settings of a source",
-		Long: `add follows a branch of a Git repository. If the source exists, only the given settings change.
+		Short: "Add a Git source, or change its settings",
+		Long: `add starts syncing from a Git branch. For an existing source, it changes only the given
+settings.
 
-Secrets are given as references that the workers resolve: env:NAME, file:/path,
-kube:namespace/name#key or store:secrets/name. The specs may only refer to secrets that
---allow lists; an entry that ends with a slash allows all below it.`,
+Pass secrets as references, which the workers resolve: env:NAME, file:/path,
+kube:namespace/name#key or store:secrets/name.`,
 		Example: `  ichor source add fleet --repository https://github.com/example/fleet --folder clusters \
     --login env:FLEET_TOKEN --allow env:CLOUDSCALE_API_TOKEN
   ichor source add fleet --adopt demo,staging`,
@@ -67,20 +66,20 @@ kube:namespace/name#key or store:secrets/name. The specs may only refer to secre
 	var f sourceFlags
 	flags := c.Flags()
 	flags.StringVar(&f.Repository, "repository", "", "URL of the repository, with https or ssh")
-	flags.StringVar(&f.Branch, "branch", "main", "branch to follow")
-	flags.StringVar(&f.Folder, "folder", "", "folder with the specs; those in folders below it count, too (default: the whole repository)")
-	flags.StringVar(&f.Login, "login", "", "reference to the token or the private SSH key for the repository")
-	flags.StringVar(&f.knownHosts, "known-hosts", "", "file with the keys of the SSH server, as ssh-keyscan prints them")
-	flags.StringVar(&f.signers, "signers", "", "file with OpenPGP and SSH public keys; only commits that one of them has signed are followed")
-	flags.StringSliceVar(&f.References, "allow", nil, "references to secrets that the specs may contain, comma-separated")
-	flags.StringSliceVar(&f.URLs, "allow-url", nil, "beginnings of URLs that the specs may have for documents and health gates, comma-separated")
-	flags.StringSliceVar(&f.Adopt, "adopt", nil, "existing clusters that the source may change although it has not created them, comma-separated")
-	flags.BoolVar(&f.Removals, "allow-removals", false, "delete what the specs no longer have, such as node groups, without an approval")
-	flags.StringVar(&f.Drift, "drift", cluster.DriftTell, "what to do when a cluster has drifted: tell, or correct what ichor apply puts right without consent")
+	flags.StringVar(&f.Branch, "branch", "main", "branch to sync from")
+	flags.StringVar(&f.Folder, "folder", "", "folder with the specs, searched recursively (default: the whole repository)")
+	flags.StringVar(&f.Login, "login", "", "reference to a token or private SSH key")
+	flags.StringVar(&f.knownHosts, "known-hosts", "", "file with the SSH server's keys, from ssh-keyscan")
+	flags.StringVar(&f.signers, "signers", "", "file with OpenPGP or SSH public keys; only commits signed by them are synced")
+	flags.StringSliceVar(&f.References, "allow", nil, "secret references that specs may use; a trailing slash allows a prefix")
+	flags.StringSliceVar(&f.URLs, "allow-url", nil, "URL prefixes that specs may use for documents and health gates")
+	flags.StringSliceVar(&f.Adopt, "adopt", nil, "existing clusters that the source may take over")
+	flags.BoolVar(&f.Removals, "allow-removals", false, "delete removed node groups, machines and objects without approval")
+	flags.StringVar(&f.Drift, "drift", cluster.DriftTell, "tell: report drift; correct: also fix drift that needs no approval")
 	flags.StringVar(&f.Webhook, "webhook", "", "reference to a URL to which changes are posted as JSON")
-	flags.StringVar(&f.StatusToken, "status-token", "", "reference to a token with which the state of each cluster is written to its commit")
-	flags.StringVar(&f.StatusAPI, "status-api", "", "address of the API for these statuses; only needed for servers of your own")
-	flags.DurationVar(&f.every, "every", followEvery, "time between two reads of the repository")
+	flags.StringVar(&f.StatusToken, "status-token", "", "reference to a token for writing commit statuses")
+	flags.StringVar(&f.StatusAPI, "status-api", "", "URL of the commit status API of a self-hosted server")
+	flags.DurationVar(&f.every, "every", followEvery, "polling interval")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		f.Name = args[0]
 		return a.add(cmd.Context(), f, flags.Changed)
@@ -134,12 +133,12 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 		return err
 	}
 	if has, err := a.workerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
-		fmt.Fprintln(a.err, "No worker that can follow sources has answered; the source is followed as soon as an ichor-worker of this release runs.")
+		fmt.Fprintln(a.err, "No running worker supports Git sources; syncing starts once an ichor-worker of this release runs.")
 	}
 	if a.cfg.Output == outputJSON {
 		return a.printJSON(src)
 	}
-	fmt.Fprintf(a.out, "Source %s follows branch %s of %s; see what it finds with: ichor source show %s\n", src.Name, src.Branch, src.Repository, src.Name)
+	fmt.Fprintf(a.out, "Source %s syncs from branch %s of %s; check it with: ichor source show %s\n", src.Name, src.Branch, src.Repository, src.Name)
 	return nil
 }
 
@@ -187,8 +186,8 @@ func (f sourceFlags) settings(src *cluster.GitSource, changed func(flag string) 
 	}
 	for _, ref := range src.References {
 		if !allowable(ref) {
-			problems.Add("allow", "has an entry that is no reference (its value is not repeated here); use env:NAME, file:/path, kube:namespace/name#key "+
-				"or store:secrets/name, or the beginning of one up to a slash")
+			problems.Add("allow", "has an entry that is not a reference (its value is not repeated here); use env:NAME, file:/path, kube:namespace/name#key "+
+				"or store:secrets/name, or a prefix that ends with a slash")
 		}
 	}
 	if len(problems) == 0 {

@@ -18,7 +18,7 @@ func (a sourceCommands) pauseCluster(ctx context.Context, source, name string) e
 		if err := setPaused(ctx, st, src, name, true); err != nil {
 			return err
 		}
-		return a.done(source, "Cluster %s of source %s is paused. A change that has begun goes on; to stop it: ichor cancel %s", name, source, name)
+		return a.done(source, "Cluster %s of source %s is paused. A change in progress continues; to stop it: ichor cancel %s", name, source, name)
 	})
 }
 
@@ -32,9 +32,9 @@ func (a sourceCommands) resumeCluster(ctx context.Context, source, name string) 
 			return err
 		}
 		if a.schedule(ctx, t, source).Paused {
-			return a.done(source, "Cluster %s is resumed, but all of source %s is paused; go on with: ichor source resume %s", name, source, source)
+			return a.done(source, "Cluster %s is resumed, but all of source %s is paused; resume it with: ichor source resume %s", name, source, source)
 		}
-		return a.done(source, "Cluster %s follows source %s; see how far it is with: ichor source show %s", name, source, source)
+		return a.done(source, "Cluster %s syncs from source %s; check it with: ichor source show %s", name, source, source)
 	})
 }
 

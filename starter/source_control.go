@@ -47,12 +47,9 @@ func (a sourceCommands) done(name, format string, args ...any) error {
 func newSourcePause(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause NAME",
-		Short: "Stop following a source, or one of its clusters, until ichor source resume",
-		Long: `pause stops reading the repository. Changes of clusters that have begun go on; ichor cancel
-stops them.
-
-With --cluster the source begins nothing for that cluster, and follows all others.`,
-		Args: cobra.ExactArgs(1),
+		Short: "Pause syncing of a source or of one cluster",
+		Long:  `pause stops syncing. Changes in progress continue; use ichor cancel to stop them.`,
+		Args:  cobra.ExactArgs(1),
 	}
 	reason := c.Flags().String("reason", "", "reason, shown in Temporal")
 	only := c.Flags().String("cluster", "", "pause only this cluster")
@@ -60,7 +57,7 @@ With --cluster the source begins nothing for that cluster, and follows all other
 		ctx, name := cmd.Context(), args[0]
 		if cmd.Flags().Changed("cluster") {
 			if *reason != "" {
-				return usageError{errors.New("--reason goes with the pause of a whole source only")}
+				return usageError{errors.New("--reason cannot be combined with --cluster")}
 			}
 			return a.pauseCluster(ctx, name, *only)
 		}
@@ -84,16 +81,13 @@ var errCommitID = usageError{errors.New("--commit must be the id of a commit, or
 func newSourceResume(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume NAME",
-		Short: "Follow a paused source again, and retry what has failed",
-		Long: `resume ends a pause, tries again what has failed or was refused, and reads the repository now.
-Clusters that are paused, or whose change was canceled, stay so: --cluster resumes one of them,
-and changes nothing else.
-
-If the history of the branch was rewritten, a source does not follow it by itself. --commit
-names the commit of the new history from which it goes on.`,
+		Short: "Resume syncing and retry failed changes",
+		Long: `resume syncs now and retries failed or refused changes. Clusters that were paused or
+canceled individually need --cluster. After a force push, syncing stops until you accept the
+new history with --commit.`,
 		Args: cobra.ExactArgs(1),
 	}
-	commit := c.Flags().String("commit", "", "commit of a rewritten history that you have reviewed")
+	commit := c.Flags().String("commit", "", "accept the rewritten history that contains this commit")
 	only := c.Flags().String("cluster", "", "resume only this cluster, also after ichor cancel")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
@@ -115,7 +109,7 @@ names the commit of the new history from which it goes on.`,
 				return err
 			}
 			a.tellHeld(ctx, st, name)
-			return a.done(name, "Source %s is followed; see what it finds with: ichor source show %s", name, name)
+			return a.done(name, "Source %s is syncing; check it with: ichor source show %s", name, name)
 		})
 	}
 	return c
@@ -124,7 +118,7 @@ names the commit of the new history from which it goes on.`,
 func newSourceRemove(a sourceCommands) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove NAME",
-		Short: "Forget a source; its clusters stay",
+		Short: "Remove a source and keep its clusters",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, name := cmd.Context(), args[0]
@@ -149,7 +143,7 @@ func (a sourceCommands) approveRemovals(ctx context.Context, t client.Client, na
 		return false, err
 	}
 	if err != nil {
-		fmt.Fprintln(a.err, "Whether a Git source waits for an approval is not known: "+printable(err.Error()))
+		fmt.Fprintln(a.err, "Cannot check whether a Git source is waiting for approval: "+printable(err.Error()))
 		return false, nil
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
@@ -172,7 +166,7 @@ func (a sourceCommands) approveRemovals(ctx context.Context, t client.Client, na
 			at := cluster.GitCommit{ID: c.Commit}.Short()
 			if !strings.HasPrefix(c.Commit, commit) && !strings.HasPrefix(v.Status.Commit.ID, commit) {
 				return false, fault.New(fault.Conflict, "approve cluster "+name,
-					"what waits is commit %s, which deletes %s; nothing was approved", at, strings.Join(c.Removes, ", "))
+					"the commit waiting for approval is %s, which deletes %s; nothing was approved", at, strings.Join(c.Removes, ", "))
 			}
 			if err := a.request(ctx, t, st, v.Source, cluster.SourceRequest{Cluster: name, Digest: c.Digest, RemoveGroups: c.Removes}); err != nil {
 				return false, err
@@ -203,7 +197,7 @@ func (a sourceCommands) approveCommit(ctx context.Context, args []string, commit
 	defer t.Close()
 	found, err := a.approveRemovals(ctx, t, name, commit)
 	if err == nil && !found {
-		return fault.New(fault.NotFound, "approve cluster "+name, "no source waits for an approval of it; see: ichor source list")
+		return fault.New(fault.NotFound, "approve cluster "+name, "no source is waiting for approval; see: ichor source list")
 	}
 	return err
 }

@@ -75,9 +75,9 @@ func adoptFrom(ctx context.Context, st *store.Store, src cluster.GitSource, list
 
 // What a source does after a command.
 const (
-	afterChange   = "What you change by hand stays only until the spec changes there."
+	afterChange   = "The next spec change there overwrites manual changes."
 	afterRepair   = "The next change of the spec there applies to all nodes."
-	afterCancel   = "A canceled change of it goes on only with a newer spec, or when you resume this cluster there."
+	afterCancel   = "The canceled change continues only with a newer spec, or when you resume this cluster there."
 	afterDeletion = "The cluster is not created again while its spec stays there."
 )
 
@@ -94,7 +94,7 @@ func (a storeAccess) tellCancel(ctx context.Context, name string) {
 			return
 		}
 		if err := requestCancel(ctx, st, name, o); err != nil {
-			fmt.Fprintf(a.err, "The source goes by the end of the run, since it could not be told: %s\n", printable(err.Error()))
+			fmt.Fprintf(a.err, "The source could not be notified, and will use the run's result instead: %s\n", printable(err.Error()))
 		}
 	})
 }
@@ -118,7 +118,7 @@ func requestCancel(ctx context.Context, st *store.Store, name string, o owner) e
 }
 
 func (a storeAccess) printOwner(name string, o owner, effect string) {
-	fmt.Fprintf(a.err, "Cluster %s follows %s. %s\n", name, printable(o.String()), effect)
+	fmt.Fprintf(a.err, "Cluster %s syncs from %s. %s\n", name, printable(o.String()), effect)
 }
 
 // withOwner calls f if a source follows a cluster. It is silent if the store cannot be read, which commands that need it report.

@@ -28,7 +28,7 @@ func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, nam
 	}
 	schedules := t.ScheduleClient()
 	_, err := schedules.Create(ctx, client.ScheduleOptions{
-		ID: id, Note: "follows the Git source " + name, Spec: times, Action: action, TriggerImmediately: true,
+		ID: id, Note: "syncs the Git source " + name, Spec: times, Action: action, TriggerImmediately: true,
 	})
 	if !errors.Is(err, temporal.ErrScheduleAlreadyRunning) {
 		return temporalFault(op, err)

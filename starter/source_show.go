@@ -26,7 +26,7 @@ type sourceView struct {
 func newSourceList(a sourceCommands) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the sources with their commits and clusters",
+		Short: "List sources with their commits and clusters",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
@@ -66,8 +66,13 @@ func newSourceList(a sourceCommands) *cobra.Command {
 func newSourceShow(a sourceCommands) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NAME",
-		Short: "Show the commit that a source follows, and the state of each cluster",
-		Args:  cobra.ExactArgs(1),
+		Short: "Show a source's commit and the state of its clusters",
+		Long: `show prints the synced commit and the state of each cluster: waiting, applying, applied,
+approval (needs ichor approve), refused, failed, stopped (by a user), invalid, missing (no
+file) or deleted.
+
+JSON: source, status and schedule.`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			st, err := storeAccess(a).openStore(ctx)
@@ -125,7 +130,7 @@ func (v sourceView) trouble() string {
 	case s.Refused != "":
 		return s.Refused
 	case v.Schedule.Paused:
-		return "paused; go on with: ichor source resume " + v.Source.Name
+		return "paused; resume it with: ichor source resume " + v.Source.Name
 	}
 	return v.Schedule.Unknown
 }
@@ -163,7 +168,7 @@ func (v sourceView) write(out io.Writer) error {
 		fmt.Fprintf(out, "  folder:   %s\n", src.Folder)
 	}
 	if s.Commit.ID != "" {
-		fmt.Fprintf(out, "  follows:  %s %q by %s, %s\n", s.Commit.Short(), s.Commit.Subject, printable(s.Commit.Author),
+		fmt.Fprintf(out, "  commit:   %s %q by %s, %s\n", s.Commit.Short(), s.Commit.Subject, printable(s.Commit.Author),
 			s.Commit.Time.Local().Format(time.DateTime))
 	}
 	if !v.Schedule.Checked.IsZero() {
@@ -173,10 +178,10 @@ func (v sourceView) write(out io.Writer) error {
 		fmt.Fprintf(out, "  problem:  %s\n", printable(t))
 	}
 	if len(src.Paused) > 0 {
-		fmt.Fprintf(out, "  paused:   %s; go on with: ichor source resume %s --cluster NAME\n", strings.Join(src.Paused, ", "), src.Name)
+		fmt.Fprintf(out, "  paused:   %s; resume it with: ichor source resume %s --cluster NAME\n", strings.Join(src.Paused, ", "), src.Name)
 	}
 	if s.Rewritten {
-		fmt.Fprintf(out, "  remedy:   if that commit is right, follow it with: ichor source resume %s --commit %s\n", src.Name, s.Head)
+		fmt.Fprintf(out, "  remedy:   if that commit is correct, accept it with: ichor source resume %s --commit %s\n", src.Name, s.Head)
 	}
 	for _, w := range s.Warnings {
 		fmt.Fprintf(out, "  warning:  %s\n", printable(w))

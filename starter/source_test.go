@@ -103,7 +103,7 @@ func TestSourceCommands(t *testing.T) {
 	s.run(exitNotFound, []string{"no such source"}, "source", "show", "fleet")
 
 	// Without a worker the source waits for one.
-	s.run(exitOK, []string{"Source fleet follows branch main of " + repository, "No worker that can follow sources has answered"},
+	s.run(exitOK, []string{"Source fleet syncs from branch main of " + repository, "No running worker supports Git sources"},
 		"source", "add", "fleet", "--repository", repository, "--folder", "./clusters/", "--login", "env:FLEET_TOKEN",
 		"--allow", "env:CLOUDSCALE_API_TOKEN,file:/etc/ichor/fleet/", "--every", "5m")
 	first := s.source()
@@ -118,7 +118,7 @@ func TestSourceCommands(t *testing.T) {
 		return api.FollowSourceResult{}, nil
 	}, workflow.RegisterOptions{Name: api.TypeFollowSource})
 	s.runWorker(t, w)
-	if out := s.run(exitOK, nil, "source", "add", "fleet", "--adopt", "demo"); strings.Contains(out, "No worker") {
+	if out := s.run(exitOK, nil, "source", "add", "fleet", "--adopt", "demo"); strings.Contains(out, "No running worker") {
 		t.Errorf("a worker is not seen: %s", out)
 	}
 	want := first
@@ -136,9 +136,9 @@ func TestSourceCommands(t *testing.T) {
 	if st := s.schedule().Schedule.State; !st.Paused || !strings.Contains(st.Note, "lunch") {
 		t.Errorf("the schedule is %+v", st)
 	}
-	s.run(exitOK, []string{"paused; go on with: ichor source resume fleet"}, "source", "show", "fleet")
+	s.run(exitOK, []string{"paused; resume it with: ichor source resume fleet"}, "source", "show", "fleet")
 	s.run(exitUsage, []string{"--commit must be the id of a commit"}, "source", "resume", "fleet", "--commit", "main")
-	s.run(exitOK, []string{"Source fleet is followed"}, "source", "resume", "fleet", "--commit", "0123456789")
+	s.run(exitOK, []string{"Source fleet is syncing"}, "source", "resume", "fleet", "--commit", "0123456789")
 	if r := s.requests(); s.schedule().Schedule.State.Paused || len(r) != 1 || !r[0].Retry || r[0].Commit != "0123456789" {
 		t.Errorf("requested %+v", r)
 	}
@@ -179,7 +179,7 @@ func TestSourceCommands(t *testing.T) {
 
 func TestApproveRemovalsOfASource(t *testing.T) {
 	s := newSourceSystem(t)
-	s.run(exitNotFound, []string{"no upgrade of it runs"}, "approve", "demo")
+	s.run(exitNotFound, []string{"no upgrade is running"}, "approve", "demo")
 	src := cluster.GitSource{Name: "fleet", UID: "u1", Repository: "https://git.example.com/fleet", Branch: "main"}
 	if err := s.st.PutSource(t.Context(), src); err != nil {
 		t.Fatal(err)
@@ -188,15 +188,15 @@ func TestApproveRemovalsOfASource(t *testing.T) {
 		{Name: "demo", Commit: "0123456789", Digest: "d1", State: cluster.FollowApproval, Removes: []string{"db", "spare"}},
 		{Name: "other", State: cluster.FollowApplied},
 	}})
-	s.run(exitNotFound, []string{"no upgrade of it runs"}, "approve", "other")
+	s.run(exitNotFound, []string{"no upgrade is running"}, "approve", "other")
 	s.run(exitOK, []string{"Approved: source fleet deletes parts of cluster demo: db, spare"}, "approve", "demo")
 	if r := s.requests(); len(r) != 1 || r[0].Cluster != "demo" || r[0].Digest != "d1" || !slices.Equal(r[0].RemoveGroups, []string{"db", "spare"}) ||
 		r[0].Retry {
 		t.Errorf("requested %+v", r)
 	}
-	s.run(exitConflict, []string{"what waits is commit 0123456, which deletes db, spare"}, "approve", "demo", "--commit", "abcdef0")
+	s.run(exitConflict, []string{"the commit waiting for approval is 0123456, which deletes db, spare"}, "approve", "demo", "--commit", "abcdef0")
 	s.run(exitUsage, []string{"--commit must be the id"}, "approve", "demo", "--commit", "")
-	s.run(exitNotFound, []string{"no source waits"}, "approve", "other", "--commit", "0123456")
+	s.run(exitNotFound, []string{"no source is waiting"}, "approve", "other", "--commit", "0123456")
 	s.run(exitOK, []string{"db, spare (commit 0123456)"}, "approve", "demo", "--commit", "0123456")
 	if r := s.requests(); len(r) != 1 || r[0].Digest != "d1" {
 		t.Errorf("requested %+v", r)
@@ -204,7 +204,7 @@ func TestApproveRemovalsOfASource(t *testing.T) {
 
 	// People who approve upgrades need no store.
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "none"))
-	s.run(exitNotFound, []string{"no upgrade of it runs", "is not known"}, "approve", "demo")
+	s.run(exitNotFound, []string{"no upgrade is running", "Cannot check whether"}, "approve", "demo")
 }
 
 func TestOneClusterOfASource(t *testing.T) {
@@ -227,12 +227,12 @@ func TestOneClusterOfASource(t *testing.T) {
 	s.run(exitOK, []string{"source fleet (demo.yaml, applied, paused)"}, "status", "demo")
 	s.run(exitOK, []string{"demo stays paused", "other stays stopped"}, "source", "resume", "fleet")
 	s.requests()
-	s.run(exitOK, []string{"Cluster demo follows source fleet"}, "source", "resume", "fleet", "--cluster", "demo")
+	s.run(exitOK, []string{"Cluster demo syncs from source fleet"}, "source", "resume", "fleet", "--cluster", "demo")
 	if r := s.requests(); len(r) != 1 || r[0].Resume != "demo" || r[0].Retry || len(s.source().Paused) > 0 {
 		t.Errorf("requested %+v of %+v", r, s.source())
 	}
 
-	const follows = "Cluster demo follows source fleet (demo.yaml, applied)."
+	const follows = "Cluster demo syncs from source fleet (demo.yaml, applied)."
 	s.run(exitUsage, []string{follows, "confirm with --yes"}, "delete", "demo")
 	options := client.StartWorkflowOptions{ID: cluster.LifecycleID("demo"), TaskQueue: api.TaskQueue}
 	if _, err := s.client.ExecuteWorkflow(t.Context(), options, api.TypeApplyCluster); err != nil {
@@ -244,7 +244,7 @@ func TestOneClusterOfASource(t *testing.T) {
 		t.Errorf("requested %+v", r)
 	}
 	s.run(exitOK, nil, "source", "remove", "fleet")
-	if out := s.run(exitUsage, nil, "delete", "demo"); strings.Contains(out, "follows") {
+	if out := s.run(exitUsage, nil, "delete", "demo"); strings.Contains(out, "syncs from") {
 		t.Errorf("a removed source is named: %s", out)
 	}
 }
@@ -268,7 +268,7 @@ func TestWrongSettingsOfSources(t *testing.T) {
 		{"--login is required with SSH", []string{"--repository", "git@git.example.com:fleet"}},
 		{"--known-hosts is required with SSH", []string{"--repository", "git@git.example.com:fleet", "--login", "env:KEY"}},
 		{"--login", []string{"--repository", "https://git.example.com/fleet", "--login", "hunter2"}},
-		{"--allow has an entry that is no reference", []string{"--repository", "https://git.example.com/fleet", "--allow", "hunter2"}},
+		{"--allow has an entry that is not a reference", []string{"--repository", "https://git.example.com/fleet", "--allow", "hunter2"}},
 		{
 			"--allow-url must begin with https:// or http:// and end with a slash",
 			[]string{"--repository", "https://git.example.com/fleet", "--allow-url", "https://example.com/a"},

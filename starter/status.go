@@ -83,18 +83,26 @@ type state struct {
 func newStatus(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status NAME",
-		Short: "Show a cluster, its problems, its running operation and its nodes",
-		Long: `status reads the cluster's record from the store and asks Temporal for its running
-operation: what it does, on which node, since when, and what it waits for. Without Temporal
-it shows the record and lists what is unknown. During an upgrade it shows the plan, the
-nodes, and the questions that wait for you.
+		Short: "Show a cluster's problems, operation and nodes",
+		Long: `status shows a cluster's problems with their remedies, its running operation and its nodes.
+Without Temporal it shows the stored record and lists what is unknown. Scripts should check
+the JSON field health (ok, problem or unknown); phase is only the recorded value.
 
-Workers read the nodes about once a minute, and each group says how long ago that was. Nodes
-that cannot be read, or have not been for too long, are shown as unknown.
+--drift compares machines, network, versions, machine configs, labels, taints, manifests and
+Secrets with the record. It exits with 1 if something differs or is unreachable.
 
---drift compares the cluster with its record: machines and network in the cloud, versions and
-configs of the nodes, labels, taints, manifests and Secrets. It changes nothing, and also
-works during an operation. The exit code is 1 when something differs or does not answer.`,
+Workers read the nodes every --node-interval (a setting of ichor-worker), and each group
+shows the age of its last read. Nodes are unknown if they cannot be read, or if the last
+read is older than --reconcile-interval plus five node intervals (20 minutes by default).
+Stopped or missing machines are detected within --reconcile-interval, or about a minute
+after their node becomes NotReady.
+
+JSON: troubles (what, do), owner (the source), groups (read is the time of the last read,
+silent is set while nodes are unreachable), and doing (what, node, group, since, until,
+waits, seen, retried, do).
+
+JSON with --drift: cluster, want, nodes (each with differs), drifted, differences (where,
+what, remedy, correctable), unknown and running.`,
 		Args: cobra.ExactArgs(1),
 	}
 	drift := c.Flags().Bool("drift", false, "compare the cluster with its record")
@@ -130,7 +138,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 	}
 	s := stateOf(name, rec)
 	if s.Owner, err = ownerOf(ctx, st, rec); err != nil {
-		s.Unknown = append(s.Unknown, "whether a source follows it: "+err.Error())
+		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
 	s.readBackups(ctx, a, st, rec)
 	t, err := a.dial(ctx)
@@ -233,7 +241,7 @@ func (s state) print(out io.Writer, now time.Time) error {
 		}
 		text += readAgo(g, now)
 		if n := len(g.Unknown); n > 0 {
-			text += fmt.Sprintf("; %s with its tags that it did not make", count(n, "machine"))
+			text += fmt.Sprintf("; %s with its tags that it did not create", count(n, "machine"))
 		}
 		fmt.Fprintf(out, "\n%s", printable(text))
 	}
@@ -293,7 +301,7 @@ func (s state) printRecord(out io.Writer, now time.Time) error {
 		row("Phase", "%s", phase)
 	}
 	if s.Owner != nil {
-		row("Follows", "%s", s.Owner)
+		row("Source", "%s", s.Owner)
 	}
 	if s.Cloud.Provider != "" {
 		row("Cloud", "%s, zone %s", s.Cloud.Provider, s.Cloud.Zone)

@@ -92,7 +92,7 @@ func (s state) backupProblem(now time.Time) []problem {
 	if !plan.BackupsStopped(times, now) {
 		if b.Last != nil && b.Last.Proof.Refused != "" {
 			return []problem{{
-				"no etcd starts from the last backup: " + b.Last.Proof.Refused, "update the workers, or the etcd beside them, then: ichor backup " + name,
+				"the latest backup failed its restore test: " + b.Last.Proof.Refused, "update the workers or their etcd binary, then run: ichor backup " + name,
 			}}
 		}
 		// The workers may lack the access that this command has, and remember missing backups when a schedule is created anew.

@@ -22,14 +22,14 @@ func (s state) leftWork() []problem {
 	}
 	out := s.leftControlPlanes()
 	if r := s.record.Rotation; r != nil {
-		text := fmt.Sprintf("the replacement of the %s has not finished, and no operation runs", r.Secret)
+		text := fmt.Sprintf("the rotation of the %s has not finished, and no operation is running", r.Secret)
 		if plan.WorkersAhead(*r) {
 			text += ": " + plan.WorkersAheadHarm
 		}
 		out = append(out, problem{text, fmt.Sprintf("continue it with: ichor rotate %s %s", s.Cluster.Name, r.Secret)})
 	}
 	for _, text := range s.record.FailedAddons() {
-		out = append(out, problem{text, "remove the cause, then run: ichor apply -f FILE"})
+		out = append(out, problem{text, "fix the cause, then run: ichor apply -f FILE"})
 	}
 	return slices.Concat(out, s.leftChange(), s.leftNodes())
 }
@@ -44,12 +44,12 @@ func (s state) leftPhase() []problem {
 	}
 	switch creating := s.Phase == cluster.PhaseCreating || s.Phase == cluster.PhaseFailed; {
 	case s.Phase == cluster.PhaseDeleting && failed != api.TypeDeleteCluster:
-		return []problem{{"the deletion has not finished, and no operation runs", "continue it with: ichor delete " + name}}
+		return []problem{{"the deletion has not finished, and no operation is running", "continue it with: ichor delete " + name}}
 	case creating && s.record.Recovery != nil:
-		return []problem{{"the recovery has not finished, and no operation runs", "continue it with: ichor recover " + name}}
+		return []problem{{"the recovery has not finished, and no operation is running", "continue it with: ichor recover " + name}}
 	case creating && failed != api.TypeProvisionCluster:
 		return []problem{{
-			"the creation has not finished, and no operation runs", "continue it with: ichor provision -f FILE; or remove the cluster: ichor delete " + name,
+			"the creation has not finished, and no operation is running", "continue it with: ichor apply -f FILE; or remove the cluster: ichor delete " + name,
 		}}
 	}
 	return nil
@@ -65,7 +65,7 @@ func (s state) leftChange() []problem {
 	}
 	// An addon that has failed is a problem of its own.
 	if slices.ContainsFunc(rec.Due, func(due string) bool { return rec.AddonProblems[strings.TrimPrefix(due, "addon/")] == "" }) {
-		left = append(left, "nodes, groups and objects may lack what the record has")
+		left = append(left, "nodes, groups and objects may not match the record yet")
 	}
 	if len(rec.FormerAdmins) > 0 {
 		left = append(left, strings.Join(rec.FormerAdmins, ", ")+" may still have access")
@@ -82,7 +82,7 @@ func (s state) leftChange() []problem {
 	if rec.Spec.ControlPlane.Replicas == 1 {
 		do += " --single-control-plane"
 	}
-	return []problem{{"a change has not finished, and no operation runs: " + strings.Join(left, "; "), do}}
+	return []problem{{"a change has not finished, and no operation is running: " + strings.Join(left, "; "), do}}
 }
 
 // controlPlanes returns the members of the control planes' group that are not being deleted. It reports whether the group has
@@ -125,7 +125,7 @@ func (s state) leftControlPlanes() []problem {
 	switch want := s.record.Spec.ControlPlane.Replicas; {
 	case slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.Kept }), len(out) > 0 && len(out) == len(s.record.ControlPlanes):
 		return []problem{{
-			"a restoration has not finished, and no operation runs",
+			"a restore has not finished, and no operation is running",
 			"continue it, with the key of its snapshot if that was not the latest: ichor restore " + name + " --snapshot latest",
 		}}
 	case len(out) == 0 && len(members) != want:
@@ -151,12 +151,12 @@ func (s state) leftNodes() []problem {
 				if !released {
 					out = append(out, problem{
 						"node " + h.Node + " is cordoned for a removal that has not finished",
-						"finish it, or take it back, with the cluster's file: ichor apply -f FILE",
+						"finish or revert it with the cluster's file: ichor apply -f FILE",
 					})
 				}
 			case h.Holder == "":
 				out = append(out, problem{
-					"node " + h.Node + " is cordoned for a deletion that does not continue", "replace it: ichor replace " + s.Cluster.Name + " " + h.Node,
+					"node " + h.Node + " is cordoned for a deletion that has stopped", "replace it: ichor replace " + s.Cluster.Name + " " + h.Node,
 				})
 			case !released:
 				what := "kept from the autoscaler"

@@ -42,8 +42,8 @@ func TestLeftWorkIsNamed(t *testing.T) {
 		do    string // empty for no problem
 	}{
 		"nothing":           {func(*state) {}, ""},
-		"a creation":        {func(s *state) { s.Phase = cluster.PhaseCreating }, "ichor provision -f FILE"},
-		"a failed creation": {func(s *state) { s.Phase = cluster.PhaseFailed }, "ichor provision -f FILE"},
+		"a creation":        {func(s *state) { s.Phase = cluster.PhaseCreating }, "ichor apply -f FILE"},
+		"a failed creation": {func(s *state) { s.Phase = cluster.PhaseFailed }, "ichor apply -f FILE"},
 		"a recovery":        {func(s *state) { s.Phase, s.record.Recovery = cluster.PhaseCreating, &cluster.Recovery{} }, "ichor recover demo"},
 		"a deletion":        {func(s *state) { s.Phase = cluster.PhaseDeleting }, "ichor delete demo"},
 		"a deleted cluster": {func(s *state) { s.Phase, s.record.Due = cluster.PhaseDeleted, []string{"groups"} }, ""},

@@ -20,7 +20,7 @@ func (s *state) querySteps(ctx context.Context, t client.Client) {
 		for _, child := range l.children {
 			if kind := child.GetWorkflowTypeName(); (kind == api.TypeUpgradeNode || kind == api.TypeHoldImage) && lostChild(ctx, t, child) {
 				s.cutOff = append(s.cutOff, problem{
-					"the operation waits for ever: the reset of an earlier run has terminated its step " + child.GetWorkflowId(),
+					"the operation is stuck: resetting an earlier run terminated its step " + child.GetWorkflowId(),
 					"end it with: temporal workflow terminate --workflow-id " + cluster.LifecycleID(name) + "; then run its command again",
 				})
 			}
@@ -31,7 +31,7 @@ func (s *state) querySteps(ctx context.Context, t client.Client) {
 		for _, m := range g.Members {
 			if id := cluster.NodeWorkID(name, m.Name); s.unlocked && m.Lease != nil && m.Lease.Holder == id && waitsForAPerson(ctx, t, id) {
 				s.cutOff = append(s.cutOff, problem{
-					"the work on node " + m.Name + " waits, and its operation has ended", "let it try again: ichor resume " + name +
+					"the work on node " + m.Name + " is still waiting, but its operation has ended", "let it try again: ichor resume " + name +
 						"; or release the node: temporal workflow cancel --workflow-id " + id,
 				})
 			}

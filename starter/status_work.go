@@ -147,7 +147,7 @@ func (r workReader) describe(w work, p *workflowpb.PendingActivityInfo, schedule
 	return w
 }
 
-const freePods = "if a disruption budget holds a pod, give it more ready replicas or relax the budget: kubectl get pdb -A"
+const freePods = "if a disruption budget blocks an eviction, give it more ready replicas or relax the budget: kubectl get pdb -A"
 
 // remedies are for activities that may wait for a person, by their types.
 var remedies = map[string]string{"DrainForWork": freePods, "DrainNode": freePods}

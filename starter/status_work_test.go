@@ -140,7 +140,7 @@ func TestStatusNamesAStepThatAResetHasEnded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.ichor(t, "status", "demo").wants(t, exitOK, "waits for ever", remedy)
+	s.ichor(t, "status", "demo").wants(t, exitOK, "is stuck", remedy)
 }
 
 // The reset of an upgrade lets the work on a node go on. Once that is blocked, nothing else would show it.

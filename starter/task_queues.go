@@ -181,5 +181,5 @@ func (a *app) endUnbegun(ctx context.Context, t client.Client, name, runID strin
 	if err := t.TerminateWorkflow(ctx, s.id, s.runID, "canceled before it began"); err != nil && !ended(err) {
 		return "", temporalFault("end "+s.kind, err)
 	}
-	return printable(fmt.Sprintf("%s waited on task queue %s, where no worker began it; it has changed nothing, and is ended", s.kind, s.queue)), nil
+	return printable(fmt.Sprintf("%s waited on task queue %s, where no worker started it; it changed nothing and was terminated", s.kind, s.queue)), nil
 }

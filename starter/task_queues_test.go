@@ -111,7 +111,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 			"watch demo": exitUnavailable, "resume demo": exitUnavailable, "pause demo": exitUnavailable, "approve demo": exitUnavailable,
 			"provision -f FILE": exitConflict, "apply -f FILE --yes": exitConflict, "upgrade demo": exitConflict, "replace demo demo-cp-abcde": exitConflict,
 		})
-		s.ichor(t, "cancel", "demo").wants(t, exitOK, "task queue ichr", "it has changed nothing, and is ended")
+		s.ichor(t, "cancel", "demo").wants(t, exitOK, "task queue ichr", "it changed nothing and was terminated")
 		c := s.ichor(t, "status", "demo")
 		c.wants(t, exitOK, "Note: the last run has changed nothing")
 		c.lacks(t, "✘ RollingUpgrade", "no answer")
@@ -120,7 +120,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 	t.Run("the lock of a name without a cluster", func(t *testing.T) {
 		s.mistype(t, cluster.LifecycleID("new"), api.TypeDeleteCluster)
 		tell(t, "end it with: ichor cancel new", map[string]int{"status new": exitOK, "list": exitOK})
-		s.ichor(t, "delete", "--yes", "new").wants(t, exitOK, "it has changed nothing, and is ended", `Cluster "new" is deleted`)
+		s.ichor(t, "delete", "--yes", "new").wants(t, exitOK, "it changed nothing and was terminated", `Cluster "new" is deleted`)
 	})
 
 	t.Run("a group and a backup", func(t *testing.T) {
@@ -168,6 +168,6 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		a.cfg.TaskQueue = api.TaskQueue
 		until(t, "the worker has refused it", func() bool { return a.strandedRun(t.Context(), s.client, options.ID) != nil })
 		s.ichor(t, "status", "typo").wants(t, exitOK, "whose workers cannot run it; it has changed nothing", "ichor cancel typo")
-		s.ichor(t, "cancel", "typo").wants(t, exitOK, "is ended")
+		s.ichor(t, "cancel", "typo").wants(t, exitOK, "was terminated")
 	})
 }

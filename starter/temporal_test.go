@@ -387,5 +387,5 @@ func (s *server) provisions(t *testing.T) {
 			t.Errorf("not a line of JSON: %q", line)
 		}
 	}
-	s.ichor(t, "resume", "demo").wants(t, exitNotFound, "no operation of it runs")
+	s.ichor(t, "resume", "demo").wants(t, exitNotFound, "no operation is running")
 }

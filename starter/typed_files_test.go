@@ -150,7 +150,7 @@ func decoded(t *testing.T, file string) cluster.Cluster {
 // samePlan plans a spec whose manifest is that of the recorded cluster.
 func samePlan(t *testing.T, file string) string {
 	out, _ := ichor(t, exitOK, "plan", "-f", file)
-	if strings.Contains(out, "Provision changes nothing") {
+	if strings.Contains(out, "No changes") {
 		return ""
 	}
 	return out

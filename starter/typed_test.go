@@ -45,7 +45,7 @@ func TestDocumentsAreComparedByMeaning(t *testing.T) {
 			asRecorded(t, first)
 			for name, body := range forms {
 				out, _ := ichor(t, exitOK, "plan", "-f", specWithManifest(t, body), "--offline")
-				if !strings.Contains(out, "Provision changes nothing: the cluster exists and its spec is the same") {
+				if !strings.Contains(out, "No changes: the cluster exists and its spec is the same") {
 					t.Errorf("%s: %s", name, out)
 				}
 			}
@@ -62,7 +62,7 @@ func TestPatchesAreComparedByMeaning(t *testing.T) {
 	recorded(t, file)
 	edit(t, file, "sysctls: {a: \"1\", b: \"2\"}", "# as the vendor wants\n              sysctls: {b: '2', a: '1'}")
 	out, _ := ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "Provision changes nothing")
+	wantText(t, out, "No changes")
 	edit(t, file, "a: '1'", "a: '3'")
 	out, _ = ichor(t, exitOK, "plan", "-f", file)
 	wantText(t, out, "spec.nodeGroups[general].patches is ", "Machine config of node group general: no reboot",
@@ -77,16 +77,16 @@ func TestFileAfterAnUpgradeOfTalos(t *testing.T) {
 	changeRecord(t, func(rec *cluster.Record) { rec.Spec.Talos = cluster.Talos{Version: "v1.14.1", Contract: "v1.13"} })
 	edit(t, file, "version: v1.13.5", "version: v1.14.1")
 	out, _ := ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "Provision changes nothing: the cluster exists and its spec is the same")
+	wantText(t, out, "No changes: the cluster exists and its spec is the same")
 	_, errOut := ichor(t, exitUnavailable, "provision", "-f", file)
 	wantText(t, errOut, "reach Temporal")
 	edit(t, file, "version: v1.14.1\n", "version: v1.14.1\n    contract: v1.14\n") // follows from the version, too
 	out, _ = ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "Provision changes nothing")
+	wantText(t, out, "No changes")
 
 	changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseDeleted })
 	out, _ = ichor(t, exitOK, "plan", "-f", file, "--offline")
-	wantText(t, out, "config contract v1.14", "Provision creates the cluster")
+	wantText(t, out, "config contract v1.14", "Apply creates the cluster")
 }
 
 // changeRecord changes the record of the cluster demo, and its digest with its spec.
@@ -154,8 +154,8 @@ func TestAdviceForAClusterInUse(t *testing.T) {
 		},
 		{
 			"network", "cidr: 10.200.0.0/24", "cidr: 10.201.0.0/24", exitInvalid,
-			[]string{"spec.network.cidr is 10.201.0.0/24, it was 10.200.0.0/24", "refused: the network is set", "once you have set these back"},
-			[]string{"once you have set these back", "spec.network.cidr: cannot be changed by an upgrade; the network is set"},
+			[]string{"spec.network.cidr is 10.201.0.0/24, it was 10.200.0.0/24", "refused: the network is set", "once you revert these"},
+			[]string{"once you revert these", "spec.network.cidr: cannot be changed by an upgrade; the network is set"},
 		},
 		{
 			"group", "name: general", "name: db", exitOK,

@@ -25,22 +25,17 @@ type upgradeCommands struct{ *app }
 func newUpgrade(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "upgrade NAME",
-		Short: "Change the versions, extensions or configs of a cluster, node by node",
-		Long: `upgrade changes the Talos version, the system extensions, the Kubernetes version or the
-machine configs of a cluster, one node after the other, and shows the progress. It checks
-every node first and lists all problems before anything changes. Ctrl-C only stops
-watching: the upgrade continues, and ichor watch shows it again.
+		Short: "Upgrade Talos, Kubernetes or extensions, node by node",
+		Long: `upgrade changes the Talos version, system extensions or Kubernetes version node by node,
+after pre-flight checks of every node. Without flags it finishes an interrupted upgrade.
+Control it with ichor pause, resume, approve, skip-node and cancel.
 
-Only the given settings change. Without any, upgrade finishes an earlier one: it updates
-the nodes that differ from the cluster's record. --plan only prints the plan; the exit code
-is 4 when the upgrade would be refused.
+Exit codes, also with --dry-run: 3 if the request is invalid, 4 if the upgrade is refused.
 
-With -f the cluster gets the spec of the file: new node groups are created, and those that
-the file lacks are drained and deleted, after a question or with --yes. It asks, too,
-before a patch replaces machines.
-
-Control it with ichor pause, resume, approve, skip-node and cancel.`,
-		Example: `  ichor upgrade demo --talos v1.14.1 --kubernetes v1.37.0 --plan
+With -f it applies a whole spec, and asks before it deletes node groups, replaces machines
+for a patch, or locks out this host with new adminCIDRs. Unlike ichor apply, it keeps
+machines above max and does not correct drift of the network, labels and taints.`,
+		Example: `  ichor upgrade demo --talos v1.14.1 --kubernetes v1.37.0 --dry-run
   ichor upgrade demo --talos v1.14.1 --kubernetes v1.37.0 --max-unavailable 10% --canary --soak 30m
   ichor upgrade demo --extensions siderolabs/iscsi-tools,siderolabs/util-linux-tools
   ichor upgrade demo -f demo.yaml --strategy careful.yaml --window "sat,sun 22:00 6h"
@@ -133,24 +128,24 @@ type upgradeFlags struct {
 	talos, kubernetes, schematic, file string
 	extensions                         []string
 	noExtensions, plan, detach, yes    bool
-	restore                            bool // of ichor apply
+	restore                            bool                  // of ichor apply
+	configs                            []cluster.GroupConfig // what the plan of ichor apply changes in machine configs
 	given                              func(flag string) bool
 	strategyFlags
 }
 
 func (u *upgradeFlags) add(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&u.talos, "talos", "", "wanted Talos version, like v1.14.1")
-	f.StringVar(&u.kubernetes, "kubernetes", "", "wanted Kubernetes version, like v1.37.0")
-	f.StringSliceVar(&u.extensions, "extensions", nil, "wanted system extensions, comma-separated; all others are removed")
+	f.StringVar(&u.talos, "talos", "", "target Talos version, such as v1.14.1")
+	f.StringVar(&u.kubernetes, "kubernetes", "", "target Kubernetes version, such as v1.37.0")
+	f.StringSliceVar(&u.extensions, "extensions", nil, "complete list of system extensions; others are removed")
 	f.BoolVar(&u.noExtensions, "no-extensions", false, "remove all system extensions")
-	f.StringVar(&u.schematic, "schematic", "", "wanted Image Factory schematic, instead of --extensions")
-	f.StringVarP(&u.file, "file", "f", "", "wanted cluster spec; - for standard input. The other flags override it")
-	f.BoolVar(&u.plan, "plan", false, "check every node and print the plan, without changing anything")
-	f.BoolVar(&u.detach, "detach", false, "start the workflow and return")
-	f.BoolVarP(&u.yes, "yes", "y", false,
-		"do not ask before node groups that the file lacks are deleted, a patch replaces machines, or new adminCIDRs lock out this host; "+
-			"required where standard input is no terminal")
+	f.StringVar(&u.schematic, "schematic", "", "Image Factory schematic, instead of --extensions")
+	f.StringVarP(&u.file, "file", "f", "", "cluster spec, or - for standard input; other flags override it")
+	f.BoolVar(&u.plan, "dry-run", false, "run the pre-flight checks and print the plan")
+	olderFlag(c, "plan", "dry-run")
+	f.BoolVar(&u.detach, "detach", false, "start the operation and return")
+	f.BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	u.strategyFlags.add(c)
 	u.given = f.Changed
 }
@@ -182,7 +177,7 @@ func (u *upgradeFlags) change(in *api.UpgradeInput) error {
 		wrong = append(wrong, "only one of -f and --strategy can be standard input")
 	}
 	if u.plan && u.detach {
-		wrong = append(wrong, "--plan waits for its answer, so it cannot be combined with --detach")
+		wrong = append(wrong, "--dry-run cannot be combined with --detach")
 	}
 	if len(wrong) > 0 {
 		return usageError{errors.New(strings.Join(wrong, "; "))}
@@ -239,7 +234,8 @@ func (u *upgradeFlags) consent(a *app, rec cluster.Record, l *loaded) ([]string,
 	var gone []string
 	for _, g := range plan.RemovedGroups(rec.Spec, l.Cluster.Spec) {
 		if !u.yes {
-			text := fmt.Sprintf("The given spec lacks the node group %q of cluster %q: its nodes are drained and its machines deleted.", g.Name, rec.Ref.Name)
+			text := fmt.Sprintf("The spec no longer has the node group %q of cluster %q: its nodes will be drained and its machines deleted.",
+				g.Name, rec.Ref.Name)
 			if err := a.confirmed("remove node group "+g.Name, text, g.Name); err != nil {
 				return nil, err
 			}
@@ -344,7 +340,7 @@ func (a upgradeCommands) planOnly(ctx context.Context, t client.Client, rec clus
 	}
 	// Workers of earlier releases plan under the cluster's lock.
 	if err := a.checkUnlocked(ctx, t, in.Cluster); err != nil {
-		return api.UpgradeResult{}, fmt.Errorf("%w; how far it is: ichor status %s", err, in.Cluster)
+		return api.UpgradeResult{}, fmt.Errorf("%w; check its progress with: ichor status %s", err, in.Cluster)
 	}
 	run, err := a.startUpgrade(ctx, t, rec, in)
 	if err != nil {
@@ -383,7 +379,8 @@ func (a upgradeCommands) upgraded(r api.UpgradeResult) error {
 	if a.cfg.Output == outputJSON {
 		return a.printResult(r)
 	}
-	fmt.Fprintf(a.out, "\n%s\n", printable(sentence(r.Message)))
+	fmt.Fprintln(a.out)
+	printMessage(a.out, r.Message)
 	if r.To != (plan.Versions{}) {
 		fmt.Fprintf(a.out, "  runs:    %s\n", versionsText(r.To))
 	}

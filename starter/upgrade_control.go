@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,16 +17,13 @@ import (
 func newApprove(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "approve NAME [NODE]",
-		Short: "Approve the next step of an upgrade",
-		Long: `approve lets an upgrade continue that was started with --approve stage or --approve node
-and waits before its next step. With NODE it approves only the step on that node, so that
-a late answer does not approve another step.
-
-Without an upgrade it lets a source delete what the cluster's file in Git no longer has. With
---commit it approves only that, and only for the file of this commit, also while an upgrade runs.`,
+		Short: "Approve an upgrade step, or deletions from Git",
+		Long: `approve continues an upgrade that is waiting for approval. With NODE it approves only that
+node's step. If no upgrade is running, it approves the deletions that a Git source is
+waiting for.`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	commit := c.Flags().String("commit", "", "commit of a source whose deletions you have reviewed")
+	commit := c.Flags().String("commit", "", "approve only the deletions of this commit, even during an upgrade")
 	step := upgradeRequestCommand(a, c, api.SignalApprove).RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("commit") {
@@ -42,9 +38,10 @@ func newSkipNode(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "skip-node NAME NODE",
 		Short: "Skip a node in a running upgrade",
-		Long: `skip-node makes a running upgrade skip a node that is pending, failed or blocked. A blocked
-node is first brought to a safe state and uncordoned. The node keeps its current system;
-ichor upgrade updates it later.`,
+		Long: `skip-node skips a pending, failed or blocked node in a running upgrade. A blocked node is
+returned to a safe state and uncordoned. The next upgrade updates it.
+
+It also ends the wait for a machine that is joining or leaving.`,
 		Args: cobra.ExactArgs(2),
 	}
 	return upgradeRequestCommand(a, c, api.SignalSkipNode)
@@ -86,7 +83,7 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 	}
 	switch s := a.strandedRun(ctx, t, cluster.LifecycleID(name)); {
 	case l == nil || !l.Running:
-		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade of it runs")
+		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade is running")
 	case s.mistaken():
 		return s.err(fault.Unavailable, op+" cluster "+name)
 	case l.runsAs() != api.TypeRollingUpgrade:
@@ -129,7 +126,7 @@ func askedStep(ctx context.Context, t client.Client, name, runID string, wait ti
 				return nil, interrupted{}
 			}
 			return nil, fault.New(fault.Unavailable, "approve cluster "+name,
-				"no answer within %s which step waits, so nothing was approved; check that ichor-worker runs, then run the command again", wait)
+				"could not read within %s which step is waiting, so nothing was approved; check that ichor-worker runs, then run the command again", wait)
 		case <-time.After(pollEvery):
 		}
 	}
@@ -162,16 +159,17 @@ func (a upgradeCommands) requestUpgrade(
 func newCancel(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cancel NAME",
-		Short: "Stop the running operation of a cluster at its next safe point",
-		Long: `cancel stops the running operation of a cluster at its next safe point, and waits for that.
+		Short: "Stop a cluster's running operation at a safe point",
+		Long: `cancel stops a cluster's running operation at its next safe point and reports what was done.
+Run the original command again to continue.
 
-An upgrade starts no other node. A node that was not rebooted yet keeps its system and is
-uncordoned; a rebooted one is finished. The report lists what was and was not done, and
-ichor upgrade continues later. A creation is rolled back or kept, as its spec says. A
-deletion stops half-way, and ichor delete continues it.`,
+An upgrade finishes nodes that have already rebooted and uncordons the others. A creation is
+rolled back or kept, according to spec.onFailure.
+
+A run that no worker has started is terminated.`,
 		Args: cobra.ExactArgs(1),
 	}
-	detach := c.Flags().Bool("detach", false, "request the cancellation and do not wait for it")
+	detach := c.Flags().Bool("detach", false, "do not wait for the operation to stop")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		return upgradeCommands{a}.cancel(cmd.Context(), args[0], *detach)
 	}
@@ -184,7 +182,7 @@ var cancelEffects = map[string]string{
 	api.TypeProvisionCluster: "it stops at the next safe point and rolls back or keeps its resources, as the spec says",
 	api.TypeApplyCluster:     "it stops at the next safe point; ichor apply continues it",
 	api.TypeDeleteCluster:    "it stops at the next safe point; ichor delete continues it",
-	api.TypeRollbackNode:     "a node that did not get the command to boot its other slot yet keeps its system, any other is finished",
+	api.TypeRollbackNode:     "the rollback is finished if the node is already rebooting, and dropped otherwise",
 	api.TypeRestoreCluster:   "it stops before its next step; ichor restore continues it",
 	api.TypeReplaceNode:      "it stops before its next step; ichor replace continues it",
 	api.TypeRotateSecrets:    "it stops before its next step, and says how to continue",
@@ -200,7 +198,7 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 	}
 	defer t.Close()
 	if l == nil || !l.Running {
-		return fault.New(fault.NotFound, "cancel cluster "+name, "no operation of it runs")
+		return fault.New(fault.NotFound, "cancel cluster "+name, "no operation is running")
 	}
 	// Without a run id, since an upgrade may have continued in a new run.
 	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), ""); err != nil {
@@ -239,6 +237,7 @@ func (a upgradeCommands) printCanceled(text string, err error) error {
 	if a.cfg.Output == outputJSON {
 		return a.printResult(map[string]string{"message": text})
 	}
-	fmt.Fprintf(a.out, "\n%s\n", printable(sentence(strings.TrimSpace(text))))
+	fmt.Fprintln(a.out)
+	printMessage(a.out, text)
 	return nil
 }

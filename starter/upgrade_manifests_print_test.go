@@ -47,7 +47,7 @@ Objects that Talos renders:
 Assumptions:
   compared as demo-cp-1 renders them now
 
-No node has to change, and nothing was changed. Run without --plan to update the objects.
+No node has to change, and nothing was changed. Run without --dry-run to update the objects.
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Error(diff)

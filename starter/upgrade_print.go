@@ -48,13 +48,13 @@ func printUpgradePlan(out io.Writer, name string, r api.UpgradeResult, may bool)
 	switch {
 	case len(p.Refusals) > 0 || !may:
 	case len(p.Stages) == 0 && len(p.Changes) > 0:
-		fmt.Fprintln(out, "\nNo existing node has to change, and nothing was changed. Run without --plan to apply the settings.")
+		fmt.Fprintln(out, "\nNo existing node has to change, and nothing was changed. Run without --dry-run to apply the settings.")
 	case len(p.Stages) == 0 && changesObjects(r):
-		fmt.Fprintln(out, "\nNo node has to change, and nothing was changed. Run without --plan to update the objects.")
+		fmt.Fprintln(out, "\nNo node has to change, and nothing was changed. Run without --dry-run to update the objects.")
 	case len(p.Stages) == 0:
 		fmt.Fprintln(out, "\nNothing to do.")
 	default:
-		fmt.Fprintln(out, "\nNothing was changed. Run without --plan to start the upgrade.")
+		fmt.Fprintln(out, "\nNothing was changed. Run without --dry-run to start the upgrade.")
 	}
 	return nil
 }

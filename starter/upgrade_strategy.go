@@ -26,15 +26,15 @@ type strategyFlags struct {
 
 func (s *strategyFlags) add(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&s.strategyFile, "strategy", "", "YAML or JSON file with the upgrade strategy; - for standard input")
-	f.StringVar(&s.unavailable, "max-unavailable", "", "nodes of a node group to upgrade at the same time: a number or a percentage (default 1)")
-	f.BoolVar(&s.canary, "canary", false, "upgrade one worker first")
+	f.StringVar(&s.strategyFile, "strategy", "", "YAML or JSON file with the rollout strategy; - for standard input")
+	f.StringVar(&s.unavailable, "max-unavailable", "", "number or percentage of a group's nodes to update at once (default 1)")
+	f.BoolVar(&s.canary, "canary", false, "update one worker node first")
 	f.DurationVar(&s.soak, "soak", 0, "how long the canary must be healthy before other nodes follow")
-	f.StringVar(&s.approve, "approve", "", "ask before each stage or each node: stage or node")
-	f.BoolVar(&s.single, "single-control-plane", false, "accept an outage of the Kubernetes API of a cluster with one control plane")
-	f.IntVar(&s.budget, "failure-budget", 0, "number of failed nodes to tolerate; with one more, no other node is started")
-	f.DurationVar(&s.drain, "drain-timeout", 0, "how long a drain may take before the upgrade waits for you (default 10m)")
-	f.StringArrayVar(&s.windows, "window", nil, `when nodes may be started, in UTC, as "sat,sun 22:00 6h" or "22:00 6h"; may be repeated`)
+	f.StringVar(&s.approve, "approve", "", "require approval before each \"stage\" or each \"node\"")
+	f.BoolVar(&s.single, "single-control-plane", false, "allow Kubernetes API downtime on a cluster with one control plane")
+	f.IntVar(&s.budget, "failure-budget", 0, "number of failed nodes to tolerate before the rollout stops")
+	f.DurationVar(&s.drain, "drain-timeout", 0, "how long a drain may take before the operation blocks (default 10m)")
+	f.StringArrayVar(&s.windows, "window", nil, `maintenance window in UTC, such as "sat,sun 22:00 6h" or "22:00 6h"; repeatable`)
 	s.changed = f.Changed
 }
 

@@ -73,7 +73,7 @@ func TestUpgrading(t *testing.T) {
 			t.Errorf("who stops watching an upgrade is told to delete the cluster: %s", c.err.String())
 		}
 		s.ichor(t, "cancel", "demo").wants(t, exitOK, "Canceling RollingUpgrade", "a rebooted one is finished",
-			"Canceled: 1 nodes were upgraded; not done: demo-a-aaaa1")
+			"Canceled: 1 nodes were upgraded\n  not done: demo-a-aaaa1")
 		s.ichor(t, "status", "demo").wants(t, exitOK, "RollingUpgrade, canceled",
 			"✘ RollingUpgrade has ended: canceled: 1 nodes were upgraded; not done: demo-a-aaaa1")
 
@@ -101,7 +101,7 @@ func TestUpgrading(t *testing.T) {
 		}
 		s.ichor(t, "pause", "refused").wants(t, exitConflict, "ProvisionCluster runs (run ", "only upgrades accept this request")
 		s.ichor(t, "upgrade", "refused").wants(t, exitConflict, "ProvisionCluster, running since")
-		s.ichor(t, "resume", "refused", "--reason", "x").wants(t, exitUsage, "--reason goes with CLUSTER/GROUP or a running upgrade only")
+		s.ichor(t, "resume", "refused", "--reason", "x").wants(t, exitUsage, "--reason requires CLUSTER/GROUP or a running upgrade")
 		s.ichor(t, "resume", "refused").wants(t, exitOK, "Resumed 1 run")
 	})
 }
@@ -162,7 +162,7 @@ func (s *server) controlsTheUpgrade(t *testing.T) {
 	for _, op := range []string{"pause", "approve", "cancel"} {
 		s.ichor(t, op, "demo").wants(t, exitNotFound)
 	}
-	s.ichor(t, "skip-node", "demo", "x").wants(t, exitNotFound, "no upgrade of it runs")
+	s.ichor(t, "skip-node", "demo", "x").wants(t, exitNotFound, "no upgrade is running")
 }
 
 func (s *server) sendsTheUpgrade(t *testing.T, file string) {
@@ -215,7 +215,7 @@ func (s *server) showsDrift(t *testing.T) {
 	c := s.ichor(t, "status", "demo", "--drift")
 	c.wants(t, exitOK, "Recorded versions of cluster demo: Talos v1.13.5, Kubernetes v1.36.3", "ok 1234567890ab")
 	c = s.ichor(t, "status", "silent", "--drift")
-	c.wants(t, exitFailed, "no answer: it does not answer", "drifted 1234567890ab", "1 difference, 1 not known",
+	c.wants(t, exitFailed, "no answer: it does not answer", "drifted 1234567890ab", "1 difference, 1 unknown",
 		"another machine config  ichor apply -f FILE", "only versions and machine configs were compared")
 	c = s.ichor(t, "status", "silent", "--drift", "-o", "json")
 	c.wants(t, exitFailed)

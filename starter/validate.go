@@ -12,8 +12,11 @@ import (
 func newValidate(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "validate -f FILE",
-		Short: "Check a spec and its documents, without Temporal or a cloud",
-		Args:  cobra.NoArgs,
+		Short: "Check a spec offline",
+		Long: `validate checks a spec and its documents without Temporal or a cloud, and lists every
+problem with its line and field. Settings that the existing cluster already has only cause
+warnings.`,
+		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -37,7 +40,7 @@ func newValidate(a *app) *cobra.Command {
 }
 
 func newSpec(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "spec", Short: "Publish specs for other tools, print their schema", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "spec", Short: "Publish a spec for other tools, or print the schema", Args: cobra.NoArgs}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	c.AddCommand(newSpecPublish(a), newSpecSchema(a))
 	return c
@@ -46,9 +49,11 @@ func newSpec(a *app) *cobra.Command {
 func newSpecPublish(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "publish -f FILE",
-		Short: "Store the documents of a spec and print the JSON to start a workflow with",
-		Long: `publish checks a spec, stores its documents encrypted, and prints the same spec with
-references in their place. This is the input for other tools, such as the temporal CLI:
+		Short: "Store a spec's documents and print the workflow input",
+		Long: `publish stores a spec's documents encrypted, and prints the spec as JSON with references to
+them.
+
+Use the output to start a workflow with another tool, such as the temporal CLI:
 
   ichor spec publish -f demo.yaml > demo.json
   temporal workflow start --type ProvisionCluster --task-queue ichor \

@@ -18,8 +18,10 @@ import (
 func newWatch(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch NAME | CLUSTER/GROUP",
-		Short: "Show the running operation of a cluster until it ends, or a node group until it has its size",
-		Args:  cobra.ExactArgs(1),
+		Short: "Show the progress of an operation or a node group",
+		Long: `watch shows a cluster's running operation until it ends, or the status if there is none. For
+a node group it waits and exits like ichor scale --wait.`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, name := cmd.Context(), args[0]
 			if strings.Contains(name, "/") {
@@ -34,7 +36,7 @@ func newWatch(a *app) *cobra.Command {
 			}
 			defer t.Close()
 			if l == nil || !l.Running {
-				fmt.Fprintln(a.err, "No operation of this cluster runs.")
+				fmt.Fprintln(a.err, "No operation is running on this cluster.")
 				return a.printState(ctx, name)
 			}
 			return a.watch(ctx, t, name, l)
@@ -67,7 +69,8 @@ func (a *app) watch(ctx context.Context, t client.Client, name string, l *lifecy
 	if a.cfg.Output == outputJSON {
 		return a.printResult(r)
 	}
-	fmt.Fprintf(a.out, "\n%s\n", sentence(r.Message))
+	fmt.Fprintln(a.out)
+	printMessage(a.out, r.Message)
 	return nil
 }
 

@@ -239,10 +239,10 @@ func TestDefaultsOfTheWorker(t *testing.T) {
 	}
 }
 
-// TestReferenceNamesEverything checks that the reference explains all settings, commands, names,
-// kinds of errors and metrics of the code.
+// TestReferenceNamesEverything checks that the reference explains all settings, names, kinds of errors and
+// metrics of the code. A test in starter generates cli.md.
 func TestReferenceNamesEverything(t *testing.T) {
-	starter, worker := parse(t, "starter"), parse(t, "worker")
+	worker := parse(t, "worker")
 	flags := func(names []string) []string {
 		var out []string
 		for _, n := range names {
@@ -257,16 +257,6 @@ func TestReferenceNamesEverything(t *testing.T) {
 		}
 		return out
 	}
-	var commands []string
-	for _, use := range fields(starter, "Use") {
-		if name, _, _ := strings.Cut(use, " "); name != "ichor" && name != "spec" {
-			commands = append(commands, use)
-		}
-	}
-	flagMethods := []string{"Bool", "BoolP", "String", "StringP", "Duration", "Int", "StringSlice"}
-	varMethods := []string{"BoolVar", "StringVar", "StringSliceVar", "DurationVar", "IntVar"}
-	commandFlags := append(arguments(starter, 0, flagMethods...), arguments(starter, 1, varMethods...)...)
-	commandFlags = slices.DeleteFunc(commandFlags, func(s string) bool { return strings.Contains(s, " ") })
 	settings := []string{"Text", "List", "Bool", "Duration", "DurationOf", "DurationOrOff", "Number", "Count"}
 	for _, tc := range []struct {
 		page  string
@@ -277,9 +267,6 @@ func TestReferenceNamesEverything(t *testing.T) {
 		{"worker.md", "setting", 31, flags(arguments(worker, 0, settings...))},
 		{"provider.md", "setting", 20, flags(arguments(parse(t, "grpcprovider"), 0, settings...))},
 		{"provider.md", "metric", 10, providerMetrics(t)},
-		{"cli.md", "setting", 8, flags(fields(starter, "name"))},
-		{"cli.md", "flag", 6, flags(commandFlags)},
-		{"cli.md", "command", 11, commands},
 		{"workflows.md", "name", 12, quoted(constants(parse(t, "workflows/api"), "Type", "Signal", "Query"))},
 		{"workflows.md", "search attribute", 4, quoted(arguments(parse(t, "workflows/api"), 0, "NewSearchAttributeKeyKeyword"))},
 		{"errors.md", "kind", 12, quoted(kinds(parse(t, "internal/fault")))},

@@ -50,13 +50,13 @@ func (l *life) leaves(volumes ...string) {
 
 func TestDeleteWhatControllersMade(t *testing.T) {
 	withMade(t, "volumes stay until they are asked for", func(l *life) {
-		l.says("goes   the load balancer of Service default/web\n  stays  the volume of PersistentVolumeClaim default/data", "delete", demo)
+		l.says("delete the load balancer of Service default/web\n  keep   the volume of PersistentVolumeClaim default/data", "delete", demo)
 		l.deletes("", "volume data (PersistentVolumeClaim default/data): to delete it, run: ichor delete demo --delete-volumes",
 			"volume kept (PersistentVolumeClaim default/kept): its reclaim policy is Retain")
 		l.leaves("data", "kept")
 		l.deletes("")
 		l.leaves("data", "kept")
-		l.deletes("--delete-volumes", "goes   the volume of PersistentVolumeClaim default/data", "(0 machines, 1 resource)")
+		l.deletes("--delete-volumes", "delete the volume of PersistentVolumeClaim default/data", "(0 machines, 1 resource)")
 		l.leaves("kept")
 	})
 

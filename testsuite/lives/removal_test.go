@@ -84,7 +84,7 @@ func TestRemovalOfGroupIsTakenBack(t *testing.T) {
 				l.removeUntilDrain()
 				tc.end(l)
 				f.sysctl, f.talos, f.kubernetes = tc.sysctl, tc.talos, tc.kubernetes
-				l.takeBack(f, "its removal is taken back", "group batch: is paused for a removal")
+				l.takeBack(f, "its removal is canceled", "group batch: is paused for a removal")
 				if l.isPaused(batch) || l.machines(batch)[0].Name != node {
 					l.t.Errorf("the group is paused: %t, and has %s in place of %s", l.isPaused(batch), l.machines(batch)[0].Name, node)
 				}

@@ -76,7 +76,7 @@ func TestHigherMaxBesideAChangeThatWaits(t *testing.T) {
 		both := alone
 		both.sysctl, both.waits = 1, forApproval
 		l.deliver(both)
-		l.says("with the change of the nodes", "plan", "-f", "-")
+		l.says("together with the node changes", "plan", "-f", "-")
 		l.await("the change asks", func() bool { return l.progress().Asks != "" })
 		l.cancel()
 		l.file = alone

@@ -88,5 +88,5 @@ func (s *restoration) missingText() string {
 	if len(s.missing) == 0 {
 		return ""
 	}
-	return ". Not applied again: " + strings.Join(s.missing, "; ") + "; run: ichor apply -f FILE --restore"
+	return ". Not applied again: " + strings.Join(s.missing, "; ") + "; run: ichor apply -f FILE --reapply"
 }

@@ -39,7 +39,7 @@ func consentForWorkersOnly(s *e2e.System, spec cluster.Cluster) {
 	s.T.Helper()
 	other := e2e.Copied(spec)
 	other.Spec.NodeGroups[0].Labels = map[string]string{"example.com/a": "b"}
-	r := s.Ichor(e2e.OK, []string{"example.com/a=b", "Run without --plan to start the upgrade"}, "upgrade", changed, "-f", s.Write(other), "--plan")
+	r := s.Ichor(e2e.OK, []string{"example.com/a=b", "Run without --dry-run to start the upgrade"}, "upgrade", changed, "-f", s.Write(other), "--plan")
 	if strings.Contains(r.Stdout+r.Stderr, "single-control-plane") {
 		s.T.Errorf("it asks for consent to an outage: %s", r)
 	}
@@ -81,7 +81,7 @@ func groupsInTheFile(s *e2e.System, spec cluster.Cluster) cluster.Cluster {
 
 	file = s.Write(more)
 	s.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is removed"}, "upgrade", changed, "-f", file, "--plan")
-	s.Ichor(e2e.Usage, []string{`lacks the node group "db"`, "confirm with --yes"}, "upgrade", changed, "-f", file)
+	s.Ichor(e2e.Usage, []string{`no longer has the node group "db"`, "confirm with --yes"}, "upgrade", changed, "-f", file)
 	if n := s.NodesOf(changed, "db"); len(n) != 2 {
 		s.T.Fatalf("without consent there are %v", n)
 	}

@@ -61,7 +61,7 @@ func TestDrift(t *testing.T) {
 	}
 
 	s.Ichor(e2e.Failed, []string{
-		"Drift that apply puts right:", "corrected: ", "machine " + gone, "node " + changed, "ConfigMap default/kept: is missing", "says: 1 difference;",
+		"Drift that apply corrects:", "corrected: ", "machine " + gone, "node " + changed, "ConfigMap default/kept: is missing", "spec: 1 difference;",
 	}, "apply", "-f", file)
 	s.WantNodes(name, 3)
 	if open, err := s.OpenTo(t.Context(), s.Provider, admins); err != nil || !open {
@@ -73,7 +73,7 @@ func TestDrift(t *testing.T) {
 	}
 
 	// What people delete in Kubernetes stays deleted until they want it back.
-	r := s.Ichor(e2e.OK, []string{"ConfigMap default/kept", "--restore"}, "status", name, "--drift")
+	r := s.Ichor(e2e.OK, []string{"ConfigMap default/kept", "--reapply"}, "status", name, "--drift")
 	if strings.Count(r.Stdout, plan.RemedyApply) != 1 {
 		t.Errorf("there is more: %s", r)
 	}

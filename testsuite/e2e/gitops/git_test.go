@@ -172,7 +172,7 @@ func TestGit(t *testing.T) {
 		allowed = append(allowed, k.From)
 	}
 	s.HoldCreation()
-	s.Ichor(e2e.OK, []string{"Source fleet follows branch main"}, "source", "add", "fleet", "--repository", git.URL, "--folder", "clusters",
+	s.Ichor(e2e.OK, []string{"Source fleet syncs from branch main"}, "source", "add", "fleet", "--repository", git.URL, "--folder", "clusters",
 		"--login", "env:FLEET_TOKEN", "--webhook", "env:FLEET_CHAT", "--allow", strings.Join(allowed, ","), "--every", "1s",
 		"--status-token", "env:FLEET_STATUS_TOKEN", "--status-api", api.URL+"/api/v3", "--allow-url", strings.Join(mirrors, ","))
 

@@ -72,7 +72,7 @@ func TestLifeOfACluster(t *testing.T) {
 		s := s.On(t)
 		s.Ichor(e2e.OK, []string{`Cluster "life" is deleted`, fmt.Sprintf("%d machines", nodes)}, "delete", "--yes", "life")
 		s.WantEmpty()
-		s.Ichor(e2e.OK, []string{"is already deleted; nothing was changed"}, "delete", "--yes", "life")
+		s.Ichor(e2e.OK, []string{"is already deleted", "nothing was changed"}, "delete", "--yes", "life")
 		if got := s.Status("life").Phase; got != cluster.PhaseDeleted {
 			t.Errorf("phase %q after the deletion", got)
 		}

@@ -1,0 +1,199 @@
+package starter
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+func commandTree() *cobra.Command {
+	root := newRoot(&app{})
+	explainCalls(root, nil)
+	return root
+}
+
+func TestHelpGroupsEveryCommand(t *testing.T) {
+	help, _ := ichor(t, exitOK, "--help")
+	for _, c := range commandTree().Commands() {
+		want := 1
+		if c.Hidden {
+			want = 0
+		}
+		if got := strings.Count(help, "\n  "+c.Name()+" "); got != want {
+			t.Errorf("ichor --help lists %s %d times, want %d; see commandGroups", c.Name(), got, want)
+		}
+	}
+	wantText(t, help, "\nGet started:\n", "--store ")
+}
+
+func TestOlderFlagsKeepWorking(t *testing.T) {
+	for _, tc := range []struct{ command, older, newer string }{{"apply", "restore", "reapply"}, {"upgrade", "plan", "dry-run"}} {
+		c, _, err := commandTree().Find([]string{tc.command})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = c.ParseFlags([]string{"--" + tc.older})
+		if set, _ := c.Flags().GetBool(tc.newer); err != nil || !set {
+			t.Errorf("%s --%s does not set --%s: %v", tc.command, tc.older, tc.newer, err)
+		}
+		if help, _ := ichor(t, exitOK, tc.command, "--help"); strings.Contains(help, "--"+tc.older+" ") || !strings.Contains(help, "--"+tc.newer+" ") {
+			t.Errorf("the help of %s should have only --%s:\n%s", tc.command, tc.newer, help)
+		}
+	}
+}
+
+const (
+	referencePage = "../docs/reference/cli.md"
+	// generatedBelow ends the handwritten head of the page.
+	generatedBelow = "<!-- The rest is generated: go test ./starter -run TestReferenceIsCurrent -update -->\n"
+)
+
+func TestReferenceIsCurrent(t *testing.T) {
+	page, err := os.ReadFile(referencePage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, _, found := strings.Cut(string(page), generatedBelow)
+	if !found {
+		t.Fatalf("%s lacks the line %q", referencePage, generatedBelow)
+	}
+	want := head + generatedBelow + referenceOf(commandTree())
+	if *update {
+		if err := os.WriteFile(referencePage, []byte(want), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	} else if string(page) != want {
+		t.Errorf("%s is stale; run: go test ./starter -run TestReferenceIsCurrent -update", referencePage)
+	}
+}
+
+// referenceOf describes all commands in Markdown. Flags that three or more commands share are described once.
+func referenceOf(root *cobra.Command) string {
+	uses := map[string]int{}
+	var shared, older []string
+	for _, c := range runnable(root) {
+		older = append(older, olderNamesOf(c)...)
+		for _, f := range visibleFlags(c.LocalNonPersistentFlags()) {
+			if uses[flagLine(f)]++; uses[flagLine(f)] == 3 {
+				shared = append(shared, flagLine(f))
+			}
+		}
+	}
+	var out strings.Builder
+	out.WriteString("\n## Settings of every command\n\n")
+	for _, f := range visibleFlags(root.PersistentFlags()) {
+		out.WriteString(flagLine(f))
+	}
+	slices.Sort(shared)
+	out.WriteString("\n## Shared flags\n\n" + strings.Join(shared, ""))
+	for _, g := range commandGroups {
+		fmt.Fprintf(&out, "\n## %s\n", g.title)
+		for _, top := range g.commands(root) {
+			for _, c := range runnable(top) {
+				out.WriteString(commandSection(c, shared))
+			}
+		}
+	}
+	return out.String() + "\n## Older names\n\nThese still work.\n\n| Older name | Use instead |\n|---|---|\n" + strings.Join(older, "")
+}
+
+// runnable returns a command, or all commands below it if it only groups them.
+func runnable(c *cobra.Command) []*cobra.Command {
+	if !c.HasSubCommands() {
+		return []*cobra.Command{c}
+	}
+	var out []*cobra.Command
+	for _, sub := range c.Commands() {
+		out = append(out, runnable(sub)...)
+	}
+	return out
+}
+
+func olderNamesOf(c *cobra.Command) []string {
+	var rows []string
+	row := func(older, newer string) { rows = append(rows, fmt.Sprintf("| `%s` | `%s` |\n", older, newer)) }
+	if newer := c.Annotations[newerName]; newer != "" {
+		row(c.Name(), newer)
+	}
+	for _, alias := range c.Aliases {
+		row(alias, c.Name())
+	}
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		for _, newer := range f.Annotations[newerName] {
+			row(c.Name()+" --"+f.Name, "--"+newer)
+		}
+	})
+	return rows
+}
+
+// commandSection has the first two paragraphs of a command's help, and its flags.
+func commandSection(c *cobra.Command, shared []string) string {
+	if c.Hidden {
+		return ""
+	}
+	text := fmt.Sprintf("\n### `%s %s`\n", c.Parent().CommandPath(), c.Use)
+	paragraphs := strings.Split(cmp.Or(c.Long, c.Short+"."), "\n\n")
+	for i, p := range paragraphs[:min(len(paragraphs), 2)] {
+		if i > 0 && strings.HasSuffix(p, ":") { // it introduces what is left out
+			break
+		}
+		if strings.HasPrefix(p, " ") {
+			text += "\n```text\n" + p + "\n```\n"
+			continue
+		}
+		if rest, ok := strings.CutPrefix(p, c.Name()+" "); ok {
+			p = "`" + c.Name() + "` " + rest
+		}
+		text += "\n" + markCode(p) + "\n"
+	}
+	var own, others []string
+	for _, f := range visibleFlags(c.LocalNonPersistentFlags()) {
+		switch {
+		case !slices.Contains(shared, flagLine(f)):
+			own = append(own, flagLine(f))
+		case f.Shorthand == "" || !strings.Contains(c.Use, "-"+f.Shorthand+" "):
+			others = append(others, "`--"+f.Name+"`")
+		}
+	}
+	if len(others) > 0 {
+		own = append(own, "- Shared: "+strings.Join(others, ", ")+"\n")
+	}
+	if len(own) > 0 {
+		text += "\n" + strings.Join(own, "")
+	}
+	return text
+}
+
+func visibleFlags(set *pflag.FlagSet) []*pflag.Flag {
+	var out []*pflag.Flag
+	set.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			out = append(out, f)
+		}
+	})
+	return out
+}
+
+func flagLine(f *pflag.Flag) string {
+	line := "- `--" + f.Name + "`"
+	if f.Shorthand != "" {
+		line += ", `-" + f.Shorthand + "`"
+	}
+	line += ": " + markCode(f.Usage)
+	if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
+		line += " (default `" + strings.Trim(f.DefValue, "[]") + "`)"
+	}
+	return line + "\n"
+}
+
+var flagOrVariable = regexp.MustCompile(`(?m)(^|[ (\[])(--[a-z][a-z-]*|[A-Z]+_[A-Z_]+|spec\.[a-zA-Z]+)`)
+
+// markCode marks flags, variables and fields in a help text as code.
+func markCode(text string) string { return flagOrVariable.ReplaceAllString(text, "$1`$2`") }
