@@ -90,18 +90,28 @@ func (k Checker) Check(_ context.Context, c cluster.Cluster) (normalised cluster
 	return n, n.Digest(), nil
 }
 
+// BadReference says why a spec cannot have a reference to a secret; "" if it can.
+func BadReference(ref string) string {
+	r := secrets.Ref(ref)
+	switch err := r.Validate(); {
+	case err != nil:
+		return err.Error()
+	case r.Scheme() == "store" && strings.HasPrefix(r.Path(), "clusters/"):
+		return "names an object of a cluster; store your own secrets under secrets/"
+	case r.Scheme() == "store" && !strings.HasPrefix(r.Path(), "secrets/"):
+		return "must begin with store:secrets/, the only part of the store that references may name"
+	}
+	return ""
+}
+
 // checkSecretRefs checks the references to secrets.
 func checkSecretRefs(c cluster.Cluster, opt Options, p *cluster.Problems) {
 	check := func(field, ref string) {
 		if ref == "" {
 			return // reported as missing
 		}
-		if err := secrets.Ref(ref).Validate(); err != nil {
-			p.Add(field, "%v", err)
-			return
-		}
-		if r := secrets.Ref(ref); r.Scheme() == "store" && strings.HasPrefix(r.Path(), "clusters/") {
-			p.Add(field, "names an object of a cluster; store your own secrets under secrets/")
+		if why := BadReference(ref); why != "" {
+			p.Add(field, "%s", why)
 		}
 	}
 	if k, _ := catalog.In(opt.clouds(), c.Spec.Cloud.Provider); !k.Chain || secrets.Ref(c.Spec.Cloud.Credentials).Scheme() != "chain" {
