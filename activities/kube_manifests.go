@@ -128,7 +128,7 @@ func (k *Kube) covered(ctx context.Context, api KubeAPI, rec cluster.Record) []s
 // applied ones.
 func (k *Kube) apply(ctx context.Context, api KubeAPI, rec cluster.Record, list []cluster.Manifest) ([]string, error) {
 	var out []string
-	for _, m := range list {
+	for _, m := range cluster.InApplyOrder(list) {
 		body, err := k.manifest(ctx, rec.Ref, m)
 		if err != nil {
 			return out, err

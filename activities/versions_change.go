@@ -37,7 +37,7 @@ type UpgradeChange struct {
 func mergeChange(rec cluster.Record, c UpgradeChange, problems *problemList) cluster.Spec {
 	spec := rec.Spec
 	if c.Spec != nil {
-		spec = *c.Spec
+		spec = c.Spec.WithDefaults(rec.Spec.Cloud.Credentials, rec.Spec.Network.CIDR)
 	}
 	published := spec.Talos
 	if c.TalosVersion != "" {

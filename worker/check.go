@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -13,16 +14,25 @@ import (
 // published by an older release, or edited since, and an upgrade gives recorded patches to another version of Talos.
 type checker struct{ store *store.Store }
 
-// Check implements activities.Checker.
+// Check implements activities.Checker. It completes a spec that no command has read, or whose version of Kubernetes an upgrade has
+// changed, and then stores the manifest of the built-in cloud controller manager.
 func (k checker) Check(ctx context.Context, c cluster.Cluster) (cluster.Cluster, string, error) {
+	from := repositories{store: k.store}
+	reader := specfile.Reader{Record: from.record, Stored: from.stored}
+	c, controller, err := reader.Complete(ctx, c)
+	if err != nil {
+		return cluster.Cluster{}, "", err
+	}
 	normalised, digest, err := check.Checker{}.Check(ctx, c)
 	if err != nil {
 		return normalised, digest, err
 	}
-	from := repositories{store: k.store}
-	flaws, err := specfile.Reader{Record: from.record, Stored: from.stored}.NewFlaws(ctx, c)
+	flaws, err := reader.NewFlaws(ctx, c)
 	if err == nil {
 		err = check.Error(flaws)
+	}
+	if err == nil && controller != nil {
+		_, _, err = k.store.PutBody(ctx, c.Metadata.Name, secrets.NewValue(controller))
 	}
 	return normalised, digest, err
 }

@@ -7,9 +7,8 @@ metadata:
   name: small
 spec:
   cloud:
-    provider: aws
+    provider: aws # the worker finds credentials as the AWS CLI does
     zone: eu-central-1a # the region is the zone without its letter
-    credentials: "chain:" # the SDK's own, in the worker's surroundings
   talos:
     version: v1.13.5
     # With this extension and no other, machines start from the image that Talos
@@ -19,11 +18,8 @@ spec:
   kubernetes:
     version: v1.36.3
   network:
-    cidr: 10.200.0.0/16
     adminCIDRs:
       - 203.0.113.7/32 # the worker's public address, and yours; replace it
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     # Highly available are three, one in each zone. They need 6 vCPUs, and the quota for
     # that:
@@ -31,15 +27,10 @@ spec:
     #   zones: [eu-central-1a, eu-central-1b, eu-central-1c]
     replicas: 1
     flavor: t3.medium
-    diskGiB: 20
   nodeGroups:
     - name: worker
       flavor: t3.medium
-      diskGiB: 20
       min: 1
       max: 1
-  manifests:
-    - name: aws-ccm
-      file: ../manifests/aws-ccm.yaml
   # Leaves what there is when something goes wrong, so that you can look at it.
   onFailure: keep

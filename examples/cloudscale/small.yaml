@@ -7,36 +7,22 @@ metadata:
   name: small
 spec:
   cloud:
-    provider: cloudscale
+    provider: cloudscale # the worker reads the API token from CLOUDSCALE_API_TOKEN
     zone: rma1
-    credentials: env:CLOUDSCALE_API_TOKEN # in the worker's environment
   talos:
     version: v1.13.5
   kubernetes:
     version: v1.36.3
   network:
-    cidr: 10.200.0.0/24
     adminCIDRs:
       - 203.0.113.7/32 # the worker's public address, and yours; replace it
-  endpoint:
-    loadBalancer: {}
   controlPlane:
     replicas: 1 # highly available are three
     flavor: flex-4-2
-    diskGiB: 20
   nodeGroups:
     - name: worker
       flavor: flex-4-2
-      diskGiB: 20
       min: 1
       max: 1
-  manifests:
-    - name: cloudscale-ccm
-      file: ../manifests/cloudscale-ccm.yaml
-  secrets:
-    - namespace: kube-system
-      name: cloudscale
-      key: access-token
-      from: env:CLOUDSCALE_API_TOKEN
   # Leaves what there is when something goes wrong, so that you can look at it.
   onFailure: keep

@@ -71,7 +71,7 @@ type Cloud struct {
 	// "chain:" or "chain:PROFILE".
 	Chain bool
 	// NeedsController says that nodes stay tainted until a cloud controller manager has run,
-	// which the cluster's manifests must contain.
+	// either the built-in one of package preset or one of the spec.
 	NeedsController bool
 	// Adopts says that existing machines can become members of a node group.
 	Adopts bool

@@ -39,7 +39,7 @@ func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
 	k.subnets(s, p)
 	k.machines(s, p)
 	k.userData(s, opt.Bodies, p)
-	if k.NeedsController && len(s.Manifests) == 0 && !hasPatches(s) {
+	if k.NeedsController && s.CloudControllerManager != cluster.ControllerNone && len(s.Manifests) == 0 && !hasPatches(s) {
 		p.Add("spec.manifests", needsController, k.Name)
 	}
 }

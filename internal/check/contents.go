@@ -29,7 +29,7 @@ func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
 		}
 		controller = controller || isPatch && s.Role != cluster.RoleWorker && (docs == nil || slices.ContainsFunc(docs, bringsManifests))
 	}
-	if k, _ := catalog.In(opt.clouds(), c.Spec.Cloud.Provider); k.NeedsController && !controller {
+	if k, _ := catalog.In(opt.clouds(), c.Spec.Cloud.Provider); k.NeedsController && !controller && c.Spec.CloudControllerManager != cluster.ControllerNone {
 		out.Flaws.Add("spec.manifests", needsController, k.Name)
 	}
 	return out

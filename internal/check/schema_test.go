@@ -62,7 +62,7 @@ func generate(t *testing.T) []byte {
 		taint.Items,
 		{Type: "string", Pattern: "^[^=:]+(=[^=:]*)?:(NoSchedule|PreferNoSchedule|NoExecute)$"},
 	}}
-	s.Definitions["Network"].OneOf = []*generator.Schema{{Required: []string{"cidr"}}, {Required: []string{"existing"}}}
+	s.Definitions["Network"].Not = &generator.Schema{Required: []string{"cidr", "existing"}}
 	out, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,8 @@ import "testing"
 func TestDigestOfRenderedAddons(t *testing.T) {
 	a := Addon{Name: "shop", Rendered: Rendering{From: "f", Installs: true, Manifest: Source{Ref: "r", SHA256: "s"}}}
 	a.Rendered.Archive = Source{Ref: "a", SHA256: "b"}
-	if got := (Cluster{Spec: Spec{Addons: []Addon{a}}}).Digest(); got != "d72642c928c58dcc467c5302b032ce4f65c4f32651d34df3480258e2d3e228ce" {
+	c := Cluster{Spec: Spec{Cloud: Cloud{Credentials: "env:A"}, Addons: []Addon{a}}}
+	if got := c.Digest(); got != "a49e8d24c8eb51251e09903f6e8676f464c4ccfaf8dac6ed7e29be688bae26c0" {
 		t.Error(got)
 	}
 }

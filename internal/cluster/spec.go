@@ -41,8 +41,12 @@ type Spec struct {
 	ControlPlane ControlPlane `json:"controlPlane"`
 	// NodeGroups are the groups of worker nodes.
 	NodeGroups []NodeGroup `json:"nodeGroups,omitempty"`
+	// CloudControllerManager is "builtin" to always install the one that comes with
+	// Ichor, or "none" to never do so. By default it is installed unless the spec has
+	// its own.
+	CloudControllerManager string `json:"cloudControllerManager,omitempty" jsonschema:"enum=builtin,enum=none"`
 	// Manifests are applied in this order when the Kubernetes API is ready, such
-	// as those of a CNI and of a cloud controller manager.
+	// as that of a CNI.
 	Manifests []Manifest `json:"manifests,omitempty"`
 	// Secrets are created as Kubernetes Secrets before the manifests are applied.
 	Secrets []KubeSecret `json:"secrets,omitempty"`
@@ -69,8 +73,9 @@ type Cloud struct {
 	// Zone is the default zone of every machine, for example "lpg1".
 	Zone string `json:"zone"`
 	// Credentials is a reference (env:, file:, kube:, store:) that the worker
-	// resolves, never the credential itself.
-	Credentials string `json:"credentials"`
+	// resolves, never the credential itself. Default: env:CLOUDSCALE_API_TOKEN on
+	// cloudscale.ch, "chain:" on AWS.
+	Credentials string `json:"credentials,omitempty"`
 }
 
 // Talos is the operating system of the nodes.
@@ -98,7 +103,8 @@ type Kubernetes struct {
 
 // Network is the private network of the cluster, and the addresses with access to it.
 type Network struct {
-	// CIDR of the private subnet to create, for example "10.200.0.0/24".
+	// CIDR of the private subnet to create; default 10.200.0.0/24 on cloudscale.ch,
+	// 10.200.0.0/16 on AWS.
 	CIDR string `json:"cidr,omitempty"`
 	// Existing is a network to use instead of creating one.
 	Existing *ExistingNetwork `json:"existing,omitempty"`
@@ -296,6 +302,9 @@ type Manifest struct {
 	// Name is a DNS label, unique in the cluster, by which messages name the
 	// manifest.
 	Name string `json:"name"`
+	// BuiltinFor is set by Ichor on the built-in cloud controller manager: the minor
+	// version of Kubernetes for which it was chosen.
+	BuiltinFor string `json:"builtinFor,omitempty"`
 	Source
 }
 

@@ -53,6 +53,7 @@ func (c Cluster) Validate() Problems {
 	}
 	s.ControlPlane.validate(&p)
 	s.validateGroups(&p)
+	s.validateController(&p)
 	s.validateManifests(&p)
 	s.validateSecrets(&p)
 	s.validateNotify(&p)

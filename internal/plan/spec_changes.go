@@ -321,10 +321,10 @@ func compareManifests(at difference, was, want []cluster.Manifest) []difference 
 	var out []difference
 	for _, m := range want {
 		d := at
-		d.Field, d.rule, d.To = at.Field+"["+m.Name+"]", manifestApplied, sourceText(m.Source)
+		d.Field, d.rule, d.To = at.Field+"["+m.Name+"]", manifestApplied, manifestText(m)
 		i := named(was, m.Name)
 		if i >= 0 {
-			d.From = sourceText(was[i].Source)
+			d.From = manifestText(was[i])
 		}
 		if i < 0 || was[i] != m {
 			out = append(out, d)
@@ -333,7 +333,7 @@ func compareManifests(at difference, was, want []cluster.Manifest) []difference 
 	for _, m := range was {
 		if named(want, m.Name) < 0 {
 			d := at
-			d.Field, d.rule, d.From = at.Field+"["+m.Name+"]", manifestRemoved, sourceText(m.Source)
+			d.Field, d.rule, d.From = at.Field+"["+m.Name+"]", manifestRemoved, manifestText(m)
 			out = append(out, d)
 		}
 	}

@@ -100,6 +100,8 @@ var fieldRules = map[string]fieldRule{
 	"nodeGroups[].autoscaling":  {effect: EffectNow},
 	"nodeGroups[].repair":       {effect: EffectNow},
 
+	"cloudControllerManager": {effect: EffectNow},
+
 	"secrets":   {effect: EffectNow},
 	"onFailure": {effect: EffectNone, note: "it is only used when the cluster is created"},
 	"updates":   {effect: EffectNow},

@@ -89,6 +89,13 @@ func sourceText(s cluster.Source) string {
 	return cmp.Or(s.File, s.Ref, "a document")
 }
 
+func manifestText(m cluster.Manifest) string {
+	if m.IsBuiltin() {
+		return fmt.Sprintf("built-in for Kubernetes %s (%s)", m.BuiltinFor, sourceText(m.Source))
+	}
+	return sourceText(m.Source)
+}
+
 func groupText(g cluster.NodeGroup) string {
 	return fmt.Sprintf("%d to %d machines %s", g.Min, g.Max, g.Flavor)
 }

@@ -142,14 +142,6 @@ func TestOnlyTheResultOfAllPatchesCounts(t *testing.T) {
 	wantReasons(t, problems)
 }
 
-func TestAnyPatchIsNoCloudController(t *testing.T) {
-	without := regexp.MustCompile(`  manifests: .*\n`)
-	problems, _ := verdict(t, Reader{}, without.ReplaceAllString(patchedSpec(oldTalos, planes, "machine: {sysctls: {a: b}}"), ""))
-	wantReasons(t, problems, "must contain a cloud controller manager")
-	problems, _ = verdict(t, Reader{}, without.ReplaceAllString(patchedSpec(oldTalos, planes, "cluster: {extraManifests: ['https://example.com/a']}"), ""))
-	wantReasons(t, problems)
-}
-
 func TestAllProblemsInOneAnswer(t *testing.T) {
 	text := patchedSpec(oldTalos, workers, "machine: {network: {hostname: a}, noSuch: 1}", "- op: add", "cluster: {noSuch: 1}",
 		"machine: {kubelet: {extraConfig: {maxPod: 1}}}")

@@ -53,6 +53,9 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	if why := noSpec(c, pos); why != "" {
 		return Loaded{}, cluster.Problems{{Reason: why}}
 	}
+	if err := r.defaults(ctx, &c, pos); err != nil {
+		return Loaded{Cluster: c}, err
+	}
 	later := append(missingNumbers(c, pos), r.presets(ctx, &c)...)
 	l := Loaded{Cluster: c, Documents: map[string][]byte{}}
 	later = append(later, r.Policy.check(c)...)
@@ -67,6 +70,9 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	}
 	later = append(later, r.addons(ctx, &l, func(field string) bool { return structure.Has(field) || later.Has(field) })...)
 	first := problems.With(later)
+	if err := r.controller(ctx, &l); err != nil && len(first) == 0 {
+		return l, fmt.Errorf("find out which cloud controller manager the cluster has: %w", err)
+	}
 	found, err := r.review(ctx, l)
 	all := pos.Locate(first.With(slices.Concat(found.Problems, found.Flaws)))
 	if len(first)+len(found.Flaws) > 0 {

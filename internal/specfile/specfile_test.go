@@ -31,7 +31,7 @@ spec:
   kubernetes: {version: v1.36.3}
   network: {cidr: 10.200.0.0/24, adminCIDRs: [192.0.2.0/24]}
   controlPlane: {replicas: 3, flavor: flex-4-2}
-  manifests: [{name: a, ` + document + `}]
+  manifests: [{name: ccm, ` + document + `}]
   secrets: [{namespace: kube-system, name: a, key: b, from: "file:/etc/ichor/fleet/key"}]
 `)
 }

@@ -132,6 +132,7 @@ spec:
   updates:
     singleControlPlane: true
     %s
+  cloudControllerManager: none
   manifests:
     - name: settings
       inline: '{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: default}, data: {edition: e%d}}'

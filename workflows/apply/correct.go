@@ -42,7 +42,7 @@ func (a *application) correctCloud(ctx workflow.Context) error {
 		return err
 	}
 	in := groups.CompareInput(a.record)
-	in.Cloud = a.in.Spec.Cloud // it may have other credentials
+	in.Cloud = a.in.Spec.WithDefaults(a.record.Spec.Cloud.Credentials, "").Cloud // it may have other credentials
 	found, err := runbook.Call(ctx, &a.Caller, a.Short("compare the cloud with the record"), runbook.ACloud.CompareCloud, in)
 	if err != nil || len(found.Steps)+len(found.Gone) == 0 && !found.Members {
 		return ctx.Err()

@@ -91,9 +91,9 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "as user data"
 	}},
-	{"NeedsController", "Cloud controller manager in `manifests`", "without it nodes stay tainted", func(_ *testing.T, c column) string {
+	{"NeedsController", "Cloud controller manager", "without it nodes stay tainted", func(_ *testing.T, c column) string {
 		if c.limits.NeedsController {
-			return "required"
+			return "required, built in"
 		}
 		return "not required"
 	}},

@@ -35,7 +35,7 @@ func remove(e *e2e.Edited) {
 	e.WantEmpty()
 }
 
-// TestApplyNetwork edits the network, the administrators and the zones in the file of a cluster.
+// TestApplyNetwork edits the network, the administrators and the zones in the file of a cluster, and at last removes what has a default.
 func TestApplyNetwork(t *testing.T) {
 	t.Parallel()
 	e := create(t, e2e.Options{}, e2e.OldTalos, e2e.OldKubernetes)
@@ -45,6 +45,7 @@ func TestApplyNetwork(t *testing.T) {
 	if len(e.Provider.Zones) > 1 {
 		e.Run(t, "another-zone", anotherZone)
 	}
+	e.Run(t, "short-spec", shortSpec)
 	remove(e)
 }
 

@@ -321,8 +321,10 @@ spec:
                 description: Cloud is the cloud account and the zone of the machines.
                 properties:
                   credentials:
-                    description: Credentials is a reference (env:, file:, kube:, store:)
-                      that the worker resolves, never the credential itself.
+                    description: 'Credentials is a reference (env:, file:, kube:,
+                      store:) that the worker resolves, never the credential itself.
+                      Default: env:CLOUDSCALE_API_TOKEN on cloudscale.ch, "chain:"
+                      on AWS.'
                     type: string
                   provider:
                     description: Provider is the name of a registered cloud, for example
@@ -335,8 +337,15 @@ spec:
                 required:
                 - provider
                 - zone
-                - credentials
                 type: object
+              cloudControllerManager:
+                description: CloudControllerManager is "builtin" to always install
+                  the one that comes with Ichor, or "none" to never do so. By default
+                  it is installed unless the spec has its own.
+                enum:
+                - builtin
+                - none
+                type: string
               controlPlane:
                 description: ControlPlane is the group of control plane nodes.
                 properties:
@@ -489,7 +498,7 @@ spec:
                 type: object
               manifests:
                 description: Manifests are applied in this order when the Kubernetes
-                  API is ready, such as those of a CNI and of a cloud controller manager.
+                  API is ready, such as that of a CNI.
                 items:
                   description: Manifest is a Kubernetes manifest that is applied when
                     the cluster is created.
@@ -504,6 +513,11 @@ spec:
                     - ref
                     - sha256
                   properties:
+                    builtinFor:
+                      description: 'BuiltinFor is set by Ichor on the built-in cloud
+                        controller manager: the minor version of Kubernetes for which
+                        it was chosen.'
+                      type: string
                     file:
                       description: File is a path, relative to the spec file.
                       type: string
@@ -535,10 +549,9 @@ spec:
               network:
                 description: Network is the private network of the cluster, and the
                   addresses with access to it.
-                oneOf:
-                - required:
+                not:
+                  required:
                   - cidr
-                - required:
                   - existing
                 properties:
                   adminCIDRs:
@@ -554,8 +567,8 @@ spec:
                       internet, such as 0.0.0.0/0 or ::/0.
                     type: boolean
                   cidr:
-                    description: CIDR of the private subnet to create, for example
-                      "10.200.0.0/24".
+                    description: CIDR of the private subnet to create; default 10.200.0.0/24
+                      on cloudscale.ch, 10.200.0.0/16 on AWS.
                     type: string
                   existing:
                     description: Existing is a network to use instead of creating
