@@ -62,6 +62,7 @@ type account struct {
 	elb         *elb.Client
 	ebs         *ebs.Client
 	iam         *queryClient
+	pricing     *queryClient
 	sts         *sts.Client
 	quotas      *servicequotas.Client
 	calls       *httpcall.Caller
@@ -92,7 +93,8 @@ func newAccount(cfg sdk.Config, o Options, client *http.Client) *account {
 		ebs: ebs.NewFromConfig(cfg, func(c *ebs.Options) {
 			c.HTTPClient, c.Retryer, c.BaseEndpoint = client, sdk.NopRetryer{}, endpoint("ebs", c.BaseEndpoint)
 		}),
-		iam: newIAMClient(cfg, endpoint("iam", iamEndpoint(cfg)), client),
+		iam:     newIAMClient(cfg, endpoint("iam", configuredEndpoint(cfg, "IAM")), client),
+		pricing: newPricingClient(cfg, endpoint("pricing", configuredEndpoint(cfg, "Pricing")), client),
 		sts: sts.NewFromConfig(cfg, func(c *sts.Options) {
 			c.HTTPClient, c.Retryer, c.BaseEndpoint = client, sdk.NopRetryer{}, endpoint("sts", c.BaseEndpoint)
 		}),

@@ -24,8 +24,9 @@ func newIAMClient(cfg sdk.Config, configured *string, client *http.Client) *quer
 	return c
 }
 
-// iamEndpoint returns the URL of IAM in the environment or the shared files, as the SDK's clients find theirs; nil if there is none.
-func iamEndpoint(cfg sdk.Config) *string {
+// configuredEndpoint returns the URL of a service, by the SDK's id for it, in the environment or the shared files, as the SDK's clients find
+// theirs; nil if there is none.
+func configuredEndpoint(cfg sdk.Config, id string) *string {
 	ctx := context.Background() // the sources are in memory
 	if ignored, _, err := config.GetIgnoreConfiguredEndpoints(ctx, cfg.ConfigSources); ignored && err == nil {
 		return cfg.BaseEndpoint
@@ -34,7 +35,7 @@ func iamEndpoint(cfg sdk.Config) *string {
 		if s, ok := source.(interface {
 			GetServiceBaseEndpoint(ctx context.Context, service string) (string, bool, error)
 		}); ok {
-			if e, found, err := s.GetServiceBaseEndpoint(ctx, "IAM"); found && err == nil {
+			if e, found, err := s.GetServiceBaseEndpoint(ctx, id); found && err == nil {
 				return &e
 			}
 		}

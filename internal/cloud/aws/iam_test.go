@@ -21,7 +21,7 @@ func TestIAMEndpoint(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c := newIAMClient(cfg, iamEndpoint(cfg), nil); c.url != tc.url || c.region != tc.signed {
+			if c := newIAMClient(cfg, configuredEndpoint(cfg, "IAM"), nil); c.url != tc.url || c.region != tc.signed {
 				t.Errorf("%s, signed for %s; want %s, %s", c.url, c.region, tc.url, tc.signed)
 			}
 		})

@@ -86,7 +86,8 @@ func TestPolicyIsNarrow(t *testing.T) {
 				t.Errorf("statement %s allows %s", s.Sid, a)
 			}
 			_, verb, _ := strings.Cut(a, ":")
-			if !strings.HasPrefix(verb, "Describe") && slices.Contains(s.Resource, "*") {
+			// The price list is public, and has no resources to which a policy could be limited.
+			if !strings.HasPrefix(verb, "Describe") && a != "pricing:GetProducts" && slices.Contains(s.Resource, "*") {
 				t.Errorf("statement %s: %s writes to anything", s.Sid, a)
 			}
 		}
@@ -151,6 +152,9 @@ func testPolicy(t *testing.T) {
 		})
 	}
 	c.useRoles(t)
+	if _, err := p.Prices(t.Context(), []string{"t3.medium"}); err != nil {
+		t.Error(err)
+	}
 	if _, err := p.Interrupted(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -54,7 +54,7 @@ type Options struct {
 	// Profile is the profile of the shared files that the SDK uses.
 	Profile string
 	// Endpoints replaces the URLs of services ("ec2", "elasticloadbalancing", "ebs", "iam", "sts",
-	// "servicequotas"), for example by those of interface endpoints. Other services have the
+	// "servicequotas", "pricing"), for example by those of interface endpoints. Other services have the
 	// SDK's own, or those of AWS_ENDPOINT_URL_EC2 and the like.
 	Endpoints map[string]string
 	// InstanceProfile is the name or ARN of the instance profile of machines, and
@@ -87,6 +87,7 @@ type Provider struct {
 	*images
 	*machines
 	*machineRoles
+	*priceList
 	*spotNotices
 }
 
@@ -158,6 +159,7 @@ func newProvider(cfg sdk.Config, o Options) *Provider {
 		},
 		Clock: clock, account: a, accountCheck: &accountCheck{account: a, flavors: f, images: i, network: n},
 		endpoint: e, flavorCache: f, images: i, machines: m, machineRoles: &machineRoles{a}, spotNotices: &spotNotices{account: a},
+		priceList: &priceList{a},
 	}
 }
 

@@ -39,27 +39,9 @@ func (c *queryClient) do(ctx context.Context, out any, action string, parameters
 			form.Set(parameters[i], parameters[i+1])
 		}
 	}
-	body := form.Encode()
-	req, err := http.NewRequestWithContext(context.WithValue(ctx, queryAction{}, c.service+":"+action), http.MethodPost, c.url, strings.NewReader(body))
-	if err != nil {
+	resp, answer, err := c.post(ctx, action, http.Header{"Content-Type": {"application/x-www-form-urlencoded; charset=utf-8"}}, form.Encode())
+	if resp == nil {
 		return err
-	}
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
-	keys, err := c.credentials.Retrieve(ctx)
-	if err != nil {
-		return err
-	}
-	sum := sha256.Sum256([]byte(body))
-	if err := v4.NewSigner().SignHTTP(ctx, keys, req, hex.EncodeToString(sum[:]), c.service, c.region, time.Now()); err != nil {
-		return err
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return err
-	}
-	answer, err := io.ReadAll(resp.Body)
-	if closed := resp.Body.Close(); err == nil {
-		err = closed
 	}
 	if err == nil && resp.StatusCode == http.StatusOK {
 		if out == nil {
@@ -78,7 +60,41 @@ func (c *queryClient) do(ctx context.Context, out any, action string, parameters
 	if err == nil {
 		err = &smithy.GenericAPIError{Code: refused.Code, Message: refused.Message}
 	}
+	return resp.wrap(refused.RequestID, err)
+}
+
+// closedResponse is a response whose body has been read.
+type closedResponse struct{ *http.Response }
+
+// wrap returns an error in the form of the SDK's clients.
+func (r *closedResponse) wrap(requestID string, err error) error {
 	return &awshttp.ResponseError{
-		RequestID: refused.RequestID, ResponseError: &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: resp}, Err: err},
+		RequestID: requestID, ResponseError: &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: r.Response}, Err: err},
 	}
+}
+
+// post signs and sends one request, and reads the body of the response. The response is nil if there was none.
+func (c *queryClient) post(ctx context.Context, action string, header http.Header, body string) (*closedResponse, []byte, error) {
+	req, err := http.NewRequestWithContext(context.WithValue(ctx, queryAction{}, c.service+":"+action), http.MethodPost, c.url, strings.NewReader(body))
+	if err != nil {
+		return nil, nil, err
+	}
+	req.Header = header
+	keys, err := c.credentials.Retrieve(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	sum := sha256.Sum256([]byte(body))
+	if err := v4.NewSigner().SignHTTP(ctx, keys, req, hex.EncodeToString(sum[:]), c.service, c.region, time.Now()); err != nil {
+		return nil, nil, err
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	answer, err := io.ReadAll(resp.Body)
+	if closed := resp.Body.Close(); err == nil {
+		err = closed
+	}
+	return &closedResponse{resp}, answer, err
 }

@@ -125,6 +125,7 @@ func (c *Cloud) Endpoints(base string) map[string]string {
 	}
 	out["AWS_ENDPOINT_URL_EBS"] = strings.TrimSuffix(base, "/") + blocksPath
 	out["AWS_ENDPOINT_URL_SERVICE_QUOTAS"] = strings.TrimSuffix(base, "/") + quotasPath + "/"
+	out["AWS_ENDPOINT_URL_PRICING"] = strings.TrimSuffix(base, "/") + pricingPath + "/"
 	out["AWS_ENDPOINT_URL_S3"] = strings.TrimSuffix(base, "/") + storagePath
 	return out
 }
@@ -135,7 +136,8 @@ func (c *Cloud) Endpoints(base string) map[string]string {
 func (c *Cloud) Register(mux *http.ServeMux, in *faults.Injector) {
 	c.registerStorage(mux, in)
 	c.registerBlocks(mux, in)
-	c.registerQuotas(mux, in)
+	c.registerJSON(mux, in, quotasPath, c.quota)
+	c.registerJSON(mux, in, pricingPath, c.products)
 	for _, s := range c.services {
 		prefix := Path + s.Name
 		inner := in.WrapAs(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) { c.serve(rw, r, s) }),

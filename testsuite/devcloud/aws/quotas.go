@@ -16,19 +16,20 @@ import (
 // quotasPath is the path of the Service Quotas API.
 const quotasPath = Path + "servicequotas"
 
-// registerQuotas serves GetServiceQuota for the vCPUs of EC2, behind the injector.
-func (c *Cloud) registerQuotas(mux *http.ServeMux, in *faults.Injector) {
+// registerJSON serves a service with the JSON protocol, behind the injector.
+func (c *Cloud) registerJSON(mux *http.ServeMux, in *faults.Injector, path string, serve func(*http.Request) (int, any)) {
 	handler := http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		status, answer := c.quota(r)
+		status, answer := serve(r)
 		rw.Header().Set("Content-Type", "application/x-amz-json-1.1")
 		rw.WriteHeader(status)
 		if err := json.NewEncoder(rw).Encode(answer); err != nil && c.log != nil {
 			c.log.Debug("answer not delivered", "error", err)
 		}
 	})
-	mux.Handle(quotasPath+"/", in.WrapAs(handler, c.account.Latencies().API, cannedBlock))
+	mux.Handle(path+"/", in.WrapAs(handler, c.account.Latencies().API, cannedBlock))
 }
 
+// quota answers GetServiceQuota for the vCPUs of EC2.
 func (c *Cloud) quota(r *http.Request) (int, any) {
 	refuse := func(code, message string) (int, any) {
 		return http.StatusBadRequest, map[string]string{"__type": code, "Message": message}

@@ -116,6 +116,11 @@ func Quotas(service, code string) []iam.Need {
 	return byReference([]iam.Need{{Action: "servicequotas:GetServiceQuota", Resource: quotaARN + service + "/" + code}})
 }
 
+// Prices returns the rights that reading the price list needs.
+func Prices() []iam.Need {
+	return byReference([]iam.Need{{Action: "pricing:GetProducts", Resource: "*"}})
+}
+
 // Roles returns the rights that a request to IAM needs.
 func Roles(action string, form url.Values) []iam.Need {
 	var f struct{ InstanceProfileName, RoleName, PolicyArn string }

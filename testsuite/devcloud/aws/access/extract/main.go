@@ -44,6 +44,7 @@ func wanted() map[string][]string {
 		"elasticloadbalancing": slices.Collect(maps.Keys(b.Server().Actions)),
 		"ebs":                  {"StartSnapshot", "PutSnapshotBlock", "CompleteSnapshot"},
 		"iam":                  append(slices.Collect(maps.Keys(roles.New(a).Server(nil).Actions)), "CreateServiceLinkedRole", "PassRole"),
+		"pricing":              {"GetProducts"},
 		"servicequotas":        {"ListServiceQuotas", "GetServiceQuota", "GetAWSDefaultServiceQuota"},
 	}
 }
