@@ -17,6 +17,10 @@ import (
 type CheckAccountInput struct {
 	Name string       `json:"name"`
 	Spec cluster.Spec `json:"spec"`
+	// Offer requests what the account offers for a new cluster.
+	Offer bool `json:"offer,omitempty"`
+	// PricesOf requests the prices of these flavors.
+	PricesOf []string `json:"pricesOf,omitempty"`
 }
 
 // CheckAccountResult lists what an account lacks for a spec.
@@ -29,6 +33,9 @@ type CheckAccountResult struct {
 	At time.Time `json:"at"`
 	// Workflows are types that workers of earlier releases lack and this one has. The workflow adds them.
 	Workflows []string `json:"workflows,omitempty"`
+	// Offer and Prices are set on request.
+	Offer  *Offer `json:"offer,omitempty"`
+	Prices Prices `json:"prices,omitzero"`
 }
 
 // CheckAccount lists everything that provisioning a spec would lack. It creates nothing but
@@ -52,6 +59,12 @@ func (c *Cloud) lacks(ctx context.Context, in CheckAccountInput) (CheckAccountRe
 	flavors, err := p.Flavors(ctx)
 	if t, ok := p.(cloud.Clocked); ok && t.Ahead() != 0 {
 		out.Lacks = append(out.Lacks, clockLack(t.Ahead()))
+	}
+	if err == nil && in.Offer {
+		out.Offer, err = offerOf(ctx, p, flavors, c.Releases)
+	}
+	if err == nil {
+		out.Prices = pricesOf(ctx, p, in.PricesOf)
 	}
 	if err != nil || in.Spec.ControlPlane.Replicas == 0 {
 		return out, err

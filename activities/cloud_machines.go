@@ -20,6 +20,8 @@ type Cloud struct {
 	Factory Factory
 	Timing  Timing
 	Secrets secrets.Resolver
+	// Releases is needed for offers only.
+	Releases Releases
 }
 
 // UserData names user data in the store, for machines whose config Ichor does not render.

@@ -34,9 +34,15 @@ type accountCheck struct {
 // askAccount lets a worker check the account of a spec, or, without a name, return its time.
 // Unavailable says that the account was not checked, and why.
 func (a *app) askAccount(ctx context.Context, t client.Client, name string, spec cluster.Spec) (accountCheck, error) {
+	return runAccountCheck(ctx, t, a.cfg.TaskQueue, api.CheckAccountInput{Name: name, Spec: spec})
+}
+
+// runAccountCheck runs the workflow CheckAccount and waits for its result.
+func runAccountCheck(ctx context.Context, t client.Client, taskQueue string, in api.CheckAccountInput) (accountCheck, error) {
+	name := in.Name
 	const op = "ask the account"
 	var out accountCheck
-	if why := noWorkers(ctx, t, a.cfg.TaskQueue); why != "" {
+	if why := noWorkers(ctx, t, taskQueue); why != "" {
 		return out, fault.New(fault.Unavailable, op, "%s", why)
 	}
 	ctx, cancel := context.WithTimeout(ctx, accountCheckTimeout)
@@ -48,8 +54,8 @@ func (a *app) askAccount(ctx context.Context, t client.Client, name string, spec
 	sent := time.Now()
 	out.id = id + uuid.NewString()
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: out.id, TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: accountCheckTimeout, StaticSummary: what,
-	}, api.TypeCheckAccount, api.CheckAccountInput{Name: name, Spec: spec})
+		ID: out.id, TaskQueue: taskQueue, WorkflowExecutionTimeout: accountCheckTimeout, StaticSummary: what,
+	}, api.TypeCheckAccount, in)
 	if err != nil {
 		return out, temporalFault(op, err)
 	}

@@ -61,7 +61,7 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 			Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Clouds: accounts, Now: time.Now,
 			Namespace: kept.namespace,
 		},
-		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Timing: c.Timing, Secrets: resolver},
+		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver},
 		Watch: &activities.Watch{
 			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices,
 			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, OnlyWaits: runs{temporal}.onlyWaits, Backups: backedUp,

@@ -31,6 +31,10 @@ type Cloud struct {
 	VolumeZoneLabel string
 	// SizeOf returns what the name of a flavor says of its size. It is nil where names say nothing.
 	SizeOf func(flavor string) (Size, bool)
+	// Suggested matches the general-purpose flavors that ichor init lists first; nil matches all.
+	Suggested *regexp.Regexp
+	// ImageExtensions are the system extensions of the images that Talos publishes in the cloud. A cluster with exactly these imports none.
+	ImageExtensions []string
 	// Regional says that accounts are separate in each region, so that all zones of a cluster
 	// are in one region.
 	Regional bool

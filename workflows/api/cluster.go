@@ -332,6 +332,9 @@ type CheckAccountInput = activities.CheckAccountInput
 // CheckAccountResult lists what the account lacks for the spec.
 type CheckAccountResult = activities.CheckAccountResult
 
+// Offer is what an account offers for a new cluster.
+type Offer = activities.Offer
+
 // SweepInput is the argument of a cluster's schedule. Its settings are those of the worker that wrote
 // the schedule; the worker that runs the sweep uses its own.
 type SweepInput struct {

@@ -13,6 +13,7 @@ import (
 func TestFailureAtEachCreate(t *testing.T) {
 	t.Parallel()
 	s := e2e.Start(t, e2e.Options{})
+	initWritesASpec(t, s) // it needs an empty account, and leaves it so
 	for i, c := range s.Provider.Creates {
 		stack.Step(t, c.Route+c.Contains, func(t *testing.T) {
 			s, name := s.On(t), fmt.Sprintf("full-%d", i)

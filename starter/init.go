@@ -1,0 +1,199 @@
+package starter
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/specfile"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+func newInit(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "init NAME",
+		Short: "Write the spec of a new cluster to NAME.yaml",
+		Long: `init asks a few questions and writes a validated spec to NAME.yaml. It creates nothing in the
+cloud and never overwrites a file. A worker lists the zones, flavors and versions that your
+account offers, so run ichor up first. On AWS it also shows the list prices of machines.
+
+Every question has a flag. Without a terminal, or with --yes, the other questions take their
+defaults; only --cloud and, on AWS, the region have none. Unless you give --admin-cidrs, init
+requests this machine's public address from --ip-service.`,
+		Example: `  ichor init shop
+  ichor init shop --yes --cloud aws --zone eu-central-1a --control-planes 3 --nodes 2 --admin-cidrs 203.0.113.7`,
+		Args: cobra.ExactArgs(1),
+	}
+	addInitFlags(c.Flags())
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx, w := cmd.Context(), &initWorker{app: a}
+		defer w.close()
+		yes, _ := cmd.Flags().GetBool("yes") // the flag exists
+		s := newSetup(args[0], newInterview(cmd.Flags(), a.in, a.err, a.isInteractive() && !yes), w.ask, a.getenv)
+		a.specFile = s.file
+		if err := s.checkName(); err != nil {
+			return err
+		}
+		if s.interactive { // before a person has answered anything
+			if err := w.connect(ctx); err != nil {
+				return s.ended(ctx, err)
+			}
+		}
+		result, err := s.run(ctx, a.specReader(hostFiles(".")))
+		if err != nil {
+			return err
+		}
+		if a.cfg.Output == outputJSON {
+			return a.printJSON(result)
+		}
+		result.print(a.out)
+		return nil
+	}
+	return c
+}
+
+func addInitFlags(f *pflag.FlagSet) {
+	f.String("cloud", "", "cloud provider: aws or cloudscale")
+	f.String("credentials", "", "reference to the cloud credentials, which the worker resolves (default: env:CLOUDSCALE_API_TOKEN, or chain: on AWS)")
+	f.String("region", "", "region on AWS (default: that of --zone, AWS_REGION or AWS_DEFAULT_REGION)")
+	f.String("zone", "", "zone of the machines (default: the first)")
+	f.String("control-planes", "", "number of control planes: 1, 3 or 5 (default: 1)")
+	f.String("control-plane-flavor", "", "flavor of the control planes (default: the smallest suitable one)")
+	f.String("nodes", "", "number of worker nodes (default: 1)")
+	f.String("node-flavor", "", "flavor of the worker nodes (default: that of the control planes)")
+	f.String("talos", "", "Talos version (default: the newest supported one)")
+	f.String("kubernetes", "", "Kubernetes version (default: the newest that this Talos supports)")
+	f.StringSlice("admin-cidrs", nil, "addresses or ranges that may reach the Talos and Kubernetes APIs (default: this machine's public address)")
+	f.String("ip-service", defaultIPService, "URL that returns the caller's public IPv4 address as text")
+	f.StringSlice("addons", nil, "presets to install, see ichor addons list (default: none)")
+	f.BoolP("yes", "y", false, "ask nothing, and take the defaults")
+}
+
+// initWorker sends the requests of ichor init to a worker. It connects at the first one, so that usage errors need no Temporal.
+type initWorker struct {
+	app      *app
+	temporal client.Client
+}
+
+func (w *initWorker) connect(ctx context.Context) error {
+	if w.temporal != nil {
+		return nil
+	}
+	t, err := w.app.dial(ctx)
+	if err != nil {
+		return err
+	}
+	w.temporal = t
+	if w.app.listsNoWorker(ctx, t) {
+		return fault.New(fault.Unavailable, opOffer, "no worker is running on task queue %s; start one with: ichor up", w.app.cfg.TaskQueue)
+	}
+	return nil
+}
+
+func (w *initWorker) ask(ctx context.Context, in api.CheckAccountInput) (api.CheckAccountResult, error) {
+	if err := w.connect(ctx); err != nil {
+		return api.CheckAccountResult{}, err
+	}
+	answer, err := runAccountCheck(ctx, w.temporal, w.app.cfg.TaskQueue, in)
+	return answer.CheckAccountResult, err
+}
+
+func (w *initWorker) close() {
+	if w.temporal != nil {
+		w.temporal.Close()
+	}
+}
+
+// initResult is the output of ichor init.
+type initResult struct {
+	File string `json:"file"`
+	Name string `json:"name"`
+	// MonthlyPrice is the list price of the machines alone; 0 if the cloud has not told that of each.
+	MonthlyPrice float64        `json:"monthlyPrice,omitempty"`
+	Currency     string         `json:"currency,omitempty"`
+	Warnings     []plan.Refusal `json:"warnings,omitempty"`
+}
+
+func (r initResult) print(out io.Writer) {
+	fmt.Fprintf(out, "Wrote %s.\n", r.File)
+	if r.MonthlyPrice > 0 {
+		fmt.Fprintf(out, "The machines cost about %.0f %s a month at list prices, without disks, addresses, the load balancer and traffic.\n",
+			r.MonthlyPrice, r.Currency)
+	}
+	for _, w := range r.Warnings {
+		fmt.Fprintf(out, "Warning: %s\n", printable(cluster.Problem{Field: w.Field, Reason: w.Reason}.String()))
+	}
+	fmt.Fprintf(out, "Create the cluster with: ichor apply -f %s\n", r.File)
+}
+
+// run asks the questions, validates the spec and writes its file.
+func (s *setup) run(ctx context.Context, specs specfile.Reader) (initResult, error) {
+	if err := s.questions(ctx); err != nil {
+		return initResult{}, s.ended(ctx, err)
+	}
+	text := s.render()
+	l, err := specs.Read(ctx, text)
+	var result initResult
+	if err == nil {
+		result = s.review(ctx, l, specs)
+		err = ctx.Err()
+	}
+	if err == nil {
+		err = writeNewFile(s.file, text)
+	}
+	if err != nil && s.interactive {
+		fmt.Fprintf(s.out, "\nTo try again with the same answers: ichor init %s %s\n", s.name, strings.Join(s.answers, " "))
+	}
+	return result, s.ended(ctx, err)
+}
+
+// ended returns the error of a run that has written nothing.
+func (s *setup) ended(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		fmt.Fprintln(s.out, "\nInterrupted; no file was written.")
+		return interrupted{}
+	}
+	return err
+}
+
+// review returns the price of a valid spec, and what would keep ichor apply from creating its cluster.
+func (s *setup) review(ctx context.Context, l loaded, specs specfile.Reader) initResult {
+	out := initResult{File: s.file, Name: s.name, Warnings: warningsOf(l)}
+	warn := func(field, reason string) {
+		out.Warnings = append(out.Warnings, plan.Refusal{Field: field, Reason: reason})
+	}
+	if specs.Record != nil {
+		if rec, err := specs.Record(ctx, s.name); err == nil && rec.Phase != cluster.PhaseDeleted {
+			warn("metadata.name", "a cluster with this name exists, and applying this file would change it")
+		}
+	}
+	if s.offer.NoRole {
+		warn("", "nodes will not become ready without an instance profile for the cloud controller manager, and the worker has none that exists. "+
+			"Create one as docs/guides/aws.md describes, then run: ICHOR_AWS_INSTANCE_PROFILE=NAME ichor up")
+	}
+	answer, err := s.worker(ctx, api.CheckAccountInput{Name: s.name, Spec: l.WithDigests().Spec})
+	if err != nil {
+		warn("", "quotas and permissions were not checked: "+err.Error())
+	}
+	for _, lack := range answer.Lacks {
+		warn(lack.Field, strings.TrimSuffix(lack.Problem+"; "+lack.Remedy, "; "))
+	}
+	planes, nodes := s.spec.ControlPlane, s.spec.NodeGroups[0]
+	s.readPrices(ctx, planes.Flavor, nodes.Flavor)
+	if a, b := s.prices[planes.Flavor], s.prices[nodes.Flavor]; a.Hourly > 0 && b.Hourly > 0 && a.Currency == b.Currency {
+		out.MonthlyPrice, out.Currency = math.Round(100*(float64(planes.Replicas)*a.Monthly()+float64(nodes.Min)*b.Monthly()))/100, a.Currency
+	}
+	if s.interactive {
+		fmt.Fprintln(s.out)
+	}
+	return out
+}

@@ -1,0 +1,143 @@
+package starter
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/preset"
+)
+
+// checkName refuses, before the first question, a name that is not valid or whose file exists.
+func (s *setup) checkName() error {
+	if err := validName(s.name); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(s.file); err == nil {
+		return specExists(s.file)
+	}
+	return nil
+}
+
+func specExists(file string) error {
+	return fault.New(fault.Conflict, "write "+file, "the file exists; edit it, remove it, or choose another name")
+}
+
+// render returns the spec as commented YAML, without the fields that have their defaults.
+func (s *setup) render() []byte {
+	var b strings.Builder
+	line := func(comment, format string, args ...any) {
+		if fmt.Fprintf(&b, format, args...); comment != "" {
+			b.WriteString(" # " + printable(comment))
+		}
+		b.WriteByte('\n')
+	}
+	optional := func(key string, values []string) string {
+		if len(values) == 0 {
+			return ""
+		}
+		return ", " + key + ": " + yamlList(values)
+	}
+	size := func(flavor string) string {
+		f, _ := s.flavorIn(s.spec.Cloud.Zone, flavor)
+		return flavorSize(f)
+	}
+	spec, nodes := s.spec, s.spec.NodeGroups[0]
+	line("", "# Create the cluster, or apply changes to this file, with: ichor apply -f %s", s.file)
+	line("", "apiVersion: %s\nkind: %s\nmetadata: {name: %s}\nspec:", cluster.APIVersion, cluster.Kind, yamlScalar(s.name))
+	credentials := ""
+	if spec.Cloud.Credentials != s.defaults.Credentials {
+		credentials = ", credentials: " + yamlScalar(spec.Cloud.Credentials)
+	}
+	line("", "  cloud: {provider: %s, zone: %s%s}", spec.Cloud.Provider, yamlScalar(spec.Cloud.Zone), credentials)
+	if len(spec.Talos.Extensions) > 0 {
+		line("", "  # With exactly these extensions, machines boot the image that Talos publishes. Other images are imported first.")
+	}
+	line("", "  talos: {version: %s%s}", yamlScalar(spec.Talos.Version), optional("extensions", spec.Talos.Extensions))
+	line("", "  kubernetes: {version: %s}", yamlScalar(spec.Kubernetes.Version))
+	line("", "  # Who may reach the Talos and Kubernetes APIs of the nodes. This must include the machine of Ichor's worker.")
+	if s.cloud.OpenEndpoint {
+		line("", "  # The load balancer of the Kubernetes API accepts connections from any address.")
+	}
+	line("", "  network: {adminCIDRs: %s}", yamlList(spec.Network.AdminCIDRs))
+	line("", "  controlPlane:")
+	line("3 or 5 for high availability", "    replicas: %d", spec.ControlPlane.Replicas)
+	line(size(spec.ControlPlane.Flavor), "    flavor: %s", yamlScalar(spec.ControlPlane.Flavor))
+	if zones := spec.ControlPlane.Zones; len(zones) > 0 {
+		line("", "    zones: %s", yamlList(zones))
+	}
+	line("", "  nodeGroups:\n    - name: %s", nodes.Name)
+	line(size(nodes.Flavor), "      flavor: %s", yamlScalar(nodes.Flavor))
+	line("", "      min: %d", nodes.Min)
+	line("the limit for ichor scale and the autoscaler", "      max: %d", nodes.Max)
+	if len(spec.Addons) == 0 {
+		line("", "  # addons: [{preset: cert-manager}] # see: ichor addons list")
+		return []byte(b.String())
+	}
+	line("", "  addons:")
+	presets := preset.All()
+	for _, a := range spec.Addons {
+		p := presets[a.Preset]
+		if needs := p.AllNeeds(); len(needs) > 0 {
+			line("", "    # Needs %s.", printable(strings.Join(needs, "; ")))
+		}
+		line(p.Summary, "    - preset: %s", a.Preset)
+	}
+	return []byte(b.String())
+}
+
+// plainYAML matches words and IPv4 ranges, which YAML reads as text without quotes, except for yamlKeywords.
+var (
+	plainYAML    = regexp.MustCompile(`^([a-z][-a-z0-9./]*|[0-9.]+/[0-9]+)$`)
+	yamlKeywords = []string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}
+)
+
+func yamlScalar(text string) string {
+	if plainYAML.MatchString(text) && !slices.Contains(yamlKeywords, text) {
+		return text
+	}
+	return strconv.Quote(text)
+}
+
+func yamlList(values []string) string {
+	out := make([]string, len(values))
+	for i, v := range values {
+		out[i] = yamlScalar(v)
+	}
+	return "[" + strings.Join(out, ", ") + "]"
+}
+
+// writeNewFile creates a file with all of its content or not at all, and never replaces one. Errors: Conflict if it exists.
+func writeNewFile(name string, content []byte) error {
+	temp := name + "." + rand.Text() + ".tmp"
+	create := func(name string) (*os.File, error) {
+		return os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // a spec has no secrets
+	}
+	f, err := create(temp)
+	if err == nil {
+		defer func() { _ = os.Remove(temp) }() // gone after a rename
+		_, err = f.Write(content)
+		err = errors.Join(err, f.Sync(), f.Close())
+	}
+	if err == nil && os.Link(temp, name) != nil {
+		// The name is taken, or the file system has no hard links. An empty file finds out which, and reserves the name.
+		if f, err = create(name); err == nil {
+			err = errors.Join(f.Close(), os.Rename(temp, name))
+		}
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return specExists(name)
+	}
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
+		err = p.Err // without the name of the temporary file
+	}
+	return fault.Wrap(fault.Internal, "write "+name, err)
+}
