@@ -318,6 +318,15 @@ linters:
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
             - {pkg: k8s.io, desc: "Kubernetes stays in internal/kube"}
             - {pkg: github.com/siderolabs, desc: "Talos stays in internal/talos"}
+        local:
+          list-mode: strict
+          files: ["${config-path}/internal/local/**", "!$test"]
+          allow:
+            - $gostd
+            - go.temporal.io/
+            - github.com/blang/semver/v4
+            - github.com/ichor-project/ichor/internal/download$
+            - github.com/ichor-project/ichor/internal/fault$
         externalgrpc:
           list-mode: lax
           files: ["${config-path}/internal/externalgrpc/**", "!$test"]

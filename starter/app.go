@@ -59,6 +59,12 @@ func (a *app) dial(ctx context.Context) (client.Client, error) {
 	if a.cfg.Namespace != "" {
 		opts.Namespace = a.cfg.Namespace
 	}
+	if l := a.cfg.local; l != nil {
+		if opts.HostPort, err = l.address(); err != nil {
+			return nil, err
+		}
+		l.warnIfOutdated(a)
+	}
 	if opts.HostPort == "" {
 		opts.HostPort = client.DefaultHostPort
 	}
@@ -77,7 +83,7 @@ func (a *app) dial(ctx context.Context) (client.Client, error) {
 	defer cancel()
 	c, err := client.DialContext(ctx, opts)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "reach Temporal at "+opts.HostPort, "%v", temporalMessage(err))
+		return nil, fault.New(fault.Unavailable, "reach Temporal at "+opts.HostPort, "%v. %s", temporalMessage(err), a.cfg.startHint())
 	}
 	return c, nil
 }

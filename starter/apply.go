@@ -84,6 +84,9 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 				return err
 			}
 		}
+		if err := a.cfg.local.passCredentials(ctx, a, st, l.Cluster.Spec); err != nil {
+			return err
+		}
 		t, err := a.dial(ctx)
 		if err != nil {
 			return err

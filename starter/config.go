@@ -36,6 +36,8 @@ type config struct {
 	Address   string `json:"address"`
 	Namespace string `json:"namespace"`
 	Profile   string `json:"profile"`
+	// local is the installation of ichor up if the settings select no other one, and otherwise nil.
+	local *localInstallation
 }
 
 // setting ties a value to its flag, its variable and its key in the file.
@@ -98,7 +100,7 @@ func (c *config) addFlags(flags *pflag.FlagSet) func(getenv func(string) string)
 		if err := errors.Join(append(problems, c.validate()...)...); err != nil {
 			return usageError{fmt.Errorf("configuration: %s", strings.ReplaceAll(err.Error(), "\n", "; "))}
 		}
-		return nil
+		return c.findLocal()
 	}
 }
 

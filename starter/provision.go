@@ -44,6 +44,9 @@ Prefer ichor apply, which both creates and updates clusters.`,
 		if err := a.refuseChange(ctx, st, &l); err != nil {
 			return err
 		}
+		if err := a.cfg.local.passCredentials(ctx, a, st, l.Cluster.Spec); err != nil {
+			return err
+		}
 		t, err := a.dial(ctx)
 		if err != nil {
 			return err

@@ -51,14 +51,19 @@ use; this command does not ask Temporal.`,
 	return c
 }
 
-// openStoreToWrite opens the store for a command that stores documents. It creates the store, unless Temporal
-// shows that another one is in use. The caller closes the store.
+// openStoreToWrite opens the store for a command that stores documents. It creates the store only if Temporal
+// answers, and shows that no other one is in use. The caller closes the store.
 func (a storeAccess) openStoreToWrite(ctx context.Context) (*store.Store, error) {
+	return a.openOrCreateStore(ctx, false)
+}
+
+// openOrCreateStore is openStoreToWrite; with offline it also creates the store when Temporal is unreachable.
+func (a storeAccess) openOrCreateStore(ctx context.Context, offline bool) (*store.Store, error) {
 	st, made, err := installation.OpenStore(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey},
 		func(ctx context.Context) (installation.Installation, error) {
 			t, err := a.dial(ctx)
-			if fault.Is(err, fault.Unavailable) {
-				return installation.Installation{}, nil // without Temporal no other store can be in use
+			if offline && fault.Is(err, fault.Unavailable) {
+				return installation.Installation{}, nil
 			}
 			if err != nil {
 				return installation.Installation{}, err
@@ -83,6 +88,9 @@ func (a storeAccess) withWorkerStore(ctx context.Context, t client.Client, own s
 	if t == nil {
 		var dialErr error
 		if t, dialErr = a.dial(ctx); dialErr != nil {
+			if errors.Is(err, store.ErrNoStore) && a.cfg.Store == "" {
+				return fmt.Errorf("%w. %s", err, a.cfg.startHint())
+			}
 			return err
 		}
 		defer t.Close()

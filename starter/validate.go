@@ -66,7 +66,7 @@ Use the output to start a workflow with another tool, such as the temporal CLI:
 		if err != nil {
 			return err
 		}
-		st, err := storeAccess{a}.openStoreToWrite(cmd.Context())
+		st, err := storeAccess{a}.openOrCreateStore(cmd.Context(), true)
 		if err != nil {
 			return err
 		}

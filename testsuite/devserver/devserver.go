@@ -8,13 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
 
+	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -37,7 +37,7 @@ type Options struct {
 }
 
 // Address is the host and port for clients.
-func (o Options) Address() string { return "127.0.0.1:" + strconv.Itoa(o.Port) }
+func (o Options) Address() string { return local.Address(o.Port) }
 
 // startLimit only ends a hang.
 const startLimit = 5 * time.Minute
@@ -59,16 +59,8 @@ func Start(ctx context.Context, o Options) (*proc.Process, error) {
 func launch(o Options) (*proc.Process, error) {
 	return proc.Start(proc.Spec{
 		Name: "temporal", Path: o.Program, Log: o.Log,
-		Env: slices.Concat(os.Environ(), o.Env, []string{"HOME=" + o.Home, "XDG_CONFIG_HOME=" + filepath.Join(o.Home, "config")}),
-		Args: append([]string{
-			"server", "start-dev", "--ip", "127.0.0.1", "--port", strconv.Itoa(o.Port), "--log-level", "warn",
-			// The check asks a server of the vendor for newer versions.
-			"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
-			// A server with a single shard dispatches slowly without these.
-			"--dynamic-config-value", "history.transferProcessorMaxPollRPS=1000",
-			"--dynamic-config-value", "matching.numTaskqueueReadPartitions=1",
-			"--dynamic-config-value", "matching.numTaskqueueWritePartitions=1",
-		}, o.Args...),
+		Env:  slices.Concat(os.Environ(), o.Env, []string{"HOME=" + o.Home, "XDG_CONFIG_HOME=" + filepath.Join(o.Home, "config")}),
+		Args: append(local.ServerArgs(o.Port), o.Args...),
 	})
 }
 

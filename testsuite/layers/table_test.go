@@ -96,6 +96,7 @@ var table = []layer{
 		path: "internal/installation", may: []string{"internal/build", "internal/connect", "internal/fault", "internal/secrets/store"},
 		never: join(kubernetes, talos),
 	},
+	{path: "internal/local", may: []string{"internal/download", "internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/settings", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/telemetry", may: []string{"internal/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/externalgrpc/...", never: join(temporal, talos, clouds, stores)},
@@ -127,7 +128,7 @@ var table = []layer{
 		path: "starter",
 		may: []string{
 			"docs/reference", "workflows/api", "internal/build", "internal/catalog", "internal/chart", "internal/check", "internal/cloud", "internal/cluster",
-			"internal/codec", "internal/helm",
+			"internal/codec", "internal/helm", "internal/local",
 			"internal/compare", "internal/connect", "internal/fault",
 			"internal/installation", "internal/plan", "internal/preset", "internal/secrets/...", "internal/specfile", "internal/talos", "internal/telemetry",
 		},

@@ -54,6 +54,15 @@ type Store struct {
 // DefaultURL is the store in the user's data folder: $XDG_DATA_HOME/ichor/store,
 // ~/.local/share/ichor/store, or ~/Library/Application Support/ichor/store.
 func DefaultURL() (string, error) {
+	dir, err := DataFolder()
+	if err != nil {
+		return "", err
+	}
+	return fileURL(filepath.Join(dir, "store")), nil
+}
+
+// DataFolder is Ichor's folder in the user's data folder.
+func DataFolder() (string, error) {
 	base := os.Getenv("XDG_DATA_HOME")
 	if !filepath.IsAbs(base) {
 		home, err := os.UserHomeDir()
@@ -65,7 +74,7 @@ func DefaultURL() (string, error) {
 			base = filepath.Join(home, "Library", "Application Support")
 		}
 	}
-	return fileURL(filepath.Join(base, "ichor", "store")), nil
+	return filepath.Join(base, "ichor"), nil
 }
 
 func fileURL(path string) string {

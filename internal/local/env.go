@@ -1,0 +1,97 @@
+package local
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Env maps the names of environment variables to their values.
+type Env map[string]string
+
+var (
+	// captured matches the variables that the worker reads itself. Others are only saved on request, since a shell holds unrelated secrets.
+	captured = regexp.MustCompile(`^(ICHOR_|AWS_|CLOUDSCALE_|OTEL_|SSL_CERT_|(?i:(HTTPS?|NO)_PROXY)$)`)
+	// reserved matches the variables that only concern commands, or that Config has a field for.
+	reserved = regexp.MustCompile(`^(TEMPORAL_.*|ICHOR_(CONFIG|OUTPUT|LOCAL_DIR|STORE|STORE_KEY|TASK_QUEUE|CODEC_KEYS))$`)
+	// reference matches a secret reference in a setting, or in a spec as JSON.
+	reference = regexp.MustCompile(`(?:^|[", =])env:([A-Za-z_][A-Za-z0-9_]*)`)
+
+	// awsIdentity are replaced together: a saved session token or key would override a new key or profile.
+	awsIdentity = []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE"}
+	// inherited describe the session. They are passed on and not saved, so a difference between two shells restarts nothing.
+	inherited = []string{"HOME", "PATH", "USER", "TMPDIR", "XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_DATA_HOME", "GOGC", "GOMEMLIMIT"}
+)
+
+// Shell returns the variables of this process that are not empty and that may be saved for the worker.
+func Shell() Env {
+	shell := Env{}
+	for _, pair := range os.Environ() {
+		if name, value, _ := strings.Cut(pair, "="); value != "" && !reserved.MatchString(name) {
+			shell[name] = value
+		}
+	}
+	return shell
+}
+
+// Referenced returns the names in the env: references of a text.
+func Referenced(text string) []string {
+	var names []string
+	for _, m := range reference.FindAllStringSubmatch(text, -1) {
+		names = append(names, m[1])
+	}
+	return names
+}
+
+// Merge returns e, updated from a shell: the variables that the worker reads, those that they refer to, those already in e, and
+// the named ones. A variable that the shell lacks keeps its value, so credentials survive a reboot.
+func (e Env) Merge(shell Env, names ...string) Env {
+	out := Env{}
+	maps.Copy(out, e)
+	if shell["AWS_ACCESS_KEY_ID"] != "" || shell["AWS_PROFILE"] != "" {
+		maps.DeleteFunc(out, func(name, _ string) bool { return slices.Contains(awsIdentity, name) })
+	}
+	names = slices.AppendSeq(slices.Clone(names), maps.Keys(e))
+	for name, value := range shell {
+		if captured.MatchString(name) {
+			names = append(append(names, name), Referenced(value)...)
+		}
+	}
+	for _, name := range names {
+		if value, ok := shell[name]; ok {
+			out[name] = value
+		}
+	}
+	return out
+}
+
+// Complete returns e with those of the named variables that only the shell has. It changes no value.
+func (e Env) Complete(shell Env, names ...string) Env {
+	out := Env{}
+	for _, name := range names {
+		if value, ok := shell[name]; ok {
+			out[name] = value
+		}
+	}
+	maps.Copy(out, e)
+	return out
+}
+
+// Diff returns the sorted names of the variables that differ in other.
+func (e Env) Diff(other Env) []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(e)), maps.Keys(other))
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return e[name] == other[name] })
+}
+
+// environ returns e and the inherited variables in the form of os.Environ.
+func (e Env) environ() []string {
+	all := e.Complete(Shell(), inherited...)
+	out := make([]string, 0, len(all))
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		out = append(out, name+"="+all[name])
+	}
+	return out
+}

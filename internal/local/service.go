@@ -1,0 +1,88 @@
+package local
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// Unit is the name of the systemd user unit.
+const Unit = "ichor.service"
+
+// supervisorArgs are the arguments with which ichor calls Supervise.
+var supervisorArgs = []string{"up", "--supervise"}
+
+// supervisorEnv selects the folder, and keeps an error in the user's configuration file from stopping the supervisor.
+func (f Folder) supervisorEnv() Env {
+	return Env{FolderVariable: string(f), "ICHOR_CONFIG": os.DevNull}
+}
+
+func unitFile() (string, error) {
+	dir, err := os.UserConfigDir()
+	return filepath.Join(dir, "systemd", "user", Unit), err
+}
+
+// unit returns the text of the unit. It contains no credentials, since systemctl shows them to other users.
+func (f Folder) unit(c *Config) string {
+	// systemd reads C escapes in double quotes, and expands specifiers that begin with a percent sign.
+	quote := func(s string) string { return strings.ReplaceAll(strconv.Quote(s), "%", "%%") }
+	var env strings.Builder
+	for _, pair := range f.supervisorEnv().environ() {
+		env.WriteString("Environment=" + quote(pair) + "\n")
+	}
+	return fmt.Sprintf(`# Written by ichor up --service, which overwrites changes. Use: systemctl --user edit ichor
+[Unit]
+Description=Ichor: Temporal and a worker
+
+[Service]
+Type=exec
+ExecStart=%s %s
+%sRestart=on-failure
+RestartSec=5
+# The supervisor stops the worker before Temporal.
+KillMode=mixed
+
+[Install]
+WantedBy=default.target
+`, quote(c.Ichor), strings.Join(supervisorArgs, " "), &env)
+}
+
+// installService writes and enables the unit.
+func (f Folder) installService(ctx context.Context, c *Config) error {
+	name, err := unitFile()
+	if err != nil {
+		return err
+	}
+	if err := systemctl(ctx, "daemon-reload"); err != nil { // nothing is written without a systemd user session
+		return fmt.Errorf("%w; without a systemd user session, run: ichor up --service=false", err)
+	}
+	if err := writeFile(name, []byte(f.unit(c))); err != nil {
+		return err
+	}
+	return systemctl(ctx, "enable", Unit) // also reloads the units
+}
+
+// removeService disables and deletes the unit. It needs no systemd, so that it also works where the session is gone.
+func removeService() error {
+	name, err := unitFile()
+	if err != nil {
+		return err
+	}
+	if err := ignoreMissing(os.Remove(filepath.Join(filepath.Dir(name), "default.target.wants", Unit))); err != nil {
+		return err
+	}
+	return ignoreMissing(os.Remove(name))
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", append([]string{"--user"}, args...)...).CombinedOutput() //nolint:gosec // constant arguments
+	if err != nil {
+		return fmt.Errorf("systemctl --user %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return nil
+}

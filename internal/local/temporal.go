@@ -1,0 +1,155 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/taskqueue/v1"
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/log"
+)
+
+const (
+	// DefaultPort is not Temporal's 7233, so that the clients and workers of another server on this machine never reach this one.
+	DefaultPort = 17233
+	// MaxPort leaves room for the UI, and for the ports that are tried after one in use.
+	MaxPort = 65535 - uiOffset - 2*portAttempts
+
+	uiOffset     = 1000
+	portAttempts = 100
+	loopback     = "127.0.0.1"
+	databaseFile = "temporal.db"
+	// incompleteFile exists while the database is being created.
+	incompleteFile = "temporal.db.incomplete"
+	// probeTimeout limits one readiness check.
+	probeTimeout = 10 * time.Second
+)
+
+// ServerArgs are the arguments with which Temporal's CLI runs a server on loopback.
+func ServerArgs(port int) []string {
+	return []string{
+		"server", "start-dev", "--ip", loopback, "--port", strconv.Itoa(port), "--log-level", "warn",
+		// The check asks a server of the vendor for newer versions.
+		"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
+		// A server with a single shard dispatches slowly without these.
+		"--dynamic-config-value", "history.transferProcessorMaxPollRPS=1000",
+		"--dynamic-config-value", "matching.numTaskqueueReadPartitions=1",
+		"--dynamic-config-value", "matching.numTaskqueueWritePartitions=1",
+	}
+}
+
+// Address returns the loopback address with a port.
+func Address(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(port)) }
+
+// PortFree reports whether a server can listen on a loopback port.
+func PortFree(port int) bool {
+	l, err := net.Listen("tcp", Address(port)) //nolint:noctx // does not block
+	return err == nil && l.Close() == nil
+}
+
+func firstFreePort(from int) (int, error) {
+	for port := from; port < from+portAttempts; port++ {
+		if PortFree(port) {
+			return port, nil
+		}
+	}
+	return 0, fmt.Errorf("the ports %d to %d are in use", from, from+portAttempts-1)
+}
+
+func (f Folder) temporalCommand(c *Config) (*exec.Cmd, State, error) {
+	port, err := firstFreePort(c.Port)
+	if err != nil {
+		return nil, State{}, err
+	}
+	ui, err := firstFreePort(port + uiOffset)
+	if err != nil {
+		return nil, State{}, err
+	}
+	cmd := exec.Command(c.Temporal, append(ServerArgs(port), //nolint:gosec,noctx // the user's own program, which run stops
+		"--ui-port", strconv.Itoa(ui), "--db-filename", databaseFile,
+		// Every commit is synced: after a power failure, a workflow must still know the machines that it has created.
+		"--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", "synchronous=2")...)
+	cmd.Env = Env{"TEMPORAL_CONFIG_FILE": os.DevNull}.environ()
+	return cmd, State{Digest: c.digest(Temporal), Address: Address(port), UI: "http://" + Address(ui)}, f.prepareDatabase()
+}
+
+// prepareDatabase removes a database whose creation was interrupted, since Temporal only writes its schema to a new file.
+func (f Folder) prepareDatabase() error {
+	if _, err := os.Stat(f.path(databaseFile)); errors.Is(err, fs.ErrNotExist) {
+		if err := writeFile(f.path(incompleteFile), nil); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Stat(f.path(incompleteFile)); err != nil {
+		return ignoreMissing(err)
+	}
+	var errs []error
+	for _, suffix := range []string{"", "-wal", "-shm", "-journal"} {
+		errs = append(errs, ignoreMissing(os.Remove(f.path(databaseFile+suffix))))
+	}
+	return errors.Join(errs...)
+}
+
+// completeDatabase durably ends the creation of the database, before the first workflow can start.
+func (f Folder) completeDatabase() error {
+	if err := os.Remove(f.path(incompleteFile)); err != nil {
+		return ignoreMissing(err)
+	}
+	dir, err := os.Open(string(f))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// awaitTemporal waits until the server answers for its namespace.
+func (f Folder) awaitTemporal(ctx context.Context, address string) error {
+	for {
+		if _, err := pollers(ctx, address, "readiness"); err == nil {
+			return f.completeDatabase()
+		}
+		if err := sleep(ctx, 2*pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// polls reports whether Temporal lists the worker with a process id on a task queue.
+func polls(ctx context.Context, address, queue string, pid int) bool {
+	all, _ := pollers(ctx, address, queue) // the caller asks again
+	return slices.ContainsFunc(all, func(p *taskqueue.PollerInfo) bool { return strings.Contains(p.GetIdentity(), fmt.Sprintf("/%d ", pid)) })
+}
+
+// pollers uses a new connection, since gRPC would wait for seconds before it tries a refused one again.
+func pollers(ctx context.Context, address, queue string) ([]*taskqueue.PollerInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	c, err := client.DialContext(ctx, client.Options{HostPort: address, Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler))})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	d, err := c.WorkflowService().DescribeTaskQueue(ctx, &workflowservice.DescribeTaskQueueRequest{
+		Namespace: client.DefaultNamespace, TaskQueue: &taskqueue.TaskQueue{Name: queue}, TaskQueueType: enumspb.TASK_QUEUE_TYPE_WORKFLOW,
+	})
+	return d.GetPollers(), err
+}

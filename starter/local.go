@@ -1,0 +1,141 @@
+package starter
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/contrib/envconfig"
+
+	"github.com/ichor-project/ichor/internal/build"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// localInstallation is the installation of ichor up, as another command uses it.
+type localInstallation struct {
+	folder local.Folder
+	saved  *local.Config
+	warned bool
+}
+
+// localFolder returns the folder of ichor up.
+func localFolder() (local.Folder, error) {
+	if dir := os.Getenv(local.FolderVariable); dir != "" {
+		dir, err := filepath.Abs(dir)
+		return local.Folder(dir), err
+	}
+	dir, err := store.DataFolder()
+	return local.Folder(filepath.Join(dir, "local")), err
+}
+
+// otherTemporal returns the setting that selects another Temporal than that of ichor up, or nothing.
+func (c *config) otherTemporal(f local.Folder) string {
+	p, err := envconfig.LoadClientConfigProfile(envconfig.LoadClientConfigProfileOptions{ConfigFileProfile: c.Profile})
+	if err != nil {
+		return "a profile that cannot be read"
+	}
+	address := cmp.Or(c.Address, p.Address)
+	if address != "" && strings.Replace(address, "localhost:", "127.0.0.1:", 1) != f.State(local.Temporal).Address {
+		return "the address " + address
+	}
+	if namespace := cmp.Or(c.Namespace, p.Namespace, client.DefaultNamespace); namespace != client.DefaultNamespace {
+		return "the namespace " + namespace
+	}
+	return ""
+}
+
+// findLocal completes the settings with those of ichor up, unless they select another Temporal or another store.
+func (c *config) findLocal() error {
+	f, err := localFolder()
+	if err != nil || c.otherTemporal(f) != "" {
+		return nil //nolint:nilerr // without a home folder there is no local installation
+	}
+	saved, err := f.Config()
+	if err != nil || saved == nil || c.Store != "" && !sameStore(c.Store, saved.Store) {
+		return err
+	}
+	c.local = &localInstallation{folder: f, saved: saved}
+	c.Store, c.StoreKey, c.CodecKeys = cmp.Or(c.Store, saved.Store), cmp.Or(c.StoreKey, saved.StoreKey), cmp.Or(c.CodecKeys, saved.CodecKeys)
+	if c.TaskQueue == api.TaskQueue {
+		c.TaskQueue = saved.TaskQueue
+	}
+	return nil
+}
+
+func sameStore(a, b string) bool {
+	return store.Location(store.Options{URL: a}) == store.Location(store.Options{URL: b})
+}
+
+// address returns where the local Temporal listens. While it is down, its port may belong to another server.
+func (l *localInstallation) address() (string, error) {
+	s := l.folder.State(local.Temporal)
+	if !s.Running || s.Address == "" {
+		return "", fault.New(fault.Unavailable, "reach Temporal", "the local installation is not running; start it with: ichor up")
+	}
+	return s.Address, nil
+}
+
+// warnIfOutdated says once that the worker has another version than this command or, if the command has a spec, other credentials.
+func (l *localInstallation) warnIfOutdated(a *app) {
+	if l.warned {
+		return
+	}
+	l.warned = true
+	if l.saved.Version != build.Version() {
+		fmt.Fprintf(a.err, "Warning: the local worker was started by ichor %s, and this is %s. To restart it, run: ichor up\n",
+			l.saved.Version, build.Version())
+	}
+	if names := l.saved.Env.Diff(l.saved.Env.Merge(local.Shell())); len(names) > 0 && a.specFile != "" {
+		fmt.Fprintf(a.err, "Warning: %s in this shell and in the local worker differ. To use this shell's values, run: ichor up\n", strings.Join(names, ", "))
+	}
+}
+
+// passCredentials gives the local worker, if there is one, the variables that a spec needs and that were exported after ichor up. Once
+// the store has clusters it only adds variables: another value could select another cloud account, in which their machines seem to be gone.
+func (l *localInstallation) passCredentials(ctx context.Context, a *app, st *store.Store, spec cluster.Spec) error {
+	if l == nil || !l.folder.State(local.Supervisor).Running {
+		return nil
+	}
+	text, err := json.Marshal(spec)
+	if err != nil {
+		return err
+	}
+	clusters, err := st.Records(ctx)
+	if err != nil {
+		return err
+	}
+	update := local.Env.Complete
+	if len(clusters) == 0 {
+		update = local.Env.Merge
+	}
+	shell, names := local.Shell(), local.Referenced(string(text))
+	changed := l.saved.Env.Diff(update(l.saved.Env, shell, names...))
+	if len(changed) == 0 {
+		return nil
+	}
+	fmt.Fprintf(a.err, "Saving %s for the local worker, and restarting it.\n", strings.Join(changed, ", "))
+	_, err = l.folder.Up(ctx, false, func(previous *local.Config) (*local.Config, error) {
+		c := *cmp.Or(previous, l.saved)
+		c.Env = update(c.Env, shell, names...)
+		l.saved = &c
+		return &c, nil
+	})
+	return err
+}
+
+// startHint says how to get a Temporal server, after none was reached.
+func (c *config) startHint() string {
+	if f, err := localFolder(); err == nil && c.otherTemporal(f) != "" {
+		return "Check that Temporal is running there, or remove that setting and run Ichor on this machine with: ichor up"
+	}
+	return "To run Ichor on this machine, type: ichor up"
+}

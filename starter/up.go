@@ -1,0 +1,256 @@
+package starter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ichor-project/ichor/internal/build"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// upCommand is one call of ichor up.
+type upCommand struct {
+	app     *app
+	folder  local.Folder
+	changed func(flag string) bool
+
+	service, foreground, adoptStore, supervise bool
+	port                                       int
+	worker                                     string
+	env, unset                                 []string
+	source                                     local.Source
+}
+
+func newUp(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "up",
+		Short: "Start Temporal, a worker and the store on this machine",
+		Long: `up starts a Temporal server and a worker in the background. They listen on loopback and
+keep their state in your data folder. Other commands find them without any setting.
+
+It uses the temporal CLI in PATH, or downloads a release and verifies its checksum. The
+ICHOR_*, AWS_* and CLOUDSCALE_* variables of your shell are saved for the worker.
+
+Run it again after a reboot, an update of Ichor or a change of credentials. It restarts only
+what has changed, and operations in progress continue.`,
+		Example: `  ichor up
+  ichor up --service`,
+		Args: cobra.NoArgs,
+	}
+	f := c.Flags()
+	u := &upCommand{app: a, changed: f.Changed}
+	f.BoolVar(&u.service, "service", false, "run as a systemd user service that starts at boot; --service=false removes it")
+	f.BoolVar(&u.foreground, "foreground", false, "run until interrupted, for another service manager")
+	f.BoolVar(&u.adoptStore, "adopt-store", false, "use a store that ichor up did not create; stop its other workers first")
+	f.IntVar(&u.port, "port", 0, fmt.Sprintf("port of Temporal; its UI uses this plus 1000 (default: the first free one from %d)", local.DefaultPort))
+	f.StringVar(&u.worker, "worker", "", "path of ichor-worker (default: next to ichor, or in PATH)")
+	f.StringSliceVar(&u.env, "env", nil, "names of further environment variables to save for the worker")
+	f.StringSliceVar(&u.unset, "unset", nil, "names of saved environment variables to remove")
+	f.StringVar(&u.source.Mirror, "temporal-mirror", "", "URL that replaces "+local.TemporalReleases)
+	f.StringVar(&u.source.SHA256, "temporal-sha256", "", "SHA-256 of the mirror's archive, if it is not the official build")
+	f.BoolVar(&u.supervise, "supervise", false, "run the saved configuration; the background process and the systemd unit use this")
+	f.Lookup("supervise").Hidden = true
+	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if u.folder, err = localFolder(); err != nil {
+			return err
+		}
+		if u.supervise {
+			return u.folder.Supervise(cmd.Context())
+		}
+		if err := u.validate(); err != nil {
+			return usageError{err}
+		}
+		return u.run(cmd.Context())
+	}
+	return c
+}
+
+func (u *upCommand) validate() error {
+	if other := u.app.cfg.otherTemporal(u.folder); other != "" {
+		return fmt.Errorf("your Temporal settings have %s, so other commands would not use ichor up; "+
+			"remove it from the flags, the TEMPORAL_* variables and the configuration files", other)
+	}
+	if u.changed("port") && (u.port < 1 || u.port > local.MaxPort) {
+		return fmt.Errorf("--port: must be between 1 and %d", local.MaxPort)
+	}
+	if u.service && u.foreground {
+		return errors.New("--service and --foreground cannot be combined")
+	}
+	shell := local.Shell()
+	for i, name := range u.env {
+		if shell[name] == "" { // the text may be NAME=SECRET, so it is not repeated
+			return fmt.Errorf("--env: entry %d is not the name of an exported variable that the worker can use; "+
+				"run: export NAME=VALUE; ichor up --env NAME", i+1)
+		}
+	}
+	return u.source.Validate()
+}
+
+func (u *upCommand) run(ctx context.Context) error {
+	var c *local.Config
+	var updated []string
+	r, err := u.folder.Up(ctx, u.foreground, func(previous *local.Config) (_ *local.Config, err error) {
+		if c, err = u.configure(ctx, previous); err == nil && previous != nil {
+			updated = previous.Env.Diff(c.Env)
+		}
+		return c, err
+	})
+	if err != nil && ctx.Err() != nil {
+		return interrupted{}
+	}
+	if err == nil {
+		err = u.print(r, c, updated)
+	}
+	if r.Done != nil && err == nil {
+		return <-r.Done
+	}
+	return err
+}
+
+// configure returns the configuration to run with. What this call does not set stays as it was.
+func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *local.Config, err error) {
+	c, cfg := *cmp.Or(previous, &local.Config{}), u.app.cfg
+	c.Version, c.Port, c.TaskQueue = build.Version(), cmp.Or(u.port, c.Port, local.DefaultPort), cfg.TaskQueue
+	c.Store, c.StoreKey, c.CodecKeys = cmp.Or(cfg.Store, c.Store), cfg.StoreKey, cmp.Or(cfg.CodecKeys, c.CodecKeys)
+	if c.Store == "" {
+		if c.Store, err = store.DefaultURL(); err != nil {
+			return nil, err
+		}
+	}
+	if u.changed("service") {
+		c.Service = u.service
+	}
+	if c.Service && u.foreground {
+		return nil, usageError{errors.New("--foreground: Ichor is installed as a systemd service; add --service=false to remove it")}
+	}
+	c.Env = c.Env.Merge(local.Shell(), append(local.Referenced(c.CodecKeys), u.env...)...)
+	for _, name := range u.unset {
+		delete(c.Env, name)
+	}
+	if s := u.folder.State(local.Temporal); u.port != 0 && !local.PortFree(u.port) && (!s.Running || s.Address != local.Address(u.port)) {
+		return nil, usageError{fmt.Errorf("--port: %d is in use; choose another port, or omit the flag", u.port)}
+	}
+	if c.Ichor, c.Worker, err = programs(u.worker); err != nil {
+		return nil, err
+	}
+	if err := u.claimStore(ctx, previous, store.Options{URL: c.Store, Key: c.StoreKey}); err != nil {
+		return nil, err
+	}
+	c.Temporal, err = u.folder.FindTemporal(ctx, c.Temporal, u.source, u.app.err)
+	return &c, err
+}
+
+// programs returns the absolute paths of this program and of the worker.
+func programs(worker string) (ichor, found string, err error) {
+	if ichor, err = os.Executable(); err == nil {
+		ichor, err = filepath.EvalSymlinks(ichor)
+	}
+	if err != nil {
+		return "", "", err
+	}
+	if found, err = exec.LookPath(cmp.Or(worker, filepath.Join(filepath.Dir(ichor), "ichor-worker"))); err != nil && worker != "" {
+		return "", "", usageError{fmt.Errorf("--worker: %w", err)}
+	}
+	if err != nil {
+		if found, err = exec.LookPath("ichor-worker"); err != nil {
+			return "", "", fault.New(fault.Unavailable, "find ichor-worker", "it is neither in %s nor in PATH; copy it there from the archive, "+
+				"or run: go install github.com/ichor-project/ichor/cmd/...@latest", filepath.Dir(ichor))
+		}
+	}
+	found, err = filepath.Abs(found)
+	return ichor, found, err
+}
+
+// claimStore refuses a store that may belong to another installation: two Temporal servers would both manage its clusters.
+func (u *upCommand) claimStore(ctx context.Context, previous *local.Config, o store.Options) error {
+	const op = "start the local installation"
+	location := store.Location(o)
+	switch {
+	case previous != nil && sameStore(previous.Store, o.URL), previous == nil && u.folder.ClaimsStore(location):
+		return nil
+	case previous != nil && !u.adoptStore:
+		return fault.New(fault.Conflict, op, "it uses the store %s, and your settings name %s. "+
+			"Unset ICHOR_STORE, or switch stores with: ichor up --adopt-store", store.Location(store.Options{URL: previous.Store}), location)
+	}
+	st, err := store.Open(ctx, o)
+	if err != nil && !errors.Is(err, store.ErrNoStore) {
+		return err
+	}
+	if err == nil {
+		_ = st.Close() // nothing is buffered
+		if !u.adoptStore {
+			return fault.New(fault.Conflict, op, "the store %s already exists, and ichor up did not create it. If you run your own Temporal and workers, "+
+				"you do not need ichor up. To replace them, stop the workers and run: ichor up --adopt-store", location)
+		}
+	}
+	return u.folder.ClaimStore(location)
+}
+
+func (u *upCommand) print(r local.Result, c *local.Config, updated []string) error {
+	a, location := u.app, store.Location(store.Options{URL: c.Store})
+	if a.cfg.Output == outputJSON {
+		return a.printJSON(map[string]any{
+			"address": r.Temporal.Address, "ui": r.Temporal.UI, "store": location, "logs": u.folder.Logs(),
+			"service": c.Service, "wasRunning": r.WasRunning, "restarted": r.Restarted,
+		})
+	}
+	switch {
+	case r.Restarted:
+		fmt.Fprintln(a.out, "Ichor was restarted.")
+	case r.WasRunning:
+		fmt.Fprintln(a.out, "Ichor is already running.")
+	default:
+		fmt.Fprintln(a.out, "Ichor is running.")
+	}
+	fmt.Fprintf(a.out, "  Temporal  %s\n  UI        %s\n  Store     %s\n  Logs      %s\n", r.Temporal.Address, r.Temporal.UI, location, u.folder.Logs())
+	if len(updated) > 0 {
+		fmt.Fprintf(a.out, "Updated the worker's environment: %s\n", strings.Join(updated, ", "))
+	}
+	if u.adoptStore {
+		fmt.Fprintln(a.out, "For each cluster that another Temporal has managed, run: ichor recover NAME --take-over && ichor apply -f FILE")
+	}
+	if u.service {
+		fmt.Fprintln(a.out, "Installed the systemd user unit "+local.Unit+". To run it while you are logged out, type: loginctl enable-linger")
+	}
+	return nil
+}
+
+func newDown(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "down",
+		Short: "Stop what ichor up has started",
+		Long: `down stops the local Temporal server and worker, and keeps all state. Clusters keep running,
+but backups, node repair, scaling, Git sync and notifications stop until the next ichor up.
+Operations in progress continue then. A systemd service stays disabled until then.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			f, err := localFolder()
+			if err != nil {
+				return err
+			}
+			wasRunning, err := f.Down(cmd.Context())
+			switch {
+			case err != nil:
+				return err
+			case a.cfg.Output == outputJSON:
+				return a.printJSON(map[string]any{"wasRunning": wasRunning})
+			case wasRunning:
+				fmt.Fprintln(a.out, "Ichor is stopped. Clusters keep running, but without backups, node repair, scaling, Git sync and notifications.")
+				fmt.Fprintln(a.out, "To resume these and any operation in progress, run: ichor up")
+			default:
+				fmt.Fprintln(a.out, "Ichor is not running on this machine.")
+			}
+			return nil
+		},
+	}
+}
