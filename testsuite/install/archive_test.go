@@ -44,7 +44,8 @@ func TestArchive(t *testing.T) {
 			t.Errorf("%s is empty", file)
 		}
 	}
-	provisions(t, filepath.Join(home, name), version)
+	wantInstalled(t, filepath.Join(home, name))
+	firstCluster(t, filepath.Join(home, name), otherCloud()).delete()
 }
 
 // run runs a program in a folder. Its environment is that of the test and env.

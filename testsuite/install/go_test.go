@@ -18,7 +18,11 @@ func TestGoInstall(t *testing.T) {
 	run(t, home, []string{"HOME=" + home}, "git", "config", "--global", "url.file://"+repository+".insteadOf", "https://github.com/ichor-project/ichor")
 	env := append(caches(t, home), "HOME="+home, "GOPRIVATE=github.com/ichor-project/*")
 	run(t, home, env, "go", "install", "github.com/ichor-project/ichor/cmd/...@latest")
-	provisions(t, filepath.Join(home, "go", "bin"), version)
+	installed := filepath.Join(home, "go", "bin")
+	wantInstalled(t, installed)
+	c := firstCluster(t, installed, cloud)
+	c.moveToSharedTemporal()
+	c.delete()
 }
 
 // publish creates a repository with the files of this checkout, and tags a release.

@@ -47,6 +47,8 @@ type Options struct {
 	CloudArgs []string
 	// TemporalArgs are further arguments of the Temporal server.
 	TemporalArgs []string
+	// CloudOnly starts no Temporal server, for a system on ichor up. StartTemporal can add one.
+	CloudOnly bool
 	// serverEnv is further environment of Temporal, devcloud and its Kubernetes.
 	serverEnv []string
 }
@@ -85,8 +87,10 @@ func Start(ctx context.Context, o Options) (*Stack, error) {
 	if err := os.MkdirAll(o.Dir, 0o750); err != nil {
 		return s, err
 	}
-	if err := s.StartTemporal(ctx); err != nil {
-		return s, err
+	if !o.CloudOnly {
+		if err := s.StartTemporal(ctx); err != nil {
+			return s, err
+		}
 	}
 	return s, s.startCloud(ctx)
 }

@@ -1,0 +1,153 @@
+package install
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/stack"
+)
+
+func TestUpRefuses(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, bin)
+	up := func(code int, text string, args ...string) {
+		t.Helper()
+		u.ichor(code, text, slices.Concat(u.firstUp, args)...)
+	}
+	u.ichor(0, "not running", "down")
+	_, taken, _ := net.SplitHostPort(proc.Refusing(t))
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	up(2, "is in use", "--port", fmt.Sprint(l.Addr().(*net.TCPAddr).Port))
+	up(2, "--port: must be between", "--port", "70000")
+	up(2, "the address 127.0.0.1:"+taken, "--address", "127.0.0.1:"+taken)
+	up(2, "--worker: ", "--worker", "./absent")
+	up(2, "--temporal-sha256: must be", "--temporal-sha256", "abc")
+	up(6, "its SHA-256 is", "--temporal-sha256", strings.Repeat("0", 64))
+	if out := u.ichor(2, "--env: entry 1", slices.Concat(u.firstUp, []string{"--env", "TOKEN=canary"})...); strings.Contains(out, "canary") {
+		t.Errorf("the message repeats a secret: %s", out)
+	}
+	up(6, "without a systemd user session", "--service")
+
+	other := newUser(t, bin)
+	other.ichor(0, "Created", "store", "create")
+	other.ichor(4, "--adopt-store", other.firstUp...)
+	other.ichor(0, "No clusters", "list", "--address", "127.0.0.1:"+taken)
+	for _, u := range []*user{u, other} {
+		if c, err := u.folder.Config(); c != nil || err != nil || u.folder.State(local.Supervisor).Running {
+			t.Errorf("a refused ichor up has left the configuration %+v, %v, or a process", c, err)
+		}
+	}
+}
+
+// TestUpAndDown follows one installation, since each start of Temporal takes seconds.
+func TestUpAndDown(t *testing.T) {
+	t.Parallel()
+	stack.TakeSlot(t)
+	installed := t.TempDir()
+	u := newUser(t, bin)
+	worker := filepath.Join(installed, "ichor-worker")
+	writeScript(t, worker, fmt.Sprintf(`exec '%s/ichor-worker' "$@"`, bin))
+	up := []string{"up", "--worker", worker}
+	// restarted runs a step, and requires that it replaces exactly these processes.
+	restarted := func(what string, step func(), want ...local.Process) {
+		t.Helper()
+		all := []local.Process{local.Supervisor, local.Temporal, local.Worker}
+		before := map[local.Process]local.State{}
+		for _, p := range all {
+			before[p] = u.folder.State(p)
+		}
+		step()
+		if got := slices.DeleteFunc(all, func(p local.Process) bool { return u.folder.State(p) == before[p] }); !slices.Equal(got, want) {
+			t.Fatalf("%s has restarted %v, want %v", what, got, want)
+		}
+	}
+	workerHas := func(variable string) bool {
+		return slices.Contains(strings.Split(read(t, fmt.Sprintf("/proc/%d/environ", u.folder.State(local.Worker).PID)), "\x00"), variable)
+	}
+
+	var outputs [2]string
+	var both sync.WaitGroup
+	for i := range outputs {
+		both.Go(func() { _, outputs[i] = u.try(u.program, slices.Concat(u.firstUp, up[1:])...) })
+	}
+	both.Wait()
+	if all := outputs[0] + outputs[1]; !strings.Contains(all, "Ichor is running.") || !strings.Contains(all, "Ichor is already running.") {
+		t.Fatalf("two at once:\n%s", all)
+	}
+	u.ichor(0, "No clusters", "list")
+	remote := proc.Refusing(t)
+	u.ichor(6, "reach Temporal at "+remote, "delete", "shop", "--yes", "--address", remote)
+	u.ichor(4, "--adopt-store", "up", "--worker", worker, "--store", "file://"+installed+"/store")
+
+	u.env = []string{"CLOUDSCALE_API_TOKEN=canary", "UNRELATED=1"}
+	restarted("a new token", func() { u.ichor(0, "environment: CLOUDSCALE_API_TOKEN\n", up...) }, local.Worker)
+	u.env = nil
+	restarted("another shell", func() { u.ichor(0, "already running", up...) })
+	u.env = []string{"ICHOR_POLL=often"}
+	restarted("a wrong setting", func() { u.ichor(6, "often", up...) }, local.Worker)
+	u.env = nil
+	if !workerHas("CLOUDSCALE_API_TOKEN=canary") || workerHas("UNRELATED=1") || workerHas("ICHOR_POLL=often") {
+		t.Error("the worker must have the token, and neither the unrelated variable nor the wrong setting")
+	}
+	writeScript(t, worker, fmt.Sprintf(`NEWER=1 exec '%s/ichor-worker' "$@"`, bin))
+	restarted("an update", func() { u.ichor(0, "restarted", up...) }, local.Worker)
+	restarted("a crash of the worker", func() {
+		u.kill(local.Worker)
+		stack.Until(t, "a new worker", func() bool { s := u.folder.State(local.Worker); return s.Running && s.PID != 0 })
+	}, local.Worker)
+	restarted("a crash of Temporal", func() {
+		was := u.folder.State(local.Worker)
+		u.kill(local.Temporal)
+		stack.Until(t, "a new worker", func() bool { s := u.folder.State(local.Worker); return s.Running && s.PID != 0 && s != was })
+	}, local.Temporal, local.Worker)
+
+	address := u.folder.State(local.Temporal).Address
+	u.ichor(0, "backups, node repair, scaling", "down")
+	l, err := net.Listen("tcp", address) // another program takes the port
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	u.ichor(6, "start it with: ichor up", "delete", "shop", "--yes")
+
+	// This systemctl runs the unit's command with the unit's environment.
+	unit := filepath.Join(u.home, ".config/systemd/user", local.Unit)
+	writeScript(t, filepath.Join(u.home, "bin", "systemctl"), fmt.Sprintf(`PATH=/usr/bin:/bin; echo "$*" >>"$HOME/calls"
+[ "$2" != restart ] || eval "env -i $(sed -n 's/^Environment=//p' '%[1]s' | tr '\n' ' ') $(sed -n 's/^ExecStart=//p' '%[1]s') >/dev/null 2>&1 &"`, unit))
+	var status struct{ Address string }
+	if err := json.Unmarshal([]byte(u.ichor(0, "", append(up, "--service", "-o", "json")...)), &status); err != nil || status.Address == address {
+		t.Errorf("with %s in use, ichor up says %+v, %v", address, status, err)
+	}
+	if !workerHas("CLOUDSCALE_API_TOKEN=canary") || strings.Contains(read(t, unit), "canary") {
+		t.Error("the service's worker must have the token, and the unit must not")
+	}
+	u.ichor(5, "shop", "watch", "shop")
+	u.ichor(0, "stopped", "down")
+	want := "--user daemon-reload\n--user enable ichor.service\n--user restart ichor.service\n--user disable --now ichor.service\n"
+	if got := read(t, filepath.Join(u.home, "calls")); got != want {
+		t.Errorf("systemctl was called with:\n%swant:\n%s", got, want)
+	}
+	for _, p := range []local.Process{local.Supervisor, local.Temporal, local.Worker} {
+		if u.folder.State(p).Running {
+			t.Errorf("the %s runs after ichor down", p)
+		}
+	}
+}
+
+func writeScript(t *testing.T, name, body string) {
+	t.Helper()
+	// A child writes it: a descriptor of this process could leak into a parallel test's fork, and make the file busy.
+	run(t, "/", nil, "sh", "-c", `mkdir -p "${1%/*}" && printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"`, "sh", name, body)
+}
