@@ -1,5 +1,5 @@
-// Command ichor-demo shows Ichor on one machine: it starts a real Temporal server, a simulated cloud with a real
-// Kubernetes API, and a worker, and provisions a cluster of examples. It can have the real Cluster Autoscaler scale the
+// Command ichor-demo shows Ichor on one machine: it starts a simulated cloud with a real Kubernetes API, runs
+// ichor up, and creates a cluster of examples. It can have the real Cluster Autoscaler scale the
 // cluster, upgrade it with a workload, or change its file many times.
 package main
 
@@ -59,6 +59,9 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&d.dir, "dir", d.dir, "folder for all state")
 	fs.BoolVar(&d.tied, "tied", false, "end the system with this process, however that ends; up then stays until it is told to end")
 	if err := fs.Parse(args[1:]); err != nil {
+		return err
+	}
+	if d.dir, err = filepath.Abs(d.dir); err != nil {
 		return err
 	}
 	shown, ok := examples[d.cloud]

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sort"
@@ -24,6 +24,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -47,13 +48,15 @@ func (d daemon) path(name string) string { return filepath.Join(d.dir, name) }
 
 func (d daemon) bin(name string) string { return filepath.Join(d.bins, name) }
 
+// local is the installation of ichor up, which shares the folder of the demo.
+func (d daemon) local() local.Folder { return local.Folder(d.dir) }
+
 // system is the file by which other commands find the serving process.
 type system struct {
-	PID    int
-	Worker int // its process id, a child of PID
-	UI     string
-	Cloud  string
-	Env    []string
+	PID   int
+	UI    string
+	Cloud string
+	Env   []string
 }
 
 func isTerminal() bool {
@@ -97,36 +100,62 @@ func (d daemon) start(ctx context.Context) (sys *system, err error) {
 // serve runs the system until a signal ends it.
 func (d daemon) serve(ctx context.Context) error {
 	settings := stack.Scaled(d.speed)
+	settings[local.FolderVariable] = d.dir
 	if d.building {
 		for _, deadline := range []string{"BOOTSTRAP", "JOINED", "PROVISION"} {
 			settings["ICHOR_"+deadline+"_DEADLINE"] = "2h"
 		}
 	}
 	s, err := stack.Start(ctx, stack.Options{
-		Bin: d.bins, Worker: d.worker, Dir: d.dir, Speed: d.speed,
-		TemporalPort: preferred(7233), UIPort: preferred(8233), CloudPort: preferred(8899), FactoryPort: preferred(8898),
-		Settings: settings,
+		Bin: d.bins, Dir: d.dir, Speed: d.speed, CloudOnly: true, CloudPort: preferred(8899), FactoryPort: preferred(8898), Settings: settings,
 	})
-	var worker *proc.Process
 	if err == nil {
-		worker, err = s.StartWorker(ctx)
-	}
-	if err == nil {
-		err = d.write(system{PID: os.Getpid(), Worker: worker.PID(), UI: s.UIURL, Cloud: s.CloudURL, Env: s.Env()})
-	}
-	if err == nil {
-		<-ctx.Done()
+		err = d.runIchor(ctx, s)
 	}
 	return errors.Join(err, s.Close())
 }
 
+// runIchor runs ichor up until ctx ends. It stays in the foreground, so that it ends with this process.
+func (d daemon) runIchor(ctx context.Context, s *stack.Stack) error {
+	port := preferred(7233)
+	if port == 0 {
+		free, err := proc.FreePort(netip.MustParseAddr("127.0.0.1"))
+		if err != nil {
+			return err
+		}
+		port = int(free)
+	}
+	tools, err := filepath.Abs(d.bin("tools"))
+	if err != nil {
+		return err
+	}
+	up, err := proc.Start(proc.Spec{
+		Name: "ichor up", Path: d.bin("ichor"), Args: []string{"up", "--foreground", "--port", strconv.Itoa(port), "--worker", d.worker},
+		Env: append(s.Env(), "PATH="+tools+":"+os.Getenv("PATH")), Log: d.path("logs/up.log"), Grace: time.Minute,
+	})
+	if err != nil {
+		return err
+	}
+	err = up.WaitReady(ctx, 50*time.Millisecond, func(context.Context) error {
+		if info, err := os.Stat(up.LogFile()); err != nil || info.Size() == 0 || !d.local().State(local.Worker).Running {
+			return errors.New("it has printed no result yet")
+		}
+		return nil
+	})
+	if err == nil {
+		temporal := d.local().State(local.Temporal)
+		s.TemporalAddress = temporal.Address // for the provider and the temporal CLI
+		err = d.write(system{PID: os.Getpid(), UI: temporal.UI, Cloud: s.CloudURL, Env: s.Env()})
+	}
+	if err == nil {
+		<-ctx.Done()
+	}
+	return errors.Join(err, up.Stop())
+}
+
 // preferred returns the well-known port if it is free, and otherwise none.
 func preferred(port int) int {
-	l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
-	if err != nil {
-		return 0
-	}
-	if l.Close() != nil {
+	if !local.PortFree(port) {
 		return 0
 	}
 	return port
@@ -213,6 +242,12 @@ func (d daemon) down() error {
 
 // stop stops the system and waits until it is gone.
 func (d daemon) stop() error {
+	// The user may have restarted it with ichor up, after which it is no child of the system.
+	if _, err := os.Stat(d.path(madeBy)); err == nil {
+		if _, err := d.local().Down(context.Background()); err != nil {
+			return err
+		}
+	}
 	s := d.running()
 	if s == nil {
 		return nil
@@ -228,28 +263,13 @@ func (d daemon) stop() error {
 	return nil
 }
 
-// killWorker kills the demo's worker, and no worker of another system on this machine.
+// killWorker kills the demo's worker, and no worker of another system on this machine. ichor up restarts it.
 func (d daemon) killWorker() error {
-	s := d.running()
-	if s == nil {
-		return errors.New("no demo runs here")
+	worker := d.local().State(local.Worker)
+	if !worker.Running || worker.PID == 0 {
+		return errors.New("the demo's worker is not running")
 	}
-	if s.Worker == 0 || parent(s.Worker) != s.PID {
-		return errors.New("the demo's worker does not run any more")
-	}
-	return syscall.Kill(s.Worker, syscall.SIGKILL)
-}
-
-// parent is the process that started pid, or 0 when pid does not run.
-func parent(pid int) int {
-	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
-	if err != nil {
-		return 0
-	}
-	_, rest, _ := strings.Cut(string(status), "\nPPid:")
-	line, _, _ := strings.Cut(rest, "\n")
-	n, _ := strconv.Atoi(strings.TrimSpace(line)) // 0 if there is none
-	return n
+	return syscall.Kill(worker.PID, syscall.SIGKILL)
 }
 
 // alive reports whether pid is a demo process; a pid may have been reused.
