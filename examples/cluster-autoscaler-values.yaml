@@ -1,5 +1,5 @@
 # Values of the upstream chart cluster-autoscaler for a cluster "demo" of Ichor.
-# docs/guides/autoscaler.md explains each of them.
+# See docs/guides/autoscaler.md for how to install it.
 fullnameOverride: cluster-autoscaler
 cloudProvider: externalgrpc
 
