@@ -6,7 +6,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/e2e"
 )
 
-// TestTalosctl reads the machines and the etcd of the tutorial's cluster with the real talosctl.
+// TestTalosctl reads the machines and the etcd of the demo's cluster with the real talosctl.
 func TestTalosctl(t *testing.T) {
 	t.Parallel()
 	const name = "talosctl"
