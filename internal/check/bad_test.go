@@ -100,7 +100,7 @@ func edit(t *testing.T, pairs []string) string {
 	return doc
 }
 
-const remedy = "create the cluster with `ichor provision -f FILE`, or use the output of `ichor spec publish -f FILE`"
+const remedy = "create the cluster with `ichor apply -f FILE`, or use the output of `ichor spec publish -f FILE`"
 
 func TestBadSpecs(t *testing.T) {
 	long := func(n int) string { return strings.Repeat("a", n) }
@@ -523,7 +523,8 @@ func TestBadSpecs(t *testing.T) {
 		{
 			name: "no cloud controller", edit: []string{"  manifests:\n  - name: ccm\n    file: ccm.yaml\n", ""},
 			want: cluster.Problems{problem("spec.manifests",
-				"must contain a cloud controller manager: without one, nodes on cloudscale keep the taint uninitialized and never become ready")},
+				"must contain a cloud controller manager: without one, nodes on cloudscale keep the taint uninitialized and never become ready; "+
+					"to install the built-in one, set spec.cloudControllerManager to builtin")},
 		},
 		{
 			name: "secret value instead of reference", edit: []string{`from: "env:CLOUDSCALE_API_TOKEN"`, "from: " + canary},

@@ -13,7 +13,6 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // Options say where the spec comes from and what it is checked against.
@@ -48,8 +47,8 @@ func Spec(c cluster.Cluster, opt Options) cluster.Problems { return Review(c, op
 
 // Review returns the problems as Spec does, and with them flaws and warnings.
 func Review(c cluster.Cluster, opt Options) cluster.Review {
-	p := c.Validate()
-	checkSecretRefs(c, opt, &p)
+	refs := References(c.Spec, opt)
+	p := append(c.Validate(), refs.Problems...)
 	checkVersions(c.Spec, &p)
 	if opt.FromTemporal {
 		checkPublished(c, &p)
@@ -62,7 +61,7 @@ func Review(c cluster.Cluster, opt Options) cluster.Review {
 	if size := encodedSize(c, opt.FromTemporal); size > MaxSpec {
 		p.Add("spec", "has %d bytes as JSON; the limit is %d; move documents into files", size, MaxSpec)
 	}
-	out := cluster.Review{Problems: p}
+	out := cluster.Review{Problems: p, Flaws: refs.Flaws}
 	out.Add(reviewRelease(c.Spec, p))
 	out.Add(reviewContents(c, opt))
 	out.Add(reviewRendered(c, opt, p))
@@ -90,49 +89,10 @@ func (k Checker) Check(_ context.Context, c cluster.Cluster) (normalised cluster
 	return n, n.Digest(), nil
 }
 
-// BadReference says why a spec cannot have a reference to a secret; "" if it can.
-func BadReference(ref string) string {
-	r := secrets.Ref(ref)
-	switch err := r.Validate(); {
-	case err != nil:
-		return err.Error()
-	case r.Scheme() == "store" && strings.HasPrefix(r.Path(), "clusters/"):
-		return "names an object of a cluster; store your own secrets under secrets/"
-	case r.Scheme() == "store" && !strings.HasPrefix(r.Path(), "secrets/"):
-		return "must begin with store:secrets/, the only part of the store that references may name"
-	}
-	return ""
-}
-
-// checkSecretRefs checks the references to secrets.
-func checkSecretRefs(c cluster.Cluster, opt Options, p *cluster.Problems) {
-	check := func(field, ref string) {
-		if ref == "" {
-			return // reported as missing
-		}
-		if why := BadReference(ref); why != "" {
-			p.Add(field, "%s", why)
-		}
-	}
-	if k, _ := catalog.In(opt.clouds(), c.Spec.Cloud.Provider); !k.Chain || secrets.Ref(c.Spec.Cloud.Credentials).Scheme() != "chain" {
-		check("spec.cloud.credentials", c.Spec.Cloud.Credentials)
-	}
-	for i, s := range c.Spec.Secrets {
-		check(at("spec.secrets", i)+".from", s.From)
-	}
-	for i, r := range c.Spec.Notify {
-		check(at("spec.notify", i)+".url", r.URL)
-		check(at("spec.notify", i)+".key", r.Key)
-	}
-	for i, a := range c.Spec.Addons {
-		check(at("spec.addons", i)+".chart.login", a.Chart.Login)
-	}
-}
-
 // checkPublished refuses documents that are not in the store. It never repeats their values, which may be
 // secrets.
 func checkPublished(c cluster.Cluster, p *cluster.Problems) {
-	const remedy = "create the cluster with `ichor provision -f FILE`, or use the output of `ichor spec publish -f FILE`"
+	const remedy = "create the cluster with `ichor apply -f FILE`, or use the output of `ichor spec publish -f FILE`"
 	for _, s := range c.Sources() {
 		if s.Source.Inline != "" {
 			p.Add(s.Field+".inline", "documents are not sent through Temporal; %s", remedy)

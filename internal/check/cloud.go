@@ -44,7 +44,8 @@ func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
 	}
 }
 
-const needsController = "must contain a cloud controller manager: without one, nodes on %s keep the taint uninitialized and never become ready"
+const needsController = "must contain a cloud controller manager: without one, nodes on %s keep the taint uninitialized and never become ready; " +
+	"to install the built-in one, set spec.cloudControllerManager to builtin"
 
 func (k cloudLimits) zones(s cluster.Spec, p *cluster.Problems) {
 	const apart = "must be the zone of the cluster: private networks of %s do not span zones"

@@ -10,6 +10,9 @@ import (
 //go:embed controllers/*.yaml
 var controllers embed.FS
 
+// cloudscaleReference names the variable that the tools of cloudscale.ch read, too.
+const cloudscaleReference = "env:CLOUDSCALE_API_TOKEN"
+
 // Cloud is what a cluster on one cloud gets when its spec leaves it out.
 type Cloud struct {
 	// Credentials and CIDR are the defaults of spec.cloud.credentials and spec.network.cidr.
@@ -46,7 +49,7 @@ func CloudNamed(name string) (k Cloud, ok bool) {
 			},
 		},
 		"cloudscale": {
-			Credentials: "env:CLOUDSCALE_API_TOKEN", CIDR: "10.200.0.0/24",
+			Credentials: cloudscaleReference, CIDR: "10.200.0.0/24",
 			Secret:   cluster.KubeSecret{Namespace: "kube-system", Name: "cloudscale", Key: "access-token"},
 			releases: []release{{"v1.31", "1.3.0"}},
 		},

@@ -41,9 +41,6 @@ func (r Ref) Validate() error {
 		if r.Path() == "" {
 			return fmt.Errorf("names nothing after %q", r.Scheme()+":")
 		}
-		if r.Scheme() == "file" && !strings.HasPrefix(r.Path(), "/") {
-			return errors.New("must have an absolute path, such as file:/home/NAME/token: the worker reads the file, and does not expand ~ or relative paths")
-		}
 	case "kube":
 		nsName, key, ok := strings.Cut(r.Path(), "#")
 		ns, name, ok2 := strings.Cut(nsName, "/")

@@ -12,8 +12,15 @@ import (
 	"github.com/ichor-project/ichor/internal/preset"
 )
 
+const controllerField = "spec.cloudControllerManager"
+
+// undecidedError is an error of the store that leaves open whether a spec, which is valid either way, gets the built-in controller.
+type undecidedError struct{ error }
+
+func (e undecidedError) Unwrap() error { return e.error }
+
 // controller adds the built-in cloud controller manager to a spec that needs it, as a manifest and a Secret like any other. They
-// come last, so that the fields of the file keep their paths. Errors are those of the store.
+// come last, so that the fields of the file keep their paths. Errors are cluster.Problems, or those of the store.
 func (r Reader) controller(ctx context.Context, l *Loaded) error {
 	s := &l.Cluster.Spec
 	k, known := preset.CloudNamed(s.Cloud.Provider)
@@ -22,8 +29,14 @@ func (r Reader) controller(ctx context.Context, l *Loaded) error {
 	}
 	i := slices.IndexFunc(s.Manifests, cluster.Manifest.IsBuiltin)
 	if i < 0 {
-		if needed, err := r.needsController(ctx, *l); err != nil || !needed {
+		if needed, err := r.needsController(ctx, l); err != nil || !needed {
 			return err
+		}
+		if taken := slices.IndexFunc(s.Manifests, func(m cluster.Manifest) bool { return m.Name == cluster.ControllerManifest }); taken >= 0 {
+			return cluster.Problems{{
+				Field:  fmt.Sprintf("spec.manifests[%d].name", taken),
+				Reason: "is the name of the built-in cloud controller manager; rename or remove this manifest, or set " + controllerField + " to none",
+			}}
 		}
 		i, s.Manifests = len(s.Manifests), append(slices.Clip(s.Manifests), cluster.Manifest{Name: cluster.ControllerManifest})
 	}
@@ -49,36 +62,51 @@ func addSecret(s *cluster.Spec, secret cluster.KubeSecret) {
 		return o.Namespace == secret.Namespace && o.Name == secret.Name && o.Key == secret.Key
 	}
 	secret.From = s.Cloud.Credentials
-	if secret.Name != "" && !slices.ContainsFunc(s.Secrets, same) && check.BadReference(secret.From) == "" {
+	if secret.Name != "" && !slices.ContainsFunc(s.Secrets, same) && check.UsableReference(secret.From) {
 		s.Secrets = append(slices.Clip(s.Secrets), secret)
 	}
 }
 
-// needsController reports whether a spec that does not list the built-in controller gets it.
-func (r Reader) needsController(ctx context.Context, l Loaded) (bool, error) {
-	if s := l.Cluster.Spec; s.CloudControllerManager == cluster.ControllerBuiltin || !check.MayInstallController(s) {
+// needsController reports whether a spec that does not list the built-in controller gets it. Recognising a controller is a guess, so it
+// never takes the built-in one from a cluster, and never gives it to a cluster that may have another.
+func (r Reader) needsController(ctx context.Context, l *Loaded) (bool, error) {
+	s := l.Cluster.Spec
+	if s.CloudControllerManager == cluster.ControllerBuiltin {
 		return true, nil
 	}
-	if own, err := r.hasController(ctx, l.Cluster, l.Documents); own || err != nil {
-		return false, err
-	}
-	has, err := r.existing(ctx, l.Cluster.Metadata.Name)
+	own, err := r.hasController(ctx, l.Cluster, l.Documents)
 	if err != nil {
 		return false, err
 	}
-	if has.Metadata.Name == "" || has.Spec.CloudControllerManager != "" || slices.ContainsFunc(has.Spec.Manifests, cluster.Manifest.IsBuiltin) {
+	has, err := r.existing(ctx, l.Cluster.Metadata.Name)
+	switch builtin := slices.ContainsFunc(has.Spec.Manifests, cluster.Manifest.IsBuiltin); {
+	case err != nil && check.MayInstallController(s):
+		if !own {
+			l.Warnings.Add(controllerField, "is not set, and the store is unreachable; the worker decides whether to install the built-in one")
+		}
+		return false, undecidedError{err}
+	case own && builtin:
+		return false, cluster.Problems{{Field: controllerField, Reason: "is required, since the cluster has the built-in cloud controller manager and " +
+			"the spec seems to install another; set builtin to keep the built-in one, or none to replace it"}}
+	case err != nil || own:
+		return false, err
+	case builtin:
 		return true, nil
+	case has.Spec.CloudControllerManager == "" && check.MayInstallController(has.Spec):
+		// If the recorded spec shows no controller either, the cluster has one that cannot be recognised.
+		return r.hasController(ctx, has, nil)
 	}
-	// If the recorded spec shows no controller either, the cluster has one that cannot be recognised, and must not get a second.
-	return r.hasController(ctx, has, nil)
+	if check.RunsUnknownSoftware(l.Cluster, l.Documents) {
+		l.Warnings.Add(controllerField, "is not set, so Ichor installs its built-in cloud controller manager; "+
+			"set none if a manifest, addon or patch installs one, or builtin to confirm")
+	}
+	return true, nil
 }
 
 // hasController reports whether a spec is seen to have a cloud controller manager. Documents that are not at hand are read from the
 // store; those that it lacks are reported elsewhere.
 func (r Reader) hasController(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (bool, error) {
-	if check.NamesController(c.Spec) {
-		return true, nil
-	}
+	bodies := map[string][]byte{}
 	for _, s := range c.Sources() {
 		if s.Chart || s.Role == cluster.RoleWorker {
 			continue
@@ -90,11 +118,12 @@ func (r Reader) hasController(ctx context.Context, c cluster.Cluster, documents 
 				return false, err
 			}
 		}
-		if check.InstallsController(body, !s.Manifest) {
+		if check.InstallsController(c.Spec.Cloud.Provider, body, !s.Manifest) {
 			return true, nil
 		}
+		bodies[s.Field] = body
 	}
-	return false, nil
+	return check.NamesController(c.Spec, bodies), nil
 }
 
 // recordedController returns the built-in controller that a cluster has for a minor version of Kubernetes, or nil. The cluster keeps

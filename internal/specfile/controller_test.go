@@ -33,6 +33,13 @@ spec:
 const ownDaemonSet = "{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: a}, spec: {template: {spec: {containers: " +
 	"[{image: 'mirror.example.com/cloudscale-cloud-controller-manager:1'}]}}}}"
 
+const (
+	none     = "  cloudControllerManager: none\n"
+	talosURL = "https://example.com/siderolabs/talos-cloud-controller-manager/main/docs/deploy/cloud-controller-manager.yml"
+)
+
+var talosDaemonSet = strings.Replace(ownDaemonSet, "cloudscale", "talos", 1)
+
 func withManifest(name, body string) string {
 	return shortSpec + "  manifests: [{name: " + name + ", inline: " + strconv.Quote(body) + "}]\n"
 }
@@ -93,20 +100,24 @@ func TestWhoGetsTheBuiltinController(t *testing.T) {
 		"another URL":           {text: withPatch("cluster: {extraManifests: ['https://example.com/a']}"), want: true},
 		"none":                  {text: shortSpec + "  cloudControllerManager: none\n"},
 		"none, and a patch":     {text: withPatch("machine: {sysctls: {a: b}}") + "  cloudControllerManager: none\n"},
-		"its own by name":       {text: withManifest("my-ccm", manifest)},
+		"its own by name":       {text: withManifest("cloudscale-ccm", manifest)},
 		"its own by image":      {text: withManifest("base", ownDaemonSet)},
 		"its own in a patch":    {text: withPatch("cluster: {inlineManifests: [{name: a, contents: " + strconv.Quote(ownDaemonSet) + "}]}")},
 		"its own by URL":        {text: withPatch("cluster: {extraManifests: ['https://example.com/cloudscale-cloud-controller-manager/a']}")},
 		"its own through Talos": {text: withPatch("cluster: {externalCloudProvider: {enabled: true, manifests: ['https://example.com/a']}}")},
-		"builtin wins":          {text: withManifest("my-ccm", manifest) + "  cloudControllerManager: builtin\n", want: true},
+		"another prefix":        {text: withManifest("x-ccm", manifest), want: true},
+		"that of Talos":         {text: withManifest("ccm", talosDaemonSet), want: true},
+		"that of Talos by URL":  {text: withPatch("cluster: {externalCloudProvider: {enabled: true, manifests: ['" + talosURL + "']}}"), want: true},
+		"builtin wins":          {text: withManifest("cloudscale-ccm", manifest) + "  cloudControllerManager: builtin\n", want: true},
 
 		"a cluster with an unknown one":  {has: olderCluster(t, app), text: app},
 		"which asks for it":              {has: olderCluster(t, app), text: app + "  cloudControllerManager: builtin\n", want: true},
-		"which drops all manifests":      {has: olderCluster(t, app), text: shortSpec, want: true},
+		"which drops all, and asks":      {has: olderCluster(t, app), text: shortSpec + "  cloudControllerManager: builtin\n", want: true},
+		"a cluster that keeps nothing":   {has: olderCluster(t, withManifest("base", ownDaemonSet)), text: shortSpec, want: true},
 		"a cluster that drops its own":   {has: olderCluster(t, withManifest("base", ownDaemonSet)), text: app, want: true},
 		"a cluster that drops none":      {has: readerOf(mustRead(t, Reader{}, app+"  cloudControllerManager: none\n")), text: app, want: true},
 		"a cluster that adds a manifest": {has: readerOf(mustRead(t, Reader{}, shortSpec)), text: app, want: true},
-		"a cluster that adds its own":    {has: readerOf(mustRead(t, Reader{}, shortSpec)), text: withManifest("base", ownDaemonSet)},
+		"a cluster that adds its own":    {has: readerOf(mustRead(t, Reader{}, shortSpec)), text: withManifest("base", ownDaemonSet) + none},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := mustRead(t, tc.has, tc.text)
@@ -141,7 +152,7 @@ func TestWhoGetsTheBuiltinController(t *testing.T) {
 func TestAnAddonIsAController(t *testing.T) {
 	c := mustRead(t, Reader{}, shortSpec+"  cloudControllerManager: none\n").Cluster
 	c.Spec.CloudControllerManager = ""
-	for chart, want := range map[string]int{"cloudscale-cloud-controller-manager": 0, "cilium": 1} {
+	for chart, want := range map[string]int{"cloudscale-cloud-controller-manager": 0, "cilium": 1, "talos-cloud-controller-manager": 1} {
 		c.Spec.Addons = []cluster.Addon{{Name: "a", Chart: cluster.Chart{Name: chart}}}
 		if got, _, err := (Reader{}).Complete(t.Context(), c); err != nil || len(got.Spec.Manifests) != want {
 			t.Errorf("chart %s: %d manifests, want %d; %v", chart, len(got.Spec.Manifests), want, err)
@@ -204,6 +215,9 @@ func TestShortSpecsThatAreRefused(t *testing.T) {
 		r          Reader
 		text, want string
 	}{
+		"a second controller":                 {readerOf(mustRead(t, Reader{}, shortSpec)), withManifest("ccm", manifest), "builtin to keep"},
+		"the last manifest is removed":        {olderCluster(t, withManifest("app", manifest)), shortSpec, "cloudControllerManager"},
+		"the name of the built-in one":        {Reader{}, withManifest(cluster.ControllerManifest, manifest) + "  cloudControllerManager: builtin\n", "rename"},
 		"a default that the policy lacks":     {Reader{Policy: other}, shortSpec, "spec.cloud.credentials"},
 		"credentials that the policy lacks":   {Reader{Policy: other}, credentials("env:OTHER"), "spec.cloud.credentials"},
 		"recorded ones that the policy lacks": {foreign, shortSpec, "spec.cloud.credentials"},
@@ -229,13 +243,37 @@ func TestNoDefaultIsGuessedWithoutTheStore(t *testing.T) {
 		return cluster.Record{}, fault.New(fault.Unavailable, "read", "the store is unreachable")
 	}}
 	long := strings.NewReplacer("lpg1", "lpg1, credentials: 'env:A'", "adminCIDRs", "cidr: 10.7.0.0/24, adminCIDRs")
-	for _, text := range []string{shortSpec, long.Replace(shortSpec), long.Replace(withManifest("app", manifest))} {
+	for _, text := range []string{shortSpec, long.Replace(shortSpec)} {
 		var problems cluster.Problems
 		if _, err := r.Read(t.Context(), []byte(text)); !fault.Is(err, fault.Unavailable) || errors.As(err, &problems) {
 			t.Errorf("got %v, want the error of the store", err)
 		}
 	}
-	mustRead(t, r, long.Replace(withManifest("ccm", manifest)))
+	// A spec of an earlier release is valid without the store. Only the worker needs it.
+	for name, warnings := range map[string][]string{"ccm": nil, "app": {"the worker decides"}} {
+		l := mustRead(t, r, long.Replace(withManifest(name, manifest)))
+		wantReasons(t, l.Warnings, warnings...)
+		if _, _, err := r.Complete(t.Context(), l.WithDigests()); len(l.Cluster.Spec.Manifests) != 1 || !fault.Is(err, fault.Unavailable) {
+			t.Errorf("%s: %d manifests, and the worker gets %v", name, len(l.Cluster.Spec.Manifests), err)
+		}
+	}
+}
+
+func TestTheWorkerKeepsTheBuiltinController(t *testing.T) {
+	c := mustRead(t, Reader{}, withManifest("ccm", manifest)).WithDigests()
+	if _, _, err := readerOf(mustRead(t, Reader{}, shortSpec)).Complete(t.Context(), c); !fault.Is(err, fault.Invalid) {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
+func TestWarningOfASecondController(t *testing.T) {
+	unknown := withManifest("base", strings.Replace(ownDaemonSet, "cloudscale-cloud-controller-manager", "nodes", 1))
+	l := mustRead(t, Reader{}, unknown)
+	wantReasons(t, l.Warnings, controllerField)
+	wantReasons(t, mustRead(t, Reader{}, withPatch("cluster: {extraManifests: ['https://example.com/a']}")).Warnings, controllerField)
+	wantReasons(t, mustRead(t, readerOf(l), unknown).Warnings)
+	wantReasons(t, mustRead(t, Reader{}, unknown+"  cloudControllerManager: builtin\n").Warnings)
+	wantReasons(t, mustRead(t, Reader{}, withManifest("app", manifest)).Warnings)
 }
 
 func TestEveryCloudHasAShortExample(t *testing.T) {

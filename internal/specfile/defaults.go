@@ -3,8 +3,10 @@ package specfile
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/preset"
 )
@@ -35,13 +37,17 @@ func (r Reader) defaults(ctx context.Context, c *cluster.Cluster, written cluste
 }
 
 // Complete gives a published spec what Read gives a file: defaults, and the built-in cloud controller manager for its version of
-// Kubernetes. The result of Read stays as it is. The caller must store document, unless it is nil. Errors are those of the store.
+// Kubernetes. The result of Read stays as it is. The caller must store document, unless it is nil. Errors are Invalid, or those
+// of the store.
 func (r Reader) Complete(ctx context.Context, c cluster.Cluster) (out cluster.Cluster, document []byte, err error) {
 	if err := r.defaults(ctx, &c, nil); err != nil {
 		return c, nil, err
 	}
 	l := Loaded{Cluster: c, Documents: map[string][]byte{}}
-	if err := r.controller(ctx, &l); err != nil {
+	var refused cluster.Problems
+	if err := r.controller(ctx, &l); errors.As(err, &refused) {
+		return c, nil, check.Error(refused)
+	} else if err != nil {
 		return c, nil, err
 	}
 	for _, s := range l.Cluster.Sources() {

@@ -38,11 +38,11 @@ func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 	return r.excuse(ctx, c, has, found)
 }
 
-// NewFlaws returns the flaws in the patches of a published spec that its cluster does not have already. Patches that are missing in the
-// store, or damaged, are left out: the caller names them. Errors are those of the store.
+// NewFlaws returns the flaws in the patches and references of a published spec that its cluster does not have already. Patches that are
+// missing in the store, or damaged, are left out: the caller names them. Errors are those of the store.
 func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
 	patches, err := r.storedPatches(ctx, c)
-	if err != nil || len(patches) == 0 {
+	if err != nil || len(patches)+len(check.References(c.Spec, check.Options{}).Flaws) == 0 {
 		return nil, err
 	}
 	found := reviewWith(c, patches)
@@ -125,7 +125,8 @@ func (r Reader) excuse(ctx context.Context, c, has cluster.Cluster, found cluste
 	for _, f := range found.Flaws {
 		if slices.ContainsFunc(had, func(h cluster.Problem) bool {
 			group := groupOf(has, h.Field)
-			return h.Reason == f.Reason && (group == "" || group == groupOf(c, f.Field))
+			return h.Reason == f.Reason && (group == "" || group == groupOf(c, f.Field)) &&
+				check.ReferenceAt(has.Spec, h.Field) == check.ReferenceAt(c.Spec, f.Field)
 		}) {
 			out.Warnings.Add(f.Field, "%s (accepted, since the cluster has it already)", f.Reason)
 		} else {

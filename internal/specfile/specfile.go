@@ -70,7 +70,12 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 	}
 	later = append(later, r.addons(ctx, &l, func(field string) bool { return structure.Has(field) || later.Has(field) })...)
 	first := problems.With(later)
-	if err := r.controller(ctx, &l); err != nil && len(first) == 0 {
+	var refused cluster.Problems
+	switch err := r.controller(ctx, &l); {
+	case errors.As(err, &refused):
+		first = first.With(refused)
+	case errors.As(err, new(undecidedError)): // Complete decides, in the worker
+	case err != nil && len(first) == 0:
 		return l, fmt.Errorf("find out which cloud controller manager the cluster has: %w", err)
 	}
 	found, err := r.review(ctx, l)

@@ -128,6 +128,10 @@ func (r *Resolver) env(name string) (secrets.Value, error) {
 }
 
 func (r *Resolver) file(name string) (secrets.Value, error) {
+	if !filepath.IsAbs(name) {
+		return secrets.Value{}, fault.New(fault.Invalid, "", "the path must be absolute: "+
+			"the file is read by a different process than the one that reads the spec")
+	}
 	name = filepath.Clean(name)
 	if err := ownPath(name); err != nil {
 		return secrets.Value{}, err

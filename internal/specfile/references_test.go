@@ -1,0 +1,28 @@
+package specfile
+
+import (
+	"testing"
+)
+
+func TestRecordedReferencesStayValid(t *testing.T) {
+	notify := func(ref string) string { return shortSpec + "  notify: [{kind: slack, url: '" + ref + "'}]\n" }
+	for ref, reason := range map[string]string{"file:~/hook": "absolute path", "store:hook": "store:secrets/"} {
+		was := mustRead(t, Reader{}, notify("env:HOOK"))
+		was.Cluster.Spec.Notify[0].URL = ref
+		r := readerOf(was)
+		problems, warnings := verdict(t, r, notify(ref))
+		wantReasons(t, problems)
+		wantReasons(t, warnings, "the cluster has it already")
+		problems, _ = verdict(t, r, notify(ref+"2"))
+		wantReasons(t, problems, reason)
+
+		// The worker accepts the recorded spec, but no new cluster with it.
+		flaws, err := r.NewFlaws(t.Context(), was.WithDigests())
+		wantReasons(t, flaws)
+		flaws, errNew := Reader{}.NewFlaws(t.Context(), was.WithDigests())
+		wantReasons(t, flaws, reason)
+		if err != nil || errNew != nil {
+			t.Error(err, errNew)
+		}
+	}
+}
