@@ -79,7 +79,11 @@ func (in *ApplyInput) UnmarshalJSON(b []byte) error {
 		}
 		b = rest
 	}
-	if _, err := cluster.DecodeInto(b, (*plain)(in)); err != nil {
+	written, err := cluster.DecodeInto(b, (*plain)(in))
+	if err == nil {
+		err = emptyFields(in.Spec, written)
+	}
+	if err != nil {
 		in.Problem = err.Error()
 	}
 	plan.AcceptStage(&in.Strategy)

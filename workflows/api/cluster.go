@@ -66,7 +66,10 @@ type ProvisionInput struct {
 // UnmarshalJSON decodes as strictly as the CLI does and remembers every problem,
 // by field and without values.
 func (in *ProvisionInput) UnmarshalJSON(b []byte) error {
-	c, _, err := cluster.Decode(b)
+	c, written, err := cluster.Decode(b)
+	if err == nil {
+		err = emptyFields(c.Spec, written)
+	}
 	if err != nil {
 		in.Problem = err.Error()
 		_ = json.Unmarshal(b, &c) // decodes the name, which the error mentions
