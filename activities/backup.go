@@ -70,7 +70,7 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		return TakeBackupResult{}, err
 	}
 	if in.Scheduled && rec.Spec.Backup.Interval(b.Settings.Every) <= 0 {
-		return TakeBackupResult{Skipped: "backups are disabled by spec.backup or --snapshot-every"}, nil
+		return TakeBackupResult{Skipped: "backups are disabled by spec.backup or --backup-every"}, nil
 	}
 	backups, err := b.Stores.Open(ctx, rec.Spec.Backup.Store())
 	if err == nil { // the copy of an outdated record would take the place of the right keys

@@ -72,7 +72,7 @@ func (e *Etcd) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (StoreS
 	report, stop := progress(ctx, "storing a snapshot of etcd")
 	defer stop()
 	if in.Scheduled && e.Snapshots.Interval <= 0 {
-		out.Skipped = "scheduled snapshots are disabled by --snapshot-every"
+		out.Skipped = "scheduled snapshots are disabled by --backup-every"
 		return out, nil
 	}
 	name := askedSnapshot

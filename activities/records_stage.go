@@ -185,7 +185,7 @@ func upgradeable(rec cluster.Record) error {
 	name := rec.Ref.Name
 	why := map[cluster.Phase]string{
 		cluster.PhaseCreating: "it is still being created; wait for that run",
-		cluster.PhaseFailed:   "its creation failed and what exists was kept; run ichor provision again with the same spec, or ichor delete " + name,
+		cluster.PhaseFailed:   "its creation failed and what exists was kept; run ichor apply again with the same spec, or ichor delete " + name,
 		cluster.PhaseDeleting: "it is partially deleted; run: ichor delete " + name,
 		cluster.PhaseDeleted:  "it was deleted",
 	}

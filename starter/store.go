@@ -23,7 +23,7 @@ func newStore(a *app) *cobra.Command {
 		Use:   "create",
 		Short: "Create a new store, with a key file if it is a directory",
 		Long: `create creates the store that --store names, unless it exists. The first worker and the
-first ichor provision do the same, but not while Temporal shows that another store is in
+first ichor apply do the same, but not while Temporal shows that another store is in
 use; this command does not ask Temporal.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -71,7 +71,7 @@ func TestFailedOperationIsPublished(t *testing.T) {
 	}
 	provisionTold(t, w)
 	wantNews(t, w, "ProvisionCluster has failed: ")
-	if got := w.news()[0]; !strings.Contains(got, "no disk") || !strings.Contains(got, "ichor provision -f FILE") {
+	if got := w.news()[0]; !strings.Contains(got, "no disk") || !strings.Contains(got, "ichor apply -f FILE") {
 		t.Errorf("the message lacks the reason or the command: %s", got)
 	}
 	w.change(func() { fails, w.record.Ref.UID = false, "earlier" }) // the test environment gives every run the same id

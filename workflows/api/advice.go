@@ -10,7 +10,7 @@ import (
 // failureAdvice is the remedy after a failed run; NAME is the cluster.
 var failureAdvice = map[string]string{
 	TypeApplyCluster:     "fix the cause and run again: ichor apply -f FILE; it continues there",
-	TypeProvisionCluster: "fix the cause and run again: ichor provision -f FILE; or remove the cluster: ichor delete NAME",
+	TypeProvisionCluster: "fix the cause and run again: ichor apply -f FILE; or remove the cluster: ichor delete NAME",
 	TypeDeleteCluster:    "fix the cause and run again: ichor delete NAME",
 	TypeRollingUpgrade:   "fix the cause and run the same command again; it continues with the remaining nodes",
 	TypeReplaceNode:      "fix the cause and run the same command again; it continues there",

@@ -174,7 +174,7 @@ func (s *sizes) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
 		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name),
 	}).Get(ctx, nil)
 	if runbook.IsNotRunning(err) {
-		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: ichor provision -f FILE", g.Name)
+		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: ichor apply -f FILE", g.Name)
 	}
 	return err
 }
