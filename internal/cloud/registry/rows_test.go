@@ -79,6 +79,12 @@ var sections = []section{{"In the spec", []row{
 	{"Unbootable", "Refused flavors", "Talos does not boot on flavors with this prefix", func(_ *testing.T, c column) string {
 		return words(c.limits.Unbootable)
 	}},
+	{"Suggested", "Suggested flavors", "`ichor init` lists them first", func(_ *testing.T, c column) string {
+		if c.limits.Suggested == nil {
+			return "all"
+		}
+		return "`" + strings.ReplaceAll(c.limits.Suggested.String(), "|", `\|`) + "`"
+	}},
 	{"UserDataMax UserDataGzip", "Largest machine config", "it is the machine's user data, so keep config patches short", func(_ *testing.T, c column) string {
 		if c.caps.UserDataGzip {
 			return kib(c.caps.UserDataMax) + " when compressed"
@@ -170,6 +176,12 @@ var sections = []section{{"In the spec", []row{
 	{"", "Imported by Ichor", "once for each schematic, version and zone or region, for all clusters of the account", func(_ *testing.T, c column) string {
 		_, ok := c.provider.(cloud.Images)
 		return yes(ok)
+	}},
+	{"ImageExtensions", "Extensions in published images", "a cluster with exactly these needs no import", func(_ *testing.T, c column) string {
+		if len(c.limits.ImageExtensions) == 0 {
+			return "not applicable"
+		}
+		return words(c.limits.ImageExtensions)
 	}},
 }}, {"Network and endpoint", []row{
 	{"", "Created for a cluster, in this order", "one step each", func(t *testing.T, c column) string {
