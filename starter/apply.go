@@ -52,61 +52,65 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")
 	u.strategyFlags.add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		ctx := cmd.Context()
-		l, err := a.loadSpec(ctx, *file)
-		if err != nil {
-			return err
-		}
-		in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Prune: *prune}
-		if in.Strategy, err = u.strategy(a, l.Cluster.Spec, storeAccess{a}.groupWorkflows(ctx, in.Cluster)); err != nil {
-			return err
-		}
-		a.specFile, a.isStrategy = *file, false
-		var reviewed planAnswer
-		if *planFile != "" {
-			if reviewed, err = readPlan(*planFile); err != nil {
-				return err
-			}
-			u.yes = true
-		}
-		st, err := storeAccess{a}.openStoreToWrite(ctx)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = st.Close() }() // nothing is buffered
-		rec, _, err := st.Record(ctx, in.Cluster)
-		if err != nil && !fault.Is(err, fault.NotFound) {
-			return err
-		}
-		storeAccess{a}.tellOwner(ctx, in.Cluster, afterChange)
-		if rec.Phase != cluster.PhaseReady {
-			if err := a.refuseChange(ctx, st, &l); err != nil {
-				return err
-			}
-		}
-		if err := a.cfg.local.passCredentials(ctx, a, st, l.Cluster.Spec); err != nil {
-			return err
-		}
-		t, err := a.dial(ctx)
-		if err != nil {
-			return err
-		}
-		defer t.Close()
-		if _, err := a.checkIdle(ctx, t, in.Cluster); err != nil {
-			return err
-		}
-		p, err := a.agree(ctx, t, l, reviewed, u.yes, in.Prune)
-		if err == nil && p.Supersedes != "" {
-			rec, p, err = u.takeOver(ctx, a, t, st, rec, l, p, in.Prune, *planFile != "")
-		}
-		if err != nil {
-			return err
-		}
-		in.Shrink, in.Prune = p.shrinks(), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
-		u.configs = p.Configs
-		return u.apply(ctx, a, t, st, rec, l, in)
+		return u.applyFile(cmd.Context(), a, *file, *planFile, *prune)
 	}
 	return c
+}
+
+// applyFile plans the spec in a file, gets the confirmation and applies it.
+func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile string, prune bool) error {
+	l, err := a.loadSpec(ctx, file)
+	if err != nil {
+		return err
+	}
+	in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Prune: prune}
+	if in.Strategy, err = u.strategy(a, l.Cluster.Spec, storeAccess{a}.groupWorkflows(ctx, in.Cluster)); err != nil {
+		return err
+	}
+	a.specFile, a.isStrategy = file, false
+	var reviewed planAnswer
+	if planFile != "" {
+		if reviewed, err = readPlan(planFile); err != nil {
+			return err
+		}
+		u.yes = true
+	}
+	st, err := storeAccess{a}.openStoreToWrite(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	rec, _, err := st.Record(ctx, in.Cluster)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	storeAccess{a}.tellOwner(ctx, in.Cluster, afterChange)
+	if rec.Phase != cluster.PhaseReady {
+		if err := a.refuseChange(ctx, st, &l); err != nil {
+			return err
+		}
+	}
+	if err := a.cfg.local.passCredentials(ctx, a, st, l.Cluster.Spec); err != nil {
+		return err
+	}
+	t, err := a.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	if _, err := a.checkIdle(ctx, t, in.Cluster); err != nil {
+		return err
+	}
+	p, err := a.agree(ctx, t, l, reviewed, u.yes, in.Prune)
+	if err == nil && p.Supersedes != "" {
+		rec, p, err = u.takeOver(ctx, a, t, st, rec, l, p, in.Prune, planFile != "")
+	}
+	if err != nil {
+		return err
+	}
+	in.Shrink, in.Prune = p.shrinks(), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
+	u.configs = p.Configs
+	return u.apply(ctx, a, t, st, rec, l, in)
 }
 
 // apply starts what the workers have for a spec. Without any worker it starts ApplyCluster, which waits for one.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.temporal.io/sdk/client"
@@ -79,7 +80,8 @@ func sameStore(a, b string) bool {
 func (l *localInstallation) address() (string, error) {
 	s := l.folder.State(local.Temporal)
 	if !s.Running || s.Address == "" {
-		return "", fault.New(fault.Unavailable, "reach Temporal", "the local installation is not running; start it with: ichor up")
+		return "", fault.New(fault.Unavailable, "reach Temporal",
+			"the local installation is not running. To use your own Temporal, set TEMPORAL_ADDRESS; otherwise start it with: ichor up")
 	}
 	return s.Address, nil
 }
@@ -94,13 +96,27 @@ func (l *localInstallation) warnIfOutdated(a *app) {
 		fmt.Fprintf(a.err, "Warning: the local worker was started by ichor %s, and this is %s. To restart it, run: ichor up\n",
 			l.saved.Version, build.Version())
 	}
-	if names := l.saved.Env.Diff(l.saved.Env.Merge(local.Shell())); len(names) > 0 && a.specFile != "" {
-		fmt.Fprintf(a.err, "Warning: %s in this shell and in the local worker differ. To use this shell's values, run: ichor up\n", strings.Join(names, ", "))
+	if a.specFile != "" {
+		warnOfOtherValues(a, l.saved.Env.Outdated(local.Shell()))
 	}
+}
+
+func warnOfOtherValues(a *app, names []string) {
+	if len(names) > 0 {
+		fmt.Fprintf(a.err, "Warning: the local worker does not use this shell's %s. To save them for all clusters, run: ichor up --env %s\n",
+			strings.Join(names, ", "), strings.Join(names, ","))
+	}
+}
+
+// hasClusters reports whether a store has a cluster that is not known to be deleted.
+func hasClusters(ctx context.Context, st *store.Store) (bool, error) {
+	records, err := st.Records(ctx)
+	return slices.ContainsFunc(records, func(r store.Summary) bool { return r.Err != nil || r.Phase != cluster.PhaseDeleted }), err
 }
 
 // passCredentials gives the local worker, if there is one, the variables that a spec needs and that were exported after ichor up. Once
 // the store has clusters it only adds variables: another value could select another cloud account, in which their machines seem to be gone.
+// It comes before the confirmation, since the worker needs the credentials for the plan.
 func (l *localInstallation) passCredentials(ctx context.Context, a *app, st *store.Store, spec cluster.Spec) error {
 	if l == nil || !l.folder.State(local.Supervisor).Running {
 		return nil
@@ -109,12 +125,12 @@ func (l *localInstallation) passCredentials(ctx context.Context, a *app, st *sto
 	if err != nil {
 		return err
 	}
-	clusters, err := st.Records(ctx)
+	inUse, err := hasClusters(ctx, st)
 	if err != nil {
 		return err
 	}
 	update := local.Env.Complete
-	if len(clusters) == 0 {
+	if !inUse {
 		update = local.Env.Merge
 	}
 	shell, names := local.Shell(), local.Referenced(string(text))
@@ -122,7 +138,8 @@ func (l *localInstallation) passCredentials(ctx context.Context, a *app, st *sto
 	if len(changed) == 0 {
 		return nil
 	}
-	fmt.Fprintf(a.err, "Saving %s for the local worker, and restarting it.\n", strings.Join(changed, ", "))
+	fmt.Fprintf(a.err, "Saving %s in %s and restarting the local worker. To remove them, run: ichor up --unset %s\n",
+		strings.Join(changed, ", "), l.folder.ConfigFile(), strings.Join(changed, ","))
 	_, err = l.folder.Up(ctx, false, func(previous *local.Config) (*local.Config, error) {
 		c := *cmp.Or(previous, l.saved)
 		c.Env = update(c.Env, shell, names...)

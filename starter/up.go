@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -41,8 +42,8 @@ keep their state in your data folder. Other commands find them without any setti
 It uses the temporal CLI in PATH, or downloads a release and verifies its checksum. The
 ICHOR_*, AWS_* and CLOUDSCALE_* variables of your shell are saved for the worker.
 
-Run it again after a reboot, an update of Ichor or a change of credentials. It restarts only
-what has changed, and operations in progress continue.`,
+Run it again after a reboot or an update of Ichor. It restarts only what has changed, and
+operations in progress continue. Once clusters exist, only --env replaces a saved variable.`,
 		Example: `  ichor up
   ichor up --service`,
 		Args: cobra.NoArgs,
@@ -51,10 +52,10 @@ what has changed, and operations in progress continue.`,
 	u := &upCommand{app: a, changed: f.Changed}
 	f.BoolVar(&u.service, "service", false, "run as a systemd user service that starts at boot; --service=false removes it")
 	f.BoolVar(&u.foreground, "foreground", false, "run until interrupted, for another service manager")
-	f.BoolVar(&u.adoptStore, "adopt-store", false, "use a store that ichor up did not create; stop its other workers first")
+	f.BoolVar(&u.adoptStore, "adopt-store", false, "use a store with clusters, or switch stores; stop its other workers first")
 	f.IntVar(&u.port, "port", 0, fmt.Sprintf("port of Temporal; its UI uses this plus 1000 (default: the first free one from %d)", local.DefaultPort))
 	f.StringVar(&u.worker, "worker", "", "path of ichor-worker (default: next to ichor, or in PATH)")
-	f.StringSliceVar(&u.env, "env", nil, "names of further environment variables to save for the worker")
+	f.StringSliceVar(&u.env, "env", nil, "names of environment variables to save or replace for the worker")
 	f.StringSliceVar(&u.unset, "unset", nil, "names of saved environment variables to remove")
 	f.StringVar(&u.source.Mirror, "temporal-mirror", "", "URL that replaces "+local.TemporalReleases)
 	f.StringVar(&u.source.SHA256, "temporal-sha256", "", "SHA-256 of the mirror's archive, if it is not the official build")
@@ -109,6 +110,7 @@ func (u *upCommand) run(ctx context.Context) error {
 		return interrupted{}
 	}
 	if err == nil {
+		warnOfOtherValues(u.app, slices.DeleteFunc(c.Env.Outdated(local.Shell()), func(name string) bool { return slices.Contains(u.unset, name) }))
 		err = u.print(r, c, updated)
 	}
 	if r.Done != nil && err == nil {
@@ -133,18 +135,23 @@ func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *l
 	if c.Service && u.foreground {
 		return nil, usageError{errors.New("--foreground: Ichor is installed as a systemd service; add --service=false to remove it")}
 	}
-	c.Env = c.Env.Merge(local.Shell(), append(local.Referenced(c.CodecKeys), u.env...)...)
-	for _, name := range u.unset {
-		delete(c.Env, name)
-	}
 	if s := u.folder.State(local.Temporal); u.port != 0 && !local.PortFree(u.port) && (!s.Running || s.Address != local.Address(u.port)) {
 		return nil, usageError{fmt.Errorf("--port: %d is in use; choose another port, or omit the flag", u.port)}
 	}
 	if c.Ichor, c.Worker, err = programs(u.worker); err != nil {
 		return nil, err
 	}
-	if err := u.claimStore(ctx, previous, store.Options{URL: c.Store, Key: c.StoreKey}); err != nil {
+	inUse, err := u.checkStore(ctx, previous, &c)
+	if err != nil {
 		return nil, err
+	}
+	shell := local.Shell()
+	if inUse && previous != nil {
+		shell = c.Env.Protect(shell, u.env)
+	}
+	c.Env = c.Env.Merge(shell, append(local.Referenced(c.CodecKeys), u.env...)...)
+	for _, name := range u.unset {
+		delete(c.Env, name)
 	}
 	c.Temporal, err = u.folder.FindTemporal(ctx, c.Temporal, u.source, u.app.err)
 	return &c, err
@@ -171,29 +178,37 @@ func programs(worker string) (ichor, found string, err error) {
 	return ichor, found, err
 }
 
-// claimStore refuses a store that may belong to another installation: two Temporal servers would both manage its clusters.
-func (u *upCommand) claimStore(ctx context.Context, previous *local.Config, o store.Options) error {
+// checkStore reports whether the store may have clusters. It refuses those of another installation, since two Temporal servers would
+// both manage them, and another task queue, on which their workflows would not run.
+func (u *upCommand) checkStore(ctx context.Context, previous, c *local.Config) (inUse bool, err error) {
 	const op = "start the local installation"
-	location := store.Location(o)
-	switch {
-	case previous != nil && sameStore(previous.Store, o.URL), previous == nil && u.folder.ClaimsStore(location):
-		return nil
-	case previous != nil && !u.adoptStore:
-		return fault.New(fault.Conflict, op, "it uses the store %s, and your settings name %s. "+
-			"Unset ICHOR_STORE, or switch stores with: ichor up --adopt-store", store.Location(store.Options{URL: previous.Store}), location)
+	o := store.Options{URL: c.Store, Key: c.StoreKey}
+	known := previous != nil && sameStore(previous.Store, c.Store)
+	if previous != nil && !known && !u.adoptStore {
+		return false, fault.New(fault.Conflict, op, "it uses the store %s, and your settings name %s. "+
+			"Unset ICHOR_STORE, or switch stores with: ichor up --adopt-store", store.Location(store.Options{URL: previous.Store}), store.Location(o))
 	}
 	st, err := store.Open(ctx, o)
-	if err != nil && !errors.Is(err, store.ErrNoStore) {
-		return err
-	}
 	if err == nil {
+		inUse, err = hasClusters(ctx, st)
 		_ = st.Close() // nothing is buffered
-		if !u.adoptStore {
-			return fault.New(fault.Conflict, op, "the store %s already exists, and ichor up did not create it. If you run your own Temporal and workers, "+
-				"you do not need ichor up. To replace them, stop the workers and run: ichor up --adopt-store", location)
-		}
 	}
-	return u.folder.ClaimStore(location)
+	switch {
+	case err == nil, errors.Is(err, store.ErrNoStore):
+	case known:
+		inUse = true // the worker may have credentials for the store that this shell lacks
+	default:
+		return false, err
+	}
+	switch {
+	case inUse && !known && !u.adoptStore:
+		return true, fault.New(fault.Conflict, op, "the store %s has clusters of another installation. If you run your own Temporal and workers, "+
+			"you do not need ichor up. To replace them, stop the workers and run: ichor up --adopt-store", store.Location(o))
+	case inUse && previous != nil && previous.TaskQueue != c.TaskQueue:
+		return true, fault.New(fault.Conflict, op, "the task queue cannot change to %s while clusters exist, since their workflows run on %s; "+
+			"run: ichor up --task-queue %s", c.TaskQueue, previous.TaskQueue, shellWord(previous.TaskQueue))
+	}
+	return inUse, nil
 }
 
 func (u *upCommand) print(r local.Result, c *local.Config, updated []string) error {

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"os"
 	"strings"
 	"time"
 
@@ -20,8 +21,11 @@ import (
 // the worker's own settings are always excluded.
 func newResolver(c config, st *store.Store) secrets.Resolver {
 	own := append(references(c.CodecKeys), c.Notify.keys()...)
-	if key := c.store().KeyFile(); key != "" {
-		own = append(own, secrets.Ref("file:"+key))
+	// ichor up sets the variable to the file in which it saves the worker's credentials.
+	for _, file := range []string{c.store().KeyFile(), os.Getenv("ICHOR_LOCAL_CONFIG")} {
+		if file != "" {
+			own = append(own, secrets.Ref("file:"+file))
+		}
 	}
 	return resolve.New(resolve.Options{
 		Objects: st, Kube: resolve.NewKube(""), EnvNames: list(c.SecretEnv), FileRoots: list(c.SecretFiles), Own: own,

@@ -39,10 +39,7 @@ type Config struct {
 	Env Env `json:"env,omitempty"`
 }
 
-const (
-	configFile = "local.json"
-	storeFile  = "store-location"
-)
+const configFile = "local.json"
 
 func (f Folder) path(names ...string) string {
 	return filepath.Join(string(f), filepath.Join(names...))
@@ -50,6 +47,9 @@ func (f Folder) path(names ...string) string {
 
 // Logs is the folder with the log of each process.
 func (f Folder) Logs() string { return f.path("logs") }
+
+// ConfigFile is the file with the saved configuration.
+func (f Folder) ConfigFile() string { return f.path(configFile) }
 
 // Config returns the saved configuration, or nil if ichor up has never run.
 func (f Folder) Config() (*Config, error) {
@@ -74,18 +74,6 @@ func (f Folder) save(c *Config) error {
 		return err
 	}
 	return writeFile(f.path(configFile), body)
-}
-
-// ClaimStore records that the store at a location belongs to this installation. Unlike the configuration, the claim
-// survives a failed first start, which may have created the store.
-func (f Folder) ClaimStore(location string) error {
-	return fault.Wrap(fault.Unavailable, "record the store", writeFile(f.path(storeFile), []byte(location)))
-}
-
-// ClaimsStore reports whether ClaimStore was last called with this location.
-func (f Folder) ClaimsStore(location string) bool {
-	body, err := os.ReadFile(f.path(storeFile))
-	return err == nil && string(body) == location
 }
 
 func writeFile(name string, body []byte) error {

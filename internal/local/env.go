@@ -79,6 +79,24 @@ func (e Env) Complete(shell Env, names ...string) Env {
 	return out
 }
 
+// Protect returns the shell without the variables that would change a value of e or the AWS identity, except for those to replace. With
+// clusters, another value could select another cloud account, in which their machines seem to be gone.
+func (e Env) Protect(shell Env, replace []string) Env {
+	if slices.ContainsFunc(replace, func(name string) bool { return slices.Contains(awsIdentity, name) }) {
+		replace = slices.Concat(replace, awsIdentity)
+	}
+	out := maps.Clone(shell)
+	maps.DeleteFunc(out, func(name, _ string) bool {
+		return (e[name] != "" || slices.Contains(awsIdentity, name)) && !slices.Contains(replace, name)
+	})
+	return out
+}
+
+// Outdated returns the sorted names of the variables that Merge would take from a shell.
+func (e Env) Outdated(shell Env) []string {
+	return slices.DeleteFunc(e.Diff(e.Merge(shell)), func(name string) bool { return shell[name] == "" })
+}
+
 // Diff returns the sorted names of the variables that differ in other.
 func (e Env) Diff(other Env) []string {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(e)), maps.Keys(other))

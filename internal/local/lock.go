@@ -33,6 +33,8 @@ type State struct {
 	Started int64 `json:"started"`
 	// Digest identifies the program and the settings that the process was started with.
 	Digest string `json:"digest"`
+	// Foreground is true for a supervisor that a terminal or another service manager runs. Up restarts only its children.
+	Foreground bool `json:"foreground,omitempty"`
 	// Address and UI are where Temporal listens.
 	Address string `json:"address,omitempty"`
 	UI      string `json:"ui,omitempty"`

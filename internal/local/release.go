@@ -72,14 +72,19 @@ func (s Source) Validate() error {
 	return nil
 }
 
-// FindTemporal returns the path of Temporal's CLI: the previous one, one in PATH that is new enough, or a downloaded one. The
-// previous one comes first because the server does not migrate its SQLite schema. Call it only from the function passed to Up.
+// FindTemporal returns the path of Temporal's CLI: the previous one, a copy of one in PATH that is new enough, or a downloaded one. The
+// program must stay the same because the server does not migrate its SQLite schema. Call it only from the function passed to Up.
 func (f Folder) FindTemporal(ctx context.Context, previous string, from Source, progress io.Writer) (string, error) {
 	if _, err := exec.LookPath(previous); err == nil {
 		return previous, nil
 	}
 	if found, err := exec.LookPath("temporal"); err == nil {
 		if newEnough(ctx, found) {
+			kept, err := f.keep(ctx, found)
+			if err == nil {
+				return kept, nil
+			}
+			fmt.Fprintf(progress, "Warning: cannot keep a copy of %s: %v. Do not upgrade it, since Temporal does not migrate its database.\n", found, err)
 			return filepath.Abs(found)
 		}
 		fmt.Fprintf(progress, "Not using %s: Ichor needs Temporal server %s or later.\n", found, oldestServer)
@@ -104,6 +109,42 @@ func (f Folder) FindTemporal(ctx context.Context, previous string, from Source, 
 		return "", fault.New(fault.Unavailable, op, "%s: %v. Install the temporal CLI in PATH, or set --temporal-mirror", path.Base(u.Path), err)
 	}
 	return program, nil
+}
+
+// keep links or copies a program into the folder, where an upgrade of its package does not reach it. An earlier copy stays, since it may have
+// created the database.
+func (f Folder) keep(ctx context.Context, program string) (string, error) {
+	program, err := filepath.EvalSymlinks(program)
+	if err != nil {
+		return "", err
+	}
+	source, err := os.Open(program) //nolint:gosec // the user's own program
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = source.Close() }() // opened for reading
+	start := make([]byte, 2)
+	if _, err := source.ReadAt(start, 0); err == nil && string(start) == "#!" {
+		return "", errors.New("it is a script that runs another program")
+	}
+	// Under another name than temporal, the shim of a version manager fails the check below.
+	kept := f.path("bin", "temporal-kept")
+	if err := os.MkdirAll(filepath.Dir(kept), 0o700); err != nil {
+		return "", err
+	}
+	if err = os.Link(program, kept); err != nil && !errors.Is(err, os.ErrExist) {
+		err = replaceFile(kept, 0o700, func(w *os.File) error {
+			_, err := io.Copy(w, source)
+			return err
+		})
+		if err != nil {
+			return "", err
+		}
+	}
+	if !newEnough(ctx, kept) {
+		return "", errors.Join(errors.New("it does not run from another folder"), os.Remove(kept))
+	}
+	return kept, nil
 }
 
 // newEnough reports whether a program contains a server that Ichor supports.

@@ -27,13 +27,24 @@ func unitFile() (string, error) {
 	return filepath.Join(dir, "systemd", "user", Unit), err
 }
 
+// unitQuote quotes for systemd, which reads C escapes in double quotes, and expands specifiers that begin with a percent sign.
+func unitQuote(s string) string { return strings.ReplaceAll(strconv.Quote(s), "%", "%%") }
+
+// ownsUnit reports whether the unit exists and runs this folder. All folders of a user share its name.
+func (f Folder) ownsUnit() bool {
+	name, err := unitFile()
+	if err != nil {
+		return false
+	}
+	text, err := os.ReadFile(name) //nolint:gosec // the user's own unit
+	return err == nil && strings.Contains(string(text), "\nEnvironment="+unitQuote(FolderVariable+"="+string(f))+"\n")
+}
+
 // unit returns the text of the unit. It contains no credentials, since systemctl shows them to other users.
 func (f Folder) unit(c *Config) string {
-	// systemd reads C escapes in double quotes, and expands specifiers that begin with a percent sign.
-	quote := func(s string) string { return strings.ReplaceAll(strconv.Quote(s), "%", "%%") }
 	var env strings.Builder
 	for _, pair := range f.supervisorEnv().environ() {
-		env.WriteString("Environment=" + quote(pair) + "\n")
+		env.WriteString("Environment=" + unitQuote(pair) + "\n")
 	}
 	return fmt.Sprintf(`# Written by ichor up --service, which overwrites changes. Use: systemctl --user edit ichor
 [Unit]
@@ -49,7 +60,7 @@ KillMode=mixed
 
 [Install]
 WantedBy=default.target
-`, quote(c.Ichor), strings.Join(supervisorArgs, " "), &env)
+`, unitQuote(c.Ichor), strings.Join(supervisorArgs, " "), &env)
 }
 
 // installService writes and enables the unit.
@@ -57,6 +68,9 @@ func (f Folder) installService(ctx context.Context, c *Config) error {
 	name, err := unitFile()
 	if err != nil {
 		return err
+	}
+	if _, err := os.Lstat(name); err == nil && !f.ownsUnit() {
+		return fmt.Errorf("%s belongs to another installation than %s; remove that unit first, or run: ichor up --service=false", name, f)
 	}
 	if err := systemctl(ctx, "daemon-reload"); err != nil { // nothing is written without a systemd user session
 		return fmt.Errorf("%w; without a systemd user session, run: ichor up --service=false", err)
@@ -67,10 +81,10 @@ func (f Folder) installService(ctx context.Context, c *Config) error {
 	return systemctl(ctx, "enable", Unit) // also reloads the units
 }
 
-// removeService disables and deletes the unit. It needs no systemd, so that it also works where the session is gone.
-func removeService() error {
+// removeService disables and deletes the unit of this folder. It needs no systemd, so that it also works where the session is gone.
+func (f Folder) removeService() error {
 	name, err := unitFile()
-	if err != nil {
+	if err != nil || !f.ownsUnit() {
 		return err
 	}
 	if err := ignoreMissing(os.Remove(filepath.Join(filepath.Dir(name), "default.target.wants", Unit))); err != nil {

@@ -21,6 +21,7 @@ const (
 )
 
 // digest identifies the program and the settings of a process, so that Up can tell whether a running one is outdated.
+// A supervisor of an older version may still run in the foreground, so the digests of its children must keep their form.
 func (c *Config) digest(p Process) string {
 	parts := []any{c.Temporal, c.Port}
 	switch p {
@@ -31,6 +32,9 @@ func (c *Config) digest(p Process) string {
 	}
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%#v", parts)))
 }
+
+// matches reports whether a process may keep running with a configuration.
+func (s State) matches(c *Config, p Process) bool { return s.Foreground || s.Digest == c.digest(p) }
 
 func fileVersion(name string) string {
 	info, err := os.Stat(name)
@@ -57,7 +61,9 @@ func (f Folder) savedConfig() (*Config, error) {
 
 // Supervise runs Temporal and the worker with the saved configuration until ctx ends, and then stops them. Error: Conflict if
 // a supervisor is already running.
-func (f Folder) Supervise(ctx context.Context) error {
+func (f Folder) Supervise(ctx context.Context) error { return f.supervise(ctx, false) }
+
+func (f Folder) supervise(ctx context.Context, foreground bool) error {
 	const op = "start the supervisor"
 	c, err := f.savedConfig()
 	if err != nil {
@@ -76,7 +82,7 @@ func (f Folder) Supervise(ctx context.Context) error {
 		return fault.Wrap(fault.Unavailable, op, err)
 	}
 	defer func() { _ = out.Close() }() // written without a buffer
-	if err := (State{PID: os.Getpid(), Digest: c.digest(Supervisor)}).write(lock); err != nil {
+	if err := (State{PID: os.Getpid(), Digest: c.digest(Supervisor), Foreground: foreground}).write(lock); err != nil {
 		return fault.Wrap(fault.Unavailable, op, err)
 	}
 	s := supervisor{f, slog.New(slog.NewTextHandler(out, nil))}
@@ -140,7 +146,7 @@ func (s supervisor) runWorker(ctx context.Context, c *Config, address string) er
 	if c.Env["ICHOR_METRICS_LISTEN"] == "" {
 		cmd.Args = append(cmd.Args, "--metrics-listen=") // the default port is also that of Prometheus
 	}
-	cmd.Env = append(c.workerEnv().environ(), "TEMPORAL_ADDRESS="+address, "TEMPORAL_CONFIG_FILE="+os.DevNull)
+	cmd.Env = append(c.workerEnv().environ(), "TEMPORAL_ADDRESS="+address, "TEMPORAL_CONFIG_FILE="+os.DevNull, "ICHOR_LOCAL_CONFIG="+s.ConfigFile())
 	return s.run(ctx, Worker, cmd, State{Digest: c.digest(Worker)}, func(ctx context.Context) error {
 		<-ctx.Done()
 		return nil

@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -68,6 +69,12 @@ func firstFreePort(from int) (int, error) {
 	return 0, fmt.Errorf("the ports %d to %d are in use", from, from+portAttempts-1)
 }
 
+// marker is an empty namespace that only the server of this folder has. Another server may take a port between its check and the start.
+func (f Folder) marker() string {
+	sum := sha256.Sum256([]byte(f))
+	return fmt.Sprintf("ichor-up-%x", sum[:6])
+}
+
 func (f Folder) temporalCommand(c *Config) (*exec.Cmd, State, error) {
 	port, err := firstFreePort(c.Port)
 	if err != nil {
@@ -78,7 +85,7 @@ func (f Folder) temporalCommand(c *Config) (*exec.Cmd, State, error) {
 		return nil, State{}, err
 	}
 	cmd := exec.Command(c.Temporal, append(ServerArgs(port), //nolint:gosec,noctx // the user's own program, which run stops
-		"--ui-port", strconv.Itoa(ui), "--db-filename", databaseFile,
+		"--ui-port", strconv.Itoa(ui), "--db-filename", databaseFile, "--namespace", f.marker(),
 		// Every commit is synced: after a power failure, a workflow must still know the machines that it has created.
 		"--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", "synchronous=2")...)
 	cmd.Env = Env{"TEMPORAL_CONFIG_FILE": os.DevNull}.environ()
@@ -121,10 +128,10 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// awaitTemporal waits until the server answers for its namespace.
+// awaitTemporal waits until the server of this folder answers at an address.
 func (f Folder) awaitTemporal(ctx context.Context, address string) error {
 	for {
-		if _, err := pollers(ctx, address, "readiness"); err == nil {
+		if _, err := pollers(ctx, address, f.marker(), "readiness"); err == nil {
 			return f.completeDatabase()
 		}
 		if err := sleep(ctx, 2*pollInterval); err != nil {
@@ -135,12 +142,12 @@ func (f Folder) awaitTemporal(ctx context.Context, address string) error {
 
 // polls reports whether Temporal lists the worker with a process id on a task queue.
 func polls(ctx context.Context, address, queue string, pid int) bool {
-	all, _ := pollers(ctx, address, queue) // the caller asks again
+	all, _ := pollers(ctx, address, client.DefaultNamespace, queue) // the caller asks again
 	return slices.ContainsFunc(all, func(p *taskqueue.PollerInfo) bool { return strings.Contains(p.GetIdentity(), fmt.Sprintf("/%d ", pid)) })
 }
 
 // pollers uses a new connection, since gRPC would wait for seconds before it tries a refused one again.
-func pollers(ctx context.Context, address, queue string) ([]*taskqueue.PollerInfo, error) {
+func pollers(ctx context.Context, address, namespace, queue string) ([]*taskqueue.PollerInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := client.DialContext(ctx, client.Options{HostPort: address, Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler))})
@@ -149,7 +156,7 @@ func pollers(ctx context.Context, address, queue string) ([]*taskqueue.PollerInf
 	}
 	defer c.Close()
 	d, err := c.WorkflowService().DescribeTaskQueue(ctx, &workflowservice.DescribeTaskQueueRequest{
-		Namespace: client.DefaultNamespace, TaskQueue: &taskqueue.TaskQueue{Name: queue}, TaskQueueType: enumspb.TASK_QUEUE_TYPE_WORKFLOW,
+		Namespace: namespace, TaskQueue: &taskqueue.TaskQueue{Name: queue}, TaskQueueType: enumspb.TASK_QUEUE_TYPE_WORKFLOW,
 	})
 	return d.GetPollers(), err
 }

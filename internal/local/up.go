@@ -50,6 +50,9 @@ func (f Folder) Up(ctx context.Context, foreground bool, configure func(previous
 	if err != nil {
 		return r, err
 	}
+	if s := f.State(Supervisor); c.Service && s.Running && s.Foreground {
+		return r, fault.New(fault.Conflict, op, "it is running with --foreground; stop that process before you install the service")
+	}
 	supervising, cancel := context.WithCancel(ctx)
 	if r.Done, err = f.apply(supervising, previous, c, foreground); err == nil {
 		context.AfterFunc(ctx, cancel)
@@ -71,7 +74,7 @@ func (f Folder) revert(ctx context.Context, failed, previous *Config, wasRunning
 	}
 	err := errors.Join(f.stopAll(ctx), ignoreMissing(f.save(previous)))
 	if failed.Service && (previous == nil || !previous.Service) {
-		err = errors.Join(err, removeService())
+		err = errors.Join(err, f.removeService())
 	}
 	return err
 }
@@ -81,12 +84,12 @@ func (f Folder) apply(ctx context.Context, previous, c *Config, foreground bool)
 	if c.Service {
 		err = f.installService(ctx, c)
 	} else if previous != nil && previous.Service {
-		err = removeService()
+		err = f.removeService()
 	}
 	if err == nil {
 		err = f.save(c)
 	}
-	if err == nil && f.State(Supervisor).Digest != c.digest(Supervisor) {
+	if err == nil && !f.State(Supervisor).matches(c, Supervisor) {
 		err = f.stop(ctx, Supervisor)
 	}
 	if err != nil {
@@ -104,7 +107,7 @@ func (f Folder) apply(ctx context.Context, previous, c *Config, foreground bool)
 		result := make(chan error, 1)
 		done = result
 		go func() {
-			err := f.Supervise(ctx)
+			err := f.supervise(ctx, true)
 			cancel(err)
 			result <- err
 		}()
@@ -146,7 +149,7 @@ func (f Folder) awaitReady(ctx context.Context, c *Config, before map[Process]St
 		now, ready := map[Process]State{}, true
 		for _, p := range processes {
 			s := f.State(p)
-			current := s.Digest == c.digest(p)
+			current := s.matches(c, p)
 			switch {
 			case !s.Running && (current && s.Started != before[p].Started || p == Supervisor && before[p].Running):
 				return f.exited(p)
@@ -187,7 +190,7 @@ func (f Folder) Down(ctx context.Context) (wasRunning bool, err error) {
 		wasRunning = wasRunning || f.State(p).Running
 	}
 	c, err := f.Config()
-	if err == nil && c != nil && c.Service {
+	if err == nil && c != nil && c.Service && f.ownsUnit() {
 		err = systemctl(ctx, "disable", "--now", Unit)
 	}
 	return wasRunning, fault.Wrap(fault.Unavailable, op, errors.Join(err, f.stopAll(ctx)))

@@ -47,7 +47,7 @@ func TestKilledTestLeavesNoProcess(t *testing.T) {
 	if err := killed.WaitReady(ctx, 500*time.Millisecond, func(context.Context) error {
 		names := slices.Sorted(maps.Values(processes(t, dir)))
 		for _, want := range []string{
-			"cluster-autoscaler", "devcloud", "ichor-demo", "ichor-grpcprovider", "ichor-worker", "kine", "kube-apiserver", "temporal",
+			"cluster-autoscaler", "devcloud", "ichor-demo", "ichor-grpcprovider", "ichor-worker", "kine", "kube-apiserver", "temporal-kept",
 		} {
 			if !slices.Contains(names, want) {
 				return fmt.Errorf("no %s among %q", want, names)

@@ -1,0 +1,38 @@
+package starter
+
+import (
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+func TestUpChecksTheStore(t *testing.T) {
+	c := &local.Config{Store: "file://" + t.TempDir() + "/store", TaskQueue: "ichor"}
+	otherQueue := &local.Config{Store: c.Store, TaskQueue: "old"}
+	want := func(what string, previous *local.Config, adopt, inUse, refused bool) {
+		t.Helper()
+		got, err := (&upCommand{adoptStore: adopt}).checkStore(t.Context(), previous, c)
+		if got != inUse || refused != fault.Is(err, fault.Conflict) || !refused && err != nil {
+			t.Errorf("%s: in use: %v, error: %v", what, got, err)
+		}
+	}
+	want("no store", nil, false, false, false)
+	st, err := store.Create(t.Context(), store.Options{URL: c.Store})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = st.Close() }()
+	want("an empty store", nil, false, false, false)
+	want("another task queue without clusters", otherQueue, false, false, false)
+	record := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
+	if _, err := st.PutRecord(t.Context(), record, 0); err != nil {
+		t.Fatal(err)
+	}
+	want("clusters of another installation", nil, false, true, true)
+	want("adopted clusters", nil, true, true, false)
+	want("own clusters", c, false, true, false)
+	want("another task queue", otherQueue, false, true, true)
+}
