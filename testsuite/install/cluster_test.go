@@ -33,7 +33,6 @@ const (
 type shop struct {
 	*user
 	system *stack.Stack
-	cloud  stack.Cloud
 }
 
 // firstCluster creates a cluster with the commands in a folder, and kills all of Ichor while that is in progress.
@@ -41,39 +40,30 @@ func firstCluster(t *testing.T, installed string, cloud stack.Cloud) shop {
 	t.Helper()
 	system := stack.Test(t, stack.Options{Bin: bin, CloudOnly: true, Speed: speed, UIPort: -1, Settings: stack.Scaled(speed)})
 	system.Use(installed)
-	s := shop{newUser(t, installed), system, cloud}
+	s := shop{newUser(t, installed), system}
 	// What leads to the simulated cloud, and nothing that leads to Temporal or a store.
-	s.env = slices.DeleteFunc(system.Env(), regexp.MustCompile(`^(HOME=|PATH=|TEMPORAL_|ICHOR_STORE=|CLOUDSCALE_API_TOKEN=)`).MatchString)
+	s.env = slices.DeleteFunc(system.Env(), regexp.MustCompile(`^(HOME=|PATH=|TEMPORAL_|ICHOR_STORE=)`).MatchString)
 
 	s.ichor(0, "Ichor is running.", s.firstUp...)
-	s.env = append(s.env, "CLOUDSCALE_API_TOKEN="+stack.Token) // after ichor up
-	s.writeSpec()
-	s.ichor(0, "Saving CLOUDSCALE_API_TOKEN", "apply", "-f", "shop.yaml", "--yes", "--detach")
+	example, err := cloud.Spec(root, "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// With --admin-cidrs, init asks no service for this machine's address. The versions are those of the other tests.
+	s.ichor(0, "Wrote shop.yaml.", "init", "shop", "--yes", "--cloud", cloud.Name, "--zone", cloud.Zones[0], "--admin-cidrs", "127.0.0.0/8",
+		"--talos", example.Spec.Talos.Version, "--kubernetes", example.Spec.Kubernetes.Version)
+	s.env = append(s.env, "CLOUDSCALE_SECOND_TOKEN=unused") // exported after ichor up
+	s.ichor(0, "Saving CLOUDSCALE_SECOND_TOKEN", "apply", "-f", "shop.yaml", "--yes", "--detach")
 	stack.Until(t, "the first machine", func() bool { return s.births().Created > 0 })
 	s.kill(local.Supervisor, local.Worker, local.Temporal)
 
-	s.env = nil // a new shell after a reboot
+	s.env = []string{"CLOUDSCALE_API_TOKEN=other", "AWS_PROFILE=other"} // a new shell after a reboot, for other accounts
 	s.ichor(6, "ichor up", "watch", "shop")
-	s.ichor(0, "Ichor is running.", "up")
+	s.ichor(0, "ichor up --env AWS_PROFILE,CLOUDSCALE_API_TOKEN\nIchor is running.", "up")
+	s.env = nil
 	s.ichor(0, "", "watch", "shop")
 	s.wantReadyNodes()
 	return s
-}
-
-// writeSpec writes shop.yaml in the user's home folder.
-func (s shop) writeSpec() {
-	s.t.Helper()
-	spec, err := s.cloud.Spec(root, "shop")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	file, err := s.system.WriteSpec(s.cloud.Small(spec))
-	if err == nil {
-		err = os.Rename(file, filepath.Join(s.home, "shop.yaml"))
-	}
-	if err != nil {
-		s.t.Fatal(err)
-	}
 }
 
 func (s shop) births() stack.Births {

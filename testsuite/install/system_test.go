@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -76,11 +77,8 @@ func newUser(t *testing.T, installed string) *user {
 	t.Helper()
 	u := &user{t: t, home: t.TempDir(), program: filepath.Join(installed, "ichor")}
 	u.folder = local.Folder(filepath.Join(u.home, ".local/share/ichor/local"))
-	port, err := proc.FreePort(netip.MustParseAddr("127.0.0.1"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	u.firstUp = append([]string{"up", "--port", strconv.Itoa(int(port))}, mirror(t)...)
+	u.firstUp = append([]string{"up", "--port", strconv.Itoa(reservePorts(t))}, mirror(t)...)
+	u.stopIfTestDies()
 	t.Cleanup(func() {
 		u.kill(local.Supervisor, local.Worker, local.Temporal)
 		logs, _ := filepath.Glob(filepath.Join(u.home, ".local/share/ichor/local*/logs/*.log"))
@@ -94,6 +92,42 @@ func newUser(t *testing.T, installed string) *user {
 		}
 	})
 	return u
+}
+
+// reservePorts returns a port for Temporal. It also reserves the next one and those of the UI, with UDP sockets as proc.FreePort does.
+func reservePorts(t *testing.T) int {
+	t.Helper()
+	reserve := func(port int) bool {
+		claim, err := net.ListenPacket("udp", local.Address(port))
+		if err == nil {
+			t.Cleanup(func() { _ = claim.Close() })
+		}
+		return err == nil && local.PortFree(port)
+	}
+	for {
+		free, err := proc.FreePort(netip.MustParseAddr("127.0.0.1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if port := int(free); reserve(port+1) && reserve(port+1000) && reserve(port+1001) {
+			return port
+		}
+	}
+}
+
+// stopIfTestDies starts a process that runs ichor down when its input ends, since the supervisor would outlive a killed test.
+func (u *user) stopIfTestDies() {
+	u.t.Helper()
+	cmd := exec.Command("/bin/sh", "-c", `read -r line; exec "$0" down`, u.program)
+	cmd.Env, cmd.SysProcAttr = []string{"HOME=" + u.home, "PATH=" + filepath.Join(u.home, "bin")}, &syscall.SysProcAttr{Setsid: true}
+	_, err := cmd.StdinPipe() // cmd keeps it open until Wait
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	u.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 }
 
 // mirror serves an archive whose temporal is a script that runs the one of the checkout, and returns the flags that select it.

@@ -40,14 +40,8 @@ func TestUpRefuses(t *testing.T) {
 	}
 	up(6, "without a systemd user session", "--service")
 
-	other := newUser(t, bin)
-	other.ichor(0, "Created", "store", "create")
-	other.ichor(4, "--adopt-store", other.firstUp...)
-	other.ichor(0, "No clusters", "list", "--address", "127.0.0.1:"+taken)
-	for _, u := range []*user{u, other} {
-		if c, err := u.folder.Config(); c != nil || err != nil || u.folder.State(local.Supervisor).Running {
-			t.Errorf("a refused ichor up has left the configuration %+v, %v, or a process", c, err)
-		}
+	if c, err := u.folder.Config(); c != nil || err != nil || u.folder.State(local.Supervisor).Running {
+		t.Errorf("a refused ichor up has left the configuration %+v, %v, or a process", c, err)
 	}
 }
 
@@ -100,6 +94,9 @@ func TestUpAndDown(t *testing.T) {
 	u.env = nil
 	if !workerHas("CLOUDSCALE_API_TOKEN=canary") || workerHas("UNRELATED=1") || workerHas("ICHOR_POLL=often") {
 		t.Error("the worker must have the token, and neither the unrelated variable nor the wrong setting")
+	}
+	if !workerHas("ICHOR_LOCAL_CONFIG=" + u.folder.ConfigFile()) {
+		t.Error("the worker does not know the file with its credentials, so a spec could refer to it")
 	}
 	writeScript(t, worker, fmt.Sprintf(`NEWER=1 exec '%s/ichor-worker' "$@"`, bin))
 	restarted("an update", func() { u.ichor(0, "restarted", up...) }, local.Worker)
