@@ -158,7 +158,9 @@ func (p *plane) dropRevivedRoles(t *testing.T) {
 	t.Helper()
 	roles := p.all.RbacV1().ClusterRoles()
 	for _, role := range must(roles.List(t.Context(), metav1.ListOptions{}))(t).Items {
-		if len(role.ManagedFields) == 1 && role.ManagedFields[0].Manager == "clusterrole-aggregation-controller" {
+		// Without rules, the controller owns no field.
+		if !slices.ContainsFunc(role.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager != "clusterrole-aggregation-controller" }) {
+			t.Logf("deleting ClusterRole %s, with the managers %v", role.Name, role.ManagedFields)
 			if err := roles.Delete(t.Context(), role.Name, metav1.DeleteOptions{}); err != nil {
 				t.Fatal(err)
 			}
