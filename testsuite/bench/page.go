@@ -48,20 +48,20 @@ const head = `# Benchmarks
 The clouds and their machines are simulated by [devcloud](../../testsuite/devcloud/README.md). Everything
 runs on one machine and shares its processors. The command above each table repeats its measurement.
 
-The critical path is the time that a cluster would need if nothing waited without need. Each part counts as long as
-the cloud, Talos or Kubernetes took for it in the same run, and begins as soon as it can:
+The critical path is the time that an operation would take with no unnecessary waiting. Each step lasts as long as
+it took the cloud, Talos or Kubernetes in that run. It starts as soon as its dependencies are ready:
 
-- A machine needs the image, its subnet and the address of the endpoint. The clouds tell that address when they accept
-  the load balancer, before it runs.
-- All machines are created at the same time. The kubelets of workers repeat until the API answers.
-- etcd starts on the first control plane that boots. The others join one after another.
-- The endpoint needs an API server, the load balancer and one member. A node needs the endpoint and the cloud's
-  controller.
-- Machines and load balancer are deleted at the same time. AWS refuses to delete their network before they are gone.
+- A machine needs the image, its subnet and the endpoint's address. The clouds return that address before
+  the load balancer is running.
+- All machines are created at the same time. Kubelets on worker nodes retry until the API answers.
+- etcd starts on the first control plane that boots. The other control planes join one by one.
+- The endpoint needs an API server, the load balancer and one backend. A node needs the endpoint and the cloud
+  controller manager.
+- The machines and the load balancer are deleted at the same time. AWS refuses to delete their network before they are gone.
 
-Temporal actions are what Temporal Cloud [bills](https://docs.temporal.io/cloud/actions), counted in the
-histories of all workflows. They do not include the queries of ` + "`ichor watch`" + ` and of the autoscaler's
-provider. API calls are those of Ichor to the cloud.
+Temporal actions are what Temporal Cloud [bills](https://docs.temporal.io/cloud/actions). They are counted in the
+histories of all workflows. The count excludes queries from ` + "`ichor watch`" + ` and the autoscaler's
+provider. API calls are Ichor's calls to the cloud.
 `
 
 func opening(name string) string { return "<!-- begin " + name + " -->\n" }

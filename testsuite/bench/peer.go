@@ -348,13 +348,13 @@ func (c comparison) figure(tool, phase string, of func(lap) time.Duration) time.
 }
 
 const peersNotes = `%s, in turn with %s. ` + "`make bench-peers`" + ` builds
-what it needs and runs the command. Each tool makes the same cluster in an empty account, OpenTofu with [this
-configuration](../../testsuite/bench/peer/cluster.tf). The factory has built the image before. Times are from the start of a
-command, and medians.
+what it needs and runs the command. Each tool creates the same cluster in an empty account. OpenTofu uses [this
+configuration](../../testsuite/bench/peer/cluster.tf). The image is already built. Times are medians, measured
+from the start of a command.
 
 OpenTofu runs as most people use it: at most ten operations at once, and ` + "`talos_cluster_health`" + ` waits for the
-nodes.%s Nodes are ready when the Kubernetes API says so and the cloud's controller has initialised them. Only Ichor sets up a
-firewall on each node, admits only the cluster and administrators to the API, and looks for remains after a deletion.`
+nodes.%s Nodes are ready when the Kubernetes API says so and the cloud controller manager has initialised them. Only Ichor sets up a
+firewall on each node, restricts API access to the cluster and administrators, and checks for leftover resources after a deletion.`
 
 const tunedNote = " Tuned, it runs everything at once (`%s`) and does not wait."
 

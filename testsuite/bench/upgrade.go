@@ -329,9 +329,9 @@ func upgradeText(s settings, host string, all []rollout) string {
 	t.row("Temporal actions per node", func(r rollout) string { return fmt.Sprintf("%.1f", float64(r.spent.actions)/float64(r.workers+1)) })
 	return introduction("Rolling upgrade",
 		fmt.Sprintf("-only upgrade -rolls %s -window %d -pod-stop %s -roll-speed %g", strings.Join(counts, ","), s.window, s.podStop, s.rollSpeed), host,
-		fmt.Sprintf(`Each worker gets another Talos image, %d at the same time. The waits for the machines are image pull, installation, drain,
-reboot and health checks, one after the other, always with %d machines at work. Ichor pulls before a node's turn, and installs
-while evicted pods terminate. With pods, each worker has one that takes %s for that; without, only the pull is saved.
-The cloud and Ichor's waits run %g times faster than real time, and Ichor's own work does not.`, s.window, s.window, s.podStop, s.rollSpeed)) +
+		fmt.Sprintf(`Worker nodes get a new Talos image, %d at a time. "Waits for the machines" adds up image pull, installation, drain,
+reboot and health checks, assuming that %d nodes are always in progress. Ichor saves time by pulling before a node's turn, and by installing
+while evicted pods terminate. With pods, each node has one pod that takes %s to terminate. Without pods, only the early pull saves time.
+The cloud and Ichor's waits run %g times faster than real time. Ichor's own work runs at normal speed.`, s.window, s.window, s.podStop, s.rollSpeed)) +
 		t.String()
 }
