@@ -3,7 +3,7 @@
 #
 #   ichor validate -f examples/ha.yaml
 #   ichor plan -f examples/ha.yaml
-#   ichor provision -f examples/ha.yaml
+#   ichor apply -f examples/ha.yaml
 # yaml-language-server: $schema=../docs/reference/cluster.schema.json
 apiVersion: ichor.dev/v1alpha1
 kind: Cluster

@@ -148,7 +148,7 @@ func (c *config) define(s *settings.Set) {
 	s.Duration("sweep-every", &c.Sweep.Every, "time between two sweeps of a cluster")
 	s.Duration("sweep-age", &c.Sweep.Age, "how long a machine must have belonged to no group before it counts as an orphan")
 	c.defineBackups(s)
-	s.DurationOrOff(backupEvery, &c.Backups.Every, "time between two backups; --"+snapshotEvery+" is its older name")
+	s.DurationOrOff(backupEvery, &c.Backups.Every, "time between two backups of a cluster's etcd, unless its spec sets one; off for none")
 	c.Notify.define(s)
 	s.DurationOf("cloud-poll", &c.CloudPoll, "time between two checks of a cloud resource", ofCloud)
 }

@@ -14,7 +14,7 @@ import (
 const backupEvery, snapshotEvery = "backup-every", "snapshot-every"
 
 func (c *config) defineBackups(s *settings.Set) {
-	s.DurationOrOff(snapshotEvery, &c.Backups.Every, "time between two backups of a cluster's etcd, unless its spec sets one; off for none")
+	s.DurationOrOff(snapshotEvery, &c.Backups.Every, "older name of --"+backupEvery)
 	s.Count("snapshots-kept", &c.SnapshotsKept, 0,
 		"how many backups to keep for each cluster, unless its spec sets it; 0 keeps those of the last 24 hours, 7 days and 4 weeks")
 	s.Text("backup-stores", &c.BackupStores,

@@ -207,7 +207,7 @@ func TestResetsAndCopiesOfOldRuns(t *testing.T) {
 		api.TypeRepairNodes: {cluster.RepairID("demo"), api.RepairNodesInput{Cluster: ref}},
 		api.TypeUpgradeNode: {cluster.NodeWorkID("demo", ""), api.NodeUpgradeInput{Ref: ref}},
 	} {
-		b.wantFailure(b.start(tc.id, kind, tc.in).Get(t.Context(), nil), fault.Invalid, "is started only by other workflows "+kind)
+		b.wantFailure(b.start(tc.id, kind, tc.in).Get(t.Context(), nil), fault.Invalid, kind+" is started only by other workflows")
 	}
 
 	// Groups that must not run.

@@ -16,7 +16,7 @@ import (
 type command struct {
 	done chan struct{}
 	err  error  // set before done is closed
-	last string // its last line, likewise
+	text string // its output, likewise
 }
 
 // begin starts ichor, and shows its lines as they come. It is ended with an error when its operation begins to wait
@@ -35,7 +35,7 @@ func (c *cluster) begin(args ...string) *command {
 		defer cancel(nil)
 		lines := bufio.NewScanner(output)
 		for lines.Scan() {
-			run.last = lines.Text()
+			run.text += lines.Text() + "\n"
 			c.logf("  %s", lines.Text())
 			if strings.Contains(lines.Text(), "blocked: ") {
 				cancel(errors.New(lines.Text()))

@@ -61,7 +61,7 @@ func TestRotate(t *testing.T) {
 			t.Errorf("the old talosconfig works with %s", s.Name)
 		}
 	}
-	c.wantRefusedOrNamed(old, run.last)
+	c.wantRefusedOrNamed(old, run.text)
 }
 
 // spreadDNS gives each node a pod of CoreDNS, as in a cluster whose worker nodes have no taint. A kubelet that restarts reports its pods as not

@@ -76,6 +76,6 @@ func TestLifeOfACluster(t *testing.T) {
 		if got := s.Status("life").Phase; got != cluster.PhaseDeleted {
 			t.Errorf("phase %q after the deletion", got)
 		}
-		s.Ichor(e2e.NotFound, []string{"authorities"}, "kubeconfig", "life")
+		s.Ichor(e2e.NotFound, []string{"has no CAs"}, "kubeconfig", "life")
 	})
 }

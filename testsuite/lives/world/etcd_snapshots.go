@@ -73,7 +73,10 @@ func (snapshotFiles) Raise(_ context.Context, write func(io.Writer) error, use f
 	return use(&b)
 }
 
-func (f snapshotFiles) Start(ctx context.Context, _ string, write func(io.Writer) error) error {
-	_, err := f.Check(ctx, write)
+func (f snapshotFiles) Start(ctx context.Context, write func(io.Writer) error, due func(cluster.EtcdSnapshot) (bool, error)) error {
+	has, err := f.Check(ctx, write)
+	if err == nil {
+		_, err = due(has)
+	}
 	return err
 }
