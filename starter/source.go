@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -92,12 +93,15 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if changed("every") && f.every < leastEvery {
 		return usageError{fmt.Errorf("--every must be at least %s", leastEvery)}
 	}
+	src := cluster.GitSource{Name: f.Name, Branch: f.Branch}
 	st, err := storeAccess(a).openStoreToWrite(ctx)
+	if _, none := errors.AsType[noStoreError](err); none { // so the source is new, and its flags can be checked without Temporal
+		return cmp.Or(f.settings(&src, changed), err)
+	}
 	if err != nil {
 		return err
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	src := cluster.GitSource{Name: f.Name, Branch: f.Branch}
 	if problems := src.Validate(); !problems.Has("name") {
 		if src, err = st.Source(ctx, f.Name); fault.Is(err, fault.NotFound) {
 			src, err = cluster.GitSource{Name: f.Name, UID: rand.Text(), Branch: f.Branch}, nil

@@ -57,6 +57,11 @@ func (a storeAccess) openStoreToWrite(ctx context.Context) (*store.Store, error)
 	return a.openOrCreateStore(ctx, false)
 }
 
+// noStoreError is an error of Temporal because of which a store that does not exist was not created.
+type noStoreError struct{ error }
+
+func (e noStoreError) Unwrap() error { return e.error }
+
 // openOrCreateStore is openStoreToWrite; with offline it also creates the store when Temporal is unreachable.
 func (a storeAccess) openOrCreateStore(ctx context.Context, offline bool) (*store.Store, error) {
 	st, made, err := installation.OpenStore(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey},
@@ -66,7 +71,7 @@ func (a storeAccess) openOrCreateStore(ctx context.Context, offline bool) (*stor
 				return installation.Installation{}, nil
 			}
 			if err != nil {
-				return installation.Installation{}, err
+				return installation.Installation{}, noStoreError{err}
 			}
 			defer t.Close()
 			return installation.Find(ctx, t, installation.Query{TaskQueue: a.cfg.TaskQueue, Groups: api.ListedGroups})
