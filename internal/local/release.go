@@ -118,7 +118,7 @@ func (f Folder) keep(ctx context.Context, program string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	source, err := os.Open(program) //nolint:gosec // the user's own program
+	source, err := os.Open(program)
 	if err != nil {
 		return "", err
 	}
@@ -151,7 +151,7 @@ func (f Folder) keep(ctx context.Context, program string) (string, error) {
 //
 // Vendor text: the CLI prints its versions in no other form.
 func newEnough(ctx context.Context, program string) bool {
-	out, err := exec.CommandContext(ctx, program, "--version").Output() //nolint:gosec // the user's own program
+	out, err := exec.CommandContext(ctx, program, "--version").Output()
 	m := serverVersion.FindSubmatch(out)
 	if err != nil || m == nil {
 		return false

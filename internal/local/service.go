@@ -36,7 +36,7 @@ func (f Folder) ownsUnit() bool {
 	if err != nil {
 		return false
 	}
-	text, err := os.ReadFile(name) //nolint:gosec // the user's own unit
+	text, err := os.ReadFile(name)
 	return err == nil && strings.Contains(string(text), "\nEnvironment="+unitQuote(FolderVariable+"="+string(f))+"\n")
 }
 

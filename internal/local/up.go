@@ -61,7 +61,7 @@ func (f Folder) Up(ctx context.Context, foreground bool, configure func(previous
 	}
 	cancel()
 	if r.Done != nil {
-		<-r.Done
+		<-r.Done //nolint:errcheck // it was stopped on purpose
 	}
 	return r, fault.Wrap(fault.Unavailable, op, errors.Join(err, f.revert(context.WithoutCancel(ctx), c, previous, r.WasRunning)))
 }

@@ -67,7 +67,7 @@ func backups(ctx context.Context, s settings) (string, error) {
 	t.row("Most memory of the weekly test's etcd", func(d database) string { return mebibytes(d.steps[1].etcd) })
 	return introduction("Backup and restore", "-only backup", host(),
 		"The times are those of `ichor backup` and `ichor restore` for one control plane, with a folder as the store. They include transferring the\n"+
-			"snapshot from and to the simulated node. Most objects are 3 KiB, and some are 250 KiB. The weekly test runs a real etcd beside the Ichor worker.\n"+
+			"snapshot from and to the simulated node. Most objects are 3 KiB, and some are 250 KiB. The weekly test runs a real etcd beside the worker.\n"+
 			"The figure for etcd's memory excludes reclaimable file pages. The first backup figure is the median of three runs.") + t.String(), nil
 }
 

@@ -124,7 +124,7 @@ func loopText(host string, current, released contender) string {
 		ratios[i] = float64(current.took[i]) / float64(released.took[i])
 	}
 	return introduction("One loop of the Cluster Autoscaler", fmt.Sprintf("-only loop -loops %d", rounds), host, fmt.Sprintf(
-		"A loop over %d nodes in %d groups is %d sequential calls over mutual TLS. The current and the released provider\n"+
+		"A loop over %d nodes in %d groups is %d calls in sequence over mutual TLS. The current and the released provider\n"+
 			"serve the same groups and take turns. The loop's ratio is the median over all pairs of turns. `make bench ONLY=loop` builds both\n"+
 			"providers and runs the command.", loopSize.nodes(), loopSize.groups, calls)) +
 		fmt.Sprintf("| What | Current | Release `%s` | Ratio |\n|---|---|---|---|\n", baseline) +
