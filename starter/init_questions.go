@@ -140,7 +140,7 @@ func (s *setup) readOffer(ctx context.Context) error {
 	switch {
 	case kindOf(err) == fault.Unauthorized:
 		ref, up := s.spec.Cloud.Credentials, "ichor up"
-		if variable, ok := strings.CutPrefix(ref, "env:"); ok && ref != s.defaults.Credentials {
+		if variable, ok := strings.CutPrefix(ref, "env:"); ok {
 			up += " --env " + shellWord(variable)
 		}
 		return fmt.Errorf("%w\nThe worker resolves the credentials (%s). For a local worker, provide valid ones in this shell and run: %s", err, ref, up)
