@@ -131,7 +131,7 @@ func (d daemon) runIchor(ctx context.Context, s *stack.Stack) error {
 	}
 	up, err := proc.Start(proc.Spec{
 		Name: "ichor up", Path: d.bin("ichor"), Args: []string{"up", "--foreground", "--port", strconv.Itoa(port), "--worker", d.worker},
-		Env: append(s.Env(), "PATH="+tools+":"+os.Getenv("PATH")), Log: d.path("logs/up.log"), Grace: time.Minute,
+		Env: append(environment(s), "PATH="+tools+":"+os.Getenv("PATH")), Log: d.path("logs/up.log"), Grace: time.Minute,
 	})
 	if err != nil {
 		return err
@@ -145,12 +145,17 @@ func (d daemon) runIchor(ctx context.Context, s *stack.Stack) error {
 	if err == nil {
 		temporal := d.local().State(local.Temporal)
 		s.TemporalAddress = temporal.Address // for the provider and the temporal CLI
-		err = d.write(system{PID: os.Getpid(), UI: temporal.UI, Cloud: s.CloudURL, Env: s.Env()})
+		err = d.write(system{PID: os.Getpid(), UI: temporal.UI, Cloud: s.CloudURL, Env: environment(s)})
 	}
 	if err == nil {
 		<-ctx.Done()
 	}
 	return errors.Join(err, up.Stop())
+}
+
+// environment is that of both the worker and the user's shell, since commands warn of differences.
+func environment(s *stack.Stack) []string {
+	return append(s.Env(), "AWS_DEFAULT_REGION="+s.AWS["AWS_REGION"]) // for AWS' own command line
 }
 
 // preferred returns the well-known port if it is free, and otherwise none.
@@ -167,9 +172,6 @@ func (d daemon) write(s system) error {
 		k, v, _ := strings.Cut(e, "=")
 		if k != "HOME" && k != "PATH" {
 			env.WriteString("export " + k + "='" + v + "'\n")
-		}
-		if k == "AWS_REGION" { // AWS' own command line reads the other one
-			env.WriteString("export AWS_DEFAULT_REGION='" + v + "'\n")
 		}
 	}
 	if err := os.WriteFile(d.path("env"), []byte(env.String()), 0o600); err != nil {
