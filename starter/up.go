@@ -138,7 +138,7 @@ func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *l
 	if s := u.folder.State(local.Temporal); u.port != 0 && !local.PortFree(u.port) && (!s.Running || s.Address != local.Address(u.port)) {
 		return nil, usageError{fmt.Errorf("--port: %d is in use; choose another port, or omit the flag", u.port)}
 	}
-	if c.Ichor, c.Worker, err = programs(u.worker); err != nil {
+	if c.Ichor, c.Worker, err = programs(u.worker, c.Worker); err != nil {
 		return nil, err
 	}
 	inUse, err := u.checkStore(ctx, previous, &c)
@@ -157,8 +157,8 @@ func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *l
 	return &c, err
 }
 
-// programs returns the absolute paths of this program and of the worker.
-func programs(worker string) (ichor, found string, err error) {
+// programs returns the absolute paths of this program and of the worker. The previous worker comes last, so that an update wins.
+func programs(worker, previous string) (ichor, found string, err error) {
 	if ichor, err = os.Executable(); err == nil {
 		ichor, err = filepath.EvalSymlinks(ichor)
 	}
@@ -168,11 +168,14 @@ func programs(worker string) (ichor, found string, err error) {
 	if found, err = exec.LookPath(cmp.Or(worker, filepath.Join(filepath.Dir(ichor), "ichor-worker"))); err != nil && worker != "" {
 		return "", "", usageError{fmt.Errorf("--worker: %w", err)}
 	}
-	if err != nil {
-		if found, err = exec.LookPath("ichor-worker"); err != nil {
-			return "", "", fault.New(fault.Unavailable, "find ichor-worker", "it is neither in %s nor in PATH; copy it there from the archive, "+
-				"or run: go install github.com/ichor-project/ichor/cmd/...@latest", filepath.Dir(ichor))
+	for _, other := range []string{"ichor-worker", previous} {
+		if err != nil {
+			found, err = exec.LookPath(other)
 		}
+	}
+	if err != nil {
+		return "", "", fault.New(fault.Unavailable, "find ichor-worker", "it is neither in %s nor in PATH; copy it there from the archive, "+
+			"or run: go install github.com/ichor-project/ichor/cmd/...@latest", filepath.Dir(ichor))
 	}
 	found, err = filepath.Abs(found)
 	return ichor, found, err

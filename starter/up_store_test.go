@@ -1,6 +1,8 @@
 package starter
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -35,4 +37,19 @@ func TestUpChecksTheStore(t *testing.T) {
 	want("adopted clusters", nil, true, true, false)
 	want("own clusters", c, false, true, false)
 	want("another task queue", otherQueue, false, true, true)
+}
+
+// A worker that --worker has named is found again without the flag.
+func TestUpKeepsItsWorker(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	previous := filepath.Join(t.TempDir(), "worker")
+	if err := os.WriteFile(previous, nil, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, found, err := programs("", previous); err != nil || found != previous {
+		t.Errorf("found %q, %v; want %s", found, err, previous)
+	}
+	if _, found, err := programs("", ""); err == nil {
+		t.Errorf("found %q without a previous worker", found)
+	}
 }
