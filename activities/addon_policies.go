@@ -15,15 +15,15 @@ import (
 	"github.com/ichor-project/ichor/internal/preset"
 )
 
-// rolePolicies attaches the policies that addons need to the roles of machines, and detaches them again. Clusters may share a
+// Policies attaches the policies that addons need to the roles of machines, and detaches them again. Clusters may share a
 // role. The record of a cluster has what Ichor has attached for it, so that what a person has attached stays.
-type rolePolicies struct {
-	clouds Clouds
-	store  Store
+type Policies struct {
+	Clouds Clouds
+	Store  Store
 }
 
 // attach gives the machines of a cluster the policies that an addon needs. Safe to repeat. Errors: those of cloud.Roles.
-func (r rolePolicies) attach(ctx context.Context, rec cluster.Record, a cluster.Addon) error {
+func (r Policies) attach(ctx context.Context, rec cluster.Record, a cluster.Addon) error {
 	policies := preset.Policies(a)
 	if len(policies) == 0 {
 		return nil
@@ -46,7 +46,7 @@ func (r rolePolicies) attach(ctx context.Context, rec cluster.Record, a cluster.
 	return nil
 }
 
-func (r rolePolicies) attachOne(ctx context.Context, roles cloud.Roles, ref cluster.Ref, p cluster.RolePolicy) error {
+func (r Policies) attachOne(ctx context.Context, roles cloud.Roles, ref cluster.Ref, p cluster.RolePolicy) error {
 	has, err := roles.HasPolicy(ctx, p.Role, p.Policy)
 	if err != nil {
 		return err
@@ -71,13 +71,13 @@ func (r rolePolicies) attachOne(ctx context.Context, roles cloud.Roles, ref clus
 }
 
 // attachedFor reports whether Ichor has attached a policy for another cluster with the same role. A record that cannot be read has none.
-func (r rolePolicies) attachedFor(ctx context.Context, ref cluster.Ref, p cluster.RolePolicy) bool {
-	names, err := r.store.Names(ctx)
+func (r Policies) attachedFor(ctx context.Context, ref cluster.Ref, p cluster.RolePolicy) bool {
+	names, err := r.Store.Names(ctx)
 	if err != nil {
 		return false
 	}
 	return slices.ContainsFunc(names, func(name string) bool {
-		other, _, err := r.store.Record(ctx, name)
+		other, _, err := r.Store.Record(ctx, name)
 		return err == nil && other.Ref != ref && slices.ContainsFunc(other.Policies, func(o cluster.RolePolicy) bool {
 			return o.Role == p.Role && o.Policy == p.Policy
 		})
@@ -90,14 +90,14 @@ const ofManifests = "manifests/"
 
 // leave notes that policies stay attached for addons whose objects have moved into manifests of the spec, and returns these policies with
 // the reason. Safe to repeat.
-func (r rolePolicies) leave(ctx context.Context, rec cluster.Record, moved []string) (kept []string, err error) {
+func (r Policies) leave(ctx context.Context, rec cluster.Record, moved []string) (kept []string, err error) {
 	for _, p := range rec.Policies {
 		name := strings.TrimPrefix(p.Addon, ofManifests)
 		if !slices.Contains(moved, name) || needing(rec, p.Policy) != "" {
 			continue
 		}
 		taken := cluster.RolePolicy{Addon: ofManifests + name, Role: p.Role, Policy: p.Policy}
-		_, err := r.records().swap(ctx, rec.Ref, func(rec *cluster.Record) (bool, error) {
+		_, err := swapRecord(ctx, r.Store, time.Now, rec.Ref, func(rec *cluster.Record) (bool, error) {
 			added := noted(rec, taken, true)
 			return p != taken && noted(rec, p, false) || added, nil
 		})
@@ -113,7 +113,7 @@ func (r rolePolicies) leave(ctx context.Context, rec cluster.Record, moved []str
 // detach detaches the policies that Ichor has attached for some addons of a cluster, and returns those that stay, with the
 // reason. A policy that another cluster needs stays attached, and that cluster's record gets it. Safe to repeat. Errors are
 // retryable; there is none in the last try.
-func (r rolePolicies) detach(ctx context.Context, rec cluster.Record, of func(addon string) bool, last bool) (kept []string, err error) {
+func (r Policies) detach(ctx context.Context, rec cluster.Record, of func(addon string) bool, last bool) (kept []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
 	for _, p := range rec.Policies {
@@ -135,6 +135,11 @@ func (r rolePolicies) detach(ctx context.Context, rec cluster.Record, of func(ad
 	return kept, nil
 }
 
+// DetachAll implements activities.AttachedPolicies.
+func (r Policies) DetachAll(ctx context.Context, rec cluster.Record) ([]string, error) {
+	return r.detach(ctx, rec, func(string) bool { return true }, lastTry(ctx))
+}
+
 // mostTries is how often an activity tries to detach policies, over a minute or more. What else it does must not fail for them.
 const mostTries = 8
 
@@ -143,7 +148,7 @@ const detachTimeout = 30 * time.Second
 
 func lastTry(ctx context.Context) bool { return activity.GetInfo(ctx).Attempt >= mostTries }
 
-func (r rolePolicies) detachOne(ctx context.Context, roles cloud.Roles, rec cluster.Record, p cluster.RolePolicy) error {
+func (r Policies) detachOne(ctx context.Context, roles cloud.Roles, rec cluster.Record, p cluster.RolePolicy) error {
 	for {
 		other, err := r.whoNeeds(ctx, rec, p)
 		if err != nil {
@@ -180,13 +185,13 @@ func (r rolePolicies) detachOne(ctx context.Context, roles cloud.Roles, rec clus
 
 // whoNeeds returns a cluster that needs a policy and may be in the same account; nil if there is none. It fails when a record cannot
 // be read, since that may be such a cluster.
-func (r rolePolicies) whoNeeds(ctx context.Context, rec cluster.Record, p cluster.RolePolicy) (*cluster.Ref, error) {
-	names, err := r.store.Names(ctx)
+func (r Policies) whoNeeds(ctx context.Context, rec cluster.Record, p cluster.RolePolicy) (*cluster.Ref, error) {
+	names, err := r.Store.Names(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		other, _, err := r.store.Record(ctx, name)
+		other, _, err := r.Store.Record(ctx, name)
 		switch {
 		case fault.Is(err, fault.NotFound):
 		case err != nil:
@@ -200,8 +205,8 @@ func (r rolePolicies) whoNeeds(ctx context.Context, rec cluster.Record, p cluste
 }
 
 // handOver writes a policy into the record of another cluster, unless that does not need it any more.
-func (r rolePolicies) handOver(ctx context.Context, to cluster.Ref, p cluster.RolePolicy) (given bool, err error) {
-	_, err = r.records().swap(ctx, to, func(rec *cluster.Record) (bool, error) {
+func (r Policies) handOver(ctx context.Context, to cluster.Ref, p cluster.RolePolicy) (given bool, err error) {
+	_, err = swapRecord(ctx, r.Store, time.Now, to, func(rec *cluster.Record) (bool, error) {
 		p.Addon = holding(*rec, p)
 		if given = p.Addon != ""; !given {
 			return false, nil
@@ -212,8 +217,8 @@ func (r rolePolicies) handOver(ctx context.Context, to cluster.Ref, p cluster.Ro
 }
 
 // note adds a policy to the record of a cluster, or removes it.
-func (r rolePolicies) note(ctx context.Context, ref cluster.Ref, p cluster.RolePolicy, attached bool) error {
-	_, err := r.records().swap(ctx, ref, func(rec *cluster.Record) (bool, error) { return noted(rec, p, attached), nil })
+func (r Policies) note(ctx context.Context, ref cluster.Ref, p cluster.RolePolicy, attached bool) error {
+	_, err := swapRecord(ctx, r.Store, time.Now, ref, func(rec *cluster.Record) (bool, error) { return noted(rec, p, attached), nil })
 	return err
 }
 
@@ -228,11 +233,9 @@ func noted(rec *cluster.Record, p cluster.RolePolicy, attached bool) (changed bo
 	return true
 }
 
-func (r rolePolicies) records() *Records { return &Records{Store: r.store, Now: time.Now} }
-
 // open returns the roles of a cluster's account; nil on clouds without them.
-func (r rolePolicies) open(ctx context.Context, rec cluster.Record) (cloud.Roles, error) {
-	p, _, err := r.clouds.Open(ctx, rec.Spec.Cloud)
+func (r Policies) open(ctx context.Context, rec cluster.Record) (cloud.Roles, error) {
+	p, _, err := r.Clouds.Open(ctx, rec.Spec.Cloud)
 	if err != nil {
 		return nil, err
 	}

@@ -244,7 +244,7 @@ func TestInstallAddonsWithoutRights(t *testing.T) {
 func TestLastTryToDetachPolicies(t *testing.T) {
 	s := withoutEBS()
 	s.cloudErr = fault.New(fault.Unavailable, "detach", "no answer")
-	r := rolePolicies{fixtureRoles{s}, fixtureStore{clusterFixture: s}}
+	r := Policies{fixtureRoles{s}, fixtureStore{clusterFixture: s}}
 	for _, last := range []bool{false, true} {
 		kept, err := r.detach(t.Context(), s.rec, func(string) bool { return true }, last)
 		if (err == nil) != last || (len(kept) == 1) != last {

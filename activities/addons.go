@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // AddonAPI is the part of KubeAPI for addons.
@@ -25,6 +26,16 @@ type AddonAPI interface {
 	AddonHealth(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectProblem, error)
 }
 
+// Addons installs, checks and removes the Helm releases of addons.
+type Addons struct {
+	Store   Store
+	Kube    *KubeClients
+	Secrets secrets.Resolver
+	// Clouds have the roles of machines, which need policies for some addons. It may be nil in tests of other activities.
+	Clouds Clouds
+	Timing Timing
+}
+
 // AddonProblem is an addon that has failed, or an object of it that is not healthy.
 type AddonProblem struct {
 	Addon string `json:"addon"`
@@ -40,15 +51,15 @@ func FailedAddon(name, why string) AddonProblem {
 	return AddonProblem{Addon: name, Failed: true, ObjectProblem: cluster.ObjectProblem{Problem: why}}
 }
 
-// release reads the documents of an addon of a cluster that is to have a spec.
-func (k *Kube) release(ctx context.Context, rec cluster.Record, spec cluster.Spec, a cluster.Addon) (cluster.Release, error) {
+// readRelease reads the documents of an addon of a cluster that is to have a spec.
+func readRelease(ctx context.Context, store Store, rec cluster.Record, spec cluster.Spec, a cluster.Addon) (cluster.Release, error) {
 	out := cluster.Release{Name: a.Name, Namespace: a.Namespace, NamespaceLabels: a.NamespaceLabels, SkipCRDs: a.SkipCRDs, Digest: a.Rendered.From}
-	others, err := k.bodies(ctx, rec.Ref, spec.Manifests)
+	others, err := readManifests(ctx, store, rec.Ref, spec.Manifests)
 	read := func(s cluster.Source) []byte {
 		if s.Ref == "" || err != nil {
 			return nil
 		}
-		body, readErr := k.Store.Body(ctx, rec.Ref, s.Ref, s.SHA256)
+		body, readErr := store.Body(ctx, rec.Ref, s.Ref, s.SHA256)
 		if readErr != nil {
 			err = fault.New(fault.KindOf(readErr), "read the chart and the values", "%v", readErr)
 		}
@@ -84,11 +95,11 @@ type WaitAddonsResult struct {
 
 // WaitAddons returns when all objects of the addons are healthy. It is no error when the time is over; the result names the
 // objects that are not. Errors: those of the record and of the Kubernetes API.
-func (k *Kube) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddonsResult, error) {
+func (k *Addons) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddonsResult, error) {
 	var out WaitAddonsResult
 	manifests := map[string][]byte{}
 	err := poll(ctx, "wait for addons", 2*k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, rec, err := k.api(ctx, in.Ref)
+		api, rec, err := k.Kube.api(ctx, in.Ref)
 		if err != nil {
 			return false, apiSilent, err
 		}
@@ -119,8 +130,8 @@ func (k *Kube) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddonsRe
 	return out, err
 }
 
-func (k *Kube) releaseManifest(ctx context.Context, api KubeAPI, rec cluster.Record, a cluster.Addon) ([]byte, error) {
-	r, err := k.release(ctx, rec, rec.Spec, a)
+func (k *Addons) releaseManifest(ctx context.Context, api KubeAPI, rec cluster.Record, a cluster.Addon) ([]byte, error) {
+	r, err := readRelease(ctx, k.Store, rec, rec.Spec, a)
 	if err != nil {
 		return nil, err
 	}

@@ -57,15 +57,15 @@ type InstallAddonsResult struct {
 // InstallAddons installs and upgrades the Helm releases of addons in their order, and gives the machines the rights that they need. One that
 // waits or fails does not stop the others. It is no error when the time is over; the result and the record say what is missing. Safe to repeat
 // and to run twice at once. Errors: those of the record and of the Kubernetes API.
-func (k *Kube) InstallAddons(ctx context.Context, in InstallAddonsInput) (InstallAddonsResult, error) {
-	api, rec, err := k.api(ctx, in.Ref)
+func (k *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (InstallAddonsResult, error) {
+	api, rec, err := k.Kube.api(ctx, in.Ref)
 	if err == nil && in.Node != "" {
-		api, err = k.firstAPI(ctx, ApplyAddonsInput{Ref: in.Ref, Node: in.Node}, api)
+		api, err = k.Kube.firstAPI(ctx, in.Ref, in.Node, api, k.Timing)
 	}
 	if err != nil {
 		return InstallAddonsResult{}, err
 	}
-	run := &installation{Kube: k, api: api, rec: rec, in: in, rights: map[string]error{}, waits: map[string]string{}, running: map[string]*helmCall{}}
+	run := &installation{Addons: k, api: api, rec: rec, in: in, rights: map[string]error{}, waits: map[string]string{}, running: map[string]*helmCall{}}
 	run.left = slices.DeleteFunc(slices.Clone(rec.Spec.Addons), func(a cluster.Addon) bool { return in.Names != nil && !slices.Contains(in.Names, a.Name) })
 	if run.prepare(ctx); in.NoHooks {
 		return InstallAddonsResult{}, ctx.Err()
@@ -76,7 +76,7 @@ func (k *Kube) InstallAddons(ctx context.Context, in InstallAddonsInput) (Instal
 	for _, a := range run.left {
 		run.out.Problems = append(run.out.Problems, FailedAddon(a.Name, "it has not finished: "+run.waits[a.Name]))
 	}
-	_, err = (&Records{Store: k.Store, Now: time.Now}).swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+	_, err = swapRecord(ctx, k.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		was := rec.AddonProblems
 		rec.AddonProblems = map[string]string{}
 		for name, why := range was {
@@ -94,7 +94,7 @@ func (k *Kube) InstallAddons(ctx context.Context, in InstallAddonsInput) (Instal
 
 // installation installs the addons of a cluster.
 type installation struct {
-	*Kube
+	*Addons
 	api KubeAPI
 	rec cluster.Record
 	in  InstallAddonsInput
@@ -113,8 +113,8 @@ type installation struct {
 func (i *installation) prepare(ctx context.Context) {
 	defer heartbeat(ctx, "applying namespaces and definitions")()
 	if i.in.Begin && !i.in.NoHooks {
-		_, _ = i.setSecrets(ctx, i.api, i.rec.Spec, i.rec.Spec.Secrets)
-		_, _ = i.apply(ctx, i.api, i.rec, i.rec.Spec.Manifests)
+		_, _ = setSecrets(ctx, i.Secrets, i.api, i.rec.Spec, i.rec.Spec.Secrets)
+		_, _ = applyManifests(ctx, i.Store, i.api, i.rec, i.rec.Spec.Manifests)
 	}
 	for _, a := range i.left {
 		if i.in.NoHooks || len(a.Rendered.APIs) > 0 && len(i.left) > 1 {
@@ -124,7 +124,7 @@ func (i *installation) prepare(ctx context.Context) {
 }
 
 func (i *installation) install(ctx context.Context, a cluster.Addon, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error) {
-	r, err := i.release(ctx, i.rec, i.rec.Spec, a)
+	r, err := readRelease(ctx, i.Store, i.rec, i.rec.Spec, a)
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +245,7 @@ func (i *installation) grant(ctx context.Context, a cluster.Addon) error {
 	if err, known := i.rights[a.Name]; known {
 		return err
 	}
-	err := rolePolicies{i.Clouds, i.Store}.attach(ctx, i.rec, a)
+	err := Policies{i.Clouds, i.Store}.attach(ctx, i.rec, a)
 	if err == nil || !fault.Retryable(err) {
 		i.rights[a.Name] = err
 	}

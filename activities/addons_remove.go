@@ -21,10 +21,10 @@ type PruneAddonsInput struct {
 // PruneAddons uninstalls former addons, the last one first, and detaches the policies that were attached for them. Objects that hold data
 // stay, as do those that manifests of the spec have, with their policies. One that fails does not stop the others; the result and the
 // record name it. Safe to repeat. Errors: those of the store, and Unavailable.
-func (k *Kube) PruneAddons(ctx context.Context, in PruneAddonsInput) (PruneManifestsResult, error) {
+func (k *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (PruneManifestsResult, error) {
 	defer heartbeat(ctx, "uninstalling removed addons")()
 	var out PruneManifestsResult
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := k.Kube.api(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -34,14 +34,14 @@ func (k *Kube) PruneAddons(ctx context.Context, in PruneAddonsInput) (PruneManif
 	gone, moved, failed := map[string]bool{}, []string{}, map[string]string{}
 	for n, f := range slices.Backward(former) {
 		name := cluster.AddonOf(f.Manifest)
-		r, err := k.formerRelease(ctx, rec, rec.Spec, f)
+		r, err := formerRelease(ctx, k.Store, rec, rec.Spec, f)
 		if err != nil {
 			return out, err
 		}
 		had, err := api.ReleaseManifest(ctx, r)
 		if isMoved(api, had, r.Others) { // noted first, since the release is the evidence
 			moved = append(moved, name)
-			stay, err := rolePolicies{k.Clouds, k.Store}.leave(ctx, rec, []string{name})
+			stay, err := Policies{k.Clouds, k.Store}.leave(ctx, rec, []string{name})
 			if out.Kept = append(out.Kept, stay...); err != nil {
 				return out, err
 			}
@@ -60,7 +60,7 @@ func (k *Kube) PruneAddons(ctx context.Context, in PruneAddonsInput) (PruneManif
 		}
 	}
 	out.Deleted, out.Kept = firstOf(out.Deleted, mostNames), firstOf(out.Kept, mostNames)
-	if _, err := (&Records{Store: k.Store, Now: time.Now}).swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+	if _, err := swapRecord(ctx, k.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		for i, f := range rec.FormerAddons {
 			if why := failed[f.ID()]; why != "" {
 				rec.FormerAddons[i].Problem = why
@@ -70,7 +70,7 @@ func (k *Kube) PruneAddons(ctx context.Context, in PruneAddonsInput) (PruneManif
 	}); err != nil {
 		return out, err
 	}
-	kept, err := rolePolicies{k.Clouds, k.Store}.detach(ctx, rec, func(addon string) bool {
+	kept, err := Policies{k.Clouds, k.Store}.detach(ctx, rec, func(addon string) bool {
 		name, taken := strings.CutPrefix(addon, ofManifests)
 		left := func(f cluster.FormerAddon) bool {
 			return cluster.AddonOf(f.Manifest) == name && !slices.Contains(out.Done, f.ID())
@@ -83,16 +83,16 @@ func (k *Kube) PruneAddons(ctx context.Context, in PruneAddonsInput) (PruneManif
 }
 
 // formerRelease is the release of a former addon. It has no namespace if only a manifest is to be pruned.
-func (k *Kube) formerRelease(ctx context.Context, rec cluster.Record, spec cluster.Spec, f cluster.FormerAddon) (cluster.Release, error) {
+func formerRelease(ctx context.Context, store Store, rec cluster.Record, spec cluster.Spec, f cluster.FormerAddon) (cluster.Release, error) {
 	a := cluster.Addon{Name: cluster.AddonOf(f.Manifest), Namespace: f.Namespace, Rendered: cluster.Rendering{Manifest: f.Source}}
 	if f.StaysIn(spec) {
 		a.Namespace = ""
 	}
-	return k.release(ctx, rec, spec, a)
+	return readRelease(ctx, store, rec, spec, a)
 }
 
 // uninstall removes a former addon within its share of the time that is left for some.
-func (k *Kube) uninstall(
+func (k *Addons) uninstall(
 	ctx context.Context, api KubeAPI, rec cluster.Record, f cluster.FormerAddon, r cluster.Release, shares int, out *PruneManifestsResult,
 ) error {
 	var changes []cluster.ObjectChange
@@ -115,7 +115,7 @@ func (k *Kube) uninstall(
 		}
 	}
 	if f.Ref != "" { // what no release has taken over: hooks, or all objects
-		pruned, err := k.prune(ctx, api, rec, []cluster.Manifest{f.Manifest})
+		pruned, err := pruneObjects(ctx, k.Store, api, rec, []cluster.Manifest{f.Manifest})
 		if f.StaysIn(rec.Spec) || len(changes) > 0 {
 			pruned = slices.DeleteFunc(pruned, func(c cluster.ObjectChange) bool { return c.Why != "" })
 		}

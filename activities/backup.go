@@ -110,7 +110,7 @@ func (b *Backups) awaitCreated(ctx context.Context, ref cluster.Ref) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	return poll(ctx, "back up etcd", time.Second, func(ctx context.Context) (bool, string, error) {
-		rec, _, err := (&Records{Store: b.Store}).record(ctx, ref)
+		rec, _, err := readRecord(ctx, b.Store, ref)
 		return err != nil || rec.Phase != cluster.PhaseCreating, "the cluster is being created", nil //nolint:nilerr // the caller reads it again
 	})
 }
@@ -250,7 +250,7 @@ const startEvery = 7 * 24 * time.Hour
 func (b *Backups) CheckBackup(ctx context.Context, in CheckBackupInput) (CheckBackupResult, error) {
 	defer heartbeat(ctx, "checking the backup")()
 	var out CheckBackupResult
-	rec, _, err := (&Records{Store: b.Store}).record(ctx, in.Ref)
+	rec, _, err := readRecord(ctx, b.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}

@@ -52,7 +52,7 @@ func keptIn(ctx context.Context, ref cluster.Ref, where string, open func(contex
 func (b *Backups) PruneBackups(ctx context.Context, in PruneBackupsInput) (PruneBackupsResult, error) {
 	defer heartbeat(ctx, "deleting expired backups")()
 	var out PruneBackupsResult
-	rec, _, err := (&Records{Store: b.Store}).record(ctx, in.Ref)
+	rec, _, err := readRecord(ctx, b.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -115,8 +115,7 @@ func (b *Backups) forgetEmpty(ctx context.Context, ref cluster.Ref, former []*ke
 	if len(former) == 0 {
 		return nil
 	}
-	records := &Records{Store: b.Store, Now: b.Now}
-	rec, _, err := records.record(ctx, ref)
+	rec, _, err := readRecord(ctx, b.Store, ref)
 	if err != nil {
 		return err
 	}
@@ -127,7 +126,7 @@ func (b *Backups) forgetEmpty(ctx context.Context, ref cluster.Ref, former []*ke
 			return fmt.Errorf("delete the copies of the record in a previous backup store: %w", err)
 		}
 	}
-	_, err = records.swap(ctx, ref, func(rec *cluster.Record) (bool, error) {
+	_, err = swapRecord(ctx, b.Store, b.Now, ref, func(rec *cluster.Record) (bool, error) {
 		rec.FormerBackups = slices.DeleteFunc(rec.FormerBackups, func(where string) bool {
 			return slices.ContainsFunc(former, func(p *keptBackups) bool { return p.where == where })
 		})
@@ -223,7 +222,7 @@ func lastIn(
 }
 
 // endBackups notes when the backups of a cluster expire that is deleted now.
-func endBackups(ctx context.Context, stores BackupStores, rec cluster.Record, now time.Time) error {
+func endBackups(ctx context.Context, stores BackupExpiry, rec cluster.Record, now time.Time) error {
 	if stores == nil {
 		return nil // an installation without backups
 	}

@@ -46,14 +46,11 @@ type BackupStores interface {
 	Open(ctx context.Context, where string) (BackupStore, error)
 	// OpenFormer is Open for a store that may be gone. It creates none.
 	OpenFormer(ctx context.Context, where string) (BackupStore, error)
-	// End notes in the worker's store when the backups of a deleted cluster expire. The first time counts.
-	End(ctx context.Context, e EndedBackups) error
+	BackupExpiry
 	// Prolong lets backups with a note of End expire later.
 	Prolong(ctx context.Context, ref cluster.Ref, until time.Time) error
 	// Ended lists the backups of deleted clusters.
 	Ended(ctx context.Context) ([]EndedBackups, error)
-	// ForgetEnded deletes the note of End.
-	ForgetEnded(ctx context.Context, ref cluster.Ref) error
 	// PutBack writes objects of a cluster into the worker's store, by their keys.
 	PutBack(ctx context.Context, ref cluster.Ref, objects map[string]secrets.Value) error
 }

@@ -120,8 +120,8 @@ func TestRestoreEtcdFollowsProgress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, in := newRestore()
-			line, e := &slowLine{Machines: s, cuts: tc.cuts}, s.upgrades().Etcd
-			e.Machines, e.Timing = line, Timing{Poll: 100 * time.Millisecond, Bootstrap: 20 * time.Second}
+			line, e := &slowLine{Machines: s, cuts: tc.cuts}, s.upgrades().Restores
+			e.Machines, e.Etcd.Machines, e.Timing = line, line, Timing{Poll: 100 * time.Millisecond, Bootstrap: 20 * time.Second}
 			var err error
 			synctest.Test(t, func(t *testing.T) {
 				err = execute(t, nil, func(ctx context.Context) error { return e.RestoreEtcd(ctx, in) })

@@ -36,7 +36,7 @@ func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput
 	if err != nil {
 		return out, err
 	}
-	out.Record, err = (&Records{Store: c.Store, Now: time.Now}).swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+	out.Record, err = swapRecord(ctx, c.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if in.Close {
 			return false, nil
 		}

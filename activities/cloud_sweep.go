@@ -59,7 +59,7 @@ type Sweeps struct {
 	Owners    Owners
 	Settings  SweepSettings
 	// Kube renews the list of what a cluster's controllers made, and finds local volumes. It may be nil in tests of other activities.
-	Kube *Kube
+	Kube *KubeClients
 	// Backups may be nil where no backups are scheduled. BackupEvery is the worker's setting.
 	Backups     BackupSchedules
 	BackupEvery time.Duration
@@ -145,7 +145,7 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 		out.Skipped = "sweeps are disabled by --sweep"
 		return out, nil
 	}
-	rec, _, err := (&Records{Store: s.Store}).record(ctx, in.Ref)
+	rec, _, err := readRecord(ctx, s.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -248,7 +248,7 @@ func (s *Sweeps) ensureBackups(ctx context.Context, ref cluster.Ref, last any) (
 	if s.Backups == nil {
 		return 0, nil
 	}
-	rec, _, err := (&Records{Store: s.Store}).record(ctx, ref)
+	rec, _, err := readRecord(ctx, s.Store, ref)
 	if err != nil {
 		return 0, err
 	}

@@ -3,7 +3,19 @@ package activities
 import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
+
+// Drift compares clusters with their records, and restores the labels and taints of nodes.
+type Drift struct {
+	Store   Store
+	Clouds  Clouds
+	Kube    *KubeClients
+	Secrets secrets.Resolver
+	// Machines and Configs are for the manifests that control planes render.
+	Machines Machines
+	Configs  MachineConfigs
+}
 
 // DriftReport says how a cluster differs from its record.
 type DriftReport struct {

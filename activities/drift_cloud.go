@@ -27,7 +27,7 @@ type CompareCloudResult struct {
 	Differences []plan.Difference `json:"differences,omitempty"`
 	// Unknown says what could not be compared, and why.
 	Unknown []string `json:"unknown,omitempty"`
-	// Steps are those whose resources EnsureResource puts right; Have are the resources of the cluster.
+	// Steps are those whose resources EnsureResource corrects; Have are the resources of the cluster.
 	Steps []cloud.Step     `json:"steps,omitempty"`
 	Have  []cloud.Resource `json:"have,omitempty"`
 	// Members says that SyncEndpoint would change the endpoint.
@@ -38,21 +38,21 @@ type CompareCloudResult struct {
 
 // CompareCloud compares the machines and resources of a cluster in the cloud with its record and its groups. It changes
 // nothing. Errors: Unauthorized when the account may be another one than the cluster's.
-func (c *Cloud) CompareCloud(ctx context.Context, in CompareCloudInput) (CompareCloudResult, error) {
+func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (CompareCloudResult, error) {
 	defer heartbeat(ctx, "comparing the cloud with the record")()
 	var out CompareCloudResult
-	rec, _, err := open(ctx, c.Store, in.Ref)
+	rec, _, err := open(ctx, d.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
 	if in.Cloud != (cluster.Cloud{}) {
 		rec.Spec.Cloud = in.Cloud
 	}
-	p, account, err := c.Clouds.Open(ctx, rec.Spec.Cloud)
+	p, account, err := d.Clouds.Open(ctx, rec.Spec.Cloud)
 	if err != nil {
 		return out, err
 	}
-	if err := (accounts{store: c.Store}).prove(ctx, rec.Ref, p, account); err != nil {
+	if err := (accounts{store: d.Store}).prove(ctx, rec.Ref, p, account); err != nil {
 		return out, err
 	}
 	machines, err := p.ListMachines(ctx, cloud.Owner{Cluster: rec.Ref})

@@ -26,17 +26,17 @@ type RestoreNodesResult struct {
 // RestoreNodes gives Node objects the labels and taints of their groups that they lack, as far as plan.IsRestored
 // allows, and releases those that ended workflows have left held, or cordoned for the removal of a node group that the record has
 // again. It needs the lock of the cluster, so that no holder starts again meanwhile. Safe to repeat.
-func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreNodesResult, error) {
+func (d *Drift) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreNodesResult, error) {
 	defer heartbeat(ctx, "restoring labels and taints")()
 	var out RestoreNodesResult
 	if len(in.Uncordon) > 0 {
-		return out, k.uncordon(ctx, in.Ref, in.Uncordon)
+		return out, d.uncordon(ctx, in.Ref, in.Uncordon)
 	}
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := d.Kube.api(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
-	nodes, err := k.list(ctx, KubeTarget{Ref: in.Ref}, api)
+	nodes, err := d.Kube.list(ctx, KubeTarget{Ref: in.Ref}, api)
 	if err != nil {
 		return out, err
 	}
@@ -47,7 +47,7 @@ func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreN
 		}
 		labels, taints := plan.MissingNodeSettings(rec.Spec, group, n.Labels, n.Taints)
 		taints = slices.DeleteFunc(taints, func(t cluster.Taint) bool { return !in.AllTaints && !plan.IsRestored(t) })
-		left, err := k.holdIsLeft(ctx, n, nodes)
+		left, err := d.Kube.holdIsLeft(ctx, n, nodes)
 		if err != nil {
 			return out, err
 		}
@@ -56,7 +56,7 @@ func (k *Kube) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreN
 		if len(labels)+len(taints) == 0 && !left && !r.uncordon {
 			continue
 		}
-		err = k.node(ctx, KubeTarget{Ref: in.Ref}, func(ctx context.Context, api KubeAPI) error { return r.apply(ctx, api, n) })
+		err = d.Kube.node(ctx, KubeTarget{Ref: in.Ref}, func(ctx context.Context, api KubeAPI) error { return r.apply(ctx, api, n) })
 		if err != nil {
 			return out, fault.Wrap(fault.KindOf(err), "restore node "+n.Name, err)
 		}
@@ -96,9 +96,9 @@ func (r restoration) apply(ctx context.Context, api KubeAPI, n cluster.KubeNode)
 	return nil
 }
 
-func (k *Kube) uncordon(ctx context.Context, ref cluster.Ref, names []string) error {
+func (d *Drift) uncordon(ctx context.Context, ref cluster.Ref, names []string) error {
 	for _, name := range names {
-		if err := k.node(ctx, KubeTarget{Ref: ref}, func(ctx context.Context, api KubeAPI) error { return api.UncordonNode(ctx, name) }); err != nil {
+		if err := d.Kube.node(ctx, KubeTarget{Ref: ref}, func(ctx context.Context, api KubeAPI) error { return api.UncordonNode(ctx, name) }); err != nil {
 			return err
 		}
 	}

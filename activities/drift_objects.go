@@ -36,17 +36,17 @@ const shownFields = 5
 // CompareObjects compares the labels and taints of nodes, the objects of the spec's manifests and of those that Talos
 // renders, and the spec's Secrets with the record. It changes nothing: the API server computes what would change. Errors:
 // those of the Kubernetes API when it does not answer.
-func (k *Kube) CompareObjects(ctx context.Context, in CompareObjectsInput) (CompareObjectsResult, error) {
+func (d *Drift) CompareObjects(ctx context.Context, in CompareObjectsInput) (CompareObjectsResult, error) {
 	defer heartbeat(ctx, "comparing objects with the record")()
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := d.Kube.api(ctx, in.Ref)
 	if err != nil {
 		return CompareObjectsResult{}, err
 	}
-	nodes, err := k.list(ctx, KubeTarget{Ref: in.Ref}, api)
+	nodes, err := d.Kube.list(ctx, KubeTarget{Ref: in.Ref}, api)
 	if err != nil {
 		return CompareObjectsResult{}, err
 	}
-	c := &objectComparison{Kube: k, api: api, rec: rec}
+	c := &objectComparison{Drift: d, api: api, rec: rec}
 	for _, n := range nodes {
 		if group := groupOfNode(rec, n.Name); group != "" {
 			c.add(plan.NodeObjectDrift(n.Name, rec.Spec, group, n.Labels, n.Taints)...)
@@ -69,7 +69,7 @@ func (k *Kube) CompareObjects(ctx context.Context, in CompareObjectsInput) (Comp
 
 // objectComparison compares the objects of a cluster, one manifest after the other. What fails is not known.
 type objectComparison struct {
-	*Kube
+	*Drift
 	api KubeAPI
 	rec cluster.Record
 	out CompareObjectsResult
@@ -93,10 +93,10 @@ func (c *objectComparison) unknown(what string, err error) {
 }
 
 // manifest compares the objects of a manifest. People and controllers may have changed them for good reasons, so they
-// are put right only on request.
+// are corrected only on request.
 func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 	name := "manifest " + m.Name
-	body, err := c.Kube.manifest(ctx, c.rec.Ref, m)
+	body, err := readManifest(ctx, c.Store, c.rec.Ref, m)
 	if err != nil {
 		c.unknown(name, err)
 		return
@@ -111,7 +111,7 @@ func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 // addon is manifest for the release of an addon.
 func (c *objectComparison) addon(ctx context.Context, a cluster.Addon) {
 	var changes []cluster.ObjectChange
-	r, err := c.release(ctx, c.rec, c.rec.Spec, a)
+	r, err := readRelease(ctx, c.Store, c.rec, c.rec.Spec, a)
 	if err == nil {
 		changes, err = c.api.CompareRelease(ctx, r)
 	}
@@ -179,7 +179,7 @@ func (c *objectComparison) bootstrap(ctx context.Context, in CompareObjectsInput
 		return
 	}
 	const what = "the manifests that Talos renders"
-	manifest, node, _, err := c.rendering(ctx, SyncBootstrapInput{Ref: in.Ref, Nodes: in.ControlPlanes})
+	manifest, node, _, err := currentBootstrap(ctx, c.Store, c.Configs, c.Machines, SyncBootstrapInput{Ref: in.Ref, Nodes: in.ControlPlanes})
 	if err != nil {
 		c.unknown(what, err)
 		return

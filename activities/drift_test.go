@@ -96,7 +96,7 @@ func TestCompareCloud(t *testing.T) {
 		d := &driftedCloud{groupFixture: &groupFixture{machines: s.machines}, have: whole}
 		tc.change(d)
 		u := s.upgrades()
-		u.Cloud.Clouds = d
+		u.Drift.Clouds = d
 		out, err := act(t, u.CompareCloud, in)
 		if err != nil || len(out.Steps) != tc.steps || len(out.Unknown) != tc.unknown || out.Members != (name == "deviations") {
 			t.Errorf("%s: %+v, %v", name, out, err)
@@ -159,7 +159,7 @@ func TestCompareObjects(t *testing.T) {
 		"secrets": {{Change: cluster.ChangeChanged, Fields: []string{"data.k"}}},
 	}}
 	u := s.upgrades()
-	u.Kube.Kube = kube
+	u.Clients.Kube = kube
 	out, err := act(t, u.CompareObjects, CompareObjectsInput{Ref: testRef})
 	want := []string{
 		"node demo-worker-2: lacks the label a=b true", "manifest cni, Deployment x/web: differs in spec.replicas false",

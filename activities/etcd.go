@@ -18,14 +18,9 @@ import (
 type Etcd struct {
 	Store    Store
 	Machines Machines
-	Kube     *Kube
+	Kube     *KubeClients
 	Clouds   Clouds
 	Timing   Timing
-	// Places and Files are for restores.
-	Stores BackupStores
-	Files  SnapshotFiles
-	// Snapshots are the worker's settings of scheduled snapshots.
-	Snapshots SnapshotSettings
 	// Now returns the time for records.
 	Now func() time.Time
 }

@@ -30,7 +30,7 @@ type SnapshotResult struct {
 
 // SnapshotEtcd stores an encrypted snapshot of etcd under a name. If there is one, it returns that.
 // The snapshot is streamed, and becomes visible when it is complete.
-func (e *Etcd) SnapshotEtcd(ctx context.Context, in SnapshotInput) (SnapshotResult, error) {
+func (e *Snapshots) SnapshotEtcd(ctx context.Context, in SnapshotInput) (SnapshotResult, error) {
 	report, stop := progress(ctx, "storing a snapshot of etcd")
 	defer stop()
 	_, bundle, err := open(ctx, e.Store, in.Ref)
@@ -204,6 +204,19 @@ func address(nodes []UpgradeTarget, name string) string {
 	return ""
 }
 
+// Restores checks a backup or a snapshot, and starts etcd from it.
+type Restores struct {
+	Store    Store
+	Stores   BackupStores
+	Files    SnapshotFiles
+	Machines Machines
+	// Etcd tells whether other control planes run etcd.
+	Etcd   *Etcd
+	Timing Timing
+	// Now returns the time for records.
+	Now func() time.Time
+}
+
 // RestoreEtcdInput names a snapshot and the node on which etcd is restored from it.
 type RestoreEtcdInput struct {
 	NodeWorkInput
@@ -220,14 +233,13 @@ type RestoreEtcdInput struct {
 // is off. If the node runs etcd already, that is success. Errors: Unsafe when another control
 // plane runs etcd, when the record names another node, and when the node failed while it read
 // the snapshot; NotYet or Unavailable, which are final, when it has made no progress for Timing.Bootstrap.
-func (e *Etcd) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
+func (e *Restores) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
 	const op = "restore etcd"
 	report, stop := progress(ctx, "restoring etcd from "+in.Snapshot.Key)
 	defer stop()
-	records := &Records{Store: e.Store, Now: e.Now}
 	machine := in.Target.Node.MachineID
 	before := false // whether an earlier attempt may have sent the snapshot
-	rec, err := records.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+	rec, err := swapRecord(ctx, e.Store, e.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		switch rec.BootstrapMachine {
 		case machine:
 			before = true
@@ -258,7 +270,7 @@ func (e *Etcd) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
 
 // restore is the state of a running RestoreEtcd.
 type restore struct {
-	etcd   *Etcd
+	etcd   *Restores
 	in     RestoreEtcdInput
 	rec    cluster.Record
 	bundle secrets.Value
@@ -312,14 +324,8 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 	case !r.sent.IsZero() && own.Service != etcdFailed && time.Since(r.sent) < r.reading():
 		return false, "checking whether the node already has the snapshot", nil
 	}
-	planes, err := e.etcdPlanes(ctx, r.rec, r.bundle, r.in.Peers)
-	if err != nil {
+	if err := proveNoEtcd(ctx, e.Etcd, op, r.rec, r.bundle, r.in.Peers); err != nil {
 		return false, "", err
-	}
-	if len(planes.list) > 0 {
-		if err := fault.Prove(op, planes.noneProofs()...); err != nil {
-			return false, "", err
-		}
 	}
 	err = r.send(ctx)
 	switch {
@@ -337,6 +343,16 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 				node.Name, node.Address)
 	}
 	return false, "", err
+}
+
+// proveNoEtcd returns nil when each of some control planes reports that it runs no etcd, or the cloud that its machine is off.
+// Errors: those of fault.Prove, and Unauthorized.
+func proveNoEtcd(ctx context.Context, e *Etcd, op string, rec cluster.Record, bundle secrets.Value, nodes []UpgradeTarget) error {
+	planes, err := e.etcdPlanes(ctx, rec, bundle, nodes)
+	if err != nil || len(planes.list) == 0 {
+		return err
+	}
+	return fault.Prove(op, planes.noneProofs()...)
 }
 
 // noneProofs returns the proofs that no other control plane runs etcd.

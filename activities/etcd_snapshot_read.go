@@ -18,14 +18,14 @@ func backupPrefix(ref cluster.Ref) string { return "backups/" + ref.Name + "/" +
 
 // readSnapshot writes a snapshot of a cluster to w: a backup, or one that an upgrade or an older release has
 // stored. Errors: Unsafe for one of another cluster; Invalid when it is damaged, or not the one that is meant.
-func (e *Etcd) readSnapshot(ctx context.Context, ref cluster.Ref, s SnapshotResult, w io.Writer) error {
+func (e *Restores) readSnapshot(ctx context.Context, ref cluster.Ref, s SnapshotResult, w io.Writer) error {
 	if !strings.HasPrefix(s.Key, "backups/") {
 		return e.Store.ReadStream(ctx, ref, s, w)
 	}
 	if !strings.HasPrefix(s.Key, backupPrefix(ref)) {
 		return fault.New(fault.Unsafe, "read a backup", "%s does not belong to cluster %q (uid %s)", s.Key, ref.Name, ref.UID)
 	}
-	rec, _, err := (&Records{Store: e.Store}).record(ctx, ref)
+	rec, _, err := readRecord(ctx, e.Store, ref)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (e *Etcd) readSnapshot(ctx context.Context, ref cluster.Ref, s SnapshotResu
 
 // storedBackup finds a backup by its key, and the store that has it: the present one, or one that the spec has named before. Errors:
 // NotFound when all of them answer.
-func (e *Etcd) storedBackup(ctx context.Context, rec cluster.Record, key string) (BackupStore, cluster.StoredBackup, error) {
+func (e *Restores) storedBackup(ctx context.Context, rec cluster.Record, key string) (BackupStore, cluster.StoredBackup, error) {
 	backups, err := e.Stores.Open(ctx, rec.RestoresFrom())
 	if err != nil {
 		return nil, cluster.StoredBackup{}, err
@@ -62,7 +62,7 @@ func (e *Etcd) storedBackup(ctx context.Context, rec cluster.Record, key string)
 	return nil, cluster.StoredBackup{}, missing
 }
 
-func (e *Etcd) formerBackup(ctx context.Context, where, key string) (BackupStore, cluster.StoredBackup, error) {
+func (e *Restores) formerBackup(ctx context.Context, where, key string) (BackupStore, cluster.StoredBackup, error) {
 	ctx, cancel := within(ctx, factsTimeout) // another store may have it
 	defer cancel()
 	former, err := e.Stores.OpenFormer(ctx, where)
@@ -88,10 +88,10 @@ type CheckSnapshotResult struct {
 
 // CheckSnapshot reads a whole snapshot before a restore changes anything, and describes it. Errors: NotFound;
 // Unauthorized when the key does not open it; Invalid, naming the damage or the other cluster that it is of.
-func (e *Etcd) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (CheckSnapshotResult, error) {
+func (e *Restores) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (CheckSnapshotResult, error) {
 	report, stop := progress(ctx, "reading "+in.Snapshot.Key)
 	defer stop()
-	rec, _, err := (&Records{Store: e.Store}).record(ctx, in.Ref)
+	rec, _, err := readRecord(ctx, e.Store, in.Ref)
 	if err != nil {
 		return CheckSnapshotResult{}, err
 	}
@@ -112,7 +112,7 @@ func (e *Etcd) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (CheckS
 }
 
 // refuseOutdated keeps a backup from being restored with keys that were replaced before it was made.
-func (e *Etcd) refuseOutdated(ctx context.Context, rec cluster.Record, key string) error {
+func (e *Restores) refuseOutdated(ctx context.Context, rec cluster.Record, key string) error {
 	if !strings.HasPrefix(key, backupPrefix(rec.Ref)) {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (e *Etcd) refuseOutdated(ctx context.Context, rec cluster.Record, key strin
 }
 
 // takenBy returns the latest time of the data in a snapshot; zero if that is not known.
-func (e *Etcd) takenBy(ctx context.Context, rec cluster.Record, key string) (time.Time, error) {
+func (e *Restores) takenBy(ctx context.Context, rec cluster.Record, key string) (time.Time, error) {
 	if !strings.HasPrefix(key, backupPrefix(rec.Ref)) {
 		return e.Store.StreamTime(ctx, rec.Ref, key)
 	}
@@ -133,7 +133,7 @@ func (e *Etcd) takenBy(ctx context.Context, rec cluster.Record, key string) (tim
 }
 
 // markDamaged is markDamaged for a snapshot that is a backup, unless another one was meant.
-func (e *Etcd) markDamaged(ctx context.Context, rec cluster.Record, s SnapshotResult, err error) error {
+func (e *Restores) markDamaged(ctx context.Context, rec cluster.Record, s SnapshotResult, err error) error {
 	if !fault.Is(err, fault.Invalid) || !strings.HasPrefix(s.Key, backupPrefix(rec.Ref)) {
 		return err
 	}

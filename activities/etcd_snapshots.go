@@ -14,6 +14,13 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
+// Snapshots stores snapshots of etcd beside the secrets of a cluster: before an upgrade, and for the schedules of older releases.
+type Snapshots struct {
+	Store    Store
+	Machines Machines
+	Settings SnapshotSettings
+}
+
 // SnapshotSettings are the worker's settings for schedules of older releases, which store snapshots beside the
 // cluster's secrets.
 type SnapshotSettings struct {
@@ -67,11 +74,11 @@ func SecondChoice(key string) bool {
 // other snapshot is deleted for it. The cluster is not changed. Safe to repeat: a snapshot that
 // is stored already is returned without asking a control plane. Errors: Unavailable when no
 // control plane gives one.
-func (e *Etcd) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (StoreSnapshotResult, error) {
+func (e *Snapshots) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (StoreSnapshotResult, error) {
 	var out StoreSnapshotResult
 	report, stop := progress(ctx, "storing a snapshot of etcd")
 	defer stop()
-	if in.Scheduled && e.Snapshots.Interval <= 0 {
+	if in.Scheduled && e.Settings.Interval <= 0 {
 		out.Skipped = "scheduled snapshots are disabled by --backup-every"
 		return out, nil
 	}
@@ -112,7 +119,7 @@ func (e *Etcd) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (StoreS
 // snapshotSources are the control planes that may give a snapshot. They are asked for the state of
 // etcd when the first one is needed.
 type snapshotSources struct {
-	etcd   *Etcd
+	etcd   *Snapshots
 	ref    cluster.Ref
 	bundle secrets.Value
 	planes []UpgradeTarget
@@ -174,7 +181,7 @@ const clusterEnds = "the cluster is being deleted"
 
 // dropIfDeleted deletes a snapshot, complete or not, if the cluster is being deleted: its stored
 // data may have been deleted before the snapshot was complete.
-func (e *Etcd) dropIfDeleted(ctx context.Context, ref cluster.Ref, name string) (bool, error) {
+func (e *Snapshots) dropIfDeleted(ctx context.Context, ref cluster.Ref, name string) (bool, error) {
 	rec, _, err := e.Store.Record(ctx, ref.Name)
 	if err != nil || rec.Ref == ref && rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted {
 		return false, err
@@ -186,19 +193,19 @@ func (e *Etcd) dropIfDeleted(ctx context.Context, ref cluster.Ref, name string) 
 	return true, err
 }
 
-// makeRoom deletes scheduled snapshots that are older than the newest e.Snapshots.Keep, and
+// makeRoom deletes scheduled snapshots that are older than the newest Settings.Keep, and
 // returns how many. Snapshots without a leader do not count for that number, and are deleted when
 // all that are kept are newer. The choice depends on the names only, so that concurrent or
 // delayed calls keep the same ones. A call never deletes its own snapshot, even if a clock is
 // wrong.
-func (e *Etcd) makeRoom(ctx context.Context, ref cluster.Ref, own string) (int, error) {
+func (e *Snapshots) makeRoom(ctx context.Context, ref cluster.Ref, own string) (int, error) {
 	names, err := e.Store.Streams(ctx, ref, scheduledSnapshot)
 	if err != nil {
 		return 0, err
 	}
 	slices.Sort(names) // by time
 	led := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.HasSuffix(name, leaderless) })
-	removed, keep := 0, max(1, e.Snapshots.Keep)
+	removed, keep := 0, max(1, e.Settings.Keep)
 	if len(led) <= keep {
 		return 0, nil
 	}

@@ -106,7 +106,7 @@ func TestScheduledSnapshotsMakeRoom(t *testing.T) {
 				return nil
 			}
 			u := s.upgrades()
-			u.Snapshots = tc.settings
+			u.Settings = tc.settings
 			for range 2 { // it may be repeated
 				_, err := act(t, u.StoreSnapshot, StoreSnapshotInput{Ref: testRef, At: day(tc.at), Scheduled: true})
 				wantType(t, err, tc.breaks)
@@ -125,7 +125,7 @@ func TestLeaderlessSnapshotsRemoveNone(t *testing.T) {
 	s := newFixture()
 	s.rec.ControlPlanes = []cluster.NodeAddress{planes[0].Node}
 	u := s.upgrades()
-	u.Snapshots = SnapshotSettings{Interval: time.Hour, Keep: 2}
+	u.Settings = SnapshotSettings{Interval: time.Hour, Keep: 2}
 	store := func(days ...int) {
 		t.Helper()
 		for _, n := range days {
@@ -166,7 +166,7 @@ func TestScheduledSnapshotAtEveryMoment(t *testing.T) {
 		return s
 	}, func(ctx context.Context, s *clusterFixture) error {
 		u := s.upgrades()
-		u.Snapshots = SnapshotSettings{Interval: time.Hour, Keep: 2}
+		u.Settings = SnapshotSettings{Interval: time.Hour, Keep: 2}
 		_, err := u.StoreSnapshot(ctx, StoreSnapshotInput{Ref: testRef, At: time.Date(2026, 1, 3, 2, 0, 0, 0, time.UTC), Scheduled: true})
 		return err
 	}, func(t *testing.T, s *clusterFixture) {
@@ -216,7 +216,7 @@ func TestSnapshotsMakeRoomAtOnce(t *testing.T) {
 	s := newFixture()
 	s.rec.ControlPlanes = []cluster.NodeAddress{planes[0].Node}
 	u := s.upgrades()
-	u.Snapshots = SnapshotSettings{Interval: time.Hour, Keep: 1}
+	u.Settings = SnapshotSettings{Interval: time.Hour, Keep: 1}
 	newest := scheduledSnapshot + at(2).Format(snapshotTime)
 	for range 2 {
 		s.hook = func(method, _ string, after bool) error {

@@ -219,10 +219,12 @@ func (c configsOf) NodeSettings(secrets.Value) (plan.NodeSettings, error) { retu
 var quick = Timing{Poll: time.Millisecond}
 
 func (s *groupFixture) kube() *Kube {
-	return &Kube{Kube: kubeOf{groupFixture: s}, Store: storeOf{groupFixture: s}, Secrets: s, Timing: quick}
+	return &Kube{Clients: &KubeClients{Kube: kubeOf{groupFixture: s}, Store: storeOf{groupFixture: s}, Secrets: s}, Timing: quick}
 }
 
-func (s *groupFixture) watch() *Watch { return &Watch{Clouds: s, Kube: s.kube(), Timing: quick} }
+func (s *groupFixture) watch() *Watch {
+	return &Watch{Clouds: s, Kube: s.kube().Clients, Timing: quick}
+}
 
 func (s *groupFixture) cloud() *Cloud {
 	return &Cloud{Clouds: s, Store: storeOf{groupFixture: s}, Configs: configsOf{groupFixture: s}, Timing: quick}

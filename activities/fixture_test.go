@@ -176,19 +176,30 @@ type everything struct {
 	*Versions
 	*Preflight
 	*Groups
+	*Manifests
+	*Addons
+	*Drift
+	*Snapshots
+	*Restores
 }
 
 // upgrades returns the activities with the fixture as all outside systems.
 func (s *clusterFixture) upgrades() *everything {
 	store, configs := fixtureStore{clusterFixture: s}, fixtureConfigs{s}
 	now := func() time.Time { return time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC) }
-	kube := &Kube{Store: store, Kube: fixtureKube{clusterFixture: s}, Secrets: s, Machines: s, Configs: configs, Clouds: fixtureRoles{s}, Timing: quick}
+	kube := &KubeClients{Store: store, Kube: fixtureKube{clusterFixture: s}, Secrets: s, Machines: s}
+	etcd := &Etcd{Store: store, Machines: s, Kube: kube, Clouds: s, Timing: quick, Now: now}
 	return &everything{
-		Records: &Records{Store: store, Checker: s, Configs: configs, Clouds: fixtureRoles{s}, Now: now},
-		Cloud:   &Cloud{Clouds: s, Store: store, Configs: configs, Factory: fixtureFactory{s}, Timing: quick},
-		Talos:   &Talos{Store: store, Machines: s, Configs: configs, Kube: kube, Clouds: s, Timing: quick},
-		Etcd:    &Etcd{Store: store, Machines: s, Kube: kube, Clouds: s, Timing: quick, Now: now, Stores: s.backups(), Files: plainFiles{}},
-		Kube:    kube,
+		Records:   &Records{Store: store, Checker: s, Configs: configs, Policies: Policies{Clouds: fixtureRoles{s}, Store: store}, Now: now},
+		Cloud:     &Cloud{Clouds: s, Store: store, Configs: configs, Factory: fixtureFactory{s}, Timing: quick},
+		Talos:     &Talos{Store: store, Machines: s, Configs: configs, Kube: kube, Clouds: s, Timing: quick},
+		Etcd:      etcd,
+		Kube:      &Kube{Clients: kube, Clouds: fixtureRoles{s}, Timing: quick},
+		Manifests: &Manifests{Store: store, Kube: kube, Secrets: s, Machines: s, Configs: configs, Timing: quick},
+		Addons:    &Addons{Store: store, Kube: kube, Secrets: s, Clouds: fixtureRoles{s}, Timing: quick},
+		Drift:     &Drift{Store: store, Clouds: s, Kube: kube, Secrets: s, Machines: s, Configs: configs},
+		Snapshots: &Snapshots{Store: store, Machines: s},
+		Restores:  &Restores{Store: store, Stores: s.backups(), Files: plainFiles{}, Machines: s, Etcd: etcd, Timing: quick, Now: now},
 		Versions: &Versions{
 			Store: store, Checker: s, Configs: configs, Factory: fixtureFactory{s}, Releases: s, Machines: s, Clouds: s, Secrets: s, Timing: quick,
 		},

@@ -19,7 +19,7 @@ func (w *Watch) seeBackups(ctx context.Context, in WatchNodesInput) *cluster.Sto
 	}
 	ctx, cancel := within(ctx, factsTimeout) // the nodes must not wait for it
 	defer cancel()
-	out, err := w.Backups.stopped(ctx, in.Cluster, in.Known.Backups)
+	out, err := stopped(ctx, w.Backups, in.Cluster, in.Known.Backups)
 	if err == nil {
 		return out
 	}
@@ -30,8 +30,8 @@ func (w *Watch) seeBackups(ctx context.Context, in WatchNodesInput) *cluster.Sto
 // stopped compares the newest proven backup of a cluster with its schedule. A schedule that is missing is created again: who wants
 // no backups says so in the spec or pauses it. One that is not as the settings want it is updated, and what is known stays: the last
 // backup has the age that the former settings allow.
-func (b *Backups) stopped(ctx context.Context, ref cluster.Ref, known *cluster.StoppedBackups) (*cluster.StoppedBackups, error) {
-	rec, _, err := (&Records{Store: b.Store}).record(ctx, ref)
+func stopped(ctx context.Context, b *Backups, ref cluster.Ref, known *cluster.StoppedBackups) (*cluster.StoppedBackups, error) {
+	rec, _, err := readRecord(ctx, b.Store, ref)
 	if err != nil {
 		return nil, err
 	}

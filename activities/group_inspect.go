@@ -88,7 +88,7 @@ func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (Inspect
 		}
 	}
 	out.Duplicates, out.Unknown = unmatched(machines, in.Known, out.Missing)
-	if out.NotReady, out.Observed, err = w.Kube.checkNodes(ctx, in.Kube, running, in.Models); err != nil {
+	if out.NotReady, out.Observed, err = w.checkNodes(ctx, in.Kube, running, in.Models); err != nil {
 		out.Unseen = err.Error()
 	}
 	return out, nil
@@ -113,15 +113,15 @@ func unmatched(machines []cloud.Machine, known []MemberFact, missing []string) (
 
 // checkNodes returns which members were ready and are not, and the smallest resources of the nodes
 // that are.
-func (k *Kube) checkNodes(ctx context.Context, target KubeTarget, facts []MemberFact, models Models) (notReady []string, observed *Observed, err error) {
+func (w *Watch) checkNodes(ctx context.Context, target KubeTarget, facts []MemberFact, models Models) (notReady []string, observed *Observed, err error) {
 	if target.None || len(facts) == 0 {
 		return nil, nil, nil
 	}
-	api, err := k.open(ctx, target)
+	api, err := w.Kube.open(ctx, target)
 	if err != nil {
 		return nil, nil, err
 	}
-	nodes, err := k.list(ctx, target, api)
+	nodes, err := w.Kube.list(ctx, target, api)
 	if err != nil {
 		return nil, nil, err
 	}

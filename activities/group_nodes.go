@@ -104,7 +104,7 @@ func (w *Watch) openNodes(ctx context.Context, in WatchNodesInput) (KubeAPI, []c
 	if err != nil || !in.Etcd || w.Notices == nil {
 		return api, nil, err
 	}
-	w.Notices.remember(ctx, rec.Spec.Notify)
+	remember(ctx, w.Notices, rec.Spec.Notify)
 	return api, rec.Spec.Notify, nil
 }
 

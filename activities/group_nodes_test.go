@@ -35,7 +35,7 @@ func TestWatchNodes(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := &groupFixture{nodes: tc.nodes, nodesErr: tc.err}
-			w := &Watch{Kube: s.kube(), Timing: Timing{Nodes: 3 * time.Millisecond}}
+			w := &Watch{Kube: s.kube().Clients, Timing: Timing{Nodes: 3 * time.Millisecond}}
 			var got NodesSeen
 			err := s.run(t, func(ctx context.Context) (err error) {
 				got, err = w.WatchNodes(ctx, WatchNodesInput{

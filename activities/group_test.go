@@ -100,11 +100,11 @@ func TestKubeconfigIsResolvedAndKept(t *testing.T) {
 	// Refused credentials may have been renewed in the meantime.
 	s.nodesErr, s.values["env:KUBECONFIG_BODY"] = fault.New(fault.Unauthorized, "list nodes", "expired"), "two"
 	err := s.run(t, func(ctx context.Context) error {
-		api, err := k.open(ctx, viaConfig)
+		api, err := k.Clients.open(ctx, viaConfig)
 		if err != nil {
 			return err
 		}
-		_, err = k.list(ctx, viaConfig, api)
+		_, err = k.Clients.list(ctx, viaConfig, api)
 		return err
 	})
 	wantType(t, err, fault.Unauthorized)

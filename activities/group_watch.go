@@ -14,7 +14,7 @@ import (
 // Watch observes the machines of a node group in the cloud and in Kubernetes.
 type Watch struct {
 	Clouds Clouds
-	Kube   *Kube
+	Kube   *KubeClients
 	Timing Timing
 	// Completion may be nil.
 	Completion *Completion
@@ -225,7 +225,7 @@ func (g *groupWatch) readNodes(ctx context.Context) error {
 	}
 	asks := slices.ContainsFunc(now, waitsForNode)
 	var ok bool
-	ok, g.out.Observed, err = g.Kube.updateNodes(ctx, g.target, caps.NodesByProviderID, now, g.in.Models)
+	ok, g.out.Observed, err = g.updateNodes(ctx, g.target, caps.NodesByProviderID, now, g.in.Models)
 	if ok || ctx.Err() == nil {
 		g.seen = ok
 		g.out.Answered = g.out.Answered || ok && asks && !g.target.None

@@ -13,19 +13,23 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Kube acts on clusters through their Kubernetes API.
+// Kube acts on the nodes of clusters through their Kubernetes API.
 type Kube struct {
+	Clients *KubeClients
+	// Clouds have the load balancers that controllers make. It may be nil in tests of other activities.
+	Clouds Clouds
+	Timing Timing
+}
+
+// KubeClients opens and caches the clients of Kubernetes APIs, and makes the calls that several activities share.
+type KubeClients struct {
 	Store   Store
 	Kube    Kubernetes
 	Secrets secrets.Resolver
-	// Machines and Configs are for the manifests that control planes render.
+	// Machines tell the current boot of a node.
 	Machines Machines
-	Configs  MachineConfigs
-	// Clouds have the roles of machines, which need policies for some addons. It may be nil in tests of other activities.
-	Clouds Clouds
 	// Runs says whether the holders of nodes still run. Without it no hold counts as left.
-	Runs   Runs
-	Timing Timing
+	Runs Runs
 
 	mu   sync.Mutex
 	apis map[string]kubeClient // by cluster uid, endpoint and bundle
@@ -42,7 +46,7 @@ type kubeClient struct {
 
 // api returns a client for the cluster. Clients are cached, since making credentials and discovery
 // take longer than most calls.
-func (k *Kube) api(ctx context.Context, ref cluster.Ref) (KubeAPI, cluster.Record, error) {
+func (k *KubeClients) api(ctx context.Context, ref cluster.Ref) (KubeAPI, cluster.Record, error) {
 	rec, bundle, err := open(ctx, k.Store, ref)
 	if err != nil {
 		return nil, rec, err
@@ -86,7 +90,7 @@ type KubeTarget struct {
 }
 
 // open returns a client for a target that is not None.
-func (k *Kube) open(ctx context.Context, t KubeTarget) (KubeAPI, error) {
+func (k *KubeClients) open(ctx context.Context, t KubeTarget) (KubeAPI, error) {
 	if t.Kubeconfig == "" {
 		api, _, err := k.api(ctx, t.Ref)
 		return api, err
@@ -123,7 +127,7 @@ func (k *Kube) open(ctx context.Context, t KubeTarget) (KubeAPI, error) {
 
 // dropped removes a client from the cache if its credentials were refused, so that the next call
 // reads the kubeconfig again.
-func (k *Kube) dropped(t KubeTarget, err error) {
+func (k *KubeClients) dropped(t KubeTarget, err error) {
 	if t.Kubeconfig == "" || !fault.Is(err, fault.Unauthorized) {
 		return
 	}
@@ -133,7 +137,7 @@ func (k *Kube) dropped(t KubeTarget, err error) {
 }
 
 // node calls do for one node. An absent node is success, as is a cluster without access.
-func (k *Kube) node(ctx context.Context, t KubeTarget, do func(context.Context, KubeAPI) error) error {
+func (k *KubeClients) node(ctx context.Context, t KubeTarget, do func(context.Context, KubeAPI) error) error {
 	if t.None {
 		return nil
 	}
@@ -158,7 +162,7 @@ type WaitAPIInput struct {
 
 // WaitKubernetesAPI returns when the API answers through the endpoint.
 func (k *Kube) WaitKubernetesAPI(ctx context.Context, in WaitAPIInput) error {
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := k.Clients.api(ctx, in.Ref)
 	if err != nil {
 		return err
 	}
@@ -171,7 +175,7 @@ func (k *Kube) WaitKubernetesAPI(ctx context.Context, in WaitAPIInput) error {
 // updateNodes updates running members with the state of their nodes, and returns the smallest
 // resources of the ready ones. An API that does not answer is no error but the reason why nodes are
 // not ready. With setID, nodes without a provider ID get that of their machine.
-func (k *Kube) updateNodes(ctx context.Context, target KubeTarget, setID bool, facts []MemberFact, models Models) (seen bool, least *Observed, err error) {
+func (w *Watch) updateNodes(ctx context.Context, target KubeTarget, setID bool, facts []MemberFact, models Models) (seen bool, least *Observed, err error) {
 	if target.None {
 		for i := range facts {
 			if waitsForNode(facts[i]) {
@@ -183,11 +187,11 @@ func (k *Kube) updateNodes(ctx context.Context, target KubeTarget, setID bool, f
 	if !slices.ContainsFunc(facts, waitsForNode) {
 		return true, nil, nil
 	}
-	api, err := k.open(ctx, target)
+	api, err := w.Kube.open(ctx, target)
 	if err != nil {
 		return false, nil, err
 	}
-	nodes, err := k.list(ctx, target, api)
+	nodes, err := w.Kube.list(ctx, target, api)
 	if err != nil {
 		for i := range facts {
 			if waitsForNode(facts[i]) {
@@ -226,7 +230,7 @@ func (k *Kube) updateNodes(ctx context.Context, target KubeTarget, setID bool, f
 const apiSilent = "the Kubernetes API does not answer yet"
 
 // list lists the nodes of a target.
-func (k *Kube) list(ctx context.Context, target KubeTarget, api KubeAPI) ([]cluster.KubeNode, error) {
+func (k *KubeClients) list(ctx context.Context, target KubeTarget, api KubeAPI) ([]cluster.KubeNode, error) {
 	ctx, cancel := within(ctx, nodeTimeout)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
@@ -235,7 +239,7 @@ func (k *Kube) list(ctx context.Context, target KubeTarget, api KubeAPI) ([]clus
 }
 
 // nodeObjects returns the cluster's Node objects by name, or the reason why it cannot.
-func (k *Kube) nodeObjects(ctx context.Context, ref cluster.Ref) (map[string]cluster.KubeNode, string) {
+func (k *KubeClients) nodeObjects(ctx context.Context, ref cluster.Ref) (map[string]cluster.KubeNode, string) {
 	api, _, err := k.api(ctx, ref)
 	if err != nil {
 		return nil, err.Error()

@@ -57,14 +57,14 @@ const mostNames = 50
 // and deletes nothing. Safe to repeat. Errors: Invalid or Conflict, naming the objects that the API
 // refuses, after all others were applied; NotYet while the node has not rendered its config;
 // Unavailable when no control plane answers.
-func (k *Kube) SyncBootstrapManifests(ctx context.Context, in SyncBootstrapInput) (SyncBootstrapResult, error) {
+func (a *Manifests) SyncBootstrapManifests(ctx context.Context, in SyncBootstrapInput) (SyncBootstrapResult, error) {
 	defer heartbeat(ctx, "applying bootstrap manifests")()
 	var out SyncBootstrapResult
-	api, _, err := k.api(ctx, in.Ref)
+	api, _, err := a.Kube.api(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
-	manifest, node, why, err := k.rendering(ctx, in)
+	manifest, node, why, err := currentBootstrap(ctx, a.Store, a.Configs, a.Machines, in)
 	if err != nil || node == "" {
 		out.Reason = why
 		return out, err
@@ -108,18 +108,20 @@ func (r *SyncBootstrapResult) add(c cluster.ObjectChange) {
 	}
 }
 
-// rendering returns the manifests of the first control plane that has the config and version of the
+// currentBootstrap returns the manifests of the first control plane that has the config and version of the
 // record: one that an upgrade skipped renders those of the old version. If there is none, why has the
 // reason.
-func (k *Kube) rendering(ctx context.Context, in SyncBootstrapInput) (manifest secrets.Value, node, why string, err error) {
-	r, bundle, err := openRenderer(ctx, k.Store, k.Configs, in.Ref, nil)
+func currentBootstrap(
+	ctx context.Context, store Store, configs MachineConfigs, m Machines, in SyncBootstrapInput,
+) (manifest secrets.Value, node, why string, err error) {
+	r, bundle, err := openRenderer(ctx, store, configs, in.Ref, nil)
 	if err != nil {
 		return manifest, "", "", err
 	}
 	var silent error
 	var behind []string
 	for _, t := range in.Nodes {
-		f, err := facts(ctx, k.Machines, bundle, t)
+		f, err := facts(ctx, m, bundle, t)
 		if err != nil {
 			silent = fault.New(fault.KindOf(err), "ask "+t.Node.Name, "%v", err)
 			continue
@@ -128,7 +130,7 @@ func (k *Kube) rendering(ctx context.Context, in SyncBootstrapInput) (manifest s
 		if err != nil {
 			return manifest, "", "", err
 		}
-		want, err := r.fit(ctx, k.Machines, t.Node.Address, f.ConfigSHA256, config)
+		want, err := r.fit(ctx, m, t.Node.Address, f.ConfigSHA256, config)
 		if err != nil {
 			silent = fault.New(fault.KindOf(err), "ask "+t.Node.Name, "%v", err)
 			continue
@@ -137,7 +139,7 @@ func (k *Kube) rendering(ctx context.Context, in SyncBootstrapInput) (manifest s
 			behind = append(behind, t.Node.Name)
 			continue
 		}
-		manifest, err = rendered(ctx, k.Machines, bundle, t)
+		manifest, err = rendered(ctx, m, bundle, t)
 		return manifest, t.Node.Name, "", err
 	}
 	if silent != nil {
@@ -156,11 +158,11 @@ func rendered(ctx context.Context, m Machines, bundle secrets.Value, t UpgradeTa
 // WaitRollout returns when all pods of the workloads have the latest version and are available,
 // except pods of DaemonSets on nodes that are not Ready. Workloads that do not exist are ignored.
 // Errors: NotYet, naming each workload and what it lacks, when the time is over.
-func (k *Kube) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
+func (a *Manifests) WaitRollout(ctx context.Context, in WaitRolloutInput) error {
 	late, finished := 0, false
 	var untouched error // why the last change of the endpoints is missing
-	err := poll(ctx, "wait for the rollout of bootstrap manifests", k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, _, err := k.api(ctx, in.Ref)
+	err := poll(ctx, "wait for the rollout of bootstrap manifests", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		api, _, err := a.Kube.api(ctx, in.Ref)
 		if err != nil {
 			return false, apiSilent, err
 		}

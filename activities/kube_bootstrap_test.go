@@ -58,7 +58,8 @@ func newBootFixture() *bootFixture {
 
 func (s *bootFixture) upgrades() *everything {
 	u := s.clusterFixture.upgrades()
-	u.Kube.Machines, u.Kube.Kube = s, bootKube{fixtureKube: fixtureKube{clusterFixture: s.clusterFixture}, boot: s}
+	u.Manifests.Machines, u.Preflight.Machines = s, s
+	u.Clients.Machines, u.Clients.Kube = s, bootKube{fixtureKube: fixtureKube{clusterFixture: s.clusterFixture}, boot: s}
 	return u
 }
 
@@ -299,7 +300,7 @@ func TestWaitRolloutTouchesTheEndpointsOfTheAPI(t *testing.T) {
 	t.Run("the time ends after the rollout", func(t *testing.T) {
 		t.Parallel()
 		u := newBootFixture().upgrades()
-		u.Kube.Timing.Poll = 24 * time.Hour // no time for a second check
+		u.Manifests.Timing.Poll = 24 * time.Hour // no time for a second check
 		wantType(t, do(t, u.WaitRollout, WaitRolloutInput{Ref: testRef, Workloads: []cluster.WorkloadRef{proxy}}), "")
 	})
 	t.Run("a refusal is named", func(t *testing.T) {
@@ -327,7 +328,7 @@ func TestWaitRolloutWarnsOfALostAnnotation(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newBootFixture()
 				s.touchErr = tc.answer
-				k := s.upgrades().Kube
+				k := s.upgrades().Manifests
 				k.Timing.Poll = tc.poll
 				var warnings bytes.Buffer
 				var suite testsuite.WorkflowTestSuite

@@ -52,15 +52,15 @@ const (
 // at the API server. It changes nothing. The manifests of a Talos version are known only when a
 // node runs it, so the comparison uses those of a running control plane with the images of the new
 // version, and a note says so. Errors that a repetition cannot resolve become notes, too.
-func (k *Kube) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeManifestsInput) (DiffUpgradeManifestsResult, error) {
+func (p *Preflight) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeManifestsInput) (DiffUpgradeManifestsResult, error) {
 	defer heartbeat(ctx, "comparing manifests")()
 	var out DiffUpgradeManifestsResult
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := p.Kube.api(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
 	for _, m := range changedManifests(in.Before, in.Stage.Spec.Manifests) {
-		body, err := k.manifest(ctx, in.Ref, m)
+		body, err := readManifest(ctx, p.Store, in.Ref, m)
 		if err != nil {
 			return out, err
 		}
@@ -70,14 +70,14 @@ func (k *Kube) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeManifests
 		}
 		out.add(&out.Changes, changes)
 	}
-	if err := k.diffAddons(ctx, api, rec, in.Stage.Spec, &out); err != nil {
+	if err := p.diffAddons(ctx, api, rec, in.Stage.Spec, &out); err != nil {
 		return out, err
 	}
-	return out, k.diffBootstrap(ctx, in, api, &out)
+	return out, p.diffBootstrap(ctx, in, api, &out)
 }
 
 // diffAddons makes dry runs of the releases that a spec changes or lacks.
-func (k *Kube) diffAddons(ctx context.Context, api KubeAPI, rec cluster.Record, spec cluster.Spec, out *DiffUpgradeManifestsResult) error {
+func (p *Preflight) diffAddons(ctx context.Context, api KubeAPI, rec cluster.Record, spec cluster.Spec, out *DiffUpgradeManifestsResult) error {
 	type action func(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]cluster.ObjectChange, error)
 	diff := func(r cluster.Release, do action) error {
 		changes, err := do(ctx, r, cluster.ReleaseOptions{DryRun: true}, nil)
@@ -96,7 +96,7 @@ func (k *Kube) diffAddons(ctx context.Context, api KubeAPI, rec cluster.Record, 
 	}
 	for _, name := range sorted(append(changedAddons(rec.Spec, spec), DueAddons(rec)...)) {
 		a, has := spec.Addon(name)
-		r, err := k.release(ctx, rec, spec, a)
+		r, err := readRelease(ctx, p.Store, rec, spec, a)
 		if err == nil && has {
 			err = diff(r, api.InstallRelease)
 		}
@@ -105,7 +105,7 @@ func (k *Kube) diffAddons(ctx context.Context, api KubeAPI, rec cluster.Record, 
 		}
 	}
 	for _, f := range cluster.FormerAddons(rec, spec) {
-		r, err := k.formerRelease(ctx, rec, spec, f)
+		r, err := formerRelease(ctx, p.Store, rec, spec, f)
 		if err == nil && r.Namespace != "" {
 			err = diff(r, api.UninstallRelease)
 		}
@@ -126,15 +126,15 @@ func (r *DiffUpgradeManifestsResult) note(err error, what string) error {
 }
 
 // diffBootstrap compares the manifests that a control plane renders.
-func (k *Kube) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsInput, api KubeAPI, out *DiffUpgradeManifestsResult) error {
+func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsInput, api KubeAPI, out *DiffUpgradeManifestsResult) error {
 	if len(in.Nodes) == 0 {
 		return nil
 	}
-	r, bundle, err := openRenderer(ctx, k.Store, k.Configs, in.Ref, &in.Stage)
+	r, bundle, err := openRenderer(ctx, p.Store, p.Configs, in.Ref, &in.Stage)
 	if err != nil {
 		return err
 	}
-	manifest, node, facts, err := k.firstRendering(ctx, bundle, in.Nodes)
+	manifest, node, facts, err := p.firstRendering(ctx, bundle, in.Nodes)
 	if fault.KindOf(err) != "" { // the rest of the comparison is useful without it
 		out.Notes = append(out.Notes, cut("the manifests of Talos are not compared, since no control plane returned them: "+err.Error()))
 		return nil
@@ -143,7 +143,7 @@ func (k *Kube) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsInput, 
 	if err != nil {
 		return err
 	}
-	images, err := k.Configs.BootstrapImages(config, in.Stage.Pinned.TalosVersion)
+	images, err := p.Configs.BootstrapImages(config, in.Stage.Pinned.TalosVersion)
 	if err != nil {
 		return err
 	}
@@ -158,14 +158,14 @@ func (k *Kube) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsInput, 
 
 // firstRendering returns the manifests and the facts of the first control plane that answers, or the
 // error of the last one.
-func (k *Kube) firstRendering(ctx context.Context, bundle secrets.Value, nodes []UpgradeTarget) (manifest secrets.Value, t UpgradeTarget, f cluster.NodeFacts,
+func (p *Preflight) firstRendering(ctx context.Context, bundle secrets.Value, nodes []UpgradeTarget) (manifest secrets.Value, t UpgradeTarget, f cluster.NodeFacts,
 	err error,
 ) {
 	for _, t = range nodes {
-		if f, err = facts(ctx, k.Machines, bundle, t); err != nil {
+		if f, err = facts(ctx, p.Machines, bundle, t); err != nil {
 			continue
 		}
-		if manifest, err = rendered(ctx, k.Machines, bundle, t); err == nil {
+		if manifest, err = rendered(ctx, p.Machines, bundle, t); err == nil {
 			return manifest, t, f, nil
 		}
 	}

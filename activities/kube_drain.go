@@ -99,7 +99,7 @@ func (k *Kube) drain(
 	var terminating bool
 	emptied := stable{need: volumesTimeout}
 	err := poll(ctx, "drain node "+d.Node.Name, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, recorded, err := k.openWithRecord(ctx, t)
+		api, recorded, err := k.Clients.openWithRecord(ctx, t)
 		if err != nil {
 			return false, "", err
 		}
@@ -107,7 +107,7 @@ func (k *Kube) drain(
 		defer cancel()
 		d.Options = options(recorded)
 		left, err := api.DrainRound(ctx, d)
-		k.dropped(t, err)
+		k.Clients.dropped(t, err)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return false, "", err
 		}
@@ -133,7 +133,7 @@ func (k *Kube) drain(
 }
 
 // openWithRecord returns a client and the record, which is empty for a cluster without one.
-func (k *Kube) openWithRecord(ctx context.Context, t KubeTarget) (KubeAPI, cluster.Record, error) {
+func (k *KubeClients) openWithRecord(ctx context.Context, t KubeTarget) (KubeAPI, cluster.Record, error) {
 	if t.Kubeconfig != "" {
 		api, err := k.open(ctx, t)
 		return api, cluster.Record{}, err

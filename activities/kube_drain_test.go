@@ -61,7 +61,7 @@ func TestDrainWaitsForVolumes(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					k, begun := (&groupFixture{}).kube(), time.Now()
 					k.Timing.Poll = 10 * time.Second
-					k.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
+					k.Clients.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
 						switch since := time.Since(begun); {
 						case since < time.Minute:
 							return cluster.DrainState{Pods: []cluster.RemainingPod{{Name: "db"}}}, nil
@@ -92,7 +92,7 @@ func TestDrainReturnsEarly(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			k, begun := (&groupFixture{}).kube(), time.Now()
 			k.Timing.Poll = 10 * time.Second
-			k.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
+			k.Clients.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
 				if since := time.Since(begun); since < 2*time.Minute {
 					return cluster.DrainState{Pods: []cluster.RemainingPod{{Name: "db"}}, Terminating: since >= time.Minute}, nil
 				}
@@ -114,7 +114,7 @@ func TestDrainReturnsEarly(t *testing.T) {
 func TestDrainsHaveTheirOwnIDs(t *testing.T) {
 	s, ids := &groupFixture{}, map[string]int{}
 	k := s.kube()
-	k.Kube = drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) { ids[d.ID]++; return cluster.DrainState{}, nil }}
+	k.Clients.Kube = drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) { ids[d.ID]++; return cluster.DrainState{}, nil }}
 	for range 2 {
 		for _, taints := range [][]cluster.Taint{nil, {{Key: "example.com/db"}}} {
 			_, err := act(t, k.DrainForWork, DrainForWorkInput{NodeWorkInput: workOn(workers[0]), Options: cluster.DrainOptions{Taints: taints}})
@@ -145,7 +145,7 @@ func (k replacingKube) HoldNode(_ context.Context, name, holder string, _ bool) 
 // Another workflow holds the replacement in the first round, and has released it in the second.
 func TestDrainHoldsTheReplacementAgain(t *testing.T) {
 	k, rounds, held := (&groupFixture{}).kube(), 0, ""
-	k.Kube = replacingKube{
+	k.Clients.Kube = replacingKube{
 		drainingKube: drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
 			if rounds++; rounds > 2 {
 				return cluster.DrainState{}, nil
@@ -175,10 +175,10 @@ func TestRecordKeepsTheDrainOfARemovedGroup(t *testing.T) {
 	s.rec.Spec.Updates = &cluster.UpgradeStrategy{Groups: []cluster.GroupStrategy{{Group: "old", Force: true}, {Group: "worker", Force: true}}}
 	s.rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
 	forced := func(group string) (force bool) {
-		k := &Kube{Store: u.Records.Store, Timing: quick, Kube: drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) {
+		k := &Kube{Timing: quick, Clients: &KubeClients{Store: u.Records.Store, Kube: drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) {
 			force = d.Options.Force
 			return cluster.DrainState{}, nil
-		}}}
+		}}}}
 		_, err := act(t, k.DrainNode, DrainNodeInput{Kube: KubeTarget{Ref: testRef}, Name: "n", Group: group})
 		wantType(t, err, "")
 		return force

@@ -11,7 +11,7 @@ import (
 )
 
 // nodeReady reads the Node object of a target, and returns why it is not ready.
-func (k *Kube) nodeReady(ctx context.Context, in NodeWorkInput) (cluster.KubeNode, string, error) {
+func (k *KubeClients) nodeReady(ctx context.Context, in NodeWorkInput) (cluster.KubeNode, string, error) {
 	api, _, err := k.api(ctx, in.Ref)
 	if err != nil {
 		return cluster.KubeNode{}, apiSilent, err
@@ -44,12 +44,12 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 	// A node that has got a newer version in the meantime keeps it.
 	reached := func(runs string) bool { return tagOf(runs) == in.Version || plan.Newer(tagOf(runs), in.Version) }
 	return poll(ctx, "wait for "+in.Component+" of "+node, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, _, err := k.api(ctx, in.Ref)
+		api, _, err := k.Clients.api(ctx, in.Ref)
 		if err != nil {
 			return false, "", err
 		}
 		if in.Component == plan.ComponentKubelet {
-			o, missing, err := k.nodeReady(ctx, in.NodeWorkInput)
+			o, missing, err := k.Clients.nodeReady(ctx, in.NodeWorkInput)
 			if err == nil && missing == "" && !reached(o.Version) {
 				missing = fmt.Sprintf("it runs %s instead of %s", o.Version, in.Version)
 			}
@@ -102,20 +102,20 @@ func (k *Kube) WaitGates(ctx context.Context, in GatesInput) error {
 
 func (k *Kube) gatesHold(ctx context.Context, in GatesInput) (missing string, err error) {
 	if in.Target.Node.Address != "" {
-		missing, err := k.serving(ctx, in.Ref, in.Target, in.Working)
+		missing, err := k.Clients.serving(ctx, in.Ref, in.Target, in.Working)
 		if err != nil || missing != "" {
 			return in.Node + ": " + missing, err
 		}
 	} else if in.Node != "" {
 		work := NodeWorkInput{Ref: in.Ref, Target: UpgradeTarget{Node: cluster.NodeAddress{Name: in.Node}}}
-		if _, missing, err := k.nodeReady(ctx, work); err != nil || missing != "" {
+		if _, missing, err := k.Clients.nodeReady(ctx, work); err != nil || missing != "" {
 			return in.Node + ": " + missing, err
 		}
 	}
 	if len(in.Gates) == 0 {
 		return "", nil
 	}
-	api, _, err := k.api(ctx, in.Ref)
+	api, _, err := k.Clients.api(ctx, in.Ref)
 	if err != nil {
 		return apiSilent, err
 	}

@@ -9,7 +9,7 @@ import (
 
 // holdIsLeft reports whether the work for which a node is held has ended without releasing it: Temporal says that the holder does not
 // run, or the node that it replaces is not being deleted. all are the nodes of the cluster. Errors: Unavailable.
-func (k *Kube) holdIsLeft(ctx context.Context, n cluster.KubeNode, all []cluster.KubeNode) (bool, error) {
+func (k *KubeClients) holdIsLeft(ctx context.Context, n cluster.KubeNode, all []cluster.KubeNode) (bool, error) {
 	switch {
 	case n.Holder == "" || n.Holder == cluster.VolumesHolder || k.Runs == nil:
 		return false, nil

@@ -58,8 +58,8 @@ func TestLeftHolds(t *testing.T) {
 			for i := range nodes {
 				s.objectsOf[nodes[i].Name] = &nodes[i]
 			}
-			k := s.upgrades().Kube
-			k.Runs = holders{}
+			k := s.upgrades().Drift
+			k.Kube.Runs = holders{}
 			_, err := act(t, k.RestoreNodes, RestoreNodesInput{Ref: testRef})
 			wantType(t, err, tc.kind)
 			if diff := cmp.Diff(released, s.held); diff != "" {
@@ -77,7 +77,7 @@ func TestLeftHolds(t *testing.T) {
 func watchedHolds(t *testing.T, nodes []cluster.KubeNode) []cluster.LeftHold {
 	t.Helper()
 	s := &groupFixture{nodes: nodes}
-	w := &Watch{Kube: s.kube(), Timing: Timing{Nodes: 3 * time.Millisecond}}
+	w := &Watch{Kube: s.kube().Clients, Timing: Timing{Nodes: 3 * time.Millisecond}}
 	w.Kube.Runs = holders{}
 	var got NodesSeen
 	err := s.run(t, func(ctx context.Context) (err error) {
@@ -124,7 +124,7 @@ func TestOnlyALeftHoldIsTakenOver(t *testing.T) {
 	for before, kind := range map[string]fault.Kind{"ended": "", "runs": fault.Conflict, "unknown": fault.Unavailable} {
 		s, holder, want := newFixture(), before, before
 		k := s.upgrades().Kube
-		k.Kube, k.Runs = heldNode{fixtureKube{clusterFixture: s}, &holder}, holders{}
+		k.Clients.Kube, k.Clients.Runs = heldNode{fixtureKube{clusterFixture: s}, &holder}, holders{}
 		wantType(t, do(t, k.HoldNode, HoldNodeInput{NodeWorkInput: NodeWorkInput{Ref: testRef, Holder: "next"}}), kind)
 		if kind == "" {
 			want = "next"

@@ -46,7 +46,7 @@ func (k *Kube) ListMade(ctx context.Context, in MadeInput) (ListMadeResult, erro
 	if k.Clouds == nil {
 		return out, nil
 	}
-	rec, p, err := openDeleted(ctx, k.Store, k.Clouds, in.Ref)
+	rec, p, err := openDeleted(ctx, k.Clients.Store, k.Clouds, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -57,12 +57,12 @@ func (k *Kube) ListMade(ctx context.Context, in MadeInput) (ListMadeResult, erro
 		}
 		if err != nil {
 			out.Unlisted = err.Error()
-		} else if rec, err = storeMade(ctx, k.Store, rec, made); err != nil {
+		} else if rec, err = storeMade(ctx, k.Clients.Store, rec, made); err != nil {
 			return out, err
 		}
 	}
 	out.ListedAt, out.Omitted = rec.Made.ListedAt, rec.Made.Omitted
-	found, err := confirmBalancers(ctx, k.Store, p, &rec)
+	found, err := confirmBalancers(ctx, k.Clients.Store, p, &rec)
 	out.Balancers = len(going(found))
 	return out, err
 }
@@ -74,7 +74,7 @@ func (k *Kube) askMade(ctx context.Context, rec cluster.Record, p cloud.Provider
 		nodes = append(nodes, n.Address)
 	}
 	for i, end := 0, time.Now().Add(madeRetries); ; i++ {
-		made, err := k.readMade(ctx, rec.Ref, p, nodes[i%len(nodes)])
+		made, err := k.Clients.readMade(ctx, rec.Ref, p, nodes[i%len(nodes)])
 		if err == nil || !insist || time.Now().After(end) {
 			return made, err
 		}
@@ -87,7 +87,7 @@ func (k *Kube) askMade(ctx context.Context, rec cluster.Record, p cloud.Provider
 }
 
 // readMade lists the objects through one control plane, or through the endpoint if node is empty.
-func (k *Kube) readMade(ctx context.Context, ref cluster.Ref, p cloud.Provider, node string) (cluster.Made, error) {
+func (k *KubeClients) readMade(ctx context.Context, ref cluster.Ref, p cloud.Provider, node string) (cluster.Made, error) {
 	ctx, cancel := context.WithTimeout(ctx, madeTimeout)
 	defer cancel()
 	api, err := k.apiAt(ctx, ref, node)
@@ -106,7 +106,7 @@ func (k *Kube) readMade(ctx context.Context, ref cluster.Ref, p cloud.Provider, 
 }
 
 // apiAt returns a client for one control plane, or the cached one for the endpoint if node is empty.
-func (k *Kube) apiAt(ctx context.Context, ref cluster.Ref, node string) (KubeAPI, error) {
+func (k *KubeClients) apiAt(ctx context.Context, ref cluster.Ref, node string) (KubeAPI, error) {
 	if node == "" {
 		return k.open(ctx, KubeTarget{Ref: ref})
 	}
@@ -119,7 +119,7 @@ func (k *Kube) apiAt(ctx context.Context, ref cluster.Ref, node string) (KubeAPI
 
 // refreshMade renews the stored list of a ready cluster, for the day on which it is deleted without an API. After a failure the
 // earlier list stays. k may be nil.
-func (k *Kube) refreshMade(ctx context.Context, rec cluster.Record, p cloud.Provider) {
+func (k *KubeClients) refreshMade(ctx context.Context, rec cluster.Record, p cloud.Provider) {
 	if k == nil {
 		return
 	}
@@ -148,8 +148,7 @@ func storeMade(ctx context.Context, s Store, was cluster.Record, made cluster.Ma
 // changeMade changes Record.Made. UpdatedAt stays, since workflows tell by it whether the cluster was changed.
 func changeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*cluster.Record) bool) (cluster.Record, error) {
 	var updated time.Time
-	records := Records{Store: s, Now: func() time.Time { return updated }}
-	return records.swap(ctx, ref, func(rec *cluster.Record) (bool, error) {
+	return swapRecord(ctx, s, func() time.Time { return updated }, ref, func(rec *cluster.Record) (bool, error) {
 		updated = rec.UpdatedAt
 		return change(rec), nil
 	})
@@ -157,7 +156,7 @@ func changeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*clus
 
 // openDeleted returns the record and the cloud of a cluster that is being deleted, or is deleted. A recovered one has the same uid.
 func openDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
-	rec, _, err := (&Records{Store: s}).record(ctx, ref)
+	rec, _, err := readRecord(ctx, s, ref)
 	if err != nil {
 		return rec, nil, err
 	}

@@ -8,6 +8,17 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
+// Manifests applies the manifests and Secrets of specs, and the manifests that Talos renders.
+type Manifests struct {
+	Store   Store
+	Kube    *KubeClients
+	Secrets secrets.Resolver
+	// Machines and Configs are for the manifests that control planes render.
+	Machines Machines
+	Configs  MachineConfigs
+	Timing   Timing
+}
+
 // ApplyAddonsInput names a cluster.
 type ApplyAddonsInput struct {
 	Ref cluster.Ref `json:"ref"`
@@ -24,44 +35,44 @@ type ApplyAddonsResult struct {
 // ApplyAddons creates the spec's Kubernetes Secrets and applies its manifests by
 // server-side apply, in order. With a node it begins as soon as that or the endpoint answers. Safe to
 // repeat.
-func (k *Kube) ApplyAddons(ctx context.Context, in ApplyAddonsInput) (ApplyAddonsResult, error) {
+func (a *Manifests) ApplyAddons(ctx context.Context, in ApplyAddonsInput) (ApplyAddonsResult, error) {
 	var out ApplyAddonsResult
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := a.Kube.api(ctx, in.Ref)
 	if err == nil && in.Node != "" {
-		api, err = k.firstAPI(ctx, in, api)
+		api, err = a.Kube.firstAPI(ctx, in.Ref, in.Node, api, a.Timing)
 	}
 	if err != nil {
 		return out, err
 	}
 	defer heartbeat(ctx, "applying secrets and manifests")()
-	set, err := k.setSecrets(ctx, api, rec.Spec, rec.Spec.Secrets)
+	set, err := setSecrets(ctx, a.Secrets, api, rec.Spec, rec.Spec.Secrets)
 	if out.Secrets = len(set); err != nil {
 		return out, err
 	}
-	applied, err := k.apply(ctx, api, rec, rec.Spec.Manifests)
+	applied, err := applyManifests(ctx, a.Store, api, rec, rec.Spec.Manifests)
 	out.Manifests = len(applied)
 	return out, err
 }
 
 // firstAPI waits until a control plane answers, itself or through the endpoint, and returns the client
 // that got the answer.
-func (k *Kube) firstAPI(ctx context.Context, in ApplyAddonsInput, endpoint KubeAPI) (KubeAPI, error) {
-	rec, bundle, err := open(ctx, k.Store, in.Ref)
+func (k *KubeClients) firstAPI(ctx context.Context, ref cluster.Ref, address string, endpoint KubeAPI, t Timing) (KubeAPI, error) {
+	rec, bundle, err := open(ctx, k.Store, ref)
 	if err != nil {
 		return nil, err
 	}
-	node, err := k.Kube.Open(ctx, rec, bundle, in.Node)
+	node, err := k.Kube.Open(ctx, rec, bundle, address)
 	if err != nil {
 		return nil, err
 	}
 	var first KubeAPI
-	err = poll(ctx, "wait for an API server", k.Timing.soon(), func(ctx context.Context) (bool, string, error) {
+	err = poll(ctx, "wait for an API server", t.soon(), func(ctx context.Context) (bool, string, error) {
 		first = node
 		err := ready(ctx, node)
 		if err != nil { // the worker may reach the endpoint only
 			first, err = endpoint, ready(ctx, endpoint)
 		}
-		return err == nil, "asking " + in.Node + " and " + rec.Endpoint, err
+		return err == nil, "asking " + address + " and " + rec.Endpoint, err
 	})
 	return first, err
 }
@@ -90,46 +101,46 @@ type ApplyUpgradeManifestsResult struct {
 
 // ApplyUpgradeManifests applies the changed manifests of the record's spec by server-side apply, in
 // order. It deletes nothing. Safe to repeat.
-func (k *Kube) ApplyUpgradeManifests(ctx context.Context, in ApplyUpgradeManifestsInput) (ApplyUpgradeManifestsResult, error) {
+func (a *Manifests) ApplyUpgradeManifests(ctx context.Context, in ApplyUpgradeManifestsInput) (ApplyUpgradeManifestsResult, error) {
 	defer heartbeat(ctx, "applying manifests")()
 	var out ApplyUpgradeManifestsResult
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := a.Kube.api(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
 	todo := changedManifests(in.Before, rec.Spec.Manifests)
 	out.Skipped = len(rec.Spec.Manifests) - len(todo)
-	if out.Applied, err = k.apply(ctx, api, rec, todo); err == nil {
-		out.Covered = k.covered(ctx, api, rec)
+	if out.Applied, err = applyManifests(ctx, a.Store, api, rec, todo); err == nil {
+		out.Covered = a.covered(ctx, api, rec)
 	}
 	return out, err
 }
 
 // covered returns the digests of the former manifests of which no object is left to delete. One that cannot be read is
 // not among them.
-func (k *Kube) covered(ctx context.Context, api KubeAPI, rec cluster.Record) []string {
+func (a *Manifests) covered(ctx context.Context, api KubeAPI, rec cluster.Record) []string {
 	if len(rec.FormerManifests) == 0 {
 		return nil
 	}
-	current, err := k.bodies(ctx, rec.Ref, rec.Spec.Manifests)
+	current, err := readManifests(ctx, a.Store, rec.Ref, rec.Spec.Manifests)
 	if err != nil {
 		return nil
 	}
 	var out []string
 	for _, m := range rec.FormerManifests {
-		if body, err := k.manifest(ctx, rec.Ref, m); err == nil && api.Covers(body.Reveal(), current) {
+		if body, err := readManifest(ctx, a.Store, rec.Ref, m); err == nil && api.Covers(body.Reveal(), current) {
 			out = append(out, m.SHA256)
 		}
 	}
 	return out
 }
 
-// apply applies manifests of a cluster by server-side apply, in order, and returns the names of the
+// applyManifests applies manifests of a cluster by server-side apply, in order, and returns the names of the
 // applied ones.
-func (k *Kube) apply(ctx context.Context, api KubeAPI, rec cluster.Record, list []cluster.Manifest) ([]string, error) {
+func applyManifests(ctx context.Context, store Store, api KubeAPI, rec cluster.Record, list []cluster.Manifest) ([]string, error) {
 	var out []string
 	for _, m := range cluster.InApplyOrder(list) {
-		body, err := k.manifest(ctx, rec.Ref, m)
+		body, err := readManifest(ctx, store, rec.Ref, m)
 		if err != nil {
 			return out, err
 		}
@@ -141,9 +152,9 @@ func (k *Kube) apply(ctx context.Context, api KubeAPI, rec cluster.Record, list 
 	return out, nil
 }
 
-// manifest reads a manifest of a cluster.
-func (k *Kube) manifest(ctx context.Context, ref cluster.Ref, m cluster.Manifest) (secrets.Value, error) {
-	body, err := k.Store.Body(ctx, ref, m.Ref, m.SHA256)
+// readManifest reads a manifest of a cluster.
+func readManifest(ctx context.Context, store Store, ref cluster.Ref, m cluster.Manifest) (secrets.Value, error) {
+	body, err := store.Body(ctx, ref, m.Ref, m.SHA256)
 	if err != nil {
 		err = fault.New(fault.KindOf(err), "read manifest "+m.Name, "%v", err)
 	}

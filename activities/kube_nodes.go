@@ -19,17 +19,17 @@ type HoldNodeInput struct {
 // when another workflow holds it.
 func (k *Kube) HoldNode(ctx context.Context, in HoldNodeInput) error {
 	defer heartbeat(ctx, "holding the node")()
-	return k.onNode(ctx, in.NodeWorkInput, func(ctx context.Context, api KubeAPI) error {
+	return k.Clients.onNode(ctx, in.NodeWorkInput, func(ctx context.Context, api KubeAPI) error {
 		name := in.Target.Node.Name
 		conflict := api.HoldNode(ctx, name, in.Holder, in.Cordon)
-		if !fault.Is(conflict, fault.Conflict) || k.Runs == nil {
+		if !fault.Is(conflict, fault.Conflict) || k.Clients.Runs == nil {
 			return conflict
 		}
 		n, err := api.GetNode(ctx, name)
 		if err != nil {
 			return err
 		}
-		if left, err := k.holdIsLeft(ctx, n, nil); !left {
+		if left, err := k.Clients.holdIsLeft(ctx, n, nil); !left {
 			return cmp.Or(err, conflict)
 		}
 		if err := api.ReleaseNode(ctx, name, n.Holder); err != nil {
@@ -42,12 +42,12 @@ func (k *Kube) HoldNode(ctx context.Context, in HoldNodeInput) error {
 // ReleaseNode undoes HoldNode of the same holder. If the node is absent or not held, that is success.
 func (k *Kube) ReleaseNode(ctx context.Context, in NodeWorkInput) error {
 	defer heartbeat(ctx, "releasing the node")()
-	return k.onNode(ctx, in, func(ctx context.Context, api KubeAPI) error {
+	return k.Clients.onNode(ctx, in, func(ctx context.Context, api KubeAPI) error {
 		return api.ReleaseNode(ctx, in.Target.Node.Name, in.Holder)
 	})
 }
 
-func (k *Kube) onNode(ctx context.Context, in NodeWorkInput, do func(context.Context, KubeAPI) error) error {
+func (k *KubeClients) onNode(ctx context.Context, in NodeWorkInput, do func(context.Context, KubeAPI) error) error {
 	api, _, err := k.api(ctx, in.Ref)
 	if err != nil {
 		return err
@@ -79,13 +79,13 @@ func (k *Kube) DeleteNode(ctx context.Context, in DeleteNodeInput) error {
 	if target == (KubeTarget{}) {
 		target.Ref = in.Ref
 	}
-	if err := k.node(ctx, target, func(ctx context.Context, api KubeAPI) error {
+	if err := k.Clients.node(ctx, target, func(ctx context.Context, api KubeAPI) error {
 		return api.DeleteNode(ctx, cluster.NodeID{Name: in.Name, UID: in.UID, Machines: in.Machines})
 	}); err != nil {
 		return err
 	}
 	// Last, since a drain that has not noticed its cancellation holds the replacement while the old node exists.
-	return k.changeHold(ctx, target, in.Replacement, func(ctx context.Context, api KubeAPI) error {
+	return k.Clients.changeHold(ctx, target, in.Replacement, func(ctx context.Context, api KubeAPI) error {
 		return api.ReleaseNode(ctx, in.Replacement, cluster.ReplacementHolder(in.Name))
 	})
 }
@@ -118,12 +118,12 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 	if err := k.spare(ctx, in.Kube, in.Name, in.Volumes); err != nil {
 		return out, err
 	}
-	if err := k.changeHold(ctx, in.Kube, in.Replacement, func(ctx context.Context, api KubeAPI) error {
+	if err := k.Clients.changeHold(ctx, in.Kube, in.Replacement, func(ctx context.Context, api KubeAPI) error {
 		return api.HoldNode(ctx, in.Replacement, cluster.ReplacementHolder(in.Name), false)
 	}); err != nil {
 		return out, err
 	}
-	err := k.node(ctx, in.Kube, func(ctx context.Context, api KubeAPI) (err error) {
+	err := k.Clients.node(ctx, in.Kube, func(ctx context.Context, api KubeAPI) (err error) {
 		cordon := api.CordonNode
 		if in.Removal {
 			cordon = api.CordonForRemoval
@@ -136,7 +136,7 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 
 // changeHold holds or releases a node, if one is named, only against the autoscaler. A node that another workflow holds is protected
 // already, and no state of a new node may keep the old one from being deleted.
-func (k *Kube) changeHold(ctx context.Context, t KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
+func (k *KubeClients) changeHold(ctx context.Context, t KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
 	if name == "" {
 		return nil
 	}

@@ -53,9 +53,9 @@ func keptOf(changes []cluster.ObjectChange) []string {
 // PruneManifests deletes the objects that only former manifests of the record have. Objects that hold data stay, as do
 // those that another client manages. Safe to repeat. Errors: those of the store when a manifest cannot be read; then
 // nothing is deleted.
-func (k *Kube) PruneManifests(ctx context.Context, in PruneManifestsInput) (PruneManifestsResult, error) {
+func (a *Manifests) PruneManifests(ctx context.Context, in PruneManifestsInput) (PruneManifestsResult, error) {
 	defer heartbeat(ctx, "pruning objects of previous manifests")()
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := a.Kube.api(ctx, in.Ref)
 	if err != nil {
 		return PruneManifestsResult{}, err
 	}
@@ -64,7 +64,7 @@ func (k *Kube) PruneManifests(ctx context.Context, in PruneManifestsInput) (Prun
 		out.Kept = []string{"the objects of previous manifests, which may have moved into the addon " + due[0] + " that has failed"}
 		return out, nil
 	}
-	changes, err := k.prune(ctx, api, rec, rec.FormerManifests)
+	changes, err := pruneObjects(ctx, a.Store, api, rec, rec.FormerManifests)
 	if err != nil {
 		return out, err
 	}
@@ -76,24 +76,24 @@ func (k *Kube) PruneManifests(ctx context.Context, in PruneManifestsInput) (Prun
 	return out, nil
 }
 
-// prune deletes the objects of some former manifests of a cluster that its spec lacks.
-func (k *Kube) prune(ctx context.Context, api KubeAPI, rec cluster.Record, list []cluster.Manifest) ([]cluster.ObjectChange, error) {
-	former, err := k.bodies(ctx, rec.Ref, list)
+// pruneObjects deletes the objects of some former manifests of a cluster that its spec lacks.
+func pruneObjects(ctx context.Context, store Store, api KubeAPI, rec cluster.Record, list []cluster.Manifest) ([]cluster.ObjectChange, error) {
+	former, err := readManifests(ctx, store, rec.Ref, list)
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
-	current, err := k.bodies(ctx, rec.Ref, slices.Concat(rec.Spec.Manifests, rec.Spec.AddonManifests()))
+	current, err := readManifests(ctx, store, rec.Ref, slices.Concat(rec.Spec.Manifests, rec.Spec.AddonManifests()))
 	if err != nil {
 		return nil, err
 	}
 	return api.Prune(ctx, former, append(current, secretObjects(rec.Spec.Secrets)...))
 }
 
-// bodies reads manifests of a cluster.
-func (k *Kube) bodies(ctx context.Context, ref cluster.Ref, list []cluster.Manifest) ([][]byte, error) {
+// readManifests reads manifests of a cluster.
+func readManifests(ctx context.Context, store Store, ref cluster.Ref, list []cluster.Manifest) ([][]byte, error) {
 	var out [][]byte
 	for _, m := range list {
-		body, err := k.manifest(ctx, ref, m)
+		body, err := readManifest(ctx, store, ref, m)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // SetKubeSecretsInput names a cluster whose spec has changed.
@@ -24,22 +25,22 @@ type SetKubeSecretsResult struct {
 
 // SetKubeSecrets sets the changed Kubernetes Secrets of the record's spec. It keeps their other keys, and
 // deletes nothing. Safe to repeat. Errors: those of the reference, naming its field.
-func (k *Kube) SetKubeSecrets(ctx context.Context, in SetKubeSecretsInput) (SetKubeSecretsResult, error) {
+func (a *Manifests) SetKubeSecrets(ctx context.Context, in SetKubeSecretsInput) (SetKubeSecretsResult, error) {
 	defer heartbeat(ctx, "setting secrets")()
 	var out SetKubeSecretsResult
-	api, rec, err := k.api(ctx, in.Ref)
+	api, rec, err := a.Kube.api(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
-	out.Set, err = k.setSecrets(ctx, api, rec.Spec, plan.ChangedSecrets(in.Before, rec.Spec.Secrets))
+	out.Set, err = setSecrets(ctx, a.Secrets, api, rec.Spec, plan.ChangedSecrets(in.Before, rec.Spec.Secrets))
 	return out, err
 }
 
 // setSecrets sets some Secrets of a spec, and returns their names.
-func (k *Kube) setSecrets(ctx context.Context, api KubeAPI, spec cluster.Spec, list []cluster.KubeSecret) ([]string, error) {
+func setSecrets(ctx context.Context, from secrets.Resolver, api KubeAPI, spec cluster.Spec, list []cluster.KubeSecret) ([]string, error) {
 	var out []string
 	for _, s := range list {
-		value, err := k.Secrets.Resolve(ctx, refOf(s))
+		value, err := from.Resolve(ctx, refOf(s))
 		if err != nil {
 			return out, fault.New(fault.KindOf(err), "resolve secret", "spec.secrets[%d].from: %v", slices.Index(spec.Secrets, s), err)
 		}

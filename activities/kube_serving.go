@@ -14,7 +14,7 @@ import (
 //
 // Being ready does not show that. Kubernetes keeps the statuses of a node and its pods across a reboot until the
 // kubelet replaces them, and Talos does not miss a static pod that has no status yet.
-func (k *Kube) serving(ctx context.Context, ref cluster.Ref, t UpgradeTarget, daemonSets []string) (missing string, err error) {
+func (k *KubeClients) serving(ctx context.Context, ref cluster.Ref, t UpgradeTarget, daemonSets []string) (missing string, err error) {
 	_, bundle, err := open(ctx, k.Store, ref)
 	if err != nil {
 		return "", err
@@ -73,7 +73,7 @@ func podsLack(boot cluster.NodeBoot, pods []cluster.SystemPod, daemonSets []stri
 	return lacks
 }
 
-func (k *Kube) systemPods(ctx context.Context, ref cluster.Ref, node string) (pods []cluster.SystemPod, err error) {
+func (k *KubeClients) systemPods(ctx context.Context, ref cluster.Ref, node string) (pods []cluster.SystemPod, err error) {
 	err = k.onNode(ctx, NodeWorkInput{Ref: ref}, func(ctx context.Context, api KubeAPI) error {
 		pods, err = api.SystemPods(ctx, node)
 		return err
@@ -82,7 +82,7 @@ func (k *Kube) systemPods(ctx context.Context, ref cluster.Ref, node string) (po
 }
 
 // workingDaemonSets returns the system's DaemonSets that have a working pod on a node.
-func (k *Kube) workingDaemonSets(ctx context.Context, ref cluster.Ref, node string) (working []string, err error) {
+func (k *KubeClients) workingDaemonSets(ctx context.Context, ref cluster.Ref, node string) (working []string, err error) {
 	pods, err := k.systemPods(ctx, ref, node)
 	for _, p := range pods {
 		if !p.Static && p.Lacks == "" {

@@ -19,7 +19,7 @@ const volumesListTimeout = 20 * time.Second
 
 // localVolumes returns for each of some nodes the claims whose data may be only on its disk. The kubeconfig of a stand-alone group
 // need not have the permission for that: without it no volume is found.
-func (k *Kube) localVolumes(ctx context.Context, t KubeTarget, nodes []string) (map[string][]string, error) {
+func (k *KubeClients) localVolumes(ctx context.Context, t KubeTarget, nodes []string) (map[string][]string, error) {
 	if len(nodes) == 0 || t.None {
 		return nil, nil
 	}
@@ -61,7 +61,7 @@ func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (
 	maps.Copy(groupOf, in.Nodes)
 	if len(in.Groups) > 0 {
 		var all map[string]cluster.KubeNode
-		all, out.Unseen = k.nodeObjects(ctx, in.Ref)
+		all, out.Unseen = k.Clients.nodeObjects(ctx, in.Ref)
 		for name := range all {
 			for _, group := range in.Groups {
 				if id, ok := strings.CutPrefix(name, cluster.MachineName(in.Ref.Name, group, "")); ok && !strings.Contains(id, "-") {
@@ -70,7 +70,7 @@ func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (
 			}
 		}
 	}
-	claims, err := k.localVolumes(ctx, KubeTarget{Ref: in.Ref}, sortedKeys(groupOf))
+	claims, err := k.Clients.localVolumes(ctx, KubeTarget{Ref: in.Ref}, sortedKeys(groupOf))
 	if err != nil {
 		out.Unseen = err.Error()
 	}
@@ -102,11 +102,11 @@ func (k *Kube) spare(ctx context.Context, t KubeTarget, name string, check *Volu
 	if check == nil || t.None {
 		return nil
 	}
-	_, rec, err := k.openWithRecord(ctx, t)
+	_, rec, err := k.Clients.openWithRecord(ctx, t)
 	if err != nil || cmp.Or(check.Drain, new(rec.DrainOf(check.Group))).DeleteLocalVolumes {
 		return err
 	}
-	found, err := k.localVolumes(ctx, t, []string{name})
+	found, err := k.Clients.localVolumes(ctx, t, []string{name})
 	claims := found[name]
 	if check.Survivor {
 		claims = append(claims, unlistedClaims)
@@ -115,12 +115,12 @@ func (k *Kube) spare(ctx context.Context, t KubeTarget, name string, check *Volu
 		return err
 	}
 	if check.Autoscaler {
-		err = k.changeHold(ctx, t, name, func(ctx context.Context, api KubeAPI) error {
+		err = k.Clients.changeHold(ctx, t, name, func(ctx context.Context, api KubeAPI) error {
 			return api.HoldNode(ctx, name, cluster.VolumesHolder, false)
 		})
 	}
 	if err == nil && !check.Removal {
-		err = k.node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.KeepNode(ctx, name) })
+		err = k.Clients.node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.KeepNode(ctx, name) })
 	}
 	if err != nil {
 		return err
@@ -130,7 +130,7 @@ func (k *Kube) spare(ctx context.Context, t KubeTarget, name string, check *Volu
 
 // releaseEmptied lets the Cluster Autoscaler remove the nodes again that were held for local volumes, and have none any more. After
 // an error they stay held until the next call.
-func (k *Kube) releaseEmptied(ctx context.Context, t KubeTarget, held []string) {
+func (k *KubeClients) releaseEmptied(ctx context.Context, t KubeTarget, held []string) {
 	claims, err := k.localVolumes(ctx, t, held)
 	for _, name := range held {
 		if err == nil && len(claims[name]) == 0 {

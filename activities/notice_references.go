@@ -23,7 +23,7 @@ func (n *Notices) resolverOf(r cluster.Receiver) secrets.Resolver {
 }
 
 // remember reads the references of a cluster's receivers before a message needs them. ofSpec are those of its spec.
-func (n *Notices) remember(ctx context.Context, ofSpec []cluster.Receiver) {
+func remember(ctx context.Context, n *Notices, ofSpec []cluster.Receiver) {
 	ctx, cancel := within(ctx, nodeTimeout)
 	defer cancel()
 	if len(ofSpec) == 0 {

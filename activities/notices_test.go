@@ -341,7 +341,7 @@ func TestWatchNodesReadsEtcd(t *testing.T) {
 				s.rec.ControlPlanes = append(s.rec.ControlPlanes, p.Node)
 			}
 			tc.change(s)
-			w := &Watch{Kube: s.upgrades().Kube, Timing: quick}
+			w := &Watch{Kube: s.upgrades().Kube.Clients, Timing: quick}
 			got, err := act(t, func(ctx context.Context, in WatchNodesInput) ([]cluster.EtcdProblem, error) {
 				return w.seeEtcd(ctx, in), nil
 			},

@@ -36,7 +36,7 @@ func TestWatchNodesReportsTheStore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &Watch{Kube: &Kube{Store: failingRecords{err: cause}}, Timing: DefaultTiming()}
+				w := &Watch{Kube: &KubeClients{Store: failingRecords{err: cause}}, Timing: DefaultTiming()}
 				var got NodesSeen
 				watch := func(known NodesSeen) error {
 					return execute(t, nil, func(ctx context.Context) (err error) {
@@ -96,7 +96,7 @@ func TestReferencesOfReceiversAreRemembered(t *testing.T) {
 		return nil
 	}}
 	wantType(t, (&groupFixture{}).run(t, func(ctx context.Context) error {
-		n.remember(ctx, []cluster.Receiver{to})
+		remember(ctx, n, []cluster.Receiver{to})
 		return nil
 	}), "")
 	for _, step := range []struct{ store, want fault.Kind }{

@@ -16,7 +16,7 @@ type Preflight struct {
 	Store    Store
 	Configs  MachineConfigs
 	Machines Machines
-	Kube     *Kube
+	Kube     *KubeClients
 	Factory  Factory
 	Releases Releases
 	Inspect  Inspector

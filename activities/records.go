@@ -17,11 +17,11 @@ type Records struct {
 	Checker Checker
 	Configs MachineConfigs
 	// Secrets changes the configs of recovered clusters whose secrets were replaced.
-	Secrets RotatingSecrets
+	Secrets SecretConfigs
 	// Backups may be nil where there are none.
-	Backups BackupStores
-	// Clouds have the roles of machines, from which policies are detached. They may be nil in tests of other activities.
-	Clouds Clouds
+	Backups BackupExpiry
+	// Policies may be nil in tests of other activities.
+	Policies AttachedPolicies
 	// Namespace returns the id of the activity's Temporal namespace. It may be nil in tests of other activities.
 	Namespace func(context.Context) (string, error)
 	// Now returns the time for records.
@@ -144,7 +144,7 @@ type RecordChange struct {
 // bootstrap machine, or against UnlessReady.
 func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Record, error) {
 	defer heartbeat(ctx, "updating the record")()
-	return r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+	return swapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if err := notReady(*rec, in.Ref); err != nil && in.UnlessReady {
 			return false, err
 		}
@@ -152,11 +152,11 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 	})
 }
 
-// swap reads a record, calls change, and writes the record if change returns true. When the record was
+// swapRecord reads a record, calls change, and writes the record if change returns true. When the record was
 // written in between, it starts again.
-func (r *Records) swap(ctx context.Context, ref cluster.Ref, change func(*cluster.Record) (bool, error)) (cluster.Record, error) {
+func swapRecord(ctx context.Context, s Store, now func() time.Time, ref cluster.Ref, change func(*cluster.Record) (bool, error)) (cluster.Record, error) {
 	for attempt := 0; ; attempt++ {
-		rec, rev, err := r.record(ctx, ref)
+		rec, rev, err := readRecord(ctx, s, ref)
 		if err != nil {
 			return rec, err
 		}
@@ -167,12 +167,12 @@ func (r *Records) swap(ctx context.Context, ref cluster.Ref, change func(*cluste
 		if bundle != "" && bundle != rec.Pinned.Bundle || rotates != (rec.Rotation != nil) {
 			rec.Epoch++
 		}
-		if now := r.Now().UTC(); now.Before(rec.UpdatedAt) { // another worker's clock is ahead, and the time orders a record and its copies
+		if at := now().UTC(); at.Before(rec.UpdatedAt) { // another worker's clock is ahead, and the time orders a record and its copies
 			rec.UpdatedAt = rec.UpdatedAt.Add(time.Nanosecond)
 		} else {
-			rec.UpdatedAt = now
+			rec.UpdatedAt = at
 		}
-		_, err = r.Store.PutRecord(ctx, rec, rev)
+		_, err = s.PutRecord(ctx, rec, rev)
 		if fault.Is(err, fault.Conflict) && attempt < 8 {
 			continue
 		}
@@ -327,7 +327,7 @@ type EnsureBaseConfigsResult struct {
 func (r *Records) EnsureBaseConfigs(ctx context.Context, in EnsureBaseConfigsInput) (EnsureBaseConfigsResult, error) {
 	defer heartbeat(ctx, "rendering base configs")()
 	var out EnsureBaseConfigsResult
-	rec, _, err := r.record(ctx, in.Ref)
+	rec, _, err := readRecord(ctx, r.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -356,6 +356,20 @@ func (r *Records) EnsureBaseConfigs(ctx context.Context, in EnsureBaseConfigsInp
 	return out, nil
 }
 
+// AttachedPolicies are the policies that Ichor has attached to the roles of machines.
+type AttachedPolicies interface {
+	// DetachAll detaches those of a cluster, and returns the ones that stay, each with the reason. Safe to repeat.
+	DetachAll(ctx context.Context, rec cluster.Record) (kept []string, err error)
+}
+
+// BackupExpiry notes when the backups of deleted clusters expire.
+type BackupExpiry interface {
+	// End notes in the worker's store when the backups of a deleted cluster expire. The first time counts.
+	End(ctx context.Context, e EndedBackups) error
+	// ForgetEnded deletes the note of End.
+	ForgetEnded(ctx context.Context, ref cluster.Ref) error
+}
+
 // ForgetClusterInput names a cluster whose resources are deleted.
 type ForgetClusterInput struct {
 	Ref cluster.Ref `json:"ref"`
@@ -375,16 +389,17 @@ type ForgetClusterResult struct {
 func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (ForgetClusterResult, error) {
 	defer heartbeat(ctx, "deleting secrets")()
 	var out ForgetClusterResult
-	rec, _, err := r.record(ctx, in.Ref)
+	rec, _, err := readRecord(ctx, r.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
 	if err := notReady(rec, in.Ref); err != nil {
 		return out, err
 	}
-	out.Kept, err = rolePolicies{r.Clouds, r.Store}.detach(ctx, rec, func(string) bool { return true }, lastTry(ctx))
-	if err != nil {
-		return out, err
+	if r.Policies != nil {
+		if out.Kept, err = r.Policies.DetachAll(ctx, rec); err != nil {
+			return out, err
+		}
 	}
 	if err := endBackups(ctx, r.Backups, rec, r.Now()); err != nil {
 		return out, err
@@ -399,8 +414,9 @@ func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (For
 	return out, err
 }
 
-func (r *Records) record(ctx context.Context, ref cluster.Ref) (cluster.Record, int64, error) {
-	rec, rev, err := r.Store.Record(ctx, ref.Name)
+// readRecord returns the record of a cluster and its revision. Errors: NotFound; Conflict when the name belongs to another uid.
+func readRecord(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record, int64, error) {
+	rec, rev, err := s.Record(ctx, ref.Name)
 	if err != nil {
 		return rec, rev, err
 	}
@@ -415,7 +431,7 @@ func (r *Records) record(ctx context.Context, ref cluster.Ref) (cluster.Record, 
 
 // open reads a cluster's record and PKI bundle.
 func open(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record, secrets.Value, error) {
-	rec, _, err := (&Records{Store: s}).record(ctx, ref)
+	rec, _, err := readRecord(ctx, s, ref)
 	if err != nil {
 		return rec, secrets.Value{}, err
 	}

@@ -93,7 +93,7 @@ func TestCheckSnapshotTellsItsAge(t *testing.T) {
 		stores := s.backups()
 		present, _ := stores.Open(t.Context(), "")
 		present.(*fakeStore).bodies[key] = "all"
-		e := s.upgrades().Etcd
+		e := s.upgrades().Restores
 		e.Stores, e.Store = stores, timedStore{Store: e.Store, at: at}
 		out, err := act(t, e.CheckSnapshot, CheckSnapshotInput{Ref: testRef, Snapshot: SnapshotResult{Key: key, SHA256: digestOf("all")}})
 		wantType(t, err, "")

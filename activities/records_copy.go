@@ -39,7 +39,7 @@ func (c recordCopies) catchUp(ctx context.Context, ref cluster.Ref, newer func(c
 		return false, err
 	}
 	// After the copy, which a backup may write at any time: a store that has lost nothing is never behind it then.
-	rec, rev, err := (&Records{Store: c.store}).record(ctx, ref)
+	rec, rev, err := readRecord(ctx, c.store, ref)
 	if err != nil || rec.Phase == cluster.PhaseDeleting || rec.Phase == cluster.PhaseDeleted || !newer(copied, rec) {
 		return false, err
 	}

@@ -120,7 +120,7 @@ func TestRecordsAreOrdered(t *testing.T) {
 		{func(rec *cluster.Record) { rec.Rotation = nil }, true},
 	} {
 		before := s.rec
-		after, err := r.swap(t.Context(), testRef, func(rec *cluster.Record) (bool, error) { step.change(rec); return true, nil })
+		after, err := swapRecord(t.Context(), r.Store, r.Now, testRef, func(rec *cluster.Record) (bool, error) { step.change(rec); return true, nil })
 		if err != nil || !isLater(after, before) || isLater(before, after) || hasLaterSecrets(after, before) != step.secrets {
 			t.Errorf("step %d: from %d at %s to %d at %s, %v", i, before.Epoch, before.UpdatedAt, after.Epoch, after.UpdatedAt, err)
 		}

@@ -33,7 +33,7 @@ type CommitStageInput struct {
 // change, or a version would go down.
 func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.Record, error) {
 	defer heartbeat(ctx, "recording the stage")()
-	return r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+	return swapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		const op = "record a stage of the upgrade"
 		if rec.SpecDigest == in.SpecDigest && samePinned(rec.Pinned, in.Pinned) && plan.SameSpec(rec.Spec, in.Spec) {
 			return false, nil
@@ -278,7 +278,7 @@ type SettleRecordInput struct {
 // Safe to repeat. Errors: Conflict when the record's spec has one of the groups.
 func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (cluster.Record, error) {
 	defer heartbeat(ctx, "updating the record")()
-	return r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+	return swapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		for _, name := range in.Groups {
 			if slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == name }) {
 				return false, fault.New(fault.Conflict, "forget group "+name, "the record's spec has it")

@@ -145,7 +145,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 			return cluster.Record{}, err
 		}
 	}
-	rec, err := r.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+	rec, err := swapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		moved := rec.MoveTo(namespace, r.Now())
 		switch {
 		case rec.Phase == cluster.PhaseDeleting:

@@ -54,7 +54,7 @@ func plainBundle(rec cluster.Record) string {
 func (r *Records) withFormer(ctx context.Context, rec cluster.Record, role cluster.Role, base secrets.Value) (secrets.Value, error) {
 	if rec.Rotation != nil {
 		if phase := plan.PhaseOf(*rec.Rotation, role); phase != "" {
-			v, err := (&Rotations{Store: r.Store}).readVersions(ctx, rec.Ref, *rec.Rotation)
+			v, err := readVersions(ctx, r.Store, rec.Ref, *rec.Rotation)
 			if err != nil {
 				return base, err
 			}

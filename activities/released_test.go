@@ -20,7 +20,10 @@ func TestReleasedMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	activities := map[string]reflect.Method{}
-	for _, s := range []any{&Records{}, &Cloud{}, &Watch{}, &Talos{}, &Etcd{}, &Kube{}, &Versions{}, &Preflight{}, &Groups{}, &Sweeps{}, &Locks{}, &Backups{}} {
+	for _, s := range []any{
+		&Records{}, &Cloud{}, &Watch{}, &Talos{}, &Etcd{}, &Kube{}, &Manifests{}, &Versions{}, &Groups{}, &Locks{},
+		&Preflight{}, &Sweeps{}, &Backups{}, &Snapshots{}, &Restores{},
+	} {
 		for m := range reflect.TypeOf(s).Methods() {
 			activities[m.Name] = m
 		}

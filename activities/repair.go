@@ -30,7 +30,7 @@ type FindUnreadyResult struct {
 func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (FindUnreadyResult, error) {
 	defer heartbeat(ctx, "reading the state of the nodes")()
 	out := FindUnreadyResult{RepairView: plan.RepairView{Cluster: in.Ref.Name}}
-	rec, _, err := (&Records{Store: w.Kube.Store}).record(ctx, in.Ref)
+	rec, _, err := readRecord(ctx, w.Kube.Store, in.Ref)
 	switch {
 	case fault.Is(err, fault.NotFound, fault.Conflict):
 		out.Ended = err.Error()

@@ -156,7 +156,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			s, f := newFixture(), unreadyGroups()
 			s.rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker")}
 			c.change(s, &f, s.objectsOf["demo-worker-1"])
-			w := &Watch{Kube: s.upgrades().Kube, States: f, Replacements: f, Runs: f, Timing: Timing{Repair: wait}}
+			w := &Watch{Kube: s.upgrades().Kube.Clients, States: f, Replacements: f, Runs: f, Timing: Timing{Repair: wait}}
 			w.OnlyWaits = func(context.Context, string) (bool, bool, []string) { return f.waits, f.waits, nil }
 			got, err := act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: testRef})
 			wantType(t, err, "")
@@ -176,7 +176,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 
 func TestFindUnreadyNodesFollowsAReplacement(t *testing.T) {
 	s, f := newFixture(), unreadyGroups()
-	w := &Watch{Kube: s.upgrades().Kube, States: f, Replacements: f, Runs: f}
+	w := &Watch{Kube: s.upgrades().Kube.Clients, States: f, Replacements: f, Runs: f}
 	got, err := act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: testRef, Group: "worker", Machine: "w1"})
 	wantType(t, err, "")
 	if diff := cmp.Diff(&plan.RepairProgress{Draining: true}, got.Replacement); diff != "" {

@@ -17,7 +17,7 @@ type Rotations struct {
 	Configs  MachineConfigs
 	Secrets  RotatingSecrets
 	Machines Machines
-	Kube     *Kube
+	Kube     *KubeClients
 	Objects  RotationObjects
 	Timing   Timing
 	Now      func() time.Time
@@ -26,18 +26,23 @@ type Rotations struct {
 // SecretVersions are PKI bundles with the old and the new version of one secret.
 type SecretVersions struct{ Old, New secrets.Value }
 
+// SecretConfigs puts versions of secrets into base configs.
+type SecretConfigs interface {
+	// Config returns a base config that uses the first of the versions and accepts the others. Safe to repeat.
+	Config(base secrets.Value, name cluster.SecretName, v SecretVersions, order []plan.SecretVersion) (secrets.Value, error)
+	// AcceptKeys returns the base config of a control plane that can also read what the keys of a former one have encrypted.
+	AcceptKeys(base, former secrets.Value) (secrets.Value, error)
+}
+
 // RotatingSecrets makes secrets, and puts them into bundles and machine configs.
 type RotatingSecrets interface {
+	SecretConfigs
 	// Renew returns a bundle in which one secret is a new one.
 	Renew(bundle secrets.Value, contract string, name cluster.SecretName) (secrets.Value, error)
 	// Client returns the bundle for clients that show a certificate of one version of an authority, and trust others.
 	Client(v SecretVersions, name cluster.SecretName, shows plan.SecretVersion, trusts []plan.SecretVersion) (secrets.Value, error)
-	// Config returns a base config that uses the first of the versions and accepts the others. Safe to repeat.
-	Config(base secrets.Value, name cluster.SecretName, v SecretVersions, order []plan.SecretVersion) (secrets.Value, error)
 	// Has reports whether a complete config has the versions that Config has put into its base.
 	Has(config secrets.Value, name cluster.SecretName, v SecretVersions, order []plan.SecretVersion) (bool, error)
-	// AcceptKeys returns the base config of a control plane that can also read what the keys of a former one have encrypted.
-	AcceptKeys(base, former secrets.Value) (secrets.Value, error)
 	// Authority returns the certificate of a bundle's kubernetes-ca or aggregator-ca, as PEM, and TokenKey the id of its service account key.
 	Authority(bundle secrets.Value, name cluster.SecretName) ([]byte, error)
 	TokenKey(bundle secrets.Value) (string, error)
@@ -105,13 +110,14 @@ func (a *Rotations) open(ctx context.Context, in RotationInput) (rotating, error
 		return rotating{}, fault.New(fault.Conflict, "open rotation "+in.ID, "the record has a different rotation, or none")
 	}
 	out := rotating{Rotation: *rec.Rotation, rec: rec, bundle: bundle}
-	out.versions, err = a.readVersions(ctx, in.Ref, *rec.Rotation)
+	out.versions, err = readVersions(ctx, a.Store, in.Ref, *rec.Rotation)
 	return out, err
 }
 
-func (a *Rotations) readVersions(ctx context.Context, ref cluster.Ref, r cluster.Rotation) (v SecretVersions, err error) {
-	if v.Old, err = a.Store.Object(ctx, ref, r.Old); err == nil {
-		v.New, err = a.Store.Object(ctx, ref, r.New)
+// readVersions reads the bundles of a rotation.
+func readVersions(ctx context.Context, s Store, ref cluster.Ref, r cluster.Rotation) (v SecretVersions, err error) {
+	if v.Old, err = s.Object(ctx, ref, r.Old); err == nil {
+		v.New, err = s.Object(ctx, ref, r.New)
 	}
 	return v, err
 }

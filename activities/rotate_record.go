@@ -57,7 +57,7 @@ func (a *Rotations) BeginRotation(ctx context.Context, in BeginRotationInput) (c
 }
 
 func (a *Rotations) swap(ctx context.Context, ref cluster.Ref, change func(*cluster.Record) (bool, error)) (cluster.Record, error) {
-	return (&Records{Store: a.Store, Now: a.Now}).swap(ctx, ref, change)
+	return swapRecord(ctx, a.Store, a.Now, ref, change)
 }
 
 // AdvanceRotationInput names the next step of a rotation.
@@ -83,7 +83,7 @@ func (a *Rotations) AdvanceRotation(ctx context.Context, in AdvanceRotationInput
 		case next == *rec.Rotation:
 			return false, nil
 		}
-		v, err := a.readVersions(ctx, rec.Ref, next)
+		v, err := readVersions(ctx, a.Store, rec.Ref, next)
 		if err != nil {
 			return false, err
 		}

@@ -71,7 +71,7 @@ func (s *clusterFixture) rotations(accepts ...plan.SecretVersion) *Rotations {
 	u := s.upgrades()
 	made := fixtureSecrets{clusterFixture: s, accepts: accepts}
 	return &Rotations{
-		Store: u.Records.Store, Configs: u.Records.Configs, Secrets: made, Machines: rotatingMachines{secrets: made}, Kube: u.Kube, Timing: quick,
+		Store: u.Records.Store, Configs: u.Records.Configs, Secrets: made, Machines: rotatingMachines{secrets: made}, Kube: u.Kube.Clients, Timing: quick,
 		Now: u.Records.Now,
 	}
 }

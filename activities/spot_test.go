@@ -50,7 +50,7 @@ func TestWatchNodesReportsEndingMachines(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := &groupFixture{nodes: []cluster.KubeNode{{Name: "a", Ready: true}, {Name: "b", Ready: true}}}
-			w := &Watch{Clouds: spotCloud{s, tc.ending, tc.err}, Kube: s.kube(), Timing: Timing{Nodes: 3 * time.Millisecond}}
+			w := &Watch{Clouds: spotCloud{s, tc.ending, tc.err}, Kube: s.kube().Clients, Timing: Timing{Nodes: 3 * time.Millisecond}}
 			in := WatchNodesInput{Cluster: testRef, Group: "worker", Kube: KubeTarget{Ref: testRef}, Nodes: []string{"a", "b"}, Known: tc.known}
 			if !tc.onDemand {
 				in.Spot, in.Cloud = []string{"i-1", "i-2"}, testCloud

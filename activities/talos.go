@@ -14,7 +14,7 @@ type Talos struct {
 	Store    Store
 	Machines Machines
 	Configs  MachineConfigs
-	Kube     *Kube
+	Kube     *KubeClients
 	Clouds   Clouds
 	Timing   Timing
 	// Completion may be nil.

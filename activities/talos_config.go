@@ -170,7 +170,7 @@ func (g *configChange) keepNewer(ctx context.Context, r *renderer, t UpgradeTarg
 		Scheduler: cmp.Or(g.versions.Scheduler, version),
 	}
 	var before cluster.Record
-	after, err := (&Records{Store: r.store, Now: time.Now}).swap(ctx, r.rec.Ref, func(rec *cluster.Record) (bool, error) {
+	after, err := swapRecord(ctx, r.store, time.Now, r.rec.Ref, func(rec *cluster.Record) (bool, error) {
 		had := rec.Ahead
 		sawAhead(rec, nodeOf(t, f).Components())
 		before = *rec
@@ -195,7 +195,7 @@ func (g *configChange) takeBack(ctx context.Context, r *renderer, result error) 
 	if g.undo == nil || !fault.Is(result, fault.Invalid, fault.Unsafe) && !g.out.NeedsReboot {
 		return
 	}
-	if _, err := (&Records{Store: r.store, Now: time.Now}).swap(ctx, r.rec.Ref, g.undo); err != nil {
+	if _, err := swapRecord(ctx, r.store, time.Now, r.rec.Ref, g.undo); err != nil {
 		activity.GetLogger(ctx).Warn("the record keeps the versions of a refused config", "node", g.node.Name, "error", err)
 	}
 }

@@ -95,16 +95,18 @@ func (twoSchematics) ExtensionLabels(context.Context, string, []string) ([]clust
 
 // fleet is a cluster of emulated control planes, and the worker's own adapters.
 type fleet struct {
-	t       *testing.T
-	lab     *nodetest.Cloud
-	kept    activities.Store
-	talos   *activities.Talos
-	etcd    *activities.Etcd
-	records *activities.Records
-	changes *activities.Versions
-	ref     cluster.Ref
-	targets []activities.UpgradeTarget
-	nodes   []*talosnode.Node
+	t         *testing.T
+	lab       *nodetest.Cloud
+	kept      activities.Store
+	talos     *activities.Talos
+	etcd      *activities.Etcd
+	records   *activities.Records
+	changes   *activities.Versions
+	snapshots *activities.Snapshots
+	restores  *activities.Restores
+	ref       cluster.Ref
+	targets   []activities.UpgradeTarget
+	nodes     []*talosnode.Node
 }
 
 // newFleet boots control planes of Talos v1.13.5 from a record in a real store.
@@ -114,10 +116,12 @@ func newFleet(t *testing.T, count int) *fleet {
 	timing := activities.Timing{Poll: 50 * time.Millisecond}
 	f := &fleet{t: t, lab: nodetest.New(t), ref: cluster.Ref{Name: "demo", UID: "u1"}}
 	machines, configs := adapter.Machines{}, adapter.Configs{}
-	kube := &activities.Kube{Store: kept, Kube: readyKube{}, Timing: timing}
+	kube := &activities.KubeClients{Store: kept, Kube: readyKube{}}
 	f.kept = kept
 	f.talos = &activities.Talos{Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: oneCloud{}, Timing: timing}
-	f.etcd = &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: oneCloud{}, Timing: timing, Now: time.Now, Files: etcd.Files{}}
+	f.etcd = &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: oneCloud{}, Timing: timing, Now: time.Now}
+	f.snapshots = &activities.Snapshots{Store: kept, Machines: machines}
+	f.restores = &activities.Restores{Store: kept, Files: etcd.Files{}, Machines: machines, Etcd: f.etcd, Timing: timing, Now: time.Now}
 	f.records = &activities.Records{Store: kept, Configs: configs, Now: time.Now}
 	f.changes = &activities.Versions{Store: kept, Configs: configs, Factory: twoSchematics{}, Machines: machines, Clouds: oneCloud{}, Timing: timing}
 	spec := cluster.Cluster{Spec: cluster.Spec{
@@ -334,7 +338,7 @@ func TestEtcdOfEmulatedNodes(t *testing.T) {
 	if after := ok(t, f.etcd.WaitEtcdGate, gate); after.Leader == before.Leader {
 		t.Errorf("%s leads still", after.Leader)
 	}
-	snapshot := ok(t, f.etcd.SnapshotEtcd, activities.SnapshotInput{NodeWorkInput: f.work(0), Name: "before"})
+	snapshot := ok(t, f.snapshots.SnapshotEtcd, activities.SnapshotInput{NodeWorkInput: f.work(0), Name: "before"})
 	if snapshot.Bytes == 0 {
 		t.Errorf("snapshot %+v", snapshot)
 	}
@@ -355,7 +359,7 @@ func TestEtcdOfEmulatedNodes(t *testing.T) {
 	f.bootstrapped(3)
 	restore := activities.RestoreEtcdInput{NodeWorkInput: f.work(3), Snapshot: snapshot, Peers: f.targets[:3], Replaces: "c1"}
 	for range 2 {
-		ok(t, none(f.etcd.RestoreEtcd), restore)
+		ok(t, none(f.restores.RestoreEtcd), restore)
 	}
 	ok(t, f.etcd.WaitEtcdGate, activities.EtcdGateInput{Ref: f.ref, Nodes: f.targets[3:]})
 	rec, _, err := f.kept.Record(t.Context(), f.ref.Name)

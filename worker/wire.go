@@ -52,9 +52,8 @@ func list(s string) []string {
 func newActivities(c config, st *store.Store, sys Systems, from sources, temporal client.Client) workflows.Activities {
 	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, temporal), newBackupStores(c, st), sys.Configs
 	accounts, resolver, files, factory, machines := sys.Clouds, sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
-	kube := &activities.Kube{
-		Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Configs: configs, Clouds: accounts, Runs: runs{temporal}, Timing: c.Timing,
-	}
+	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}}
+	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
 	notices := newNotices(c, st, sys, temporal)
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &activities.Backups{
@@ -62,8 +61,8 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 	}
 	return workflows.Activities{
 		Records: &activities.Records{
-			Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Clouds: accounts, Now: time.Now,
-			Namespace: kept.namespace,
+			Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now,
+			Policies: activities.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace,
 		},
 		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver},
 		Watch: &activities.Watch{
@@ -73,11 +72,13 @@ func newActivities(c config, st *store.Store, sys Systems, from sources, tempora
 		Talos: &activities.Talos{
 			Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: accounts, Timing: c.Timing, Completion: completion,
 		},
-		Etcd: &activities.Etcd{
-			Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Snapshots: c.snapshots(), Now: time.Now,
-			Stores: stores, Files: files,
-		},
-		Kube: kube,
+		Etcd:      etcd,
+		Kube:      &activities.Kube{Clients: kube, Clouds: accounts, Timing: c.Timing},
+		Manifests: &activities.Manifests{Store: kept, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs, Timing: c.Timing},
+		Addons:    &activities.Addons{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Timing: c.Timing},
+		Drift:     &activities.Drift{Store: kept, Clouds: accounts, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs},
+		Snapshots: &activities.Snapshots{Store: kept, Machines: machines, Settings: c.snapshots()},
+		Restores:  &activities.Restores{Store: kept, Stores: stores, Files: files, Machines: machines, Etcd: etcd, Timing: c.Timing, Now: time.Now},
 		Versions: &activities.Versions{
 			Store: kept, Checker: checker{st}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
 			Secrets: resolver, Timing: c.Timing,

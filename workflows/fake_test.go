@@ -408,16 +408,22 @@ func (w *fakeWorld) Publish(_ context.Context, u plan.NoticesUpdate) error {
 func (w *fakeWorld) activities() Activities {
 	t := activities.DefaultTiming()
 	t.Poll = 10 * time.Millisecond
-	kube := &activities.Kube{Store: fakeStore{w}, Kube: fakeKube{w: w}, Secrets: w, Timing: t}
+	kube := &activities.KubeClients{Store: fakeStore{w}, Kube: fakeKube{w: w}, Secrets: w}
+	etcd := &activities.Etcd{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t}
 	return Activities{
-		Records: &activities.Records{Store: fakeStore{w}, Checker: w, Configs: w, Now: time.Now},
-		Cloud:   &activities.Cloud{Clouds: w, Store: fakeStore{w}, Configs: w, Factory: w, Timing: t, Secrets: w},
-		Watch:   &activities.Watch{Clouds: w, Kube: kube, Timing: t},
-		Talos:   &activities.Talos{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t},
-		Etcd:    &activities.Etcd{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t},
-		Kube:    kube,
-		Locks:   &activities.Locks{Runs: w},
-		Notices: &activities.Notices{Store: fakeStore{w}, Receivers: w.receivers, Queue: w},
+		Records:   &activities.Records{Store: fakeStore{w}, Checker: w, Configs: w, Now: time.Now},
+		Cloud:     &activities.Cloud{Clouds: w, Store: fakeStore{w}, Configs: w, Factory: w, Timing: t, Secrets: w},
+		Watch:     &activities.Watch{Clouds: w, Kube: kube, Timing: t},
+		Talos:     &activities.Talos{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t},
+		Etcd:      etcd,
+		Kube:      &activities.Kube{Clients: kube, Timing: t},
+		Manifests: &activities.Manifests{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
+		Addons:    &activities.Addons{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
+		Drift:     &activities.Drift{Store: fakeStore{w}, Clouds: w, Kube: kube, Secrets: w},
+		Snapshots: &activities.Snapshots{Store: fakeStore{w}, Machines: fakeMachines{w: w}},
+		Restores:  &activities.Restores{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Etcd: etcd, Timing: t},
+		Locks:     &activities.Locks{Runs: w},
+		Notices:   &activities.Notices{Store: fakeStore{w}, Receivers: w.receivers, Queue: w},
 		Sweeps: &activities.Sweeps{
 			Store: fakeStore{w}, Clouds: w, Schedules: w, Owners: w, Kube: kube,
 			Settings: activities.SweepSettings{Mode: w.sweeps, Every: time.Hour, Age: time.Hour},

@@ -45,6 +45,11 @@ type Activities struct {
 	Notices   *activities.Notices
 	Backups   *activities.Backups
 	Rotations *activities.Rotations
+	Manifests *activities.Manifests
+	Addons    *activities.Addons
+	Drift     *activities.Drift
+	Snapshots *activities.Snapshots
+	Restores  *activities.Restores
 }
 
 // Register registers every workflow under its public name, with the signals that it takes, and every activity. A
@@ -75,7 +80,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeSendNotices, runbook.Receiving(notice.SendNotices, api.SignalNotices))
 	for _, s := range []any{
 		a.Records, a.Cloud, a.Watch, a.Talos, a.Etcd, a.Kube, a.Versions, a.Preflight, a.Groups, a.Sweeps, a.Locks, a.Sources,
-		a.Notices, a.Backups, a.Rotations,
+		a.Notices, a.Backups, a.Rotations, a.Manifests, a.Addons, a.Drift, a.Snapshots, a.Restores,
 	} {
 		r.RegisterActivity(s)
 	}

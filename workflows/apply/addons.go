@@ -45,7 +45,7 @@ func (a *addons) beginAddons(ctx workflow.Context, before cluster.Spec) error {
 	if len(names) == 0 || !changed || workflow.GetVersion(ctx, changeAddonsFirst, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting("apply addons before manifests", a.book.Timing().Joined), runbook.AKube.InstallAddons,
+	_, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting("apply addons before manifests", a.book.Timing().Joined), runbook.AAddons.InstallAddons,
 		activities.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Begin: true, NoHooks: true, Patience: a.addonPatience()})
 	if err != nil && ctx.Err() == nil {
 		workflow.GetLogger(ctx).Warn("addons are applied after the manifests", "error", runbook.MessageOf(err))
@@ -91,7 +91,7 @@ func (a *addons) addonPatience() time.Duration { return 90 * a.book.Timing().Bac
 // applyAddons applies addons. The upgrade is blocked while they are stuck.
 func (a *addons) applyAddons(ctx workflow.Context, in activities.InstallAddonsInput) (out activities.InstallAddonsResult, err error) {
 	install := func() error {
-		out, err = runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepAddons, a.book.Timing().Joined), runbook.AKube.InstallAddons, in)
+		out, err = runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepAddons, a.book.Timing().Joined), runbook.AAddons.InstallAddons, in)
 		return err
 	}
 	if in.Patience = a.addonPatience(); install() == nil && out.Stuck != "" {
@@ -125,7 +125,7 @@ func (a *addons) wereApplied(workflow.Context) bool { return len(a.applied) > 0 
 
 // await waits until the addons that this run has applied are healthy.
 func (a *addons) await(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepHealth, a.book.Timing().Joined), runbook.AKube.WaitAddons,
+	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepHealth, a.book.Timing().Joined), runbook.AAddons.WaitAddons,
 		activities.WaitAddonsInput{Ref: a.book.Ref(), Names: a.applied})
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -158,7 +158,7 @@ func (a *addons) prunedAddons(ctx workflow.Context) []string {
 
 func (a *addons) pruneAddons(ctx workflow.Context, names []string) error {
 	a.state.Begun = true
-	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Refusable(stepPruneAddons, a.book.Timing().Joined), runbook.AKube.PruneAddons,
+	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Refusable(stepPruneAddons, a.book.Timing().Joined), runbook.AAddons.PruneAddons,
 		activities.PruneAddonsInput{Ref: a.book.Ref(), Names: names})
 	if err != nil {
 		return err

@@ -43,7 +43,7 @@ func (a *application) correctCloud(ctx workflow.Context) error {
 	}
 	in := groups.CompareInput(a.record)
 	in.Cloud = a.in.Spec.WithDefaults(a.record.Spec.Cloud.Credentials, "").Cloud // it may have other credentials
-	found, err := runbook.Call(ctx, &a.Caller, a.Short("compare the cloud with the record"), runbook.ACloud.CompareCloud, in)
+	found, err := runbook.Call(ctx, &a.Caller, a.Short("compare the cloud with the record"), runbook.ADrift.CompareCloud, in)
 	if err != nil || len(found.Steps)+len(found.Gone) == 0 && !found.Members {
 		return ctx.Err()
 	}
@@ -114,7 +114,7 @@ func (a *application) correctNodes(ctx workflow.Context) error {
 	if !corrects(ctx) {
 		return nil
 	}
-	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.AKube.RestoreNodes, activities.RestoreNodesInput{Ref: a.Ref()})
+	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.ADrift.RestoreNodes, activities.RestoreNodesInput{Ref: a.Ref()})
 	if err != nil {
 		return runbook.Failed(stepCorrectNodes, err)
 	}
@@ -125,18 +125,18 @@ func (a *application) correctNodes(ctx workflow.Context) error {
 		return nil
 	}
 	return a.Step(ctx, stepRestore, func(ctx workflow.Context) error {
-		set, err := runbook.Call(ctx, &a.Caller, a.Waiting("secrets", restoreWithin), runbook.AKube.SetKubeSecrets,
+		set, err := runbook.Call(ctx, &a.Caller, a.Waiting("secrets", restoreWithin), runbook.AManifests.SetKubeSecrets,
 			activities.SetKubeSecretsInput{Ref: a.Ref()})
 		if err != nil {
 			return err
 		}
-		applied, err := runbook.Call(ctx, &a.Caller, a.Waiting("manifests", restoreWithin), runbook.AKube.ApplyUpgradeManifests,
+		applied, err := runbook.Call(ctx, &a.Caller, a.Waiting("manifests", restoreWithin), runbook.AManifests.ApplyUpgradeManifests,
 			activities.ApplyUpgradeManifestsInput{Ref: a.Ref()})
 		a.corrected = append(a.corrected, fmt.Sprintf("manifests (%d) and Secrets (%d)", len(applied.Applied), len(set.Set)))
 		if err != nil || len(a.in.Spec.Addons) == 0 {
 			return err
 		}
-		addons, err := runbook.Call(ctx, &a.Caller, a.Waiting("addons", a.Timing().Joined), runbook.AKube.InstallAddons,
+		addons, err := runbook.Call(ctx, &a.Caller, a.Waiting("addons", a.Timing().Joined), runbook.AAddons.InstallAddons,
 			activities.InstallAddonsInput{Ref: a.Ref(), Restore: true})
 		a.corrected = append(a.corrected, fmt.Sprintf("addons (%d)", len(addons.Applied)))
 		for _, p := range addons.Problems {

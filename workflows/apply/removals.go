@@ -72,7 +72,7 @@ func (r *removals) uncordon(ctx workflow.Context) error {
 	if len(names) == 0 || workflow.GetVersion(ctx, changeEndedGroups, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.AKube.RestoreNodes,
+	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.ADrift.RestoreNodes,
 		activities.RestoreNodesInput{Ref: r.book.Ref(), Uncordon: names})
 	if err == nil {
 		r.outcome.others = append(r.outcome.others, "the removal of "+upgrade.Count(len(names), "node")+" was reverted")

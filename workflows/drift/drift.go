@@ -162,7 +162,7 @@ func (c *check) groups() {
 }
 
 func (c *check) cloud(ctx workflow.Context) part {
-	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare the cloud with the record"), runbook.ACloud.CompareCloud, c.CompareInput(c.rec))
+	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare the cloud with the record"), runbook.ADrift.CompareCloud, c.CompareInput(c.rec))
 	if err != nil {
 		return failed("the cloud", err)
 	}
@@ -196,7 +196,7 @@ func (c *check) nodes(ctx workflow.Context) part {
 }
 
 func (c *check) objects(ctx workflow.Context) part {
-	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare objects with the record"), runbook.AKube.CompareObjects,
+	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare objects with the record"), runbook.ADrift.CompareObjects,
 		activities.CompareObjectsInput{
 			Ref:           c.rec.Ref,
 			ControlPlanes: c.Targets(func(m runbook.AnsweredMember) bool { return m.Role == cluster.RoleControlPlane }),

@@ -20,7 +20,7 @@ const (
 // beginAddons applies the addons as far as that is possible without nodes, which may need one of them. It fails only when it is
 // cancelled: finishAddons tries the others again.
 func (c *controlPlane) beginAddons(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("apply addons", c.Timing().Bootstrap+c.Timing().Joined), runbook.AKube.InstallAddons,
+	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("apply addons", c.Timing().Bootstrap+c.Timing().Joined), runbook.AAddons.InstallAddons,
 		activities.InstallAddonsInput{Ref: c.Ref(), Node: c.bootstrapped, Begin: true, Behind: true})
 	if temporal.IsCanceledError(err) {
 		return err
@@ -42,7 +42,7 @@ func (p *provision) finishAddons(ctx workflow.Context) {
 			p.installAddons(ctx, left)
 		}
 		names := p.appliedAddons
-		out, err := runbook.Call(ctx, &p.Caller, p.Waiting("wait for addons", p.Timing().Joined), runbook.AKube.WaitAddons,
+		out, err := runbook.Call(ctx, &p.Caller, p.Waiting("wait for addons", p.Timing().Joined), runbook.AAddons.WaitAddons,
 			activities.WaitAddonsInput{Ref: p.Ref(), Names: names})
 		p.addonProblems(names, err, out.Problems...)
 		return nil
@@ -65,7 +65,7 @@ func (p *provision) addonsWithout(list []string) []string {
 
 // installAddons applies addons completely, and removes those that are from what is due.
 func (p *provision) installAddons(ctx workflow.Context, names []string) {
-	out, err := runbook.Call(ctx, &p.Caller, p.Waiting("apply the other addons", p.Timing().Joined), runbook.AKube.InstallAddons,
+	out, err := runbook.Call(ctx, &p.Caller, p.Waiting("apply the other addons", p.Timing().Joined), runbook.AAddons.InstallAddons,
 		activities.InstallAddonsInput{Ref: p.Ref(), Names: names, Behind: true})
 	p.addonProblems(names, err, out.Problems...)
 	if len(out.Applied) == 0 {

@@ -154,7 +154,7 @@ func (c *controlPlane) voters(ctx workflow.Context) error {
 }
 
 func (c *controlPlane) addons(ctx workflow.Context) error {
-	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("secrets and manifests", c.Timing().Bootstrap+c.Timing().Joined), runbook.AKube.ApplyAddons,
+	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("secrets and manifests", c.Timing().Bootstrap+c.Timing().Joined), runbook.AManifests.ApplyAddons,
 		activities.ApplyAddonsInput{Ref: c.Ref(), Node: c.bootstrapped})
 	return err
 }

@@ -212,7 +212,7 @@ func (r *recovery) restore(ctx workflow.Context) error {
 func (r *recovery) restoreOn(ctx workflow.Context, nodes []activities.UpgradeTarget, at int, before string) error {
 	target, backup := nodes[at], r.backup.Backup
 	r.control.bootstrapped = target.Node.Address
-	return runbook.Do(ctx, &r.Caller, r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap), runbook.AEtcd.RestoreEtcd,
+	return runbook.Do(ctx, &r.Caller, r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap), runbook.ARestores.RestoreEtcd,
 		activities.RestoreEtcdInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 			Snapshot:      activities.SnapshotResult{Key: backup.Key, SHA256: backup.SHA256, Bytes: backup.Bytes},
@@ -228,7 +228,7 @@ func (r *recovery) clean(ctx workflow.Context) error {
 		activities.DeleteLostNodesInput{Ref: r.Ref()}); err != nil {
 		return err
 	}
-	_, err := runbook.Call(ctx, &r.Caller, r.Waiting("apply Talos' bootstrap manifests", r.Timing().Joined), runbook.AKube.SyncBootstrapManifests,
+	_, err := runbook.Call(ctx, &r.Caller, r.Waiting("apply Talos' bootstrap manifests", r.Timing().Joined), runbook.AManifests.SyncBootstrapManifests,
 		activities.SyncBootstrapInput{Ref: r.Ref(), Nodes: activities.ControlPlanes(r.control.reachable())})
 	return err
 }

@@ -105,7 +105,7 @@ func (s *restoration) withOldMachines(err error) error {
 
 // readSnapshot fails if the snapshot is damaged or of another cluster.
 func (s *restoration) readSnapshot(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &s.Caller, s.Transferring("read the snapshot", s.Timing().Image), runbook.AEtcd.CheckSnapshot,
+	out, err := runbook.Call(ctx, &s.Caller, s.Transferring("read the snapshot", s.Timing().Image), runbook.ARestores.CheckSnapshot,
 		activities.CheckSnapshotInput{Ref: s.Ref(), Snapshot: s.in.Snapshot})
 	s.takenBy = out.TakenBy
 	return err
@@ -258,7 +258,7 @@ func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 	target, peers := nodes[at], slices.Delete(slices.Clone(nodes), at, at+1)
 	s.SetDetail(ctx, stepRestore, "on %s", target.Node.Name)
 	return s.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &s.Caller, s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap), runbook.AEtcd.RestoreEtcd,
+		return runbook.Do(ctx, &s.Caller, s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap), runbook.ARestores.RestoreEtcd,
 			activities.RestoreEtcdInput{
 				NodeWorkInput: activities.NodeWorkInput{Ref: s.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 				Snapshot:      s.in.Snapshot, Peers: peers, Replaces: s.record.BootstrapMachine,

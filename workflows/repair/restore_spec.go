@@ -38,7 +38,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.AEtcd.DeleteLostNodes, activities.DeleteLostNodesInput{Ref: ref})
 		failed("the removal of nodes that are gone", err)
 		// Talos never updates them, so kube-proxy would stay at the version of the snapshot.
-		out, err := runbook.Call(ctx, &s.Caller, within("Talos' bootstrap manifests"), runbook.AKube.SyncBootstrapManifests,
+		out, err := runbook.Call(ctx, &s.Caller, within("Talos' bootstrap manifests"), runbook.AManifests.SyncBootstrapManifests,
 			activities.SyncBootstrapInput{Ref: ref, Nodes: s.controlPlanes().Targets()})
 		if err == nil && out.Reason != "" {
 			err = runbook.Fail(fault.NotYet, "%s", out.Reason)
@@ -47,15 +47,15 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 			due = append(due, activities.DueBootstrap)
 		}
 	}
-	_, err := runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.AKube.RestoreNodes,
+	_, err := runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.ADrift.RestoreNodes,
 		activities.RestoreNodesInput{Ref: ref, AllTaints: true})
 	failed("labels and taints", err)
 	if len(spec.Secrets) > 0 {
-		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.AKube.SetKubeSecrets, activities.SetKubeSecretsInput{Ref: ref})
+		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.AManifests.SetKubeSecrets, activities.SetKubeSecretsInput{Ref: ref})
 		failed("Secrets", err)
 	}
 	if len(spec.Addons) > 0 { // manifests may need their kinds
-		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AKube.InstallAddons, activities.InstallAddonsInput{Ref: ref, Behind: true})
+		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AAddons.InstallAddons, activities.InstallAddonsInput{Ref: ref, Behind: true})
 		failed("addons", err)
 		for _, p := range out.Problems {
 			s.missing = append(s.missing, p.String())
@@ -67,7 +67,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		}
 	}
 	if len(spec.Manifests) > 0 {
-		_, err := runbook.Call(ctx, &s.Caller, within("manifests"), runbook.AKube.ApplyUpgradeManifests,
+		_, err := runbook.Call(ctx, &s.Caller, within("manifests"), runbook.AManifests.ApplyUpgradeManifests,
 			activities.ApplyUpgradeManifestsInput{Ref: ref})
 		if failed("manifests", err) {
 			due = append(due, activities.DueManifests(spec.Manifests)...)

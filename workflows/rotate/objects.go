@@ -42,7 +42,7 @@ func (r *rotation) restartTier(ctx workflow.Context, tier cluster.ClientTier) er
 			return err
 		}
 	}
-	return r.noteLate(ctx, runbook.Do(ctx, &r.Caller, r.Waiting("rollout of the restarted workloads", limit), runbook.AKube.WaitRollout,
+	return r.noteLate(ctx, runbook.Do(ctx, &r.Caller, r.Waiting("rollout of the restarted workloads", limit), runbook.AManifests.WaitRollout,
 		activities.WaitRolloutInput{Ref: r.Ref(), Workloads: out.Workloads}))
 }
 

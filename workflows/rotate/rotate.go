@@ -199,7 +199,7 @@ const snapshotAttempts = 5
 func (r *rotation) snapshot(ctx workflow.Context) error {
 	opts := r.Waiting("snapshot of etcd", r.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = snapshotAttempts
-	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.AEtcd.StoreSnapshot, activities.StoreSnapshotInput{Ref: r.Ref(), At: workflow.Now(ctx)})
+	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.ASnapshots.StoreSnapshot, activities.StoreSnapshotInput{Ref: r.Ref(), At: workflow.Now(ctx)})
 	if err == nil {
 		r.result.Snapshots = append(r.result.Snapshots, out.Snapshot)
 	}

@@ -31,6 +31,11 @@ var (
 	ALocks     *activities.Locks
 	ABackups   *activities.Backups
 	ARotations *activities.Rotations
+	AManifests *activities.Manifests
+	AAddons    *activities.Addons
+	ADrift     *activities.Drift
+	ASnapshots *activities.Snapshots
+	ARestores  *activities.Restores
 )
 
 // Caller calls activities for a workflow. It holds the pinned timeouts, and waits for an operator

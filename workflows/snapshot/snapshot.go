@@ -47,7 +47,7 @@ func SnapshotCluster(ctx workflow.Context, in api.SnapshotClusterInput) (api.Sna
 	}
 	opts := d.Waiting("snapshot of etcd", d.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = maxAttempts
-	out.StoreSnapshotResult, err = runbook.Call(ctx, d, opts, runbook.AEtcd.StoreSnapshot,
+	out.StoreSnapshotResult, err = runbook.Call(ctx, d, opts, runbook.ASnapshots.StoreSnapshot,
 		activities.StoreSnapshotInput{Ref: rec.Ref, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: in.Scheduled})
 	if err != nil {
 		return out, err

@@ -215,7 +215,7 @@ func (s *Stages) SaveEtcd(ctx workflow.Context) error {
 		n := s.Cluster.FindObserved(t.Node.Name)
 		return n.Problem == "" && !n.LeftEtcd
 	})
-	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Refusable("snapshot of etcd", runbook.TransferLimit), runbook.AEtcd.SnapshotEtcd,
+	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Refusable("snapshot of etcd", runbook.TransferLimit), runbook.ASnapshots.SnapshotEtcd,
 		activities.SnapshotInput{NodeWorkInput: s.nodeWork(planes[max(member, 0)]), Name: name})
 	if err != nil {
 		return err

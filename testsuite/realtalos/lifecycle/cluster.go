@@ -70,11 +70,13 @@ type Cluster struct {
 	ref  cluster.Ref
 	keep adapter.Store
 
-	cloud   *activities.Cloud
-	talos   *activities.Talos
-	etcd    *activities.Etcd
-	records *activities.Records
-	changes *activities.Versions
+	cloud     *activities.Cloud
+	talos     *activities.Talos
+	etcd      *activities.Etcd
+	records   *activities.Records
+	changes   *activities.Versions
+	snapshots *activities.Snapshots
+	restores  *activities.Restores
 }
 
 // newCluster records a cluster as a provision does, up to its first machine.
@@ -86,9 +88,11 @@ func newCluster(t *testing.T, env Environment) *Cluster {
 	clouds := provider{env: env}
 	c.cloud = &activities.Cloud{Clouds: clouds, Store: keep, Configs: adapter.Configs{}, Factory: images{}, Timing: timing}
 	machines, configs := adapter.Machines{}, adapter.Configs{}
-	kube := &activities.Kube{Store: keep, Kube: noKube{}, Timing: timing}
+	kube := &activities.KubeClients{Store: keep, Kube: noKube{}}
 	c.talos = &activities.Talos{Store: keep, Machines: machines, Configs: configs, Kube: kube, Clouds: clouds, Timing: timing}
-	c.etcd = &activities.Etcd{Store: keep, Machines: machines, Kube: kube, Clouds: clouds, Timing: timing, Now: time.Now, Files: etcd.Files{}}
+	c.etcd = &activities.Etcd{Store: keep, Machines: machines, Kube: kube, Clouds: clouds, Timing: timing, Now: time.Now}
+	c.snapshots = &activities.Snapshots{Store: keep, Machines: machines}
+	c.restores = &activities.Restores{Store: keep, Files: etcd.Files{}, Machines: machines, Etcd: c.etcd, Timing: timing, Now: time.Now}
 	c.records = &activities.Records{Store: keep, Configs: configs, Now: time.Now}
 	c.changes = &activities.Versions{Store: keep, Configs: configs, Factory: images{}, Machines: machines, Clouds: clouds, Timing: timing}
 

@@ -55,12 +55,12 @@ func Run(t *testing.T, env Environment) {
 	}
 	var snapshot activities.SnapshotResult
 	step("a snapshot of etcd", func() {
-		if snapshot = do(c, c.etcd.SnapshotEtcd, activities.SnapshotInput{NodeWorkInput: c.work("c1"), Name: "before"}); snapshot.Bytes == 0 {
+		if snapshot = do(c, c.snapshots.SnapshotEtcd, activities.SnapshotInput{NodeWorkInput: c.work("c1"), Name: "before"}); snapshot.Bytes == 0 {
 			t.Error("the snapshot is empty")
 		}
 	})
 	step("the snapshot is complete and of this cluster", func() {
-		if found := do(c, c.etcd.CheckSnapshot, activities.CheckSnapshotInput{Ref: c.ref, Snapshot: snapshot}); found.Keys == 0 || len(found.Members) == 0 {
+		if found := do(c, c.restores.CheckSnapshot, activities.CheckSnapshotInput{Ref: c.ref, Snapshot: snapshot}); found.Keys == 0 || len(found.Members) == 0 {
 			t.Errorf("found %+v", found)
 		}
 	})
@@ -78,7 +78,7 @@ func Run(t *testing.T, env Environment) {
 	step("another machine in its place", func() { do(c, c.cloud.EnsureMachine, c.machine("c2")) })
 	step("its machine API answers", func() { c.waitAPI(second) })
 	step("etcd is restored from the snapshot", func() {
-		do(c, none(c.etcd.RestoreEtcd), activities.RestoreEtcdInput{NodeWorkInput: c.work("c2"), Snapshot: snapshot, Replaces: "c1"})
+		do(c, none(c.restores.RestoreEtcd), activities.RestoreEtcdInput{NodeWorkInput: c.work("c2"), Snapshot: snapshot, Replaces: "c1"})
 	})
 	step("its member votes", func() {
 		c.WaitVoters("c2")
