@@ -88,16 +88,13 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		kind = scheduledSnapshot
 	}
 	name := strings.TrimPrefix(kind, etcdFolder) + in.At.UTC().Format(snapshotTime)
-	from := backupSources{machines: b.Machines, bundle: bundle, report: report, planes: slices.DeleteFunc(ControlPlanes(rec.ControlPlanes),
+	from := snapshotSources{machines: b.Machines, bundle: bundle, report: report, planes: slices.DeleteFunc(ControlPlanes(rec.ControlPlanes),
 		func(t UpgradeTarget) bool { return slices.Contains(in.Without, t.Node.Name) })}
-	out, err := from.store(ctx, backups, in.Ref, name, &from.led)
-	if errors.Is(err, errNoneLeft) {
-		out, err = from.store(ctx, backups, in.Ref, name+leaderless, &from.alone)
-		out.Leaderless = true
-	}
-	if errors.Is(err, errNoneLeft) {
-		err = fault.New(fault.Unavailable, "back up etcd", "no control plane could provide a snapshot: %s", strings.Join(from.why, "; "))
-	}
+	var out TakeBackupResult
+	out.Node, out.Leaderless, err = from.take(ctx, "back up etcd", name, func(name string, write func(io.Writer) error) (err error) {
+		out.Backup, err = backups.EnsureBackup(ctx, in.Ref, name, write)
+		return err
+	})
 	if err != nil {
 		return TakeBackupResult{}, err
 	}
@@ -118,9 +115,9 @@ func (b *Backups) awaitCreated(ctx context.Context, ref cluster.Ref) error {
 // etcdFolder begins the names of snapshots in a cluster's folder of the store.
 const etcdFolder = "etcd/"
 
-// backupSources are the control planes that may give a backup, the best first. They are asked for the state
+// snapshotSources are the control planes that may provide a snapshot, the best first. They are asked for the state
 // of etcd when the first one is needed.
-type backupSources struct {
+type snapshotSources struct {
 	machines Machines
 	bundle   secrets.Value
 	planes   []UpgradeTarget
@@ -132,12 +129,30 @@ type backupSources struct {
 	why        []string
 }
 
-// store returns the backup with this name, or stores one of the first control plane in the list that gives
-// one. Errors: errNoneLeft.
-func (g *backupSources) store(ctx context.Context, backups BackupStore, ref cluster.Ref, name string, of *[]UpgradeTarget) (TakeBackupResult, error) {
+// errNoneLeft means that all control planes were tried.
+var errNoneLeft = errors.New("no control plane is left")
+
+// ensureSnapshot stores what write writes under a name, unless there is a snapshot with this name.
+type ensureSnapshot func(name string, write func(io.Writer) error) error
+
+// take stores a snapshot of the first control plane that provides one, and returns the name of its node; none if the snapshot was
+// stored already. If only a member without a leader provides one, the snapshot's name gets a suffix. Errors: Unavailable when none does.
+func (g *snapshotSources) take(ctx context.Context, op, name string, ensure ensureSnapshot) (node string, noLeader bool, err error) {
+	node, err = g.store(ctx, name, &g.led, ensure)
+	if noLeader = errors.Is(err, errNoneLeft); noLeader {
+		node, err = g.store(ctx, name+leaderless, &g.alone, ensure)
+	}
+	if errors.Is(err, errNoneLeft) {
+		err = fault.New(fault.Unavailable, op, "no control plane could provide a snapshot: %s", strings.Join(g.why, "; "))
+	}
+	return node, noLeader, err
+}
+
+// store is take for one list of control planes. Errors: errNoneLeft.
+func (g *snapshotSources) store(ctx context.Context, name string, of *[]UpgradeTarget, ensure ensureSnapshot) (string, error) {
 	for {
 		node := ""
-		stored, err := backups.EnsureBackup(ctx, ref, name, func(w io.Writer) error {
+		err := ensure(name, func(w io.Writer) error {
 			g.ask(ctx)
 			if len(*of) == 0 {
 				return errNoneLeft
@@ -147,7 +162,7 @@ func (g *backupSources) store(ctx context.Context, backups BackupStore, ref clus
 			return g.machines.Snapshot(ctx, g.bundle, t.Node.Address, &countingWriter{w: w, report: g.report})
 		})
 		if err == nil || node == "" || ctx.Err() != nil || !fault.Retryable(err) {
-			return TakeBackupResult{Backup: stored, Node: node}, err
+			return node, err
 		}
 		g.why = append(g.why, node+": "+err.Error())
 	}
@@ -155,7 +170,7 @@ func (g *backupSources) store(ctx context.Context, backups BackupStore, ref clus
 
 // ask sorts the control planes by the state of their member of etcd: followers without errors, the leader,
 // those with errors and learners. Of those without a leader, the one with the newest data is first.
-func (g *backupSources) ask(ctx context.Context) {
+func (g *snapshotSources) ask(ctx context.Context) {
 	if g.asked {
 		return
 	}

@@ -2,7 +2,6 @@ package activities
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,8 +9,6 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // Snapshots stores snapshots of etcd beside the secrets of a cluster: before an upgrade, and for the schedules of older releases.
@@ -95,15 +92,11 @@ func (e *Snapshots) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (S
 	if err != nil {
 		return out, err
 	}
-	from := snapshotSources{etcd: e, ref: in.Ref, bundle: bundle, planes: ControlPlanes(rec.ControlPlanes), report: report}
-	err = from.store(ctx, name, &from.led, &out)
-	if errors.Is(err, errNoneLeft) {
-		out.Leaderless = true
-		err = from.store(ctx, name+leaderless, &from.alone, &out)
-	}
-	if errors.Is(err, errNoneLeft) {
-		err = fault.New(fault.Unavailable, "store a snapshot of etcd", "no control plane could provide a snapshot: %s", strings.Join(from.why, "; "))
-	}
+	from := snapshotSources{machines: e.Machines, bundle: bundle, planes: ControlPlanes(rec.ControlPlanes), report: report}
+	out.Node, out.Leaderless, err = from.take(ctx, "store a snapshot of etcd", name, func(name string, write func(io.Writer) error) (err error) {
+		out.Snapshot, err = e.Store.EnsureStream(ctx, in.Ref, name, write)
+		return err
+	})
 	if err != nil {
 		return StoreSnapshotResult{}, err
 	}
@@ -114,67 +107,6 @@ func (e *Snapshots) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (S
 		out.Removed, err = e.makeRoom(ctx, in.Ref, name)
 	}
 	return out, err
-}
-
-// snapshotSources are the control planes that may give a snapshot. They are asked for the state of
-// etcd when the first one is needed.
-type snapshotSources struct {
-	etcd   *Snapshots
-	ref    cluster.Ref
-	bundle secrets.Value
-	planes []UpgradeTarget
-	report func(string)
-	asked  bool
-	// led are those whose member has a leader, alone those whose member has none. Each is
-	// removed when it is tried.
-	led, alone []UpgradeTarget
-	why        []string // the error of each that failed
-}
-
-// errNoneLeft means that all control planes were tried.
-var errNoneLeft = errors.New("no control plane is left")
-
-// store returns the snapshot with this name, or stores one of the first control plane in the list
-// that gives one. Errors: errNoneLeft.
-func (g *snapshotSources) store(ctx context.Context, name string, of *[]UpgradeTarget, out *StoreSnapshotResult) error {
-	for {
-		node := ""
-		kept, err := g.etcd.Store.EnsureStream(ctx, g.ref, name, func(w io.Writer) error {
-			g.ask(ctx)
-			if len(*of) == 0 {
-				return errNoneLeft
-			}
-			p := (*of)[0]
-			*of, node = (*of)[1:], p.Node.Name
-			return g.etcd.Machines.Snapshot(ctx, g.bundle, p.Node.Address, &countingWriter{w: w, report: g.report})
-		})
-		out.Snapshot, out.Node = kept, node
-		if err == nil || node == "" || ctx.Err() != nil || !fault.Retryable(err) {
-			return err
-		}
-		g.why = append(g.why, node+": "+err.Error())
-	}
-}
-
-// ask sorts the control planes by the state of their member of etcd.
-func (g *snapshotSources) ask(ctx context.Context) {
-	if g.asked {
-		return
-	}
-	g.asked = true
-	healths, errs := askEtcd(ctx, g.etcd.Machines, g.bundle, g.planes)
-	for i, p := range g.planes {
-		switch {
-		case errs[i] != nil:
-			g.why = append(g.why, p.Node.Name+": "+errs[i].Error())
-		case !healths[i].Running:
-			g.why = append(g.why, p.Node.Name+": "+etcdDown)
-		case healths[i].Leader != 0:
-			g.led = append(g.led, p)
-		default:
-			g.alone = append(g.alone, p)
-		}
-	}
 }
 
 const clusterEnds = "the cluster is being deleted"

@@ -18,14 +18,15 @@ import (
 // first, then the others; if none answers, that is an error.
 func TestStoreSnapshot(t *testing.T) {
 	silent := fault.New(fault.Unavailable, "dial", "no answer")
+	// demo-cp-2 is the leader, which is asked after the followers.
 	for name, tc := range map[string]struct {
 		set  func(s *clusterFixture)
 		from string
 		want fault.Kind
 	}{
 		"all are well":            {func(*clusterFixture) {}, "demo-cp-1", ""},
-		"one is silent":           {func(s *clusterFixture) { s.nodes["192.0.2.1"].err = silent }, "demo-cp-2", ""},
-		"one has lost its leader": {func(s *clusterFixture) { s.nodes["192.0.2.1"].etcd.Leader = 0 }, "demo-cp-2", ""},
+		"one is silent":           {func(s *clusterFixture) { s.nodes["192.0.2.1"].err = silent }, "demo-cp-3", ""},
+		"one has lost its leader": {func(s *clusterFixture) { s.nodes["192.0.2.1"].etcd.Leader = 0 }, "demo-cp-3", ""},
 		"one is left, without quorum": {func(s *clusterFixture) {
 			s.nodes["192.0.2.1"].err, s.nodes["192.0.2.2"].err, s.nodes["192.0.2.3"].etcd.Leader = silent, silent, 0
 		}, "demo-cp-3", ""},
@@ -36,7 +37,7 @@ func TestStoreSnapshot(t *testing.T) {
 				}
 				return nil
 			}
-		}, "demo-cp-2", ""},
+		}, "demo-cp-3", ""},
 		"none answers": {func(s *clusterFixture) {
 			for _, n := range s.nodes {
 				n.err = silent
