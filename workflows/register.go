@@ -16,7 +16,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/repair"
 	"github.com/ichor-project/ichor/workflows/rotate"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/snapshot"
 	"github.com/ichor-project/ichor/workflows/source"
 	"github.com/ichor-project/ichor/workflows/sweep"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -71,7 +70,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeRollbackNode, runbook.Receiving(runbook.Announcing(repair.RollbackNode), api.SignalResume, api.SignalReport, api.SignalNode))
 	register(api.TypeReplaceNode, runbook.Receiving(runbook.Announcing(repair.ReplaceNode), runbook.Signals...))
 	register(api.TypeRepairNodes, runbook.Receiving(runbook.Announcing(repair.RepairNodes)))
-	register(api.TypeSnapshotCluster, runbook.Receiving(snapshot.SnapshotCluster))
+	register(api.TypeSnapshotCluster, runbook.Receiving(backup.SnapshotCluster))
 	register(api.TypeBackupCluster, runbook.Receiving(runbook.Announcing(backup.BackupCluster)))
 	register(api.TypeExpireBackups, runbook.Receiving(backup.ExpireBackups))
 	register(api.TypeRestoreCluster, runbook.Receiving(runbook.Announcing(repair.RestoreCluster), runbook.Signals...))

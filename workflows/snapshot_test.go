@@ -12,8 +12,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/backup"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/snapshot"
 )
 
 // A snapshot of a cluster that is being deleted is refused, and the schedule of a deleted cluster is
@@ -46,7 +46,7 @@ func TestSnapshotCluster(t *testing.T) {
 						return activities.StoreSnapshotResult{Snapshot: activities.SnapshotResult{Key: "etcd/one", Bytes: 1025}, Node: "demo-cp-1"}, nil
 					}, activity.RegisterOptions{Name: "StoreSnapshot"})
 				})
-				env.ExecuteWorkflow(snapshot.SnapshotCluster, api.SnapshotClusterInput{Cluster: "demo", Scheduled: tc.scheduled})
+				env.ExecuteWorkflow(backup.SnapshotCluster, api.SnapshotClusterInput{Cluster: "demo", Scheduled: tc.scheduled})
 				return env
 			})
 			out, err := came[api.SnapshotClusterResult](t, env)

@@ -1,5 +1,4 @@
-// Package snapshot saves etcd to the store.
-package snapshot
+package backup
 
 import (
 	"fmt"
@@ -13,11 +12,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// maxAttempts limits the attempts, so that the caller soon knows that no control plane answers.
-const maxAttempts = 5
-
-// SnapshotCluster stores a snapshot of etcd for RestoreCluster. It changes nothing in the cluster
-// and takes no lock, so it also works while an upgrade is blocked.
+// SnapshotCluster stores a snapshot of etcd for RestoreCluster; commands and schedules of older releases start it. It changes
+// nothing in the cluster and takes no lock, so it also works while an upgrade is blocked.
 func SnapshotCluster(ctx workflow.Context, in api.SnapshotClusterInput) (api.SnapshotClusterResult, error) {
 	var out api.SnapshotClusterResult
 	switch {
