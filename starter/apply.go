@@ -63,7 +63,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 	if err != nil {
 		return err
 	}
-	in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Prune: prune}
+	in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Removals: api.Removals{Prune: prune}}
 	if in.Strategy, err = u.strategy(a, l.Cluster.Spec, storeAccess{a}.groupWorkflows(ctx, in.Cluster)); err != nil {
 		return err
 	}

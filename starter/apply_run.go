@@ -22,7 +22,7 @@ func (u *upgradeFlags) applyCluster(
 	ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, change api.UpgradeInput,
 ) error {
 	var err error
-	in := api.ApplyInput{Strategy: change.Strategy, From: change.From, Shrink: change.Shrink, Prune: change.Prune, Restore: u.restore}
+	in := api.ApplyInput{Strategy: change.Strategy, From: change.From, Removals: api.Removals{Shrink: change.Shrink, Prune: change.Prune}, Restore: u.restore}
 	phase := cluster.PhaseCreating
 	if rec.Phase == cluster.PhaseReady {
 		phase = cluster.PhaseUpgrading

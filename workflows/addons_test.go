@@ -85,7 +85,7 @@ func TestUpgradeChangesAddons(t *testing.T) {
 		return f
 	}
 	f := changed()
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", RemoveAddons: []string{"db"}}, nil)
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{RemoveAddons: []string{"db"}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestUpgradeKeepsFormerAddons(t *testing.T) {
 	f := newFleet(3, 1, v13, v13)
 	f.record.Spec.Addons = []cluster.Addon{testAddon("cni", "old"), testAddon("db", "db")}
 	f.wanted = func(s *cluster.Spec) { s.Addons = []cluster.Addon{testAddon("cni", "waits")} }
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", RemoveAddons: []string{"db"}}, nil)
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{RemoveAddons: []string{"db"}}}, nil)
 	if err != nil || f.index("prune old") >= 0 || f.index("prune db") < 0 || !slices.Equal(f.record.Due, []string{"addon/cni"}) || len(out.Warnings) != 1 ||
 		!slices.Equal(out.FailedAddons, []string{"cni"}) {
 		t.Fatalf("%v, %v, due %v, %+v", err, f.log, f.record.Due, out.Warnings)

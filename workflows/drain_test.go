@@ -107,7 +107,7 @@ func TestUpgradesDrainWithTheGroupsOptions(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				f := tc.fleet(t)
 				f.record.Spec.Updates, f.drained.Note = strategyWith(tc.group, tc.surge, carefulDrain), "volumes were still attached"
-				in := api.UpgradeInput{Cluster: "demo", Strategy: *given, Shrink: true}
+				in := api.UpgradeInput{Cluster: "demo", Strategy: *given, Removals: api.Removals{Shrink: true}}
 				in.Spec = new(f.spec(f.to))
 				out, err := f.run(t, in, nil)
 				if err != nil {

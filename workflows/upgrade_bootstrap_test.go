@@ -127,7 +127,7 @@ func TestPruneComesBeforeLeftBootstrapManifests(t *testing.T) {
 		}
 		f.wanted, f.log = nil, nil // the record has it
 	}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, cancelAt(100*time.Hour))
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, cancelAt(100*time.Hour))
 	if got := f.logged("prune", "sync", "rollout"); err != nil || !slices.Equal(got, []string{"prune old", "sync ", rollout}) || len(f.record.Due) > 0 {
 		t.Errorf("%v, %q, due %v", err, got, f.record.Due)
 	}
@@ -150,7 +150,7 @@ func TestResumePrunesNothingPastAFailedRollout(t *testing.T) {
 	acts[50*time.Hour] = func(env *testsuite.TestWorkflowEnvironment) {
 		env.SignalWorkflow(api.SignalResume, api.UpgradeRequest{})
 	}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, acts)
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, acts)
 	if got := f.logged("prune"); err == nil || len(got) > 0 || waits != 2 {
 		t.Errorf("%v, %q after %d waits", err, got, waits)
 	}

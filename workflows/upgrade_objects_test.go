@@ -66,7 +66,7 @@ func oneManifestLess() *fakeFleet {
 // The objects of a removed manifest are deleted on request, also by a later upgrade, once the others are applied.
 func TestUpgradePrunesManifests(t *testing.T) {
 	f := oneManifestLess()
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, nil)
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, nil)
 	if err != nil || !strings.Contains(out.Message, "1 object of previous manifests deleted") {
 		t.Fatalf("%q, %v", out.Message, err)
 	}
@@ -80,11 +80,11 @@ func TestUpgradePrunesManifests(t *testing.T) {
 		t.Fatalf("without consent: %v, %v", err, f.log)
 	}
 	f.wanted, f.log = nil, nil // the record has it
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true, PlanOnly: true}, nil); err != nil || len(f.log) != 0 {
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}, PlanOnly: true}, nil); err != nil || len(f.log) != 0 {
 		t.Fatalf("a plan has done something: %v, %v", err, f.log)
 	}
 	for range 2 {
-		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, nil); err != nil {
+		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, nil); err != nil {
 			t.Fatal(err)
 		}
 		f.wantOrder(t, "prune old")
@@ -100,7 +100,7 @@ func TestUpgradeKeepsFormerManifestsUntilTheyArePruned(t *testing.T) {
 		}
 		return nil
 	}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 		if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "delete objects of previous manifests: the API does not answer") {
 			t.Errorf("blocked: %q", s.Blocked)
 		}
@@ -110,7 +110,7 @@ func TestUpgradeKeepsFormerManifestsUntilTheyArePruned(t *testing.T) {
 		t.Fatalf("%v, the record has %v", err, f.record.FormerManifests)
 	}
 	f.refuse, f.wanted = nil, nil
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Prune: true}, nil); err != nil || len(f.record.FormerManifests) != 0 {
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, nil); err != nil || len(f.record.FormerManifests) != 0 {
 		t.Errorf("%v, the record has %v", err, f.record.FormerManifests)
 	}
 }

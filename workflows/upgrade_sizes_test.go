@@ -30,16 +30,16 @@ func TestUpgradeReducesGroups(t *testing.T) {
 		t.Fatalf("without consent: %v, %v", err, f.log)
 	}
 	f.wanted, f.log = nil, nil // the record has it
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Shrink: true, PlanOnly: true}, nil); err != nil || len(f.log) != 0 {
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}, PlanOnly: true}, nil); err != nil || len(f.log) != 0 {
 		t.Fatalf("a plan has done something: %v, %v", err, f.log)
 	}
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Shrink: true}, nil)
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}}, nil)
 	if want := "no node had to change; group worker was reduced from 4 to 2 machines"; err != nil || !strings.Contains(out.Message, want) {
 		t.Errorf("%q, %v", out.Message, err)
 	}
 	f.wantOrder(t, "size worker 2")
 	f.log = nil
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Shrink: true}, nil); err != nil || len(f.log) != 0 {
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}}, nil); err != nil || len(f.log) != 0 {
 		t.Errorf("a further upgrade did something: %v, %v", err, f.log)
 	}
 }
@@ -53,7 +53,7 @@ func TestUpgradeReducesOnlyNamedGroups(t *testing.T) {
 		group string
 		nodes int
 	}{{"other", 7}, {"worker", 5}} {
-		if _, err := f.apply(t, api.ApplyInput{Shrink: true, ShrinkGroups: []string{tc.group}}, nil); err != nil || len(f.nodes) != tc.nodes {
+		if _, err := f.apply(t, api.ApplyInput{Removals: api.Removals{Shrink: true, ShrinkGroups: []string{tc.group}}}, nil); err != nil || len(f.nodes) != tc.nodes {
 			t.Errorf("%s: %v, %d nodes, want %d", tc.group, err, len(f.nodes), tc.nodes)
 		}
 	}
@@ -65,7 +65,7 @@ func TestUpgradeReducesGroupsLast(t *testing.T) {
 	f.add("worker", cluster.RoleWorker, 1, v13)
 	wanted := f.wanted
 	f.wanted = func(s *cluster.Spec) { wanted(s); s.NodeGroups[0].Max = 1 }
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Shrink: true}, nil); err != nil {
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}}, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.wantOrder(t, "start db", "end batch", "size worker 1")
@@ -84,7 +84,7 @@ func TestUpgradeReducesGroupsInTheirTurn(t *testing.T) {
 		}
 	}
 	_, err := f.run(t, api.UpgradeInput{
-		Cluster: "demo", Shrink: true, Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage, Windows: []plan.Window{laterToday()}},
+		Cluster: "demo", Removals: api.Removals{Shrink: true}, Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage, Windows: []plan.Window{laterToday()}},
 	}, map[time.Duration]act{
 		time.Hour: at(func(s api.UpgradeStatus) bool { return s.Asks == "reduce group worker" }, func(env *testsuite.TestWorkflowEnvironment) {
 			env.SignalWorkflow(api.SignalPause, api.UpgradeRequest{})
@@ -112,7 +112,7 @@ func TestUpgradeWaitsForReducedGroups(t *testing.T) {
 		}
 		return nil
 	}
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Shrink: true}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 		if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "reduce group worker: demo-worker-02 is draining: pdb web") {
 			t.Errorf("blocked: %q, %v", s.Blocked, f.log)
 		}
@@ -131,7 +131,7 @@ func TestUpgradeNamesGroupsThatKeepTheirSize(t *testing.T) {
 			r.Paused = "sale in the shop"
 		}
 	}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Shrink: true}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 		if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "is paused (sale in the shop); resume it first: ichor resume demo/worker") {
 			t.Errorf("blocked: %q", s.Blocked)
 		}
@@ -153,7 +153,7 @@ func TestApplyReducesGroups(t *testing.T) {
 	f.record.Spec.NodeGroups[0].Max = 2
 	f.record.SpecDigest = fakeDigest(f.spec(f.to))
 	for _, unchanged := range []bool{false, true} {
-		out, err := f.apply(t, api.ApplyInput{Shrink: true}, nil)
+		out, err := f.apply(t, api.ApplyInput{Removals: api.Removals{Shrink: true}}, nil)
 		if err != nil || out.Unchanged != unchanged || len(f.nodes) != 5 {
 			t.Errorf("%+v, %v, %d nodes", out, err, len(f.nodes))
 		}

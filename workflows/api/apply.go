@@ -25,15 +25,7 @@ type ApplyInput struct {
 	// RemoveGroups are node groups that the spec lacks and whose deletion is confirmed. A spec that
 	// lacks another group is Invalid. Unknown names are ignored.
 	RemoveGroups []string `json:"removeGroups,omitempty"`
-	// Shrink confirms that groups with more machines than their max are reduced to it. Without it
-	// these machines stay.
-	Shrink bool `json:"shrink,omitempty"`
-	// ShrinkGroups limits Shrink to these groups; empty for all.
-	ShrinkGroups []string `json:"shrinkGroups,omitempty"`
-	// Prune confirms that objects are deleted that only removed manifests contain. Without it they stay.
-	Prune bool `json:"prune,omitempty"`
-	// RemoveAddons are addons that the spec lacks and whose removal is confirmed. Without it, or Prune, their objects stay.
-	RemoveAddons []string `json:"removeAddons,omitempty"`
+	Removals
 	// Restore applies all manifests and Secrets again. Without it they stay as people and controllers
 	// have changed them in the cluster.
 	Restore bool `json:"restore,omitempty"`
@@ -49,6 +41,19 @@ type ApplyInput struct {
 
 	// Problem is why strict decoding failed, without values.
 	Problem string `json:"-"`
+}
+
+// Removals are the approvals for deleting machines and objects that a spec no longer has.
+type Removals struct {
+	// Shrink confirms that groups with more machines than their max are reduced to it. Without it
+	// these machines stay.
+	Shrink bool `json:"shrink,omitempty"`
+	// ShrinkGroups limits Shrink to these groups; empty for all.
+	ShrinkGroups []string `json:"shrinkGroups,omitempty"`
+	// Prune confirms that objects are deleted that only removed manifests contain. Without it they stay.
+	Prune bool `json:"prune,omitempty"`
+	// RemoveAddons are addons that the spec lacks and whose removal is confirmed. Without it, or Prune, their objects stay.
+	RemoveAddons []string `json:"removeAddons,omitempty"`
 }
 
 // SpecOrigin names the file and the commit of a spec. Every field may be empty.

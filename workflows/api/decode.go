@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"go.temporal.io/sdk/converter"
 )
@@ -119,7 +120,9 @@ func describeMismatch(b []byte, t reflect.Type, err error) string {
 		return "the payload must be a JSON object"
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		return wrong.Field + ": must be " + describeType(wrong.Type)
+		// The decoder's path also has the Go names of embedded structs, which the payload lacks.
+		path := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool { return strings.IndexFunc(name, unicode.IsUpper) == 0 })
+		return strings.Join(path, ".") + ": must be " + describeType(wrong.Type)
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		alone, err := json.Marshal(map[string]json.RawMessage{name: fields[name]})

@@ -41,15 +41,7 @@ type UpgradeInput struct {
 	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
 	// PlanOnly ends after the pre-flight, with the plan as the result.
 	PlanOnly bool `json:"planOnly,omitempty"`
-	// Shrink confirms that groups with more machines than their max are reduced to it. Without it
-	// these machines stay.
-	Shrink bool `json:"shrink,omitempty"`
-	// ShrinkGroups limits Shrink to these groups; empty for all.
-	ShrinkGroups []string `json:"shrinkGroups,omitempty"`
-	// Prune confirms that objects are deleted that only removed manifests contain. Without it they stay.
-	Prune bool `json:"prune,omitempty"`
-	// RemoveAddons are addons that the spec lacks and whose removal is confirmed. Without it, or Prune, their objects stay.
-	RemoveAddons []string `json:"removeAddons,omitempty"`
+	Removals
 	// State is carried through continue-as-new only.
 	State *UpgradeState `json:"state,omitempty"`
 

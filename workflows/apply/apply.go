@@ -168,8 +168,7 @@ func (a *application) isUnchanged(ctx workflow.Context, r api.UpgradeResult) (bo
 // upgradeInput is the upgrade to the whole spec.
 func upgradeInput(in api.ApplyInput) *api.UpgradeInput {
 	return &api.UpgradeInput{
-		Cluster: in.Metadata.Name, Strategy: plan.StrategyOf(in.Strategy, in.Spec), State: in.State,
-		Shrink: in.Shrink, ShrinkGroups: in.ShrinkGroups, Prune: in.Prune, RemoveAddons: in.RemoveAddons,
+		Cluster: in.Metadata.Name, Strategy: plan.StrategyOf(in.Strategy, in.Spec), Removals: in.Removals, State: in.State,
 		UpgradeChange: activities.UpgradeChange{Spec: &in.Spec, RemoveGroups: in.RemoveGroups, From: in.From},
 	}
 }

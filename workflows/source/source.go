@@ -132,8 +132,10 @@ func apply(ctx workflow.Context, source string, c cluster.FollowedCluster, chang
 			api.AttrPhase.ValueSet(string(phase)), api.AttrCloud.ValueSet(change.Spec.Spec.Cloud.Provider),
 		),
 	}), api.TypeApplyCluster, api.ApplyInput{
-		Cluster: change.Spec, From: change.From, RemoveGroups: change.RemoveGroups, Shrink: change.Removals || change.Shrink,
-		ShrinkGroups: change.ShrinkGroups, Prune: change.Removals, RemoveAddons: change.RemoveAddons, Origin: origin, DriftOnly: corrects,
+		Cluster: change.Spec, From: change.From, RemoveGroups: change.RemoveGroups, Origin: origin, DriftOnly: corrects,
+		Removals: api.Removals{
+			Shrink: change.Removals || change.Shrink, ShrinkGroups: change.ShrinkGroups, Prune: change.Removals, RemoveAddons: change.RemoveAddons,
+		},
 	})
 	var run workflow.Execution
 	err := child.GetChildWorkflowExecution().Get(detached, &run)

@@ -151,7 +151,7 @@ func applyAll(t *testing.T, h *harness.Harness) api.ApplyResult {
 	spec.Manifests = spec.Manifests[:len(spec.Manifests)-1]
 	spec.Addons = []cluster.Addon{h.Addon(t, hooked, hookedAddon("second"))}
 	spec.Secrets = append(slices.Clone(spec.Secrets), cluster.KubeSecret{Namespace: "default", Name: "new", Key: "token", From: "env:NEW_TOKEN"})
-	return applySpec(t, h, api.ApplyInput{RemoveGroups: []string{"former"}, RemoveAddons: []string{"gone"}, Shrink: true, Prune: true})
+	return applySpec(t, h, api.ApplyInput{RemoveGroups: []string{"former"}, Removals: api.Removals{RemoveAddons: []string{"gone"}, Shrink: true, Prune: true}})
 }
 
 // applySpec takes the cluster to its spec, with the consent of the input.

@@ -73,7 +73,7 @@ func (s *upgrading) wantSpec(t *testing.T, st *faultSchedule, was cluster.Spec, 
 	t.Helper()
 	want := s.Spec.Spec
 	in := api.ApplyInput{
-		Cluster: s.Spec, Shrink: true, Prune: true,
+		Cluster: s.Spec, Removals: api.Removals{Shrink: true, Prune: true},
 		Strategy: rolls.UpgradeStrategy{
 			Stable: cluster.Duration(time.Millisecond), MaxUnavailable: fmt.Sprint(1 + dice.IntN(2)), DrainTimeout: cluster.Duration(time.Minute),
 		},
