@@ -15,18 +15,6 @@ import (
 	"github.com/ichor-project/ichor/internal/kube"
 )
 
-func isUnfinished(r *release.Release) bool {
-	return r.Info.Status.IsPending() || r.Info.Status == common.StatusUninstalling
-}
-
-// events are those of the hooks before and after the objects of the next revision.
-func (s *session) events() []release.HookEvent {
-	if s.isUpgrade() {
-		return []release.HookEvent{release.HookPreUpgrade, release.HookPostUpgrade}
-	}
-	return []release.HookEvent{release.HookPreInstall, release.HookPostInstall}
-}
-
 // settle ends a revision that an earlier child has left: the Lease proves that it works no more. Errors: NotYet while a hook runs that the
 // addon still has.
 func (s *session) settle() error {
@@ -44,11 +32,6 @@ func (s *session) settle() error {
 	last.SetStatus(common.StatusFailed, "Interrupted")
 	set(last, interruptedLabel)
 	return s.update(last)
-}
-
-// continues reports whether the next revision takes the manifest and the hooks of the last one, whose generated values may be in use.
-func (s *session) continues() bool {
-	return s.isSame() && s.last.Info.Status == common.StatusFailed && (has(s.last, interruptedLabel) || has(s.last, appliedLabel) && !s.isUpgrade())
 }
 
 // settleUninstall lets an interrupted removal go on without the hooks that have succeeded: what they need may be deleted by now.
@@ -163,14 +146,6 @@ func (s *session) noteHooks(r *release.Release, events ...release.HookEvent) {
 			}
 		}
 	}
-}
-
-// hookObject returns the object of a hook. One without a name is not found.
-func (s *session) hookObject(h *release.Hook) *unstructured.Unstructured {
-	if objects, _ := s.objects(h.Manifest); len(objects) > 0 {
-		return objects[0]
-	}
-	return &unstructured.Unstructured{Object: map[string]any{"kind": h.Kind}}
 }
 
 // runs says that a hook runs.

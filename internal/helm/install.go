@@ -10,7 +10,6 @@ import (
 	"helm.sh/helm/v4/pkg/action"
 	helmkube "helm.sh/helm/v4/pkg/kube"
 	releases "helm.sh/helm/v4/pkg/release"
-	"helm.sh/helm/v4/pkg/release/common"
 	release "helm.sh/helm/v4/pkg/release/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -102,13 +101,6 @@ func (s *session) refuseOthers() error {
 	return err
 }
 
-// wasDeployed reports whether an installation of the release has ended.
-func (s *session) wasDeployed() bool {
-	return s.last != nil && s.last.Info.Status != common.StatusUninstalled && slices.ContainsFunc(s.history, func(r *release.Release) bool {
-		return slices.Contains([]common.Status{common.StatusDeployed, common.StatusSuperseded, common.StatusUninstalling}, r.Info.Status)
-	})
-}
-
 // deploy runs Helm's upgrade. Until an installation has ended it runs that again: an upgrade would leave out the hooks that are still to run.
 // review checks whose the objects are.
 func (s *session) deploy(c loaded, dry action.DryRunStrategy) (*release.Release, error) {
@@ -135,11 +127,6 @@ func (s *session) deploy(c loaded, dry action.DryRunStrategy) (*release.Release,
 	return next, err
 }
 
-// isUpgrade is wasDeployed for dry runs, which adopt nothing.
-func (s *session) isUpgrade() bool {
-	return s.wasDeployed() || s.last == nil && s.Earlier.Manifest != nil && !s.Earlier.Same && !s.Earlier.Installing
-}
-
 // prepare applies the namespaces and definitions among the templates of a chart.
 func (s *session) prepare(c loaded) error {
 	next, err := s.deploy(c, action.DryRunServer)
@@ -159,16 +146,6 @@ func (s *session) prepare(c loaded) error {
 		return err
 	}
 	return s.apply(objects)
-}
-
-// apply applies objects in Helm's name, and waits until the kinds of the definitions among them are served.
-func (s *session) apply(objects []*unstructured.Unstructured) error {
-	for _, obj := range objects {
-		if err := s.api.ApplyObject(s.ctx, obj, fieldManager); err != nil {
-			return err
-		}
-	}
-	return s.api.AwaitKinds(s.ctx, objects)
 }
 
 // diff notes what install would do.

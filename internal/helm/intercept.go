@@ -22,7 +22,6 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // intercept puts the rules of Ichor between Helm's actions and its clients.
@@ -211,12 +210,4 @@ func (c objectClient) deletable(list helmkube.ResourceList) (helmkube.ResourceLi
 // objectOf returns the object of a list from Build, which has no other type.
 func objectOf(info *resource.Info) *unstructured.Unstructured {
 	return info.Object.(*unstructured.Unstructured)
-}
-
-// update stores a revision that exists.
-func (s *session) update(r *release.Release) error {
-	if err := storage.Init(s.store).Update(r); err != nil {
-		return fault.New(fault.Unavailable, "store the release", "%v", err)
-	}
-	return nil
 }

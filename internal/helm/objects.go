@@ -2,37 +2,17 @@ package helm
 
 import (
 	"bytes"
-	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 
-	"helm.sh/helm/v4/pkg/release/common"
 	release "helm.sh/helm/v4/pkg/release/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/yaml"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
 )
-
-// Marks of Helm on the objects of a release. With its field manager, the command helm can go on with them.
-const (
-	fieldManager     = "helm"
-	releaseName      = "meta.helm.sh/release-name"
-	releaseNamespace = "meta.helm.sh/release-namespace"
-	managedBy        = "app.kubernetes.io/managed-by"
-)
-
-// controllers are the labels and annotations by which GitOps controllers know their objects.
-var controllers = []struct{ mark, name string }{
-	{"helm.toolkit.fluxcd.io/name", "Flux"},
-	{"kustomize.toolkit.fluxcd.io/name", "Flux"},
-	{"argocd.argoproj.io/tracking-id", "Argo CD"},
-	{"argocd.argoproj.io/instance", "Argo CD"},
-}
 
 // objects returns the objects of a manifest as Helm sends them.
 func (s *session) objects(manifest string) ([]*unstructured.Unstructured, error) {
@@ -51,49 +31,6 @@ func (s *session) installed() ([]*unstructured.Unstructured, error) {
 	}
 	objects, err := kube.Decode("of addon "+s.Name, s.Earlier.Manifest)
 	return slices.DeleteFunc(objects, isHook), err
-}
-
-func (s *session) mark(obj *unstructured.Unstructured) {
-	s.label(obj)
-	obj.SetLabels(with(obj.GetLabels(), map[string]string{managedBy: "Helm"}))
-	obj.SetAnnotations(with(obj.GetAnnotations(), map[string]string{releaseName: s.Name, releaseNamespace: s.Namespace}))
-}
-
-// label names the addon in an object. A namespace may be that of several.
-func (s *session) label(obj *unstructured.Unstructured) {
-	if !isNamespace(obj) {
-		obj.SetLabels(with(obj.GetLabels(), map[string]string{cluster.LabelAddon: s.Name}))
-	}
-}
-
-func (s *session) isLabelled(live *unstructured.Unstructured) bool {
-	return live.GetLabels()[cluster.LabelAddon] == s.Name
-}
-
-func (s *session) isMarked(live *unstructured.Unstructured) bool {
-	return live.GetAnnotations()[releaseName] == s.Name && live.GetAnnotations()[releaseNamespace] == s.Namespace
-}
-
-// controllerOf says which GitOps controller manages an object; empty if none does.
-func controllerOf(live *unstructured.Unstructured) string {
-	for _, c := range controllers {
-		if live.GetLabels()[c.mark]+live.GetAnnotations()[c.mark] != "" {
-			return fmt.Sprintf("%s manages it (%s)", c.name, c.mark)
-		}
-	}
-	return ""
-}
-
-// ownerOf says which other release or addon has an object; empty if none does.
-func (s *session) ownerOf(live *unstructured.Unstructured) string {
-	switch marks, addon := live.GetAnnotations(), live.GetLabels()[cluster.LabelAddon]; {
-	case s.isMarked(live):
-	case marks[releaseName] != "":
-		return fmt.Sprintf("it belongs to the Helm release %s in namespace %s", marks[releaseName], marks[releaseNamespace])
-	case addon != "" && addon != s.Name:
-		return "it belongs to the addon " + addon
-	}
-	return ""
 }
 
 // existing returns those of some objects that exist, as they are. Errors: Invalid if one is of others. Objects of the spec's manifests are not.
@@ -132,69 +69,6 @@ func (s *session) existing(objects []*unstructured.Unstructured) ([]*unstructure
 		}
 	}
 	return out, nil
-}
-
-// review checks a revision before anything is changed, notes its changes in a dry run, and returns its objects that exist. Errors: Invalid if
-// one is of others, or certain to be refused; NotYet while a webhook does not answer that an attempt would not repair.
-func (s *session) review(next *release.Release) ([]*unstructured.Unstructured, error) {
-	objects, err := s.objects(next.Manifest)
-	if err != nil {
-		return nil, err
-	}
-	var hooks []*unstructured.Unstructured
-	prepared := false // a hook may delete what is in the way
-	for _, h := range next.Hooks {
-		before := slices.Contains(h.Events, s.events()[0])
-		if prepared = prepared || before && cluster.RunsOnce(h.Kind); !cluster.IsKeptKind(h.Kind) && (before || slices.Contains(h.Events, s.events()[1])) {
-			hooks = append(hooks, s.hookObject(h))
-		}
-	}
-	existing, err := s.existing(slices.Concat(objects, hooks))
-	if err != nil || has(next, appliedLabel) {
-		return nil, err
-	}
-	return existing, s.tryObjects(objects, prepared)
-}
-
-// tryObjects is the dry run of review.
-func (s *session) tryObjects(objects []*unstructured.Unstructured, prepared bool) error {
-	untried := s.last != nil && (!s.isSame() || s.last.Info.Status != common.StatusFailed)
-	manager := fieldManager
-	if s.last == nil && s.Earlier.Manifest != nil {
-		manager = kube.FieldManager
-	}
-	for _, obj := range objects {
-		if isCRD(obj) && !s.DryRun {
-			continue
-		}
-		change, err := s.api.DiffObject(s.ctx, obj, manager)
-		switch status := fault.HTTPStatusOf(err); {
-		case err == nil:
-		case fault.Is(err, fault.Invalid) && (status == http.StatusUnprocessableEntity || status == http.StatusInternalServerError) &&
-			!prepared && scheme.Scheme.Recognizes(obj.GroupVersionKind()):
-			return fault.New(fault.Invalid, "", "%v; correct the values%s", err, orDelete(obj))
-		case fault.Is(err, fault.Unavailable) && (status == 0 || !untried && !s.DryRun):
-			return err
-		default: // a policy may wait for what comes before it
-			change.Change, change.Fields = cluster.ChangeChanged, nil
-		}
-		if s.DryRun {
-			s.changes = append(s.changes, change)
-		}
-	}
-	return nil
-}
-
-// orDelete says how an object with an immutable field is made anew, unless that would lose data.
-func orDelete(obj *unstructured.Unstructured) string {
-	text := " or, if a field is immutable, run: " + kube.Command("delete", obj)
-	switch kind := obj.GetKind(); {
-	case cluster.IsKeptKind(kind) || kind == "Secret":
-		return ""
-	case kind == "StatefulSet":
-		return text + " --cascade=orphan"
-	}
-	return text
 }
 
 // takeOver gives a manager the fields that Ichor has applied without a release, so that the next revision can remove them.
@@ -326,4 +200,22 @@ func with(have, more map[string]string) map[string]string {
 	maps.Copy(out, have)
 	maps.Copy(out, more)
 	return out
+}
+
+// apply applies objects in Helm's name, and waits until the kinds of the definitions among them are served.
+func (s *session) apply(objects []*unstructured.Unstructured) error {
+	for _, obj := range objects {
+		if err := s.api.ApplyObject(s.ctx, obj, fieldManager); err != nil {
+			return err
+		}
+	}
+	return s.api.AwaitKinds(s.ctx, objects)
+}
+
+// hookObject returns the object of a hook. One without a name is not found.
+func (s *session) hookObject(h *release.Hook) *unstructured.Unstructured {
+	if objects, _ := s.objects(h.Manifest); len(objects) > 0 {
+		return objects[0]
+	}
+	return &unstructured.Unstructured{Object: map[string]any{"kind": h.Kind}}
 }

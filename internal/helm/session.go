@@ -2,19 +2,14 @@ package helm
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
-	"strconv"
 	"time"
 
 	"helm.sh/helm/v4/pkg/action"
 	helmkube "helm.sh/helm/v4/pkg/kube"
-	"helm.sh/helm/v4/pkg/release/common"
 	release "helm.sh/helm/v4/pkg/release/v1"
-	releaseutil "helm.sh/helm/v4/pkg/release/v1/util"
 	"helm.sh/helm/v4/pkg/storage/driver"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -24,21 +19,6 @@ import (
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
-
-// Labels of the revisions that Ichor makes. The value of the last three is the number of the revision, since Helm copies labels to the next one.
-const (
-	digestLabel = "ichor.dev/digest"
-	// revisionLabel says that Ichor has made it, appliedLabel that all its objects are applied, and interruptedLabel that its child was ended.
-	revisionLabel    = "ichor.dev/revision"
-	appliedLabel     = "ichor.dev/applied"
-	interruptedLabel = "ichor.dev/interrupted"
-)
-
-func has(r *release.Release, label string) bool { return r.Labels[label] == strconv.Itoa(r.Version) }
-
-func set(r *release.Release, label string) {
-	r.Labels = with(r.Labels, map[string]string{label: strconv.Itoa(r.Version)})
-}
 
 // session is one action on a release.
 type session struct {
@@ -74,24 +54,6 @@ func open(ctx context.Context, api *kube.Client, r cluster.Release) (*session, e
 	return s, s.read()
 }
 
-func (s *session) read() error {
-	if s.Namespace == "" { // of a manifest that never was a release
-		return nil
-	}
-	all, err := s.store.Query(map[string]string{"name": s.Name, "owner": "helm"})
-	if err != nil && !errors.Is(err, driver.ErrReleaseNotFound) {
-		return kube.Error("read the release", err)
-	}
-	s.history, s.last = nil, nil
-	for _, r := range all {
-		s.history = append(s.history, r.(*release.Release)) // the only type that the driver has
-	}
-	if releaseutil.SortByRevision(s.history); len(all) > 0 {
-		s.last = s.history[len(all)-1]
-	}
-	return nil
-}
-
 // run connects to the cluster, and runs the action of a child.
 func (c *child) run(ctx context.Context) ([]cluster.ObjectChange, error) {
 	helmkube.ManagedFieldsManager = fieldManager
@@ -123,25 +85,6 @@ func (c *child) run(ctx context.Context) ([]cluster.ObjectChange, error) {
 	err = do()
 	return s.changes, s.explain(err, f.broken.Load())
 }
-
-// digest is the value of digestLabel.
-func (s *session) digest() string { return fmt.Sprintf("%.20x", sha256.Sum256([]byte(s.Digest))) }
-
-// labels are those of the next revision.
-func (s *session) labels() map[string]string {
-	next := 1
-	if s.last != nil {
-		next = s.last.Version + 1
-	}
-	return map[string]string{digestLabel: s.digest(), revisionLabel: strconv.Itoa(next)}
-}
-
-// isSame reports whether Ichor has made the last revision of the same chart and values.
-func (s *session) isSame() bool {
-	return s.last != nil && has(s.last, revisionLabel) && s.last.Labels[digestLabel] == s.digest()
-}
-
-func (s *session) isCurrent() bool { return s.isSame() && s.last.Info.Status == common.StatusDeployed }
 
 // explain gives an error of Helm its kind, and takes values out of it.
 func (s *session) explain(err error, broken bool) error {

@@ -13,47 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/discovery"
-	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/util/retry"
 
 	"github.com/ichor-project/ichor/internal/fault"
 )
-
-// ToRESTConfig and the next three methods make a client the RESTClientGetter of Helm, whose watches need no timeout.
-func (c *Client) ToRESTConfig() (*rest.Config, error) {
-	out := rest.CopyConfig(c.config)
-	out.Timeout = 0
-	return out, nil
-}
-
-// ToDiscoveryClient returns what knows the groups of the API.
-func (c *Client) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error) {
-	return c.discovery, nil
-}
-
-// ToRESTMapper returns what knows its kinds.
-func (c *Client) ToRESTMapper() (meta.RESTMapper, error) { return c.mapper, nil }
-
-// ToRawKubeConfigLoader returns an empty kubeconfig.
-func (*Client) ToRawKubeConfigLoader() clientcmd.ClientConfig { return &clientcmd.DirectClientConfig{} }
-
-// Leases returns the client for Leases.
-func (c *Client) Leases() coordinationv1.LeasesGetter { return c.all.CoordinationV1() }
-
-// Secrets returns the client for the Secrets of a namespace.
-func (c *Client) Secrets(namespace string) typedcorev1.SecretInterface {
-	return c.core.Secrets(namespace)
-}
-
-// ServesAllGroups reports whether the API has named the kinds of each of its groups. Only then a kind that it lacks does not exist.
-func (c *Client) ServesAllGroups() bool {
-	_, _, err := c.discovery.ServerGroupsAndResources()
-	return err == nil
-}
 
 // DefaultNamespace gives an object a namespace, unless it has one or its kind has none.
 func (m *manifests) DefaultNamespace(obj *unstructured.Unstructured, namespace string) {

@@ -7,8 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // volumesPerPage limits one answer of the API server.
@@ -67,18 +65,6 @@ func (c *Client) isEphemeral(ctx context.Context, v *corev1.PersistentVolume) (b
 	}
 	owner := metav1.GetControllerOf(claim)
 	return owner != nil && owner.Kind == "Pod" && claim.UID == ref.UID && v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete, nil
-}
-
-// KeepNode lets a node run pods again whose deletion Ichor or the Cluster Autoscaler has begun.
-// A node that only a person has cordoned stays so. Safe to repeat. Error: NotFound.
-func (c *Client) KeepNode(ctx context.Context, name string) error {
-	return c.changeNode(ctx, "keep node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
-		taints := slices.DeleteFunc(slices.Clone(n.Spec.Taints), func(t corev1.Taint) bool { return isDeleting(t) || t.Key == cluster.AutoscalerTaint })
-		if len(taints) == len(n.Spec.Taints) {
-			return nil, nil
-		}
-		return &nodeChange{taints: &taints, unschedulable: new(false), annotations: map[string]any{AnnotationDrain: nil}}, nil
-	})
 }
 
 func namesNode(affinity *corev1.VolumeNodeAffinity, node string) bool {

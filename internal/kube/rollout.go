@@ -3,12 +3,10 @@ package kube
 import (
 	"context"
 	"fmt"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -127,13 +125,4 @@ func statefulSetLacks(set *appsv1.StatefulSet) string {
 		return fmt.Sprintf("%d of %d pods are available", s.AvailableReplicas, want)
 	}
 	return ""
-}
-
-// TouchAPIEndpoints changes an annotation of the EndpointSlice of the Service kubernetes, so that each kube-proxy writes the
-// rules of that Service again. Errors: NotFound if the API servers publish no endpoints.
-func (c *Client) TouchAPIEndpoints(ctx context.Context) error {
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"ichor.dev/touched-at":%q}}}`, time.Now().UTC().Format(time.RFC3339Nano))
-	_, err := c.all.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).
-		Patch(ctx, "kubernetes", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: FieldManager})
-	return apiError("annotate EndpointSlice default/kubernetes", err)
 }
