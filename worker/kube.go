@@ -16,48 +16,61 @@ import (
 type kubeAdapter struct{}
 
 func (kubeAdapter) Open(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.KubeAPI, error) {
-	return opened(open(rec, bundle, node))
+	releases, err := open(rec, bundle, node)
+	if err != nil {
+		return nil, err
+	}
+	return compose(releases.API, releases), nil
 }
 
 // kubeClient implements activities.KubeAPI.
 type kubeClient struct {
 	*kube.Client
+	*kube.Manifests
+	*kube.NodeObjects
+	*kube.Drainer
+	*kube.Health
+	*kube.Compatibility
+	*kube.CloudObjects
 	helm.Releases
 }
 
-func open(rec cluster.Record, bundle secrets.Value, node string) (kubeClient, error) {
+// compose joins the parts of a client.
+func compose(c *kube.Client, releases helm.Releases) kubeClient {
+	return kubeClient{c, c.Manifests, c.NodeObjects, c.Drainer, c.Health, c.Compatibility, c.CloudObjects, releases}
+}
+
+func open(rec cluster.Record, bundle secrets.Value, node string) (helm.Releases, error) {
 	access := talos.Access{Bundle: bundle, Cluster: rec.Ref.Name, TTL: 2 * activities.KubeClientLife, Now: time.Now()}
 	kubeconfig, err := talos.Kubeconfig(access, rec.Endpoint)
 	if err != nil {
-		return kubeClient{}, err
+		return helm.Releases{}, err
 	}
 	c, err := kube.New(kubeconfig, kube.Options{Node: node})
-	return kubeClient{c, helm.Releases{API: c, Kubeconfig: kubeconfig, Node: node}}, err
+	return helm.Releases{API: c, Kubeconfig: kubeconfig, Node: node}, err
 }
 
 // OpenRotation implements activities.RotationObjects.
 func (kubeAdapter) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.RotationAPI, error) {
-	c, err := open(rec, bundle, node)
+	releases, err := open(rec, bundle, node)
 	if err != nil {
 		return nil, err
 	}
-	return kube.NewRotation(c.Client)
+	return kube.NewRotation(releases.API)
 }
 
 // OpenKubeconfig implements activities.Kubernetes.
 func (kubeAdapter) OpenKubeconfig(_ context.Context, kubeconfig secrets.Value) (activities.KubeAPI, error) {
 	if kubeconfig.Empty() {
-		c, err := kube.NewInCluster(kube.Options{})
-		return opened(kubeClient{Client: c}, err)
+		return withoutAddons(kube.NewInCluster(kube.Options{}))
 	}
-	c, err := kube.New(kubeconfig, kube.Options{})
-	return opened(kubeClient{Client: c}, err) // such clusters have no addons
+	return withoutAddons(kube.New(kubeconfig, kube.Options{}))
 }
 
-// opened returns a nil interface with an error, not one that contains a nil client.
-func opened(c kubeClient, err error) (activities.KubeAPI, error) {
+// withoutAddons is the API of a cluster that was opened by a kubeconfig. Such clusters have no addons.
+func withoutAddons(c *kube.Client, err error) (activities.KubeAPI, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c, nil
+	return compose(c, helm.Releases{}), nil
 }

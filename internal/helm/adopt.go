@@ -117,9 +117,9 @@ func (s *session) takeOverEarlier() (out []*unstructured.Unstructured, found boo
 	if err != nil {
 		return nil, false, err
 	}
-	keeps := s.api.Keeps(s.ctx)
+	keeps := s.api.Manifests.Keeps(s.ctx)
 	for _, obj := range objects {
-		live, err := s.api.Find(s.ctx, obj)
+		live, err := s.api.Manifests.Find(s.ctx, obj)
 		isOwnNamespace := isNamespace(obj) && obj.GetName() == s.Namespace
 		switch ours := live != nil && (s.isLabelled(live) || isNamespace(obj)); {
 		case err != nil:

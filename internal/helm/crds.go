@@ -18,7 +18,7 @@ const chartAnnotation = "ichor.dev/chart"
 func (s *session) applyCRDs(c loaded) error {
 	var todo, existing []*unstructured.Unstructured
 	for _, crd := range c.crds {
-		live, err := s.api.Find(s.ctx, crd)
+		live, err := s.api.Manifests.Find(s.ctx, crd)
 		if err != nil {
 			return err
 		}
@@ -32,7 +32,7 @@ func (s *session) applyCRDs(c loaded) error {
 			existing = append(existing, live)
 		}
 		if s.DryRun {
-			change, err := s.api.DiffObject(s.ctx, crd, fieldManager)
+			change, err := s.api.Manifests.DiffObject(s.ctx, crd, fieldManager)
 			if s.changes = append(s.changes, change); err != nil {
 				return err
 			}

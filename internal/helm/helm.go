@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Releases acts on the releases of one cluster. It implements activities.AddonAPI, together with kube.Client.
+// Releases acts on the releases of one cluster. It implements activities.AddonAPI, together with kube.Health.
 type Releases struct {
 	// API is a client that was made of Kubeconfig and Node.
 	API        *kube.Client
@@ -84,7 +84,7 @@ func (h Releases) CompareRelease(ctx context.Context, r cluster.Release) ([]clus
 		return nil, err
 	}
 	for _, obj := range objects {
-		change, err := h.API.DiffObject(ctx, obj, manager)
+		change, err := h.API.Manifests.DiffObject(ctx, obj, manager)
 		if err != nil {
 			return out, err
 		}

@@ -66,7 +66,7 @@ func (s *session) settleHooks(await bool) error {
 		if h.LastRun.Phase != release.HookPhaseRunning && h.LastRun.Phase != release.HookPhaseUnknown {
 			continue
 		}
-		live, err := s.api.Find(s.ctx, s.hookObject(h))
+		live, err := s.api.Manifests.Find(s.ctx, s.hookObject(h))
 		if err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ func (s *session) install() error {
 			return err
 		}
 	}
-	if err := s.api.ApplyObject(s.ctx, namespace, namespaceManager); err != nil {
+	if err := s.api.Manifests.ApplyObject(s.ctx, namespace, namespaceManager); err != nil {
 		return err
 	}
 	if err := s.settle(); err != nil {
@@ -73,7 +73,7 @@ func (s *session) install() error {
 		return cmp.Or(err, error(fault.New(fault.Unavailable, "store the release", "the Kubernetes API has not taken it")))
 	}
 	objects, err := s.objects(next.Manifest)
-	return cmp.Or(err, s.api.AwaitKinds(s.ctx, objects))
+	return cmp.Or(err, s.api.Manifests.AwaitKinds(s.ctx, objects))
 }
 
 // refuseOthers checks who owns the objects of a release that Ichor has not installed yet, before its namespace and definitions change.
@@ -221,5 +221,5 @@ func (s *session) takeLabelsBack() error {
 	if s.DryRun || s.SharedNamespace {
 		return nil
 	}
-	return s.api.TakeLabelsBack(s.ctx, s.Namespace, namespaceManager)
+	return s.api.Manifests.TakeLabelsBack(s.ctx, s.Namespace, namespaceManager)
 }

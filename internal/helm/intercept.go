@@ -118,7 +118,7 @@ func (c objectClient) apply(list helmkube.ResourceList, send func() (*helmkube.R
 	err := c.save()
 	if err != nil || has(c.s.current, appliedLabel) {
 		for _, info := range list {
-			live, findErr := c.s.api.Find(c.s.ctx, objectOf(info))
+			live, findErr := c.s.api.Manifests.Find(c.s.ctx, objectOf(info))
 			if err = cmp.Or(err, findErr); err == nil && live == nil {
 				_, err = c.Client.Create(helmkube.ResourceList{info})
 			}
@@ -139,7 +139,7 @@ func (c objectClient) Create(list helmkube.ResourceList, options ...helmkube.Cli
 		return c.apply(list, func() (*helmkube.Result, error) { return c.Client.Create(list, options...) })
 	}
 	for _, info := range list {
-		live, err := c.s.api.Find(c.s.ctx, objectOf(info))
+		live, err := c.s.api.Manifests.Find(c.s.ctx, objectOf(info))
 		if live != nil && cluster.RunsOnce(live.GetKind()) {
 			_, errs := c.Delete(helmkube.ResourceList{info}, metav1.DeletePropagationBackground)
 			err = errors.Join(errs...)
@@ -187,7 +187,7 @@ func (c objectClient) Delete(list helmkube.ResourceList, policy metav1.DeletionP
 	}
 	_ = wait.PollUntilContextTimeout(c.s.ctx, 200*time.Millisecond, limit, true, func(ctx context.Context) (bool, error) {
 		list = list.Filter(func(info *resource.Info) bool {
-			live, err := c.s.api.Find(ctx, objectOf(info))
+			live, err := c.s.api.Manifests.Find(ctx, objectOf(info))
 			return err != nil || live != nil && live.GetDeletionTimestamp() != nil
 		})
 		return len(list) == 0, nil

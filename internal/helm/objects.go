@@ -18,7 +18,7 @@ import (
 func (s *session) objects(manifest string) ([]*unstructured.Unstructured, error) {
 	objects, err := kube.Decode("of addon "+s.Name, []byte(manifest))
 	for _, obj := range objects {
-		s.api.DefaultNamespace(obj, s.Namespace)
+		s.api.Manifests.DefaultNamespace(obj, s.Namespace)
 		s.mark(obj)
 	}
 	return objects, err
@@ -42,7 +42,7 @@ func (s *session) existing(objects []*unstructured.Unstructured) ([]*unstructure
 	var out []*unstructured.Unstructured
 	known := keysOf(had)
 	for _, obj := range objects {
-		live, err := s.api.Find(s.ctx, obj)
+		live, err := s.api.Manifests.Find(s.ctx, obj)
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (s *session) takeOver(existing []*unstructured.Unstructured, manager string
 		if manager != fieldManager {
 			mark = func(*unstructured.Unstructured) {}
 		}
-		if err := s.api.HandOver(s.ctx, live, manager, mark); err != nil {
+		if err := s.api.Manifests.HandOver(s.ctx, live, manager, mark); err != nil {
 			return err
 		}
 	}
@@ -94,7 +94,7 @@ func (s *session) notOurs(objects []*unstructured.Unstructured) (string, error) 
 		return "Ichor has made no revision of it", nil
 	}
 	for _, obj := range objects {
-		live, err := s.api.Find(s.ctx, obj)
+		live, err := s.api.Manifests.Find(s.ctx, obj)
 		if err != nil || live != nil && !isNamespace(obj) && controllerOf(live) != "" && (controllerOf(obj) == "" || !has(s.last, revisionLabel)) {
 			return "a GitOps controller manages its objects", err
 		}
@@ -105,9 +105,9 @@ func (s *session) notOurs(objects []*unstructured.Unstructured) (string, error) 
 // deletable returns those of some objects of the release that may be deleted, and notes what becomes of each.
 func (s *session) deletable(objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
 	var out []*unstructured.Unstructured
-	keeps, others := s.api.Keeps(s.ctx), s.others()
+	keeps, others := s.api.Manifests.Keeps(s.ctx), s.others()
 	for _, obj := range objects {
-		live, err := s.api.Find(s.ctx, obj)
+		live, err := s.api.Manifests.Find(s.ctx, obj)
 		if err != nil {
 			return nil, err
 		}
@@ -120,7 +120,7 @@ func (s *session) deletable(objects []*unstructured.Unstructured) ([]*unstructur
 			return nil, err
 		case others[keyOf(obj)]:
 			if !s.DryRun && kube.AppliedBy(live, kube.FieldManager) { // otherwise it could never be pruned
-				err = s.api.Disown(s.ctx, live, fieldManager, releaseName, releaseNamespace)
+				err = s.api.Manifests.Disown(s.ctx, live, fieldManager, releaseName, releaseNamespace)
 			}
 		case why != "":
 			s.note(obj, cluster.ChangeLeft, why)
@@ -142,7 +142,7 @@ func (s *session) others() map[string]bool {
 	if s.ofOthers == nil {
 		objects, _ := kube.Decode("of the spec", bytes.Join(s.Others, []byte("\n---\n"))) // they were checked before they were stored
 		for _, obj := range objects {
-			s.api.DefaultNamespace(obj, "default")
+			s.api.Manifests.DefaultNamespace(obj, "default")
 		}
 		s.ofOthers = keysOf(objects)
 	}
@@ -205,11 +205,11 @@ func with(have, more map[string]string) map[string]string {
 // apply applies objects in Helm's name, and waits until the kinds of the definitions among them are served.
 func (s *session) apply(objects []*unstructured.Unstructured) error {
 	for _, obj := range objects {
-		if err := s.api.ApplyObject(s.ctx, obj, fieldManager); err != nil {
+		if err := s.api.Manifests.ApplyObject(s.ctx, obj, fieldManager); err != nil {
 			return err
 		}
 	}
-	return s.api.AwaitKinds(s.ctx, objects)
+	return s.api.Manifests.AwaitKinds(s.ctx, objects)
 }
 
 // hookObject returns the object of a hook. One without a name is not found.

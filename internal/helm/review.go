@@ -47,7 +47,7 @@ func (s *session) tryObjects(objects []*unstructured.Unstructured, prepared bool
 		if isCRD(obj) && !s.DryRun {
 			continue
 		}
-		change, err := s.api.DiffObject(s.ctx, obj, manager)
+		change, err := s.api.Manifests.DiffObject(s.ctx, obj, manager)
 		switch status := fault.HTTPStatusOf(err); {
 		case err == nil:
 		case fault.Is(err, fault.Invalid) && (status == http.StatusUnprocessableEntity || status == http.StatusInternalServerError) &&

@@ -22,12 +22,12 @@ import (
 // Services without the load balancer that they ask for, APIs that are not served, and objects whose own controller says so. An
 // object that is gone is not healthy, except for Jobs, which may be deleted after their end. Errors: Invalid as of Decode; others when the
 // API does not answer.
-func (c *Client) AddonHealth(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectProblem, error) {
+func (h *Health) AddonHealth(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectProblem, error) {
 	objects, err := Decode("of addon "+name, manifest)
 	if err != nil {
 		return nil, err
 	}
-	away, err := notReady(ctx, c)
+	away, err := h.nodes.notReady(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (c *Client) AddonHealth(ctx context.Context, name string, manifest []byte) 
 			continue
 		}
 		op := "read " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName())
-		resource, err := c.resource(obj)
+		resource, err := h.manifests.resource(obj)
 		if meta.IsNoMatchError(err) {
 			out = append(out, problemOf(obj, "its kind is not served"))
 			continue
@@ -60,11 +60,11 @@ func (c *Client) AddonHealth(ctx context.Context, name string, manifest []byte) 
 			continue
 		}
 		if selector != nil {
-			pods, err := c.core.Pods(live.GetNamespace()).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(selector)})
+			pods, err := h.all.CoreV1().Pods(live.GetNamespace()).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(selector)})
 			if err != nil {
 				return nil, apiError(op, err)
 			}
-			why = strings.TrimSuffix(why+": "+cmp.Or(podProblem(pods.Items), c.refusedPod(ctx, live)), ": ")
+			why = strings.TrimSuffix(why+": "+cmp.Or(podProblem(pods.Items), h.refusedPod(ctx, live)), ": ")
 		}
 		out = append(out, problemOf(live, why))
 	}
@@ -141,14 +141,14 @@ func podProblem(pods []corev1.Pod) string {
 }
 
 // refusedPod returns why the API server refuses the pods of a workload, as Pod Security does; empty if that is not known.
-func (c *Client) refusedPod(ctx context.Context, live *unstructured.Unstructured) string {
+func (h *Health) refusedPod(ctx context.Context, live *unstructured.Unstructured) string {
 	for _, state := range conditionsOf(live) { // of a Deployment, whose ReplicaSet has the events
 		if state.kind == "ReplicaFailure" && state.status == "True" {
 			return state.message
 		}
 	}
 	which := metav1.ListOptions{FieldSelector: "reason=FailedCreate,involvedObject.uid=" + string(live.GetUID()), Limit: 1}
-	if events, err := c.core.Events(live.GetNamespace()).List(ctx, which); err == nil && len(events.Items) > 0 {
+	if events, err := h.all.CoreV1().Events(live.GetNamespace()).List(ctx, which); err == nil && len(events.Items) > 0 {
 		return events.Items[0].Message
 	}
 	return ""

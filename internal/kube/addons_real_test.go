@@ -20,17 +20,17 @@ import (
 // Prune leaves what an install hook has created, although later renderings lack it.
 func hooksOfAddons(t *testing.T, c *kube.Client) {
 	key := []byte("{apiVersion: v1, kind: Secret, metadata: {name: key, annotations: {helm.sh/hook: pre-install}}, stringData: {a: b}}")
-	if err := c.Apply(t.Context(), "key", key); err != nil {
+	if err := c.Manifests.Apply(t.Context(), "key", key); err != nil {
 		t.Fatal(err)
 	}
-	changes, err := c.Prune(t.Context(), [][]byte{key}, nil)
+	changes, err := c.Manifests.Prune(t.Context(), [][]byte{key}, nil)
 	if err != nil || len(changes) != 1 || changes[0].Change != cluster.ChangeLeft {
 		t.Errorf("the Secret of the hook: %+v, %v", changes, err)
 	}
-	if err := c.Apply(t.Context(), "key", []byte("{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {a: b}}")); err != nil {
+	if err := c.Manifests.Apply(t.Context(), "key", []byte("{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {a: b}}")); err != nil {
 		t.Fatal(err)
 	}
-	changes, err = c.Prune(t.Context(), [][]byte{key}, nil)
+	changes, err = c.Manifests.Prune(t.Context(), [][]byte{key}, nil)
 	if err != nil || len(changes) != 1 || changes[0].Change != cluster.ChangeLeft {
 		t.Errorf("the same Secret without its annotation: %+v, %v", changes, err)
 	}
@@ -67,7 +67,7 @@ spec:
 `
 	for name, with := range map[string]string{"emptied": "", "in-use": workload, "scheduled": scheduled, "ending": ending, "by-hand": ""} {
 		addon := []byte("{apiVersion: v1, kind: Namespace, metadata: {name: " + name + ", labels: {example.com/by: ichor}}}\n" + with)
-		if err := c.Apply(ctx, name, addon); err != nil {
+		if err := c.Manifests.Apply(ctx, name, addon); err != nil {
 			t.Fatal(err)
 		}
 		opts := metav1.PatchOptions{FieldManager: "kubectl-label"}
@@ -99,7 +99,7 @@ spec:
 			want["example.com/by"] = "ichor"
 		}
 		for range 2 {
-			if _, err := c.Prune(ctx, [][]byte{addon}, nil); err != nil {
+			if _, err := c.Manifests.Prune(ctx, [][]byte{addon}, nil); err != nil {
 				t.Fatal(err)
 			}
 			got, err := namespaces.Get(ctx, name, metav1.GetOptions{})
@@ -124,11 +124,11 @@ func healthOfAddons(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 `, name, replicas, name, name)
 	}
 	manifest := []byte(deployment("none", 0) + deployment("web", 1) + "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: healthy}}")
-	if err := c.Apply(ctx, "healthy", manifest); err != nil {
+	if err := c.Manifests.Apply(ctx, "healthy", manifest); err != nil {
 		t.Fatal(err)
 	}
 	const balanced = "{apiVersion: v1, kind: Service, metadata: {name: web, namespace: healthy}, spec: {type: LoadBalancer, ports: [{port: 80}]}}"
-	if err := c.Apply(ctx, "healthy", []byte(balanced)); err != nil {
+	if err := c.Manifests.Apply(ctx, "healthy", []byte(balanced)); err != nil {
 		t.Fatal(err)
 	}
 	manifest = append(manifest, "\n---\n"+balanced+"\n---\n{apiVersion: absent.example.com/v1, kind: Thing, metadata: {name: thing}}"...)
@@ -142,7 +142,7 @@ func healthOfAddons(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 		{Object: "Thing thing", Problem: "its kind is not served", Command: "kubectl describe thing.absent.example.com thing"},
 	}
 	eventually(t, "the health that the controllers report", func() error {
-		got, err := c.AddonHealth(ctx, "healthy", manifest)
+		got, err := c.Health.AddonHealth(ctx, "healthy", manifest)
 		if err != nil {
 			return err
 		}

@@ -109,8 +109,8 @@ func rank(obj *unstructured.Unstructured) int {
 	}
 }
 
-// manifests applies and compares manifests. It owns the mapper, which knows the kinds that the API serves.
-type manifests struct {
+// Manifests applies, compares and prunes manifests and their objects. It owns the mapper, which knows the kinds that the API serves.
+type Manifests struct {
 	core    corev1.CoreV1Interface
 	dynamic dynamic.Interface
 	mapper  *restmapper.DeferredDiscoveryRESTMapper
@@ -120,7 +120,7 @@ type manifests struct {
 // sets. Objects whose kind the API does not serve yet, or whose namespace is
 // missing, do not stop the others; the error is NotYet then and names them.
 // Repeating ends in the same state.
-func (m *manifests) Apply(ctx context.Context, name string, manifest []byte) error {
+func (m *Manifests) Apply(ctx context.Context, name string, manifest []byte) error {
 	objects, err := Decode(name, manifest)
 	if err != nil {
 		return err
@@ -144,11 +144,11 @@ func (m *manifests) Apply(ctx context.Context, name string, manifest []byte) err
 }
 
 // ApplyObject is Apply for one object, in the name of a field manager.
-func (m *manifests) ApplyObject(ctx context.Context, obj *unstructured.Unstructured, manager string) error {
+func (m *Manifests) ApplyObject(ctx context.Context, obj *unstructured.Unstructured, manager string) error {
 	return m.applyObject(ctx, "", obj, manager)
 }
 
-func (m *manifests) applyObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) error {
+func (m *Manifests) applyObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) error {
 	op := "apply " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()) + of
 	resource, err := m.resource(obj)
 	if err != nil {
@@ -166,7 +166,7 @@ func (m *manifests) applyObject(ctx context.Context, of string, obj *unstructure
 
 // mapping finds the resource of an object's kind. What the API serves is asked
 // again when the kind is not known: its definition may be new.
-func (m *manifests) mapping(obj *unstructured.Unstructured) (*meta.RESTMapping, error) {
+func (m *Manifests) mapping(obj *unstructured.Unstructured) (*meta.RESTMapping, error) {
 	gvk := obj.GroupVersionKind()
 	mapping, err := m.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
 	if meta.IsNoMatchError(err) {
@@ -177,7 +177,7 @@ func (m *manifests) mapping(obj *unstructured.Unstructured) (*meta.RESTMapping, 
 }
 
 // resource finds where an object is read and written.
-func (m *manifests) resource(obj *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
+func (m *Manifests) resource(obj *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	mapping, err := m.mapping(obj)
 	if err != nil {
 		return nil, err

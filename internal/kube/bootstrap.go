@@ -37,7 +37,7 @@ var talosManagers = []string{BootstrapManager, "talosctl"}
 //
 // It is safe to repeat. An object that is refused does not stop the others; the error names all of them:
 // Invalid, Conflict, or NotYet when a kind or a namespace does not exist yet.
-func (m *manifests) Bootstrap(ctx context.Context, manifest []byte, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
+func (m *Manifests) Bootstrap(ctx context.Context, manifest []byte, opts cluster.BootstrapOptions) ([]cluster.ObjectChange, error) {
 	objects, err := Decode("rendered by Talos", manifest)
 	if err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func bootstrapRank(obj *unstructured.Unstructured) int {
 }
 
 // bootstrapObject applies one object, or pretends to.
-func (m *manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstructured, inventory map[objectKey]bool, dry bool) (cluster.ObjectChange, error) {
+func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstructured, inventory map[objectKey]bool, dry bool) (cluster.ObjectChange, error) {
 	out := cluster.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName()}
 	op := "apply " + describe(out.Kind, out.Namespace, out.Name)
 	resource, err := m.resource(obj)
@@ -145,7 +145,7 @@ func (m *manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 
 // setScope puts an object where its kind belongs: manifests may name a namespace for
 // what has none, and none for what has one.
-func (m *manifests) setScope(obj *unstructured.Unstructured) error {
+func (m *Manifests) setScope(obj *unstructured.Unstructured) error {
 	gvk := obj.GroupVersionKind()
 	mapping, err := m.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
 	switch {

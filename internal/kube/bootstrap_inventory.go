@@ -36,7 +36,7 @@ func keyOf(obj *unstructured.Unstructured) objectKey {
 
 // inventory is what Talos has applied once. Releases before 1.13 keep none, which
 // is empty.
-func (m *manifests) inventory(ctx context.Context) (map[objectKey]bool, error) {
+func (m *Manifests) inventory(ctx context.Context) (map[objectKey]bool, error) {
 	cm, err := m.core.ConfigMaps(inventoryNamespace).Get(ctx, inventoryName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -78,7 +78,7 @@ func cutLast(s string) (before, after string, found bool) {
 
 // notRendered are the objects that the inventory names, that exist and that are not
 // rendered any more, sorted.
-func (m *manifests) notRendered(ctx context.Context, inventory map[objectKey]bool, rendered []*unstructured.Unstructured) ([]cluster.ObjectChange, error) {
+func (m *Manifests) notRendered(ctx context.Context, inventory map[objectKey]bool, rendered []*unstructured.Unstructured) ([]cluster.ObjectChange, error) {
 	gone := make(map[objectKey]bool, len(inventory))
 	for key := range inventory {
 		gone[key] = true
@@ -108,7 +108,7 @@ func (m *manifests) notRendered(ctx context.Context, inventory map[objectKey]boo
 }
 
 // find reads an object in whatever version the API serves; nil when there is none.
-func (m *manifests) find(ctx context.Context, key objectKey) (*unstructured.Unstructured, error) {
+func (m *Manifests) find(ctx context.Context, key objectKey) (*unstructured.Unstructured, error) {
 	op := "read " + key.String()
 	mapping, err := m.mapper.RESTMapping(schema.GroupKind{Group: key.group, Kind: key.kind})
 	if meta.IsNoMatchError(err) {

@@ -93,7 +93,7 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 	system := clientset.CoreV1().ConfigMaps("kube-system")
 	boot := func(manifest []byte, opts cluster.BootstrapOptions) []string {
 		t.Helper()
-		changes, err := c.Bootstrap(ctx, manifest, opts)
+		changes, err := c.Manifests.Bootstrap(ctx, manifest, opts)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,7 +142,7 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 		}
 	}
 	// The spec's own manifest says something else about an object of Talos.
-	if err := c.Apply(ctx, "mine",
+	if err := c.Manifests.Apply(ctx, "mine",
 		[]byte("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: boot-config, namespace: kube-system}\ndata: {Corefile: mine, more: x}\n")); err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +202,7 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 		[]byte("---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: boot-dns, namespace: kube-system}\n"+
 			"spec: {selector: {matchLabels: {k8s-app: else}}, template: {metadata: {labels: {k8s-app: else}}, spec: {containers: [{name: dns, image: i}]}}}\n"+
 			"---\napiVersion: late.example.com/v1\nkind: Thing\nmetadata: {name: t}\n"))
-	changes, err := c.Bootstrap(ctx, bad, cluster.BootstrapOptions{})
+	changes, err := c.Manifests.Bootstrap(ctx, bad, cluster.BootstrapOptions{})
 	if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), "2 of 5 objects") ||
 		!strings.Contains(err.Error(), "Deployment kube-system/boot-dns") ||
 		!strings.Contains(err.Error(), "Thing t") || strings.Contains(err.Error(), bootCanary) {
@@ -214,14 +214,14 @@ func talosManifests(t *testing.T, c *kube.Client, clientset kubernetes.Interface
 
 	// No kubelet runs pods here, so a Deployment of five waits for ever and a DaemonSet
 	// has nothing to do.
-	if err := c.RolledOut(ctx, cluster.WorkloadRef{Kind: "Deployment", Namespace: "kube-system", Name: "boot-dns"}); fault.KindOf(err) != fault.NotYet {
+	if err := c.Health.RolledOut(ctx, cluster.WorkloadRef{Kind: "Deployment", Namespace: "kube-system", Name: "boot-dns"}); fault.KindOf(err) != fault.NotYet {
 		t.Errorf("rolled out: %v", err)
 	}
 	eventually(t, "the DaemonSet is seen", func() error {
-		return c.RolledOut(ctx, cluster.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-flannel"})
+		return c.Health.RolledOut(ctx, cluster.WorkloadRef{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-flannel"})
 	}, fault.NotYet)
 	for _, kind := range []string{"Deployment", "DaemonSet", "Job"} {
-		if err := c.RolledOut(ctx, cluster.WorkloadRef{Kind: kind, Namespace: "kube-system", Name: "no-such"}); err != nil {
+		if err := c.Health.RolledOut(ctx, cluster.WorkloadRef{Kind: kind, Namespace: "kube-system", Name: "no-such"}); err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}

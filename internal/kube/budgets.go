@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
 
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -24,9 +25,9 @@ import (
 // healthy, those that the controller cannot compute, and pairs that share a pod,
 // which the eviction API refuses. A budget that merely waits for pods to get
 // healthy is none, nor one without pods.
-func (c *Client) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
+func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
 	const op = "list pod disruption budgets"
-	list, err := c.policy.PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	list, err := dr.all.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError(op, err)
 	}
@@ -36,11 +37,11 @@ func (c *Client) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error) {
 	}
 	var out []plan.StuckBudget
 	for namespace, budgets := range byNamespace {
-		pods, err := c.core.Pods(namespace).List(ctx, metav1.ListOptions{})
+		pods, err := dr.all.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return nil, apiError("list pods of namespace "+namespace, err)
 		}
-		workloads := &workloads{client: c, namespace: namespace, seen: map[types.UID]workload{}}
+		workloads := &workloads{apps: dr.all.AppsV1(), namespace: namespace, seen: map[types.UID]workload{}}
 		for i := range budgets {
 			b := &budgets[i]
 			reason, err := whyStuck(ctx, b, pods.Items, workloads)
@@ -181,7 +182,7 @@ func sharedPods(ctx context.Context, budgets []policyv1.PodDisruptionBudget, pod
 
 // workloads reads the controllers of the pods of one namespace.
 type workloads struct {
-	client    *Client
+	apps      appsclient.AppsV1Interface
 	namespace string
 	seen      map[types.UID]workload // by the uid of a pod's controller
 }
@@ -247,23 +248,22 @@ func (w *workloads) of(ctx context.Context, owner *metav1.OwnerReference) (workl
 		return known, nil
 	}
 	out := workload{uid: owner.UID}
-	apps := w.client.all.AppsV1()
 	var err error
 	switch owner.Kind {
 	case "StatefulSet":
-		set, e := apps.StatefulSets(w.namespace).Get(ctx, owner.Name, metav1.GetOptions{})
+		set, e := w.apps.StatefulSets(w.namespace).Get(ctx, owner.Name, metav1.GetOptions{})
 		if err = e; err == nil {
 			out.replicas, out.plain, out.labels = replicasOf(set.Spec.Replicas), len(set.OwnerReferences) == 0, set.Spec.Template.Labels
 		}
 	case "ReplicaSet":
-		set, e := apps.ReplicaSets(w.namespace).Get(ctx, owner.Name, metav1.GetOptions{})
+		set, e := w.apps.ReplicaSets(w.namespace).Get(ctx, owner.Name, metav1.GetOptions{})
 		if err = e; err != nil {
 			break
 		}
 		out.replicas, out.plain, out.labels = replicasOf(set.Spec.Replicas), len(set.OwnerReferences) == 0, set.Spec.Template.Labels
 		// During a rollout a Deployment has several sets.
 		if above := metav1.GetControllerOf(set); above != nil && above.Kind == "Deployment" {
-			deployment, e := apps.Deployments(w.namespace).Get(ctx, above.Name, metav1.GetOptions{})
+			deployment, e := w.apps.Deployments(w.namespace).Get(ctx, above.Name, metav1.GetOptions{})
 			if err = e; err == nil {
 				out.uid, out.replicas, out.plain = above.UID, replicasOf(deployment.Spec.Replicas), len(deployment.OwnerReferences) == 0
 			}

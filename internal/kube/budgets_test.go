@@ -132,7 +132,7 @@ func TestStuckBudgets(t *testing.T) {
 		}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got, err := holding(fake.NewClientset(tc.objects...)).StuckBudgets(t.Context())
+			got, err := holding(fake.NewClientset(tc.objects...)).Drainer.StuckBudgets(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -199,7 +199,7 @@ func TestBudgetsThatMayNotHoldADrain(t *testing.T) {
 			}
 			// The API counts a pod's budgets before it reads their policies.
 			certain := name == "" || why == "shared" && b.Spec.UnhealthyPodEvictionPolicy != nil
-			got, err := holding(fake.NewSimpleClientset(all...)).StuckBudgets(t.Context())
+			got, err := holding(fake.NewSimpleClientset(all...)).Drainer.StuckBudgets(t.Context())
 			if err != nil || len(got) != 1 || (len(got[0].Nodes) > 0) != certain || strings.Contains(got[0].Reason, "no scale") != (why == "not computable") {
 				t.Errorf("%s, %s: %+v, %v", name, why, got, err)
 			}
@@ -213,7 +213,7 @@ func TestStuckBudgetsDoNotHideErrors(t *testing.T) {
 		api.PrependReactor("*", resource, func(clienttesting.Action) (bool, runtime.Object, error) {
 			return true, nil, apierrors.NewServiceUnavailable("starting")
 		})
-		if _, err := holding(api).StuckBudgets(t.Context()); fault.KindOf(err) != fault.Unavailable {
+		if _, err := holding(api).Drainer.StuckBudgets(t.Context()); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("%s: %v", resource, err)
 		}
 	}

@@ -19,9 +19,9 @@ const annotationConfigVersion = "talos.dev/config-version"
 // StaticPod looks at the mirror pod of a control plane's component, for example
 // "kube-apiserver". A pod that ends is not ready. Error: NotFound when the node has
 // none.
-func (c *Client) StaticPod(ctx context.Context, node, component string) (cluster.StaticPod, error) {
+func (h *Health) StaticPod(ctx context.Context, node, component string) (cluster.StaticPod, error) {
 	op := "read the " + component + " of node " + node
-	p, err := c.core.Pods(metav1.NamespaceSystem).Get(ctx, component+"-"+node, metav1.GetOptions{})
+	p, err := h.all.CoreV1().Pods(metav1.NamespaceSystem).Get(ctx, component+"-"+node, metav1.GetOptions{})
 	if err != nil {
 		return cluster.StaticPod{}, apiError(op, err)
 	}
@@ -55,7 +55,7 @@ var leadingVersion = regexp.MustCompile(`^v?[0-9]+\.[0-9]+(\.[0-9]+)?`)
 // AutoscalerVersion is the version of the Cluster Autoscaler that runs in the
 // cluster as a Deployment, "v1.36.0"; the lowest when there are several, empty
 // when there is none or its version is not known.
-func (c *Client) AutoscalerVersion(ctx context.Context) (string, error) {
+func (c *Compatibility) AutoscalerVersion(ctx context.Context) (string, error) {
 	var lowest *cluster.Version
 	list, err := c.all.AppsV1().Deployments(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {

@@ -71,7 +71,7 @@ func TestStaticPod(t *testing.T) {
 		{"on another node", mirror("kube-apiserver", image, func(p *corev1.Pod) { p.Spec.NodeName = "m" }), cluster.StaticPod{}, fault.NotFound},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got, err := holding(fake.NewClientset(tc.pod)).StaticPod(t.Context(), "n", "kube-apiserver")
+			got, err := holding(fake.NewClientset(tc.pod)).Health.StaticPod(t.Context(), "n", "kube-apiserver")
 			if fault.KindOf(err) != tc.kind {
 				t.Fatalf("error %v", err)
 			}
@@ -110,7 +110,7 @@ func TestAutoscalerVersion(t *testing.T) {
 		{"something like it", []runtime.Object{running("a", "x/not-cluster-autoscaler:v1.0.0"), running("b", "x/cluster-autoscaler/docs:v1.0.0")}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got, err := holding(fake.NewClientset(tc.objects...)).AutoscalerVersion(t.Context())
+			got, err := holding(fake.NewClientset(tc.objects...)).Compatibility.AutoscalerVersion(t.Context())
 			if err != nil || got != tc.want {
 				t.Errorf("got %q, want %q: %v", got, tc.want, err)
 			}

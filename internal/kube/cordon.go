@@ -27,13 +27,13 @@ const (
 // CordonNode makes a node unschedulable and taints it, so that no new pod gets
 // there, and returns the uid of its object. UncordonNode does not undo that. Safe to repeat. Errors: NotFound; Conflict
 // when the node changed in between, to be repeated.
-func (c *Client) CordonNode(ctx context.Context, id cluster.NodeID) (uid string, err error) {
-	return c.cordon(ctx, id, func(*corev1.Node) string { return "" })
+func (o *NodeObjects) CordonNode(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+	return o.cordon(ctx, id, func(*corev1.Node) string { return "" })
 }
 
 // CordonForRemoval is CordonNode for a deletion that UncordonNode can take back, unless it was final already.
-func (c *Client) CordonForRemoval(ctx context.Context, id cluster.NodeID) (uid string, err error) {
-	return c.cordon(ctx, id, func(n *corev1.Node) string {
+func (o *NodeObjects) CordonForRemoval(ctx context.Context, id cluster.NodeID) (uid string, err error) {
+	return o.cordon(ctx, id, func(n *corev1.Node) string {
 		held, _ := heldBy("", n) // a hold that cannot be read counts as none
 		switch i := slices.IndexFunc(n.Spec.Taints, isDeleting); {
 		case i >= 0:
@@ -45,9 +45,9 @@ func (c *Client) CordonForRemoval(ctx context.Context, id cluster.NodeID) (uid s
 	})
 }
 
-func (c *Client) cordon(ctx context.Context, id cluster.NodeID, value func(*corev1.Node) string) (uid string, err error) {
+func (o *NodeObjects) cordon(ctx context.Context, id cluster.NodeID, value func(*corev1.Node) string) (uid string, err error) {
 	op := "cordon node " + id.Name
-	n, err := c.getNode(ctx, op, id)
+	n, err := o.getNode(ctx, op, id)
 	if err != nil {
 		return "", err
 	}
@@ -61,13 +61,13 @@ func (c *Client) cordon(ctx context.Context, id cluster.NodeID, value func(*core
 	if err != nil {
 		return "", fault.Wrap(fault.Internal, op, err)
 	}
-	_, err = c.core.Nodes().Patch(ctx, id.Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
+	_, err = o.core.Nodes().Patch(ctx, id.Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
 	return string(n.UID), apiError(op, err)
 }
 
 // UncordonNode undoes CordonForRemoval, and nothing else: a node that was cordoned before stays so. Safe to repeat. Error: NotFound.
-func (c *Client) UncordonNode(ctx context.Context, name string) error {
-	return c.changeNode(ctx, "uncordon node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
+func (o *NodeObjects) UncordonNode(ctx context.Context, name string) error {
+	return o.changeNode(ctx, "uncordon node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
 		if removalOf(n) == "" {
 			return nil, nil
 		}
@@ -83,8 +83,8 @@ func (c *Client) UncordonNode(ctx context.Context, name string) error {
 
 // KeepNode lets a node run pods again whose deletion Ichor or the Cluster Autoscaler has begun.
 // A node that only a person has cordoned stays so. Safe to repeat. Error: NotFound.
-func (c *Client) KeepNode(ctx context.Context, name string) error {
-	return c.changeNode(ctx, "keep node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
+func (o *NodeObjects) KeepNode(ctx context.Context, name string) error {
+	return o.changeNode(ctx, "keep node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
 		taints := slices.DeleteFunc(slices.Clone(n.Spec.Taints), func(t corev1.Taint) bool { return isDeleting(t) || t.Key == cluster.AutoscalerTaint })
 		if len(taints) == len(n.Spec.Taints) {
 			return nil, nil

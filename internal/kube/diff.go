@@ -24,7 +24,7 @@ import (
 // server-side apply. Nothing changes. Objects that are not in the manifest do not occur, since Apply does
 // not change them. Objects whose namespace or kind does not exist yet are ChangeCreated. Errors: Invalid
 // as of Decode, and when the API refuses an object.
-func (m *manifests) DiffManifests(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error) {
+func (m *Manifests) DiffManifests(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error) {
 	objects, err := Decode(name, manifest)
 	if err != nil {
 		return nil, err
@@ -42,11 +42,11 @@ func (m *manifests) DiffManifests(ctx context.Context, name string, manifest []b
 }
 
 // DiffObject is DiffManifests for one object, in the name of a field manager.
-func (m *manifests) DiffObject(ctx context.Context, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
+func (m *Manifests) DiffObject(ctx context.Context, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
 	return m.diffObject(ctx, "", obj, manager)
 }
 
-func (m *manifests) diffObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
+func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
 	op := "compare " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()) + of
 	out := cluster.ObjectChange{
 		APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName(), Change: cluster.ChangeCreated,

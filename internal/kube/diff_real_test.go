@@ -42,7 +42,7 @@ metadata: {name: boot}
 		canary+"}\n---\napiVersion: late.example.com/v1\nkind: Thing\nmetadata: {name: t}\n")...)
 	show := func(manifest []byte) []string {
 		t.Helper()
-		changes, err := c.DiffManifests(ctx, "bootstrap", manifest)
+		changes, err := c.Manifests.DiffManifests(ctx, "bootstrap", manifest)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ metadata: {name: boot}
 	if _, err := clientset.CoreV1().Namespaces().Get(ctx, "boot", metav1.GetOptions{}); err == nil {
 		t.Error("the diff made something")
 	}
-	if err := c.Apply(ctx, "bootstrap", old); fault.KindOf(err) != fault.NotYet {
+	if err := c.Manifests.Apply(ctx, "bootstrap", old); fault.KindOf(err) != fault.NotYet {
 		t.Errorf("apply with an unknown kind: %v", err)
 	}
 	if diff := cmp.Diff([]string{
@@ -84,7 +84,7 @@ metadata: {name: boot}
 	}, show(next)); diff != "" {
 		t.Errorf("next (-want +got):\n%s", diff)
 	}
-	if err := c.Apply(ctx, "bootstrap", next); err != nil {
+	if err := c.Manifests.Apply(ctx, "bootstrap", next); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string{"Namespace /boot unchanged", "DaemonSet boot/kube-proxy unchanged", "Secret boot/token unchanged"}, show(next)); diff != "" {
@@ -94,7 +94,7 @@ metadata: {name: boot}
 		t.Errorf("what left the manifest was pruned: %v", err)
 	}
 	bad := []byte("apiVersion: v1\nkind: Secret\nmetadata: {name: bad}\nstringData: {'" + canary + " x': y}\n")
-	if _, err := c.DiffManifests(ctx, "bad", bad); fault.KindOf(err) != fault.Invalid || strings.Contains(err.Error(), `"`+canary) {
+	if _, err := c.Manifests.DiffManifests(ctx, "bad", bad); fault.KindOf(err) != fault.Invalid || strings.Contains(err.Error(), `"`+canary) {
 		t.Errorf("a manifest that would be refused: %v", err)
 	}
 }

@@ -16,10 +16,18 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
+
+// Drainer evicts the pods of nodes, and finds the disruption budgets that would block that.
+type Drainer struct {
+	all   kubernetes.Interface
+	nodes *NodeObjects
+	now   func() time.Time
+}
 
 // evictionsAtOnce is how many evictions of one node are under way; a full node
 // takes seconds then even where a webhook looks at each.
@@ -34,25 +42,25 @@ const evictionsAtOnce = 8
 // If it is not, such a pod is the error Invalid and none is evicted, and pods count until the kubelet has ended them.
 //
 // Errors: NotFound when there is no such node; Invalid, naming the pods.
-func (c *Client) DrainRound(ctx context.Context, d cluster.Drain) (cluster.DrainState, error) {
+func (dr *Drainer) DrainRound(ctx context.Context, d cluster.Drain) (cluster.DrainState, error) {
 	var out cluster.DrainState
-	n, all, err := c.podsOf(ctx, d.Node)
+	n, all, err := dr.podsOf(ctx, d.Node)
 	if err != nil {
 		return out, err
 	}
-	running, ending := c.podsToLeave(d, n, all)
-	chosen, protected, err := c.selectPods(ctx, d, running)
+	running, ending := dr.podsToLeave(d, n, all)
+	chosen, protected, err := dr.selectPods(ctx, d, running)
 	if err != nil {
 		return out, err
 	}
-	left, evicted, err := c.evictAll(ctx, append(chosen, ending...), d.Options)
-	if err = cmp.Or(err, c.noteEvicted(ctx, d.ID, n, evicted, all)); err != nil {
+	left, evicted, err := dr.evictAll(ctx, append(chosen, ending...), d.Options)
+	if err = cmp.Or(err, dr.noteEvicted(ctx, d.ID, n, evicted, all)); err != nil {
 		return out, err
 	}
 	out.Pods = slices.SortedFunc(slices.Values(append(left, protected...)), func(a, b cluster.RemainingPod) int {
 		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
 	})
-	out.Terminating = len(chosen)+len(protected) == 0 && len(out.Pods) > 0 && readiness(n) == corev1.ConditionTrue && c.endSoon(ending)
+	out.Terminating = len(chosen)+len(protected) == 0 && len(out.Pods) > 0 && readiness(n) == corev1.ConditionTrue && dr.endSoon(ending)
 	silent := readiness(n) == corev1.ConditionUnknown
 	if silent && !d.Final {
 		for i := range out.Pods {
@@ -61,13 +69,13 @@ func (c *Client) DrainRound(ctx context.Context, d cluster.Drain) (cluster.Drain
 	}
 	// A silent kubelet unmounts nothing, and a node that only gets taints runs on.
 	if len(out.Pods) == 0 && !silent && len(d.Options.Taints) == 0 {
-		out.Volumes, err = c.leftVolumes(ctx, n, all)
+		out.Volumes, err = dr.leftVolumes(ctx, n, all)
 	}
 	return out, err
 }
 
 // podsToLeave returns the pods that kubectl's filters decide on, and those that are being deleted and have not ended.
-func (c *Client) podsToLeave(d cluster.Drain, n *corev1.Node, all []corev1.Pod) (running, ending []corev1.Pod) {
+func (dr *Drainer) podsToLeave(d cluster.Drain, n *corev1.Node, all []corev1.Pod) (running, ending []corev1.Pod) {
 	note := noteOf(d.ID, n)
 	for i := range all {
 		switch p := &all[i]; {
@@ -76,7 +84,7 @@ func (c *Client) podsToLeave(d cluster.Drain, n *corev1.Node, all []corev1.Pod) 
 		case staysOnNode(p) && hasFinished(p): // kubectl would evict it, and a DaemonSet whose pods the kubelet rejects always has one
 		case p.DeletionTimestamp == nil:
 			running = append(running, *p)
-		case !staysOnNode(p) && !c.hasEnded(p, readiness(n), d.Final):
+		case !staysOnNode(p) && !dr.hasEnded(p, readiness(n), d.Final):
 			ending = append(ending, *p)
 		}
 	}
@@ -88,21 +96,21 @@ const shortGrace = 2 * time.Minute
 
 // endSoon reports whether a working kubelet removes all of these terminating pods within shortGrace. A finalizer may keep a pod
 // for ever, and one that has outlasted its grace period is stuck.
-func (c *Client) endSoon(pods []corev1.Pod) bool {
+func (dr *Drainer) endSoon(pods []corev1.Pod) bool {
 	return !slices.ContainsFunc(pods, func(p corev1.Pod) bool {
-		left := p.DeletionTimestamp.Sub(c.now())
+		left := p.DeletionTimestamp.Sub(dr.now())
 		return len(p.Finalizers) > 0 || left < 0 || left > shortGrace
 	})
 }
 
 // podsOf reads a node and its pods. Errors: NotFound when there is no such node.
-func (c *Client) podsOf(ctx context.Context, id cluster.NodeID) (*corev1.Node, []corev1.Pod, error) {
+func (dr *Drainer) podsOf(ctx context.Context, id cluster.NodeID) (*corev1.Node, []corev1.Pod, error) {
 	op := "drain node " + id.Name
-	n, err := c.getNode(ctx, op, id)
+	n, err := dr.nodes.getNode(ctx, op, id)
 	if err != nil {
 		return nil, nil, err
 	}
-	list, err := c.core.Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{
+	list, err := dr.all.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", id.Name).String(),
 	})
 	if err != nil {
@@ -126,7 +134,7 @@ const isEnding = "is terminating"
 
 // evictAll asks for the eviction of each pod once and returns those that are still there. evicted are those whose deletion it
 // has begun, also with an error.
-func (c *Client) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.DrainOptions) (left []cluster.RemainingPod, evicted []corev1.Pod, err error) {
+func (dr *Drainer) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.DrainOptions) (left []cluster.RemainingPod, evicted []corev1.Pod, err error) {
 	left = make([]cluster.RemainingPod, len(pods))
 	failed := make([]error, len(pods))
 	slots := make(chan struct{}, evictionsAtOnce)
@@ -136,7 +144,7 @@ func (c *Client) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster.D
 		calls.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			left[i].Why, failed[i] = c.evict(ctx, &pods[i], opts)
+			left[i].Why, failed[i] = evict(ctx, dr.all, &pods[i], opts)
 		})
 	}
 	calls.Wait()
@@ -162,8 +170,8 @@ const (
 
 // hasEnded reports whether a pod that is being deleted counts as ended although its object is still there. The kubelet of a
 // ready node removes the object itself. final says that the machine is deleted next.
-func (c *Client) hasEnded(p *corev1.Pod, ready corev1.ConditionStatus, final bool) bool {
-	late := c.now().Sub(p.DeletionTimestamp.Time)
+func (dr *Drainer) hasEnded(p *corev1.Pod, ready corev1.ConditionStatus, final bool) bool {
+	late := dr.now().Sub(p.DeletionTimestamp.Time)
 	switch {
 	case ready == corev1.ConditionTrue:
 		return false
@@ -205,7 +213,7 @@ func staysOnNode(p *corev1.Pod) bool {
 
 // evict asks for the eviction of one pod and says why it is still there; "" when
 // it is not.
-func (c *Client) evict(ctx context.Context, p *corev1.Pod, opts cluster.DrainOptions) (why string, err error) {
+func evict(ctx context.Context, all kubernetes.Interface, p *corev1.Pod, opts cluster.DrainOptions) (why string, err error) {
 	if p.DeletionTimestamp != nil && !endsSooner(p, opts) {
 		return isEnding, nil
 	}
@@ -215,7 +223,7 @@ func (c *Client) evict(ctx context.Context, p *corev1.Pod, opts cluster.DrainOpt
 		grace := int64(opts.GraceSeconds)
 		how.GracePeriodSeconds = &grace
 	}
-	err = c.policy.Evictions(p.Namespace).Evict(ctx, &policyv1.Eviction{
+	err = all.PolicyV1().Evictions(p.Namespace).Evict(ctx, &policyv1.Eviction{
 		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}, DeleteOptions: how,
 	})
 	switch {

@@ -207,12 +207,12 @@ func (l *lot) byKubectl(opts cluster.DrainOptions, held func() bool) string {
 func (l *lot) byIchor(c *kube.Client, d cluster.Drain, held func() bool) (end string) {
 	ctx := l.t.Context()
 	if d.Final {
-		eventually(l.t, "cordon", func() error { _, err := c.CordonNode(ctx, d.Node); return err }, fault.Conflict)
+		eventually(l.t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, d.Node); return err }, fault.Conflict)
 	} else {
-		l.must(c.HoldNode(ctx, l.name, "upgrade", true))
+		l.must(c.NodeObjects.HoldNode(ctx, l.name, "upgrade", true))
 	}
 	eventually(l.t, "drain", func() error {
-		left, err := c.DrainRound(ctx, d)
+		left, err := c.Drainer.DrainRound(ctx, d)
 		switch {
 		case fault.Is(err, fault.Invalid):
 			end = refused
@@ -244,7 +244,7 @@ func (l *lot) wantSuccessorsToStay(c *kube.Client, d cluster.Drain, apps []strin
 		return nil
 	}, fault.NotYet)
 	for i, want := range []int{0, len(apps)} {
-		left, err := c.DrainRound(l.t.Context(), d)
+		left, err := c.Drainer.DrainRound(l.t.Context(), d)
 		if err != nil || len(left.Pods) != want {
 			l.t.Errorf("drain %s: want %d pods, got %+v, %v", d.ID, want, left, err)
 		}

@@ -53,7 +53,7 @@ func TestDrainEvictsNoPodThatHasReturned(t *testing.T) {
 		for _, final := range []bool{false, true} {
 			api := fake.NewSimpleClientset(nodeNamed("n", corev1.ConditionTrue))
 			evicted, d := evicting(api), drainOf(final)
-			if err := holding(api).HoldNode(t.Context(), "n", "upgrade", true); err != nil {
+			if err := holding(api).NodeObjects.HoldNode(t.Context(), "n", "upgrade", true); err != nil {
 				t.Fatal(err)
 			}
 			round := func(comes string) {
@@ -62,7 +62,7 @@ func TestDrainEvictsNoPodThatHasReturned(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				if _, err := holding(api).DrainRound(t.Context(), d); err != nil {
+				if _, err := holding(api).Drainer.DrainRound(t.Context(), d); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -75,7 +75,7 @@ func TestDrainEvictsNoPodThatHasReturned(t *testing.T) {
 			if round(""); len(*evicted) != 2 {
 				t.Errorf("%s, final %t: two drains have evicted %v", name, final, *evicted)
 			}
-			if err := holding(api).ReleaseNode(t.Context(), "n", "upgrade"); err != nil || stateOf(t, api, "n").Annotations != nil {
+			if err := holding(api).NodeObjects.ReleaseNode(t.Context(), "n", "upgrade"); err != nil || stateOf(t, api, "n").Annotations != nil {
 				t.Errorf("%s, final %t: released: %+v, %v", name, final, stateOf(t, api, "n"), err)
 			}
 		}
@@ -101,7 +101,7 @@ func TestDrainLeavesOnlySuccessorsOfEvictedPods(t *testing.T) {
 	})
 	round := func(want ...string) {
 		t.Helper()
-		left, err := holding(api).DrainRound(t.Context(), drainOf(true))
+		left, err := holding(api).Drainer.DrainRound(t.Context(), drainOf(true))
 		var got []string
 		for _, p := range left.Pods {
 			got = append(got, p.Name)
@@ -127,7 +127,7 @@ func TestDrainLeavesFinishedPodsOfDaemonSets(t *testing.T) {
 		api := fake.NewSimpleClientset(nodeNamed("n", corev1.ConditionTrue),
 			podOn("n", "rejected", "", daemon, func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }))
 		evicted := evicting(api)
-		if left, err := holding(api).DrainRound(t.Context(), drainOf(final)); err != nil || len(left.Pods)+len(*evicted) > 0 {
+		if left, err := holding(api).Drainer.DrainRound(t.Context(), drainOf(final)); err != nil || len(left.Pods)+len(*evicted) > 0 {
 			t.Errorf("final %t: left %+v, evicted %v, %v", final, left, *evicted, err)
 		}
 	}
@@ -155,8 +155,8 @@ func TestDrainKnowsWhenNoPodCanHoldItUp(t *testing.T) {
 		api := fake.NewSimpleClientset(nodeNamed("n", tc.ready), podOn("n", "a", "ReplicaSet", endsIn(time.Second)), podOn("n", "b", "ReplicaSet", tc.pod))
 		evicting(api)
 		c := holding(api)
-		c.now = func() time.Time { return now }
-		if left, err := c.DrainRound(t.Context(), drainOf(false)); err != nil || len(left.Pods) != 2 || left.Terminating != tc.want {
+		c.Drainer.now = func() time.Time { return now }
+		if left, err := c.Drainer.DrainRound(t.Context(), drainOf(false)); err != nil || len(left.Pods) != 2 || left.Terminating != tc.want {
 			t.Errorf("%s: %+v, %v", name, left, err)
 		}
 	}
@@ -184,8 +184,8 @@ func TestDrainOfPodsThatAreBeingDeleted(t *testing.T) {
 		for _, final := range []bool{false, true} {
 			api := fake.NewClientset(nodeNamed("n", tc.ready), podOn("n", "p", "Job", ending(drainStart), tc.pod))
 			evicted, c, d := evicting(api), holding(api), drainOf(final)
-			c.now, d.Options = func() time.Time { return drainStart }, cluster.DrainSettings{Grace: cluster.Duration(tc.grace)}.Options()
-			if left, err := c.DrainRound(t.Context(), d); err != nil || len(left.Pods) != tc.left || len(*evicted) != tc.evicted {
+			c.Drainer.now, d.Options = func() time.Time { return drainStart }, cluster.DrainSettings{Grace: cluster.Duration(tc.grace)}.Options()
+			if left, err := c.Drainer.DrainRound(t.Context(), d); err != nil || len(left.Pods) != tc.left || len(*evicted) != tc.evicted {
 				t.Errorf("%s, final %t: left %+v, evicted %v, %v", tc.name, final, left, *evicted, err)
 			}
 		}
@@ -248,7 +248,7 @@ func TestDrainNamesAttachedVolumes(t *testing.T) {
 			api.PrependReactor("*", tc.failing, func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, tc.answer })
 			d := drainOf(final)
 			d.Options.Taints = tc.taints
-			left, err := holding(api).DrainRound(t.Context(), d)
+			left, err := holding(api).Drainer.DrainRound(t.Context(), d)
 			if diff := cmp.Diff(tc.want, left.Volumes); diff != "" || fault.KindOf(err) != tc.kind {
 				t.Errorf("%s, final %t: %v (-want +got):\n%s", tc.name, final, err, diff)
 			}

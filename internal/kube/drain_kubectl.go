@@ -21,9 +21,9 @@ import (
 
 // selectPods lets kubectl's filters choose the pods to evict. Those that the options protect are returned if the machine is
 // deleted next, since a group waits until they are gone. Otherwise they are the error Invalid.
-func (c *Client) selectPods(ctx context.Context, d cluster.Drain, pods []corev1.Pod) (chosen []corev1.Pod, protected []cluster.RemainingPod, err error) {
+func (dr *Drainer) selectPods(ctx context.Context, d cluster.Drain, pods []corev1.Pod) (chosen []corev1.Pod, protected []cluster.RemainingPod, err error) {
 	op := "drain node " + d.Node.Name
-	view := &podView{Interface: c.all, pods: pods, trustsOwners: d.Final}
+	view := &podView{Interface: dr.all, pods: pods, trustsOwners: d.Final}
 	helper := &drain.Helper{
 		Ctx: ctx, Client: view, Force: d.Options.Force, GracePeriodSeconds: d.Options.GraceSeconds,
 		IgnoreAllDaemonSets: true, DeleteEmptyDirData: d.Options.DeleteEmptyDir, Out: io.Discard, ErrOut: io.Discard,

@@ -130,8 +130,8 @@ func TestDrainRound(t *testing.T) {
 				return true, nil, nil
 			})
 			c := holding(api)
-			c.now = func() time.Time { return drainStart }
-			left, err := c.DrainRound(t.Context(), staying(tc.opts))
+			c.Drainer.now = func() time.Time { return drainStart }
+			left, err := c.Drainer.DrainRound(t.Context(), staying(tc.opts))
 			if tc.refused != "" {
 				if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), tc.refused) || strings.Contains(err.Error(), "--") {
 					t.Errorf("refusal: %s: %v", fault.KindOf(err), err)
@@ -171,8 +171,8 @@ func TestDrainOfASilentNode(t *testing.T) {
 	} {
 		api := fake.NewClientset(nodeNamed("n", status), podOn("n", "p", "StatefulSet", ending(drainStart)))
 		c := holding(api)
-		c.now = func() time.Time { return drainStart.Add(24 * time.Hour) }
-		left, err := c.DrainRound(t.Context(), staying(cluster.DrainOptions{GraceSeconds: -1}))
+		c.Drainer.now = func() time.Time { return drainStart.Add(24 * time.Hour) }
+		left, err := c.Drainer.DrainRound(t.Context(), staying(cluster.DrainOptions{GraceSeconds: -1}))
 		if err != nil || len(left.Pods) != 1 || left.Pods[0].Why != why {
 			t.Errorf("%s: left %+v, %v", status, left, err)
 		}
@@ -190,7 +190,7 @@ func TestDrainOverridesGrace(t *testing.T) {
 			got = a.(clienttesting.CreateAction).GetObject().(*policyv1.Eviction)
 			return true, nil, nil
 		})
-		if _, err := holding(api).DrainRound(t.Context(), staying(tc.opts)); err != nil {
+		if _, err := holding(api).Drainer.DrainRound(t.Context(), staying(tc.opts)); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(tc.want, got.DeleteOptions.GracePeriodSeconds); diff != "" {
@@ -210,11 +210,11 @@ func TestDrainTellsSilenceFromRefusal(t *testing.T) {
 	} {
 		api := fake.NewClientset(nodeNamed("n", corev1.ConditionTrue), podOn("n", "agent-1", "", daemon), podOn("n", "bare", ""))
 		api.PrependReactor("get", "daemonsets", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, answer })
-		if _, err := holding(api).DrainRound(t.Context(), staying(cluster.DrainOptions{})); fault.KindOf(err) != want {
+		if _, err := holding(api).Drainer.DrainRound(t.Context(), staying(cluster.DrainOptions{})); fault.KindOf(err) != want {
 			t.Errorf("want %s: %v", want, err)
 		}
 	}
-	if _, err := holding(fake.NewClientset()).DrainRound(t.Context(), staying(cluster.DrainOptions{})); fault.KindOf(err) != fault.NotFound {
+	if _, err := holding(fake.NewClientset()).Drainer.DrainRound(t.Context(), staying(cluster.DrainOptions{})); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("absent node: %v", err)
 	}
 }

@@ -60,7 +60,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	}
 
 	for range 2 { // controllers change a new node meanwhile
-		eventually(t, "cordon", func() error { _, err := c.CordonNode(ctx, cluster.NodeID{Name: node}); return err }, fault.Conflict)
+		eventually(t, "cordon", func() error { _, err := c.NodeObjects.CordonNode(ctx, cluster.NodeID{Name: node}); return err }, fault.Conflict)
 	}
 	n, err := clientset.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
 	if err != nil {
@@ -76,7 +76,7 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 
 	remaining := func(want ...string) []cluster.RemainingPod {
 		t.Helper()
-		state, err := c.DrainRound(ctx, cluster.Drain{Node: cluster.NodeID{Name: node}, Final: true, Options: cluster.DrainSettings{}.Options()})
+		state, err := c.Drainer.DrainRound(ctx, cluster.Drain{Node: cluster.NodeID{Name: node}, Final: true, Options: cluster.DrainSettings{}.Options()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,10 +123,10 @@ func drains(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	end("guarded")
 	remaining()
 
-	if _, err := c.DrainRound(ctx, cluster.Drain{Node: cluster.NodeID{Name: "nowhere"}}); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.Drainer.DrainRound(ctx, cluster.Drain{Node: cluster.NodeID{Name: "nowhere"}}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("draining an absent node: %v", err)
 	}
-	if _, err := c.CordonNode(ctx, cluster.NodeID{Name: "nowhere"}); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.NodeObjects.CordonNode(ctx, cluster.NodeID{Name: "nowhere"}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("cordoning an absent node: %v", err)
 	}
 }

@@ -64,12 +64,12 @@ func (d drainNote) add(evicted, all []corev1.Pod) (changed bool) {
 
 // noteEvicted adds to the note of a drain. It follows the evictions, so a worker that is killed in between costs a successor its
 // place, and no pod its eviction.
-func (c *Client) noteEvicted(ctx context.Context, drain string, n *corev1.Node, evicted, all []corev1.Pod) error {
+func (dr *Drainer) noteEvicted(ctx context.Context, drain string, n *corev1.Node, evicted, all []corev1.Pod) error {
 	if !noteOf(drain, n).add(evicted, all) {
 		return nil
 	}
 	op := "note the evicted pods of node " + n.Name
-	return c.changeNode(ctx, op, n.Name, func(n *corev1.Node) (*nodeChange, error) {
+	return dr.nodes.changeNode(ctx, op, n.Name, func(n *corev1.Node) (*nodeChange, error) {
 		note := noteOf(drain, n)
 		if !note.add(evicted, all) {
 			return nil, nil // by another attempt

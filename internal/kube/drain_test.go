@@ -138,8 +138,9 @@ func TestEvict(t *testing.T) {
 				asked = append(asked, e.Namespace+"/"+e.Name)
 				return true, nil, tc.answer
 			})
-			c := &Client{all: api, core: api.CoreV1(), policy: api.PolicyV1(), now: func() time.Time { return drainStart }}
-			state, err := c.DrainRound(t.Context(), drainOf(true))
+			c := holding(api)
+			c.Drainer.now = func() time.Time { return drainStart }
+			state, err := c.Drainer.DrainRound(t.Context(), drainOf(true))
 			left := state.Pods
 			if fault.KindOf(err) != tc.refused {
 				t.Fatalf("error %v", err)
@@ -165,7 +166,7 @@ func TestEvictNamesPodsInOrder(t *testing.T) {
 	}
 	api := fake.NewClientset(objects...)
 	c := holding(api)
-	left, err := c.DrainRound(t.Context(), drainOf(true))
+	left, err := c.Drainer.DrainRound(t.Context(), drainOf(true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +177,7 @@ func TestEvictNamesPodsInOrder(t *testing.T) {
 	if !slices.Equal(names, []string{"a", "b", "c", "d"}) {
 		t.Errorf("left: %v", names)
 	}
-	if _, err := c.DrainRound(t.Context(), cluster.Drain{Node: cluster.NodeID{Name: "gone"}}); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.Drainer.DrainRound(t.Context(), cluster.Drain{Node: cluster.NodeID{Name: "gone"}}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("draining an absent node: %v", err)
 	}
 }
@@ -195,12 +196,12 @@ func TestRetireIsRepeatedAfterAConflict(t *testing.T) {
 		}
 		return false, nil, nil
 	})
-	c := &Client{core: api.CoreV1(), policy: api.PolicyV1(), now: time.Now}
-	if _, err := c.CordonNode(t.Context(), id); fault.KindOf(err) != fault.Conflict {
+	c := holding(api)
+	if _, err := c.NodeObjects.CordonNode(t.Context(), id); fault.KindOf(err) != fault.Conflict {
 		t.Fatalf("first: %v", err)
 	}
 	for range 2 {
-		if uid, err := c.CordonNode(t.Context(), id); err != nil || uid != "u1" {
+		if uid, err := c.NodeObjects.CordonNode(t.Context(), id); err != nil || uid != "u1" {
 			t.Fatalf("uid %q, %v", uid, err)
 		}
 	}

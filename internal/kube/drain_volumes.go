@@ -11,9 +11,9 @@ import (
 
 // leftVolumes returns the volumes that are attached to a node or mounted on it, and that none of its running pods uses, sorted.
 // Without the right to list VolumeAttachments it goes by the status of the node alone.
-func (c *Client) leftVolumes(ctx context.Context, n *corev1.Node, pods []corev1.Pod) ([]string, error) {
+func (dr *Drainer) leftVolumes(ctx context.Context, n *corev1.Node, pods []corev1.Pod) ([]string, error) {
 	// The API cannot select them by node, so they are read from its cache.
-	list, err := c.all.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	list, err := dr.all.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, apiError("list volume attachments", err)
 	}
@@ -32,7 +32,7 @@ func (c *Client) leftVolumes(ctx context.Context, n *corev1.Node, pods []corev1.
 		left = append(left, string(v))
 	}
 	for i := 0; i < len(pods) && len(left) > 0; i++ {
-		used, err := c.volumesOf(ctx, &pods[i])
+		used, err := dr.volumesOf(ctx, &pods[i])
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +44,7 @@ func (c *Client) leftVolumes(ctx context.Context, n *corev1.Node, pods []corev1.
 
 // volumesOf returns the persistent volumes that a pod goes on using, as far as they may be read, each by the name of its object
 // and by the one that it has in the status of a node.
-func (c *Client) volumesOf(ctx context.Context, p *corev1.Pod) ([]string, error) {
+func (dr *Drainer) volumesOf(ctx context.Context, p *corev1.Pod) ([]string, error) {
 	if hasFinished(p) || p.DeletionTimestamp != nil {
 		return nil, nil
 	}
@@ -59,7 +59,7 @@ func (c *Client) volumesOf(ctx context.Context, p *corev1.Pod) ([]string, error)
 		default:
 			continue
 		}
-		names, err := c.volumeOfClaim(ctx, p.Namespace, name)
+		names, err := dr.volumeOfClaim(ctx, p.Namespace, name)
 		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
 			return nil, apiError("read the volume of "+describe("claim", p.Namespace, name), err)
 		}
@@ -69,13 +69,13 @@ func (c *Client) volumesOf(ctx context.Context, p *corev1.Pod) ([]string, error)
 }
 
 // volumeOfClaim returns the names of a claim's volume; with an error, those that are known.
-func (c *Client) volumeOfClaim(ctx context.Context, namespace, name string) ([]string, error) {
-	claim, err := c.core.PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
+func (dr *Drainer) volumeOfClaim(ctx context.Context, namespace, name string) ([]string, error) {
+	claim, err := dr.all.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil || claim.Spec.VolumeName == "" {
 		return nil, err
 	}
 	names := []string{claim.Spec.VolumeName}
-	volume, err := c.core.PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	volume, err := dr.all.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	if err != nil || volume.Spec.CSI == nil {
 		return names, err
 	}

@@ -38,7 +38,7 @@ const (
 // is absent, as fields of a status are at first; Invalid when the gate itself is
 // wrong: neither or both kinds, an expression that does not compile, is no
 // condition or fails, a resource that the API does not serve.
-func (c *Client) Gate(ctx context.Context, g plan.Gate) error {
+func (h *Health) Gate(ctx context.Context, g plan.Gate) error {
 	op := "gate " + g.Name
 	switch {
 	case g.URL != "" && (g.Expression != "" || g.Resource != ""):
@@ -52,7 +52,7 @@ func (c *Client) Gate(ctx context.Context, g plan.Gate) error {
 	if err != nil {
 		return err
 	}
-	objects, err := c.selected(ctx, op, g)
+	objects, err := h.selected(ctx, op, g)
 	if err != nil {
 		return err
 	}
@@ -147,22 +147,22 @@ func errorText(obj *unstructured.Unstructured, err error) string {
 }
 
 // selected lists the objects that a gate looks at.
-func (c *Client) selected(ctx context.Context, op string, g plan.Gate) ([]unstructured.Unstructured, error) {
-	resource, namespaced, err := c.gateResource(op, g.Resource)
+func (h *Health) selected(ctx context.Context, op string, g plan.Gate) ([]unstructured.Unstructured, error) {
+	resource, namespaced, err := h.gateResource(op, g.Resource)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := labels.Parse(g.Selector); err != nil {
 		return nil, fault.New(fault.Invalid, op, "the selector cannot be read: %s", err)
 	}
-	var objects dynamic.ResourceInterface = c.dynamic.Resource(resource)
+	var objects dynamic.ResourceInterface = h.manifests.dynamic.Resource(resource)
 	switch {
 	case !namespaced && g.Namespace != "":
 		return nil, fault.New(fault.Invalid, op, "%s has no namespaces", g.Resource)
 	case namespaced && g.Namespace == "" && g.ObjectName != "":
 		return nil, fault.New(fault.Invalid, op, "an object of %s also needs a namespace", g.Resource)
 	case namespaced && g.Namespace != "":
-		objects = c.dynamic.Resource(resource).Namespace(g.Namespace)
+		objects = h.manifests.dynamic.Resource(resource).Namespace(g.Namespace)
 	}
 	if g.ObjectName == "" {
 		list, err := objects.List(ctx, metav1.ListOptions{LabelSelector: g.Selector})
@@ -186,7 +186,7 @@ func (c *Client) selected(ctx context.Context, op string, g plan.Gate) ([]unstru
 
 // gateResource reads "apps/v1/deployments" or "v1/pods" and asks the API whether
 // it serves that.
-func (c *Client) gateResource(op, text string) (gvr schema.GroupVersionResource, namespaced bool, err error) {
+func (h *Health) gateResource(op, text string) (gvr schema.GroupVersionResource, namespaced bool, err error) {
 	parts := strings.Split(text, "/")
 	if len(parts) < 2 || len(parts) > 3 || slices.Contains(parts, "") {
 		return gvr, false, fault.New(fault.Invalid, op, `the resource %q is not of the form "apps/v1/deployments" or "v1/pods"`, text)
@@ -196,7 +196,7 @@ func (c *Client) gateResource(op, text string) (gvr schema.GroupVersionResource,
 	if err != nil {
 		return gvr, false, fault.New(fault.Invalid, op, "the resource %q cannot be read", text)
 	}
-	served, err := c.all.Discovery().ServerResourcesForGroupVersion(version)
+	served, err := h.all.Discovery().ServerResourcesForGroupVersion(version)
 	if apierrors.IsNotFound(err) {
 		return gvr, false, fault.New(fault.Invalid, op, "the API does not serve %s", version)
 	}

@@ -138,7 +138,7 @@ func TestGateExpressions(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			tc.gate.Name = "g"
-			err := against(t, serving(t)).Gate(t.Context(), tc.gate)
+			err := against(t, serving(t)).Health.Gate(t.Context(), tc.gate)
 			if fault.KindOf(err) != tc.kind {
 				t.Fatalf("got %q, want %q: %v", fault.KindOf(err), tc.kind, err)
 			}
@@ -203,7 +203,7 @@ func TestGateURL(t *testing.T) {
 		{"file:///etc/passwd", 0, fault.Invalid, "not one of http or https"},
 		{s.URL + "/ok", 100, fault.Invalid, "100 is not a final HTTP status"},
 	} {
-		err := c.Gate(t.Context(), plan.Gate{Name: "g", URL: tc.url, Status: tc.status})
+		err := c.Health.Gate(t.Context(), plan.Gate{Name: "g", URL: tc.url, Status: tc.status})
 		if fault.KindOf(err) != tc.kind || err != nil && (!strings.Contains(err.Error(), tc.says) || strings.Contains(err.Error(), canary)) {
 			t.Errorf("%s: %q: %v", tc.url, fault.KindOf(err), err)
 		}

@@ -22,7 +22,7 @@ func (c *Client) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error)
 }
 
 // ToRESTMapper returns what knows its kinds.
-func (c *Client) ToRESTMapper() (meta.RESTMapper, error) { return c.mapper, nil }
+func (c *Client) ToRESTMapper() (meta.RESTMapper, error) { return c.Manifests.mapper, nil }
 
 // ToRawKubeConfigLoader returns an empty kubeconfig.
 func (*Client) ToRawKubeConfigLoader() clientcmd.ClientConfig { return &clientcmd.DirectClientConfig{} }
@@ -32,7 +32,7 @@ func (c *Client) Leases() coordinationv1.LeasesGetter { return c.all.Coordinatio
 
 // Secrets returns the client for the Secrets of a namespace.
 func (c *Client) Secrets(namespace string) typedcorev1.SecretInterface {
-	return c.core.Secrets(namespace)
+	return c.all.CoreV1().Secrets(namespace)
 }
 
 // ServesAllGroups reports whether the API has named the kinds of each of its groups. Only then a kind that it lacks does not exist.

@@ -46,12 +46,12 @@ const holdAttempts = 8
 // A holder that yields is replaced, and what it remembered stays.
 // Safe to repeat. Errors: NotFound; Conflict naming the other holder; Invalid
 // when the annotation is not readable.
-func (c *Client) HoldNode(ctx context.Context, name, holder string, cordon bool) error {
+func (o *NodeObjects) HoldNode(ctx context.Context, name, holder string, cordon bool) error {
 	op := "hold node " + name
 	if holder == "" {
 		return fault.New(fault.Invalid, op, "a holder needs a name")
 	}
-	return c.changeNode(ctx, op, name, func(n *corev1.Node) (*nodeChange, error) {
+	return o.changeNode(ctx, op, name, func(n *corev1.Node) (*nodeChange, error) {
 		held, err := heldBy(op, n)
 		switch {
 		case err != nil:
@@ -88,9 +88,9 @@ func (c *Client) HoldNode(ctx context.Context, name, holder string, cordon bool)
 // ReleaseNode reverts the changes of HoldNode by the same holder. A node that was cordoned before, or that is
 // being deleted, stays cordoned, and settings that others changed meanwhile stay as they are. It succeeds when
 // the node does not exist or is not held by this holder. Error: Invalid when the annotation cannot be read.
-func (c *Client) ReleaseNode(ctx context.Context, name, holder string) error {
+func (o *NodeObjects) ReleaseNode(ctx context.Context, name, holder string) error {
 	op := "release node " + name
-	err := c.changeNode(ctx, op, name, func(n *corev1.Node) (*nodeChange, error) {
+	err := o.changeNode(ctx, op, name, func(n *corev1.Node) (*nodeChange, error) {
 		held, err := heldBy(op, n)
 		if err != nil || held == nil || held.Holder != holder {
 			return nil, err
@@ -142,9 +142,9 @@ type nodeChange struct {
 
 // changeNode applies the change that decide returns for a node; nil is no change. When the node has changed
 // meanwhile, it calls decide again.
-func (c *Client) changeNode(ctx context.Context, op, name string, decide func(*corev1.Node) (*nodeChange, error)) error {
+func (o *NodeObjects) changeNode(ctx context.Context, op, name string, decide func(*corev1.Node) (*nodeChange, error)) error {
 	for range holdAttempts {
-		n, err := c.core.Nodes().Get(ctx, name, metav1.GetOptions{})
+		n, err := o.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return apiError(op, err)
 		}
@@ -171,7 +171,7 @@ func (c *Client) changeNode(ctx context.Context, op, name string, decide func(*c
 		if err != nil {
 			return fault.Wrap(fault.Internal, op, err)
 		}
-		_, err = c.core.Nodes().Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
+		_, err = o.core.Nodes().Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
 		if !apierrors.IsConflict(err) {
 			return apiError(op, err)
 		}

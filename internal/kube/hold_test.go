@@ -40,7 +40,11 @@ func stateOf(t testing.TB, api *fake.Clientset, name string) nodeState {
 }
 
 func holding(api *fake.Clientset) *Client {
-	return &Client{all: api, core: api.CoreV1(), policy: api.PolicyV1(), now: time.Now}
+	nodes := &NodeObjects{core: api.CoreV1()}
+	return &Client{
+		NodeObjects: nodes, Drainer: &Drainer{all: api, nodes: nodes, now: time.Now},
+		Health: &Health{all: api, nodes: nodes}, Compatibility: &Compatibility{all: api},
+	}
 }
 
 func TestHoldIsTakenBackExactly(t *testing.T) {
@@ -79,7 +83,7 @@ func TestHoldIsTakenBackExactly(t *testing.T) {
 			api := fake.NewClientset(n)
 			c := holding(api)
 			for range 2 {
-				if err := c.HoldNode(t.Context(), "n", "upgrade-1", tc.cordon); err != nil {
+				if err := c.NodeObjects.HoldNode(t.Context(), "n", "upgrade-1", tc.cordon); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -101,7 +105,7 @@ func TestHoldIsTakenBackExactly(t *testing.T) {
 				}
 			}
 			for range 2 {
-				if err := c.ReleaseNode(t.Context(), "n", "upgrade-1"); err != nil {
+				if err := c.NodeObjects.ReleaseNode(t.Context(), "n", "upgrade-1"); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -119,27 +123,27 @@ func TestHoldIsTakenBackExactly(t *testing.T) {
 func TestHoldBelongsToOne(t *testing.T) {
 	api := fake.NewClientset(nodeNamed("n", corev1.ConditionTrue))
 	c := holding(api)
-	if err := c.HoldNode(t.Context(), "n", "upgrade-1", true); err != nil {
+	if err := c.NodeObjects.HoldNode(t.Context(), "n", "upgrade-1", true); err != nil {
 		t.Fatal(err)
 	}
 	before := stateOf(t, api, "n")
-	err := c.HoldNode(t.Context(), "n", "repair-2", true)
+	err := c.NodeObjects.HoldNode(t.Context(), "n", "repair-2", true)
 	if fault.KindOf(err) != fault.Conflict || !strings.Contains(err.Error(), "held by upgrade-1") {
 		t.Errorf("second holder: %s: %v", fault.KindOf(err), err)
 	}
-	if err := c.ReleaseNode(t.Context(), "n", "repair-2"); err != nil {
+	if err := c.NodeObjects.ReleaseNode(t.Context(), "n", "repair-2"); err != nil {
 		t.Errorf("release of what another holds: %v", err)
 	}
 	if diff := cmp.Diff(before, stateOf(t, api, "n")); diff != "" {
 		t.Errorf("the other's hold changed:\n%s", diff)
 	}
-	if err := c.HoldNode(t.Context(), "absent", "upgrade-1", true); fault.KindOf(err) != fault.NotFound {
+	if err := c.NodeObjects.HoldNode(t.Context(), "absent", "upgrade-1", true); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("hold of an absent node: %v", err)
 	}
-	if err := c.ReleaseNode(t.Context(), "absent", "upgrade-1"); err != nil {
+	if err := c.NodeObjects.ReleaseNode(t.Context(), "absent", "upgrade-1"); err != nil {
 		t.Errorf("release of an absent node: %v", err)
 	}
-	if err := c.HoldNode(t.Context(), "n", "", true); fault.KindOf(err) != fault.Invalid {
+	if err := c.NodeObjects.HoldNode(t.Context(), "n", "", true); fault.KindOf(err) != fault.Invalid {
 		t.Errorf("hold without a holder: %v", err)
 	}
 }
@@ -147,7 +151,7 @@ func TestHoldBelongsToOne(t *testing.T) {
 // holderOf is who holds the node n, also when the annotation cannot be read.
 func holderOf(t *testing.T, c *Client) string {
 	t.Helper()
-	n, err := c.core.Nodes().Get(t.Context(), "n", metav1.GetOptions{})
+	n, err := c.NodeObjects.core.Nodes().Get(t.Context(), "n", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +170,7 @@ func TestHoldDoesNotGuess(t *testing.T) {
 	n.Annotations = map[string]string{AnnotationHeld: "me!"}
 	c := holding(fake.NewClientset(n))
 	for what, err := range map[string]error{
-		"hold": c.HoldNode(t.Context(), "n", "upgrade-1", true), "release": c.ReleaseNode(t.Context(), "n", "upgrade-1"),
+		"hold": c.NodeObjects.HoldNode(t.Context(), "n", "upgrade-1", true), "release": c.NodeObjects.ReleaseNode(t.Context(), "n", "upgrade-1"),
 	} {
 		if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), AnnotationHeld) {
 			t.Errorf("%s: %v", what, err)
@@ -193,14 +197,14 @@ func TestHoldIsNotLostToOtherWriters(t *testing.T) {
 	})
 	c := holding(api)
 	conflicts = holdAttempts - 1
-	if err := c.HoldNode(t.Context(), "n", "upgrade-1", true); err != nil {
+	if err := c.NodeObjects.HoldNode(t.Context(), "n", "upgrade-1", true); err != nil {
 		t.Error(err)
 	}
 	if versions != holdAttempts {
 		t.Errorf("%d of %d writes name the version they saw", versions, holdAttempts)
 	}
 	conflicts = holdAttempts
-	if err := c.ReleaseNode(t.Context(), "n", "upgrade-1"); fault.KindOf(err) != fault.Unavailable {
+	if err := c.NodeObjects.ReleaseNode(t.Context(), "n", "upgrade-1"); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("a node that changes all the time: %v", err)
 	}
 }
@@ -221,15 +225,15 @@ func TestHoldsAndReleasesRestore(t *testing.T) {
 		for range rapid.IntRange(0, 8).Draw(rt, "steps") {
 			holder := rapid.SampledFrom(holders).Draw(rt, "holder")
 			if rapid.Bool().Draw(rt, "hold") {
-				if err := c.HoldNode(t.Context(), "n", holder, rapid.Bool().Draw(rt, "cordon")); err != nil && fault.KindOf(err) != fault.Conflict {
+				if err := c.NodeObjects.HoldNode(t.Context(), "n", holder, rapid.Bool().Draw(rt, "cordon")); err != nil && fault.KindOf(err) != fault.Conflict {
 					rt.Fatal(err)
 				}
-			} else if err := c.ReleaseNode(t.Context(), "n", holder); err != nil {
+			} else if err := c.NodeObjects.ReleaseNode(t.Context(), "n", holder); err != nil {
 				rt.Fatal(err)
 			}
 		}
 		for _, holder := range holders {
-			if err := c.ReleaseNode(t.Context(), "n", holder); err != nil {
+			if err := c.NodeObjects.ReleaseNode(t.Context(), "n", holder); err != nil {
 				rt.Fatal(err)
 			}
 		}
@@ -245,17 +249,17 @@ func TestHoldOfAReplacementYields(t *testing.T) {
 	for _, order := range [][]string{{group, "upgrade"}, {"upgrade", group}} {
 		api := fake.NewClientset(nodeNamed("n", corev1.ConditionTrue))
 		c, ctx := holding(api), t.Context()
-		if err := c.HoldNode(ctx, "n", group, false); err != nil || stateOf(t, api, "n").Annotations[AnnotationNoScaleDown] != "true" {
+		if err := c.NodeObjects.HoldNode(ctx, "n", group, false); err != nil || stateOf(t, api, "n").Annotations[AnnotationNoScaleDown] != "true" {
 			t.Fatalf("%+v, %v", stateOf(t, api, "n"), err)
 		}
-		if err := c.HoldNode(ctx, "n", "upgrade", true); err != nil {
+		if err := c.NodeObjects.HoldNode(ctx, "n", "upgrade", true); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.HoldNode(ctx, "n", group, false); fault.KindOf(err) != fault.Conflict {
+		if err := c.NodeObjects.HoldNode(ctx, "n", group, false); fault.KindOf(err) != fault.Conflict {
 			t.Errorf("taken back: %v", err)
 		}
 		for _, holder := range order {
-			if err := c.ReleaseNode(ctx, "n", holder); err != nil {
+			if err := c.NodeObjects.ReleaseNode(ctx, "n", holder); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -20,8 +20,6 @@ import (
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
-	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
-	policyv1 "k8s.io/client-go/kubernetes/typed/policy/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/tools/clientcmd"
@@ -48,17 +46,19 @@ type Options struct {
 	Wrap func(http.RoundTripper) http.RoundTripper
 }
 
-// Client speaks to the API of one cluster. It is safe for concurrent use.
+// Client is the connection to the API of one cluster, with a field for each job. All are safe for concurrent use.
 type Client struct {
-	manifests
+	Manifests     *Manifests
+	NodeObjects   *NodeObjects
+	Drainer       *Drainer
+	Health        *Health
+	Compatibility *Compatibility
+	CloudObjects  *CloudObjects
+
 	all       kubernetes.Interface
-	core      corev1.CoreV1Interface
-	policy    policyv1.PolicyV1Interface
-	dynamic   dynamic.Interface
 	rest      rest.Interface
 	config    *rest.Config
 	discovery discovery.CachedDiscoveryInterface
-	now       func() time.Time
 }
 
 // New makes a client from a kubeconfig that carries its credentials inline; it
@@ -127,9 +127,17 @@ func open(cfg *rest.Config, opts Options, invalid error) (*Client, error) {
 		return nil, invalid
 	}
 	cached := memory.NewMemCacheClient(disc)
+	manifests := &Manifests{core: all.CoreV1(), dynamic: dyn, mapper: restmapper.NewDeferredDiscoveryRESTMapper(cached)}
+	nodes := &NodeObjects{core: all.CoreV1()}
 	return &Client{
-		all: all, core: all.CoreV1(), policy: all.PolicyV1(), dynamic: dyn, rest: disc.RESTClient(), config: cfg, discovery: cached, now: time.Now,
-		manifests: manifests{core: all.CoreV1(), dynamic: dyn, mapper: restmapper.NewDeferredDiscoveryRESTMapper(cached)},
+		Manifests:     manifests,
+		NodeObjects:   nodes,
+		Drainer:       &Drainer{all: all, nodes: nodes, now: time.Now},
+		Health:        &Health{all: all, nodes: nodes, manifests: manifests},
+		Compatibility: &Compatibility{all: all, rest: disc.RESTClient(), config: cfg},
+		CloudObjects:  &CloudObjects{dynamic: dyn},
+
+		all: all, rest: disc.RESTClient(), config: cfg, discovery: cached,
 	}, nil
 }
 

@@ -120,7 +120,7 @@ func TestErrorKinds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := against(t, answer(t, tc.code, tc.reason, tc.message, tc.causes...))
-			_, err := c.Nodes(context.Background())
+			_, err := c.NodeObjects.Nodes(context.Background())
 			if got := fault.KindOf(err); got != tc.want {
 				t.Errorf("got %s, want %s: %v", got, tc.want, err)
 			}
@@ -143,7 +143,7 @@ func TestRateLimitIsShown(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	_, err := c.Nodes(context.Background())
+	_, err := c.NodeObjects.Nodes(context.Background())
 	if fault.KindOf(err) != fault.RateLimited || fault.RetryAfter(err) != 7*time.Second || requests != 1 {
 		t.Errorf("%d requests, wait %s: %v", requests, fault.RetryAfter(err), err)
 	}
@@ -155,9 +155,9 @@ func TestNoAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, err := range map[string]error{
-		"ready": c.Ready(context.Background()), "delete": c.DeleteNode(context.Background(), cluster.NodeID{Name: "n"}),
+		"ready": c.Ready(context.Background()), "delete": c.NodeObjects.DeleteNode(context.Background(), cluster.NodeID{Name: "n"}),
 		"secret": c.EnsureSecret(context.Background(), "ns", "s", "k", secrets.NewValue([]byte(canary))),
-		"apply":  c.Apply(context.Background(), "m", []byte("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\n")),
+		"apply":  c.Manifests.Apply(context.Background(), "m", []byte("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\n")),
 	} {
 		if fault.KindOf(err) != fault.Unavailable || strings.Contains(err.Error(), canary) {
 			t.Errorf("%s: %s: %v", name, fault.KindOf(err), err)

@@ -10,8 +10,8 @@ import (
 
 // SetLabels sets labels of a node that exists; its others stay. Talos takes over those of its machine config. Safe to
 // repeat. Error: NotFound.
-func (c *Client) SetLabels(ctx context.Context, name string, labels []cluster.Tag) error {
-	return c.changeNode(ctx, "set the labels of node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
+func (o *NodeObjects) SetLabels(ctx context.Context, name string, labels []cluster.Tag) error {
+	return o.changeNode(ctx, "set the labels of node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
 		change := &nodeChange{labels: map[string]string{}}
 		for _, l := range labels {
 			if have, ok := n.Labels[l.Key]; !ok || have != l.Value {

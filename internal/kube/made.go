@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 )
@@ -18,14 +19,19 @@ import (
 // maxCloudID is longer than the ids of clouds. Objects can have far longer values.
 const maxCloudID = 128
 
+// CloudObjects reads the Services, Gateways and PersistentVolumes that have resources in a cloud.
+type CloudObjects struct {
+	dynamic dynamic.Interface
+}
+
 // Made lists the objects for which the controllers of a cloud make load balancers and volumes: all of them up to cluster.MaxMade, or
 // an error. ListedAt is not set.
-func (c *Client) Made(ctx context.Context, of cluster.Controllers) (cluster.Made, error) {
-	balancers, err := c.balancers(ctx, of.BalancerID)
+func (o *CloudObjects) Made(ctx context.Context, of cluster.Controllers) (cluster.Made, error) {
+	balancers, err := o.balancers(ctx, of.BalancerID)
 	if err != nil {
 		return cluster.Made{}, err
 	}
-	volumes, err := c.driverVolumes(ctx, of.VolumeDriver)
+	volumes, err := o.driverVolumes(ctx, of.VolumeDriver)
 	if err != nil {
 		return cluster.Made{}, err
 	}
@@ -46,9 +52,9 @@ type gateway struct {
 	} `json:"status"`
 }
 
-func (c *Client) balancers(ctx context.Context, idAnnotation string) ([]cluster.MadeBalancer, error) {
+func (o *CloudObjects) balancers(ctx context.Context, idAnnotation string) ([]cluster.MadeBalancer, error) {
 	var out []cluster.MadeBalancer
-	err := eachObject(ctx, c, corev1.SchemeGroupVersion.WithResource("services"), func(s *corev1.Service) {
+	err := eachObject(ctx, o.dynamic, corev1.SchemeGroupVersion.WithResource("services"), func(s *corev1.Service) {
 		if s.Spec.Type != corev1.ServiceTypeLoadBalancer {
 			return
 		}
@@ -72,7 +78,7 @@ func (c *Client) balancers(ctx context.Context, idAnnotation string) ([]cluster.
 			out = append(out, cluster.MadeBalancer{Object: kind + " " + o.Namespace + "/" + o.Name, Hosts: []string{host}})
 		}
 	}
-	err = eachObject(ctx, c, networkingv1.SchemeGroupVersion.WithResource("ingresses"), func(in *networkingv1.Ingress) {
+	err = eachObject(ctx, o.dynamic, networkingv1.SchemeGroupVersion.WithResource("ingresses"), func(in *networkingv1.Ingress) {
 		for _, i := range in.Status.LoadBalancer.Ingress {
 			add("Ingress", in.ObjectMeta, i.Hostname)
 		}
@@ -80,7 +86,7 @@ func (c *Client) balancers(ctx context.Context, idAnnotation string) ([]cluster.
 	if err != nil {
 		return nil, apiError("list Ingresses", err)
 	}
-	err = eachObject(ctx, c, schema.GroupVersionResource{Group: "gateway.networking.k8s.io", Version: "v1", Resource: "gateways"}, func(g *gateway) {
+	err = eachObject(ctx, o.dynamic, schema.GroupVersionResource{Group: "gateway.networking.k8s.io", Version: "v1", Resource: "gateways"}, func(g *gateway) {
 		for _, a := range g.Status.Addresses {
 			if a.Type == "Hostname" {
 				add("Gateway", g.ObjectMeta, a.Value)
@@ -93,10 +99,10 @@ func (c *Client) balancers(ctx context.Context, idAnnotation string) ([]cluster.
 	return out, nil
 }
 
-func (c *Client) driverVolumes(ctx context.Context, driver string) ([]cluster.MadeVolume, error) {
+func (o *CloudObjects) driverVolumes(ctx context.Context, driver string) ([]cluster.MadeVolume, error) {
 	var out []cluster.MadeVolume
 	users := map[string]int{}
-	err := eachObject(ctx, c, corev1.SchemeGroupVersion.WithResource("persistentvolumes"), func(v *corev1.PersistentVolume) {
+	err := eachObject(ctx, o.dynamic, corev1.SchemeGroupVersion.WithResource("persistentvolumes"), func(v *corev1.PersistentVolume) {
 		csi := v.Spec.CSI
 		if csi == nil || csi.Driver != driver || len(csi.VolumeHandle) > maxCloudID {
 			return
@@ -121,9 +127,9 @@ func (c *Client) driverVolumes(ctx context.Context, driver string) ([]cluster.Ma
 }
 
 // eachObject calls f for the objects of a resource in all namespaces, page by page.
-func eachObject[T any](ctx context.Context, c *Client, resource schema.GroupVersionResource, f func(*T)) error {
+func eachObject[T any](ctx context.Context, client dynamic.Interface, resource schema.GroupVersionResource, f func(*T)) error {
 	for opts := (metav1.ListOptions{Limit: volumesPerPage}); ; {
-		list, err := c.dynamic.Resource(resource).List(ctx, opts)
+		list, err := client.Resource(resource).List(ctx, opts)
 		if err != nil {
 			return err
 		}

@@ -75,7 +75,7 @@ func awaitMade(t *testing.T, f func(context.Context) error) {
 func madeBalancers(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	t.Helper()
 	ctx := t.Context()
-	awaitMade(t, func(ctx context.Context) error { return c.Apply(ctx, "made", []byte(madeObjects)) })
+	awaitMade(t, func(ctx context.Context) error { return c.Manifests.Apply(ctx, "made", []byte(madeObjects)) })
 	status := func(host string) []byte {
 		return []byte(`{"status":{"loadBalancer":{"ingress":[{"hostname":"` + host + `"}]}}}`)
 	}
@@ -95,14 +95,14 @@ func madeBalancers(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 	}
 	compare := func() {
 		t.Helper()
-		made, err := c.Made(ctx, testControllers)
+		made, err := c.CloudObjects.Made(ctx, testControllers)
 		got := slices.DeleteFunc(made.Balancers, func(b cluster.MadeBalancer) bool { return !strings.Contains(b.Object, "/made-") })
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
 			t.Errorf("%v (-want +got):\n%s", err, diff)
 		}
 	}
 	compare()
-	awaitMade(t, func(ctx context.Context) error { return c.Apply(ctx, "gateway", []byte(madeGateway)) })
+	awaitMade(t, func(ctx context.Context) error { return c.Manifests.Apply(ctx, "gateway", []byte(madeGateway)) })
 	want = append(want, cluster.MadeBalancer{Object: "Gateway default/made-gate", Hosts: []string{"gate.example.com"}})
 	compare()
 }
@@ -154,7 +154,7 @@ func madeVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 			t.Fatalf("the controller has not bound %s: %v", v.name, err)
 		}
 	}
-	made, err := c.Made(t.Context(), testControllers)
+	made, err := c.CloudObjects.Made(t.Context(), testControllers)
 	got := map[string]cluster.MadeVolume{}
 	for _, v := range made.Volumes {
 		got[strings.TrimPrefix(v.Claim, "default/made-")] = cluster.MadeVolume{Handle: v.Handle, Retain: v.Retain, Provisioned: v.Provisioned}

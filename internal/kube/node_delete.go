@@ -22,8 +22,8 @@ func matches(id cluster.NodeID, n *corev1.Node) bool {
 
 // getNode reads the Node object that is meant. Error: NotFound when there is none, or
 // when it is that of another machine.
-func (c *Client) getNode(ctx context.Context, op string, id cluster.NodeID) (*corev1.Node, error) {
-	n, err := c.core.Nodes().Get(ctx, id.Name, metav1.GetOptions{})
+func (o *NodeObjects) getNode(ctx context.Context, op string, id cluster.NodeID) (*corev1.Node, error) {
+	n, err := o.core.Nodes().Get(ctx, id.Name, metav1.GetOptions{})
 	if err != nil {
 		return nil, apiError(op, err)
 	}
@@ -37,11 +37,11 @@ func (c *Client) getNode(ctx context.Context, op string, id cluster.NodeID) (*co
 // its place in between stays. Absent is success, and so is one of another machine. The
 // machine has to be gone first: a running kubelet would register again. Error: Conflict
 // when the object was replaced in between, to be repeated.
-func (c *Client) DeleteNode(ctx context.Context, id cluster.NodeID) error {
+func (o *NodeObjects) DeleteNode(ctx context.Context, id cluster.NodeID) error {
 	op := "delete node " + id.Name
-	n, err := c.getNode(ctx, op, id)
+	n, err := o.getNode(ctx, op, id)
 	if err == nil {
-		err = apiError(op, c.core.Nodes().Delete(ctx, id.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &n.UID}}))
+		err = apiError(op, o.core.Nodes().Delete(ctx, id.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &n.UID}}))
 	}
 	if fault.Is(err, fault.NotFound) {
 		return nil

@@ -47,13 +47,13 @@ func TestNodeOfAnotherMachine(t *testing.T) {
 			if !tc.mine {
 				want = fault.NotFound
 			}
-			if left, err := c.DrainRound(t.Context(), cluster.Drain{Node: tc.id, Final: true}); fault.KindOf(err) != want || (len(left.Pods) == 1) != tc.mine {
+			if left, err := c.Drainer.DrainRound(t.Context(), cluster.Drain{Node: tc.id, Final: true}); fault.KindOf(err) != want || (len(left.Pods) == 1) != tc.mine {
 				t.Errorf("evict: %v, %v", left, err)
 			}
-			if _, err := c.CordonNode(t.Context(), tc.id); fault.KindOf(err) != want {
+			if _, err := c.NodeObjects.CordonNode(t.Context(), tc.id); fault.KindOf(err) != want {
 				t.Errorf("retire: %v", err)
 			}
-			if err := c.DeleteNode(t.Context(), tc.id); err != nil {
+			if err := c.NodeObjects.DeleteNode(t.Context(), tc.id); err != nil {
 				t.Fatal(err)
 			}
 			left, err := api.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -18,9 +19,14 @@ import (
 // its provider ID and addresses (k8s.io/cloud-provider/api).
 const uninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
 
+// NodeObjects reads and changes the Node objects of a cluster: their cordons, holds, taints and labels.
+type NodeObjects struct {
+	core coreclient.CoreV1Interface
+}
+
 // Nodes lists all nodes, sorted by name.
-func (c *Client) Nodes(ctx context.Context) ([]cluster.KubeNode, error) {
-	list, err := c.core.Nodes().List(ctx, metav1.ListOptions{})
+func (o *NodeObjects) Nodes(ctx context.Context) ([]cluster.KubeNode, error) {
+	list, err := o.core.Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError("list nodes", err)
 	}
@@ -33,8 +39,8 @@ func (c *Client) Nodes(ctx context.Context) ([]cluster.KubeNode, error) {
 }
 
 // GetNode reads one node. Error: NotFound.
-func (c *Client) GetNode(ctx context.Context, name string) (cluster.KubeNode, error) {
-	n, err := c.core.Nodes().Get(ctx, name, metav1.GetOptions{})
+func (o *NodeObjects) GetNode(ctx context.Context, name string) (cluster.KubeNode, error) {
+	n, err := o.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return cluster.KubeNode{}, apiError("read node "+name, err)
 	}
@@ -89,9 +95,9 @@ func resourcesOf(list corev1.ResourceList) cluster.NodeResources {
 
 // SetProviderID sets the provider ID of a node that has none. Kubernetes does not allow to change it
 // afterwards. Error: NotFound.
-func (c *Client) SetProviderID(ctx context.Context, name, providerID string) error {
+func (o *NodeObjects) SetProviderID(ctx context.Context, name, providerID string) error {
 	const op = "set the provider ID of node "
-	n, err := c.core.Nodes().Get(ctx, name, metav1.GetOptions{})
+	n, err := o.core.Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil || n.Spec.ProviderID != "" {
 		return apiError(op+name, err)
 	}
@@ -103,6 +109,18 @@ func (c *Client) SetProviderID(ctx context.Context, name, providerID string) err
 	if err != nil {
 		return fault.Wrap(fault.Internal, op+name, err)
 	}
-	_, err = c.core.Nodes().Patch(ctx, name, types.StrategicMergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
+	_, err = o.core.Nodes().Patch(ctx, name, types.StrategicMergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
 	return apiError(op+name, err)
+}
+
+// notReady counts the nodes that are not Ready.
+func (o *NodeObjects) notReady(ctx context.Context) (int32, error) {
+	nodes, err := o.Nodes(ctx)
+	var out int32
+	for _, n := range nodes {
+		if !n.Ready {
+			out++
+		}
+	}
+	return out, err
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // DefaultNamespace gives an object a namespace, unless it has one or its kind has none.
-func (m *manifests) DefaultNamespace(obj *unstructured.Unstructured, namespace string) {
+func (m *Manifests) DefaultNamespace(obj *unstructured.Unstructured, namespace string) {
 	obj.SetNamespace(cmp.Or(obj.GetNamespace(), namespace))
 	if mapping, err := m.mapping(obj); err == nil && mapping.Scope.Name() != meta.RESTScopeNameNamespace {
 		obj.SetNamespace("")
@@ -27,7 +27,7 @@ func (m *manifests) DefaultNamespace(obj *unstructured.Unstructured, namespace s
 }
 
 // Find returns an object as the cluster has it; nil if it is proven to be absent.
-func (m *manifests) Find(ctx context.Context, obj *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+func (m *Manifests) Find(ctx context.Context, obj *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	if obj.GetName() == "" {
 		return nil, nil
 	}
@@ -48,7 +48,7 @@ func AppliedBy(live *unstructured.Unstructured, manager string) bool {
 }
 
 // HandOver gives another field manager what Ichor has applied of an object, and lets mark change its metadata.
-func (m *manifests) HandOver(ctx context.Context, obj *unstructured.Unstructured, manager string, mark func(*unstructured.Unstructured)) error {
+func (m *Manifests) HandOver(ctx context.Context, obj *unstructured.Unstructured, manager string, mark func(*unstructured.Unstructured)) error {
 	return m.edit(ctx, obj, manager, func(live *unstructured.Unstructured) {
 		entries := live.GetManagedFields()
 		for i, e := range entries {
@@ -62,7 +62,7 @@ func (m *manifests) HandOver(ctx context.Context, obj *unstructured.Unstructured
 }
 
 // Disown removes a field manager from an object, and some annotations.
-func (m *manifests) Disown(ctx context.Context, obj *unstructured.Unstructured, manager string, annotations ...string) error {
+func (m *Manifests) Disown(ctx context.Context, obj *unstructured.Unstructured, manager string, annotations ...string) error {
 	return m.edit(ctx, obj, manager, func(live *unstructured.Unstructured) {
 		live.SetManagedFields(slices.DeleteFunc(live.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == manager }))
 		for _, name := range annotations {
@@ -71,7 +71,7 @@ func (m *manifests) Disown(ctx context.Context, obj *unstructured.Unstructured, 
 	})
 }
 
-func (m *manifests) edit(ctx context.Context, obj *unstructured.Unstructured, manager string, change func(*unstructured.Unstructured)) error {
+func (m *Manifests) edit(ctx context.Context, obj *unstructured.Unstructured, manager string, change func(*unstructured.Unstructured)) error {
 	return apiError("change the metadata of "+keyOf(obj).String(), retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		resource, err := m.resource(obj)
 		if err != nil {
@@ -87,7 +87,7 @@ func (m *manifests) edit(ctx context.Context, obj *unstructured.Unstructured, ma
 }
 
 // AwaitKinds waits until the API serves the kinds of the CustomResourceDefinitions among some objects. Errors: NotYet after a minute.
-func (m *manifests) AwaitKinds(ctx context.Context, objects []*unstructured.Unstructured) error {
+func (m *Manifests) AwaitKinds(ctx context.Context, objects []*unstructured.Unstructured) error {
 	for _, obj := range objects {
 		group, _, _ := unstructured.NestedString(obj.Object, "spec", "group")
 		kind, _, _ := unstructured.NestedString(obj.Object, "spec", "names", "kind")

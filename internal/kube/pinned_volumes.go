@@ -15,10 +15,10 @@ const volumesPerPage = 500
 // PinnedVolumes returns for each of some nodes the claims of the PersistentVolumes that name it in their node affinity, as
 // NAMESPACE/NAME and sorted. Their data may be on its disk. The key of the affinity does not matter, since each driver has its own;
 // volumes of a cloud name a zone. Generic ephemeral volumes do not count, since they end with their pod.
-func (c *Client) PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error) {
+func (o *NodeObjects) PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error) {
 	out := map[string][]string{}
 	for opts := (metav1.ListOptions{Limit: volumesPerPage}); ; {
-		list, err := c.core.PersistentVolumes().List(ctx, opts)
+		list, err := o.core.PersistentVolumes().List(ctx, opts)
 		if err != nil {
 			return nil, apiError("list PersistentVolumes", err)
 		}
@@ -28,7 +28,7 @@ func (c *Client) PinnedVolumes(ctx context.Context, nodes []string) (map[string]
 				if !holdsData(v) || !namesNode(v.Spec.NodeAffinity, node) {
 					continue
 				}
-				ephemeral, err := c.isEphemeral(ctx, v)
+				ephemeral, err := o.isEphemeral(ctx, v)
 				if err != nil {
 					return nil, err
 				}
@@ -54,9 +54,9 @@ func holdsData(v *corev1.PersistentVolume) bool {
 }
 
 // isEphemeral reports whether the claim of a volume is deleted with a pod, and the volume with the claim.
-func (c *Client) isEphemeral(ctx context.Context, v *corev1.PersistentVolume) (bool, error) {
+func (o *NodeObjects) isEphemeral(ctx context.Context, v *corev1.PersistentVolume) (bool, error) {
 	ref := v.Spec.ClaimRef
-	claim, err := c.core.PersistentVolumeClaims(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+	claim, err := o.core.PersistentVolumeClaims(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err), apierrors.IsForbidden(err):
 		return false, nil

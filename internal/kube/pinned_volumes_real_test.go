@@ -84,7 +84,7 @@ func pinnedVolumes(t *testing.T, c *kube.Client, clientset kubernetes.Interface)
 			t.Fatalf("the controller has not made %s %s: %v", volume.Name, v.phase, err)
 		}
 	}
-	got, err := c.PinnedVolumes(t.Context(), []string{"disk-a", "disk-b", "disk-c"})
+	got, err := c.NodeObjects.PinnedVolumes(t.Context(), []string{"disk-a", "disk-b", "disk-c"})
 	want := map[string][]string{"disk-a": {"default/driver", "default/local"}, "disk-b": {"default/field", "default/retained"}}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)

@@ -29,7 +29,7 @@ import (
 // manages stay, and all that hold data: see cluster.IsKeptKind, and the owners of PersistentVolumeClaims. A namespace loses the
 // labels that only Ichor has set, unless a workload stays in it, which may need them. Safe to repeat. Errors: Invalid as of Decode;
 // Unavailable, also while the API does not say whether it serves a kind.
-func (m *manifests) Prune(ctx context.Context, former, current [][]byte) ([]cluster.ObjectChange, error) {
+func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]cluster.ObjectChange, error) {
 	m.mapper.Reset() // definitions may have changed since they were read
 	wanted := map[objectKey]bool{}
 	for _, body := range current {
@@ -84,7 +84,7 @@ func (m *manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 
 // TakeLabelsBack removes the labels and annotations of a namespace that only one field manager has set, such as that of its pod security. They
 // stay while a workload is there, which may need them: a CronJob does for pods that it has yet to create.
-func (m *manifests) TakeLabelsBack(ctx context.Context, name, manager string) error {
+func (m *Manifests) TakeLabelsBack(ctx context.Context, name, manager string) error {
 	op := "remove the labels of Namespace " + name
 	namespaces := m.dynamic.Resource(corev1.SchemeGroupVersion.WithResource("namespaces"))
 	live, err := namespaces.Get(ctx, name, metav1.GetOptions{})
@@ -124,7 +124,7 @@ func (m *manifests) TakeLabelsBack(ctx context.Context, name, manager string) er
 
 // remains reports whether an object is not being deleted, and will not be because its controller is: the API server deletes the pods of a
 // Deployment some time after it. owners has the answers for controllers that were looked at.
-func (m *manifests) remains(ctx context.Context, obj *unstructured.Unstructured, owners map[types.UID]bool) (bool, error) {
+func (m *Manifests) remains(ctx context.Context, obj *unstructured.Unstructured, owners map[types.UID]bool) (bool, error) {
 	ref := metav1.GetControllerOf(obj)
 	if obj.GetDeletionTimestamp() != nil || ref == nil {
 		return obj.GetDeletionTimestamp() == nil, nil
@@ -159,7 +159,7 @@ func (m *manifests) remains(ctx context.Context, obj *unstructured.Unstructured,
 
 // Covers reports whether the current manifests have all objects of a former one, so that Prune would find none to delete
 // in it. It is false if a manifest cannot be read.
-func (m *manifests) Covers(former []byte, current [][]byte) bool {
+func (m *Manifests) Covers(former []byte, current [][]byte) bool {
 	wanted := map[objectKey]bool{}
 	for _, body := range current {
 		objects, err := Decode("of the spec", body)
@@ -186,7 +186,7 @@ func pruneRank(obj *unstructured.Unstructured) int {
 
 // locate returns the key of an object with the namespace that its kind has, whatever the manifest says, and where it is
 // read. The latter is nil when the API does not serve the kind, so that there is no such object.
-func (m *manifests) locate(ctx context.Context, obj *unstructured.Unstructured) (objectKey, dynamic.ResourceInterface, error) {
+func (m *Manifests) locate(ctx context.Context, obj *unstructured.Unstructured) (objectKey, dynamic.ResourceInterface, error) {
 	key := keyOf(obj)
 	op := "find " + key.String()
 	mapping, err := m.mapper.RESTMapping(schema.GroupKind{Group: key.group, Kind: key.kind})
@@ -205,7 +205,7 @@ func (m *manifests) locate(ctx context.Context, obj *unstructured.Unstructured) 
 
 // proveUnserved returns nil when the API server says which kinds a version of a group has, or that there is no such
 // version. Another server behind it may not answer, and then its kinds are missing, too.
-func (m *manifests) proveUnserved(ctx context.Context, op string, version schema.GroupVersion) error {
+func (m *Manifests) proveUnserved(ctx context.Context, op string, version schema.GroupVersion) error {
 	path := []string{"apis", version.Group, version.Version}
 	if version.Group == "" {
 		path = []string{"api", version.Version}
@@ -221,7 +221,7 @@ func (m *manifests) proveUnserved(ctx context.Context, op string, version schema
 type Keeper func(live *unstructured.Unstructured) (why string, err error)
 
 // Keeps returns the Keeper for objects that hold data, and for those whose chart says that they stay.
-func (m *manifests) Keeps(ctx context.Context) Keeper {
+func (m *Manifests) Keeps(ctx context.Context) Keeper {
 	owners := sync.OnceValues(func() (map[types.UID]string, error) { return m.claimOwners(ctx) })
 	return func(live *unstructured.Unstructured) (string, error) {
 		claims, _, _ := unstructured.NestedString(live.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")

@@ -11,7 +11,7 @@ import (
 
 // claimOwners returns the uids of all objects that own a PersistentVolumeClaim, themselves or through others, with the
 // name of one such claim. The API server would delete the claim with its last owner.
-func (m *manifests) claimOwners(ctx context.Context) (map[types.UID]string, error) {
+func (m *Manifests) claimOwners(ctx context.Context) (map[types.UID]string, error) {
 	claims, err := m.core.PersistentVolumeClaims(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError("find PersistentVolumeClaims that objects own", err)
@@ -27,7 +27,7 @@ func (m *manifests) claimOwners(ctx context.Context) (map[types.UID]string, erro
 }
 
 // addOwners adds the owners of an object in a namespace, and theirs. Pods do not count: their claims are ephemeral.
-func (m *manifests) addOwners(ctx context.Context, out map[types.UID]string, namespace string, refs []metav1.OwnerReference, claim string) error {
+func (m *Manifests) addOwners(ctx context.Context, out map[types.UID]string, namespace string, refs []metav1.OwnerReference, claim string) error {
 	for _, ref := range refs {
 		if _, known := out[ref.UID]; known || ref.APIVersion == "v1" && ref.Kind == "Pod" {
 			continue

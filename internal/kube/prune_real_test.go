@@ -70,7 +70,7 @@ const wantedManifest = `{apiVersion: v1, kind: ConfigMap, metadata: {name: still
 // prunes: only what Ichor has applied, what no other client manages and what holds no data is deleted with a manifest.
 func prunes(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	ctx := t.Context()
-	if err := c.Apply(ctx, "former", []byte(formerManifest)); fault.KindOf(err) != fault.NotYet { // one kind is not served
+	if err := c.Manifests.Apply(ctx, "former", []byte(formerManifest)); fault.KindOf(err) != fault.NotYet { // one kind is not served
 		t.Fatal(err)
 	}
 	maps := clientset.CoreV1().ConfigMaps("pruned")
@@ -119,7 +119,7 @@ func prunes(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 
 	prune := func() []string {
 		t.Helper()
-		changes, err := c.Prune(ctx, [][]byte{[]byte(formerManifest), []byte(formerManifest)}, [][]byte{[]byte(wantedManifest)})
+		changes, err := c.Manifests.Prune(ctx, [][]byte{[]byte(formerManifest), []byte(formerManifest)}, [][]byte{[]byte(wantedManifest)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -186,7 +186,7 @@ func TestCovers(t *testing.T) {
 		"the former is not readable": {[]byte("{"), [][]byte{a}, false},
 		"a current is not readable":  {a, [][]byte{a, []byte("{")}, false},
 	} {
-		if got := new(kube.Client).Covers(tc.former, tc.current); got != tc.want {
+		if got := new(kube.Manifests).Covers(tc.former, tc.current); got != tc.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

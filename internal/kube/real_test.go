@@ -191,12 +191,12 @@ func TestRealAPI(t *testing.T) {
 	}
 
 	t.Run("apply", func(t *testing.T) {
-		eventually(t, "apply", func() error { return c.Apply(ctx, "all", []byte(manifest)) }, fault.NotYet)
+		eventually(t, "apply", func() error { return c.Manifests.Apply(ctx, "all", []byte(manifest)) }, fault.NotYet)
 		before, err := clientset.AppsV1().DaemonSets("late").Get(ctx, "agent", metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Apply(ctx, "all", []byte(manifest)); err != nil {
+		if err := c.Manifests.Apply(ctx, "all", []byte(manifest)); err != nil {
 			t.Fatal(err)
 		}
 		after, err := clientset.AppsV1().DaemonSets("late").Get(ctx, "agent", metav1.GetOptions{})
@@ -213,11 +213,11 @@ func TestRealAPI(t *testing.T) {
 
 	t.Run("apply refuses", func(t *testing.T) {
 		const canary = "s3cr3t c4n4ry"
-		err := c.Apply(ctx, "bad", []byte("apiVersion: v1\nkind: Secret\nmetadata: {name: bad}\nstringData: {'"+canary+"': x}\n"))
+		err := c.Manifests.Apply(ctx, "bad", []byte("apiVersion: v1\nkind: Secret\nmetadata: {name: bad}\nstringData: {'"+canary+"': x}\n"))
 		if fault.KindOf(err) != fault.Invalid || strings.Contains(err.Error(), `"`+canary) {
 			t.Errorf("%s: %v", fault.KindOf(err), err)
 		}
-		err = c.Apply(ctx, "homeless",
+		err = c.Manifests.Apply(ctx, "homeless",
 			[]byte("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x, namespace: nowhere}\n---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: after}\n"))
 		if fault.KindOf(err) != fault.NotYet || !strings.Contains(err.Error(), "1 of 2 objects wait") {
 			t.Errorf("%s: %v", fault.KindOf(err), err)
@@ -225,7 +225,7 @@ func TestRealAPI(t *testing.T) {
 		if _, err := clientset.CoreV1().ConfigMaps("default").Get(ctx, "after", metav1.GetOptions{}); err != nil {
 			t.Errorf("an object that waits held up another: %v", err)
 		}
-		err = c.Apply(ctx, "strange", []byte("apiVersion: nosuch.example.com/v1\nkind: Thing\nmetadata: {name: x}\n"))
+		err = c.Manifests.Apply(ctx, "strange", []byte("apiVersion: nosuch.example.com/v1\nkind: Thing\nmetadata: {name: x}\n"))
 		if fault.KindOf(err) != fault.NotYet {
 			t.Errorf("%s: %v", fault.KindOf(err), err)
 		}
@@ -261,7 +261,7 @@ func TestRealAPI(t *testing.T) {
 		if err := cordon(ctx, clientset, "a", true); err != nil {
 			t.Fatal(err)
 		}
-		nodes, err := c.Nodes(ctx)
+		nodes, err := c.NodeObjects.Nodes(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -279,27 +279,27 @@ func TestRealAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, id := range []string{"aws:///z/i-1", "aws:///z/i-1", "aws:///z/i-2"} { // the second and third change nothing
-			if err := c.SetProviderID(ctx, "nameless", id); err != nil {
+			if err := c.NodeObjects.SetProviderID(ctx, "nameless", id); err != nil {
 				t.Errorf("provider ID %s: %v", id, err)
 			}
 		}
-		if n, err := c.GetNode(ctx, "nameless"); err != nil || n.ProviderID != "aws:///z/i-1" {
+		if n, err := c.NodeObjects.GetNode(ctx, "nameless"); err != nil || n.ProviderID != "aws:///z/i-1" {
 			t.Errorf("provider ID %q, %v", n.ProviderID, err)
 		}
-		if err := c.SetProviderID(ctx, "absent", "aws:///z/i-3"); fault.KindOf(err) != fault.NotFound {
+		if err := c.NodeObjects.SetProviderID(ctx, "absent", "aws:///z/i-3"); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("provider ID of an absent node: %v", err)
 		}
 		// The names are used again: the objects are those of other machines by now.
 		for _, id := range []cluster.NodeID{{Name: "a", Machines: []string{"cloudscale://old"}}, {Name: "nameless", UID: "of-the-old-one"}} {
-			if err := c.DeleteNode(ctx, id); err != nil {
+			if err := c.NodeObjects.DeleteNode(ctx, id); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := c.GetNode(ctx, id.Name); err != nil {
+			if _, err := c.NodeObjects.GetNode(ctx, id.Name); err != nil {
 				t.Errorf("%s of another machine: %v", id.Name, err)
 			}
 		}
 		for range 2 {
-			if err := c.DeleteNode(ctx, cluster.NodeID{Name: "a", UID: "of-a-former-object", Machines: []string{"cloudscale://a"}}); err != nil {
+			if err := c.NodeObjects.DeleteNode(ctx, cluster.NodeID{Name: "a", UID: "of-a-former-object", Machines: []string{"cloudscale://a"}}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -20,11 +21,18 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
+// Compatibility finds what in a cluster depends on its version of Kubernetes: APIs in use, and the Cluster Autoscaler.
+type Compatibility struct {
+	all    kubernetes.Interface
+	rest   rest.Interface
+	config *rest.Config
+}
+
 // RemovedAPIs returns the APIs in use that Kubernetes version to no longer serves, sorted: those of existing
 // objects, by the tables of go-kubernetes, and those that clients have requested since the API server was
 // started, by its metrics. It also refuses unsupported upgrades. RemovedFlags finds removed settings of
 // components. Error: Invalid when a version cannot be read.
-func (c *Client) RemovedAPIs(ctx context.Context, from, to string) ([]plan.Refusal, error) {
+func (c *Compatibility) RemovedAPIs(ctx context.Context, from, to string) ([]plan.Refusal, error) {
 	const op = "check for removed Kubernetes APIs"
 	w, err := findUpgradePath(op, from, to)
 	if err != nil {
@@ -108,7 +116,7 @@ func stepsBetween(from, to cluster.Version) ([]*upgrade.Path, *plan.Refusal) {
 }
 
 // removedBy runs go-kubernetes' checks for one step, without any node.
-func (c *Client) removedBy(ctx context.Context, step *upgrade.Path) ([]plan.Refusal, error) {
+func (c *Compatibility) removedBy(ctx context.Context, step *upgrade.Path) ([]plan.Refusal, error) {
 	const op = "check for what Kubernetes removes"
 	none := func(context.Context, string) (state.State, error) { return nil, nil }
 	checks, err := upgrade.NewChecksWithStateProvider(step, none, rest.CopyConfig(c.config), nil, nil, func(string, ...any) {})
@@ -140,7 +148,7 @@ var metricLabel = regexp.MustCompile(`([a-z_]+)="((?:[^"\\]|\\.)*)"`)
 
 // deprecatedRequests returns the requested APIs that are removed between two versions, by the metrics of the
 // API server that answers.
-func (c *Client) deprecatedRequests(ctx context.Context, from, to cluster.Version) ([]plan.Refusal, error) {
+func (c *Compatibility) deprecatedRequests(ctx context.Context, from, to cluster.Version) ([]plan.Refusal, error) {
 	body, err := c.rest.Get().AbsPath("/metrics").Do(ctx).Raw()
 	if err != nil {
 		return nil, apiError("read the metrics of the Kubernetes API", err)

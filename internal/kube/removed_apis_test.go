@@ -81,7 +81,7 @@ func TestRemovedAPIs(t *testing.T) {
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got, err := against(t, older(t, tc.metrics, tc.workloads)).RemovedAPIs(t.Context(), tc.from, tc.to)
+			got, err := against(t, older(t, tc.metrics, tc.workloads)).Compatibility.RemovedAPIs(t.Context(), tc.from, tc.to)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -105,12 +105,12 @@ func TestRemovedAPIsDoNotTakeSilenceForAbsence(t *testing.T) {
 			}
 			fine(rw, r)
 		})
-		if _, err := c.RemovedAPIs(t.Context(), "v1.36.3", "v1.37.0"); fault.KindOf(err) != fault.Unavailable {
+		if _, err := c.Compatibility.RemovedAPIs(t.Context(), "v1.36.3", "v1.37.0"); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
 	for _, v := range []string{"", "latest"} {
-		if _, err := against(t, older(t, "", 0)).RemovedAPIs(t.Context(), v, "v1.37.0"); fault.KindOf(err) != fault.Invalid {
+		if _, err := against(t, older(t, "", 0)).Compatibility.RemovedAPIs(t.Context(), v, "v1.37.0"); fault.KindOf(err) != fault.Invalid {
 			t.Errorf("from %q: %v", v, err)
 		}
 	}

@@ -15,27 +15,27 @@ import (
 // RolledOut returns nil when a Deployment, DaemonSet or StatefulSet is rolled out: all its pods have its last version and
 // are available. Pods of a DaemonSet on nodes that are not Ready are ignored, since they cannot be replaced.
 // For other kinds, and workloads that do not exist, it returns nil. Error: NotYet saying what is missing.
-func (c *Client) RolledOut(ctx context.Context, w cluster.WorkloadRef) error {
+func (h *Health) RolledOut(ctx context.Context, w cluster.WorkloadRef) error {
 	op := "wait for " + w.String()
 	var missing string
 	var err error
 	switch w.Kind {
 	case "Deployment":
 		var d *appsv1.Deployment
-		if d, err = c.all.AppsV1().Deployments(w.Namespace).Get(ctx, w.Name, metav1.GetOptions{}); err == nil {
+		if d, err = h.all.AppsV1().Deployments(w.Namespace).Get(ctx, w.Name, metav1.GetOptions{}); err == nil {
 			missing = deploymentLacks(d)
 		}
 	case "DaemonSet":
 		var d *appsv1.DaemonSet
-		if d, err = c.all.AppsV1().DaemonSets(w.Namespace).Get(ctx, w.Name, metav1.GetOptions{}); err == nil {
+		if d, err = h.all.AppsV1().DaemonSets(w.Namespace).Get(ctx, w.Name, metav1.GetOptions{}); err == nil {
 			var away int32
-			if away, err = notReady(ctx, c); err == nil {
+			if away, err = h.nodes.notReady(ctx); err == nil {
 				missing = daemonSetLacks(d, away)
 			}
 		}
 	case "StatefulSet":
 		var s *appsv1.StatefulSet
-		if s, err = c.all.AppsV1().StatefulSets(w.Namespace).Get(ctx, w.Name, metav1.GetOptions{}); err == nil {
+		if s, err = h.all.AppsV1().StatefulSets(w.Namespace).Get(ctx, w.Name, metav1.GetOptions{}); err == nil {
 			missing = statefulSetLacks(s)
 		}
 	}
@@ -47,18 +47,6 @@ func (c *Client) RolledOut(ctx context.Context, w cluster.WorkloadRef) error {
 		return fault.New(fault.NotYet, op, "%s", missing)
 	}
 	return err
-}
-
-// notReady counts the nodes that are not Ready.
-func notReady(ctx context.Context, c *Client) (int32, error) {
-	nodes, err := c.Nodes(ctx)
-	var out int32
-	for _, n := range nodes {
-		if !n.Ready {
-			out++
-		}
-	}
-	return out, err
 }
 
 const notSeen = "its controller has not observed its latest change yet"

@@ -24,7 +24,7 @@ type Rotation struct {
 	all      kubernetes.Interface
 	rest     rest.Interface
 	metadata metadata.Interface
-	client   *Client
+	config   *rest.Config
 }
 
 // NewRotation makes one from a client. Error: Internal.
@@ -33,7 +33,7 @@ func NewRotation(c *Client) (Rotation, error) {
 	if err != nil {
 		return Rotation{}, fault.New(fault.Internal, "open the Kubernetes API", "its configuration cannot be used")
 	}
-	return Rotation{all: c.all, rest: c.rest, metadata: objects, client: c}, nil
+	return Rotation{all: c.all, rest: c.rest, metadata: objects, config: c.config}, nil
 }
 
 // rootCA is the ConfigMap, in each namespace, with the authority that pods trust. The controller manager keeps it up to date.

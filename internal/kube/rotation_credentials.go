@@ -17,7 +17,7 @@ import (
 // authority a certificate with its key, as PEM. It is false only if the API server has answered so.
 func (r Rotation) Accepts(ctx context.Context, name cluster.SecretName, credential secrets.Value) (bool, error) {
 	op := "try a credential of " + string(name)
-	config := rest.AnonymousClientConfig(r.client.config)
+	config := rest.AnonymousClientConfig(r.config)
 	if name == cluster.BootstrapToken {
 		config.BearerToken = string(credential.Reveal())
 	} else {

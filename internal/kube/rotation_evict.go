@@ -47,7 +47,7 @@ func (r Rotation) EvictOldPods(ctx context.Context, w cluster.WorkloadRef, at ti
 		return len(old), nil
 	}
 	for _, p := range old[:min(max(room, 0), len(old))] { // the list is sorted, so that two callers take the same
-		if _, err := r.client.evict(ctx, p, cluster.DrainOptions{GraceSeconds: -1}); err != nil {
+		if _, err := evict(ctx, r.all, p, cluster.DrainOptions{GraceSeconds: -1}); err != nil {
 			return len(old), err
 		}
 	}

@@ -92,7 +92,7 @@ func TestEvictOldPods(t *testing.T) {
 			evicted = append(evicted, a.(clienttesting.CreateAction).GetObject().(*policyv1.Eviction).Name)
 			return true, nil, nil
 		})
-		r := Rotation{all: all, client: &Client{policy: all.PolicyV1()}}
+		r := Rotation{all: all}
 		left, err := r.EvictOldPods(t.Context(), cluster.WorkloadRef{Kind: "DaemonSet", Namespace: d.Namespace, Name: d.Name}, at)
 		if diff := cmp.Diff(tc.evicted, evicted); diff != "" || err != nil || left != tc.left {
 			t.Errorf("%s: %d left, %v\n%s", name, left, err, diff)

@@ -25,11 +25,11 @@ func (c *Client) EnsureSecret(ctx context.Context, namespace, name, key string, 
 		return fault.New(fault.Internal, op, "the key cannot be encoded")
 	}
 	patch := func() error {
-		_, err := c.core.Secrets(namespace).Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
+		_, err := c.all.CoreV1().Secrets(namespace).Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
 		return apiError(op, err)
 	}
 	create := func() error {
-		_, err := c.core.Secrets(namespace).Create(ctx, &corev1.Secret{
+		_, err := c.all.CoreV1().Secrets(namespace).Create(ctx, &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace, Labels: managed()},
 			Data:       data,
 		}, metav1.CreateOptions{FieldManager: FieldManager})
@@ -53,7 +53,7 @@ func (c *Client) EnsureSecret(ctx context.Context, namespace, name, key string, 
 
 // EnsureNamespace creates a namespace if it does not exist.
 func (c *Client) EnsureNamespace(ctx context.Context, name string) error {
-	_, err := c.core.Namespaces().Create(ctx, &corev1.Namespace{
+	_, err := c.all.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: managed()},
 	}, metav1.CreateOptions{FieldManager: FieldManager})
 	err = apiError("ensure Namespace "+name, err)

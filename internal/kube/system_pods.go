@@ -16,13 +16,13 @@ import (
 // SystemPods returns the static pods of a node, and its pods of DaemonSets that are in kube-system or have one of
 // Kubernetes' own priority classes. A DaemonSet without a pod on the node has an entry, too, while it lacks a pod on
 // any node: a node's shutdown ends its pods, and their controller replaces them.
-func (c *Client) SystemPods(ctx context.Context, node string) ([]cluster.SystemPod, error) {
+func (h *Health) SystemPods(ctx context.Context, node string) ([]cluster.SystemPod, error) {
 	op := "list the system pods of node " + node
-	pods, err := c.core.Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
+	pods, err := h.all.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
 	if err != nil {
 		return nil, apiError(op, err)
 	}
-	sets, err := c.all.AppsV1().DaemonSets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	sets, err := h.all.AppsV1().DaemonSets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError(op, err)
 	}

@@ -46,7 +46,7 @@ func TestSystemPods(t *testing.T) {
 		set("shop", "logs", "", 2), pod("shop", "logs", crashes),
 		set("kube-system", "elsewhere", "", 2),
 		set("kube-system", "replaced", "", 1),
-	)).SystemPods(t.Context(), "n")
+	)).Health.SystemPods(t.Context(), "n")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,8 +12,8 @@ import (
 // SetTaints takes taints off a node that exists and gives it others; those that it has
 // otherwise stay. A kubelet sets taints only when it registers, and may not change them
 // afterwards. Safe to repeat. Error: NotFound.
-func (c *Client) SetTaints(ctx context.Context, name string, off, on []cluster.Taint) error {
-	return c.changeNode(ctx, "set the taints of node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
+func (o *NodeObjects) SetTaints(ctx context.Context, name string, off, on []cluster.Taint) error {
+	return o.changeNode(ctx, "set the taints of node "+name, name, func(n *corev1.Node) (*nodeChange, error) {
 		taints := slices.DeleteFunc(slices.Clone(n.Spec.Taints), func(t corev1.Taint) bool { return slices.Contains(off, taintOf(t)) })
 		for _, t := range on {
 			// Kubernetes knows a taint by its key and effect; the value is what may change.

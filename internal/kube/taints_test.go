@@ -58,7 +58,7 @@ func TestSetTaints(t *testing.T) {
 			api := fake.NewClientset(n)
 			c := holding(api)
 			for range 2 { // it is repeated when its answer is lost
-				if err := c.SetTaints(t.Context(), "n", tc.off, tc.on); err != nil {
+				if err := c.NodeObjects.SetTaints(t.Context(), "n", tc.off, tc.on); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -84,7 +84,7 @@ func TestSetTaints(t *testing.T) {
 			}
 		})
 	}
-	if err := holding(fake.NewClientset()).SetTaints(t.Context(), "n", nil, []cluster.Taint{mine}); fault.KindOf(err) != fault.NotFound {
+	if err := holding(fake.NewClientset()).NodeObjects.SetTaints(t.Context(), "n", nil, []cluster.Taint{mine}); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("an absent node: %v", err)
 	}
 }
@@ -109,7 +109,7 @@ func TestSetTaintsKeepsWhatCameMeanwhile(t *testing.T) {
 		}
 		return true, nil, apierrors.NewConflict(schema.GroupResource{Resource: "nodes"}, "n", errTwo)
 	})
-	if err := holding(api).SetTaints(t.Context(), "n", nil, []cluster.Taint{{Key: "ours", Effect: "NoSchedule"}}); err != nil {
+	if err := holding(api).NodeObjects.SetTaints(t.Context(), "n", nil, []cluster.Taint{{Key: "ours", Effect: "NoSchedule"}}); err != nil {
 		t.Fatal(err)
 	}
 	n, err := api.CoreV1().Nodes().Get(t.Context(), "n", metav1.GetOptions{})

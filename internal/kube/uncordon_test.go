@@ -11,11 +11,11 @@ import (
 
 func TestOnlyARemovalIsTakenBack(t *testing.T) {
 	id := cluster.NodeID{Name: "n"}
-	remove := func(c *Client) error { _, err := c.CordonForRemoval(t.Context(), id); return err }
-	scaleDown := func(c *Client) error { _, err := c.CordonNode(t.Context(), id); return err }
-	hold := func(c *Client) error { return c.HoldNode(t.Context(), "n", "upgrade", true) }
-	release := func(c *Client) error { return c.ReleaseNode(t.Context(), "n", "upgrade") }
-	uncordon := func(c *Client) error { return c.UncordonNode(t.Context(), "n") }
+	remove := func(c *Client) error { _, err := c.NodeObjects.CordonForRemoval(t.Context(), id); return err }
+	scaleDown := func(c *Client) error { _, err := c.NodeObjects.CordonNode(t.Context(), id); return err }
+	hold := func(c *Client) error { return c.NodeObjects.HoldNode(t.Context(), "n", "upgrade", true) }
+	release := func(c *Client) error { return c.NodeObjects.ReleaseNode(t.Context(), "n", "upgrade") }
+	uncordon := func(c *Client) error { return c.NodeObjects.UncordonNode(t.Context(), "n") }
 	type steps []func(*Client) error
 	for name, tc := range map[string]struct {
 		byPerson           bool
@@ -37,7 +37,7 @@ func TestOnlyARemovalIsTakenBack(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}
-		got, err := c.GetNode(t.Context(), "n")
+		got, err := c.NodeObjects.GetNode(t.Context(), "n")
 		if err != nil || got.Cordoned != tc.cordoned || got.Deleting != tc.deleting || got.Removal || got.Taints[0].Key != "own" {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
@@ -51,11 +51,11 @@ func TestKeepNode(t *testing.T) {
 		n.Spec.Unschedulable, n.Spec.Taints = true, []corev1.Taint{own, {Key: key, Effect: corev1.TaintEffectNoSchedule}}
 		c := holding(fake.NewClientset(n))
 		for range 2 {
-			if err := c.KeepNode(t.Context(), "n"); err != nil {
+			if err := c.NodeObjects.KeepNode(t.Context(), "n"); err != nil {
 				t.Fatal(err)
 			}
 		}
-		got, err := c.GetNode(t.Context(), "n")
+		got, err := c.NodeObjects.GetNode(t.Context(), "n")
 		if err != nil || got.Cordoned != cordoned || (len(got.Taints) == 2) != cordoned || got.Taints[0].Key != own.Key {
 			t.Errorf("%s: %+v, %v", key, got, err)
 		}

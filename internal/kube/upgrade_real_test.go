@@ -155,7 +155,7 @@ func budgets(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		}
 		return nil
 	}, fault.NotYet)
-	stuck, err := c.StuckBudgets(t.Context())
+	stuck, err := c.Drainer.StuckBudgets(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,11 +193,11 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := c.HoldNode(ctx, "rounds-1", "upgrade-1", true); err != nil {
+		if err := c.NodeObjects.HoldNode(ctx, "rounds-1", "upgrade-1", true); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := c.HoldNode(ctx, "rounds-1", "upgrade-2", true); fault.KindOf(err) != fault.Conflict || !strings.Contains(err.Error(), "upgrade-1") {
+	if err := c.NodeObjects.HoldNode(ctx, "rounds-1", "upgrade-2", true); fault.KindOf(err) != fault.Conflict || !strings.Contains(err.Error(), "upgrade-1") {
 		t.Errorf("a second holder: %v", err)
 	}
 	n, err := clientset.CoreV1().Nodes().Get(ctx, "rounds-1", metav1.GetOptions{})
@@ -222,11 +222,11 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	}, fault.NotYet)
 
 	d := cluster.Drain{Node: cluster.NodeID{Name: "rounds-1"}, Options: cluster.DrainOptions{GraceSeconds: -1}}
-	if left, err := c.DrainRound(ctx, d); fault.KindOf(err) != fault.Invalid || strings.Count(err.Error(), "rounds/web-") != 2 {
+	if left, err := c.Drainer.DrainRound(ctx, d); fault.KindOf(err) != fault.Invalid || strings.Count(err.Error(), "rounds/web-") != 2 {
 		t.Errorf("local data: %v, %v", left, err)
 	}
 	d.Options = cluster.DrainOptions{DeleteEmptyDir: true, GraceSeconds: 0}
-	left, err := c.DrainRound(ctx, d)
+	left, err := c.Drainer.DrainRound(ctx, d)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	}
 
 	for range 2 {
-		if err := c.ReleaseNode(ctx, "rounds-1", "upgrade-1"); err != nil {
+		if err := c.NodeObjects.ReleaseNode(ctx, "rounds-1", "upgrade-1"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -260,14 +260,14 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Errorf("released: %v %v", n.Spec.Unschedulable, n.Annotations)
 	}
 	// Retired for good: no release undoes it.
-	if err := c.HoldNode(ctx, "rounds-1", "upgrade-3", true); err != nil {
+	if err := c.NodeObjects.HoldNode(ctx, "rounds-1", "upgrade-3", true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "retire", func() error { _, err := c.CordonNode(ctx, cluster.NodeID{Name: "rounds-1"}); return err }, fault.Conflict)
-	if err := c.ReleaseNode(ctx, "rounds-1", "upgrade-3"); err != nil {
+	eventually(t, "retire", func() error { _, err := c.NodeObjects.CordonNode(ctx, cluster.NodeID{Name: "rounds-1"}); return err }, fault.Conflict)
+	if err := c.NodeObjects.ReleaseNode(ctx, "rounds-1", "upgrade-3"); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := c.GetNode(ctx, "rounds-1"); err != nil || !got.Cordoned {
+	if got, err := c.NodeObjects.GetNode(ctx, "rounds-1"); err != nil || !got.Cordoned {
 		t.Errorf("a release uncordoned a node that is being deleted: %+v, %v", got, err)
 	}
 }
@@ -289,15 +289,15 @@ func asks(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Fatal(err)
 	}
 	want := cluster.StaticPod{Image: image, Version: "v1.36.3", ConfigVersion: "3"}
-	if got, err := c.StaticPod(ctx, "asked-1", "kube-scheduler"); err != nil || got != want {
+	if got, err := c.Health.StaticPod(ctx, "asked-1", "kube-scheduler"); err != nil || got != want {
 		t.Errorf("static pod %+v, %v", got, err)
 	}
 	report(t, clientset, "kube-system", "kube-scheduler-asked-1", corev1.ConditionTrue)
 	want.Ready = true
-	if got, err := c.StaticPod(ctx, "asked-1", "kube-scheduler"); err != nil || got != want {
+	if got, err := c.Health.StaticPod(ctx, "asked-1", "kube-scheduler"); err != nil || got != want {
 		t.Errorf("static pod %+v, %v", got, err)
 	}
-	if _, err := c.StaticPod(ctx, "asked-1", "kube-apiserver"); fault.KindOf(err) != fault.NotFound {
+	if _, err := c.Health.StaticPod(ctx, "asked-1", "kube-apiserver"); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("absent static pod: %v", err)
 	}
 
@@ -306,7 +306,7 @@ func asks(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	if _, err := clientset.CoreV1().Endpoints("default").List(ctx, metav1.ListOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	removed, err := c.RemovedAPIs(ctx, "v1.36.3", "v1.37.0")
+	removed, err := c.Compatibility.RemovedAPIs(ctx, "v1.36.3", "v1.37.0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -315,13 +315,13 @@ func asks(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 	}
 
 	inNamespace(t, clientset, "asked")
-	if v, err := c.AutoscalerVersion(ctx); err != nil || v != "" {
+	if v, err := c.Compatibility.AutoscalerVersion(ctx); err != nil || v != "" {
 		t.Errorf("autoscaler %q, %v", v, err)
 	}
 	serve(t, clientset, "asked", "ca", "asked-1", 1, func(s *corev1.PodSpec) {
 		s.Containers[0].Image = "registry.k8s.io/autoscaling/cluster-autoscaler:v1.36.0"
 	})
-	if v, err := c.AutoscalerVersion(ctx); err != nil || v != "v1.36.0" {
+	if v, err := c.Compatibility.AutoscalerVersion(ctx); err != nil || v != "v1.36.0" {
 		t.Errorf("autoscaler %q, %v", v, err)
 	}
 
@@ -329,7 +329,7 @@ func asks(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		return plan.Gate{Name: "g", Resource: resource, Namespace: namespace, ObjectName: name, Selector: selector, Expression: expression}
 	}
 	eventually(t, "a gate that holds", func() error {
-		return c.Gate(ctx, gate("apps/v1/deployments", "asked", "ca", "", "object.status.readyReplicas == object.spec.replicas"))
+		return c.Health.Gate(ctx, gate("apps/v1/deployments", "asked", "ca", "", "object.status.readyReplicas == object.spec.replicas"))
 	}, fault.NotYet)
 	for g, kind := range map[plan.Gate]fault.Kind{
 		gate("v1/pods", "asked", "", "app=ca", `object.status.phase == "Running"`):         "",
@@ -339,7 +339,7 @@ func asks(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		gate("nosuch.example.com/v1/things", "", "", "", "true"):                           fault.Invalid,
 		gate("v1/nodes", "", "", "", `has(object.metadata.name) && object.kind == "Node"`): "",
 	} {
-		if err := c.Gate(ctx, g); fault.KindOf(err) != kind {
+		if err := c.Health.Gate(ctx, g); fault.KindOf(err) != kind {
 			t.Errorf("%+v: %v", g, err)
 		}
 	}

@@ -45,7 +45,7 @@ func AcceptStage(s *UpgradeStrategy) {
 }
 
 // CheckStrategy returns all errors of a strategy for a cluster with these node groups, in the order of
-// the fields. Paths begin with "strategy". CEL expressions are compiled elsewhere (kube.Client.Gate).
+// the fields. Paths begin with "strategy". CEL expressions are compiled elsewhere (kube.Health.Gate).
 func CheckStrategy(s UpgradeStrategy, groups []string) []Refusal {
 	var c strategyCheck
 	c.unavailable("maxUnavailable", s.MaxUnavailable)

@@ -230,7 +230,7 @@ func (p *plane) create(t *testing.T, manifest string) {
 		if obj.GetNamespace() != "" {
 			eventually(t, func() error { return p.API.EnsureNamespace(t.Context(), obj.GetNamespace()) })
 		}
-		eventually(t, func() error { return p.API.ApplyObject(t.Context(), obj, "kubectl") })
+		eventually(t, func() error { return p.API.Manifests.ApplyObject(t.Context(), obj, "kubectl") })
 	}
 }
 
@@ -241,8 +241,8 @@ func (p *plane) get(t *testing.T, apiVersion, kind, namespace, name string) *uns
 	obj.SetAPIVersion(apiVersion)
 	obj.SetKind(kind)
 	obj.SetName(name)
-	p.API.DefaultNamespace(obj, namespace)
-	return must(p.API.Find(t.Context(), obj))(t)
+	p.API.Manifests.DefaultNamespace(obj, namespace)
+	return must(p.API.Manifests.Find(t.Context(), obj))(t)
 }
 
 // data returns a value of a ConfigMap or, encoded, of a Secret; empty if there is none.

@@ -137,7 +137,7 @@ func adoptedDefinitions(t *testing.T, p *plane) {
 {apiVersion: v1, kind: Namespace, metadata: {name: adopted}}
 ---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: adopted, labels: {ichor.dev/addon: adopted}}}`)
-	eventually(t, func() error { return p.API.Apply(t.Context(), "adopted", r.Earlier.Manifest) })
+	eventually(t, func() error { return p.API.Manifests.Apply(t.Context(), "adopted", r.Earlier.Manifest) })
 	must(finish(t, p.InstallRelease, r))(t)
 	r.Digest += "again"
 	must(finish(t, p.InstallRelease, r))(t)
@@ -247,7 +247,7 @@ func removal(t *testing.T, p *plane) {
 	if must(finish(t, p.InstallRelease, r))(t); label() != "a" {
 		t.Error("a namespace of the chart lacks the labels of the addon")
 	}
-	if err := p.API.Apply(t.Context(), "moved", []byte(moved)); err != nil {
+	if err := p.API.Manifests.Apply(t.Context(), "moved", []byte(moved)); err != nil {
 		t.Fatal(err)
 	}
 	r.Others = [][]byte{[]byte(moved)}
@@ -257,7 +257,7 @@ func removal(t *testing.T, p *plane) {
 	if p.wantRuns(t, "leaving", map[string]int{"drain": 0}); label() != "" {
 		t.Error("the namespace keeps its label")
 	}
-	wantChanges(t, must(p.API.Prune(t.Context(), r.Others, nil))(t), "ConfigMap leaving/moved deleted")
+	wantChanges(t, must(p.API.Manifests.Prune(t.Context(), r.Others, nil))(t), "ConfigMap leaving/moved deleted")
 }
 
 // adoption makes a release of what an earlier Ichor has applied. No hook runs, and what was generated stays until an upgrade.
@@ -277,7 +277,7 @@ func adoption(t *testing.T, p *plane) {
 		r.Earlier.Manifest = fmt.Appendf(nil, `{apiVersion: v1, kind: Namespace, metadata: {name: %s}}
 ---
 {apiVersion: v1, kind: Secret, metadata: {name: db, namespace: %[1]s, labels: {ichor.dev/addon: %[1]s}}, data: {password: Yg==, former: Yg==}}`, name)
-		eventually(t, func() error { return p.API.Apply(t.Context(), name, r.Earlier.Manifest) })
+		eventually(t, func() error { return p.API.Manifests.Apply(t.Context(), name, r.Earlier.Manifest) })
 		wantChanges(t, must(p.CompareRelease(t.Context(), r))(t))
 		if tc.earlier.Same {
 			p.killedAt(t, 2, r, false)
@@ -299,7 +299,7 @@ func adoption(t *testing.T, p *plane) {
 func behind(t *testing.T, p *plane) {
 	const settings = "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: behind, labels: {ichor.dev/addon: behind}}, data: {a: %s}}"
 	older := fmt.Appendf(nil, "{apiVersion: v1, kind: Namespace, metadata: {name: behind}}\n---\n"+settings, "older")
-	eventually(t, func() error { return p.API.Apply(t.Context(), "older", older) })
+	eventually(t, func() error { return p.API.Manifests.Apply(t.Context(), "older", older) })
 	r := cluster.Release{Name: "behind", Namespace: "behind", Manifest: fmt.Appendf(nil, settings, "newer")}
 	r.Earlier = cluster.EarlierAddon{Manifest: r.Manifest, Same: true}
 	must(p.InstallRelease(t.Context(), r, cluster.ReleaseOptions{Behind: true}, nil))(t)
@@ -318,7 +318,7 @@ func refusedPods(t *testing.T, p *plane) {
 	must(finish(t, p.InstallRelease, r))(t)
 	manifest := must(p.ReleaseManifest(t.Context(), r))(t)
 	eventually(t, func() error {
-		if got := fmt.Sprint(must(p.API.AddonHealth(t.Context(), r.Name, manifest))(t)); !strings.Contains(got, "violates PodSecurity") {
+		if got := fmt.Sprint(must(p.API.Health.AddonHealth(t.Context(), r.Name, manifest))(t)); !strings.Contains(got, "violates PodSecurity") {
 			return fmt.Errorf("health: %s", got)
 		}
 		return nil

@@ -1,0 +1,10 @@
+package kube
+
+import "k8s.io/client-go/kubernetes"
+
+// Health checks workloads: rollouts, the objects of addons, the system pods of a node, and the operator's health gates. It changes nothing.
+type Health struct {
+	all       kubernetes.Interface
+	nodes     *NodeObjects
+	manifests *Manifests
+}
