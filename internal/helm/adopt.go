@@ -123,7 +123,7 @@ func (s *session) takeOverEarlier() (out []*unstructured.Unstructured, found boo
 		isOwnNamespace := isNamespace(obj) && obj.GetName() == s.Namespace
 		switch ours := live != nil && (s.isLabelled(live) || isNamespace(obj)); {
 		case err != nil:
-		case isHook(obj):
+		case kube.IsHook(obj):
 			found = found || ours && s.Earlier.Installing
 		case ours && isOwnNamespace:
 			err = s.takeOverNamespace(obj, live)
@@ -138,7 +138,7 @@ func (s *session) takeOverEarlier() (out []*unstructured.Unstructured, found boo
 		if err != nil {
 			return nil, false, err
 		}
-		if !isHook(obj) && !isCRD(obj) && !isOwnNamespace { // a revision has at most 1 MiB, and helm uninstall deletes all of it
+		if !kube.IsHook(obj) && !isCRD(obj) && !isOwnNamespace { // a revision has at most 1 MiB, and helm uninstall deletes all of it
 			out = append(out, obj)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 )
@@ -27,7 +28,7 @@ func (s *session) applyCRDs(c loaded) error {
 			continue
 		}
 		s.label(crd)
-		crd.SetAnnotations(with(crd.GetAnnotations(), map[string]string{chartAnnotation: c.chart.Name() + " " + c.chart.Metadata.Version}))
+		crd.SetAnnotations(labels.Merge(crd.GetAnnotations(), map[string]string{chartAnnotation: c.chart.Name() + " " + c.chart.Metadata.Version}))
 		if todo = append(todo, crd); live != nil {
 			existing = append(existing, live)
 		}

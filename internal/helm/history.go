@@ -12,6 +12,7 @@ import (
 	releaseutil "helm.sh/helm/v4/pkg/release/v1/util"
 	"helm.sh/helm/v4/pkg/storage"
 	"helm.sh/helm/v4/pkg/storage/driver"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
@@ -29,7 +30,7 @@ const (
 func has(r *release.Release, label string) bool { return r.Labels[label] == strconv.Itoa(r.Version) }
 
 func set(r *release.Release, label string) {
-	r.Labels = with(r.Labels, map[string]string{label: strconv.Itoa(r.Version)})
+	r.Labels = labels.Merge(r.Labels, map[string]string{label: strconv.Itoa(r.Version)})
 }
 
 func isUnfinished(r *release.Release) bool {

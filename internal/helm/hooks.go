@@ -151,7 +151,7 @@ func (s *session) noteHooks(r *release.Release, events ...release.HookEvent) {
 // runs says that a hook runs.
 func (s *session) runs(h *release.Hook) string {
 	obj := s.hookObject(h)
-	return fmt.Sprintf("hook %s runs (see: %s)", changeOf(obj), kube.Command("describe", obj))
+	return fmt.Sprintf("hook %s runs (see: %s)", kube.ChangeOf(obj), kube.Command("describe", obj))
 }
 
 // failedHook is the error for a hook of the current revision that has failed; nil if none has.
@@ -166,7 +166,7 @@ func (s *session) failedHook() error {
 				way += fmt.Sprintf("; to go without it, run: helm -n %s uninstall %s --no-hooks, which also deletes claims and definitions",
 					s.Namespace, s.Name)
 			}
-			return fault.New(fault.Invalid, "", "hook %s has failed (see: kubectl -n %s logs %s/%s); %s", changeOf(obj), obj.GetNamespace(),
+			return fault.New(fault.Invalid, "", "hook %s has failed (see: kubectl -n %s logs %s/%s); %s", kube.ChangeOf(obj), obj.GetNamespace(),
 				strings.ToLower(h.Kind), h.Name, way)
 		}
 	}

@@ -13,9 +13,11 @@ import (
 	release "helm.sh/helm/v4/pkg/release/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/kube"
 )
 
 const (
@@ -40,7 +42,7 @@ func (s *session) install() error {
 		return err
 	}
 	namespace := namespaceOf(s.Namespace)
-	namespace.SetLabels(with(c.namespaceLabels, s.NamespaceLabels))
+	namespace.SetLabels(labels.Merge(c.namespaceLabels, s.NamespaceLabels))
 	if len(namespace.GetLabels())+len(c.crds) > 0 {
 		if err := s.refuseOthers(); err != nil {
 			return err
@@ -171,7 +173,7 @@ func (s *session) diff(c loaded) error {
 	}
 	stays := keysOf(will)
 	_, err = s.deletable(slices.DeleteFunc(had, func(obj *unstructured.Unstructured) bool {
-		return stays[keyOf(obj)] || s.last == nil && (isCRD(obj) || isNamespace(obj) && obj.GetName() == s.Namespace) // adopt leaves these out
+		return stays[kube.KeyOf(obj)] || s.last == nil && (isCRD(obj) || isNamespace(obj) && obj.GetName() == s.Namespace) // adopt leaves these out
 	}))
 	s.skipHooks(next, existing)
 	s.noteHooks(next, s.events()...)
@@ -197,7 +199,7 @@ func (s *session) uninstall() error {
 	// A hook would clean up what the manifests go on with.
 	others := s.others()
 	moved := slices.ContainsFunc(objects, func(obj *unstructured.Unstructured) bool {
-		return others[keyOf(obj)] && !cluster.IsKeptKind(obj.GetKind())
+		return others[kube.KeyOf(obj)] && !cluster.IsKeptKind(obj.GetKind())
 	})
 	if s.DryRun {
 		_, err := s.deletable(objects)

@@ -22,6 +22,7 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/kube"
 )
 
 // intercept puts the rules of Ichor between Helm's actions and its clients.
@@ -103,7 +104,7 @@ func (c objectClient) Build(from io.Reader, validate bool) (helmkube.ResourceLis
 		err = nil
 	}
 	for _, info := range list {
-		if obj := objectOf(info); !isHook(obj) { // a Job without labels gets those of its pods
+		if obj := objectOf(info); !kube.IsHook(obj) { // a Job without labels gets those of its pods
 			c.s.label(obj)
 		}
 	}
@@ -135,7 +136,7 @@ func (c objectClient) apply(list helmkube.ResourceList, send func() (*helmkube.R
 
 // Create replaces a Job of a hook that Helm would take for its new one.
 func (c objectClient) Create(list helmkube.ResourceList, options ...helmkube.ClientCreateOption) (*helmkube.Result, error) {
-	if len(list) > 0 && !isHook(objectOf(list[0])) {
+	if len(list) > 0 && !kube.IsHook(objectOf(list[0])) {
 		return c.apply(list, func() (*helmkube.Result, error) { return c.Client.Create(list, options...) })
 	}
 	for _, info := range list {
@@ -171,7 +172,7 @@ const finalizersWithin = time.Minute
 // Delete also waits for finalizers: the next hook has the same name, and the next addon may have their controller.
 func (c objectClient) Delete(list helmkube.ResourceList, policy metav1.DeletionPropagation) (*helmkube.Result, []error) {
 	limit, err := unlimited, c.save()
-	if len(list) > 0 && isHook(objectOf(list[0])) {
+	if len(list) > 0 && kube.IsHook(objectOf(list[0])) {
 		list = list.Filter(func(info *resource.Info) bool { return !cluster.IsKeptKind(objectOf(info).GetKind()) })
 	} else if err == nil {
 		list, err = c.deletable(list)

@@ -2,7 +2,6 @@ package helm
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 
 	release "helm.sh/helm/v4/pkg/release/v1"
@@ -30,7 +29,7 @@ func (s *session) installed() ([]*unstructured.Unstructured, error) {
 		return s.objects(s.last.Manifest)
 	}
 	objects, err := kube.Decode("of addon "+s.Name, s.Earlier.Manifest)
-	return slices.DeleteFunc(objects, isHook), err
+	return slices.DeleteFunc(objects, kube.IsHook), err
 }
 
 // existing returns those of some objects that exist, as they are. Errors: Invalid if one is of others. Objects of the spec's manifests are not.
@@ -49,13 +48,13 @@ func (s *session) existing(objects []*unstructured.Unstructured) ([]*unstructure
 		if live == nil {
 			continue
 		}
-		op, why := "take over "+changeOf(obj).String(), s.ownerOf(live)
+		op, why := "take over "+kube.ChangeOf(obj).String(), s.ownerOf(live)
 		if by := controllerOf(live); by != "" && controllerOf(obj) == "" {
 			return nil, fault.New(fault.Invalid, op, "%s; remove the addon, or take the object from that controller and remove that mark", by)
 		}
-		ours := s.isMarked(live) || known[keyOf(obj)] || kube.AppliedBy(live, kube.FieldManager) || isNamespace(obj) && obj.GetName() == s.Namespace
-		if isHook(obj) { // Helm deletes what has its name
-			ours, why = ours || isHook(live), ""
+		ours := s.isMarked(live) || known[kube.KeyOf(obj)] || kube.AppliedBy(live, kube.FieldManager) || isNamespace(obj) && obj.GetName() == s.Namespace
+		if kube.IsHook(obj) { // Helm deletes what has its name
+			ours, why = ours || kube.IsHook(live), ""
 		}
 		if why == "" && !ours {
 			why = "it exists, and is not of this addon"
@@ -64,7 +63,7 @@ func (s *session) existing(objects []*unstructured.Unstructured) ([]*unstructure
 			return nil, fault.New(fault.Invalid, op, "%s; to let the addon overwrite it, run: %s --overwrite %s=%s %s=%s", why, kube.Command("annotate", obj),
 				releaseName, s.Name, releaseNamespace, s.Namespace)
 		}
-		if !isHook(obj) {
+		if !kube.IsHook(obj) {
 			out = append(out, live)
 		}
 	}
@@ -74,7 +73,7 @@ func (s *session) existing(objects []*unstructured.Unstructured) ([]*unstructure
 // takeOver gives a manager the fields that Ichor has applied without a release, so that the next revision can remove them.
 func (s *session) takeOver(existing []*unstructured.Unstructured, manager string) error {
 	for _, live := range existing {
-		if !kube.AppliedBy(live, kube.FieldManager) || kube.AppliedBy(live, manager) || s.others()[keyOf(live)] {
+		if !kube.AppliedBy(live, kube.FieldManager) || kube.AppliedBy(live, manager) || s.others()[kube.KeyOf(live)] {
 			continue
 		}
 		mark := s.mark
@@ -118,7 +117,7 @@ func (s *session) deletable(objects []*unstructured.Unstructured) ([]*unstructur
 		switch {
 		case err != nil:
 			return nil, err
-		case others[keyOf(obj)]:
+		case others[kube.KeyOf(obj)]:
 			if !s.DryRun && kube.AppliedBy(live, kube.FieldManager) { // otherwise it could never be pruned
 				err = s.api.Manifests.Disown(s.ctx, live, fieldManager, releaseName, releaseNamespace)
 			}
@@ -138,7 +137,7 @@ func (s *session) deletable(objects []*unstructured.Unstructured) ([]*unstructur
 }
 
 // others are the objects of the spec's manifests and Secrets.
-func (s *session) others() map[string]bool {
+func (s *session) others() map[kube.ObjectKey]bool {
 	if s.ofOthers == nil {
 		objects, _ := kube.Decode("of the spec", bytes.Join(s.Others, []byte("\n---\n"))) // they were checked before they were stored
 		for _, obj := range objects {
@@ -150,33 +149,20 @@ func (s *session) others() map[string]bool {
 }
 
 func (s *session) note(obj *unstructured.Unstructured, change, why string) {
-	c := changeOf(obj)
+	c := kube.ChangeOf(obj)
 	c.Change, c.Why = change, why
 	s.changes = append(s.changes, c)
 }
 
-func changeOf(obj *unstructured.Unstructured) cluster.ObjectChange {
-	return cluster.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName()}
-}
-
-// keyOf is the same for an object in whatever version of its API.
-func keyOf(obj *unstructured.Unstructured) string {
-	return obj.GroupVersionKind().Group + " " + changeOf(obj).String()
-}
-
-func keysOf(objects []*unstructured.Unstructured) map[string]bool {
-	out := map[string]bool{}
+func keysOf(objects []*unstructured.Unstructured) map[kube.ObjectKey]bool {
+	out := map[kube.ObjectKey]bool{}
 	for _, obj := range objects {
-		out[keyOf(obj)] = true
+		out[kube.KeyOf(obj)] = true
 	}
 	return out
 }
 
 func isCRD(obj *unstructured.Unstructured) bool { return obj.GetKind() == "CustomResourceDefinition" }
-
-func isHook(obj *unstructured.Unstructured) bool {
-	return obj.GetAnnotations()[cluster.HookAnnotation] != ""
-}
 
 func isNamespace(obj *unstructured.Unstructured) bool {
 	return obj.GetAPIVersion() == "v1" && obj.GetKind() == "Namespace"
@@ -192,13 +178,6 @@ func manifestOf(objects []*unstructured.Unstructured) []byte {
 		body, _ := yaml.Marshal(obj.Object) // it was read from YAML
 		out = append(append(out, "---\n"...), body...)
 	}
-	return out
-}
-
-func with(have, more map[string]string) map[string]string {
-	out := map[string]string{}
-	maps.Copy(out, have)
-	maps.Copy(out, more)
 	return out
 }
 

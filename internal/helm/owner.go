@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 )
@@ -26,14 +27,14 @@ var controllers = []struct{ mark, name string }{
 
 func (s *session) mark(obj *unstructured.Unstructured) {
 	s.label(obj)
-	obj.SetLabels(with(obj.GetLabels(), map[string]string{managedBy: "Helm"}))
-	obj.SetAnnotations(with(obj.GetAnnotations(), map[string]string{releaseName: s.Name, releaseNamespace: s.Namespace}))
+	obj.SetLabels(labels.Merge(obj.GetLabels(), map[string]string{managedBy: "Helm"}))
+	obj.SetAnnotations(labels.Merge(obj.GetAnnotations(), map[string]string{releaseName: s.Name, releaseNamespace: s.Namespace}))
 }
 
 // label names the addon in an object. A namespace may be that of several.
 func (s *session) label(obj *unstructured.Unstructured) {
 	if !isNamespace(obj) {
-		obj.SetLabels(with(obj.GetLabels(), map[string]string{cluster.LabelAddon: s.Name}))
+		obj.SetLabels(labels.Merge(obj.GetLabels(), map[string]string{cluster.LabelAddon: s.Name}))
 	}
 }
 

@@ -41,7 +41,7 @@ type session struct {
 	rendering *time.Timer
 	// cause is an error that Helm does not pass on.
 	cause    error
-	ofOthers map[string]bool
+	ofOthers map[kube.ObjectKey]bool
 	changes  []cluster.ObjectChange
 }
 

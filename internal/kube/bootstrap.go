@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/dynamic"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -94,8 +95,8 @@ func bootstrapRank(obj *unstructured.Unstructured) int {
 }
 
 // bootstrapObject applies one object, or pretends to.
-func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstructured, inventory map[objectKey]bool, dry bool) (cluster.ObjectChange, error) {
-	out := cluster.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName()}
+func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstructured, inventory map[ObjectKey]bool, dry bool) (cluster.ObjectChange, error) {
+	out := ChangeOf(obj)
 	op := "apply " + describe(out.Kind, out.Namespace, out.Name)
 	resource, err := m.resource(obj)
 	switch {
@@ -115,7 +116,7 @@ func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 		owner = live.GetAnnotations()[inventoryAnnotation]
 	}
 	switch {
-	case apierrors.IsNotFound(err) && inventory[keyOf(obj)]:
+	case apierrors.IsNotFound(err) && inventory[KeyOf(obj)]:
 		out.Change = cluster.ChangeAbsent
 		return out, nil
 	case err != nil && !apierrors.IsNotFound(err):
@@ -124,7 +125,7 @@ func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 		out.Change = cluster.ChangeForeign
 		return out, nil
 	case owner != "" || err != nil && len(inventory) > 0: // it would be taken away, or it is missing
-		obj.SetAnnotations(with(obj.GetAnnotations(), inventoryAnnotation, inventoryName))
+		obj.SetAnnotations(labels.Merge(obj.GetAnnotations(), labels.Set{inventoryAnnotation: inventoryName}))
 	}
 	live, then, kept, err := resolveConflicts(ctx, resource, obj)
 	switch {

@@ -24,19 +24,9 @@ const (
 	inventoryAnnotation = "config.k8s.io/owning-inventory"
 )
 
-// objectKey is how the inventory names objects: without their version.
-type objectKey struct{ group, kind, namespace, name string }
-
-func (k objectKey) String() string { return describe(k.kind, k.namespace, k.name) }
-
-func keyOf(obj *unstructured.Unstructured) objectKey {
-	gvk := obj.GroupVersionKind()
-	return objectKey{gvk.Group, gvk.Kind, obj.GetNamespace(), obj.GetName()}
-}
-
 // inventory is what Talos has applied once. Releases before 1.13 keep none, which
 // is empty.
-func (m *Manifests) inventory(ctx context.Context) (map[objectKey]bool, error) {
+func (m *Manifests) inventory(ctx context.Context) (map[ObjectKey]bool, error) {
 	cm, err := m.core.ConfigMaps(inventoryNamespace).Get(ctx, inventoryName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -44,7 +34,7 @@ func (m *Manifests) inventory(ctx context.Context) (map[objectKey]bool, error) {
 	if err != nil {
 		return nil, apiError("read the inventory of bootstrap manifests", err)
 	}
-	out := make(map[objectKey]bool, len(cm.Data))
+	out := make(map[ObjectKey]bool, len(cm.Data))
 	for entry := range cm.Data {
 		if key, ok := parseKey(entry); ok {
 			out[key] = true
@@ -55,17 +45,17 @@ func (m *Manifests) inventory(ctx context.Context) (map[objectKey]bool, error) {
 
 // parseKey reads "namespace_name_group_kind"; no part holds an underscore, but
 // names of roles have "__" for a colon.
-func parseKey(entry string) (objectKey, bool) {
+func parseKey(entry string) (ObjectKey, bool) {
 	namespace, rest, ok := strings.Cut(entry, "_")
 	if !ok {
-		return objectKey{}, false
+		return ObjectKey{}, false
 	}
 	rest, kind, ok := cutLast(rest)
 	if !ok {
-		return objectKey{}, false
+		return ObjectKey{}, false
 	}
 	name, group, ok := cutLast(rest)
-	return objectKey{group, kind, namespace, strings.ReplaceAll(name, "__", ":")}, ok && name != "" && kind != ""
+	return ObjectKey{group, kind, namespace, strings.ReplaceAll(name, "__", ":")}, ok && name != "" && kind != ""
 }
 
 func cutLast(s string) (before, after string, found bool) {
@@ -78,16 +68,16 @@ func cutLast(s string) (before, after string, found bool) {
 
 // notRendered are the objects that the inventory names, that exist and that are not
 // rendered any more, sorted.
-func (m *Manifests) notRendered(ctx context.Context, inventory map[objectKey]bool, rendered []*unstructured.Unstructured) ([]cluster.ObjectChange, error) {
-	gone := make(map[objectKey]bool, len(inventory))
+func (m *Manifests) notRendered(ctx context.Context, inventory map[ObjectKey]bool, rendered []*unstructured.Unstructured) ([]cluster.ObjectChange, error) {
+	gone := make(map[ObjectKey]bool, len(inventory))
 	for key := range inventory {
 		gone[key] = true
 	}
 	for _, obj := range rendered {
-		key := keyOf(obj)
+		key := KeyOf(obj)
 		delete(gone, key)
 		if key.namespace == "" { // its kind is not served, so it may be in the default namespace
-			delete(gone, objectKey{key.group, key.kind, metav1.NamespaceDefault, key.name})
+			delete(gone, ObjectKey{key.group, key.kind, metav1.NamespaceDefault, key.name})
 		}
 	}
 	var out []cluster.ObjectChange
@@ -108,7 +98,7 @@ func (m *Manifests) notRendered(ctx context.Context, inventory map[objectKey]boo
 }
 
 // find reads an object in whatever version the API serves; nil when there is none.
-func (m *Manifests) find(ctx context.Context, key objectKey) (*unstructured.Unstructured, error) {
+func (m *Manifests) find(ctx context.Context, key ObjectKey) (*unstructured.Unstructured, error) {
 	op := "read " + key.String()
 	mapping, err := m.mapper.RESTMapping(schema.GroupKind{Group: key.group, Kind: key.kind})
 	if meta.IsNoMatchError(err) {

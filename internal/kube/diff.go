@@ -48,9 +48,8 @@ func (m *Manifests) DiffObject(ctx context.Context, obj *unstructured.Unstructur
 
 func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured.Unstructured, manager string) (cluster.ObjectChange, error) {
 	op := "compare " + describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()) + of
-	out := cluster.ObjectChange{
-		APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName(), Change: cluster.ChangeCreated,
-	}
+	out := ChangeOf(obj)
+	out.Change = cluster.ChangeCreated
 	resource, err := m.resource(obj)
 	if meta.IsNoMatchError(err) {
 		return out, nil

@@ -111,13 +111,3 @@ func keyText(keys map[string]any) string {
 	}
 	return strings.Join(out, ",")
 }
-
-// with returns a copy of annotations with one more.
-func with(annotations map[string]string, key, value string) map[string]string {
-	out := maps.Clone(annotations)
-	if out == nil {
-		out = map[string]string{}
-	}
-	out[key] = value
-	return out
-}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -72,7 +73,7 @@ func (m *Manifests) Disown(ctx context.Context, obj *unstructured.Unstructured, 
 }
 
 func (m *Manifests) edit(ctx context.Context, obj *unstructured.Unstructured, manager string, change func(*unstructured.Unstructured)) error {
-	return apiError("change the metadata of "+keyOf(obj).String(), retry.RetryOnConflict(retry.DefaultRetry, func() error {
+	return apiError("change the metadata of "+KeyOf(obj).String(), retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		resource, err := m.resource(obj)
 		if err != nil {
 			return err
@@ -100,7 +101,7 @@ func (m *Manifests) AwaitKinds(ctx context.Context, objects []*unstructured.Unst
 			served := func(context.Context) (bool, error) { _, err := m.mapping(of); return err == nil, nil }
 			if obj.GetKind() == "CustomResourceDefinition" && v["served"] == true &&
 				wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, time.Minute, true, served) != nil {
-				return fault.New(fault.NotYet, "apply "+keyOf(obj).String(), "its kind is not served yet")
+				return fault.New(fault.NotYet, "apply "+KeyOf(obj).String(), "its kind is not served yet")
 			}
 		}
 	}
@@ -119,3 +120,24 @@ func Ended(live *unstructured.Unstructured) (ended, succeeded bool) {
 
 // Error gives an error of client-go its kind, and takes the values of refused objects out of it.
 func Error(op string, err error) error { return apiError(op, err) }
+
+// ObjectKey identifies an object in any version of its API.
+type ObjectKey struct{ group, kind, namespace, name string }
+
+func (k ObjectKey) String() string { return describe(k.kind, k.namespace, k.name) }
+
+// KeyOf returns the key of an object.
+func KeyOf(obj *unstructured.Unstructured) ObjectKey {
+	gvk := obj.GroupVersionKind()
+	return ObjectKey{gvk.Group, gvk.Kind, obj.GetNamespace(), obj.GetName()}
+}
+
+// ChangeOf returns a change that only names an object.
+func ChangeOf(obj *unstructured.Unstructured) cluster.ObjectChange {
+	return cluster.ObjectChange{APIVersion: obj.GetAPIVersion(), Kind: obj.GetKind(), Namespace: obj.GetNamespace(), Name: obj.GetName()}
+}
+
+// IsHook reports whether an object is a hook of a Helm chart.
+func IsHook(obj *unstructured.Unstructured) bool {
+	return obj.GetAnnotations()[cluster.HookAnnotation] != ""
+}

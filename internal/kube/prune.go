@@ -31,7 +31,7 @@ import (
 // Unavailable, also while the API does not say whether it serves a kind.
 func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]cluster.ObjectChange, error) {
 	m.mapper.Reset() // definitions may have changed since they were read
-	wanted := map[objectKey]bool{}
+	wanted := map[ObjectKey]bool{}
 	for _, body := range current {
 		objects, err := Decode("of the spec", body)
 		if err != nil {
@@ -160,18 +160,18 @@ func (m *Manifests) remains(ctx context.Context, obj *unstructured.Unstructured,
 // Covers reports whether the current manifests have all objects of a former one, so that Prune would find none to delete
 // in it. It is false if a manifest cannot be read.
 func (m *Manifests) Covers(former []byte, current [][]byte) bool {
-	wanted := map[objectKey]bool{}
+	wanted := map[ObjectKey]bool{}
 	for _, body := range current {
 		objects, err := Decode("of the spec", body)
 		if err != nil {
 			return false
 		}
 		for _, obj := range objects {
-			wanted[keyOf(obj)] = true
+			wanted[KeyOf(obj)] = true
 		}
 	}
 	objects, err := Decode("of an earlier spec", former)
-	return err == nil && !slices.ContainsFunc(objects, func(obj *unstructured.Unstructured) bool { return !wanted[keyOf(obj)] })
+	return err == nil && !slices.ContainsFunc(objects, func(obj *unstructured.Unstructured) bool { return !wanted[KeyOf(obj)] })
 }
 
 // pruneRank puts what answers requests of the API before the workloads behind it: without them it would fail such
@@ -186,8 +186,8 @@ func pruneRank(obj *unstructured.Unstructured) int {
 
 // locate returns the key of an object with the namespace that its kind has, whatever the manifest says, and where it is
 // read. The latter is nil when the API does not serve the kind, so that there is no such object.
-func (m *Manifests) locate(ctx context.Context, obj *unstructured.Unstructured) (objectKey, dynamic.ResourceInterface, error) {
-	key := keyOf(obj)
+func (m *Manifests) locate(ctx context.Context, obj *unstructured.Unstructured) (ObjectKey, dynamic.ResourceInterface, error) {
+	key := KeyOf(obj)
 	op := "find " + key.String()
 	mapping, err := m.mapper.RESTMapping(schema.GroupKind{Group: key.group, Kind: key.kind})
 	switch {
@@ -230,7 +230,7 @@ func (m *Manifests) Keeps(ctx context.Context) Keeper {
 			return "it may hold data; delete it yourself", nil
 		case live.GetAnnotations()[policyAnnotation] == "keep":
 			return "its Helm chart marks it to be kept; delete it yourself", nil
-		case isHook(live) && !cluster.RunsOnce(live.GetKind()):
+		case IsHook(live) && !cluster.RunsOnce(live.GetKind()):
 			return "a hook of its Helm chart made it, and its next version may need it; delete it yourself", nil
 		case live.GetKind() == "StatefulSet" && claims == "Delete":
 			return "its PersistentVolumeClaims would be deleted with it; delete it yourself", nil
@@ -241,10 +241,6 @@ func (m *Manifests) Keeps(ctx context.Context) Keeper {
 		}
 		return "", err
 	}
-}
-
-func isHook(obj *unstructured.Unstructured) bool {
-	return obj.GetAnnotations()[cluster.HookAnnotation] != ""
 }
 
 // pruneObject deletes an object, or says why it stays.
@@ -299,7 +295,7 @@ const policyAnnotation = "helm.sh/resource-policy"
 
 // stays returns why an object is not deleted, by its manifest and its managers, with the change to report; the reason is empty when it is.
 func stays(live, obj *unstructured.Unstructured) (change, why string) {
-	if obj.GetAnnotations()[policyAnnotation] == "keep" || isHook(obj) && !cluster.RunsOnce(obj.GetKind()) {
+	if obj.GetAnnotations()[policyAnnotation] == "keep" || IsHook(obj) && !cluster.RunsOnce(obj.GetKind()) {
 		return cluster.ChangeLeft, "its Helm chart marks it to be kept; delete it yourself"
 	}
 	if by := managedBy(live, obj); by != "" {

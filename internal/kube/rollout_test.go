@@ -189,7 +189,7 @@ spec: {replicas: 5, list: [a], ports: [{port: 53, protocol: TCP, name: theirs}, 
 }
 
 func TestParseKey(t *testing.T) {
-	for entry, want := range map[string]objectKey{
+	for entry, want := range map[string]ObjectKey{
 		"kube-system_coredns_apps_Deployment":                       {"apps", "Deployment", "kube-system", "coredns"},
 		"_system__coredns_rbac.authorization.k8s.io_ClusterRole":    {"rbac.authorization.k8s.io", "ClusterRole", "", "system:coredns"},
 		"kube-system_kubeconfig-in-cluster__ConfigMap":              {"", "ConfigMap", "kube-system", "kubeconfig-in-cluster"},
