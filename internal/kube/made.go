@@ -73,9 +73,9 @@ func (o *CloudObjects) balancers(ctx context.Context, idAnnotation string) ([]cl
 		return nil, apiError("list Services", err)
 	}
 	// Most Ingresses and Gateways only repeat the host of their controller's Service.
-	add := func(kind string, o metav1.ObjectMeta, host string) {
+	add := func(kind string, of metav1.ObjectMeta, host string) {
 		if host != "" && !slices.ContainsFunc(out, func(b cluster.MadeBalancer) bool { return slices.Contains(b.Hosts, host) }) {
-			out = append(out, cluster.MadeBalancer{Object: kind + " " + o.Namespace + "/" + o.Name, Hosts: []string{host}})
+			out = append(out, cluster.MadeBalancer{Object: kind + " " + of.Namespace + "/" + of.Name, Hosts: []string{host}})
 		}
 	}
 	err = eachObject(ctx, o.dynamic, networkingv1.SchemeGroupVersion.WithResource("ingresses"), func(in *networkingv1.Ingress) {

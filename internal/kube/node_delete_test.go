@@ -47,7 +47,8 @@ func TestNodeOfAnotherMachine(t *testing.T) {
 			if !tc.mine {
 				want = fault.NotFound
 			}
-			if left, err := c.Drainer.DrainRound(t.Context(), cluster.Drain{Node: tc.id, Final: true}); fault.KindOf(err) != want || (len(left.Pods) == 1) != tc.mine {
+			drain := cluster.Drain{Node: tc.id, Final: true}
+			if left, err := c.Drainer.DrainRound(t.Context(), drain); fault.KindOf(err) != want || (len(left.Pods) == 1) != tc.mine {
 				t.Errorf("evict: %v, %v", left, err)
 			}
 			if _, err := c.NodeObjects.CordonNode(t.Context(), tc.id); fault.KindOf(err) != want {

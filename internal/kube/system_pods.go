@@ -18,7 +18,8 @@ import (
 // any node: a node's shutdown ends its pods, and their controller replaces them.
 func (h *Health) SystemPods(ctx context.Context, node string) ([]cluster.SystemPod, error) {
 	op := "list the system pods of node " + node
-	pods, err := h.all.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
+	onNode := metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()}
+	pods, err := h.all.CoreV1().Pods(metav1.NamespaceAll).List(ctx, onNode)
 	if err != nil {
 		return nil, apiError(op, err)
 	}

@@ -17,7 +17,7 @@ func (o *NodeObjects) SetTaints(ctx context.Context, name string, off, on []clus
 		taints := slices.DeleteFunc(slices.Clone(n.Spec.Taints), func(t corev1.Taint) bool { return slices.Contains(off, taintOf(t)) })
 		for _, t := range on {
 			// Kubernetes knows a taint by its key and effect; the value is what may change.
-			same := func(o corev1.Taint) bool { return o.Key == t.Key && string(o.Effect) == t.Effect }
+			same := func(has corev1.Taint) bool { return has.Key == t.Key && string(has.Effect) == t.Effect }
 			if i := slices.IndexFunc(taints, same); i >= 0 {
 				taints[i].Value = t.Value
 				continue
