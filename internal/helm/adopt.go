@@ -2,10 +2,10 @@ package helm
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"text/template"
 
-	"helm.sh/helm/v4/pkg/action"
 	chartcommon "helm.sh/helm/v4/pkg/chart/common"
 	chart "helm.sh/helm/v4/pkg/chart/v2"
 	"helm.sh/helm/v4/pkg/release/common"
@@ -42,95 +42,106 @@ func chartOf(r cluster.Release, manifest []byte) (loaded, error) {
 	return out, err
 }
 
+// adoption turns an addon that an earlier Ichor has applied as a manifest into a release.
+type adoption struct {
+	cluster.Release
+	// behind is cluster.ReleaseOptions.Behind.
+	behind    bool
+	history   *history
+	inventory *inventory
+	// preview renders the next revision without storing it.
+	preview func(loaded) (*release.Release, error)
+}
+
 // adopt makes the first revision of the objects that an earlier Ichor has applied without a release. Only their metadata changes, and no
 // hook runs. The revision is stored last, so that an interrupted adoption begins again.
-func (s *session) adopt() error {
-	if s.isCurrent() && s.Archive != nil && s.last.Chart.Metadata.Version == renderedVersion {
-		return s.giveChart()
+func (a *adoption) adopt(ctx context.Context) error {
+	if a.history.isCurrent() && a.Archive != nil && a.history.last.Chart.Metadata.Version == renderedVersion {
+		return a.giveChart()
 	}
-	if s.last != nil || s.Earlier.Manifest == nil {
+	if a.history.last != nil || a.Earlier.Manifest == nil {
 		return nil
 	}
-	objects, found, err := s.takeOverEarlier()
+	objects, found, err := a.takeOverEarlier(ctx)
 	if err != nil || !found {
 		return err
 	}
-	c, err := chartOf(s.Release, s.Earlier.Manifest)
-	if s.Earlier.Same {
-		c, err = load(s.Release)
+	c, err := chartOf(a.Release, a.Earlier.Manifest)
+	if a.Earlier.Same {
+		c, err = load(a.Release)
 	}
 	if err != nil {
 		return err
 	}
-	first, err := s.deploy(c, action.DryRunServer)
+	first, err := a.preview(c)
 	if err != nil {
 		return err
 	}
-	if first.Manifest = string(manifestOf(objects)); !s.Earlier.Same {
+	if first.Manifest = string(manifestOf(objects)); !a.Earlier.Same {
 		delete(first.Labels, digestLabel)
 	}
-	if s.Behind && s.Earlier.Same && !s.Earlier.Installing {
-		if err := s.catchUp(c, first); err != nil {
+	if a.behind && a.Earlier.Same && !a.Earlier.Installing {
+		if err := a.catchUp(ctx, c, first); err != nil {
 			return err
 		}
 	}
 	first.SetStatus(common.StatusDeployed, "Adopted from an earlier Ichor")
-	if s.Earlier.Installing {
+	if a.Earlier.Installing {
 		first.Info.Status = common.StatusPendingInstall
 		for _, h := range first.Hooks {
 			h.LastRun.Phase = release.HookPhaseUnknown // settle looks for them
 		}
 	}
-	if err := storage.Init(s.store).Create(first); err != nil {
+	if err := storage.Init(a.history.store).Create(first); err != nil {
 		return kube.Error("store the release", err)
 	}
-	return s.read()
+	return a.history.read()
 }
 
 // catchUp applies the definitions of a chart and the objects of an adopted revision.
-func (s *session) catchUp(c loaded, first *release.Release) error {
-	if err := s.applyCRDs(c); err != nil {
+func (a *adoption) catchUp(ctx context.Context, c loaded, first *release.Release) error {
+	if err := a.inventory.applyCRDs(ctx, c); err != nil {
 		return err
 	}
-	objects, err := s.objects(first.Manifest)
-	return cmp.Or(err, s.apply(objects)) // none with an error
+	objects, err := a.inventory.objects(first.Manifest)
+	return cmp.Or(err, a.inventory.apply(ctx, objects)) // none with an error
 }
 
 // giveChart replaces a chart from chartOf in the last revision, which so gets its values and the hooks of its removal.
-func (s *session) giveChart() error {
-	c, err := load(s.Release)
+func (a *adoption) giveChart() error {
+	c, err := load(a.Release)
 	if err != nil {
 		return err
 	}
-	made, err := s.deploy(c, action.DryRunServer)
+	made, err := a.preview(c)
 	if err != nil {
 		return err
 	}
-	s.last.Chart, s.last.Config, s.last.Hooks = made.Chart, made.Config, made.Hooks
-	return s.update(s.last)
+	a.history.last.Chart, a.history.last.Config, a.history.last.Hooks = made.Chart, made.Config, made.Hooks
+	return a.history.update(a.history.last)
 }
 
 // takeOverEarlier marks the objects of the earlier manifest as Helm's, and returns those that belong in a revision. found is false if the
 // cluster has at most what outlives a removal.
-func (s *session) takeOverEarlier() (out []*unstructured.Unstructured, found bool, err error) {
-	objects, err := kube.Decode("of addon "+s.Name, s.Earlier.Manifest)
+func (a *adoption) takeOverEarlier(ctx context.Context) (out []*unstructured.Unstructured, found bool, err error) {
+	objects, err := kube.Decode("of addon "+a.Name, a.Earlier.Manifest)
 	if err != nil {
 		return nil, false, err
 	}
-	keeps := s.api.Manifests.Keeps(s.ctx)
+	keeps := a.inventory.manifests.Keeps(ctx)
 	for _, obj := range objects {
-		live, err := s.api.Manifests.Find(s.ctx, obj)
-		isOwnNamespace := isNamespace(obj) && obj.GetName() == s.Namespace
-		switch ours := live != nil && (s.isLabelled(live) || isNamespace(obj)); {
+		live, err := a.inventory.manifests.Find(ctx, obj)
+		isOwnNamespace := isNamespace(obj) && obj.GetName() == a.Namespace
+		switch ours := live != nil && (a.inventory.owner.isLabelled(live) || isNamespace(obj)); {
 		case err != nil:
 		case kube.IsHook(obj):
-			found = found || ours && s.Earlier.Installing
+			found = found || ours && a.Earlier.Installing
 		case ours && isOwnNamespace:
-			err = s.takeOverNamespace(obj, live)
+			err = a.takeOverNamespace(ctx, obj, live)
 		case ours:
 			var stays string
 			if stays, err = keeps(live); err == nil {
-				found, err = found || stays == "", s.takeOver([]*unstructured.Unstructured{live}, fieldManager)
+				found, err = found || stays == "", a.inventory.takeOver(ctx, []*unstructured.Unstructured{live}, fieldManager)
 			}
 		case live != nil: // of another addon
 			continue
@@ -146,9 +157,9 @@ func (s *session) takeOverEarlier() (out []*unstructured.Unstructured, found boo
 }
 
 // takeOverNamespace hands the labels of the addon's namespace over, unless the chart has set more, which it would lose.
-func (s *session) takeOverNamespace(obj, live *unstructured.Unstructured) error {
-	if !maps.Equal(obj.GetLabels(), s.NamespaceLabels) || len(obj.GetAnnotations()) > 0 {
+func (a *adoption) takeOverNamespace(ctx context.Context, obj, live *unstructured.Unstructured) error {
+	if !maps.Equal(obj.GetLabels(), a.NamespaceLabels) || len(obj.GetAnnotations()) > 0 {
 		return nil
 	}
-	return s.takeOver([]*unstructured.Unstructured{live}, namespaceManager)
+	return a.inventory.takeOver(ctx, []*unstructured.Unstructured{live}, namespaceManager)
 }

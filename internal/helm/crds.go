@@ -2,6 +2,7 @@ package helm
 
 import (
 	"cmp"
+	"context"
 	"strings"
 
 	"github.com/Masterminds/semver/v3"
@@ -16,46 +17,46 @@ const chartAnnotation = "ichor.dev/chart"
 
 // applyCRDs applies the definitions in the folders crds of a chart, which Helm would only create, except those that may be older than the
 // cluster's.
-func (s *session) applyCRDs(c loaded) error {
+func (inv *inventory) applyCRDs(ctx context.Context, c loaded) error {
 	var todo, existing []*unstructured.Unstructured
 	for _, crd := range c.crds {
-		live, err := s.api.Manifests.Find(s.ctx, crd)
+		live, err := inv.manifests.Find(ctx, crd)
 		if err != nil {
 			return err
 		}
-		if why := s.keepsCRD(c, live, crd); why != "" {
-			s.note(crd, cluster.ChangeLeft, "not updated: "+why)
+		if why := inv.owner.keepsCRD(c, live, crd); why != "" {
+			inv.log.note(crd, cluster.ChangeLeft, "not updated: "+why)
 			continue
 		}
-		s.label(crd)
+		inv.owner.label(crd)
 		crd.SetAnnotations(labels.Merge(crd.GetAnnotations(), map[string]string{chartAnnotation: c.chart.Name() + " " + c.chart.Metadata.Version}))
 		if todo = append(todo, crd); live != nil {
 			existing = append(existing, live)
 		}
-		if s.DryRun {
-			change, err := s.api.Manifests.DiffObject(s.ctx, crd, fieldManager)
-			if s.changes = append(s.changes, change); err != nil {
+		if inv.log.dryRun {
+			change, err := inv.manifests.DiffObject(ctx, crd, fieldManager)
+			if inv.log.changes = append(inv.log.changes, change); err != nil {
 				return err
 			}
 		}
 	}
-	if s.DryRun {
+	if inv.log.dryRun {
 		return nil
 	}
-	if err := s.takeOver(existing, fieldManager); err != nil {
+	if err := inv.takeOver(ctx, existing, fieldManager); err != nil {
 		return err
 	}
-	return s.apply(todo)
+	return inv.apply(ctx, todo)
 }
 
 // keepsCRD says why the cluster keeps its definition; empty if it gets that of the chart. Definitions have no version of their own.
 // Those of the same chart go by its version, and others are only extended.
-func (s *session) keepsCRD(c loaded, live, next *unstructured.Unstructured) string {
+func (o owner) keepsCRD(c loaded, live, next *unstructured.Unstructured) string {
 	if live == nil {
 		return ""
 	}
-	if by := controllerOf(live); by != "" || live.GetAnnotations()[releaseName] != "" && !s.isMarked(live) {
-		return cmp.Or(by, s.ownerOf(live))
+	if by := controllerOf(live); by != "" || live.GetAnnotations()[releaseName] != "" && !o.isMarked(live) {
+		return cmp.Or(by, o.ownerOf(live))
 	}
 	name, version, _ := strings.Cut(live.GetAnnotations()[chartAnnotation], " ")
 	has, err := semver.NewVersion(version)

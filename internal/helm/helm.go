@@ -53,33 +53,33 @@ func (h Releases) call(ctx context.Context, action string, r cluster.Release, o 
 
 // ReleaseManifest returns the objects of the last revision of a release, each with its namespace. Without a release they are those of
 // r.Earlier.
-func (h Releases) ReleaseManifest(ctx context.Context, r cluster.Release) ([]byte, error) {
-	s, err := open(ctx, h.API, r)
+func (h Releases) ReleaseManifest(_ context.Context, r cluster.Release) ([]byte, error) {
+	stored, err := readHistory(h.API, r)
 	if err != nil {
 		return nil, err
 	}
-	objects, err := s.installed()
+	objects, err := newInventory(h.API.Manifests, stored, &changeLog{}).installed()
 	return manifestOf(objects), err
 }
 
 // CompareRelease returns a change of a release if it is missing or not the one of r, and otherwise what applying its objects again
 // would change. It renders nothing and changes nothing.
 func (h Releases) CompareRelease(ctx context.Context, r cluster.Release) ([]cluster.ObjectChange, error) {
-	s, err := open(ctx, h.API, r)
+	stored, err := readHistory(h.API, r)
 	if err != nil {
 		return nil, err
 	}
 	out, manager := []cluster.ObjectChange{cluster.ReleaseChange(r.Name, r.Namespace, cluster.ChangeUnchanged)}, fieldManager
 	switch {
-	case s.last == nil && r.Earlier.Manifest != nil:
+	case stored.last == nil && r.Earlier.Manifest != nil:
 		manager = kube.FieldManager
-	case s.last == nil:
+	case stored.last == nil:
 		out[0].Change = cluster.ChangeCreated
-	case !s.isCurrent():
-		out[0].Change, out[0].Fields = cluster.ChangeChanged, []string{fmt.Sprintf("its revision %d (%s)", s.last.Version, s.last.Info.Status)}
+	case !stored.isCurrent():
+		out[0].Change, out[0].Fields = cluster.ChangeChanged, []string{fmt.Sprintf("its revision %d (%s)", stored.last.Version, stored.last.Info.Status)}
 		return out, nil
 	}
-	objects, err := s.installed()
+	objects, err := newInventory(h.API.Manifests, stored, &changeLog{}).installed()
 	if err != nil {
 		return nil, err
 	}

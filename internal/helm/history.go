@@ -14,6 +14,7 @@ import (
 	"helm.sh/helm/v4/pkg/storage/driver"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
 )
@@ -37,72 +38,89 @@ func isUnfinished(r *release.Release) bool {
 	return r.Info.Status.IsPending() || r.Info.Status == common.StatusUninstalling
 }
 
-func (s *session) read() error {
-	if s.Namespace == "" { // of a manifest that never was a release
+// history is the stored revisions of an addon's release. It decides what the next revision is: an installation, an upgrade, or the rest of one.
+type history struct {
+	addon cluster.Release
+	store driver.Driver
+	// all has the revisions before the action, the oldest first; last is nil without any.
+	all  []*release.Release
+	last *release.Release
+	// current is the revision that Helm works on.
+	current *release.Release
+}
+
+// readHistory reads the revisions of a release.
+func readHistory(api *kube.Client, r cluster.Release) (*history, error) {
+	h := &history{addon: r, store: fitting{driver.NewSecrets(api.Secrets(r.Namespace))}}
+	return h, h.read()
+}
+
+func (h *history) read() error {
+	if h.addon.Namespace == "" { // of a manifest that never was a release
 		return nil
 	}
-	all, err := s.store.Query(map[string]string{"name": s.Name, "owner": "helm"})
+	all, err := h.store.Query(map[string]string{"name": h.addon.Name, "owner": "helm"})
 	if err != nil && !errors.Is(err, driver.ErrReleaseNotFound) {
 		return kube.Error("read the release", err)
 	}
-	s.history, s.last = nil, nil
+	h.all, h.last = nil, nil
 	for _, r := range all {
-		s.history = append(s.history, r.(*release.Release)) // the only type that the driver has
+		h.all = append(h.all, r.(*release.Release)) // the only type that the driver has
 	}
-	if releaseutil.SortByRevision(s.history); len(all) > 0 {
-		s.last = s.history[len(all)-1]
+	if releaseutil.SortByRevision(h.all); len(all) > 0 {
+		h.last = h.all[len(all)-1]
 	}
 	return nil
 }
 
 // update stores a revision that exists.
-func (s *session) update(r *release.Release) error {
-	if err := storage.Init(s.store).Update(r); err != nil {
+func (h *history) update(r *release.Release) error {
+	if err := storage.Init(h.store).Update(r); err != nil {
 		return fault.New(fault.Unavailable, "store the release", "%v", err)
 	}
 	return nil
 }
 
 // digest is the value of digestLabel.
-func (s *session) digest() string { return fmt.Sprintf("%.20x", sha256.Sum256([]byte(s.Digest))) }
+func (h *history) digest() string { return fmt.Sprintf("%.20x", sha256.Sum256([]byte(h.addon.Digest))) }
 
 // labels are those of the next revision.
-func (s *session) labels() map[string]string {
+func (h *history) labels() map[string]string {
 	next := 1
-	if s.last != nil {
-		next = s.last.Version + 1
+	if h.last != nil {
+		next = h.last.Version + 1
 	}
-	return map[string]string{digestLabel: s.digest(), revisionLabel: strconv.Itoa(next)}
+	return map[string]string{digestLabel: h.digest(), revisionLabel: strconv.Itoa(next)}
 }
 
 // isSame reports whether Ichor has made the last revision of the same chart and values.
-func (s *session) isSame() bool {
-	return s.last != nil && has(s.last, revisionLabel) && s.last.Labels[digestLabel] == s.digest()
+func (h *history) isSame() bool {
+	return h.last != nil && has(h.last, revisionLabel) && h.last.Labels[digestLabel] == h.digest()
 }
 
-func (s *session) isCurrent() bool { return s.isSame() && s.last.Info.Status == common.StatusDeployed }
+func (h *history) isCurrent() bool { return h.isSame() && h.last.Info.Status == common.StatusDeployed }
 
 // wasDeployed reports whether an installation of the release has ended.
-func (s *session) wasDeployed() bool {
-	return s.last != nil && s.last.Info.Status != common.StatusUninstalled && slices.ContainsFunc(s.history, func(r *release.Release) bool {
+func (h *history) wasDeployed() bool {
+	return h.last != nil && h.last.Info.Status != common.StatusUninstalled && slices.ContainsFunc(h.all, func(r *release.Release) bool {
 		return slices.Contains([]common.Status{common.StatusDeployed, common.StatusSuperseded, common.StatusUninstalling}, r.Info.Status)
 	})
 }
 
 // isUpgrade is wasDeployed for dry runs, which adopt nothing.
-func (s *session) isUpgrade() bool {
-	return s.wasDeployed() || s.last == nil && s.Earlier.Manifest != nil && !s.Earlier.Same && !s.Earlier.Installing
+func (h *history) isUpgrade() bool {
+	return h.wasDeployed() || h.last == nil && h.addon.Earlier.Manifest != nil && !h.addon.Earlier.Same && !h.addon.Earlier.Installing
 }
 
 // events are those of the hooks before and after the objects of the next revision.
-func (s *session) events() []release.HookEvent {
-	if s.isUpgrade() {
+func (h *history) events() []release.HookEvent {
+	if h.isUpgrade() {
 		return []release.HookEvent{release.HookPreUpgrade, release.HookPostUpgrade}
 	}
 	return []release.HookEvent{release.HookPreInstall, release.HookPostInstall}
 }
 
 // continues reports whether the next revision takes the manifest and the hooks of the last one, whose generated values may be in use.
-func (s *session) continues() bool {
-	return s.isSame() && s.last.Info.Status == common.StatusFailed && (has(s.last, interruptedLabel) || has(s.last, appliedLabel) && !s.isUpgrade())
+func (h *history) continues() bool {
+	return h.isSame() && h.last.Info.Status == common.StatusFailed && (has(h.last, interruptedLabel) || has(h.last, appliedLabel) && !h.isUpgrade())
 }

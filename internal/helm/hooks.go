@@ -1,10 +1,13 @@
 package helm
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	helmkube "helm.sh/helm/v4/pkg/kube"
 	"helm.sh/helm/v4/pkg/release/common"
 	release "helm.sh/helm/v4/pkg/release/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,32 +18,43 @@ import (
 	"github.com/ichor-project/ichor/internal/kube"
 )
 
+// hookTracker follows the hooks of a release across attempts: which have run, which still run, and which have failed.
+type hookTracker struct {
+	history   *history
+	inventory *inventory
+	log       *changeLog
+	helm      *helmkube.Client
+	// begun is the time of this machine at the start of the action.
+	begun        time.Time
+	uninstalling bool
+}
+
 // settle ends a revision that an earlier child has left: the Lease proves that it works no more. Errors: NotYet while a hook runs that the
 // addon still has.
-func (s *session) settle() error {
-	last := s.last
+func (t *hookTracker) settle(ctx context.Context) error {
+	last := t.history.last
 	if last == nil || !isUnfinished(last) {
 		return nil
 	}
-	if err := s.settleHooks(s.isSame() && last.Info.Status.IsPending()); err != nil {
+	if err := t.settleHooks(ctx, t.history.isSame() && last.Info.Status.IsPending()); err != nil {
 		return err
 	}
 	if last.Info.Status == common.StatusUninstalling { // its data is there, so an upgrade follows
 		last.SetStatus(common.StatusSuperseded, "Removal taken back")
-		return s.update(last)
+		return t.history.update(last)
 	}
 	last.SetStatus(common.StatusFailed, "Interrupted")
 	set(last, interruptedLabel)
-	return s.update(last)
+	return t.history.update(last)
 }
 
 // settleUninstall lets an interrupted removal go on without the hooks that have succeeded: what they need may be deleted by now.
-func (s *session) settleUninstall() error {
-	last := s.last
+func (t *hookTracker) settleUninstall(ctx context.Context) error {
+	last := t.history.last
 	if !isUnfinished(last) {
 		return nil
 	}
-	if err := s.settleHooks(last.Info.Status == common.StatusUninstalling); err != nil || last.Info.Status != common.StatusUninstalling {
+	if err := t.settleHooks(ctx, last.Info.Status == common.StatusUninstalling); err != nil || last.Info.Status != common.StatusUninstalling {
 		return err
 	}
 	for _, h := range last.Hooks {
@@ -52,21 +66,21 @@ func (s *session) settleUninstall() error {
 			h.Events, h.LastRun = slices.DeleteFunc(h.Events, func(e release.HookEvent) bool { return e == done }), release.HookExecution{}
 		}
 	}
-	return s.update(last)
+	return t.history.update(last)
 }
 
 // settleHooks stores what has become of the hooks that the last revision had begun, and deletes those that Helm would have deleted.
-func (s *session) settleHooks(await bool) error {
-	if s.last.Info.Status.IsPending() && !has(s.last, revisionLabel) {
+func (t *hookTracker) settleHooks(ctx context.Context, await bool) error {
+	if t.history.last.Info.Status.IsPending() && !has(t.history.last, revisionLabel) {
 		return fault.New(fault.Invalid, "change the release",
 			"helm has begun its revision %d, which is %s; if that has stopped, run: kubectl -n %s delete secret sh.helm.release.v1.%s.v%[1]d",
-			s.last.Version, s.last.Info.Status, s.Namespace, s.Name)
+			t.history.last.Version, t.history.last.Info.Status, t.inventory.owner.namespace, t.inventory.owner.name)
 	}
-	for _, h := range s.last.Hooks {
+	for _, h := range t.history.last.Hooks {
 		if h.LastRun.Phase != release.HookPhaseRunning && h.LastRun.Phase != release.HookPhaseUnknown {
 			continue
 		}
-		live, err := s.api.Manifests.Find(s.ctx, s.hookObject(h))
+		live, err := t.inventory.manifests.Find(ctx, t.inventory.hookObject(h))
 		if err != nil {
 			return err
 		}
@@ -78,16 +92,16 @@ func (s *session) settleHooks(await bool) error {
 		case succeeded || !cluster.RunsOnce(h.Kind):
 			h.LastRun.Phase = release.HookPhaseSucceeded
 		case !ended && await:
-			return &fault.Error{Kind: fault.NotYet, Message: s.runs(h)}
+			return &fault.Error{Kind: fault.NotYet, Message: t.runs(h)}
 		}
 	}
-	if err := s.update(s.last); err != nil {
+	if err := t.history.update(t.history.last); err != nil {
 		return err
 	}
-	for _, h := range s.last.Hooks {
+	for _, h := range t.history.last.Hooks {
 		if h.LastRun.Phase == release.HookPhaseSucceeded && isDeletedAfter(h) && !cluster.IsKeptKind(h.Kind) {
-			if list, err := s.helm.Build(strings.NewReader(h.Manifest), false); err == nil {
-				_, _ = s.helm.Delete(list, metav1.DeletePropagationBackground) // one that stays is in nothing's way
+			if list, err := t.helm.Build(strings.NewReader(h.Manifest), false); err == nil {
+				_, _ = t.helm.Delete(list, metav1.DeletePropagationBackground) // one that stays is in nothing's way
 			}
 		}
 	}
@@ -100,22 +114,22 @@ func isDeletedAfter(h *release.Hook) bool {
 
 // skipHooks takes the events from the hooks of a revision that have had their turn in earlier attempts. Those of an installation never
 // run twice, unless an upgrade would run them, too. Nor do they run for objects that Ichor has applied without a release.
-func (s *session) skipHooks(next *release.Release, existing []*unstructured.Unstructured) {
-	events, installs := s.events(), !s.isUpgrade()
-	adopts := installs && s.last == nil && slices.ContainsFunc(existing, func(live *unstructured.Unstructured) bool {
-		return kube.AppliedBy(live, kube.FieldManager) && s.isLabelled(live) && !cluster.IsKeptKind(live.GetKind())
+func (t *hookTracker) skipHooks(next *release.Release, existing []*unstructured.Unstructured) {
+	events, installs := t.history.events(), !t.history.isUpgrade()
+	adopts := installs && t.history.last == nil && slices.ContainsFunc(existing, func(live *unstructured.Unstructured) bool {
+		return kube.AppliedBy(live, kube.FieldManager) && t.inventory.owner.isLabelled(live) && !cluster.IsKeptKind(live.GetKind())
 	})
 	var before []*release.Hook
-	if s.continues() || installs && s.last != nil && s.last.Info.Status == common.StatusFailed {
-		before = s.last.Hooks
+	if t.history.continues() || installs && t.history.last != nil && t.history.last.Info.Status == common.StatusFailed {
+		before = t.history.last.Hooks
 	}
 	for n, h := range next.Hooks {
 		i := slices.IndexFunc(before, func(o *release.Hook) bool { return o.Kind == h.Kind && o.Name == h.Name && eventsOf(o) == eventsOf(h) })
-		if s.continues() && !s.DryRun {
+		if t.history.continues() && !t.log.dryRun {
 			i = n
 		}
 		h.Events = slices.DeleteFunc(slices.Clone(h.Events), func(e release.HookEvent) bool {
-			return slices.Contains(events, e) && (adopts || e == events[0] && has(next, appliedLabel) || i >= 0 && s.hasRun(before[i], e))
+			return slices.Contains(events, e) && (adopts || e == events[0] && has(next, appliedLabel) || i >= 0 && t.hasRun(before[i], e))
 		})
 		h.LastRun = release.HookExecution{}
 	}
@@ -130,41 +144,41 @@ func eventsOf(h *release.Hook) string {
 }
 
 // hasRun reports whether a hook of the last revision has done its work for an event. What is deleted after it, such as an account, is needed again.
-func (s *session) hasRun(h *release.Hook, e release.HookEvent) bool {
+func (t *hookTracker) hasRun(h *release.Hook, e release.HookEvent) bool {
 	ofUpgrades := slices.Contains(h.Events, release.HookPreUpgrade) || slices.Contains(h.Events, release.HookPostUpgrade)
-	ranBefore := e == s.events()[1] && slices.Contains(h.Events, s.events()[0]) // the result may be of that event
+	ranBefore := e == t.history.events()[1] && slices.Contains(h.Events, t.history.events()[0]) // the result may be of that event
 	ran := !slices.Contains(h.Events, e) || h.LastRun.Phase == release.HookPhaseSucceeded && !ranBefore
-	return ran && (cluster.RunsOnce(h.Kind) || !isDeletedAfter(h)) && (s.continues() || !ofUpgrades)
+	return ran && (cluster.RunsOnce(h.Kind) || !isDeletedAfter(h)) && (t.history.continues() || !ofUpgrades)
 }
 
 // noteHooks notes the Jobs and Pods that run for some events.
-func (s *session) noteHooks(r *release.Release, events ...release.HookEvent) {
+func (t *hookTracker) noteHooks(r *release.Release, events ...release.HookEvent) {
 	for _, e := range events {
 		for _, h := range r.Hooks {
 			if cluster.RunsOnce(h.Kind) && slices.Contains(h.Events, e) {
-				s.note(s.hookObject(h), cluster.ChangeHook, e.String())
+				t.log.note(t.inventory.hookObject(h), cluster.ChangeHook, e.String())
 			}
 		}
 	}
 }
 
 // runs says that a hook runs.
-func (s *session) runs(h *release.Hook) string {
-	obj := s.hookObject(h)
+func (t *hookTracker) runs(h *release.Hook) string {
+	obj := t.inventory.hookObject(h)
 	return fmt.Sprintf("hook %s runs (see: %s)", kube.ChangeOf(obj), kube.Command("describe", obj))
 }
 
 // failedHook is the error for a hook of the current revision that has failed; nil if none has.
-func (s *session) failedHook() error {
-	if s.current == nil {
+func (t *hookTracker) failedHook() error {
+	if t.history.current == nil {
 		return nil
 	}
-	for _, h := range s.current.Hooks {
-		if obj := s.hookObject(h); h.LastRun.Phase == release.HookPhaseFailed && !h.LastRun.StartedAt.Before(s.begun) {
+	for _, h := range t.history.current.Hooks {
+		if obj := t.inventory.hookObject(h); h.LastRun.Phase == release.HookPhaseFailed && !h.LastRun.StartedAt.Before(t.begun) {
 			way := "the next apply runs it again"
-			if s.child.Action == actionUninstall {
+			if t.uninstalling {
 				way += fmt.Sprintf("; to go without it, run: helm -n %s uninstall %s --no-hooks, which also deletes claims and definitions",
-					s.Namespace, s.Name)
+					t.inventory.owner.namespace, t.inventory.owner.name)
 			}
 			return fault.New(fault.Invalid, "", "hook %s has failed (see: kubectl -n %s logs %s/%s); %s", kube.ChangeOf(obj), obj.GetNamespace(),
 				strings.ToLower(h.Kind), h.Name, way)

@@ -35,10 +35,11 @@ func (s *session) install() error {
 	if err != nil {
 		return err
 	}
-	if s.DryRun {
+	if s.log.dryRun {
 		return s.diff(c)
 	}
-	if err := s.adopt(); err != nil {
+	earlier := &adoption{Release: s.Release, behind: s.options.Behind, history: s.history, inventory: s.inventory, preview: s.preview}
+	if err := earlier.adopt(s.ctx); err != nil {
 		return err
 	}
 	namespace := namespaceOf(s.Namespace)
@@ -48,46 +49,46 @@ func (s *session) install() error {
 			return err
 		}
 	}
-	if err := s.api.Manifests.ApplyObject(s.ctx, namespace, namespaceManager); err != nil {
+	if err := s.inventory.manifests.ApplyObject(s.ctx, namespace, namespaceManager); err != nil {
 		return err
 	}
-	if err := s.settle(); err != nil {
+	if err := s.hooks.settle(s.ctx); err != nil {
 		return err
 	}
-	if s.isCurrent() && !s.Restore {
+	if s.history.isCurrent() && !s.options.Restore {
 		return nil
 	}
-	if err := s.applyCRDs(c); err != nil {
+	if err := s.inventory.applyCRDs(s.ctx, c); err != nil {
 		return err
 	}
 	switch {
-	case s.isCurrent():
-		objects, err := s.installed()
-		return cmp.Or(err, s.apply(objects)) // none with an error
-	case s.Prepare:
+	case s.history.isCurrent():
+		objects, err := s.inventory.installed()
+		return cmp.Or(err, s.inventory.apply(s.ctx, objects)) // none with an error
+	case s.options.Prepare:
 		return s.prepare(c)
 	}
 	next, err := s.deploy(c, action.DryRunNone)
 	if err != nil {
 		return err
 	}
-	if err := s.read(); err != nil || !s.isCurrent() { // Helm ignores that it could not store the end of an installation
+	if err := s.history.read(); err != nil || !s.history.isCurrent() { // Helm ignores that it could not store the end of an installation
 		return cmp.Or(err, error(fault.New(fault.Unavailable, "store the release", "the Kubernetes API has not taken it")))
 	}
-	objects, err := s.objects(next.Manifest)
-	return cmp.Or(err, s.api.Manifests.AwaitKinds(s.ctx, objects))
+	objects, err := s.inventory.objects(next.Manifest)
+	return cmp.Or(err, s.inventory.manifests.AwaitKinds(s.ctx, objects))
 }
 
 // refuseOthers checks who owns the objects of a release that Ichor has not installed yet, before its namespace and definitions change.
 func (s *session) refuseOthers() error {
-	if s.last != nil && s.last.Labels[revisionLabel] != "" {
+	if s.history.last != nil && s.history.last.Labels[revisionLabel] != "" {
 		return nil
 	}
 	c, err := load(s.Release) // Helm changes the chart that it is given
 	if err != nil {
 		return err
 	}
-	next, err := s.deploy(c, action.DryRunServer)
+	next, err := s.preview(c)
 	var answer apierrors.APIStatus
 	var broken net.Error
 	switch {
@@ -96,9 +97,9 @@ func (s *session) refuseOthers() error {
 	case err != nil:
 		return nil //nolint:nilerr // the templates may need those definitions, and review checks the objects again
 	}
-	objects, err := s.objects(next.Manifest)
+	objects, err := s.inventory.objects(next.Manifest)
 	if err == nil {
-		_, err = s.existing(objects)
+		_, err = s.inventory.existing(s.ctx, objects)
 	}
 	return err
 }
@@ -109,19 +110,19 @@ func (s *session) deploy(c loaded, dry action.DryRunStrategy) (*release.Release,
 	s.cfg.Capabilities = nil // Helm would keep those of a dry run before the definitions
 	s.cfg.CustomTemplateFuncs, s.rendering = c.functions, s.child.limitRendering()
 	defer s.rendering.Stop()
-	defer func(was bool) { s.DryRun = was }(s.DryRun)
-	s.DryRun = dry != action.DryRunNone
+	defer func(was bool) { s.log.dryRun = was }(s.log.dryRun)
+	s.log.dryRun = dry != action.DryRunNone
 	var out releases.Releaser
 	var err error
-	if s.wasDeployed() && !isUnfinished(s.last) {
+	if s.history.wasDeployed() && !isUnfinished(s.history.last) {
 		u := action.NewUpgrade(s.cfg)
-		u.Namespace, u.Labels, u.DryRunStrategy, u.ResetValues, u.MaxHistory = s.Namespace, s.labels(), dry, true, maxHistory
+		u.Namespace, u.Labels, u.DryRunStrategy, u.ResetValues, u.MaxHistory = s.Namespace, s.history.labels(), dry, true, maxHistory
 		u.ServerSideApply, u.ForceConflicts, u.TakeOwnership, u.WaitStrategy, u.Timeout = "true", true, true, helmkube.HookOnlyStrategy, unlimited
 		out, err = u.RunWithContext(s.ctx, s.Name, c.chart, c.values)
 	} else {
 		i := action.NewInstall(s.cfg)
-		i.ReleaseName, i.Namespace, i.Labels, i.DryRunStrategy, i.Replace, i.SkipCRDs = s.Name, s.Namespace, s.labels(), dry, true, true
-		i.IsUpgrade, s.cfg.Releases.MaxHistory = s.isUpgrade(), maxHistory
+		i.ReleaseName, i.Namespace, i.Labels, i.DryRunStrategy, i.Replace, i.SkipCRDs = s.Name, s.Namespace, s.history.labels(), dry, true, true
+		i.IsUpgrade, s.cfg.Releases.MaxHistory = s.history.isUpgrade(), maxHistory
 		i.ForceConflicts, i.TakeOwnership, i.WaitStrategy, i.Timeout = true, true, helmkube.HookOnlyStrategy, unlimited
 		out, err = i.RunWithContext(s.ctx, c.chart, c.values)
 	}
@@ -129,86 +130,91 @@ func (s *session) deploy(c loaded, dry action.DryRunStrategy) (*release.Release,
 	return next, err
 }
 
+// preview renders the next revision against the cluster, and changes nothing.
+func (s *session) preview(c loaded) (*release.Release, error) {
+	return s.deploy(c, action.DryRunServer)
+}
+
 // prepare applies the namespaces and definitions among the templates of a chart.
 func (s *session) prepare(c loaded) error {
-	next, err := s.deploy(c, action.DryRunServer)
+	next, err := s.preview(c)
 	if err != nil {
 		return err
 	}
-	objects, err := s.objects(next.Manifest)
+	objects, err := s.inventory.objects(next.Manifest)
 	if err != nil {
 		return err
 	}
 	objects = slices.DeleteFunc(objects, func(obj *unstructured.Unstructured) bool { return !isCRD(obj) && !isNamespace(obj) })
-	existing, err := s.existing(objects)
+	existing, err := s.inventory.existing(s.ctx, objects)
 	if err == nil {
-		err = s.takeOver(existing, fieldManager)
+		err = s.inventory.takeOver(s.ctx, existing, fieldManager)
 	}
 	if err != nil {
 		return err
 	}
-	return s.apply(objects)
+	return s.inventory.apply(s.ctx, objects)
 }
 
 // diff notes what install would do.
 func (s *session) diff(c loaded) error {
-	if s.isCurrent() || s.last == nil && s.Earlier.Same && !s.Earlier.Installing && s.Archive != nil {
+	if s.history.isCurrent() || s.history.last == nil && s.Earlier.Same && !s.Earlier.Installing && s.Archive != nil {
 		return nil
 	}
-	if err := s.applyCRDs(c); err != nil {
+	if err := s.inventory.applyCRDs(s.ctx, c); err != nil {
 		return err
 	}
-	next, err := s.deploy(c, action.DryRunServer)
+	next, err := s.preview(c)
 	if err != nil {
 		return err
 	}
-	existing, err := s.review(next)
+	existing, err := s.inventory.review(s.ctx, next)
 	if err != nil {
 		return err
 	}
-	had, err := s.installed()
-	will, readErr := s.objects(next.Manifest)
+	had, err := s.inventory.installed()
+	will, readErr := s.inventory.objects(next.Manifest)
 	if err := cmp.Or(err, readErr); err != nil {
 		return err
 	}
 	stays := keysOf(will)
-	_, err = s.deletable(slices.DeleteFunc(had, func(obj *unstructured.Unstructured) bool {
-		return stays[kube.KeyOf(obj)] || s.last == nil && (isCRD(obj) || isNamespace(obj) && obj.GetName() == s.Namespace) // adopt leaves these out
+	_, err = s.inventory.deletable(s.ctx, slices.DeleteFunc(had, func(obj *unstructured.Unstructured) bool {
+		return stays[kube.KeyOf(obj)] || s.history.last == nil && (isCRD(obj) || isNamespace(obj) && obj.GetName() == s.Namespace) // adopt leaves these out
 	}))
-	s.skipHooks(next, existing)
-	s.noteHooks(next, s.events()...)
+	s.hooks.skipHooks(next, existing)
+	s.hooks.noteHooks(next, s.history.events()...)
 	return err
 }
 
 // uninstall removes a release.
 func (s *session) uninstall() error {
-	if s.last == nil {
+	if s.history.last == nil {
 		return s.takeLabelsBack()
 	}
-	objects, err := s.installed()
+	objects, err := s.inventory.installed()
 	if err != nil {
 		return err
 	}
-	why, err := s.notOurs(objects)
+	why, err := s.inventory.notOurs(s.ctx, objects)
 	if err != nil || why != "" {
 		left := cluster.ReleaseChange(s.Name, s.Namespace, cluster.ChangeLeft)
 		left.Why = why
-		s.changes = append(s.changes, left)
+		s.log.changes = append(s.log.changes, left)
 		return err
 	}
 	// A hook would clean up what the manifests go on with.
-	others := s.others()
+	others := s.inventory.others()
 	moved := slices.ContainsFunc(objects, func(obj *unstructured.Unstructured) bool {
 		return others[kube.KeyOf(obj)] && !cluster.IsKeptKind(obj.GetKind())
 	})
-	if s.DryRun {
-		_, err := s.deletable(objects)
+	if s.log.dryRun {
+		_, err := s.inventory.deletable(s.ctx, objects)
 		if !moved {
-			s.noteHooks(s.last, release.HookPreDelete, release.HookPostDelete)
+			s.hooks.noteHooks(s.history.last, release.HookPreDelete, release.HookPostDelete)
 		}
 		return err
 	}
-	if err := s.settleUninstall(); err != nil {
+	if err := s.hooks.settleUninstall(s.ctx); err != nil {
 		return err
 	}
 	u := action.NewUninstall(s.cfg)
@@ -220,8 +226,8 @@ func (s *session) uninstall() error {
 }
 
 func (s *session) takeLabelsBack() error {
-	if s.DryRun || s.SharedNamespace {
+	if s.log.dryRun || s.SharedNamespace {
 		return nil
 	}
-	return s.api.Manifests.TakeLabelsBack(s.ctx, s.Namespace, namespaceManager)
+	return s.inventory.manifests.TakeLabelsBack(s.ctx, s.Namespace, namespaceManager)
 }

@@ -27,7 +27,7 @@ import (
 
 // intercept puts the rules of Ichor between Helm's actions and its clients.
 func (s *session) intercept() {
-	s.cfg.RESTClientGetter, s.cfg.KubeClient, s.cfg.Releases = s.api, objectClient{s.helm, s}, storage.Init(revisionStore{s.store, s})
+	s.cfg.RESTClientGetter, s.cfg.KubeClient, s.cfg.Releases = s.api, objectClient{s.helm, s}, storage.Init(revisionStore{s.history.store, s})
 	s.cfg.HookOutputFunc = func(_, _, _ string) io.Writer { return io.Discard }
 }
 
@@ -40,29 +40,29 @@ type revisionStore struct {
 func (r revisionStore) Create(key string, rel releases.Releaser) error {
 	r.s.rendering.Stop()
 	next := rel.(*release.Release) // Helm goes on with this very object
-	if r.s.continues() {
-		if next.Manifest, next.Hooks = r.s.last.Manifest, r.s.last.Hooks; has(r.s.last, appliedLabel) {
+	if r.s.history.continues() {
+		if next.Manifest, next.Hooks = r.s.history.last.Manifest, r.s.history.last.Hooks; has(r.s.history.last, appliedLabel) {
 			set(next, appliedLabel)
 		}
 	}
-	existing, err := r.s.review(next)
+	existing, err := r.s.inventory.review(r.s.ctx, next)
 	if err != nil {
 		return err
 	}
-	r.s.skipHooks(next, existing)
+	r.s.hooks.skipHooks(next, existing)
 	if err := r.Driver.Create(key, rel); err != nil {
 		return err
 	}
-	r.s.current = next
-	return r.s.takeOver(existing, fieldManager)
+	r.s.history.current = next
+	return r.s.inventory.takeOver(r.s.ctx, existing, fieldManager)
 }
 
 func (r revisionStore) Update(key string, rel releases.Releaser) error {
-	if now := rel.(*release.Release); now.Info.Status.IsPending() || now.Info.Status == common.StatusUninstalling {
-		r.s.current = now
+	if now := rel.(*release.Release); isUnfinished(now) {
+		r.s.history.current = now
 		for _, h := range now.Hooks {
 			if h.LastRun.Phase == release.HookPhaseRunning && cluster.RunsOnce(h.Kind) {
-				r.s.child.report(r.s.runs(h))
+				r.s.child.report(r.s.hooks.runs(h))
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func (r revisionStore) Update(key string, rel releases.Releaser) error {
 
 // Delete keeps a release whose post-delete hook has failed. Helm would forget it.
 func (r revisionStore) Delete(key string) (releases.Releaser, error) {
-	if err := r.s.failedHook(); err != nil {
+	if err := r.s.hooks.failedHook(); err != nil {
 		return nil, err
 	}
 	return r.Driver.Delete(key)
@@ -84,20 +84,20 @@ type objectClient struct {
 }
 
 func (c objectClient) save() error {
-	r := c.s.current
+	r := c.s.history.current
 	if r == nil || !slices.ContainsFunc(r.Hooks, func(h *release.Hook) bool { return h.LastRun.Phase == release.HookPhaseSucceeded }) {
 		return nil
 	}
-	return c.s.update(r)
+	return c.s.history.update(r)
 }
 
 // Build reads new objects with validate, and those of earlier revisions without. The API server validates them.
 func (c objectClient) Build(from io.Reader, validate bool) (helmkube.ResourceList, error) {
-	if c.s.DryRun { // the definitions of their kinds are not applied, and review compares them
+	if c.s.log.dryRun { // the definitions of their kinds are not applied, and review compares them
 		return nil, nil
 	}
-	if validate && c.s.current == nil && c.s.continues() {
-		from = strings.NewReader(c.s.last.Manifest)
+	if validate && c.s.history.current == nil && c.s.history.continues() {
+		from = strings.NewReader(c.s.history.last.Manifest)
 	}
 	list, err := c.Client.Build(from, false)
 	if !validate && meta.IsNoMatchError(err) && c.s.api.ServesAllGroups() { // the objects went with their kind
@@ -105,7 +105,7 @@ func (c objectClient) Build(from io.Reader, validate bool) (helmkube.ResourceLis
 	}
 	for _, info := range list {
 		if obj := objectOf(info); !kube.IsHook(obj) { // a Job without labels gets those of its pods
-			c.s.label(obj)
+			c.s.inventory.owner.label(obj)
 		}
 	}
 	if err != nil {
@@ -117,9 +117,9 @@ func (c objectClient) Build(from io.Reader, validate bool) (helmkube.ResourceLis
 // apply sends the objects of the current revision. If that has happened, a hook may have changed them since, so only missing ones are sent.
 func (c objectClient) apply(list helmkube.ResourceList, send func() (*helmkube.Result, error)) (*helmkube.Result, error) {
 	err := c.save()
-	if err != nil || has(c.s.current, appliedLabel) {
+	if err != nil || has(c.s.history.current, appliedLabel) {
 		for _, info := range list {
-			live, findErr := c.s.api.Manifests.Find(c.s.ctx, objectOf(info))
+			live, findErr := c.s.inventory.manifests.Find(c.s.ctx, objectOf(info))
 			if err = cmp.Or(err, findErr); err == nil && live == nil {
 				_, err = c.Client.Create(helmkube.ResourceList{info})
 			}
@@ -128,8 +128,8 @@ func (c objectClient) apply(list helmkube.ResourceList, send func() (*helmkube.R
 	}
 	out, err := send()
 	if err == nil {
-		set(c.s.current, appliedLabel)
-		err = c.s.update(c.s.current)
+		set(c.s.history.current, appliedLabel)
+		err = c.s.history.update(c.s.history.current)
 	}
 	return out, err
 }
@@ -140,7 +140,7 @@ func (c objectClient) Create(list helmkube.ResourceList, options ...helmkube.Cli
 		return c.apply(list, func() (*helmkube.Result, error) { return c.Client.Create(list, options...) })
 	}
 	for _, info := range list {
-		live, err := c.s.api.Manifests.Find(c.s.ctx, objectOf(info))
+		live, err := c.s.inventory.manifests.Find(c.s.ctx, objectOf(info))
 		if live != nil && cluster.RunsOnce(live.GetKind()) {
 			_, errs := c.Delete(helmkube.ResourceList{info}, metav1.DeletePropagationBackground)
 			err = errors.Join(errs...)
@@ -154,7 +154,7 @@ func (c objectClient) Create(list helmkube.ResourceList, options ...helmkube.Cli
 
 func (c objectClient) Update(had, next helmkube.ResourceList, options ...helmkube.ClientUpdateOption) (*helmkube.Result, error) {
 	return c.apply(next, func() (*helmkube.Result, error) {
-		if last := c.s.last; last != nil && last.Info.Status == common.StatusFailed { // Helm forgets what a failed revision has created
+		if last := c.s.history.last; last != nil && last.Info.Status == common.StatusFailed { // Helm forgets what a failed revision has created
 			left, _ := c.Client.Build(strings.NewReader(last.Manifest), false)
 			had = append(had, left.Difference(had)...)
 		}
@@ -188,13 +188,13 @@ func (c objectClient) Delete(list helmkube.ResourceList, policy metav1.DeletionP
 	}
 	_ = wait.PollUntilContextTimeout(c.s.ctx, 200*time.Millisecond, limit, true, func(ctx context.Context) (bool, error) {
 		list = list.Filter(func(info *resource.Info) bool {
-			live, err := c.s.api.Manifests.Find(ctx, objectOf(info))
+			live, err := c.s.inventory.manifests.Find(ctx, objectOf(info))
 			return err != nil || live != nil && live.GetDeletionTimestamp() != nil
 		})
 		return len(list) == 0, nil
 	})
 	for _, info := range list {
-		c.s.note(objectOf(info), cluster.ChangeLeft, "it is deleted, and waits for its finalizers")
+		c.s.log.note(objectOf(info), cluster.ChangeLeft, "it is deleted, and waits for its finalizers")
 	}
 	return &helmkube.Result{}, nil
 }
@@ -204,7 +204,7 @@ func (c objectClient) deletable(list helmkube.ResourceList) (helmkube.ResourceLi
 	for _, info := range list {
 		objects = append(objects, objectOf(info))
 	}
-	objects, err := c.s.deletable(objects)
+	objects, err := c.s.inventory.deletable(c.s.ctx, objects)
 	return list.Filter(func(info *resource.Info) bool { return slices.Contains(objects, objectOf(info)) }), err
 }
 

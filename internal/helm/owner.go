@@ -25,25 +25,28 @@ var controllers = []struct{ mark, name string }{
 	{"argocd.argoproj.io/instance", "Argo CD"},
 }
 
-func (s *session) mark(obj *unstructured.Unstructured) {
-	s.label(obj)
+// owner is a release as the labels and annotations of its objects name it.
+type owner struct{ name, namespace string }
+
+func (o owner) mark(obj *unstructured.Unstructured) {
+	o.label(obj)
 	obj.SetLabels(labels.Merge(obj.GetLabels(), map[string]string{managedBy: "Helm"}))
-	obj.SetAnnotations(labels.Merge(obj.GetAnnotations(), map[string]string{releaseName: s.Name, releaseNamespace: s.Namespace}))
+	obj.SetAnnotations(labels.Merge(obj.GetAnnotations(), map[string]string{releaseName: o.name, releaseNamespace: o.namespace}))
 }
 
 // label names the addon in an object. A namespace may be that of several.
-func (s *session) label(obj *unstructured.Unstructured) {
+func (o owner) label(obj *unstructured.Unstructured) {
 	if !isNamespace(obj) {
-		obj.SetLabels(labels.Merge(obj.GetLabels(), map[string]string{cluster.LabelAddon: s.Name}))
+		obj.SetLabels(labels.Merge(obj.GetLabels(), map[string]string{cluster.LabelAddon: o.name}))
 	}
 }
 
-func (s *session) isLabelled(live *unstructured.Unstructured) bool {
-	return live.GetLabels()[cluster.LabelAddon] == s.Name
+func (o owner) isLabelled(live *unstructured.Unstructured) bool {
+	return live.GetLabels()[cluster.LabelAddon] == o.name
 }
 
-func (s *session) isMarked(live *unstructured.Unstructured) bool {
-	return live.GetAnnotations()[releaseName] == s.Name && live.GetAnnotations()[releaseNamespace] == s.Namespace
+func (o owner) isMarked(live *unstructured.Unstructured) bool {
+	return live.GetAnnotations()[releaseName] == o.name && live.GetAnnotations()[releaseNamespace] == o.namespace
 }
 
 // controllerOf says which GitOps controller manages an object; empty if none does.
@@ -57,12 +60,12 @@ func controllerOf(live *unstructured.Unstructured) string {
 }
 
 // ownerOf says which other release or addon has an object; empty if none does.
-func (s *session) ownerOf(live *unstructured.Unstructured) string {
+func (o owner) ownerOf(live *unstructured.Unstructured) string {
 	switch marks, addon := live.GetAnnotations(), live.GetLabels()[cluster.LabelAddon]; {
-	case s.isMarked(live):
+	case o.isMarked(live):
 	case marks[releaseName] != "":
 		return fmt.Sprintf("it belongs to the Helm release %s in namespace %s", marks[releaseName], marks[releaseNamespace])
-	case addon != "" && addon != s.Name:
+	case addon != "" && addon != o.name:
 		return "it belongs to the addon " + addon
 	}
 	return ""

@@ -115,7 +115,7 @@ func placed(r cluster.Release, objects []*unstructured.Unstructured) []*unstruct
 		if obj.GetNamespace() == "" && !clusterWide[kind.String()] && (!isBuiltIn || !slices.Contains(withoutNamespace, kind.Kind)) {
 			obj.SetNamespace(r.Namespace)
 		}
-		(&session{Release: r}).label(obj)
+		owner{r.Name, r.Namespace}.label(obj)
 	}
 	if hasNamespace {
 		return objects

@@ -9,8 +9,6 @@ import (
 
 	"helm.sh/helm/v4/pkg/action"
 	helmkube "helm.sh/helm/v4/pkg/kube"
-	release "helm.sh/helm/v4/pkg/release/v1"
-	"helm.sh/helm/v4/pkg/storage/driver"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 
@@ -20,38 +18,38 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// session is one action on a release.
+// session is one action on a release: an installation, an upgrade or a removal, or the dry run of one.
 type session struct {
 	cluster.Release
-	cluster.ReleaseOptions
-	ctx   context.Context // Helm's interfaces pass none
-	api   *kube.Client
-	cfg   *action.Configuration
-	child *child
-	// helm and store are Helm's own clients. cfg has them with the rules of Ichor.
-	helm  *helmkube.Client
-	store driver.Driver
-	// history has the revisions before the action, the oldest first; last is nil without any.
-	history []*release.Release
-	last    *release.Release
-	// current is the revision that Helm works on.
-	current *release.Release
-	// begun is the time of this machine at the start. rendering runs while templates do.
-	begun     time.Time
+	options cluster.ReleaseOptions
+	ctx     context.Context // Helm's interfaces pass none
+	api     *kube.Client
+	child   *child
+	// helm is Helm's own client. cfg has it and the store of the history with the rules of Ichor.
+	helm *helmkube.Client
+	cfg  *action.Configuration
+
+	history   *history
+	inventory *inventory
+	hooks     *hookTracker
+	log       *changeLog
+	// rendering runs while templates do.
 	rendering *time.Timer
 	// cause is an error that Helm does not pass on.
-	cause    error
-	ofOthers map[kube.ObjectKey]bool
-	changes  []cluster.ObjectChange
+	cause error
 }
 
-// open reads the history of a release.
-func open(ctx context.Context, api *kube.Client, r cluster.Release) (*session, error) {
-	s := &session{Release: r, ctx: ctx, api: api, cfg: action.NewConfiguration(action.ConfigurationSetLogger(slog.DiscardHandler))}
-	s.helm = helmkube.New(api)
-	s.helm.Namespace = r.Namespace
-	s.store = fitting{driver.NewSecrets(api.Secrets(r.Namespace))}
-	return s, s.read()
+// newSession begins the action of a child.
+func newSession(ctx context.Context, c *child, api *kube.Client, h *history) *session {
+	s := &session{
+		Release: c.Release, options: c.Options, ctx: ctx, api: api, child: c, history: h, log: &changeLog{dryRun: c.Options.DryRun},
+		helm: helmkube.New(api), cfg: action.NewConfiguration(action.ConfigurationSetLogger(slog.DiscardHandler)),
+	}
+	s.helm.Namespace = s.Namespace
+	s.inventory = newInventory(api.Manifests, h, s.log)
+	s.hooks = &hookTracker{history: h, inventory: s.inventory, log: s.log, helm: s.helm, begun: time.Now(), uninstalling: c.Action == actionUninstall}
+	s.intercept()
+	return s
 }
 
 // run connects to the cluster, and runs the action of a child.
@@ -64,26 +62,25 @@ func (c *child) run(ctx context.Context) ([]cluster.ObjectChange, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := open(ctx, api, c.Release)
+	h, err := readHistory(api, c.Release)
 	if err == nil && !c.Options.DryRun {
 		var unlock func()
 		if unlock, err = c.lock(ctx, api.Leases(), f); err == nil {
 			defer unlock()
-			err = s.read()
+			err = h.read()
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.ReleaseOptions, s.child, s.begun = c.Options, c, time.Now()
-	s.intercept()
+	s := newSession(ctx, c, api, h)
 	f.broken.Store(false)
 	do := s.install
 	if c.Action == actionUninstall {
 		do = s.uninstall
 	}
 	err = do()
-	return s.changes, s.explain(err, f.broken.Load())
+	return s.log.changes, s.explain(err, f.broken.Load())
 }
 
 // explain gives an error of Helm its kind, and takes values out of it.
@@ -100,8 +97,8 @@ func (s *session) explain(err error, broken bool) error {
 	case known:
 	case errors.As(err, &answer) || meta.IsNoMatchError(err):
 		f, _ = errors.AsType[*fault.Error](kube.Error("apply its objects", err))
-	case s.failedHook() != nil:
-		return s.failedHook()
+	case s.hooks.failedHook() != nil:
+		return s.hooks.failedHook()
 	case broken:
 		return fault.New(fault.Unavailable, "run Helm", "the Kubernetes API does not answer")
 	default:
