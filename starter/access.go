@@ -61,7 +61,7 @@ func accessCommand(a *app, use, short string, authority cluster.SecretName, mint
 		if *ttl <= 0 {
 			return usageError{errors.New("--ttl must be positive")}
 		}
-		v, err := storeAccess{a}.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
+		v, err := a.store.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
 			if r := rec.Rotation; r != nil && r.Secret == authority && plan.SecretsOf(plan.ClientPhase(*r))[0] == plan.OldSecret {
 				fmt.Fprintf(a.err, "The %s is being rotated. These credentials will stop working; create new ones after the rotation.\n",
 					authority)

@@ -33,8 +33,8 @@ type accountCheck struct {
 
 // askAccount lets a worker check the account of a spec, or, without a name, return its time.
 // Unavailable says that the account was not checked, and why.
-func (a *app) askAccount(ctx context.Context, t client.Client, name string, spec cluster.Spec) (accountCheck, error) {
-	return runAccountCheck(ctx, t, a.cfg.TaskQueue, api.CheckAccountInput{Name: name, Spec: spec})
+func (q *taskQueue) askAccount(ctx context.Context, t client.Client, name string, spec cluster.Spec) (accountCheck, error) {
+	return runAccountCheck(ctx, t, q.name(), api.CheckAccountInput{Name: name, Spec: spec})
 }
 
 // runAccountCheck runs the workflow CheckAccount and waits for its result.
@@ -91,7 +91,7 @@ func (r planTemporal) reach(ctx context.Context, a *app) (t client.Client, done 
 	}
 	ctx, cancel := context.WithTimeout(ctx, planDialTimeout)
 	defer cancel()
-	if t, err = a.dial(ctx); err != nil {
+	if t, err = a.temporal.dial(ctx); err != nil {
 		return nil, nil, err
 	}
 	return t, t.Close, nil
@@ -105,7 +105,7 @@ func (p *planAnswer) askAccount(ctx context.Context, a *app, c cluster.Cluster, 
 		return
 	}
 	defer done()
-	answer, err := a.askAccount(ctx, t, p.Cluster, c.Spec)
+	answer, err := a.queue.askAccount(ctx, t, p.Cluster, c.Spec)
 	switch p.Lacks = answer.Lacks; {
 	case refused(err):
 		p.Lacks = []cloud.AccountProblem{{

@@ -40,7 +40,7 @@ a preset, name it in the spec:
 		RunE: func(*cobra.Command, []string) error {
 			all := preset.All()
 			names := slices.Sorted(maps.Keys(all))
-			if a.cfg.Output == outputJSON {
+			if a.isJSON() {
 				return a.printJSON(all)
 			}
 			w := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
@@ -90,7 +90,7 @@ JSON: a list of name, chart and manifest.`,
 			if *only != "" && addon.Name != *only {
 				continue
 			}
-			made, err := a.specReader(nil).Render(cmd.Context(), l, i)
+			made, err := a.store.specReader(nil).Render(cmd.Context(), l, i)
 			if made.Undecided != "" {
 				err = fault.New(fault.Invalid, "addon "+addon.Name, "%s", made.Undecided)
 			}
@@ -102,7 +102,7 @@ JSON: a list of name, chart and manifest.`,
 		if len(out) == 0 && *only != "" {
 			return fault.New(fault.NotFound, "render addons", "%s has no addon %s", a.specName(), *only)
 		}
-		if a.cfg.Output == outputJSON {
+		if a.isJSON() {
 			return a.printJSON(out)
 		}
 		for _, r := range out {
@@ -129,7 +129,7 @@ func (l chartLogins) Resolve(ctx context.Context, ref secrets.Ref) (secrets.Valu
 }
 
 // addonsFor returns the recorded addons of a cluster for another version of Kubernetes, with their charts in the store.
-func (a *app) addonsFor(ctx context.Context, st *store.Store, rec cluster.Record, kubernetes string) ([]cluster.Addon, error) {
+func (a storeAccess) addonsFor(ctx context.Context, st *store.Store, rec cluster.Record, kubernetes string) ([]cluster.Addon, error) {
 	l, err := a.specReader(nil).ForKubernetes(ctx, rec, kubernetes)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "check the addons for Kubernetes "+kubernetes,

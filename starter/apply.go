@@ -64,7 +64,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 		return err
 	}
 	in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Removals: api.Removals{Prune: prune}}
-	if in.Strategy, err = u.strategy(a, l.Cluster.Spec, storeAccess{a}.groupWorkflows(ctx, in.Cluster)); err != nil {
+	if in.Strategy, err = u.strategy(a, l.Cluster.Spec, a.store.groupWorkflows(ctx, in.Cluster)); err != nil {
 		return err
 	}
 	a.specFile, a.isStrategy = file, false
@@ -75,7 +75,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 		}
 		u.yes = true
 	}
-	st, err := storeAccess{a}.openStoreToWrite(ctx)
+	st, err := a.store.openStoreToWrite(ctx)
 	if err != nil {
 		return err
 	}
@@ -84,21 +84,21 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	storeAccess{a}.tellOwner(ctx, in.Cluster, afterChange)
+	a.store.tellOwner(ctx, in.Cluster, afterChange)
 	if rec.Phase != cluster.PhaseReady {
 		if err := a.refuseChange(ctx, st, &l); err != nil {
 			return err
 		}
 	}
-	if err := a.cfg.local.passCredentials(ctx, a, st, l.Cluster.Spec); err != nil {
+	if err := a.cfg.local.passCredentials(ctx, a.err, st, l.Cluster.Spec); err != nil {
 		return err
 	}
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	if _, err := a.checkIdle(ctx, t, in.Cluster); err != nil {
+	if _, err := a.runs.checkIdle(ctx, t, in.Cluster); err != nil {
 		return err
 	}
 	p, err := a.agree(ctx, t, l, reviewed, u.yes, in.Prune)
@@ -115,7 +115,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 
 // apply starts what the workers have for a spec. Without any worker it starts ApplyCluster, which waits for one.
 func (u *upgradeFlags) apply(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, in api.UpgradeInput) error {
-	older, err := a.workersLack(ctx, t, api.TypeApplyCluster)
+	older, err := a.queue.workersLack(ctx, t, api.TypeApplyCluster)
 	switch {
 	case err != nil:
 		return err
@@ -145,7 +145,7 @@ func (u *upgradeFlags) takeOver(
 	if _, err := u.consent(a, rec, &l); err != nil {
 		return rec, confirmed, err
 	}
-	if err := a.supersede(ctx, t, confirmed); err != nil {
+	if err := a.runs.supersede(ctx, t, confirmed); err != nil {
 		return rec, confirmed, err
 	}
 	rec, _, err := st.Record(ctx, confirmed.Cluster)
@@ -156,7 +156,7 @@ func (u *upgradeFlags) takeOver(
 	switch {
 	case err != nil:
 	case p.Running != nil:
-		err = a.locked(ctx, t, p.Cluster, p.Running.RunID)
+		err = a.runs.locked(ctx, t, p.Cluster, p.Running.RunID)
 	case p.refusal() == nil && !p.exceeds(confirmed):
 		u.yes = true
 	case isReviewed:
@@ -182,7 +182,7 @@ func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planA
 	case !p.changesReadyCluster():
 		return p, nil
 	case p.Running != nil && p.Supersedes == "":
-		return p, a.locked(ctx, t, p.Cluster, p.Running.RunID)
+		return p, a.runs.locked(ctx, t, p.Cluster, p.Running.RunID)
 	}
 	if err = p.compareCluster(ctx, a, t); err == nil && len(p.Rendered) > 0 {
 		_, _ = p.planByWorker(ctx, a, t, l, plan.UpgradeStrategy{}) // for its dry run; without one the plan says that it has rendered
@@ -209,11 +209,11 @@ func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed pla
 }
 
 // confirmPlan shows a plan, and asks if it has effects.
-func (a *app) confirmPlan(p planAnswer, yes, prune bool) (err error) {
-	if a.cfg.Output == outputJSON {
-		err = json.NewEncoder(a.out).Encode(map[string]any{"event": "plan", "plan": p})
+func (ui *console) confirmPlan(p planAnswer, yes, prune bool) (err error) {
+	if ui.isJSON() {
+		err = json.NewEncoder(ui.out).Encode(map[string]any{"event": "plan", "plan": p})
 	} else {
-		err = p.printContent(a.out)
+		err = p.printContent(ui.out)
 	}
 	if err != nil {
 		return err
@@ -228,10 +228,10 @@ func (a *app) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 	}
 	ends := p.Supersedes != "" || prune && len(p.Removed) > 0
 	switch {
-	case yes || len(p.Create)+len(p.Addons) == 0 && !p.hasEffects() && !ends && !p.asksForDrift(a.isInteractive()):
+	case yes || len(p.Create)+len(p.Addons) == 0 && !p.hasEffects() && !ends && !p.asksForDrift(ui.isInteractive()):
 		return nil
 	case len(p.Create) > 0:
-		return a.confirmed("apply "+a.specName(), fmt.Sprintf("This creates cluster %q.", p.Cluster), p.Cluster)
+		return ui.confirmed("apply "+ui.specName(), fmt.Sprintf("This creates cluster %q.", p.Cluster), p.Cluster)
 	}
 	question := fmt.Sprintf("This changes cluster %q.", p.Cluster)
 	if p.Supersedes != "" {
@@ -240,5 +240,5 @@ func (a *app) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 	if p.replacesMachines() {
 		question += " It replaces machines: " + plan.DataIsLost + "."
 	}
-	return a.confirmed("apply "+a.specName(), question, p.Cluster)
+	return ui.confirmed("apply "+ui.specName(), question, p.Cluster)
 }

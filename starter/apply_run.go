@@ -35,7 +35,7 @@ func (u *upgradeFlags) applyCluster(
 		return err
 	}
 	name := in.Metadata.Name
-	run, err := a.start(ctx, t, name, api.TypeApplyCluster, summary(in.Cluster), details(in.Cluster), []temporal.SearchAttributeUpdate{
+	run, err := a.runs.start(ctx, t, name, api.TypeApplyCluster, summary(in.Cluster), details(in.Cluster), []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(phase)), api.AttrCloud.ValueSet(in.Spec.Cloud.Provider),
 	}, in)
 	if err != nil {
@@ -45,11 +45,11 @@ func (u *upgradeFlags) applyCluster(
 		return a.started(name, run.GetRunID())
 	}
 	err = a.followApply(ctx, t, name, run)
-	if err == nil && a.cfg.Output != outputJSON {
+	if err == nil && !a.isJSON() {
 		printChangedConfigs(a.out, u.configs)
 	}
 	if kindOf(err) == fault.Invalid { // documents may be missing where the workers look
-		err = storeAccess{a}.withWorkerStore(ctx, t, st.Location(), err)
+		err = a.store.withWorkerStore(ctx, t, st.Location(), err)
 	}
 	return err
 }
@@ -57,11 +57,11 @@ func (u *upgradeFlags) applyCluster(
 // followApply shows a run of ApplyCluster until it ends. If a change was refused, all reasons are listed.
 func (a *app) followApply(ctx context.Context, t client.Client, name string, run client.WorkflowRun) error {
 	var r api.ApplyResult
-	err := a.follow(ctx, t, name, api.TypeApplyCluster, run, &r)
+	err := a.runs.follow(ctx, t, name, api.TypeApplyCluster, run, &r)
 	if err == nil {
 		return cmp.Or(a.printApplied(name, r), addonsError(name, r.FailedAddons), unmetError(name, r))
 	}
-	if _, failed := errors.AsType[*runError](err); failed && a.cfg.Output != outputJSON {
+	if _, failed := errors.AsType[*runError](err); failed && !a.isJSON() {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil { // it changed a cluster
 			printRefusals(a.err, "Problems", s.Plan.Refusals)
 		}
@@ -72,7 +72,7 @@ func (a *app) followApply(ctx context.Context, t client.Client, name string, run
 // printApplied prints the result of ApplyCluster, and what its comparison has found.
 func (a *app) printApplied(name string, r api.ApplyResult) (err error) {
 	switch {
-	case a.cfg.Output == outputJSON:
+	case a.isJSON():
 		return a.printResult(r)
 	case r.Created:
 		err = a.provisioned(name, api.ProvisionResult{Cluster: r.Cluster, Endpoint: r.Endpoint, Nodes: r.Machines, Message: r.Message}, r.Warnings)
@@ -114,7 +114,7 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 }
 
 // originOf returns where the spec of a run of ApplyCluster comes from; nil if that is not known.
-func (a *app) originOf(ctx context.Context, t client.Client, name, runID string) *api.SpecOrigin {
+func (conn *connection) originOf(ctx context.Context, t client.Client, name, runID string) *api.SpecOrigin {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	d, err := t.DescribeWorkflow(ctx, cluster.LifecycleID(name), runID)
@@ -123,7 +123,7 @@ func (a *app) originOf(ctx context.Context, t client.Client, name, runID string)
 	}
 	p := d.Memo.GetFields()[api.MemoOrigin]
 	var out api.SpecOrigin
-	if p == nil || a.payloads.FromPayload(p, &out) != nil {
+	if p == nil || conn.payloads.FromPayload(p, &out) != nil {
 		return nil
 	}
 	return &out

@@ -19,11 +19,11 @@ import (
 
 // idleSpec returns the spec of a run that another file may supersede: a change by a file that people have started, and that is blocked
 // or only waits. It is nil for any other run, and without an answer.
-func (a *app) idleSpec(ctx context.Context, t client.Client, name string, run *lifecycle) *cluster.Spec {
+func (conn *connection) idleSpec(ctx context.Context, t client.Client, name string, run *lifecycle) *cluster.Spec {
 	if run.runsAs() != api.TypeRollingUpgrade {
 		return nil
 	}
-	spec := a.specByHand(ctx, t, name, run)
+	spec := conn.specByHand(ctx, t, name, run)
 	if spec == nil {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (a *app) idleSpec(ctx context.Context, t client.Client, name string, run *l
 }
 
 // specByHand returns the spec in the input of a change; nil if it has none, belongs to a source, or cannot be read.
-func (a *app) specByHand(ctx context.Context, t client.Client, name string, run *lifecycle) *cluster.Spec {
+func (conn *connection) specByHand(ctx context.Context, t client.Client, name string, run *lifecycle) *cluster.Spec {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	events := t.GetWorkflowHistory(ctx, cluster.LifecycleID(name), run.RunID, false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
@@ -55,21 +55,21 @@ func (a *app) specByHand(ctx context.Context, t client.Client, name string, run 
 	input := first.GetWorkflowExecutionStartedEventAttributes().GetInput()
 	if run.Type == api.TypeRollingUpgrade {
 		var in api.UpgradeInput
-		if a.payloads.FromPayloads(input, &in) != nil || in.Problem != "" {
+		if conn.payloads.FromPayloads(input, &in) != nil || in.Problem != "" {
 			return nil
 		}
 		return in.Spec
 	}
 	var in api.ApplyInput
-	if a.payloads.FromPayloads(input, &in) != nil || in.Problem != "" || in.Origin != nil && in.Origin.Source != "" {
+	if conn.payloads.FromPayloads(input, &in) != nil || in.Problem != "" || in.Origin != nil && in.Origin.Source != "" {
 		return nil
 	}
 	return &in.Spec
 }
 
 // isSupersededBy reports whether a run is idle, and has another spec than the wanted one.
-func (a *app) isSupersededBy(ctx context.Context, t client.Client, run *lifecycle, wanted cluster.Cluster) bool {
-	spec := a.idleSpec(ctx, t, wanted.Metadata.Name, run)
+func (conn *connection) isSupersededBy(ctx context.Context, t client.Client, run *lifecycle, wanted cluster.Cluster) bool {
+	spec := conn.idleSpec(ctx, t, wanted.Metadata.Name, run)
 	if spec == nil {
 		return false
 	}
@@ -80,41 +80,41 @@ func (a *app) isSupersededBy(ctx context.Context, t client.Client, run *lifecycl
 }
 
 // checkIdle is checkUnlocked, but accepts a run that another file may supersede. It returns that run, or nil if none runs.
-func (a *app) checkIdle(ctx context.Context, t client.Client, name string) (*lifecycle, error) {
+func (rc *runControl) checkIdle(ctx context.Context, t client.Client, name string) (*lifecycle, error) {
 	run, err := describe(ctx, t, name)
 	if err != nil || run == nil || !run.Running {
 		return nil, err
 	}
-	if a.idleSpec(ctx, t, name, run) == nil {
-		return nil, a.locked(ctx, t, name, run.RunID)
+	if rc.temporal.idleSpec(ctx, t, name, run) == nil {
+		return nil, rc.locked(ctx, t, name, run.RunID)
 	}
 	return run, nil
 }
 
 // supersede cancels the run that a confirmed plan names, and waits for its end. A run that has gone on since the plan is left alone.
-func (a *app) supersede(ctx context.Context, t client.Client, p planAnswer) error {
+func (rc *runControl) supersede(ctx context.Context, t client.Client, p planAnswer) error {
 	name, id := p.Cluster, cluster.LifecycleID(p.Cluster)
-	run, err := a.checkIdle(ctx, t, name)
+	run, err := rc.checkIdle(ctx, t, name)
 	switch {
 	case err != nil || run == nil:
 		return err
 	case run.RunID != p.Supersedes:
-		return a.locked(ctx, t, name, run.RunID)
+		return rc.locked(ctx, t, name, run.RunID)
 	}
 	if err := t.CancelWorkflow(ctx, id, run.RunID); err != nil && !ended(err) {
 		return temporalFault("cancel "+run.Type, err)
 	}
-	fmt.Fprintf(a.err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, cancelEffects[run.runsAs()])
+	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, cancelEffects[run.runsAs()])
 	ending := singleRun{t.GetWorkflow(ctx, id, run.RunID)}
-	err = watchRun(ctx, question(t, name, run.Type, run.RunID), ending, nil, &quietView{out: a.err}, watched{a, t, id})
+	err = watchRun(ctx, question(t, name, run.Type, run.RunID), ending, nil, &quietView{out: rc.ui.err}, watched{rc.queue, t, id})
 	if ctx.Err() != nil {
-		fmt.Fprintf(a.err, "\nStopped waiting; the run ends at its next safe point, and %s is not applied. Run the command again.\n", a.specName())
+		fmt.Fprintf(rc.ui.err, "\nStopped waiting; the run ends at its next safe point, and %s is not applied. Run the command again.\n", rc.ui.specName())
 		return interrupted{}
 	}
 	if _, failed := errors.AsType[*runError](err); err != nil && !failed {
 		return err
 	}
-	return a.checkUnlocked(ctx, t, name)
+	return rc.checkUnlocked(ctx, t, name)
 }
 
 // singleRun ends with its run, also if the workflow continues in a new one, which has got no cancellation.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -38,13 +39,13 @@ func (a *app) backUp(ctx context.Context, name string) error {
 	if err := validName(name); err != nil {
 		return err
 	}
-	t, _, err := storeAccess{a}.dialRecord(ctx, name)
+	t, _, err := a.store.dialRecord(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
 	kind, in := api.TypeBackupCluster, any(api.BackupInput{Cluster: name})
-	older, err := a.workersLack(ctx, t, kind)
+	older, err := a.queue.workersLack(ctx, t, kind)
 	if err != nil {
 		return err
 	}
@@ -65,14 +66,14 @@ func (a *app) backUp(ctx context.Context, name string) error {
 		}
 		return api.Progress{}, nil
 	}
-	err = watchRun(ctx, working, run, &out, &quietView{out: a.err}, watched{a, t, run.GetID()})
+	err = watchRun(ctx, working, run, &out, &quietView{out: a.err}, watched{a.queue, t, run.GetID()})
 	switch {
 	case err != nil && ctx.Err() != nil:
 		fmt.Fprintf(a.err, "\nStopped waiting; the backup is still being stored.\n")
 		return interrupted{}
 	case err != nil:
 		return err
-	case a.cfg.Output == outputJSON:
+	case a.isJSON():
 		return a.printResult(out)
 	}
 	printMessage(a.out, out.Message)
@@ -96,7 +97,7 @@ The text output also names the latest snapshot taken by an upgrade.`,
 }
 
 func (a *app) listBackups(ctx context.Context, name, from string) error {
-	st, err := storeAccess{a}.openStore(ctx)
+	st, err := a.store.openStore(ctx)
 	if err != nil {
 		return err
 	}
@@ -108,7 +109,7 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 	if from != "" {
 		rec.Spec.Backup, rec.Recovery = &cluster.Backup{Where: from}, nil
 	}
-	backups, err := storeAccess{a}.backupStore(ctx, st, rec)
+	backups, err := a.store.backupStore(ctx, st, rec)
 	if err != nil {
 		return err
 	}
@@ -116,7 +117,7 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 		c, err := backups.CopiedCluster(ctx, name, "")
 		switch {
 		case fault.Is(err, fault.NotFound) && from == "":
-			return storeAccess{a}.withWorkerStore(ctx, nil, st.Location(), missing)
+			return a.store.withWorkerStore(ctx, nil, st.Location(), missing)
 		case err != nil:
 			return err
 		}
@@ -130,8 +131,8 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 	if err != nil {
 		return err
 	}
-	moved := a.movedBackups(ctx, st, rec)
-	if a.cfg.Output == outputJSON {
+	moved := a.store.movedBackups(ctx, st, rec)
+	if a.isJSON() {
 		all := []listedBackup{}
 		for _, b := range slices.Concat(former, own) {
 			all = append(all, listedBackup{StoredBackup: b})
@@ -145,28 +146,28 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 	}
 	if len(own) == 0 {
 		fmt.Fprintf(a.out, "%s has no backups of cluster %q. Make one with: ichor backup %s\n", backups.Location(), name, name)
-	} else if err := a.backupTable(own); err != nil {
+	} else if err := backupTable(a.out, own); err != nil {
 		return err
 	}
-	a.printUpgradeSnapshot(ctx, st, rec.Ref)
+	printUpgradeSnapshot(ctx, a.out, st, rec.Ref)
 	if len(former) > 0 {
 		fmt.Fprintf(a.out, "\nBackups of deleted clusters with this name; to use one: ichor recover %s --backup KEY\n", name)
-		if err := a.backupTable(former); err != nil {
+		if err := backupTable(a.out, former); err != nil {
 			return err
 		}
 	}
-	return a.printMoved(moved)
+	return printMoved(a.out, moved)
 }
 
 // printUpgradeSnapshot names the newest snapshot that an upgrade has stored. It is no backup, but a restore may choose it.
-func (a *app) printUpgradeSnapshot(ctx context.Context, st *store.Store, ref cluster.Ref) {
+func printUpgradeSnapshot(ctx context.Context, out io.Writer, st *store.Store, ref cluster.Ref) {
 	found, at, err := st.NewestStream(ctx, store.InstancePrefix(ref)+snapshotFolder, api.SecondChoice)
 	switch {
 	case err == nil:
-		fmt.Fprintf(a.out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: ichor restore %s --snapshot latest\n",
+		fmt.Fprintf(out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: ichor restore %s --snapshot latest\n",
 			printable(chosen{Stream: found, at: at}.String()), ref.Name)
 	case !fault.Is(err, fault.NotFound):
-		fmt.Fprintf(a.out, "\nThe snapshots of upgrades cannot be read: %s\n", printable(err.Error()))
+		fmt.Fprintf(out, "\nThe snapshots of upgrades cannot be read: %s\n", printable(err.Error()))
 	}
 }
 
@@ -184,14 +185,14 @@ type formerStore struct {
 }
 
 // movedBackups reads the stores that the spec has named before. One that does not answer is part of the answer.
-func (a *app) movedBackups(ctx context.Context, st *store.Store, rec cluster.Record) []formerStore {
+func (a storeAccess) movedBackups(ctx context.Context, st *store.Store, rec cluster.Record) []formerStore {
 	var out []formerStore
 	for _, where := range rec.FormerBackups {
 		f := formerStore{location: st.Location()}
 		if where != "" {
 			f.location = store.Location(store.Options{URL: where})
 		}
-		at, err := storeAccess{a}.storeAt(ctx, st, where)
+		at, err := a.storeAt(ctx, st, where)
 		if err == nil {
 			f.backups, err = at.Backups(ctx, rec.Ref)
 		}
@@ -201,15 +202,15 @@ func (a *app) movedBackups(ctx context.Context, st *store.Store, rec cluster.Rec
 	return out
 }
 
-func (a *app) printMoved(all []formerStore) error {
+func printMoved(out io.Writer, all []formerStore) error {
 	for _, f := range all {
 		switch {
 		case f.err != nil:
-			fmt.Fprintf(a.out, "\nThe previous store %s cannot be read: %s\nIts backups do not expire until the workers can read it.\n",
+			fmt.Fprintf(out, "\nThe previous store %s cannot be read: %s\nIts backups do not expire until the workers can read it.\n",
 				printable(f.location), printable(f.err.Error()))
 		case len(f.backups) > 0:
-			fmt.Fprintf(a.out, "\nIn the previous store %s, until newer ones replace them:\n", printable(f.location))
-			if err := a.backupTable(f.backups); err != nil {
+			fmt.Fprintf(out, "\nIn the previous store %s, until newer ones replace them:\n", printable(f.location))
+			if err := backupTable(out, f.backups); err != nil {
 				return err
 			}
 		}
@@ -239,8 +240,8 @@ func formerBackups(ctx context.Context, backups *store.Store, of cluster.Ref) ([
 }
 
 // backupTable writes backups, newest first.
-func (a *app) backupTable(all []cluster.StoredBackup) error {
-	w := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+func backupTable(out io.Writer, all []cluster.StoredBackup) error {
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "TIME\tSIZE\tOBJECTS\tCHECK\tKEY")
 	for _, b := range slices.Backward(all) {
 		objects := ""

@@ -63,7 +63,7 @@ func TestRestoreFromFormerStores(t *testing.T) {
 		return b.Key
 	}
 	oldest, newest := backup(own, "scheduled-21000101T000000.000Z"), backup(former, "scheduled-21000102T000000.000Z")
-	access := storeAccess{&app{cfg: config{Store: os.Getenv("ICHOR_STORE")}, getenv: os.Getenv}}
+	access := appWithStore().store
 	chooses := func(key, want string) {
 		t.Helper()
 		if found, err := access.snapshot(t.Context(), "demo", key); err != nil || found.Key != want {

@@ -1,7 +1,6 @@
 package starter
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +10,7 @@ import (
 
 // The advice for a ready cluster is ichor apply, and never a deletion. Other phases have advice of their own.
 func TestAdviceForAnotherSpec(t *testing.T) {
-	a := &app{getenv: os.Getenv}
+	a := quietApp()
 	l, err := a.loadSpec(t.Context(), specNamed(t, "demo"))
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +35,7 @@ func TestAdviceForAnotherSpec(t *testing.T) {
 		"half deleted":     {cluster.PhaseDeleting, more, "run `ichor delete demo`", 0},
 		"of later":         {"later", more, "a newer version of Ichor", 0},
 	} {
-		advice, cannot := a.changeAdvice(cluster.Record{Ref: cluster.Ref{Name: "demo"}, Phase: tc.phase, Spec: was}, tc.want)
+		advice, cannot := changeAdvice(cluster.Record{Ref: cluster.Ref{Name: "demo"}, Phase: tc.phase, Spec: was}, tc.want, a.specFile)
 		if !strings.Contains(advice, tc.text) || len(cannot) < tc.rest || tc.rest == 0 && len(cannot) > 0 {
 			t.Errorf("%s: %q, %q", name, advice, cannot)
 		}

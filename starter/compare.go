@@ -62,7 +62,7 @@ func (a *app) compare(ctx context.Context, files ...string) error {
 	if err != nil {
 		return err
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		err = a.printJSON(struct {
 			compare.Result
 			Cloud       int `json:"cloud"`

@@ -1,11 +1,9 @@
 package starter
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,15 +37,15 @@ name. If the store is unreadable, delete says so and uses only the name.`,
 		if err := validName(name); err != nil {
 			return err
 		}
-		storeAccess{a}.tellOwner(ctx, name, afterDeletion)
-		meant := storeAccess{a}.meant(ctx, name) // before the question, which may stay open for long
+		a.store.tellOwner(ctx, name, afterDeletion)
+		meant := a.store.meant(ctx, name) // before the question, which may stay open for long
 		printMade(a.err, meant, *volumes, time.Now())
 		if !*yes {
 			if err := a.confirm(name, *volumes); err != nil {
 				return err
 			}
 		}
-		t, err := a.dial(ctx)
+		t, err := a.temporal.dial(ctx)
 		if err != nil {
 			return err
 		}
@@ -57,13 +55,13 @@ name. If the store is unreadable, delete says so and uses only the name.`,
 			return err
 		}
 		var result api.DeleteResult
-		if err := a.follow(ctx, t, name, api.TypeDeleteCluster, run, &result); err != nil {
+		if err := a.runs.follow(ctx, t, name, api.TypeDeleteCluster, run, &result); err != nil {
 			return err
 		}
 		if undone && result.Machines+result.Resources == 0 {
 			result.Message = fmt.Sprintf("cluster %q is deleted: its creation was canceled and removed its resources", name)
 		}
-		if a.cfg.Output == outputJSON {
+		if a.isJSON() {
 			return a.printResult(result)
 		}
 		fmt.Fprintln(a.out)
@@ -85,43 +83,43 @@ func (a *app) deletion(
 		return nil, false, err
 	}
 	if held != nil && held.Running {
-		if held.Type == api.TypeDeleteCluster && !a.strandedRun(ctx, t, cluster.LifecycleID(name)).mistaken() {
+		if held.Type == api.TypeDeleteCluster && !a.queue.strandedRun(ctx, t, cluster.LifecycleID(name)).mistaken() {
 			fmt.Fprintf(a.err, "The cluster is already being deleted (run %s).\n", held.RunID)
 			return t.GetWorkflow(ctx, cluster.LifecycleID(name), held.RunID), false, nil
 		}
-		if err := a.stillMeant(ctx, name, meant); err != nil {
+		if err := a.store.stillMeant(ctx, name, meant); err != nil {
 			return nil, false, err
 		}
-		if undone, err = a.stopForDeletion(ctx, t, name, held); err != nil {
+		if undone, err = a.runs.stopForDeletion(ctx, t, name, held); err != nil {
 			return nil, false, err
 		}
 		if !isLive(meant) { // the operation may have written a record since
-			meant = storeAccess{a}.meant(ctx, name)
+			meant = a.store.meant(ctx, name)
 		}
 	}
-	run, err = a.start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
+	run, err = a.runs.start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))},
 		api.DeleteInput{Name: name, UID: meant.Ref.UID, DeleteVolumes: volumes})
 	return run, undone, err
 }
 
 // stopForDeletion cancels the operation with the lock and waits for its end. It reports whether that was a creation that had begun.
-func (a *app) stopForDeletion(ctx context.Context, t client.Client, name string, held *lifecycle) (undone bool, err error) {
-	fmt.Fprintf(a.err, "Canceling %s (run %s) and waiting until it has stopped.\n", held.Type, held.RunID)
+func (rc *runControl) stopForDeletion(ctx context.Context, t client.Client, name string, held *lifecycle) (undone bool, err error) {
+	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s) and waiting until it has stopped.\n", held.Type, held.RunID)
 	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), held.RunID); err != nil && !ended(err) {
 		return false, temporalFault("cancel "+held.Type, err)
 	}
-	switch text, err := a.endUnbegun(ctx, t, name, held.RunID); {
+	switch text, err := rc.queue.endUnbegun(ctx, t, name, held.RunID); {
 	case err != nil:
 		return false, err
 	case text != "":
-		fmt.Fprintln(a.err, text+".")
+		fmt.Fprintln(rc.ui.err, text+".")
 		return false, nil
 	}
 	var discarded any
-	err = a.follow(ctx, t, name, held.Type, t.GetWorkflow(ctx, cluster.LifecycleID(name), held.RunID), &discarded)
+	err = rc.follow(ctx, t, name, held.Type, t.GetWorkflow(ctx, cluster.LifecycleID(name), held.RunID), &discarded)
 	if failed, ok := errors.AsType[*runError](err); ok {
-		fmt.Fprintf(a.err, "%s has ended: %v\n", held.Type, failed)
+		fmt.Fprintf(rc.ui.err, "%s has ended: %v\n", held.Type, failed)
 		err = nil
 	}
 	return held.runsAs() == api.TypeProvisionCluster, err
@@ -131,11 +129,11 @@ func isLive(rec cluster.Record) bool { return rec.Ref.UID != "" && rec.Phase != 
 
 // stillMeant fails if the cluster that was meant has been deleted since. The running operation is then that of a later cluster,
 // which may not have written its record yet.
-func (a *app) stillMeant(ctx context.Context, name string, meant cluster.Record) error {
+func (a storeAccess) stillMeant(ctx context.Context, name string, meant cluster.Record) error {
 	if !isLive(meant) {
 		return nil
 	}
-	st, now, err := storeAccess{a}.openRecord(ctx, name)
+	st, now, err := a.openRecord(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -148,31 +146,12 @@ func (a *app) stillMeant(ctx context.Context, name string, meant cluster.Record)
 }
 
 // confirm asks before a cluster is deleted.
-func (a *app) confirm(name string, volumes bool) error {
+func (ui *console) confirm(name string, volumes bool) error {
 	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
 	if volumes {
 		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
 	}
-	return a.confirmed("delete cluster "+name, fmt.Sprintf(text, name), name)
-}
-
-// confirmed asks for a name before something is deleted for good. Without a terminal only --yes confirms.
-func (a *app) confirmed(op, text, name string) error {
-	if !a.isInteractive() {
-		return usageError{fmt.Errorf("%s: %s Standard input is not a terminal; confirm with --yes", op, text)}
-	}
-	fmt.Fprint(a.err, text+" Type its name to confirm: ")
-	line, err := bufio.NewReader(a.in).ReadString('\n')
-	if strings.TrimSpace(line) != name || err != nil {
-		return fault.New(fault.Unsafe, op, "not confirmed; nothing was done")
-	}
-	return nil
-}
-
-// isInteractive reports whether a person can answer questions.
-func (a *app) isInteractive() bool {
-	in, ok := a.in.(interface{ Fd() uintptr })
-	return ok && isTerminal(in)
+	return ui.confirmed("delete cluster "+name, fmt.Sprintf(text, name), name)
 }
 
 func validName(name string) error {

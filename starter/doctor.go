@@ -68,7 +68,7 @@ JSON: a list of name, state (ok, problem or unknown), detail and remedy.`,
 			l = &found
 		}
 		e.all(cmd.Context(), l)
-		if a.cfg.Output == outputJSON {
+		if a.isJSON() {
 			if err := a.printJSON(e.findings); err != nil {
 				return err
 			}
@@ -116,7 +116,7 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 	if st != nil {
 		defer func() { _ = st.Close() }() // nothing is buffered
 	}
-	t, err := e.app.dial(ctx)
+	t, err := e.app.temporal.dial(ctx)
 	if err != nil {
 		e.problem("Temporal", err.Error(), "start Temporal, or set its address: --address HOST:PORT or TEMPORAL_ADDRESS")
 		for _, name := range []string{"namespace", "search attributes", "worker", "cloud credentials", "clocks"} {
@@ -126,7 +126,7 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 	}
 	defer t.Close()
 	e.temporal(ctx, t)
-	for _, s := range e.app.misplacedRuns(ctx, t, []string{"cluster/", "image/", cluster.GitSourceID("")}) {
+	for _, s := range e.app.queue.misplacedRuns(ctx, t, []string{"cluster/", "image/", cluster.GitSourceID("")}) {
 		p := s.problem()
 		e.problem("task queue", p.What, p.Do)
 	}
@@ -143,7 +143,7 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 }
 
 func (e *doctor) store(ctx context.Context) *store.Store {
-	st, err := storeAccess{e.app}.openStore(ctx)
+	st, err := e.app.store.openStore(ctx)
 	if err != nil {
 		e.problem("store", err.Error(), "set the store of the workers: --store URL or ICHOR_STORE, and its key: --store-key URL or ICHOR_STORE_KEY")
 		return nil
@@ -162,7 +162,7 @@ func (e *doctor) temporal(ctx context.Context, t client.Client) {
 	} else {
 		e.ok("Temporal", "answers, server %s", cmp.Or(info.GetServerVersion(), "of unknown version"))
 	}
-	namespace := e.app.namespace
+	namespace := e.app.temporal.namespace
 	if _, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{PageSize: 1}); err != nil {
 		f := temporalFault("list workflows", err)
 		remedy := "create it: temporal operator namespace create --namespace " + namespace + ", or use another: --namespace NAME"
@@ -249,7 +249,7 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 	}
 	for _, c := range order {
 		name := fmt.Sprintf("credentials of %s in %s", c.Provider, c.Zone)
-		answer, err := e.app.askAccount(ctx, t, specs[c].Metadata.Name, specs[c].Spec)
+		answer, err := e.app.queue.askAccount(ctx, t, specs[c].Metadata.Name, specs[c].Spec)
 		if err != nil {
 			remedy := "check the log of ichor-worker and its connection to the cloud"
 			if refused(err) {
@@ -265,7 +265,7 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 
 // clocks compares the worker's clock with this one, and reports whether a worker answered.
 func (e *doctor) clocks(ctx context.Context, t client.Client) bool {
-	answer, err := e.app.askAccount(ctx, t, "", cluster.Spec{})
+	answer, err := e.app.queue.askAccount(ctx, t, "", cluster.Spec{})
 	if err != nil {
 		e.problem("clocks", err.Error(), "check the log of ichor-worker, and that its version is that of this command")
 		return false

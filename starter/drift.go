@@ -46,16 +46,16 @@ type drift struct {
 // drift compares a cluster with its record. Differences are an error, except those of objects in Kubernetes, which
 // controllers and people change for good reasons. What did not answer is an error, too.
 func (a upgradeCommands) drift(ctx context.Context, name string) error {
-	t, rec, err := storeAccess(a).dialRecord(ctx, name)
+	t, rec, err := a.store.dialRecord(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	if err := a.refuseMistaken(ctx, t, name); err != nil {
+	if err := a.queue.refuseMistaken(ctx, t, name); err != nil {
 		return err
 	}
 	var d drift
-	older, err := a.workersLack(ctx, t, api.TypeCheckDrift)
+	older, err := a.queue.workersLack(ctx, t, api.TypeCheckDrift)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (a upgradeCommands) drift(ctx context.Context, name string) error {
 	if l, lerr := describe(ctx, t, name); lerr == nil && l != nil && l.Running {
 		d.Running = l
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		err = a.printJSON(d)
 	} else {
 		err = d.print(a.out)

@@ -133,7 +133,7 @@ func codeOf(k fault.Kind, other int) int {
 }
 
 // report prints the one message of an error and returns the exit code.
-func (a *app) report(err error) int {
+func (ui *console) report(err error) int {
 	code := exitCode(err)
 	if code == exitOK || code == exitInterrupted {
 		return code
@@ -142,7 +142,7 @@ func (a *app) report(err error) int {
 	var files badFiles
 	several := errors.As(err, &files)
 	isSpec := errors.As(err, &problems) && !several
-	if a.cfg.Output == outputJSON {
+	if ui.isJSON() {
 		e := map[string]any{"error": strings.TrimSpace(err.Error()), "exitCode": code}
 		if k := kindOf(err); k != "" {
 			e["kind"] = k
@@ -153,7 +153,7 @@ func (a *app) report(err error) int {
 		}
 		if isSpec {
 			what := "the spec"
-			if a.isStrategy {
+			if ui.isStrategy {
 				what = "the strategy"
 			}
 			e["error"], e["problems"] = what+" is not valid", problems
@@ -162,29 +162,29 @@ func (a *app) report(err error) int {
 			e["error"], e["problems"] = "at least one file is not valid", files.located()
 		}
 		if b, jsonErr := json.Marshal(e); jsonErr == nil {
-			fmt.Fprintln(a.err, string(b))
+			fmt.Fprintln(ui.err, string(b))
 			return code
 		}
 	}
 	if isSpec {
-		files, several = badFiles{{a.specName(), problems}}, true
+		files, several = badFiles{{ui.specName(), problems}}, true
 	}
 	if several {
 		for _, f := range files {
 			if !errors.As(f.err, &problems) {
-				fmt.Fprintf(a.err, "ichor: %s: %v\n", f.file, f.err)
+				fmt.Fprintf(ui.err, "ichor: %s: %v\n", f.file, f.err)
 				continue
 			}
-			fmt.Fprintf(a.err, "ichor: %s is not valid\n", f.file)
+			fmt.Fprintf(ui.err, "ichor: %s is not valid\n", f.file)
 			for _, p := range problems {
-				fmt.Fprintf(a.err, "  %s\n", p)
+				fmt.Fprintf(ui.err, "  %s\n", p)
 			}
 		}
 		return code
 	}
-	fmt.Fprintf(a.err, "ichor: %v\n", err)
+	fmt.Fprintf(ui.err, "ichor: %v\n", err)
 	if code == exitUsage {
-		fmt.Fprintln(a.err, "Run ichor --help, or ichor COMMAND --help.")
+		fmt.Fprintln(ui.err, "Run ichor --help, or ichor COMMAND --help.")
 	}
 	return code
 }

@@ -34,16 +34,16 @@ type view interface {
 
 // follow shows a lifecycle run until it ends and reads its result. When ctx ends first, the run
 // continues, and the error only says that watching has stopped.
-func (a *app) follow(ctx context.Context, c client.Client, name, kind string, run client.WorkflowRun, result any) error {
-	v := a.newView(name, kind)
-	err := watchRun(ctx, question(c, name, kind, run.GetRunID()), run, result, v, watched{a, c, run.GetID()})
+func (rc *runControl) follow(ctx context.Context, c client.Client, name, kind string, run client.WorkflowRun, result any) error {
+	v := rc.ui.newView(name, kind)
+	err := watchRun(ctx, question(c, name, kind, run.GetRunID()), run, result, v, watched{rc.queue, c, run.GetID()})
 	v.end()
 	if err != nil && ctx.Err() != nil {
 		end := "ichor cancel " + name
 		if kind == api.TypeProvisionCluster {
 			end = "ichor delete " + name
 		}
-		fmt.Fprintf(a.err, "\nStopped watching; the run continues.\n  watch it again:  ichor watch %s\n  stop it:         %s\n", name, end)
+		fmt.Fprintf(rc.ui.err, "\nStopped watching; the run continues.\n  watch it again:  ichor watch %s\n  stop it:         %s\n", name, end)
 		return interrupted{}
 	}
 	return err
@@ -51,7 +51,7 @@ func (a *app) follow(ctx context.Context, c client.Client, name, kind string, ru
 
 // followQuietly waits for a run that only plans. It shows nothing but why the run is blocked.
 func (a upgradeCommands) followQuietly(ctx context.Context, c client.Client, name string, run client.WorkflowRun, result any) error {
-	err := watchRun(ctx, question(c, name, api.TypeRollingUpgrade, run.GetRunID()), run, result, &quietView{out: a.err}, watched{a.app, c, run.GetID()})
+	err := watchRun(ctx, question(c, name, api.TypeRollingUpgrade, run.GetRunID()), run, result, &quietView{out: a.err}, watched{a.queue, c, run.GetID()})
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(a.err, "\nStopped waiting; the run continues, and changes nothing.\n  watch it:  ichor watch %s\n", name)
 		return interrupted{}

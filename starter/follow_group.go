@@ -31,7 +31,7 @@ func (a groupCommands) followGroup(ctx context.Context, t client.Client, g group
 		p := seen.progress(s, what, begun)
 		done, err := groupDone(g, s, time.Now())
 		return answer{&p, err, done}
-	}, nil, v, watched{a.app, t, g.workflowID()})
+	}, nil, v, watched{a.queue, t, g.workflowID()})
 	v.end()
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(a.err, "\nStopped watching; the group continues.\n  watch it again:  ichor watch %s\n", g)
@@ -128,7 +128,7 @@ func (a groupCommands) watchGroupOf(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		return err
 	}

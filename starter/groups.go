@@ -45,7 +45,7 @@ shows their last saved state, marked "not current".`,
 					return usageError{fmt.Errorf("%q is not the name of a cluster", only)}
 				}
 			}
-			t, err := a.dial(ctx)
+			t, err := a.temporal.dial(ctx)
 			if err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ shows their last saved state, marked "not current".`,
 			}
 			names = groupCommands{a}.withMisplaced(ctx, t, only, names)
 			views := groupCommands{a}.queryGroups(ctx, t, names)
-			if a.cfg.Output == outputJSON {
+			if a.isJSON() {
 				return a.printJSON(views)
 			}
 			if len(views) == 0 {
@@ -81,7 +81,7 @@ JSON: the result of the query "group", plus name, counts, and stale if no worker
 			if err != nil {
 				return err
 			}
-			t, err := a.dial(cmd.Context())
+			t, err := a.temporal.dial(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ JSON: the result of the query "group", plus name, counts, and stale if no worker
 			if err != nil {
 				return err
 			}
-			if a.cfg.Output == outputJSON {
+			if a.isJSON() {
 				return a.printJSON(v)
 			}
 			return v.print(a.out, time.Now())
@@ -130,7 +130,7 @@ func (a groupCommands) withMisplaced(ctx context.Context, t client.Client, only 
 	if only != "" {
 		prefix = cluster.GroupID(only, "")
 	}
-	for _, s := range a.misplacedRuns(ctx, t, []string{prefix}) {
+	for _, s := range a.queue.misplacedRuns(ctx, t, []string{prefix}) {
 		if g := (groupName{clusterOfID(s.id), path.Base(s.id)}); g.workflowID() == s.id && !slices.Contains(names, g) {
 			names = append(names, g)
 		}
@@ -172,7 +172,7 @@ func (a groupCommands) queryGroups(ctx context.Context, t client.Client, names [
 // queryGroup queries a group, and reads its memo if it does not answer.
 func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupName) (groupView, error) {
 	v := groupView{Name: g.String()}
-	if s := a.strandedRun(ctx, t, g.workflowID()); s.misplaced() {
+	if s := a.queue.strandedRun(ctx, t, g.workflowID()); s.misplaced() {
 		saved, err := a.groupFromMemo(ctx, t, g)
 		if err != nil {
 			return v, s.err(fault.Unavailable, "ask group "+g.String())
@@ -196,7 +196,7 @@ func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupN
 	if merr != nil {
 		return v, temporalFault("ask group "+g.String(), err)
 	}
-	v.Stale = "the group does not answer: " + a.noAnswerReason(ctx, t, g.workflowID(), err)
+	v.Stale = "the group does not answer: " + a.queue.noAnswerReason(ctx, t, g.workflowID(), err)
 	return v, nil
 }
 
@@ -234,7 +234,7 @@ func (a groupCommands) memo(ctx context.Context, t client.Client, g groupName) (
 		if p == nil {
 			return facts, state, fault.New(fault.NotFound, "read the memo of group "+g.String(), "it has no field %s", name)
 		}
-		if err := a.payloads.FromPayload(p, to); err != nil {
+		if err := a.temporal.payloads.FromPayload(p, to); err != nil {
 			return facts, state, err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func commandTree() *cobra.Command {
-	root := newRoot(&app{})
+	root := newRoot(quietApp())
 	explainCalls(root, nil)
 	return root
 }

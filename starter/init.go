@@ -48,11 +48,11 @@ requests this machine's public address from --ip-service.`,
 				return s.ended(ctx, err)
 			}
 		}
-		result, err := s.run(ctx, a.specReader(hostFiles(".")))
+		result, err := s.run(ctx, a.store.specReader(hostFiles(".")))
 		if err != nil {
 			return err
 		}
-		if a.cfg.Output == outputJSON {
+		if a.isJSON() {
 			return a.printJSON(result)
 		}
 		result.print(a.out)
@@ -88,12 +88,12 @@ func (w *initWorker) connect(ctx context.Context) error {
 	if w.temporal != nil {
 		return nil
 	}
-	t, err := w.app.dial(ctx)
+	t, err := w.app.temporal.dial(ctx)
 	if err != nil {
 		return err
 	}
 	w.temporal = t
-	if w.app.listsNoWorker(ctx, t) {
+	if w.app.queue.listsNoWorker(ctx, t) {
 		return fault.New(fault.Unavailable, opOffer, "no worker is running on task queue %s; start one with: ichor up", w.app.cfg.TaskQueue)
 	}
 	return nil

@@ -3,16 +3,13 @@ package starter
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
-	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
-	"go.temporal.io/sdk/temporal"
 	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -99,69 +96,6 @@ func (l *lifecycle) readEnd(ctx context.Context, c client.Client, name string) e
 		l.Failure = "no worker began it on task queue " + l.queue
 	}
 	return nil
-}
-
-// dialRun connects to Temporal and describes the latest lifecycle run of a cluster.
-// The caller closes the client.
-func (a *app) dialRun(ctx context.Context, name string) (client.Client, *lifecycle, error) {
-	t, err := a.dial(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	l, err := describe(ctx, t, name)
-	if err != nil {
-		t.Close()
-		return nil, nil, err
-	}
-	return t, l, nil
-}
-
-// start starts a workflow under the cluster's lock. It fails with Conflict if another run holds the lock.
-func (a *app) start(ctx context.Context, c client.Client, name, kind, summary, details string, attributes []temporal.SearchAttributeUpdate,
-	in any,
-) (client.WorkflowRun, error) {
-	if err := a.refuseMistaken(ctx, c, name); err != nil {
-		return nil, err
-	}
-	attributes = append(attributes, api.AttrCluster.ValueSet(name), api.AttrKind.ValueSet("lifecycle"))
-	run, err := c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.LifecycleID(name), TaskQueue: a.cfg.TaskQueue,
-		WorkflowIDConflictPolicy:                 enumspb.WORKFLOW_ID_CONFLICT_POLICY_FAIL,
-		WorkflowIDReusePolicy:                    enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
-		WorkflowExecutionErrorWhenAlreadyStarted: true,
-		TypedSearchAttributes:                    temporal.NewSearchAttributes(attributes...),
-		StaticSummary:                            summary,
-		StaticDetails:                            details,
-	}, kind, in)
-	var started *serviceerror.WorkflowExecutionAlreadyStarted
-	switch {
-	case err == nil:
-		return run, nil
-	case errors.As(err, &started):
-		return nil, a.locked(ctx, c, name, started.RunId)
-	case callCode(err) == codes.DeadlineExceeded, callCode(err) == codes.Unavailable:
-		return nil, fmt.Errorf("%w; the run may have started anyway, see: ichor watch %s", temporalFault("start "+kind, err), name)
-	}
-	return nil, temporalFault("start "+kind, err)
-}
-
-// locked returns the error for a held lock. It names the run that holds it, if that is known.
-func (a *app) locked(ctx context.Context, c client.Client, name, runID string) error {
-	if s := a.strandedRun(ctx, c, cluster.LifecycleID(name)); s != nil {
-		return fault.New(fault.Conflict, "lock cluster "+name, "run %s holds the lock: %s", s.runID, printable(s.problem().String()))
-	}
-	who := "another run"
-	if l, err := describe(ctx, c, name); err == nil && l != nil && l.RunID == runID {
-		who = fmt.Sprintf("%s, running since %s,", l.Type, l.Started.Local().Format(time.DateTime))
-	}
-	blocked := ""
-	if s, err := upgradeOf(ctx, c, name, ""); err == nil && s.Blocked != "" {
-		blocked = "; it is blocked; stop it at a safe point with: ichor cancel " + name
-	} else if err == nil && s.OnlyWaits() {
-		blocked = "; it is waiting; stop it with: ichor cancel " + name
-	}
-	return fault.New(fault.Conflict, "lock cluster "+name,
-		"%s holds the lock (workflow %s, run %s); watch it with: ichor watch %s%s", who, cluster.LifecycleID(name), runID, name, blocked)
 }
 
 // temporalFault gives an error of Temporal's API a kind and one line.

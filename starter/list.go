@@ -39,7 +39,7 @@ func newList(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List clusters and their problems", Args: cobra.NoArgs}
 	all := c.Flags().Bool("all", false, "include deleted clusters")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		st, err := storeAccess{a}.openStore(cmd.Context())
+		st, err := a.store.openStore(cmd.Context())
 		if err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func newList(a *app) *cobra.Command {
 		items = slices.DeleteFunc(a.withProblems(cmd.Context(), st, items), func(i listedCluster) bool {
 			return i.Problem == "" && (i.Phase == cluster.PhaseDeleted && !*all || i.Phase == "")
 		})
-		if a.cfg.Output == outputJSON {
+		if a.isJSON() {
 			return a.printJSON(items)
 		}
 		if len(items) == 0 {
@@ -87,7 +87,7 @@ func newList(a *app) *cobra.Command {
 // withProblems adds the problems that `ichor status` finds through Temporal, and names without a cluster whose lock is held on another
 // task queue. What is not known is printed.
 func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedCluster) []listedCluster {
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		if len(items) > 0 {
 			fmt.Fprintf(a.err, "ichor: cannot check for problems: %v\n", err)
@@ -95,7 +95,7 @@ func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedC
 		return items
 	}
 	defer t.Close()
-	foreign := a.foreignRuns(ctx, t, []string{"cluster/", "image/"})
+	foreign := a.queue.foreignRuns(ctx, t, []string{"cluster/", "image/"})
 	for _, id := range foreign {
 		name := clusterOfID(id)
 		if id == cluster.LifecycleID(name) && validName(name) == nil && !slices.ContainsFunc(items, func(i listedCluster) bool { return i.Name == name }) {

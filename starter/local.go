@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -87,23 +88,23 @@ func (l *localInstallation) address() (string, error) {
 }
 
 // warnIfOutdated says once that the worker has another version than this command or, if the command has a spec, other credentials.
-func (l *localInstallation) warnIfOutdated(a *app) {
+func (l *localInstallation) warnIfOutdated(w io.Writer, hasSpec bool) {
 	if l.warned {
 		return
 	}
 	l.warned = true
 	if l.saved.Version != build.Version() {
-		fmt.Fprintf(a.err, "Warning: the local worker was started by ichor %s, and this is %s. To restart it, run: ichor up\n",
+		fmt.Fprintf(w, "Warning: the local worker was started by ichor %s, and this is %s. To restart it, run: ichor up\n",
 			l.saved.Version, build.Version())
 	}
-	if a.specFile != "" {
-		warnOfOtherValues(a, l.saved.Env.Outdated(local.Shell()))
+	if hasSpec {
+		warnOfOtherValues(w, l.saved.Env.Outdated(local.Shell()))
 	}
 }
 
-func warnOfOtherValues(a *app, names []string) {
+func warnOfOtherValues(w io.Writer, names []string) {
 	if len(names) > 0 {
-		fmt.Fprintf(a.err, "Warning: the local worker does not use this shell's %s. To save them for all clusters, run: ichor up --env %s\n",
+		fmt.Fprintf(w, "Warning: the local worker does not use this shell's %s. To save them for all clusters, run: ichor up --env %s\n",
 			strings.Join(names, ", "), strings.Join(names, ","))
 	}
 }
@@ -117,7 +118,7 @@ func hasClusters(ctx context.Context, st *store.Store) (bool, error) {
 // passCredentials gives the local worker, if there is one, the variables that a spec needs and that were exported after ichor up. Once
 // the store has clusters it only adds variables: another value could select another cloud account, in which their machines seem to be gone.
 // It comes before the confirmation, since the worker needs the credentials for the plan.
-func (l *localInstallation) passCredentials(ctx context.Context, a *app, st *store.Store, spec cluster.Spec) error {
+func (l *localInstallation) passCredentials(ctx context.Context, w io.Writer, st *store.Store, spec cluster.Spec) error {
 	if l == nil || !l.folder.State(local.Supervisor).Running {
 		return nil
 	}
@@ -138,7 +139,7 @@ func (l *localInstallation) passCredentials(ctx context.Context, a *app, st *sto
 	if len(changed) == 0 {
 		return nil
 	}
-	fmt.Fprintf(a.err, "Saving %s in %s and restarting the local worker. To remove them, run: ichor up --unset %s\n",
+	fmt.Fprintf(w, "Saving %s in %s and restarting the local worker. To remove them, run: ichor up --unset %s\n",
 		strings.Join(changed, ", "), l.folder.ConfigFile(), strings.Join(changed, ","))
 	_, err = l.folder.Up(ctx, false, func(previous *local.Config) (*local.Config, error) {
 		c := *cmp.Or(previous, l.saved)

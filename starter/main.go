@@ -38,9 +38,7 @@ type Systems struct {
 
 // Run executes one command with these systems, and returns its exit code.
 func (s Systems) Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	a := &app{in: in, getenv: os.Getenv, systems: s}
-	isJSON := func() bool { return a.cfg.Output == outputJSON }
-	a.out, a.err = cleanWriter{out, isJSON}, cleanWriter{errOut, isJSON}
+	a := newApp(s, in, out, errOut)
 	root := newRoot(a)
 	root.SetArgs(args)
 	root.SetIn(in)
@@ -52,7 +50,7 @@ func (s Systems) Run(ctx context.Context, args []string, in io.Reader, out, errO
 		err = root.ExecuteContext(ctx)
 	}
 	if _, usage := errors.AsType[usageError](err); usage {
-		a.cfg.Output = a.outputOf(args) // nothing was read yet, perhaps
+		a.cfg.Output = outputOf(args, a.getenv) // nothing was read yet, perhaps
 	}
 	return a.report(err)
 }

@@ -2,6 +2,7 @@ package starter
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -48,4 +49,14 @@ func exits(ts *testscript.TestScript, _ bool, args []string) {
 	if err != nil {
 		ts.Fatalf("%v", err)
 	}
+}
+
+// quietApp returns an app without settings that prints nothing.
+func quietApp() *app { return newApp(Systems{}, nil, io.Discard, io.Discard) }
+
+// appWithStore returns a quietApp with the store of the test.
+func appWithStore() *app {
+	a := quietApp()
+	a.cfg.Store = os.Getenv("ICHOR_STORE")
+	return a
 }

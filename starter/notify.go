@@ -32,12 +32,12 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 	if err := validName(name); err != nil {
 		return err
 	}
-	t, _, err := storeAccess{a}.dialRecord(ctx, name)
+	t, _, err := a.store.dialRecord(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	if has, err := a.workerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
+	if has, err := a.queue.workerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
 		return fault.New(fault.Unavailable, "send a test notification", "no running worker can send notifications; start ichor-worker of this version")
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
@@ -51,7 +51,7 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 	if err := runFailure(outcomeWithin(ctx, planTimeout, run, &r)); err != nil {
 		return err
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		err = a.printResult(r)
 	} else {
 		for _, s := range r.Sent {

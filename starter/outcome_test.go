@@ -48,7 +48,7 @@ func TestWatchingOutlastsTemporal(t *testing.T) {
 		status.Error(codes.Unknown, "bad gateway"),
 	}
 	failure := temporal.NewApplicationError("it broke", "")
-	w := watched{&app{}, absentTemporal{}, "cluster/demo/lifecycle"}
+	w := watched{quietApp().queue, absentTemporal{}, "cluster/demo/lifecycle"}
 	for name, tc := range map[string]struct {
 		answers []error
 		code    int

@@ -129,7 +129,7 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 		if err != nil {
 			return err
 		}
-		strategy, err := flags.strategy(a, l.Cluster.Spec, storeAccess{a}.groupWorkflows(ctx, l.Cluster.Metadata.Name))
+		strategy, err := flags.strategy(a, l.Cluster.Spec, a.store.groupWorkflows(ctx, l.Cluster.Metadata.Name))
 		if err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 			return err
 		}
 		if answer.Exists == cluster.PhaseReady && answer.refusal() == nil {
-			storeAccess{a}.tellOwner(ctx, answer.Cluster, afterChange)
+			a.store.tellOwner(ctx, answer.Cluster, afterChange)
 			if err := answer.askWorker(ctx, a, l, strategy, via); err != nil {
 				return err
 			}
@@ -161,14 +161,14 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 // planSpec returns what a spec would create or change.
 func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAnswer, error) {
 	p := planAnswer{Cluster: l.Cluster.Metadata.Name, Warnings: warningsOf(l)}
-	rec, recorded, err := storeAccess{a}.recorded(ctx, p.Cluster)
+	rec, recorded, err := a.store.recorded(ctx, p.Cluster)
 	if err != nil {
 		return p, err
 	}
 	advice := ""
 	var st *store.Store
 	if recorded {
-		if st, err = (storeAccess{a}).openStore(ctx); err != nil {
+		if st, err = a.store.openStore(ctx); err != nil {
 			return p, err
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
@@ -178,11 +178,11 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 			if p.Objects, err = manifestObjects(ctx, rec, l, st); err != nil {
 				p.Unknown = append(p.Unknown, "the objects of changed manifests: "+err.Error())
 			}
-			if err := p.renderAddons(ctx, a.specReader(nil), rec, l); err != nil {
+			if err := p.renderAddons(ctx, a.store.specReader(nil), rec, l); err != nil {
 				return p, err
 			}
 		}
-		advice, p.Unchangeable = a.changeAdvice(rec, l.Cluster.Spec)
+		advice, p.Unchangeable = changeAdvice(rec, l.Cluster.Spec, a.specFile)
 	}
 	p.wanted = l.WithDigests()
 	p.Digest = p.wanted.Digest()

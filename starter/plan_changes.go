@@ -156,7 +156,7 @@ func (p *planAnswer) askGroups(
 	}
 	if l, err := describe(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {
 		p.Running = l
-		if a.isSupersededBy(ctx, t, l, p.wanted) {
+		if a.temporal.isSupersededBy(ctx, t, l, p.wanted) {
 			p.Supersedes = l.RunID
 		}
 	}

@@ -22,7 +22,7 @@ const planTimeout = 30 * time.Minute
 // error.
 func (a upgradeCommands) planCluster(ctx context.Context, t client.Client, in api.UpgradeInput) (api.UpgradeResult, error) {
 	var r api.UpgradeResult
-	if err := a.refuseMistaken(ctx, t, in.Cluster); err != nil {
+	if err := a.queue.refuseMistaken(ctx, t, in.Cluster); err != nil {
 		return r, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
@@ -38,7 +38,7 @@ func (a upgradeCommands) planCluster(ctx context.Context, t client.Client, in ap
 	ask := func(ctx context.Context) (api.Progress, error) {
 		return answerOf[api.Progress](ctx, t, run.GetID(), run.GetRunID(), api.QueryProgress)
 	}
-	err = watchRun(ctx, ask, run, &r, &quietView{out: a.err}, watched{a.app, t, run.GetID()})
+	err = watchRun(ctx, ask, run, &r, &quietView{out: a.err}, watched{a.queue, t, run.GetID()})
 	if err != nil && ctx.Err() != nil {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
 		defer cancel()

@@ -39,11 +39,11 @@ func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy p
 }
 
 // needWorker returns why no worker can run a workflow type now; nil if one can.
-func (a *app) needWorker(ctx context.Context, t client.Client, kind string) error {
-	if why := noWorkers(ctx, t, a.cfg.TaskQueue); why != "" {
+func (q *taskQueue) needWorker(ctx context.Context, t client.Client, kind string) error {
+	if why := noWorkers(ctx, t, q.name()); why != "" {
 		return errors.New(why)
 	}
-	has, err := a.workerHas(ctx, t, kind)
+	has, err := q.workerHas(ctx, t, kind)
 	if err == nil && !has {
 		return errors.New("the workers are of an earlier release")
 	}
@@ -53,7 +53,7 @@ func (a *app) needWorker(ctx context.Context, t client.Client, kind string) erro
 // compareCluster adds to a plan how a ready cluster differs from its record. It fails only when it is interrupted.
 func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client) error {
 	var r api.DriftReport
-	err := a.needWorker(ctx, t, api.TypeCheckDrift)
+	err := a.queue.needWorker(ctx, t, api.TypeCheckDrift)
 	if err == nil {
 		r, err = upgradeCommands{a}.checkDrift(ctx, t, p.Cluster, driftWithin)
 	}
@@ -78,10 +78,10 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 	case slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early }):
 		return r, errors.New("they run after apply has corrected the drift of groups and cloud resources")
 	}
-	if err := a.needWorker(ctx, t, api.TypePlanCluster); err != nil {
+	if err := a.queue.needWorker(ctx, t, api.TypePlanCluster); err != nil {
 		return r, err
 	}
-	st, err := storeAccess{a}.openStore(ctx)
+	st, err := a.store.openStore(ctx)
 	if err != nil {
 		return r, err
 	}

@@ -3,7 +3,6 @@ package starter
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -36,7 +35,7 @@ Prefer ichor apply, which both creates and updates clusters.`,
 		if err != nil {
 			return err
 		}
-		st, err := storeAccess{a}.openStoreToWrite(ctx)
+		st, err := a.store.openStoreToWrite(ctx)
 		if err != nil {
 			return err
 		}
@@ -44,10 +43,10 @@ Prefer ichor apply, which both creates and updates clusters.`,
 		if err := a.refuseChange(ctx, st, &l); err != nil {
 			return err
 		}
-		if err := a.cfg.local.passCredentials(ctx, a, st, l.Cluster.Spec); err != nil {
+		if err := a.cfg.local.passCredentials(ctx, a.err, st, l.Cluster.Spec); err != nil {
 			return err
 		}
-		t, err := a.dial(ctx)
+		t, err := a.temporal.dial(ctx)
 		if err != nil {
 			return err
 		}
@@ -64,7 +63,7 @@ func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l lo
 		return err
 	}
 	name := published.Metadata.Name
-	run, err := a.start(ctx, t, name, api.TypeProvisionCluster, summary(published), details(published),
+	run, err := a.runs.start(ctx, t, name, api.TypeProvisionCluster, summary(published), details(published),
 		[]temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(published.Spec.Cloud.Provider),
 		}, published)
@@ -75,9 +74,9 @@ func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l lo
 		return a.started(name, run.GetRunID())
 	}
 	var result api.ProvisionResult
-	if err := a.follow(ctx, t, name, api.TypeProvisionCluster, run, &result); err != nil {
+	if err := a.runs.follow(ctx, t, name, api.TypeProvisionCluster, run, &result); err != nil {
 		if kindOf(err) == fault.Invalid { // documents may be missing where the workers look
-			err = storeAccess{a}.withWorkerStore(ctx, t, st.Location(), err)
+			err = a.store.withWorkerStore(ctx, t, st.Location(), err)
 		}
 		return err
 	}
@@ -107,37 +106,24 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 	if more := len(changed) - most; more > 0 {
 		changed = append(changed[:most], fmt.Sprintf("and %d more", more))
 	}
-	advice, cannot := a.changeAdvice(rec, l.Cluster.Spec)
+	advice, cannot := changeAdvice(rec, l.Cluster.Spec, a.specFile)
 	return fault.New(fault.Conflict, "provision cluster "+name,
 		"it exists (uid %s, phase %s) with another spec, and provisioning never changes a cluster; %s\n  %s",
 		rec.Ref.UID, rec.Phase, advice, strings.Join(append(changed, cannot...), "\n  "))
 }
 
-func (a *app) started(name, runID string) error {
-	if a.cfg.Output == outputJSON {
-		return a.printJSON(map[string]string{"cluster": name, "workflowID": cluster.LifecycleID(name), "runID": runID})
+func (ui *console) provisioned(name string, r api.ProvisionResult, warnings []plan.Refusal) error {
+	if ui.isJSON() {
+		return ui.printResult(r)
 	}
-	fmt.Fprintf(a.out, "Started %s (run %s); watch it with: ichor watch %s\n", cluster.LifecycleID(name), runID, name)
-	return nil
-}
-
-func (a *app) provisioned(name string, r api.ProvisionResult, warnings []plan.Refusal) error {
-	if a.cfg.Output == outputJSON {
-		return a.printResult(r)
-	}
-	fmt.Fprintln(a.out)
-	printMessage(a.out, r.Message)
+	fmt.Fprintln(ui.out)
+	printMessage(ui.out, r.Message)
 	if r.Endpoint != "" {
-		fmt.Fprintf(a.out, "  endpoint:     %s\n", r.Endpoint)
+		fmt.Fprintf(ui.out, "  endpoint:     %s\n", r.Endpoint)
 	}
-	fmt.Fprintf(a.out, "  status:       ichor status %s\n  credentials:  ichor kubeconfig %s --write kubeconfig\n", name, name)
-	printRefusals(a.out, "Warnings", warnings)
+	fmt.Fprintf(ui.out, "  status:       ichor status %s\n  credentials:  ichor kubeconfig %s --write kubeconfig\n", name, name)
+	printRefusals(ui.out, "Warnings", warnings)
 	return nil
-}
-
-// printResult is the last line of a stream of JSON.
-func (a *app) printResult(v any) error {
-	return json.NewEncoder(a.out).Encode(map[string]any{"event": "result", "result": v})
 }
 
 // summary is the title of the run in the Temporal UI.

@@ -13,7 +13,12 @@ import (
 )
 
 // storeAccess opens the encrypted store and reads its records.
-type storeAccess struct{ *app }
+type storeAccess struct {
+	cfg *config
+	ui  *console
+	// temporal is asked which store the workers use.
+	temporal *connection
+}
 
 // openStore opens the encrypted store. If there is none, the error names the store of the workers, if it is
 // known. The caller closes the store.
@@ -81,7 +86,7 @@ func (a storeAccess) meant(ctx context.Context, name string) cluster.Record {
 		}
 	}
 	if !fault.Is(err, fault.NotFound) {
-		fmt.Fprintf(a.err, "ichor: the request is sent without the cluster's uid: %v\n", err)
+		fmt.Fprintf(a.ui.err, "ichor: the request is sent without the cluster's uid: %v\n", err)
 	}
 	return cluster.Record{}
 }
@@ -94,7 +99,7 @@ func (a storeAccess) dialRecord(ctx context.Context, name string) (client.Client
 		return nil, rec, err
 	}
 	_ = st.Close() // nothing is buffered
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	return t, rec, err
 }
 
@@ -104,7 +109,7 @@ func (a storeAccess) recorded(ctx context.Context, name string) (rec cluster.Rec
 	o := store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey}
 	st, err := store.Open(ctx, o)
 	if errors.Is(err, store.ErrNoStore) {
-		fmt.Fprintf(a.err, "There is no store at %s, so no cluster is recorded. Check --store or ICHOR_STORE.\n", store.Location(o))
+		fmt.Fprintf(a.ui.err, "There is no store at %s, so no cluster is recorded. Check --store or ICHOR_STORE.\n", store.Location(o))
 		return rec, false, nil
 	}
 	if err != nil {

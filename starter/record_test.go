@@ -48,7 +48,7 @@ func recorded(t *testing.T, file string, others ...string) {
 func putRecord(t *testing.T, st *store.Store, file string) {
 	t.Helper()
 	ctx := t.Context()
-	a := &app{getenv: os.Getenv}
+	a := quietApp()
 	l, err := a.loadSpec(ctx, file)
 	if err != nil {
 		t.Fatal(err)

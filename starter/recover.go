@@ -48,9 +48,9 @@ stop. --take-over makes only that switch, for a running cluster.`,
 			return err
 		}
 		if *takeOver {
-			return storeAccess{a}.takeOver(ctx, name, *yes)
+			return a.store.takeOver(ctx, name, *yes)
 		}
-		found, rec, err := storeAccess{a}.lostCluster(ctx, name, *key, *from)
+		found, rec, err := a.store.lostCluster(ctx, name, *key, *from)
 		if err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		} else {
 			fmt.Fprintln(a.err, printable(text))
 		}
-		t, err := a.dial(ctx)
+		t, err := a.temporal.dial(ctx)
 		if err != nil {
 			return err
 		}
@@ -70,20 +70,20 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		if *from == "" && rec.Phase == cluster.PhaseReady && isRunning(ctx, t, groupName{name, cluster.ControlPlaneGroup}) {
 			return a.restore(ctx, api.RestoreInput{Cluster: name, OnlyIfGone: true}, found, false) // the groups make the machines
 		}
-		if err := a.served(ctx, t, api.TypeRecoverCluster); err != nil {
+		if err := a.queue.served(ctx, t, api.TypeRecoverCluster); err != nil {
 			return err
 		}
-		run, err := a.start(ctx, t, name, api.TypeRecoverCluster, name+": recover from "+found.Key, "", []temporal.SearchAttributeUpdate{
+		run, err := a.runs.start(ctx, t, name, api.TypeRecoverCluster, name+": recover from "+found.Key, "", []temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 		}, api.RecoverInput{Cluster: name, Key: found.Key, Where: *from})
 		if err != nil {
 			return err
 		}
 		var out api.RecoverResult
-		if err := a.follow(ctx, t, name, api.TypeRecoverCluster, run, &out); err != nil {
+		if err := a.runs.follow(ctx, t, name, api.TypeRecoverCluster, run, &out); err != nil {
 			return err
 		}
-		if a.cfg.Output == outputJSON {
+		if a.isJSON() {
 			return cmp.Or(a.printResult(out), addonsError(name, out.FailedAddons()))
 		}
 		fmt.Fprintln(a.out)

@@ -18,18 +18,18 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 		return err
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	own, err := t.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: a.namespace})
+	own, err := t.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: a.temporal.namespace})
 	if err != nil {
-		return fmt.Errorf("read the id of namespace %s: %w", a.namespace, err)
+		return fmt.Errorf("read the id of namespace %s: %w", a.temporal.namespace, err)
 	}
 	if !yes {
 		text := fmt.Sprintf("This stops all workflows of cluster %q in other Temporal namespaces, including any operation in progress.", name)
-		if err := a.confirmed("take over cluster "+name, text, name); err != nil {
+		if err := a.ui.confirmed("take over cluster "+name, text, name); err != nil {
 			return err
 		}
 	}
@@ -45,9 +45,9 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 			return err
 		}
 	}
-	if a.cfg.Output == outputJSON {
-		return a.printResult(map[string]any{"cluster": rec.Ref})
+	if a.ui.isJSON() {
+		return a.ui.printResult(map[string]any{"cluster": rec.Ref})
 	}
-	fmt.Fprintf(a.out, "This Temporal namespace manages cluster %q. Start its workflows with: ichor apply -f FILE\n", name)
+	fmt.Fprintf(a.ui.out, "This Temporal namespace manages cluster %q. Start its workflows with: ichor apply -f FILE\n", name)
 	return nil
 }

@@ -39,7 +39,7 @@ func TestRecoverChoosesABackup(t *testing.T) {
 	defer func() { _ = st.Close() }() // nothing is buffered
 	ref := cluster.Ref{Name: "demo", UID: "0123456789ab"}
 	older, newer, damaged := storedBackup(t, st, ref, 1, ""), storedBackup(t, st, ref, 2, ""), storedBackup(t, st, ref, 3, "a page is missing")
-	access := storeAccess{&app{cfg: config{Store: os.Getenv("ICHOR_STORE")}, getenv: os.Getenv}}
+	access := appWithStore().store
 	chooses := func(key, want string) {
 		t.Helper()
 		found, _, err := access.lostCluster(t.Context(), "demo", key, "")
@@ -92,7 +92,7 @@ func TestRecoverWithoutARecord(t *testing.T) {
 	}
 	out, _ := ichor(t, exitOK, "backups", "lost", "--from", remote)
 	wantText(t, out, key, "complete")
-	access := storeAccess{&app{cfg: config{Store: os.Getenv("ICHOR_STORE")}, getenv: os.Getenv}}
+	access := appWithStore().store
 	found, rec, err := access.lostCluster(t.Context(), "lost", newestSnapshot, remote)
 	if err != nil || found.Key != key || rec.Ref != lost {
 		t.Errorf("found %s of %+v, %v", found.Key, rec.Ref, err)
@@ -111,7 +111,7 @@ func TestRestoreSaysWhatIsLost(t *testing.T) {
 	if _, err := st.EnsureStream(t.Context(), key, func(io.Writer) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	access := storeAccess{&app{cfg: config{Store: os.Getenv("ICHOR_STORE")}, getenv: os.Getenv}}
+	access := appWithStore().store
 	found, err := access.snapshot(t.Context(), "demo", key)
 	if err != nil || !strings.Contains(found.lost(time.Now().Add(90*time.Minute)), "of the last 1h30m0s are lost") {
 		t.Errorf("%q, %v", found.lost(time.Now()), err)
@@ -156,7 +156,7 @@ func TestBackupsInFormerStores(t *testing.T) {
 	}
 	var s state
 	rec.Phase = cluster.PhaseReady
-	s.readBackups(t.Context(), &app{cfg: config{Store: os.Getenv("ICHOR_STORE")}, getenv: os.Getenv}, st, rec)
+	s.readBackups(t.Context(), appWithStore(), st, rec)
 	if s.Backup == nil || s.Backup.Last == nil || s.Backup.Last.Key != older {
 		t.Errorf("the newest backup is %+v, %v", s.Backup, s.Unknown)
 	}

@@ -42,7 +42,7 @@ func (a upgradeCommands) replaceThrough(ctx context.Context, t client.Client, l 
 	}
 	var out api.ReplaceNodeResult
 	run := replacingRun{t.GetWorkflow(ctx, cluster.LifecycleID(name), l.RunID), t, name, node}
-	if err := a.follow(ctx, t, name, api.TypeReplaceNode, run, &out); err != nil {
+	if err := a.runs.follow(ctx, t, name, api.TypeReplaceNode, run, &out); err != nil {
 		return err
 	}
 	return a.printRepaired(out, out.Message)

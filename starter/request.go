@@ -99,7 +99,7 @@ func (a groupCommands) request(ctx context.Context, t client.Client, g groupName
 	error,
 ) {
 	var res api.ScaleResult
-	err := a.sendUpdate(ctx, t, updateRequest{
+	err := a.runs.sendUpdate(ctx, t, updateRequest{
 		workflowID: g.workflowID(), op: op, id: req.RequestID, request: req, answer: &res,
 		receiver: g.String(), refused: g.String(),
 		afterInterrupt: "repeat the command, which applies it only once, with: --request-id " + req.RequestID,
@@ -130,12 +130,12 @@ type updateRequest struct {
 
 // sendUpdate sends an update until it is answered. Every attempt has the same id, so that the request
 // counts once: an attempt without an answer may have been applied.
-func (a *app) sendUpdate(ctx context.Context, t client.Client, u updateRequest, wait time.Duration) error {
-	switch s := a.strandedOn(ctx, t, u.workflowID, false); {
+func (rc *runControl) sendUpdate(ctx context.Context, t client.Client, u updateRequest, wait time.Duration) error {
+	switch s := rc.queue.strandedOn(ctx, t, u.workflowID, false); {
 	case s.mistaken():
 		return s.err(fault.Unavailable, u.op+" "+u.receiver)
 	case s.misplaced():
-		fmt.Fprintln(a.err, printable(s.problem().String()))
+		fmt.Fprintln(rc.ui.err, printable(s.problem().String()))
 	}
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -161,13 +161,13 @@ func (a *app) sendUpdate(ctx context.Context, t client.Client, u updateRequest, 
 			continue
 		}
 		if ctx.Err() != nil {
-			fmt.Fprintf(a.err, "\nStopped waiting for an answer. Request %s may still be applied;\n%s\n", u.id, u.afterInterrupt)
+			fmt.Fprintf(rc.ui.err, "\nStopped waiting for an answer. Request %s may still be applied;\n%s\n", u.id, u.afterInterrupt)
 			return interrupted{}
 		}
 		if refusal != nil {
 			return fault.New(fault.Conflict, u.op+" "+u.receiver, "its run does not accept this request yet; nothing was changed; repeat the command later")
 		}
-		return unanswered{receiver: u.receiver, requestID: u.id, waited: wait, why: a.noAnswerReason(context.WithoutCancel(ctx), t, u.workflowID, err)}
+		return unanswered{receiver: u.receiver, requestID: u.id, waited: wait, why: rc.queue.noAnswerReason(context.WithoutCancel(ctx), t, u.workflowID, err)}
 	}
 }
 

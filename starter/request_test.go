@@ -63,7 +63,7 @@ func TestEveryAttemptHasTheSameID(t *testing.T) {
 		temporal.NewApplicationError("unknown update set-target. KnownUpdates=[]", ""),
 	} {
 		f := &flaky{errs: []error{err}}
-		a := &app{out: io.Discard, err: io.Discard}
+		a := quietApp()
 		res, got := groupCommands{a}.request(t.Context(), f, groupName{"demo", "worker"}, api.SignalSetTarget, api.ScaleRequest{RequestID: "r1"}, time.Minute)
 		if got != nil || res.Target != 7 {
 			t.Errorf("after %v: %+v, %v", err, res, got)
@@ -74,7 +74,7 @@ func TestEveryAttemptHasTheSameID(t *testing.T) {
 		}
 	}
 	f := &flaky{errs: []error{serviceerror.NewPermissionDenied("no", "")}}
-	a := &app{out: io.Discard, err: io.Discard}
+	a := quietApp()
 	if _, err := (groupCommands{a}).request(t.Context(), f, groupName{"demo", "worker"}, api.SignalSetTarget, api.ScaleRequest{RequestID: "r1"},
 		time.Minute); exitCode(err) != exitUnavailable || len(f.ids) != 1 {
 		t.Errorf("not allowed: %v after %d attempts", err, len(f.ids))
@@ -104,7 +104,7 @@ func (mute) DescribeWorkflowExecution(context.Context, string, string) (*workflo
 func TestInterruptedWhileAsking(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	var said strings.Builder
-	a := &app{out: io.Discard, err: &said}
+	a := newApp(Systems{}, nil, io.Discard, &said)
 	_, err := groupCommands{a}.request(ctx, mute{interrupt: interrupt}, groupName{"demo", "worker"}, api.SignalPause, api.ScaleRequest{RequestID: "r1"},
 		time.Minute)
 	if exitCode(err) != exitInterrupted {

@@ -45,7 +45,7 @@ a failure, run restore again.`,
 		if *snapshot == "" {
 			return usageError{errors.New("which snapshot? set --snapshot to latest or to the key of one")}
 		}
-		found, err := storeAccess{a}.snapshot(ctx, name, *snapshot)
+		found, err := a.store.snapshot(ctx, name, *snapshot)
 		if err != nil {
 			return err
 		}

@@ -50,7 +50,7 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 	if err := flags.complete(); err != nil {
 		return err
 	}
-	st, err := storeAccess{a}.openStore(ctx)
+	st, err := a.store.openStore(ctx)
 	if err != nil {
 		return err
 	}
@@ -59,12 +59,12 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	t, l, err := a.dialRun(ctx, name)
+	t, l, err := a.temporal.dialRun(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	if err := a.tellMisplaced(ctx, t, name, rec); err != nil {
+	if err := a.runs.tellMisplaced(ctx, t, name, rec); err != nil {
 		return err
 	}
 	upgrading := l != nil && l.Running && l.runsAs() == api.TypeRollingUpgrade
@@ -89,7 +89,7 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 	if told == 0 && len(paused) == 0 {
 		return fault.New(fault.NotFound, "resume cluster "+name, "no operation is running")
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printJSON(out)
 	}
 	fmt.Fprintf(a.out, "Resumed %s.\n", count(told, "run"))
@@ -103,12 +103,12 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 }
 
 // tellMisplaced names the runs that no signal makes continue. It fails if the operation of the cluster is a mistaken run.
-func (a *app) tellMisplaced(ctx context.Context, t client.Client, name string, rec cluster.Record) error {
-	for _, s := range a.misplacedRuns(ctx, t, idsOf(name), append([]string{cluster.LifecycleID(name)}, rec.GroupWorkflows...)...) {
+func (rc *runControl) tellMisplaced(ctx context.Context, t client.Client, name string, rec cluster.Record) error {
+	for _, s := range rc.queue.misplacedRuns(ctx, t, idsOf(name), append([]string{cluster.LifecycleID(name)}, rec.GroupWorkflows...)...) {
 		if s.mistaken() && s.id == cluster.LifecycleID(name) {
 			return s.err(fault.Unavailable, "resume cluster "+name)
 		}
-		fmt.Fprintln(a.err, printable(s.problem().String()))
+		fmt.Fprintln(rc.ui.err, printable(s.problem().String()))
 	}
 	return nil
 }

@@ -55,21 +55,21 @@ func (a *app) repair(ctx context.Context, name, node, kind, summary string, in a
 	if node == "" {
 		return usageError{errors.New("the name of the node is empty")}
 	}
-	t, rec, err := storeAccess{a}.dialRecord(ctx, name)
+	t, rec, err := a.store.dialRecord(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	storeAccess{a}.tellOwner(ctx, name, afterRepair)
+	a.store.tellOwner(ctx, name, afterRepair)
 	if kind == api.TypeReplaceNode {
 		if l := waitingChange(ctx, t, name, node); l != nil {
 			return upgradeCommands{a}.replaceThrough(ctx, t, l, name, node, detach)
 		}
 	}
-	if err := a.served(ctx, t, kind); err != nil {
+	if err := a.queue.served(ctx, t, kind); err != nil {
 		return err
 	}
-	run, err := a.start(ctx, t, name, kind, summary, "", []temporal.SearchAttributeUpdate{
+	run, err := a.runs.start(ctx, t, name, kind, summary, "", []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(cluster.PhaseRepairing)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 	}, in)
 	if err != nil {
@@ -79,18 +79,18 @@ func (a *app) repair(ctx context.Context, name, node, kind, summary string, in a
 		return a.started(name, run.GetRunID())
 	}
 	var out map[string]any // as the run says it
-	if err := a.follow(ctx, t, name, kind, run, &out); err != nil {
+	if err := a.runs.follow(ctx, t, name, kind, run, &out); err != nil {
 		return err
 	}
 	message, _ := out["message"].(string) // every result has one
 	return a.printRepaired(out, message)
 }
 
-func (a *app) printRepaired(result any, message string) error {
-	if a.cfg.Output == outputJSON {
-		return a.printResult(result)
+func (ui *console) printRepaired(result any, message string) error {
+	if ui.isJSON() {
+		return ui.printResult(result)
 	}
-	fmt.Fprintln(a.out)
-	printMessage(a.out, message)
+	fmt.Fprintln(ui.out)
+	printMessage(ui.out, message)
 	return nil
 }

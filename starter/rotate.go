@@ -84,7 +84,7 @@ func (a *app) confirmRotation(ctx context.Context, in api.RotateInput) error {
 	if err := validName(in.Cluster); err != nil {
 		return err
 	}
-	st, rec, err := storeAccess{a}.openRecord(ctx, in.Cluster)
+	st, rec, err := a.store.openRecord(ctx, in.Cluster)
 	if err != nil {
 		return err
 	}

@@ -146,7 +146,7 @@ type scaled struct {
 // requestAndReport sends a request to a group, prints the answer and, with wait, follows the group.
 func (a groupCommands) requestAndReport(ctx context.Context, g groupName, op string, req api.ScaleRequest, within time.Duration, wait bool) error {
 	req.Cluster = a.owner(ctx, g.cluster)
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -156,10 +156,10 @@ func (a groupCommands) requestAndReport(ctx context.Context, g groupName, op str
 	if err != nil {
 		return err
 	}
-	if a.cfg.Output == outputJSON && !wait {
+	if a.isJSON() && !wait {
 		return a.printJSON(res)
 	}
-	if a.cfg.Output != outputJSON {
+	if !a.isJSON() {
 		fmt.Fprintf(a.out, "%s: %s (request %s)\n", g, printable(res.Message), res.RequestID)
 	}
 	if !wait {
@@ -179,7 +179,7 @@ func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g g
 			return &runError{Kind: fault.Unsafe, Message: fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)}
 		}
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		if res == nil {
 			return a.printResult(map[string]any{"group": s})
 		}
@@ -193,7 +193,7 @@ func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g g
 // cluster with the same name. Without a record, as for clusters that Ichor did not create, and with a store that
 // cannot be read, the request is sent without the uid.
 func (a groupCommands) owner(ctx context.Context, name string) cluster.Ref {
-	if rec := storeAccess(a).meant(ctx, name); rec.Phase != cluster.PhaseDeleted {
+	if rec := a.store.meant(ctx, name); rec.Phase != cluster.PhaseDeleted {
 		return rec.Ref
 	}
 	return cluster.Ref{}

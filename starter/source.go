@@ -94,7 +94,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 		return usageError{fmt.Errorf("--every must be at least %s", leastEvery)}
 	}
 	src := cluster.GitSource{Name: f.Name, Branch: f.Branch}
-	st, err := storeAccess(a).openStoreToWrite(ctx)
+	st, err := a.store.openStoreToWrite(ctx)
 	if _, none := errors.AsType[noStoreError](err); none { // so the source is new, and its flags can be checked without Temporal
 		return cmp.Or(f.settings(&src, changed), err)
 	}
@@ -117,7 +117,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if src.AdoptFrom, err = adoptFrom(ctx, st, src, listed); err != nil {
 		return err
 	}
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -136,10 +136,10 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if err := a.ensureSchedule(ctx, t, src.Name, every); err != nil {
 		return err
 	}
-	if has, err := a.workerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
+	if has, err := a.queue.workerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
 		fmt.Fprintln(a.err, "No running worker supports Git sources; syncing starts once an ichor-worker of this release runs.")
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printJSON(src)
 	}
 	fmt.Fprintf(a.out, "Source %s syncs from branch %s of %s; check it with: ichor source show %s\n", src.Name, src.Branch, src.Repository, src.Name)

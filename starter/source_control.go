@@ -17,7 +17,7 @@ import (
 
 // withSource calls f with a source that exists, its store and Temporal.
 func (a sourceCommands) withSource(ctx context.Context, name string, f func(client.Client, *store.Store, cluster.GitSource) error) error {
-	st, err := storeAccess(a).openStore(ctx)
+	st, err := a.store.openStore(ctx)
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (a sourceCommands) withSource(ctx context.Context, name string, f func(clie
 	if err != nil {
 		return err
 	}
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (a sourceCommands) withSource(ctx context.Context, name string, f func(clie
 // done prints what a command did.
 func (a sourceCommands) done(name, format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printJSON(map[string]string{"source": name, "message": text})
 	}
 	_, err := fmt.Fprintln(a.out, text)
@@ -138,7 +138,7 @@ func newSourceRemove(a sourceCommands) *cobra.Command {
 // approveRemovals approves the deletion of machines for which a source waits, and reports whether one does. Those
 // who approve upgrades need no store, so one that cannot be read is only mentioned. With a commit, only its file is approved.
 func (a sourceCommands) approveRemovals(ctx context.Context, t client.Client, name, commit string) (bool, error) {
-	st, err := storeAccess(a).openStore(ctx)
+	st, err := a.store.openStore(ctx)
 	if err != nil && commit != "" {
 		return false, err
 	}
@@ -190,7 +190,7 @@ func (a sourceCommands) approveCommit(ctx context.Context, args []string, commit
 	if err := validName(name); err != nil {
 		return err
 	}
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		return err
 	}

@@ -94,7 +94,7 @@ func (a storeAccess) tellCancel(ctx context.Context, name string) {
 			return
 		}
 		if err := requestCancel(ctx, st, name, o); err != nil {
-			fmt.Fprintf(a.err, "The source could not be notified, and will use the run's result instead: %s\n", printable(err.Error()))
+			fmt.Fprintf(a.ui.err, "The source could not be notified, and will use the run's result instead: %s\n", printable(err.Error()))
 		}
 	})
 }
@@ -118,7 +118,7 @@ func requestCancel(ctx context.Context, st *store.Store, name string, o owner) e
 }
 
 func (a storeAccess) printOwner(name string, o owner, effect string) {
-	fmt.Fprintf(a.err, "Cluster %s syncs from %s. %s\n", name, printable(o.String()), effect)
+	fmt.Fprintf(a.ui.err, "Cluster %s syncs from %s. %s\n", name, printable(o.String()), effect)
 }
 
 // withOwner calls f if a source follows a cluster. It is silent if the store cannot be read, which commands that need it report.

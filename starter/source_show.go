@@ -30,7 +30,7 @@ func newSourceList(a sourceCommands) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			st, err := storeAccess(a).openStore(ctx)
+			st, err := a.store.openStore(ctx)
 			if err != nil {
 				return err
 			}
@@ -51,7 +51,7 @@ func newSourceList(a sourceCommands) *cobra.Command {
 				views = append(views, v)
 			}
 			a.addSchedules(ctx, views)
-			if a.cfg.Output == outputJSON {
+			if a.isJSON() {
 				return a.printJSON(views)
 			}
 			if len(views) == 0 {
@@ -75,7 +75,7 @@ JSON: source, status and schedule.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			st, err := storeAccess(a).openStore(ctx)
+			st, err := a.store.openStore(ctx)
 			if err != nil {
 				return err
 			}
@@ -89,7 +89,7 @@ JSON: source, status and schedule.`,
 			}
 			views := []sourceView{v}
 			a.addSchedules(ctx, views)
-			if a.cfg.Output == outputJSON {
+			if a.isJSON() {
 				return a.printJSON(views[0])
 			}
 			return views[0].write(a.out)
@@ -109,7 +109,7 @@ func (a sourceCommands) addSchedules(ctx context.Context, views []sourceView) {
 	if len(views) == 0 {
 		return
 	}
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err == nil {
 		defer t.Close()
 	}

@@ -34,7 +34,7 @@ func (a *app) loadSpec(ctx context.Context, file string) (loaded, error) {
 		return loaded{}, usageError{err}
 	}
 	// For standard input, paths are relative to the current folder.
-	return a.specReader(hostFiles(filepath.Dir(file))).Read(ctx, data)
+	return a.store.specReader(hostFiles(filepath.Dir(file))).Read(ctx, data)
 }
 
 // hostFiles are the files of this machine, by absolute paths or by paths relative to a folder, which may lead out
@@ -50,7 +50,7 @@ func (folder hostFiles) Open(name string) (fs.File, error) {
 }
 
 // specReader reads specs, and compares them with the clusters in the store, if there is one.
-func (a *app) specReader(files fs.FS) specfile.Reader {
+func (a storeAccess) specReader(files fs.FS) specfile.Reader {
 	open := func(ctx context.Context) (*store.Store, error) {
 		return store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
 	}
@@ -89,8 +89,8 @@ func warningsOf(l loaded) []plan.Refusal {
 	return append(out, check.Warnings(l.Cluster.Spec)...)
 }
 
-func (a *app) readSpec(file string) ([]byte, error) {
-	in := a.in
+func (ui *console) readSpec(file string) ([]byte, error) {
+	in := ui.in
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
@@ -113,14 +113,14 @@ func publish(ctx context.Context, st *store.Store, l loaded) (cluster.Cluster, e
 }
 
 // checkRelease refuses another version of Kubernetes for a cluster if it does not exist, and warns if it may not.
-func (a *app) checkRelease(rec cluster.Record, version string) error {
+func checkRelease(out io.Writer, rec cluster.Record, version string) error {
 	why, never := plan.UnknownKubernetes(version)
 	switch {
 	case why == "" || version == rec.Spec.Kubernetes.Version:
 	case never:
 		return &runError{Kind: fault.Invalid, Message: "--kubernetes: " + why + "; nothing was changed"}
 	default:
-		printRefusals(a.err, "Warnings", []plan.Refusal{{Field: "--kubernetes", Reason: why}})
+		printRefusals(out, "Warnings", []plan.Refusal{{Field: "--kubernetes", Reason: why}})
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
-	"golang.org/x/term"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -120,14 +119,14 @@ func (a *app) printState(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printJSON(s)
 	}
 	return s.print(a.out, time.Now())
 }
 
 func (a *app) state(ctx context.Context, name string) (state, error) {
-	st, err := storeAccess{a}.openStore(ctx)
+	st, err := a.store.openStore(ctx)
 	if err != nil {
 		return state{}, err
 	}
@@ -141,7 +140,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
 	s.readBackups(ctx, a, st, rec)
-	t, err := a.dial(ctx)
+	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		if missing != nil {
 			return s, missing
@@ -151,13 +150,13 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 		return s, nil
 	}
 	defer t.Close()
-	s.query(ctx, a, t, st, a.foreignRuns(ctx, t, idsOf(name)))
+	s.query(ctx, a, t, st, a.queue.foreignRuns(ctx, t, idsOf(name)))
 	if s.Workers == "" {
 		s.addRefused(ctx, t)
 	}
 	if l := s.Lifecycle; l != nil {
 		if l.Type == api.TypeApplyCluster {
-			l.Origin = a.originOf(ctx, t, name, l.RunID)
+			l.Origin = a.temporal.originOf(ctx, t, name, l.RunID)
 		}
 		if l.Type == api.TypeApplyCluster && l.Status == completed {
 			if s.unmet, err = unmetProblems(ctx, t, name, l.RunID); err != nil {
@@ -168,7 +167,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 			s.LastUpgrade = lastUpgrade(ctx, t, name, l.RunID)
 		}
 	}
-	s.queryWork(ctx, t, a.payloads)
+	s.queryWork(ctx, t, a.temporal.payloads)
 	s.queryBackups(ctx, t)
 	s.conclude(time.Now())
 	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {
@@ -342,5 +341,3 @@ func (s state) printRecord(out io.Writer, now time.Time) error {
 	}
 	return w.Flush()
 }
-
-func isTerminal(f interface{ Fd() uintptr }) bool { return term.IsTerminal(int(f.Fd())) }

@@ -42,7 +42,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 	foreign = slices.DeleteFunc(slices.Clone(foreign), func(id string) bool {
 		return clusterOfID(id) != name && (unlocked || !strings.HasPrefix(id, "image/"))
 	})
-	s.misplaced = a.misplacedOf(ctx, t, slices.Concat(foreign, groups, []string{cluster.LifecycleID(name)}))
+	s.misplaced = a.queue.misplacedOf(ctx, t, slices.Concat(foreign, groups, []string{cluster.LifecycleID(name)}))
 	groups = slices.DeleteFunc(slices.Clone(groups), s.isMisplaced)
 	// The cluster may have its workers on another task queue than that of this command.
 	servedThere := l != nil && l.queue != a.cfg.TaskQueue && !isIdle(ctx, t, l.queue)

@@ -37,7 +37,7 @@ use; this command does not ask Temporal.`,
 				return err
 			}
 			_ = st.Close() // nothing is buffered
-			if a.cfg.Output == outputJSON {
+			if a.isJSON() {
 				return a.printJSON(map[string]any{"store": st.Location(), "made": made})
 			}
 			if made {
@@ -66,7 +66,7 @@ func (e noStoreError) Unwrap() error { return e.error }
 func (a storeAccess) openOrCreateStore(ctx context.Context, offline bool) (*store.Store, error) {
 	st, made, err := installation.OpenStore(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey},
 		func(ctx context.Context) (installation.Installation, error) {
-			t, err := a.dial(ctx)
+			t, err := a.temporal.dial(ctx)
 			if offline && fault.Is(err, fault.Unavailable) {
 				return installation.Installation{}, nil
 			}
@@ -77,7 +77,7 @@ func (a storeAccess) openOrCreateStore(ctx context.Context, offline bool) (*stor
 			return installation.Find(ctx, t, installation.Query{TaskQueue: a.cfg.TaskQueue, Groups: api.ListedGroups})
 		})
 	if made {
-		fmt.Fprintln(a.err, "Created a new store, "+st.Location()+"; back up its key.")
+		fmt.Fprintln(a.ui.err, "Created a new store, "+st.Location()+"; back up its key.")
 	}
 	return st, err
 }
@@ -92,7 +92,7 @@ func (a storeAccess) withWorkerStore(ctx context.Context, t client.Client, own s
 	defer cancel()
 	if t == nil {
 		var dialErr error
-		if t, dialErr = a.dial(ctx); dialErr != nil {
+		if t, dialErr = a.temporal.dial(ctx); dialErr != nil {
 			if errors.Is(err, store.ErrNoStore) && a.cfg.Store == "" {
 				return fmt.Errorf("%w. %s", err, a.cfg.startHint())
 			}

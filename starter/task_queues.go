@@ -14,6 +14,15 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
+// taskQueue is the task queue of a command. It finds out which workers run, what they can do, and which runs have no worker.
+type taskQueue struct {
+	cfg *config
+	// workerTypes are the workflow types that workers have named; nil until a command has asked them.
+	workerTypes *[]string
+}
+
+func (q *taskQueue) name() string { return q.cfg.TaskQueue }
+
 // stranded is a run that no worker continues. Temporal takes any task queue and any workflow type for a start.
 type stranded struct {
 	id, runID, kind, queue string
@@ -26,12 +35,12 @@ type stranded struct {
 }
 
 // strandedRun returns the open run of a workflow id if no worker continues it. It is nil also if Temporal does not say.
-func (a *app) strandedRun(ctx context.Context, t client.Client, id string) *stranded {
-	return a.strandedOn(ctx, t, id, true)
+func (q *taskQueue) strandedRun(ctx context.Context, t client.Client, id string) *stranded {
+	return q.strandedOn(ctx, t, id, true)
 }
 
 // strandedOn is strandedRun. Without own it does not ask for the workers of this command's task queue.
-func (a *app) strandedOn(ctx context.Context, t client.Client, id string, own bool) *stranded {
+func (q *taskQueue) strandedOn(ctx context.Context, t client.Client, id string, own bool) *stranded {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	d, err := t.DescribeWorkflowExecution(ctx, id, "")
@@ -40,7 +49,7 @@ func (a *app) strandedOn(ctx context.Context, t client.Client, id string, own bo
 		return nil
 	}
 	s := &stranded{id: id, runID: info.GetExecution().GetRunId(), kind: info.GetType().GetName(), queue: info.GetTaskQueue()}
-	s.foreign = s.queue != a.cfg.TaskQueue
+	s.foreign = s.queue != q.name()
 	idle := (own || s.foreign) && isIdle(ctx, t, s.queue)
 	if !idle && d.GetPendingWorkflowTask().GetAttempt() <= 1 {
 		return nil
@@ -127,15 +136,15 @@ func clusterOfID(id string) string {
 func idsOf(name string) []string { return []string{"cluster/" + name + "/", "image/"} }
 
 // misplacedRuns returns the misplaced runs with the known ids, and those on other task queues whose ids begin with one of the prefixes.
-func (a *app) misplacedRuns(ctx context.Context, t client.Client, prefixes []string, known ...string) []*stranded {
-	return a.misplacedOf(ctx, t, append(a.foreignRuns(ctx, t, prefixes), known...))
+func (q *taskQueue) misplacedRuns(ctx context.Context, t client.Client, prefixes []string, known ...string) []*stranded {
+	return q.misplacedOf(ctx, t, append(q.foreignRuns(ctx, t, prefixes), known...))
 }
 
 // misplacedOf returns the misplaced runs with these workflow ids.
-func (a *app) misplacedOf(ctx context.Context, t client.Client, ids []string) []*stranded {
+func (q *taskQueue) misplacedOf(ctx context.Context, t client.Client, ids []string) []*stranded {
 	var out []*stranded
 	for _, id := range distinct(ids) {
-		if s := a.strandedOn(ctx, t, id, false); s.misplaced() {
+		if s := q.strandedOn(ctx, t, id, false); s.misplaced() {
 			out = append(out, s)
 		}
 	}
@@ -144,7 +153,7 @@ func (a *app) misplacedOf(ctx context.Context, t client.Client, ids []string) []
 
 // foreignRuns lists the workflow ids of open runs on other task queues, one page of them. Temporal lists a run a moment after
 // its start; servers without such lists return none.
-func (a *app) foreignRuns(ctx context.Context, t client.Client, prefixes []string) []string {
+func (q *taskQueue) foreignRuns(ctx context.Context, t client.Client, prefixes []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var begins []string
@@ -152,7 +161,7 @@ func (a *app) foreignRuns(ctx context.Context, t client.Client, prefixes []strin
 		begins = append(begins, fmt.Sprintf("WorkflowId STARTS_WITH %q", p))
 	}
 	r, _ := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
-		Query: fmt.Sprintf("TaskQueue != %q AND %s AND (%s)", a.cfg.TaskQueue, api.StillRuns, strings.Join(begins, " OR ")),
+		Query: fmt.Sprintf("TaskQueue != %q AND %s AND (%s)", q.name(), api.StillRuns, strings.Join(begins, " OR ")),
 	})
 	var ids []string
 	for _, e := range r.GetExecutions() {
@@ -162,8 +171,8 @@ func (a *app) foreignRuns(ctx context.Context, t client.Client, prefixes []strin
 }
 
 // refuseMistaken fails if a node group of a cluster is a mistaken run. Every operation would wait for it, and hold the lock.
-func (a *app) refuseMistaken(ctx context.Context, t client.Client, name string) error {
-	for _, s := range a.misplacedRuns(ctx, t, []string{cluster.GroupID(name, "")}) {
+func (q *taskQueue) refuseMistaken(ctx context.Context, t client.Client, name string) error {
+	for _, s := range q.misplacedRuns(ctx, t, []string{cluster.GroupID(name, "")}) {
 		if s.mistaken() {
 			return s.err(fault.Conflict, "work on cluster "+name)
 		}
@@ -173,8 +182,8 @@ func (a *app) refuseMistaken(ctx context.Context, t client.Client, name string) 
 
 // endUnbegun ends the run under a cluster's lock, whose cancellation was requested, if it has not begun and has no worker to
 // begin it. A worker that arrives meanwhile finds the cancellation first. It returns what it has done; empty if nothing.
-func (a *app) endUnbegun(ctx context.Context, t client.Client, name, runID string) (string, error) {
-	s := a.strandedRun(ctx, t, cluster.LifecycleID(name))
+func (q *taskQueue) endUnbegun(ctx context.Context, t client.Client, name, runID string) (string, error) {
+	s := q.strandedRun(ctx, t, cluster.LifecycleID(name))
 	if s == nil || !s.unbegun || s.runID != runID {
 		return "", nil
 	}

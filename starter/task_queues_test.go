@@ -25,9 +25,9 @@ func (s *server) mistype(t *testing.T, id, kind string) client.WorkflowRun {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &app{}
+	a := quietApp()
 	a.cfg.TaskQueue = api.TaskQueue
-	until(t, "Temporal lists "+id, func() bool { return slices.Contains(a.foreignRuns(t.Context(), s.client, []string{id}), id) })
+	until(t, "Temporal lists "+id, func() bool { return slices.Contains(a.queue.foreignRuns(t.Context(), s.client, []string{id}), id) })
 	return run
 }
 
@@ -164,9 +164,9 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		if _, err := s.client.ExecuteWorkflow(t.Context(), options, "ProvisionClustr"); err != nil {
 			t.Fatal(err)
 		}
-		a := &app{}
+		a := quietApp()
 		a.cfg.TaskQueue = api.TaskQueue
-		until(t, "the worker has refused it", func() bool { return a.strandedRun(t.Context(), s.client, options.ID) != nil })
+		until(t, "the worker has refused it", func() bool { return a.queue.strandedRun(t.Context(), s.client, options.ID) != nil })
 		s.ichor(t, "status", "typo").wants(t, exitOK, "whose workers cannot run it; it has changed nothing", "ichor cancel typo")
 		s.ichor(t, "cancel", "typo").wants(t, exitOK, "was terminated")
 	})

@@ -331,7 +331,7 @@ func TestConversationsWithTemporal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a := &app{getenv: os.Getenv, out: &buffer{}, err: &buffer{}}
+		a := quietApp()
 		a.cfg.Store, a.cfg.TaskQueue = os.Getenv("ICHOR_STORE"), api.TaskQueue
 		earlier := cluster.Record{Ref: cluster.Ref{Name: "later", UID: "earlier"}, Phase: cluster.PhaseReady}
 		if _, _, err := a.deletion(t.Context(), s.client, "later", earlier, false); !fault.Is(err, fault.Conflict) {

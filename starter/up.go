@@ -110,7 +110,7 @@ func (u *upCommand) run(ctx context.Context) error {
 		return interrupted{}
 	}
 	if err == nil {
-		warnOfOtherValues(u.app, slices.DeleteFunc(c.Env.Outdated(local.Shell()), func(name string) bool { return slices.Contains(u.unset, name) }))
+		warnOfOtherValues(u.app.err, slices.DeleteFunc(c.Env.Outdated(local.Shell()), func(name string) bool { return slices.Contains(u.unset, name) }))
 		err = u.print(r, c, updated)
 	}
 	if r.Done != nil && err == nil {
@@ -216,7 +216,7 @@ func (u *upCommand) checkStore(ctx context.Context, previous, c *local.Config) (
 
 func (u *upCommand) print(r local.Result, c *local.Config, updated []string) error {
 	a, location := u.app, store.Location(store.Options{URL: c.Store})
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printJSON(map[string]any{
 			"address": r.Temporal.Address, "ui": r.Temporal.UI, "store": location, "logs": u.folder.Logs(),
 			"service": c.Service, "wasRunning": r.WasRunning, "restarted": r.Restarted,
@@ -260,7 +260,7 @@ Operations in progress continue then. A systemd service stays disabled until the
 			switch {
 			case err != nil:
 				return err
-			case a.cfg.Output == outputJSON:
+			case a.isJSON():
 				return a.printJSON(map[string]any{"wasRunning": wasRunning})
 			case wasRunning:
 				fmt.Fprintln(a.out, "Ichor is stopped. Clusters keep running, but without backups, node repair, scaling, Git sync and notifications.")

@@ -57,31 +57,31 @@ machines above max and does not correct drift of the network, labels and taints.
 		if err != nil {
 			return err
 		}
-		st, rec, err := storeAccess{a}.openRecord(ctx, name)
+		st, rec, err := a.store.openRecord(ctx, name)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
-		storeAccess{a}.tellOwner(ctx, name, afterChange)
+		a.store.tellOwner(ctx, name, afterChange)
 		spec := rec.Spec
 		if l != nil {
 			spec = l.Cluster.Spec
 			printWithoutEffect(a.err, rec, *l)
 			printRefusals(a.err, "Warnings", warningsOf(*l))
 		}
-		if err := a.checkRelease(rec, in.KubernetesVersion); err != nil {
+		if err := checkRelease(a.err, rec, in.KubernetesVersion); err != nil {
 			return err
 		}
 		if in.Strategy, err = u.strategy(a, spec, func() []string { return rec.GroupWorkflows }); err != nil {
 			return err
 		}
-		t, err := a.dial(ctx)
+		t, err := a.temporal.dial(ctx)
 		if err != nil {
 			return err
 		}
 		defer t.Close()
 		if !u.plan {
-			if err := a.checkUnlocked(ctx, t, name); err != nil {
+			if err := a.runs.checkUnlocked(ctx, t, name); err != nil {
 				return err
 			}
 		}
@@ -97,7 +97,7 @@ machines above max and does not correct drift of the network, labels and taints.
 func (u *upgradeFlags) start(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded, in api.UpgradeInput) error {
 	var err error
 	if l == nil && in.KubernetesVersion != "" && len(rec.Spec.Addons) > 0 {
-		if in.Addons, err = a.addonsFor(ctx, st, rec, in.KubernetesVersion); err != nil {
+		if in.Addons, err = a.store.addonsFor(ctx, st, rec, in.KubernetesVersion); err != nil {
 			return err
 		}
 	}
@@ -258,21 +258,11 @@ func (u *upgradeFlags) publish(ctx context.Context, st *store.Store, l *loaded, 
 	return nil
 }
 
-// checkUnlocked refuses early when another run holds the cluster's lock; the start would
-// refuse it, too.
-func (a *app) checkUnlocked(ctx context.Context, t client.Client, name string) error {
-	l, err := describe(ctx, t, name)
-	if err != nil || l == nil || !l.Running {
-		return err
-	}
-	return a.locked(ctx, t, name, l.RunID)
-}
-
 func (a upgradeCommands) startUpgrade(ctx context.Context, t client.Client, rec cluster.Record, in api.UpgradeInput) (client.WorkflowRun, error) {
 	attributes := []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(cluster.PhaseUpgrading)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 	}
-	return a.start(ctx, t, in.Cluster, api.TypeRollingUpgrade, in.Cluster+": "+upgradeSummary(in), "", attributes, in)
+	return a.runs.start(ctx, t, in.Cluster, api.TypeRollingUpgrade, in.Cluster+": "+upgradeSummary(in), "", attributes, in)
 }
 
 // upgradeSummary is the title of an upgrade in the Temporal UI.
@@ -312,7 +302,7 @@ func (a upgradeCommands) planUpgrade(ctx context.Context, t client.Client, rec c
 	if err != nil && len(r.Plan.Refusals)+len(r.Plan.Stages) == 0 {
 		return err
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		if perr := a.printJSON(r); perr != nil {
 			return perr
 		}
@@ -333,13 +323,13 @@ func (a upgradeCommands) planUpgrade(ctx context.Context, t client.Client, rec c
 // returned with the error.
 func (a upgradeCommands) planOnly(ctx context.Context, t client.Client, rec cluster.Record, in api.UpgradeInput) (api.UpgradeResult, error) {
 	in.PlanOnly = true
-	if older, err := a.workersLack(ctx, t, api.TypePlanCluster); err != nil {
+	if older, err := a.queue.workersLack(ctx, t, api.TypePlanCluster); err != nil {
 		return api.UpgradeResult{}, err
 	} else if !older {
 		return a.planCluster(ctx, t, in)
 	}
 	// Workers of earlier releases plan under the cluster's lock.
-	if err := a.checkUnlocked(ctx, t, in.Cluster); err != nil {
+	if err := a.runs.checkUnlocked(ctx, t, in.Cluster); err != nil {
 		return api.UpgradeResult{}, fmt.Errorf("%w; check its progress with: ichor status %s", err, in.Cluster)
 	}
 	run, err := a.startUpgrade(ctx, t, rec, in)
@@ -362,11 +352,11 @@ func (a upgradeCommands) planOnly(ctx context.Context, t client.Client, rec clus
 // followUpgrade shows an upgrade until it ends. If it was refused, all reasons are listed.
 func (a upgradeCommands) followUpgrade(ctx context.Context, t client.Client, name string, run client.WorkflowRun) error {
 	var r api.UpgradeResult
-	err := a.follow(ctx, t, name, api.TypeRollingUpgrade, run, &r)
+	err := a.runs.follow(ctx, t, name, api.TypeRollingUpgrade, run, &r)
 	if err == nil {
 		return cmp.Or(a.upgraded(r), addonsError(name, r.FailedAddons))
 	}
-	if _, failed := errors.AsType[*runError](err); failed && a.cfg.Output != outputJSON {
+	if _, failed := errors.AsType[*runError](err); failed && !a.isJSON() {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil {
 			printRefusals(a.err, "Problems", s.Plan.Refusals)
 		}
@@ -376,7 +366,7 @@ func (a upgradeCommands) followUpgrade(ctx context.Context, t client.Client, nam
 
 // upgraded prints the result of an upgrade.
 func (a upgradeCommands) upgraded(r api.UpgradeResult) error {
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printResult(r)
 	}
 	fmt.Fprintln(a.out)

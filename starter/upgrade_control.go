@@ -71,7 +71,7 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 	if err := flags.complete(); err != nil {
 		return err
 	}
-	t, l, err := a.dialRun(ctx, name)
+	t, l, err := a.temporal.dialRun(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 			return err
 		}
 	}
-	switch s := a.strandedRun(ctx, t, cluster.LifecycleID(name)); {
+	switch s := a.queue.strandedRun(ctx, t, cluster.LifecycleID(name)); {
 	case l == nil || !l.Running:
 		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade is running")
 	case s.mistaken():
@@ -101,7 +101,7 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 	if err != nil {
 		return err
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printJSON(map[string]string{"cluster": name, "requestID": flags.id, "message": res.Message})
 	}
 	fmt.Fprintf(a.out, "%s: %s\n", name, printable(res.Message))
@@ -138,7 +138,7 @@ func (a upgradeCommands) requestUpgrade(
 	ctx context.Context, t client.Client, name, runID, op string, req api.UpgradeRequest, wait time.Duration,
 ) (api.UpgradeAnswer, error) {
 	var answer api.UpgradeAnswer
-	err := a.sendUpdate(ctx, t, updateRequest{
+	err := a.runs.sendUpdate(ctx, t, updateRequest{
 		workflowID: cluster.LifecycleID(name), runID: runID, op: op, id: req.RequestID, request: req, answer: &answer,
 		receiver: "cluster " + name, refused: name + ": " + op, afterInterrupt: "check with: ichor status " + name,
 		noRun: func(ctx context.Context) error {
@@ -192,7 +192,7 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 	if err := validName(name); err != nil {
 		return err
 	}
-	t, l, err := a.dialRun(ctx, name)
+	t, l, err := a.temporal.dialRun(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -207,13 +207,13 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 		}
 		return temporalFault("cancel "+l.Type, err)
 	}
-	storeAccess(a).tellCancel(ctx, name)
-	if text, err := a.endUnbegun(ctx, t, name, l.RunID); err != nil || text != "" {
+	a.store.tellCancel(ctx, name)
+	if text, err := a.queue.endUnbegun(ctx, t, name, l.RunID); err != nil || text != "" {
 		return a.printCanceled(text, err)
 	}
 	fmt.Fprintf(a.err, "Canceling %s (run %s): %s.\n", l.Type, l.RunID, cancelEffects[l.runsAs()])
 	if detach {
-		if a.cfg.Output == outputJSON {
+		if a.isJSON() {
 			return a.printJSON(map[string]string{"cluster": name, "type": l.Type, "runID": l.RunID})
 		}
 		return nil
@@ -221,7 +221,7 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 	var result struct {
 		Message string `json:"message"`
 	}
-	err = a.follow(ctx, t, name, l.Type, t.GetWorkflow(ctx, cluster.LifecycleID(name), l.RunID), &result)
+	err = a.runs.follow(ctx, t, name, l.Type, t.GetWorkflow(ctx, cluster.LifecycleID(name), l.RunID), &result)
 	text := "it ended before it could be canceled: " + result.Message
 	if failed, ok := errors.AsType[*runError](err); ok && failed.Canceled {
 		text, err = "canceled: "+failed.Message, nil
@@ -234,7 +234,7 @@ func (a upgradeCommands) printCanceled(text string, err error) error {
 	if err != nil {
 		return err
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printResult(map[string]string{"message": text})
 	}
 	fmt.Fprintln(a.out)

@@ -104,7 +104,7 @@ func TestRequestsToUpgradesAreRepeatedUntilAnswered(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := &flakyUpgrade{errs: tc.errs, run: "now", status: tc.status}
-			a := &app{out: io.Discard, err: io.Discard}
+			a := quietApp()
 			res, err := upgradeCommands{a}.requestUpgrade(t.Context(), f, "demo", tc.run, tc.op, api.UpgradeRequest{RequestID: "r1"}, time.Minute)
 			if exitCode(err) != tc.code {
 				t.Fatalf("exit code %d, want %d (%v)", exitCode(err), tc.code, err)
@@ -125,7 +125,7 @@ func TestRequestsToUpgradesAreRepeatedUntilAnswered(t *testing.T) {
 func TestNoAnswerFromAnUpgrade(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	var said strings.Builder
-	a := &app{out: io.Discard, err: &said}
+	a := newApp(Systems{}, nil, io.Discard, &said)
 	_, err := upgradeCommands{a}.requestUpgrade(ctx, mute{interrupt: interrupt}, "demo", "", api.SignalPause, api.UpgradeRequest{RequestID: "r1"}, time.Minute)
 	if exitCode(err) != exitInterrupted {
 		t.Errorf("exit code %d (%v)", exitCode(err), err)

@@ -15,7 +15,7 @@ func TestStrategyNamesAGroupThatIsBeingRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	for group, taken := range map[string]bool{"batch": true, "other": false} {
-		_, err := flags.strategy(&app{}, cluster.Spec{}, func() []string { return []string{cluster.GroupID("demo", group)} })
+		_, err := flags.strategy(quietApp(), cluster.Spec{}, func() []string { return []string{cluster.GroupID("demo", group)} })
 		if (err == nil) != taken {
 			t.Errorf("the record has %s: %v", group, err)
 		}

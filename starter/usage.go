@@ -151,7 +151,7 @@ func wrongDash(args []string) error {
 }
 
 // outputOf returns the output format of a call that has other mistakes.
-func (a *app) outputOf(args []string) string {
+func outputOf(args []string, getenv func(string) string) string {
 	var c config
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.ParseErrorsAllowlist.UnknownFlags = true
@@ -159,7 +159,7 @@ func (a *app) outputOf(args []string) string {
 	resolve := c.addFlags(flags)
 	// The mistakes of the call are reported already.
 	_ = flags.Parse(args)
-	_ = resolve(a.getenv)
+	_ = resolve(getenv)
 	return c.Output
 }
 

@@ -1,7 +1,6 @@
 package starter
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -25,7 +24,7 @@ warnings.`,
 			return err
 		}
 		warnings := warningsOf(l)
-		if a.cfg.Output == outputJSON {
+		if a.isJSON() {
 			answer := map[string]any{"valid": true, "name": l.Cluster.Metadata.Name}
 			if len(warnings) > 0 {
 				answer["warnings"] = warnings
@@ -66,7 +65,7 @@ Use the output to start a workflow with another tool, such as the temporal CLI:
 		if err != nil {
 			return err
 		}
-		st, err := storeAccess{a}.openOrCreateStore(cmd.Context(), true)
+		st, err := a.store.openOrCreateStore(cmd.Context(), true)
 		if err != nil {
 			return err
 		}
@@ -90,12 +89,4 @@ func newSpecSchema(a *app) *cobra.Command {
 			return err
 		},
 	}
-}
-
-// printJSON prints one document for machines.
-func (a *app) printJSON(v any) error {
-	enc := json.NewEncoder(a.out)
-	enc.SetIndent("", "  ")
-	enc.SetEscapeHTML(false)
-	return enc.Encode(v)
 }

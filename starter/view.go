@@ -15,15 +15,15 @@ import (
 
 // newView chooses how a run is shown: redrawn on a terminal, as lines elsewhere,
 // as lines of JSON for machines.
-func (a *app) newView(name, kind string) view {
-	if a.cfg.Output == outputJSON {
-		return &lineView{out: a.out, json: true}
+func (ui *console) newView(name, kind string) view {
+	if ui.isJSON() {
+		return &lineView{out: ui.out, json: true}
 	}
-	if f, ok := terminal(a.out); ok {
-		v := &screenView{out: f, file: f, title: kind + " " + name, color: a.getenv("NO_COLOR") == ""}
+	if f, ok := terminal(ui.out); ok {
+		v := &screenView{out: f, file: f, title: kind + " " + name, color: ui.getenv("NO_COLOR") == ""}
 		return v
 	}
-	return &lineView{out: a.out}
+	return &lineView{out: ui.out}
 }
 
 // lineView prints changes.

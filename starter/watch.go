@@ -30,7 +30,7 @@ a node group it waits and exits like ichor scale --wait.`,
 			if err := validName(name); err != nil {
 				return err
 			}
-			t, l, err := a.dialRun(ctx, name)
+			t, l, err := a.temporal.dialRun(ctx, name)
 			if err != nil {
 				return err
 			}
@@ -49,7 +49,7 @@ func (a *app) watch(ctx context.Context, t client.Client, name string, l *lifecy
 	run := t.GetWorkflow(ctx, cluster.LifecycleID(name), l.RunID)
 	if l.Type == api.TypeProvisionCluster {
 		var r api.ProvisionResult
-		if err := a.follow(ctx, t, name, l.Type, run, &r); err != nil {
+		if err := a.runs.follow(ctx, t, name, l.Type, run, &r); err != nil {
 			return err
 		}
 		return cmp.Or(a.provisioned(name, r, r.Warnings()), addonsError(name, r.FailedAddons()))
@@ -63,10 +63,10 @@ func (a *app) watch(ctx context.Context, t client.Client, name string, l *lifecy
 	var r struct {
 		Message string `json:"message"`
 	}
-	if err := a.follow(ctx, t, name, l.Type, run, &r); err != nil {
+	if err := a.runs.follow(ctx, t, name, l.Type, run, &r); err != nil {
 		return err
 	}
-	if a.cfg.Output == outputJSON {
+	if a.isJSON() {
 		return a.printResult(r)
 	}
 	fmt.Fprintln(a.out)

@@ -23,25 +23,25 @@ const workerAnswerTimeout = 10 * time.Second
 
 // workerHas reports whether a worker has one of api.LaterTypes. No answer is an error: it does not mean that the workers are of an
 // older release.
-func (a *app) workerHas(ctx context.Context, t client.Client, kind string) (bool, error) {
-	if a.workerTypes != nil {
-		return slices.Contains(*a.workerTypes, kind), nil
+func (q *taskQueue) workerHas(ctx context.Context, t client.Client, kind string) (bool, error) {
+	if q.workerTypes != nil {
+		return slices.Contains(*q.workerTypes, kind), nil
 	}
-	limit, canAnswer := workerAnswerTimeout, !a.noWorkerNamesStore(ctx, t)
+	limit, canAnswer := workerAnswerTimeout, !q.noWorkerNamesStore(ctx, t)
 	if canAnswer {
 		limit = accountCheckTimeout
 	}
 	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	answer, err := a.askAccount(asking, t, "", cluster.Spec{})
+	answer, err := q.askAccount(asking, t, "", cluster.Spec{})
 	switch {
 	case err == nil:
-		a.workerTypes = &answer.Workflows
+		q.workerTypes = &answer.Workflows
 		return slices.Contains(answer.Workflows, kind), nil
 	case !errors.Is(asking.Err(), context.DeadlineExceeded):
 		return false, fmt.Errorf("ask the workers for their workflows: %w", err)
 	case !canAnswer && workerHasFailed(ctx, t, answer.id):
-		a.workerTypes = new([]string)
+		q.workerTypes = new([]string)
 		return false, nil
 	}
 	return false, fault.New(fault.Unavailable, "ask the workers for their workflows",
@@ -65,31 +65,31 @@ func workerHasFailed(ctx context.Context, t client.Client, id string) bool {
 }
 
 // noWorkerNamesStore reports whether Temporal lists workers, and none of them names its store.
-func (a *app) noWorkerNamesStore(ctx context.Context, t client.Client) bool {
-	workers, err := listWorkers(ctx, t, a.cfg.TaskQueue)
+func (q *taskQueue) noWorkerNamesStore(ctx context.Context, t client.Client) bool {
+	workers, err := listWorkers(ctx, t, q.name())
 	return err == nil && len(workers) > 0 &&
 		!slices.ContainsFunc(workers, func(p *taskqueue.PollerInfo) bool { return installation.NamesStore(p.GetIdentity()) })
 }
 
 // listsNoWorker reports whether Temporal has answered, and lists no worker.
-func (a *app) listsNoWorker(ctx context.Context, t client.Client) bool {
-	workers, err := listWorkers(ctx, t, a.cfg.TaskQueue)
+func (q *taskQueue) listsNoWorker(ctx context.Context, t client.Client) bool {
+	workers, err := listWorkers(ctx, t, q.name())
 	return err == nil && len(workers) == 0
 }
 
 // workersLack reports whether workers run and none has one of api.LaterTypes.
-func (a *app) workersLack(ctx context.Context, t client.Client, kind string) (bool, error) {
-	if !slices.Contains(api.LaterTypes, kind) || a.listsNoWorker(ctx, t) {
+func (q *taskQueue) workersLack(ctx context.Context, t client.Client, kind string) (bool, error) {
+	if !slices.Contains(api.LaterTypes, kind) || q.listsNoWorker(ctx, t) {
 		return false, nil
 	}
-	has, err := a.workerHas(ctx, t, kind)
+	has, err := q.workerHas(ctx, t, kind)
 	return !has && err == nil, err
 }
 
 // served returns an error if the workers lack a type. Its run would never begin, and hold the lock of the cluster. Without workers it
 // waits for them, and the command says so.
-func (a *app) served(ctx context.Context, t client.Client, kind string) error {
-	if lack, err := a.workersLack(ctx, t, kind); !lack {
+func (q *taskQueue) served(ctx context.Context, t client.Client, kind string) error {
+	if lack, err := q.workersLack(ctx, t, kind); !lack {
 		return err
 	}
 	return fault.New(fault.Unavailable, "start "+kind, "the workers are of an older release, which has no such workflow; start ichor-worker of this one")

@@ -88,7 +88,7 @@ func (f *fadingTemporal) DescribeTaskQueue(ctx context.Context, q string, k enum
 func TestSilentTemporalChoosesNoWorkflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fading := &fadingTemporal{lateWorker: lateWorker{identity: installation.Identity("ichor-worker", "s3://clusters"), types: api.LaterTypes}}
-		if lack, err := new(app).workersLack(t.Context(), fading, api.TypeApplyCluster); lack || !fault.Is(err, fault.Unavailable) {
+		if lack, err := quietApp().queue.workersLack(t.Context(), fading, api.TypeApplyCluster); lack || !fault.Is(err, fault.Unavailable) {
 			t.Errorf("lack %v, error %v", lack, err)
 		}
 	})
@@ -118,7 +118,7 @@ func TestSilenceChoosesNoWorkflow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				if lack, err := new(app).workersLack(t.Context(), tc.worker, api.TypeApplyCluster); lack != tc.lack || fault.KindOf(err) != tc.want {
+				if lack, err := quietApp().queue.workersLack(t.Context(), tc.worker, api.TypeApplyCluster); lack != tc.lack || fault.KindOf(err) != tc.want {
 					t.Errorf("lack %v, error %v", lack, err)
 				}
 			})

@@ -58,14 +58,14 @@ func isIdle(ctx context.Context, t client.Client, taskQueue string) bool {
 }
 
 // noAnswerReason returns why a workflow gives no answer, as far as that is known.
-func (a *app) noAnswerReason(ctx context.Context, t client.Client, id string, err error) string {
-	if s := a.strandedRun(ctx, t, id); s.misplaced() {
+func (q *taskQueue) noAnswerReason(ctx context.Context, t client.Client, id string, err error) string {
+	if s := q.strandedRun(ctx, t, id); s.misplaced() {
 		return s.problem().String()
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	d, _ := t.DescribeWorkflowExecution(ctx, id, "")
-	queue := cmp.Or(d.GetWorkflowExecutionInfo().GetTaskQueue(), a.cfg.TaskQueue)
+	queue := cmp.Or(d.GetWorkflowExecutionInfo().GetTaskQueue(), q.name())
 	if why := noWorkers(ctx, t, queue); why != "" {
 		return why
 	}
@@ -74,9 +74,9 @@ func (a *app) noAnswerReason(ctx context.Context, t client.Client, id string, er
 
 // watched is the workflow for which a command waits.
 type watched struct {
-	a  *app
-	t  client.Client
-	id string
+	queue *taskQueue
+	t     client.Client
+	id    string
 }
 
 // silence returns why a query got no answer.
@@ -86,14 +86,14 @@ func (w watched) silence(ctx context.Context, err error) string {
 	if _, err := w.t.DescribeWorkflowExecution(asking, w.id, ""); err != nil && !ended(err) {
 		return "Temporal does not answer (" + temporalMessage(err).Error() + "); this command waits until it is back, and Ctrl-C only stops waiting"
 	}
-	return w.a.noAnswerReason(ctx, w.t, w.id, err)
+	return w.queue.noAnswerReason(ctx, w.t, w.id, err)
 }
 
 // obstacles returns the runs without a worker: the watched one, and others of its cluster, for which it may wait. The error says
 // that waiting is useless.
 func (w watched) obstacles(ctx context.Context) ([]string, error) {
 	var out []string
-	switch s := w.a.strandedRun(ctx, w.t, w.id); {
+	switch s := w.queue.strandedRun(ctx, w.t, w.id); {
 	case s.mistaken():
 		return nil, s.err(fault.Unavailable, "wait for "+w.id)
 	case s.misplaced():
@@ -101,7 +101,7 @@ func (w watched) obstacles(ctx context.Context) ([]string, error) {
 	case s != nil && s.unbegun && s.id == cluster.LifecycleID(clusterOfID(s.id)): // the task queue of this command may be the wrong one
 		out = append(out, "no worker runs on task queue "+s.queue+"; the run has changed nothing; "+s.problem().Do)
 	}
-	for _, s := range w.a.misplacedRuns(ctx, w.t, idsOf(clusterOfID(w.id))) {
+	for _, s := range w.queue.misplacedRuns(ctx, w.t, idsOf(clusterOfID(w.id))) {
 		if s.id != w.id {
 			out = append(out, s.problem().String())
 		}

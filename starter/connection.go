@@ -1,0 +1,132 @@
+package starter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/user"
+	"strings"
+	"time"
+
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/contrib/envconfig"
+	"go.temporal.io/sdk/converter"
+	"go.temporal.io/sdk/log"
+	"google.golang.org/grpc"
+
+	"github.com/ichor-project/ichor/internal/codec"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets/resolve"
+)
+
+// connection connects to Temporal, and decodes what runs have stored there.
+type connection struct {
+	cfg         *config
+	ui          *console
+	dialOptions []grpc.DialOption
+	// payloads decodes the payloads of workflows. It is set by dial.
+	payloads converter.DataConverter
+	// namespace is that of Temporal, from whichever setting. It is set by dial.
+	namespace string
+}
+
+// dialTimeout bounds the first contact with Temporal.
+const dialTimeout = 10 * time.Second
+
+// dial connects to Temporal with the settings of the temporal CLI, and with
+// payload encryption if keys are configured. The caller closes the client.
+func (conn *connection) dial(ctx context.Context) (client.Client, error) {
+	opts, err := envconfig.LoadClientOptions(envconfig.LoadClientOptionsRequest{ConfigFileProfile: conn.cfg.Profile})
+	if err != nil {
+		return nil, usageError{fmt.Errorf("the settings of Temporal: %w", err)}
+	}
+	if conn.cfg.Address != "" {
+		opts.HostPort = conn.cfg.Address
+	}
+	if conn.cfg.Namespace != "" {
+		opts.Namespace = conn.cfg.Namespace
+	}
+	if l := conn.cfg.local; l != nil {
+		if opts.HostPort, err = l.address(); err != nil {
+			return nil, err
+		}
+		l.warnIfOutdated(conn.ui.err, conn.ui.specFile != "")
+	}
+	if opts.HostPort == "" {
+		opts.HostPort = client.DefaultHostPort
+	}
+	opts.Identity = identity()
+	opts.ConnectionOptions.DialOptions = append(opts.ConnectionOptions.DialOptions, conn.dialOptions...)
+	opts.Logger = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
+	keys, err := codec.LoadKeys(ctx, resolve.New(resolve.Options{}), conn.cfg.codecKeys())
+	if err != nil {
+		return nil, err
+	}
+	if err := codec.ClientOptions(&opts, keys); err != nil {
+		return nil, err
+	}
+	conn.payloads, conn.namespace = opts.DataConverter, cmp.Or(opts.Namespace, client.DefaultNamespace)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	c, err := client.DialContext(ctx, opts)
+	if err != nil {
+		return nil, fault.New(fault.Unavailable, "reach Temporal at "+opts.HostPort, "%v. %s", temporalMessage(err), conn.cfg.startHint())
+	}
+	return c, nil
+}
+
+// dialRun connects to Temporal and describes the latest lifecycle run of a cluster.
+// The caller closes the client.
+func (conn *connection) dialRun(ctx context.Context, name string) (client.Client, *lifecycle, error) {
+	t, err := conn.dial(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	l, err := describe(ctx, t, name)
+	if err != nil {
+		t.Close()
+		return nil, nil, err
+	}
+	return t, l, nil
+}
+
+// identity is the name of this client in the Temporal UI.
+func identity() string {
+	host, err := os.Hostname()
+	if err != nil {
+		host = "unknown"
+	}
+	return fmt.Sprintf("ichor@%s/%d", host, os.Getpid())
+}
+
+// currentUser is the author of requests, for messages such as "paused by …".
+func currentUser() string {
+	u, err := user.Current()
+	if err != nil {
+		return ""
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		return u.Username
+	}
+	return u.Username + "@" + host
+}
+
+// temporalMessage is an error of Temporal without the layers of gRPC.
+//
+// Vendor text: it only shortens what is shown.
+func temporalMessage(err error) error {
+	text := err.Error()
+	var svc serviceerror.ServiceError
+	if errors.As(err, &svc) {
+		text = svc.Status().Message()
+	}
+	if _, desc, ok := strings.Cut(text, "desc = "); ok {
+		text = strings.TrimPrefix(strings.Trim(desc, "\""), "transport: Error while dialing: ")
+	}
+	return errors.New(text)
+}

@@ -1,0 +1,91 @@
+package starter
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// console is the terminal of a command: its output, and the questions that it asks.
+type console struct {
+	in       io.Reader
+	out, err io.Writer
+	getenv   func(string) string
+	// format points to the setting of the output format.
+	format *string
+	// specFile is the file that a command reads; for messages.
+	specFile string
+	// isStrategy is true if the file is the strategy of an upgrade and no spec.
+	isStrategy bool
+}
+
+func (ui *console) isJSON() bool { return *ui.format == outputJSON }
+
+// printJSON prints one document for machines.
+func (ui *console) printJSON(v any) error {
+	enc := json.NewEncoder(ui.out)
+	enc.SetIndent("", "  ")
+	enc.SetEscapeHTML(false)
+	return enc.Encode(v)
+}
+
+// printResult is the last line of a stream of JSON.
+func (ui *console) printResult(v any) error {
+	return json.NewEncoder(ui.out).Encode(map[string]any{"event": "result", "result": v})
+}
+
+func (ui *console) started(name, runID string) error {
+	if ui.isJSON() {
+		return ui.printJSON(map[string]string{"cluster": name, "workflowID": cluster.LifecycleID(name), "runID": runID})
+	}
+	fmt.Fprintf(ui.out, "Started %s (run %s); watch it with: ichor watch %s\n", cluster.LifecycleID(name), runID, name)
+	return nil
+}
+
+// confirmed asks for a name before something is deleted for good. Without a terminal only --yes confirms.
+func (ui *console) confirmed(op, text, name string) error {
+	if !ui.isInteractive() {
+		return usageError{fmt.Errorf("%s: %s Standard input is not a terminal; confirm with --yes", op, text)}
+	}
+	fmt.Fprint(ui.err, text+" Type its name to confirm: ")
+	line, err := bufio.NewReader(ui.in).ReadString('\n')
+	if strings.TrimSpace(line) != name || err != nil {
+		return fault.New(fault.Unsafe, op, "not confirmed; nothing was done")
+	}
+	return nil
+}
+
+// isInteractive reports whether a person can answer questions.
+func (ui *console) isInteractive() bool {
+	in, ok := ui.in.(interface{ Fd() uintptr })
+	return ok && isTerminal(in)
+}
+
+func isTerminal(f interface{ Fd() uintptr }) bool { return term.IsTerminal(int(f.Fd())) }
+
+// terminal reports whether w is a screen on which lines can be redrawn.
+func terminal(w io.Writer) (*os.File, bool) {
+	if c, ok := w.(cleanWriter); ok {
+		w = c.Writer
+	}
+	f, ok := w.(*os.File)
+	return f, ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb"
+}
+
+func (ui *console) specName() string {
+	switch ui.specFile {
+	case "":
+		return "the spec"
+	case "-":
+		return "standard input"
+	}
+	return ui.specFile
+}
