@@ -108,7 +108,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 	if err != nil {
 		return err
 	}
-	in.Shrink, in.Prune = p.shrinks(), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
+	in.Shrink, in.Prune = shrinks(p.Changes), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
 	u.configs = p.Configs
 	return u.apply(ctx, a, t, st, rec, l, in)
 }
@@ -228,7 +228,7 @@ func (ui *console) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 	}
 	ends := p.Supersedes != "" || prune && len(p.Removed) > 0
 	switch {
-	case yes || len(p.Create)+len(p.Addons) == 0 && !p.hasEffects() && !ends && !p.asksForDrift(ui.isInteractive()):
+	case yes || len(p.Create)+len(p.Addons) == 0 && !hasEffects(p.Changes) && !ends && !asksForDrift(p.Drift, ui.isInteractive()):
 		return nil
 	case len(p.Create) > 0:
 		return ui.confirmed("apply "+ui.specName(), fmt.Sprintf("This creates cluster %q.", p.Cluster), p.Cluster)

@@ -333,7 +333,7 @@ func (p planAnswer) printContent(out io.Writer) error {
 	printObjectChanges(out, p.addonsTitle(), p.Addons)
 	printNeeds(out, p)
 	printRemoved(out, p.Removed)
-	p.printDrift(out)
+	printDrift(out, p.Drift)
 	printRefusals(out, "Problems", p.Problems)
 	printRefusals(out, "Warnings", p.Warnings)
 	p.printUnknown(out)

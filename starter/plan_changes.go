@@ -75,13 +75,13 @@ func (p *planAnswer) markWaiting() {
 }
 
 // hasEffects reports whether a changed field does more than change the record.
-func (p planAnswer) hasEffects() bool {
-	return slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool { return c.Effect != plan.EffectNone })
+func hasEffects(changes []plan.FieldChange) bool {
+	return slices.ContainsFunc(changes, func(c plan.FieldChange) bool { return c.Effect != plan.EffectNone })
 }
 
-// shrinks reports whether a plan deletes machines of groups beyond their max.
-func (p planAnswer) shrinks() bool {
-	return slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool {
+// shrinks reports whether changed fields delete machines of groups beyond their max.
+func shrinks(changes []plan.FieldChange) bool {
+	return slices.ContainsFunc(changes, func(c plan.FieldChange) bool {
 		return c.Effect == plan.EffectDelete && strings.HasPrefix(c.Field, "spec.nodeGroups[") && strings.HasSuffix(c.Field, "].max")
 	})
 }

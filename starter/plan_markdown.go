@@ -50,7 +50,7 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 			disrupts.line("%s", d.String())
 		}
 	}
-	p.printDrift(drifted)
+	printDrift(drifted, p.Drift)
 	p.diffConfigs(configs, disrupts)
 	p.diffObjects(objects, disrupts)
 	printNeeds(needs, p)

@@ -121,14 +121,14 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 func isCorrected(d plan.Difference) bool { return d.Correctable || d.Remedy == plan.RemedyApply }
 
 // asksForDrift reports whether drift is a reason to ask. Scripts need consent only for what people may have wanted, and may reboot nodes.
-func (p planAnswer) asksForDrift(interactive bool) bool {
-	return slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return isCorrected(d) && (interactive || d.Blocks) })
+func asksForDrift(found []plan.Difference, interactive bool) bool {
+	return slices.ContainsFunc(found, func(d plan.Difference) bool { return isCorrected(d) && (interactive || d.Blocks) })
 }
 
 // printDrift lists the differences that apply puts right, and the others with their remedies.
-func (p planAnswer) printDrift(out io.Writer) {
+func printDrift(out io.Writer, found []plan.Difference) {
 	var corrected, others []plan.Refusal
-	for _, d := range p.Drift {
+	for _, d := range found {
 		if isCorrected(d) {
 			corrected = append(corrected, plan.Refusal{Field: d.Where, Reason: d.What})
 		} else {

@@ -76,7 +76,7 @@ type state struct {
 	// unmet is what the last run has left, if that was an apply.
 	unmet []problem
 	// misplaced are the cluster's runs that wait on a task queue without a worker for them.
-	misplaced []*stranded
+	misplaced strandedRuns
 }
 
 func newStatus(a *app) *cobra.Command {

@@ -43,7 +43,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 		return clusterOfID(id) != name && (unlocked || !strings.HasPrefix(id, "image/"))
 	})
 	s.misplaced = a.queue.misplacedOf(ctx, t, slices.Concat(foreign, groups, []string{cluster.LifecycleID(name)}))
-	groups = slices.DeleteFunc(slices.Clone(groups), s.isMisplaced)
+	groups = slices.DeleteFunc(slices.Clone(groups), s.misplaced.has)
 	// The cluster may have its workers on another task queue than that of this command.
 	servedThere := l != nil && l.queue != a.cfg.TaskQueue && !isIdle(ctx, t, l.queue)
 	if !servedThere {
@@ -55,17 +55,12 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 		return
 	}
 	if l != nil && (servedThere || l.queue == a.cfg.TaskQueue) && !l.ChangedNothing && (l.Running || !s.brief) &&
-		!s.isMisplaced(cluster.LifecycleID(name)) {
+		!s.misplaced.has(cluster.LifecycleID(name)) {
 		s.queryRun(ctx, t, *l)
 	}
 	s.queryGroups(ctx, a, t, groups)
 	s.addRepairs(ctx, t)
 	s.querySteps(ctx, t)
-}
-
-// isMisplaced reports whether a workflow would answer no query.
-func (s *state) isMisplaced(id string) bool {
-	return slices.ContainsFunc(s.misplaced, func(m *stranded) bool { return m.id == id })
 }
 
 // queryRun adds the progress of the last run, and the status of a running upgrade.

@@ -31,7 +31,7 @@ func (s *state) addRefused(ctx context.Context, t client.Client) {
 			}
 		}
 	}
-	all = slices.DeleteFunc(all, func(r refusals) bool { return s.isMisplaced(r.Workflow) })
+	all = slices.DeleteFunc(all, func(r refusals) bool { return s.misplaced.has(r.Workflow) })
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var wg sync.WaitGroup

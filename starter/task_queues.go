@@ -3,6 +3,7 @@ package starter
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	enumspb "go.temporal.io/api/enums/v1"
@@ -32,6 +33,14 @@ type stranded struct {
 	refused bool
 	// unbegun says that the history proves that the workflow has done nothing.
 	unbegun bool
+}
+
+// strandedRuns are runs that would answer no query.
+type strandedRuns []*stranded
+
+// has reports whether one of the runs has a workflow id.
+func (all strandedRuns) has(id string) bool {
+	return slices.ContainsFunc(all, func(s *stranded) bool { return s.id == id })
 }
 
 // strandedRun returns the open run of a workflow id if no worker continues it. It is nil also if Temporal does not say.
@@ -136,13 +145,13 @@ func clusterOfID(id string) string {
 func idsOf(name string) []string { return []string{"cluster/" + name + "/", "image/"} }
 
 // misplacedRuns returns the misplaced runs with the known ids, and those on other task queues whose ids begin with one of the prefixes.
-func (q *taskQueue) misplacedRuns(ctx context.Context, t client.Client, prefixes []string, known ...string) []*stranded {
+func (q *taskQueue) misplacedRuns(ctx context.Context, t client.Client, prefixes []string, known ...string) strandedRuns {
 	return q.misplacedOf(ctx, t, append(q.foreignRuns(ctx, t, prefixes), known...))
 }
 
 // misplacedOf returns the misplaced runs with these workflow ids.
-func (q *taskQueue) misplacedOf(ctx context.Context, t client.Client, ids []string) []*stranded {
-	var out []*stranded
+func (q *taskQueue) misplacedOf(ctx context.Context, t client.Client, ids []string) strandedRuns {
+	var out strandedRuns
 	for _, id := range distinct(ids) {
 		if s := q.strandedOn(ctx, t, id, false); s.misplaced() {
 			out = append(out, s)
