@@ -413,6 +413,7 @@ linters:
             - github.com/ichor-project/ichor/activities$
             - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/connect$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/secrets
             - github.com/ichor-project/ichor/workflows/api$

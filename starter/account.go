@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -57,7 +58,7 @@ func runAccountCheck(ctx context.Context, t client.Client, taskQueue string, in 
 		ID: out.id, TaskQueue: taskQueue, WorkflowExecutionTimeout: accountCheckTimeout, StaticSummary: what,
 	}, api.TypeCheckAccount, in)
 	if err != nil {
-		return out, temporalFault(op, err)
+		return out, connect.CLI.Fault(op, err)
 	}
 	err = outcome(ctx, run, &out.CheckAccountResult)
 	if ctx.Err() != nil && !errors.Is(ctx.Err(), context.Canceled) {

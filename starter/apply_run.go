@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -98,7 +99,7 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 	defer cancel()
 	var r api.ApplyResult
 	if err := t.GetWorkflow(ctx, cluster.LifecycleID(name), runID).Get(ctx, &r); err != nil {
-		return nil, temporalFault("ask what the last apply has left", err)
+		return nil, connect.CLI.Fault("ask what the last apply has left", err)
 	}
 	var out []problem
 	for _, d := range plan.Unmet(r.Differences) {

@@ -13,6 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -102,7 +103,7 @@ func (rc *runControl) supersede(ctx context.Context, t client.Client, p planAnsw
 		return rc.locked(ctx, t, name, run.RunID)
 	}
 	if err := t.CancelWorkflow(ctx, id, run.RunID); err != nil && !ended(err) {
-		return temporalFault("cancel "+run.Type, err)
+		return connect.CLI.Fault("cancel "+run.Type, err)
 	}
 	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, cancelEffects[run.runsAs()])
 	ending := singleRun{t.GetWorkflow(ctx, id, run.RunID)}

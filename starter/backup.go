@@ -15,6 +15,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -57,7 +58,7 @@ func (a *app) backUp(ctx context.Context, name string) error {
 		WorkflowIDConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING, // a running backup will do
 	}, kind, in)
 	if err != nil {
-		return temporalFault("start "+kind, err)
+		return connect.CLI.Fault("start "+kind, err)
 	}
 	var out api.BackupResult
 	working := func(ctx context.Context) (api.Progress, error) {

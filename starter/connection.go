@@ -3,15 +3,12 @@ package starter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/user"
-	"strings"
 	"time"
 
-	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/contrib/envconfig"
 	"go.temporal.io/sdk/converter"
@@ -19,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/codec"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 )
@@ -74,7 +72,7 @@ func (conn *connection) dial(ctx context.Context) (client.Client, error) {
 	defer cancel()
 	c, err := client.DialContext(ctx, opts)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "reach Temporal at "+opts.HostPort, "%v. %s", temporalMessage(err), conn.cfg.startHint())
+		return nil, fault.New(fault.Unavailable, "reach Temporal at "+opts.HostPort, "%v. %s", connect.Message(err), conn.cfg.startHint())
 	}
 	return c, nil
 }
@@ -114,19 +112,4 @@ func currentUser() string {
 		return u.Username
 	}
 	return u.Username + "@" + host
-}
-
-// temporalMessage is an error of Temporal without the layers of gRPC.
-//
-// Vendor text: it only shortens what is shown.
-func temporalMessage(err error) error {
-	text := err.Error()
-	var svc serviceerror.ServiceError
-	if errors.As(err, &svc) {
-		text = svc.Status().Message()
-	}
-	if _, desc, ok := strings.Cut(text, "desc = "); ok {
-		text = strings.TrimPrefix(strings.Trim(desc, "\""), "transport: Error while dialing: ")
-	}
-	return errors.New(text)
 }

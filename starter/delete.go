@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -107,7 +108,7 @@ func (a *app) deletion(
 func (rc *runControl) stopForDeletion(ctx context.Context, t client.Client, name string, held *lifecycle) (undone bool, err error) {
 	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s) and waiting until it has stopped.\n", held.Type, held.RunID)
 	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), held.RunID); err != nil && !ended(err) {
-		return false, temporalFault("cancel "+held.Type, err)
+		return false, connect.CLI.Fault("cancel "+held.Type, err)
 	}
 	switch text, err := rc.queue.endUnbegun(ctx, t, name, held.RunID); {
 	case err != nil:

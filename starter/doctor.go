@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -158,13 +159,13 @@ func (e *doctor) temporal(ctx context.Context, t client.Client) {
 	defer cancel()
 	info, err := t.WorkflowService().GetSystemInfo(ctx, &workflowservice.GetSystemInfoRequest{})
 	if err != nil {
-		e.problem("Temporal", temporalFault("ask the server", err).Error(), "check that this is the address of Temporal's frontend: --address HOST:PORT")
+		e.problem("Temporal", connect.CLI.Fault("ask the server", err).Error(), "check that this is the address of Temporal's frontend: --address HOST:PORT")
 	} else {
 		e.ok("Temporal", "answers, server %s", cmp.Or(info.GetServerVersion(), "of unknown version"))
 	}
 	namespace := e.app.temporal.namespace
 	if _, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{PageSize: 1}); err != nil {
-		f := temporalFault("list workflows", err)
+		f := connect.CLI.Fault("list workflows", err)
 		remedy := "create it: temporal operator namespace create --namespace " + namespace + ", or use another: --namespace NAME"
 		if fault.Is(f, fault.Unauthorized) {
 			remedy = "give these credentials permission to read and to start workflows in the namespace " + namespace
@@ -178,7 +179,7 @@ func (e *doctor) temporal(ctx context.Context, t client.Client) {
 		PageSize: 1, Query: fmt.Sprintf("%s = 'x' AND %s = 'x' AND %s = 'x' AND %s = 'x'",
 			api.AttrKind.GetName(), api.AttrCluster.GetName(), api.AttrPhase.GetName(), api.AttrCloud.GetName()),
 	}); err != nil {
-		e.problem("search attributes", temporalFault("search workflows", err).Error(), "start ichor-worker, which adds them")
+		e.problem("search attributes", connect.CLI.Fault("search workflows", err).Error(), "start ichor-worker, which adds them")
 		return
 	}
 	e.ok("search attributes", "exist")
@@ -192,7 +193,7 @@ func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) b
 	}
 	d, err := t.DescribeTaskQueue(ctx, e.app.cfg.TaskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
 	if err != nil {
-		e.problem("worker", temporalFault("ask for workers", err).Error(), "give these credentials permission to read task queues")
+		e.problem("worker", connect.CLI.Fault("ask for workers", err).Error(), "give these credentials permission to read task queues")
 		return false
 	}
 	var versions, stores []string

@@ -16,6 +16,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -109,7 +110,7 @@ func (a upgradeCommands) checkDrift(ctx context.Context, t client.Client, name s
 		StaticSummary:         name + ": compare the cluster with its record",
 	}, api.TypeCheckDrift, api.CheckDriftInput{Cluster: name, Within: cluster.Duration(within)})
 	if err != nil {
-		return r, temporalFault("start "+api.TypeCheckDrift, err)
+		return r, connect.CLI.Fault("start "+api.TypeCheckDrift, err)
 	}
 	err = outcomeWithin(ctx, limit, run, &r)
 	if err != nil && ctx.Err() != nil {

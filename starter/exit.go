@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -111,7 +112,7 @@ func exitCode(err error) int {
 	if fault.Is(err, fault.Invalid) {
 		return exitUsage // not the spec: a setting, such as the store's URL
 	}
-	if code := callCode(err); code == codes.DeadlineExceeded || code == codes.ResourceExhausted || code == codes.Unauthenticated {
+	if code := connect.Code(err); code == codes.DeadlineExceeded || code == codes.ResourceExhausted || code == codes.Unauthenticated {
 		return codeOf(kindOf(err), exitUnavailable)
 	}
 	return codeOf(fault.KindOf(err), exitFailed)

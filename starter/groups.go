@@ -15,6 +15,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -108,7 +109,7 @@ func runningGroups(ctx context.Context, t client.Client, only string) ([]groupNa
 	for page := []byte(nil); ; {
 		r, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: query, NextPageToken: page})
 		if err != nil {
-			return nil, temporalFault("list node groups", err)
+			return nil, connect.CLI.Fault("list node groups", err)
 		}
 		for _, e := range r.GetExecutions() {
 			parts := strings.Split(e.GetExecution().GetWorkflowId(), "/")
@@ -194,7 +195,7 @@ func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupN
 	}
 	v, merr := a.groupFromMemo(ctx, t, g)
 	if merr != nil {
-		return v, temporalFault("ask group "+g.String(), err)
+		return v, connect.CLI.Fault("ask group "+g.String(), err)
 	}
 	v.Stale = "the group does not answer: " + a.queue.noAnswerReason(ctx, t, g.workflowID(), err)
 	return v, nil

@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -45,7 +46,7 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 		StaticSummary: name + ": test notifications",
 	}, api.TypeSendNotices, api.SendNoticesInput{Cluster: name, Test: true})
 	if err != nil {
-		return temporalFault("start "+api.TypeSendNotices, err)
+		return connect.CLI.Fault("start "+api.TypeSendNotices, err)
 	}
 	var r api.SendNoticesResult
 	if err := runFailure(outcomeWithin(ctx, planTimeout, run, &r)); err != nil {

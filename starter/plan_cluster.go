@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -33,7 +34,7 @@ func (a upgradeCommands) planCluster(ctx context.Context, t client.Client, in ap
 		StaticSummary:         in.Cluster + ": " + upgradeSummary(in),
 	}, api.TypePlanCluster, in)
 	if err != nil {
-		return r, temporalFault("start "+api.TypePlanCluster, err)
+		return r, connect.CLI.Fault("start "+api.TypePlanCluster, err)
 	}
 	ask := func(ctx context.Context) (api.Progress, error) {
 		return answerOf[api.Progress](ctx, t, run.GetID(), run.GetRunID(), api.QueryProgress)
@@ -69,7 +70,7 @@ func answerOf[T any](ctx context.Context, t client.Client, id, runID, query stri
 	defer cancel()
 	v, err := t.QueryWorkflow(ctx, id, runID, query)
 	if err != nil {
-		return out, temporalFault("ask for "+query, err)
+		return out, connect.CLI.Fault("ask for "+query, err)
 	}
 	return out, v.Get(&out)
 }

@@ -13,6 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -138,7 +139,7 @@ func (a *app) resumeBlocked(ctx context.Context, t client.Client, name string, r
 		case err == nil:
 			told++
 		case !ended(err):
-			return told, paused, temporalFault("resume "+id, err)
+			return told, paused, connect.CLI.Fault("resume "+id, err)
 		}
 	}
 	return told, paused, nil
@@ -150,7 +151,7 @@ func blockingWorkflows(ctx context.Context, t client.Client, name string, rec cl
 	var out []string
 	d, err := t.DescribeWorkflowExecution(ctx, cluster.LifecycleID(name), "")
 	if err != nil && !ended(err) {
-		return nil, temporalFault("look for runs of cluster "+name, err)
+		return nil, connect.CLI.Fault("look for runs of cluster "+name, err)
 	}
 	for _, child := range d.GetPendingChildren() {
 		if kind := child.GetWorkflowTypeName(); kind == api.TypeHoldImage || kind == api.TypeUpgradeNode {
@@ -168,7 +169,7 @@ func blockingWorkflows(ctx context.Context, t client.Client, name string, rec cl
 			return out, nil // standard visibility without lists by type; the children are known anyhow
 		}
 		if err != nil {
-			return nil, temporalFault("look for imports of the image, and work on nodes", err)
+			return nil, connect.CLI.Fault("look for imports of the image, and work on nodes", err)
 		}
 		for _, e := range r.GetExecutions() {
 			id := e.GetExecution().GetWorkflowId()

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -47,10 +48,10 @@ func (rc *runControl) start(ctx context.Context, c client.Client, name, kind, su
 		return run, nil
 	case errors.As(err, &started):
 		return nil, rc.locked(ctx, c, name, started.RunId)
-	case callCode(err) == codes.DeadlineExceeded, callCode(err) == codes.Unavailable:
-		return nil, fmt.Errorf("%w; the run may have started anyway, see: ichor watch %s", temporalFault("start "+kind, err), name)
+	case connect.Code(err) == codes.DeadlineExceeded, connect.Code(err) == codes.Unavailable:
+		return nil, fmt.Errorf("%w; the run may have started anyway, see: ichor watch %s", connect.CLI.Fault("start "+kind, err), name)
 	}
-	return nil, temporalFault("start "+kind, err)
+	return nil, connect.CLI.Fault("start "+kind, err)
 }
 
 // locked returns the error for a held lock. It names the run that holds it, if that is known.

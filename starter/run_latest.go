@@ -10,9 +10,9 @@ import (
 	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
-	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -73,7 +73,7 @@ func describe(ctx context.Context, c client.Client, name string) (*lifecycle, er
 		return nil, nil
 	}
 	if err != nil {
-		return nil, temporalFault("look for runs of cluster "+name, err)
+		return nil, connect.CLI.Fault("look for runs of cluster "+name, err)
 	}
 	l := lifecycleOf(d.GetWorkflowExecutionInfo())
 	l.children = d.GetPendingChildren()
@@ -88,7 +88,7 @@ func (l *lifecycle) readEnd(ctx context.Context, c client.Client, name string) e
 	err := runFailure(c.GetWorkflow(ctx, id, l.RunID).Get(ctx, nil))
 	failure, failed := errors.AsType[*runError](err)
 	if !failed {
-		return temporalFault("ask how the last run ended", err)
+		return connect.CLI.Fault("ask how the last run ended", err)
 	}
 	began := beginningOf(ctx, c, id, l.RunID)
 	l.Failure, l.ChangedNothing = failure.Error(), began.never || began.reset && failure.Kind == fault.Conflict
@@ -96,34 +96,6 @@ func (l *lifecycle) readEnd(ctx context.Context, c client.Client, name string) e
 		l.Failure = "no worker began it on task queue " + l.queue
 	}
 	return nil
-}
-
-// temporalFault gives an error of Temporal's API a kind and one line.
-func temporalFault(op string, err error) error {
-	if err == nil {
-		return nil
-	}
-	kind := fault.Internal
-	var unavailable *serviceerror.Unavailable
-	var denied *serviceerror.PermissionDenied
-	var namespace *serviceerror.NamespaceNotFound
-	var deadline *serviceerror.DeadlineExceeded
-	switch {
-	case errors.Is(err, context.Canceled):
-		return err
-	case api.LacksSearchAttributes(err):
-		return fault.New(fault.Unavailable, op, "the namespace has no search attributes of Ichor; start ichor-worker, which adds them")
-	case errors.As(err, &denied), callCode(err) == codes.Unauthenticated:
-		kind = fault.Unauthorized
-	case errors.As(err, &unavailable), errors.As(err, &deadline), errors.Is(err, context.DeadlineExceeded), errors.As(err, &namespace),
-		callCode(err) == codes.ResourceExhausted:
-		kind = fault.Unavailable
-	}
-	text := temporalMessage(err).Error()
-	if errors.As(err, &deadline) || errors.Is(err, context.DeadlineExceeded) {
-		text = "no answer in time"
-	}
-	return fault.New(kind, op, "%s", text)
 }
 
 // progressOf asks a lifecycle run how far it is. It needs a worker, also for
@@ -134,7 +106,7 @@ func progressOf(ctx context.Context, c client.Client, name, runID string) (api.P
 	defer cancel()
 	v, err := c.QueryWorkflow(ctx, cluster.LifecycleID(name), runID, api.QueryProgress)
 	if err != nil {
-		return p, temporalFault("ask for progress", err)
+		return p, connect.CLI.Fault("ask for progress", err)
 	}
 	return p, v.Get(&p)
 }

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/temporal"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -19,12 +17,12 @@ import (
 func outcome(ctx context.Context, run client.WorkflowRun, result any) error {
 	for {
 		err := run.Get(ctx, result)
-		switch code := callCode(err); code {
+		switch code := connect.Code(err); code {
 		case codes.OK:
 			return err
 		case codes.NotFound, codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument, codes.FailedPrecondition:
 			return fault.New(fault.Unavailable, "wait for workflow "+run.GetID(),
-				"cannot read the run's result from Temporal (%v); it may still be running, see: ichor status", temporalMessage(err))
+				"cannot read the run's result from Temporal (%v); it may still be running, see: ichor status", connect.Message(err))
 		}
 		select {
 		case <-ctx.Done():
@@ -40,24 +38,7 @@ func outcomeWithin(ctx context.Context, limit time.Duration, run client.Workflow
 	defer cancel()
 	err := outcome(ctx, run, result)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return temporalFault("wait for workflow "+run.GetID(), ctx.Err())
+		return connect.CLI.Fault("wait for workflow "+run.GetID(), ctx.Err())
 	}
 	return err
-}
-
-// callCode returns why a call to Temporal has failed. It is OK for all other errors, also for that of a run.
-func callCode(err error) codes.Code {
-	if _, ofRun := errors.AsType[*temporal.WorkflowExecutionError](err); ofRun {
-		return codes.OK
-	}
-	if svc, ok := errors.AsType[serviceerror.ServiceError](err); ok {
-		return svc.Status().Code()
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		return codes.DeadlineExceeded
-	}
-	if s, ok := status.FromError(err); ok {
-		return s.Code()
-	}
-	return codes.OK
 }

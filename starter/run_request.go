@@ -16,6 +16,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -155,7 +156,7 @@ func (rc *runControl) sendUpdate(ctx context.Context, t client.Client, u updateR
 				return why
 			}
 		default:
-			return temporalFault(u.op+" "+u.receiver, err)
+			return connect.CLI.Fault(u.op+" "+u.receiver, err)
 		}
 		if sleep(waiting, retryAfter) {
 			continue

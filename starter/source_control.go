@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -65,7 +66,7 @@ func newSourcePause(a sourceCommands) *cobra.Command {
 			note := strings.TrimSpace("paused by " + currentUser() + " " + *reason)
 			err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Pause(ctx, client.SchedulePauseOptions{Note: note})
 			if err != nil {
-				return temporalFault("pause source "+name, err)
+				return connect.CLI.Fault("pause source "+name, err)
 			}
 			return a.done(name, "Source %s is paused.", name)
 		})
@@ -103,7 +104,7 @@ new history with --commit.`,
 		return a.withSource(ctx, name, func(t client.Client, st *store.Store, src cluster.GitSource) error {
 			err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Unpause(ctx, client.ScheduleUnpauseOptions{Note: "resumed by " + currentUser()})
 			if err != nil && !missing(err) {
-				return temporalFault("resume source "+name, err)
+				return connect.CLI.Fault("resume source "+name, err)
 			}
 			if err := a.request(ctx, t, st, src, cluster.SourceRequest{Retry: true, Commit: *commit}); err != nil {
 				return err
@@ -124,7 +125,7 @@ func newSourceRemove(a sourceCommands) *cobra.Command {
 			ctx, name := cmd.Context(), args[0]
 			return a.withSource(ctx, name, func(t client.Client, st *store.Store, _ cluster.GitSource) error {
 				if err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Delete(ctx); err != nil && !missing(err) {
-					return temporalFault("remove the schedule of source "+name, err)
+					return connect.CLI.Fault("remove the schedule of source "+name, err)
 				}
 				if err := st.DeleteSource(ctx, name); err != nil {
 					return err

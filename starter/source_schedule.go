@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -31,7 +32,7 @@ func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, nam
 		ID: id, Note: "syncs the Git source " + name, Spec: times, Action: action, TriggerImmediately: true,
 	})
 	if !errors.Is(err, temporal.ErrScheduleAlreadyRunning) {
-		return temporalFault(op, err)
+		return connect.CLI.Fault(op, err)
 	}
 	handle := schedules.GetHandle(ctx, id)
 	err = handle.Update(ctx, client.ScheduleUpdateOptions{DoUpdate: func(in client.ScheduleUpdateInput) (*client.ScheduleUpdate, error) {
@@ -43,13 +44,13 @@ func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, nam
 		return &client.ScheduleUpdate{Schedule: &next}, nil
 	}})
 	if err != nil {
-		return temporalFault(op, err)
+		return connect.CLI.Fault(op, err)
 	}
 	d, err := handle.Describe(ctx)
 	if err != nil || d.Schedule.State != nil && d.Schedule.State.Paused {
-		return temporalFault(op, err)
+		return connect.CLI.Fault(op, err)
 	}
-	return temporalFault(op, handle.Trigger(ctx, client.ScheduleTriggerOptions{}))
+	return connect.CLI.Fault(op, handle.Trigger(ctx, client.ScheduleTriggerOptions{}))
 }
 
 // schedule is the state of a source's schedule in Temporal.
@@ -70,7 +71,7 @@ func (a sourceCommands) schedule(ctx context.Context, t client.Client, name stri
 		return schedule{Unknown: "Temporal has no schedule for it; make one with: ichor source resume " + name}
 	}
 	if err != nil {
-		return schedule{Unknown: temporalFault("read the schedule", err).Error()}
+		return schedule{Unknown: connect.CLI.Fault("read the schedule", err).Error()}
 	}
 	out := schedule{Paused: d.Schedule.State != nil && d.Schedule.State.Paused}
 	if recent := d.Info.RecentActions; len(recent) > 0 {

@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -66,7 +67,7 @@ func (s *state) queryBackups(ctx context.Context, t client.Client) {
 		s.Backup.none = true
 		return
 	case err != nil:
-		s.Unknown = append(s.Unknown, "schedule of backups: "+temporalMessage(err).Error())
+		s.Unknown = append(s.Unknown, "schedule of backups: "+connect.Message(err).Error())
 		return
 	}
 	if spec := d.Schedule.Spec; spec != nil && len(spec.Intervals) > 0 {

@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -112,7 +113,7 @@ func (s *state) queryGroups(ctx context.Context, a *app, t client.Client, ids []
 		case ended(err):
 			s.addLost(ids[i])
 		default:
-			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: %v", ids[i], temporalMessage(err)))
+			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: %v", ids[i], connect.Message(err)))
 		}
 	}
 }

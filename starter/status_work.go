@@ -20,6 +20,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/codec"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -84,7 +85,7 @@ func (s *state) queryWork(ctx context.Context, t client.Client, payloads convert
 	for i, err := range errs {
 		s.Doing = append(s.Doing, found[i]...)
 		if err != nil && !ended(err) {
-			s.Unknown = append(s.Unknown, temporalFault("ask what "+owners[i].id+" does", err).Error())
+			s.Unknown = append(s.Unknown, connect.CLI.Fault("ask what "+owners[i].id+" does", err).Error())
 		}
 	}
 }

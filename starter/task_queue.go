@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -197,7 +198,7 @@ func (q *taskQueue) endUnbegun(ctx context.Context, t client.Client, name, runID
 		return "", nil
 	}
 	if err := t.TerminateWorkflow(ctx, s.id, s.runID, "canceled before it began"); err != nil && !ended(err) {
-		return "", temporalFault("end "+s.kind, err)
+		return "", connect.CLI.Fault("end "+s.kind, err)
 	}
 	return printable(fmt.Sprintf("%s waited on task queue %s, where no worker started it; it changed nothing and was terminated", s.kind, s.queue)), nil
 }

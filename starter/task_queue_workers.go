@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -22,7 +23,7 @@ const workerPollInterval = 70 * time.Second
 func noWorkers(ctx context.Context, t client.Client, taskQueue string) string {
 	workers, err := listWorkers(ctx, t, taskQueue)
 	if err != nil {
-		return "Temporal does not answer (" + temporalMessage(err).Error() + ")"
+		return "Temporal does not answer (" + connect.Message(err).Error() + ")"
 	}
 	if len(workers) > 0 {
 		return ""
@@ -69,7 +70,7 @@ func (q *taskQueue) noAnswerReason(ctx context.Context, t client.Client, id stri
 	if why := noWorkers(ctx, t, queue); why != "" {
 		return why
 	}
-	return fmt.Sprintf("a worker runs on task queue %s, but there was no answer (%s)", queue, temporalMessage(err))
+	return fmt.Sprintf("a worker runs on task queue %s, but there was no answer (%s)", queue, connect.Message(err))
 }
 
 // watched is the workflow for which a command waits.
@@ -84,7 +85,7 @@ func (w watched) silence(ctx context.Context, err error) string {
 	asking, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if _, err := w.t.DescribeWorkflowExecution(asking, w.id, ""); err != nil && !ended(err) {
-		return "Temporal does not answer (" + temporalMessage(err).Error() + "); this command waits until it is back, and Ctrl-C only stops waiting"
+		return "Temporal does not answer (" + connect.Message(err).Error() + "); this command waits until it is back, and Ctrl-C only stops waiting"
 	}
 	return w.queue.noAnswerReason(ctx, w.t, w.id, err)
 }

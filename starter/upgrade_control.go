@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -205,7 +206,7 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 		if ended(err) {
 			return fault.New(fault.NotFound, "cancel cluster "+name, "the run has just ended")
 		}
-		return temporalFault("cancel "+l.Type, err)
+		return connect.CLI.Fault("cancel "+l.Type, err)
 	}
 	a.store.tellCancel(ctx, name)
 	if text, err := a.queue.endUnbegun(ctx, t, name, l.RunID); err != nil || text != "" {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -21,11 +22,11 @@ func upgradeOf(ctx context.Context, c client.Client, name, runID string) (api.Up
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	v, err := c.QueryWorkflow(ctx, cluster.LifecycleID(name), runID, api.QueryUpgrade)
-	if callCode(err) == codes.FailedPrecondition { // no worker has polled lately
-		return s, fault.New(fault.Unavailable, "ask the upgrade", "%v", temporalMessage(err))
+	if connect.Code(err) == codes.FailedPrecondition { // no worker has polled lately
+		return s, fault.New(fault.Unavailable, "ask the upgrade", "%v", connect.Message(err))
 	}
 	if err != nil {
-		return s, temporalFault("ask the upgrade", err)
+		return s, connect.CLI.Fault("ask the upgrade", err)
 	}
 	err = v.Get(&s)
 	return s, err
@@ -176,7 +177,7 @@ func lastUpgrade(ctx context.Context, c client.Client, name, latest string) stri
 		var r api.UpgradeResult
 		err := runFailure(c.GetWorkflow(ctx, cluster.LifecycleID(name), run).Get(ctx, &r))
 		switch {
-		case ctx.Err() != nil, callCode(err) != codes.OK:
+		case ctx.Err() != nil, connect.Code(err) != codes.OK:
 			return ""
 		case err != nil:
 			return err.Error()

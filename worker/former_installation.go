@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -40,7 +41,7 @@ func (s fencedStore) namespace(ctx context.Context) (string, error) {
 	}
 	out, err := s.temporal.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: info.Namespace})
 	if err != nil {
-		return "", temporalFault("read the id of the namespace", err)
+		return "", connect.Worker.Fault("read the id of the namespace", err)
 	}
 	s.namespaces.Add(info.WorkflowExecution.RunID, out.GetNamespaceInfo().GetId())
 	return out.GetNamespaceInfo().GetId(), nil
@@ -82,7 +83,7 @@ func (s fencedStore) stop(ctx context.Context, ref cluster.Ref, info activity.In
 	for _, run := range []workflow.Execution{{ID: cluster.NoticesID(ref.Name)}, info.WorkflowExecution} {
 		err := s.temporal.TerminateWorkflow(ctx, run.ID, run.RunID, why)
 		if _, ended := errors.AsType[*serviceerror.NotFound](err); err != nil && !ended {
-			return temporalFault("terminate "+run.ID, err)
+			return connect.Worker.Fault("terminate "+run.ID, err)
 		}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -85,7 +86,7 @@ func groupFault(op string, err error) error {
 	if fault.Is(err, fault.NotYet) {
 		return err
 	}
-	return temporalFault(op, err)
+	return connect.Worker.Fault(op, err)
 }
 
 func (g groups) status(ctx context.Context, id string) (api.GroupStatus, error) {
@@ -204,7 +205,7 @@ func (g groups) Claims(ctx context.Context, workflows []string) ([]string, error
 		}
 		s, err := g.status(ctx, id)
 		if err != nil {
-			return nil, temporalFault(op, err)
+			return nil, connect.Worker.Fault(op, err)
 		}
 		for _, m := range s.Members {
 			out = append(out, m.ID)
@@ -246,12 +247,5 @@ func (r runs) info(ctx context.Context, id string) (*workflowpb.WorkflowExecutio
 	if _, absent := errors.AsType[*serviceerror.NotFound](err); absent {
 		return nil, nil
 	}
-	return d.GetWorkflowExecutionInfo(), temporalFault("read the state of "+id, err)
-}
-
-func temporalFault(op string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fault.Wrap(fault.Unavailable, op, err)
+	return d.GetWorkflowExecutionInfo(), connect.Worker.Fault("read the state of "+id, err)
 }

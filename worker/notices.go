@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -86,10 +87,10 @@ func (q noticeQueue) Publish(ctx context.Context, u plan.NoticesUpdate) error {
 		if _, absent := errors.AsType[*serviceerror.NotFound](err); absent {
 			return nil
 		}
-		return temporalFault(op, err)
+		return connect.Worker.Fault(op, err)
 	}
 	_, err := q.temporal.SignalWithStartWorkflow(ctx, id, api.SignalNotices, api.Own{Message: u},
 		client.StartWorkflowOptions{ID: id, TaskQueue: q.queue, StaticSummary: u.Cluster + ": notifications"},
 		api.TypeSendNotices, api.SendNoticesInput{Cluster: u.Cluster})
-	return temporalFault(op, err)
+	return connect.Worker.Fault(op, err)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -215,11 +216,11 @@ func (f *objectFollower) decide(ctx context.Context, source string) (problem str
 		WorkflowIDReusePolicy:    enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 	}, api.TypeFollowSource, api.FollowSourceInput{Source: source})
 	if err != nil {
-		return "", temporalFault(op, err)
+		return "", connect.Worker.Fault(op, err)
 	}
 	var out api.FollowSourceResult
 	err = run.Get(ctx, &out)
-	return out.Problem, temporalFault(op, err)
+	return out.Problem, connect.Worker.Fault(op, err)
 }
 
 // findLast reads what is known of the cluster of an object that is being deleted, with its latest operation.
@@ -316,5 +317,5 @@ func (f *objectFollower) delete(ctx context.Context, rec cluster.Record) error {
 			api.AttrPhase.ValueSet(string(cluster.PhaseDeleting)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 		),
 	}, api.TypeDeleteCluster, api.DeleteInput{Name: name, UID: rec.Ref.UID})
-	return temporalFault("delete cluster "+name, err)
+	return connect.Worker.Fault("delete cluster "+name, err)
 }

@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/interceptor"
 	"k8s.io/utils/lru"
 
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -43,7 +44,7 @@ func (r *resetRuns) check(ctx context.Context, info activity.Info) error {
 		Namespace: info.Namespace, Execution: &commonpb.WorkflowExecution{WorkflowId: run.ID, RunId: run.RunID}, MaximumPageSize: 1,
 	})
 	if err != nil {
-		return temporalFault(op, err)
+		return connect.Worker.Fault(op, err)
 	}
 	events := out.GetHistory().GetEvents()
 	if len(events) == 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -70,7 +71,7 @@ func (s schedules) ensure(ctx context.Context, o client.ScheduleOptions) error {
 	if errors.Is(err, temporal.ErrScheduleAlreadyRunning) {
 		err = s.change(ctx, o)
 	}
-	return temporalFault("create schedule "+o.ID, err)
+	return connect.Worker.Fault("create schedule "+o.ID, err)
 }
 
 // update changes a schedule. An absent one is success.
@@ -101,7 +102,7 @@ func unlessAbsent(op string, err error) error {
 	if _, absent := errors.AsType[*serviceerror.NotFound](err); absent {
 		return nil
 	}
-	return temporalFault(op, err)
+	return connect.Worker.Fault(op, err)
 }
 
 // backups manages the Temporal Schedules for backups of etcd: one for each cluster, and one that deletes those of
@@ -143,7 +144,7 @@ func (s backups) catchUp(ctx context.Context, ref cluster.Ref, every time.Durati
 		ID:        cluster.SnapshotID(ref.Name) + "-" + time.Now().UTC().Format(time.RFC3339), // as Temporal names those of the schedule
 		TaskQueue: s.queue, WorkflowRunTimeout: scheduleTimeout,
 	}, api.TypeBackupCluster, api.BackupInput{Cluster: ref.Name, Scheduled: true})
-	return temporalFault("start "+api.TypeBackupCluster, err)
+	return connect.Worker.Fault("start "+api.TypeBackupCluster, err)
 }
 
 // DeleteBackups implements activities.BackupSchedules.
@@ -159,7 +160,7 @@ func (s backups) BackupSchedule(ctx context.Context, ref cluster.Ref) (activitie
 		return activities.BackupSchedule{}, fault.Wrap(fault.NotFound, op, err)
 	}
 	if err != nil {
-		return activities.BackupSchedule{}, temporalFault(op, err)
+		return activities.BackupSchedule{}, connect.Worker.Fault(op, err)
 	}
 	out := activities.BackupSchedule{Created: d.Info.CreatedAt, Paused: api.PauseText(d.Schedule.State)}
 	if spec := d.Schedule.Spec; spec != nil && len(spec.Intervals) > 0 {
@@ -183,5 +184,5 @@ func (s backups) ensureExpiry(ctx context.Context) error {
 	if errors.Is(err, temporal.ErrScheduleAlreadyRunning) {
 		return nil
 	}
-	return temporalFault("create schedule "+api.ExpireBackupsID, err)
+	return connect.Worker.Fault("create schedule "+api.ExpireBackupsID, err)
 }

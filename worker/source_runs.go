@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -115,7 +116,7 @@ func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (
 	if temporal.IsTimeoutError(err) {
 		return activities.RunOutcome{Kind: fault.Internal, Message: "its run timed out"}, nil
 	}
-	return activities.RunOutcome{}, temporalFault(op, err)
+	return activities.RunOutcome{}, connect.Worker.Fault(op, err)
 }
 
 // Size implements activities.LifecycleRuns.
@@ -150,7 +151,7 @@ func (r lifecycleRuns) Drift(ctx context.Context, clusterName, runID string) (ac
 		return out, fault.New(fault.NotFound, op, "Temporal does not know run %s any more", runID)
 	}
 	if err != nil {
-		return out, temporalFault(op, err)
+		return out, connect.Worker.Fault(op, err)
 	}
 	if api.Running(d.GetWorkflowExecutionInfo().GetStatus()) {
 		return out, fault.New(fault.NotYet, op, "it is being read")
@@ -162,5 +163,5 @@ func (r lifecycleRuns) Drift(ctx context.Context, clusterName, runID string) (ac
 	if _, ended := errors.AsType[*temporal.WorkflowExecutionError](err); ended {
 		return out, fault.New(fault.Invalid, op, "the comparison did not end in time")
 	}
-	return out, temporalFault(op, err)
+	return out, connect.Worker.Fault(op, err)
 }

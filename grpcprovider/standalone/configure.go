@@ -15,6 +15,7 @@ import (
 	historypb "go.temporal.io/api/history/v1"
 	"go.temporal.io/api/serviceerror"
 
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -43,7 +44,7 @@ func (o StartOptions) configure(ctx context.Context, c Temporal, id string, run 
 	case errors.As(err, &ended):
 		return err
 	case err != nil:
-		return temporalFault("configure "+id, err)
+		return connect.Provider.Fault("configure "+id, err)
 	case len(changed) == 0:
 		log.InfoContext(ctx, "the group's workflow runs already; the configuration of the file was sent again")
 	default:
@@ -73,7 +74,7 @@ func (o StartOptions) read(ctx context.Context, c Temporal, id string, run *late
 	}
 	first, err := events.Next()
 	if err != nil {
-		return e, temporalFault("read the history of "+id, err)
+		return e, connect.Provider.Fault("read the history of "+id, err)
 	}
 	begun := first.GetWorkflowExecutionStartedEventAttributes()
 	if begun.GetWorkflowType().GetName() != api.TypeScaleNodeGroup {
@@ -89,7 +90,7 @@ func (o StartOptions) read(ctx context.Context, c Temporal, id string, run *late
 	for events.HasNext() {
 		event, err := events.Next()
 		if err != nil {
-			return e, temporalFault("read the history of "+id, err)
+			return e, connect.Provider.Fault("read the history of "+id, err)
 		}
 		if message := configuring(event); message != nil {
 			o.apply(&e, message)

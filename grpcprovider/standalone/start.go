@@ -15,6 +15,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -117,10 +118,10 @@ func (o StartOptions) start(ctx context.Context, c Temporal, id string, in api.G
 		return run.GetRunID(), nil
 	case errors.As(err, &started):
 		return "", err
-	case api.LacksSearchAttributes(err):
+	case connect.LacksSearchAttributes(err):
 		return "", fault.New(fault.Unavailable, "start "+id, "the namespace does not know Ichor's search attributes yet; ichor-worker adds them when it starts")
 	}
-	return "", temporalFault("start "+id, err)
+	return "", connect.Provider.Fault("start "+id, err)
 }
 
 // latestRun is the latest run under a workflow id.
@@ -136,23 +137,8 @@ func latest(ctx context.Context, c Temporal, id string) (*latestRun, error) {
 	case errors.As(err, &missing):
 		return nil, nil
 	case err != nil:
-		return nil, temporalFault("find "+id, err)
+		return nil, connect.Provider.Fault("find "+id, err)
 	}
 	info := d.GetWorkflowExecutionInfo()
 	return &latestRun{id: info.GetExecution().GetRunId(), running: api.Running(info.GetStatus())}, nil
-}
-
-// temporalFault gives an error of Temporal's API a kind: Unavailable unless it is certainly permanent.
-func temporalFault(op string, err error) error {
-	var denied *serviceerror.PermissionDenied
-	var invalid *serviceerror.InvalidArgument
-	switch {
-	case errors.Is(err, context.Canceled):
-		return err
-	case errors.As(err, &denied):
-		return fault.Wrap(fault.Unauthorized, op, err)
-	case errors.As(err, &invalid):
-		return fault.Wrap(fault.Invalid, op, err)
-	}
-	return fault.Wrap(fault.Unavailable, op, err)
 }

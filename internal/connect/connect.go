@@ -1,5 +1,6 @@
 // Package connect reaches Temporal with the settings of the temporal CLI: the
-// TEMPORAL_* variables and its configuration file.
+// TEMPORAL_* variables and its configuration file. It also classifies the errors of
+// Temporal's API.
 package connect
 
 import (

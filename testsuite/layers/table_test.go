@@ -137,7 +137,7 @@ var table = []layer{
 	},
 	{
 		path: "grpcprovider/standalone",
-		may:  []string{"activities", "workflows/api", "internal/catalog", "internal/cluster", "internal/fault", "internal/secrets/..."},
+		may:  []string{"activities", "workflows/api", "internal/catalog", "internal/cluster", "internal/connect", "internal/fault", "internal/secrets/..."},
 		// Its files name clouds and clusters; it reaches none of them.
 		never: append([]string{"github.com/cloudscale-ch/"}, join(kubernetes, talos)...),
 	},
