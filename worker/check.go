@@ -7,7 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/specfile"
+	"github.com/ichor-project/ichor/worker/adapter"
 )
 
 // checker implements activities.Checker. It reads the stored patches of a spec, too: an input of a workflow may have been
@@ -17,8 +17,7 @@ type checker struct{ store *store.Store }
 // Check implements activities.Checker. It completes a spec that no command has read, or whose version of Kubernetes an upgrade has
 // changed, and then stores the manifest of the built-in cloud controller manager.
 func (k checker) Check(ctx context.Context, c cluster.Cluster) (cluster.Cluster, string, error) {
-	from := repositories{store: k.store}
-	reader := specfile.Reader{Record: from.record, Stored: from.stored}
+	reader := adapter.SpecReader(k.store)
 	c, controller, err := reader.Complete(ctx, c)
 	if err != nil {
 		return cluster.Cluster{}, "", err

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/activities"
@@ -66,7 +65,7 @@ type objectAPI interface {
 // both.
 type sources struct {
 	adapter.Store
-	git repositories
+	git adapter.Repositories
 	// api is nil if this worker follows no objects. The settings are those of all objects.
 	api      objectAPI
 	settings objectSettings
@@ -220,7 +219,7 @@ func (s sources) Read(ctx context.Context, src cluster.GitSource, earlier []stri
 	if err != nil {
 		return out, fault.Wrap(fault.Invalid, "read Cluster "+o.Name, err)
 	}
-	f, unread, err := s.git.spec(ctx, src, noFiles{}, "Cluster "+o.Namespace+"/"+o.Name, data)
+	f, unread, err := s.git.Spec(ctx, src, noFiles{}, "Cluster "+o.Namespace+"/"+o.Name, data)
 	out.Files, out.Unread = []activities.SpecFile{f}, unread
 	return out, err
 }
@@ -231,13 +230,4 @@ type noFiles struct{}
 // Open implements fs.FS.
 func (noFiles) Open(string) (fs.File, error) {
 	return nil, errors.New("a custom resource cannot refer to files; put the text into inline, or apply the output of: ichor spec publish -f FILE")
-}
-
-// withoutLines removes the lines of problems: those of an object are not the ones that people have written.
-func withoutLines(problems cluster.Problems) cluster.Problems {
-	out := slices.Clone(problems)
-	for i := range out {
-		out[i].Line = 0
-	}
-	return out
 }

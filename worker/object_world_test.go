@@ -63,7 +63,7 @@ func newObjectWorld(t *testing.T, settings objectSettings) *objectWorld {
 	}
 	t.Cleanup(func() { _ = st.Close() })
 	w := &objectWorld{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
-	w.sources = sources{Store: adapter.Store{Store: st}, git: repositories{store: st}, api: w, settings: settings}
+	w.sources = sources{Store: adapter.Store{Store: st}, git: adapter.Repositories{Store: st}, api: w, settings: settings}
 	return w
 }
 

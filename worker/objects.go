@@ -28,7 +28,7 @@ type objectSettings struct {
 
 // newSources returns the sources that this worker can read. objects is nil if it follows no Cluster objects.
 func newSources(c config, st *store.Store, resolver secrets.Resolver) (s sources, objects *kube.ClusterObjects, err error) {
-	s = sources{Store: adapter.Store{Store: st}, git: repositories{store: st, secrets: resolver}, settings: c.Objects}
+	s = sources{Store: adapter.Store{Store: st}, git: adapter.Repositories{Store: st, Secrets: resolver}, settings: c.Objects}
 	if c.Objects.Namespace == "" {
 		return s, nil, nil
 	}

@@ -1,4 +1,4 @@
-package worker
+package adapter
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/chart"
@@ -21,26 +22,26 @@ import (
 	"github.com/ichor-project/ichor/internal/specfile"
 )
 
-// repositories implements activities.Repositories: it reads specs with Git and stores their documents.
-type repositories struct {
-	store   *store.Store
-	secrets secrets.Resolver
+// Repositories implements activities.Repositories: it reads specs with Git and stores their documents.
+type Repositories struct {
+	Store   *store.Store
+	Secrets secrets.Resolver
 	// silent are the hosts of documents that have not answered during one Read.
 	silent map[string]bool
 }
 
-func (r repositories) branch(ctx context.Context, src cluster.GitSource) (gitsource.Branch, error) {
+func (r Repositories) branch(ctx context.Context, src cluster.GitSource) (gitsource.Branch, error) {
 	b := gitsource.Branch{URL: src.Repository, Name: src.Branch, KnownHosts: src.KnownHosts, Signers: src.Signers}
 	if src.Login == "" {
 		return b, nil
 	}
 	var err error
-	b.Login, err = r.secrets.Resolve(ctx, secrets.Ref(src.Login))
+	b.Login, err = r.Secrets.Resolve(ctx, secrets.Ref(src.Login))
 	return b, err
 }
 
 // Head implements activities.Repositories.
-func (r repositories) Head(ctx context.Context, src cluster.GitSource) (string, error) {
+func (r Repositories) Head(ctx context.Context, src cluster.GitSource) (string, error) {
 	b, err := r.branch(ctx, src)
 	if err != nil {
 		return "", err
@@ -49,7 +50,7 @@ func (r repositories) Head(ctx context.Context, src cluster.GitSource) (string, 
 }
 
 // Read implements activities.Repositories.
-func (r repositories) Read(ctx context.Context, src cluster.GitSource, earlier []string) (activities.SourceFiles, error) {
+func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier []string) (activities.SourceFiles, error) {
 	var out activities.SourceFiles
 	b, err := r.branch(ctx, src)
 	if err != nil {
@@ -87,7 +88,7 @@ func (r repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 		if !specfile.IsSpec(data) {
 			continue
 		}
-		f, unread, err := r.spec(ctx, src, specfile.Beside(c.Files, path.Dir(name)), name, data)
+		f, unread, err := r.Spec(ctx, src, specfile.Beside(c.Files, path.Dir(name)), name, data)
 		if err != nil {
 			return out, err
 		}
@@ -108,22 +109,21 @@ func readFile(files gitsource.Files, name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, cluster.MaxDocument+1))
 }
 
-// spec checks a spec and stores its documents; files are those that it can name. What is wrong with the file is no
+// Spec checks a spec and stores its documents; files are those that it can name. What is wrong with the file is no
 // error. unread says that a document behind a URL could not be read, which may pass.
-func (r repositories) spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f activities.SpecFile, unread bool, err error) {
+func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f activities.SpecFile, unread bool, err error) {
 	f.Path = name
-	reader := specfile.Reader{
-		Files: files, Record: r.record, Stored: r.stored, Silent: r.silent,
-		Charts: specfile.Charts{Fetch: chart.Charts{Secrets: r.secrets}.Fetch, Render: helm.Render},
-		Policy: &specfile.Policy{References: src.References, URLs: src.URLs},
-	}
+	reader := SpecReader(r.Store)
+	reader.Files, reader.Silent = files, r.silent
+	reader.Charts = specfile.Charts{Fetch: chart.Charts{Secrets: r.Secrets}.Fetch, Render: helm.Render}
+	reader.Policy = &specfile.Policy{References: src.References, URLs: src.URLs}
 	l, err := reader.Read(ctx, data)
 	if ctx.Err() != nil {
 		return f, false, ctx.Err()
 	}
 	var problems cluster.Problems
 	if errors.As(err, &problems) {
-		if isObject(src.Name) {
+		if strings.HasPrefix(src.Name, cluster.ObjectSourcePrefix) {
 			problems = withoutLines(problems)
 		}
 		f.Problem = problems.Error()
@@ -135,26 +135,39 @@ func (r repositories) spec(ctx context.Context, src cluster.GitSource, files fs.
 	if err != nil {
 		return f, false, err
 	}
-	rec, _, err := r.store.Record(ctx, l.Cluster.Metadata.Name)
+	rec, _, err := r.Store.Record(ctx, l.Cluster.Metadata.Name)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return f, false, err
 	}
 	f.Warnings = l.Warnings
 	f.New = rec.Ref.Name == "" || rec.Phase == cluster.PhaseDeleted
-	l.ReuseRecorded(ctx, rec, r.store)
-	f.Spec, err = l.Publish(ctx, rec, r.store)
+	l.ReuseRecorded(ctx, rec, r.Store)
+	f.Spec, err = l.Publish(ctx, rec, r.Store)
 	if fault.Is(err, fault.Invalid) {
 		f.Spec, f.Problem, err = cluster.Cluster{Metadata: l.Cluster.Metadata}, err.Error(), nil
 	}
 	return f, false, err
 }
 
-func (r repositories) record(ctx context.Context, name string) (cluster.Record, error) {
-	rec, _, err := r.store.Record(ctx, name)
-	return rec, err
+// withoutLines removes the lines of problems: those of an object are not the ones that people have written.
+func withoutLines(problems cluster.Problems) cluster.Problems {
+	out := slices.Clone(problems)
+	for i := range out {
+		out[i].Line = 0
+	}
+	return out
 }
 
-func (r repositories) stored(ctx context.Context, s cluster.Source) ([]byte, error) {
-	v, err := r.store.GetBody(ctx, s.Ref, s.SHA256)
-	return v.Reveal(), err
+// SpecReader returns a reader of specs that finds records and published documents in a store.
+func SpecReader(st *store.Store) specfile.Reader {
+	return specfile.Reader{
+		Record: func(ctx context.Context, name string) (cluster.Record, error) {
+			rec, _, err := st.Record(ctx, name)
+			return rec, err
+		},
+		Stored: func(ctx context.Context, s cluster.Source) ([]byte, error) {
+			v, err := st.GetBody(ctx, s.Ref, s.SHA256)
+			return v.Reveal(), err
+		},
+	}
 }

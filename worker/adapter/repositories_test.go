@@ -1,6 +1,6 @@
 //go:build !noaws
 
-package worker
+package adapter
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
 )
 
@@ -26,10 +27,21 @@ func TestACommitHasWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = server.Close() })
-	w := newObjectWorld(t, allowed)
+	st, err := store.Create(t.Context(), store.Options{URL: "file://" + t.TempDir() + "/store"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = st.Close() })
 	spec, err := json.Marshal(cluster.Cluster{
 		APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: "demo"},
-		Spec: w.spec(func(s *cluster.Spec) { s.Talos.Patches = []cluster.Source{{Inline: "machine: {env: {A: CHANGEME}}"}} }),
+		Spec: cluster.Spec{
+			Cloud:        cluster.Cloud{Provider: "cloudscale", Zone: "lpg1", Credentials: "env:TOKEN"},
+			Talos:        cluster.Talos{Version: "v1.13.5", Patches: []cluster.Source{{Inline: "machine: {env: {A: CHANGEME}}"}}},
+			Kubernetes:   cluster.Kubernetes{Version: "v1.36.3"},
+			Network:      cluster.Network{CIDR: "10.200.0.0/24", AdminCIDRs: []string{"192.0.2.0/24"}},
+			ControlPlane: cluster.ControlPlane{Replicas: 1, Flavor: "flex-4-2"},
+			NodeGroups:   []cluster.NodeGroup{{Name: "general", Flavor: "flex-4-2", Min: 1, Max: 3}},
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -38,8 +50,8 @@ func TestACommitHasWarnings(t *testing.T) {
 	if _, err := server.Push(t.Context(), files); err != nil {
 		t.Fatal(err)
 	}
-	src := cluster.GitSource{Name: "fleet", Repository: server.URL, Branch: "main", Login: "env:TOKEN", References: allowed.Allow}
-	got, err := repositories{store: w.sources.git.store, secrets: ownPath{}}.Read(t.Context(), src, nil)
+	src := cluster.GitSource{Name: "fleet", Repository: server.URL, Branch: "main", Login: "env:TOKEN", References: []string{"env:TOKEN"}}
+	got, err := Repositories{Store: st, Secrets: ownPath{}}.Read(t.Context(), src, nil)
 	if err != nil || len(got.Files) != 1 || got.Files[0].Problem != "" || len(got.Warnings) != 2 {
 		t.Fatalf("%+v, %v", got, err)
 	}
