@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
@@ -34,7 +35,7 @@ func newBackupStores(c config, st *store.Store) *backupStores {
 		p.key = (&url.URL{Scheme: "file", Path: c.store().KeyFile()}).String()
 	}
 	if c.BackupStores != "" || c.SecretEnv != "" {
-		p.allowed = append([]string{}, list(c.BackupStores)...)
+		p.allowed = append([]string{}, settings.Split(c.BackupStores)...)
 	}
 	return p
 }

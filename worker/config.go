@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/settings"
+	"github.com/ichor-project/ichor/worker/controller"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -47,7 +48,7 @@ type config struct {
 	BackupStores        string
 	Scratch             string
 	EtcdPrograms        string
-	Objects             objectSettings
+	Objects             controller.Settings
 	Notify              notifySettings
 
 	Timing        activities.Timing

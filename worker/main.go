@@ -1,6 +1,7 @@
 // Package worker is the command ichor-worker, which runs Ichor's workflows and activities. It has the
 // settings of the command and the clients with which activities call Temporal, Kubernetes and the Image
-// Factory; wire.go puts all together. Clients that test suites use, too, are in package adapter.
+// Factory; wire.go puts all together. Clients that test suites use, too, are in package adapter, and
+// the controller of the Cluster custom resource is in package controller.
 package worker
 
 import (
@@ -23,6 +24,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/internal/telemetry"
+	"github.com/ichor-project/ichor/worker/controller"
 )
 
 // Main is the command.
@@ -63,7 +65,7 @@ func run(ctx context.Context, args []string) (err error) {
 	defer func() { err = errors.Join(err, st.Close()) }()
 	seen.Readiness("store", st.Ready)
 	sys := newSystems(c, st, seen)
-	from, objects, err := newSources(c, st, sys.Secrets)
+	from, err := controller.NewSources(c.Objects, st, sys.Secrets)
 	if err != nil {
 		return err
 	}
@@ -90,7 +92,7 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer w.Stop()
-	defer followObjects(ctx, objects, from, temporal, c.TaskQueue, seen.Logger())()
+	defer controller.Start(ctx, from, temporal, lifecycleRuns{temporal}, c.TaskQueue, seen.Logger())()
 	starting.note("")
 	seen.Logger().Info("working", "version", build.Version(), "taskQueue", c.TaskQueue)
 	<-ctx.Done()
@@ -126,7 +128,7 @@ func dial(ctx context.Context, c config, store string, resolver secrets.Resolver
 // references splits a comma-separated list of references.
 func references(text string) []secrets.Ref {
 	var out []secrets.Ref
-	for _, r := range list(text) {
+	for _, r := range settings.Split(text) {
 		out = append(out, secrets.Ref(r))
 	}
 	return out

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"go.temporal.io/api/serviceerror"
@@ -56,7 +57,7 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (activiti
 
 // paused is activities.Sources.Paused. It asks the schedule, so that a pause in the Temporal UI counts, too.
 func (r lifecycleRuns) paused(ctx context.Context, source string) (bool, error) {
-	if isObject(source) {
+	if strings.HasPrefix(source, cluster.ObjectSourcePrefix) {
 		return false, nil
 	}
 	d, err := r.temporal.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(source)).Describe(ctx)

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/internal/telemetry"
 	"github.com/ichor-project/ichor/worker/adapter"
+	"github.com/ichor-project/ichor/worker/controller"
 	"github.com/ichor-project/ichor/workflows"
 )
 
@@ -59,14 +60,14 @@ func New(ctx context.Context, flags []string, st *store.Store, sys Systems, temp
 	if err != nil {
 		return nil, err
 	}
-	from, _, err := newSources(c, st, sys.Secrets)
+	from, err := controller.NewSources(c.Objects, st, sys.Secrets)
 	if err != nil {
 		return nil, err
 	}
 	return newWorker(ctx, c, st, sys, from, temporal), nil
 }
 
-func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from sources, temporal client.Client) worker.Worker {
+func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client) worker.Worker {
 	w := worker.New(temporal, c.TaskQueue, worker.Options{
 		BackgroundActivityContext:          ctx,
 		MaxConcurrentActivityExecutionSize: c.Activities,

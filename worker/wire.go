@@ -2,7 +2,6 @@ package worker
 
 import (
 	"os"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -12,7 +11,9 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/worker/adapter"
+	"github.com/ichor-project/ichor/worker/controller"
 	"github.com/ichor-project/ichor/workflows"
 )
 
@@ -28,7 +29,7 @@ func newResolver(c config, st *store.Store) secrets.Resolver {
 		}
 	}
 	return resolve.New(resolve.Options{
-		Objects: st, Kube: resolve.NewKube(""), EnvNames: list(c.SecretEnv), FileRoots: list(c.SecretFiles), Own: own,
+		Objects: st, Kube: resolve.NewKube(""), EnvNames: settings.Split(c.SecretEnv), FileRoots: settings.Split(c.SecretFiles), Own: own,
 	})
 }
 
@@ -37,19 +38,8 @@ func settingsResolver(st *store.Store) secrets.Resolver {
 	return resolve.New(resolve.Options{Objects: st, Kube: resolve.NewKube("")})
 }
 
-// list splits a comma-separated setting.
-func list(s string) []string {
-	var out []string
-	for _, part := range strings.Split(s, ",") {
-		if part = strings.TrimSpace(part); part != "" {
-			out = append(out, part)
-		}
-	}
-	return out
-}
-
 // newActivities creates the activities with clients of all outside systems.
-func newActivities(c config, st *store.Store, sys Systems, from sources, temporal client.Client) workflows.Activities {
+func newActivities(c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client) workflows.Activities {
 	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, temporal), newBackupStores(c, st), sys.Configs
 	accounts, resolver, files, factory, machines := sys.Clouds, sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}}

@@ -65,8 +65,8 @@ func (s *Set) Text(name string, v *string, usage string) {
 // List takes a comma-separated list. A flag that is given twice adds to it.
 func (s *Set) List(name string, v *[]string, usage string) {
 	add := func(text string) error {
-		for part := range strings.SplitSeq(text, ",") {
-			if part = strings.TrimSpace(part); part != "" && !slices.Contains(*v, part) {
+		for _, part := range Split(text) {
+			if !slices.Contains(*v, part) {
 				*v = append(*v, part)
 			}
 		}
@@ -168,4 +168,15 @@ func (s *Set) Parse(args []string) error {
 		err = errors.Join(err, fmt.Errorf("%q is not a flag", s.flags.Arg(0)))
 	}
 	return errors.Join(append(s.problems, err)...)
+}
+
+// Split returns the items of a comma-separated list, without spaces around them and without empty ones.
+func Split(text string) []string {
+	var out []string
+	for part := range strings.SplitSeq(text, ",") {
+		if part = strings.TrimSpace(part); part != "" {
+			out = append(out, part)
+		}
+	}
+	return out
 }

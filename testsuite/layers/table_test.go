@@ -121,9 +121,10 @@ var table = []layer{
 	{path: "workflows/...", may: append([]string{"workflows/api", "workflows/runbook"}, decides...), never: join(kubernetes, talos, clouds, stores)},
 
 	{path: "worker/adapter", may: []string{"activities", "internal/..."}},
+	{path: "worker/controller", may: []string{"activities", "workflows/api", "worker/adapter", "internal/..."}},
 	// The commands that go install builds start the package with their code.
 	{path: "cmd/...", may: []string{"grpcprovider", "starter", "worker"}},
-	{path: "worker", may: []string{"activities", "workflows/...", "worker/adapter", "internal/..."}},
+	{path: "worker", may: []string{"activities", "workflows/...", "worker/adapter", "worker/controller", "internal/..."}},
 	{
 		path: "starter",
 		may: []string{

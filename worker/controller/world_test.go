@@ -1,4 +1,4 @@
-package worker
+package controller
 
 import (
 	"context"
@@ -36,7 +36,7 @@ import (
 // objectWorld has a Kubernetes API with the object demo, the operations on its cluster, and a real store.
 type objectWorld struct {
 	t       *testing.T
-	sources sources
+	sources Sources
 	object  *kube.ClusterObject // nil if there is none
 	made    int                 // objects
 	events  []string
@@ -55,7 +55,7 @@ type objectWorld struct {
 	now       time.Time
 }
 
-func newObjectWorld(t *testing.T, settings objectSettings) *objectWorld {
+func newObjectWorld(t *testing.T, settings Settings) *objectWorld {
 	t.Helper()
 	st, err := store.Create(t.Context(), store.Options{URL: "file://" + filepath.Join(t.TempDir(), "store")})
 	if err != nil {
@@ -63,16 +63,16 @@ func newObjectWorld(t *testing.T, settings objectSettings) *objectWorld {
 	}
 	t.Cleanup(func() { _ = st.Close() })
 	w := &objectWorld{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
-	w.sources = sources{Store: adapter.Store{Store: st}, git: adapter.Repositories{Store: st}, api: w, settings: settings}
+	w.sources = Sources{Store: adapter.Store{Store: st}, git: adapter.Repositories{Store: st}, api: w, settings: settings}
 	return w
 }
 
 // allowed are settings with which the spec of the tests is valid.
-var allowed = objectSettings{Namespace: "clusters", Allow: []string{"env:TOKEN"}}
+var allowed = Settings{Namespace: "clusters", Allow: []string{"env:TOKEN"}}
 
 func (w *objectWorld) spec(change ...func(*cluster.Spec)) cluster.Spec {
 	w.t.Helper()
-	manifest, err := os.ReadFile("../examples/manifests/cloudscale-ccm.yaml")
+	manifest, err := os.ReadFile("../../examples/manifests/cloudscale-ccm.yaml")
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package worker
+package controller
 
 import (
 	"context"
@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"strings"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
@@ -22,7 +24,7 @@ const objectSource = cluster.ObjectSourcePrefix
 func isObject(source string) bool { return strings.HasPrefix(source, objectSource) }
 
 // sourceOf returns the source that an object is.
-func (s sources) sourceOf(o *kube.ClusterObject) cluster.GitSource {
+func (s Sources) sourceOf(o *kube.ClusterObject) cluster.GitSource {
 	src := cluster.ObjectSource(o.Name)
 	src.References, src.URLs, src.Adopt = s.settings.Allow, s.settings.AllowURLs, s.settings.Adopt
 	src.Removals = o.Annotations[allowRemovals] == "true"
@@ -63,16 +65,18 @@ type objectAPI interface {
 // sources has the sources of both kinds: Git repositories, and Cluster objects, each of which is a source with one
 // spec. It implements activities.SourceStore and activities.Repositories, so that the same activities decide about
 // both.
-type sources struct {
+type Sources struct {
 	adapter.Store
 	git adapter.Repositories
 	// api is nil if this worker follows no objects. The settings are those of all objects.
 	api      objectAPI
-	settings objectSettings
+	settings Settings
+	// watch tells of changes of the objects in api.
+	watch func(context.Context, *slog.Logger, kube.Reconcile) error
 }
 
 // object reads a Cluster object.
-func (s sources) object(ctx context.Context, name string) (*kube.ClusterObject, error) {
+func (s Sources) object(ctx context.Context, name string) (*kube.ClusterObject, error) {
 	if s.api == nil {
 		return nil, fault.New(fault.Unavailable, "read Cluster "+name, "this worker does not watch custom resources; give all workers the same settings")
 	}
@@ -80,7 +84,7 @@ func (s sources) object(ctx context.Context, name string) (*kube.ClusterObject, 
 }
 
 // Source implements activities.SourceStore. An object that is being deleted is none: nothing begins for it any more.
-func (s sources) Source(ctx context.Context, name string) (cluster.GitSource, error) {
+func (s Sources) Source(ctx context.Context, name string) (cluster.GitSource, error) {
 	if !isObject(name) {
 		return s.Store.Source(ctx, name)
 	}
@@ -96,7 +100,7 @@ func (s sources) Source(ctx context.Context, name string) (cluster.GitSource, er
 
 // SourceStatus implements activities.SourceStore. The status of an object outlives it: a new object of the same name
 // goes on with its cluster, unless that has been deleted.
-func (s sources) SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
+func (s Sources) SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
 	status, err := s.Store.SourceStatus(ctx, src)
 	if err != nil || !isObject(src.Name) || len(status.Clusters) == 0 {
 		return status, err
@@ -114,12 +118,12 @@ func (s sources) SourceStatus(ctx context.Context, src cluster.GitSource) (clust
 			return cluster.SourceStatus{}, nil
 		}
 	}
-	status.Clusters[0].Approved = list(o.Annotations[removeGroups])
+	status.Clusters[0].Approved = settings.Split(o.Annotations[removeGroups])
 	return status, nil
 }
 
 // exists reports whether there is a cluster of this name.
-func (s sources) exists(ctx context.Context, name string) (bool, error) {
+func (s Sources) exists(ctx context.Context, name string) (bool, error) {
 	rec, _, err := s.Record(ctx, name)
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
@@ -129,7 +133,7 @@ func (s sources) exists(ctx context.Context, name string) (bool, error) {
 
 // SourceRequests implements activities.SourceStore. Only a new value of the annotation is a request to try again: Flux removes
 // annotations by itself.
-func (s sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
+func (s Sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
 	if !isObject(src.Name) {
 		return s.Store.SourceRequests(ctx, src)
 	}
@@ -153,7 +157,7 @@ func (s sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map
 }
 
 // DeleteObject implements activities.SourceStore. The requests of Cluster objects are not stored.
-func (s sources) DeleteObject(ctx context.Context, key string) error {
+func (s Sources) DeleteObject(ctx context.Context, key string) error {
 	if isObject(key) {
 		return nil
 	}
@@ -172,7 +176,7 @@ func objectVersion(o *kube.ClusterObject) string {
 }
 
 // head identifies what people have written into an object, with the settings that limit it.
-func (s sources) head(o *kube.ClusterObject) string {
+func (s Sources) head(o *kube.ClusterObject) string {
 	return objectVersion(o) + "/" + digestOf(s.settings)
 }
 
@@ -186,7 +190,7 @@ func digestOf(v any) string {
 }
 
 // Head implements activities.Repositories.
-func (s sources) Head(ctx context.Context, src cluster.GitSource) (string, error) {
+func (s Sources) Head(ctx context.Context, src cluster.GitSource) (string, error) {
 	if !isObject(src.Name) {
 		return s.git.Head(ctx, src)
 	}
@@ -198,7 +202,7 @@ func (s sources) Head(ctx context.Context, src cluster.GitSource) (string, error
 }
 
 // Read implements activities.Repositories.
-func (s sources) Read(ctx context.Context, src cluster.GitSource, earlier []string) (activities.SourceFiles, error) {
+func (s Sources) Read(ctx context.Context, src cluster.GitSource, earlier []string) (activities.SourceFiles, error) {
 	var out activities.SourceFiles
 	if !isObject(src.Name) {
 		return s.git.Read(ctx, src, earlier)

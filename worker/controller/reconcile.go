@@ -1,4 +1,4 @@
-package worker
+package controller
 
 import (
 	"cmp"
@@ -42,7 +42,7 @@ type workflowStarter interface {
 // id of FollowSource is the lock of an object, in which it is decided what to do, and the id of ApplyCluster that of its
 // cluster.
 type objectFollower struct {
-	sources  sources
+	sources  Sources
 	runs     activities.LifecycleRuns
 	starter  workflowStarter
 	progress func(ctx context.Context, clusterName string) api.Progress

@@ -1,7 +1,9 @@
-package worker
+package controller
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -120,7 +122,7 @@ func TestObjectsOfOtherClusters(t *testing.T) {
 }
 
 func TestWhatObjectsMayReferTo(t *testing.T) {
-	w := newObjectWorld(t, objectSettings{Namespace: "clusters"})
+	w := newObjectWorld(t, Settings{Namespace: "clusters"})
 	w.apply(w.spec(func(s *cluster.Spec) {
 		s.Manifests = []cluster.Manifest{{Name: "a", Source: cluster.Source{File: "../secret.yaml"}}}
 	}))
@@ -140,5 +142,18 @@ func TestObjectsAfterTheLossOfTheStore(t *testing.T) {
 	w.object = old.object
 	if _, err := w.follower().reconcile(t.Context(), "demo"); !fault.Is(err, fault.Unavailable) || len(w.applied) > 0 {
 		t.Errorf("%d clusters were created, %v", len(w.applied), err)
+	}
+}
+
+func TestObjectsNameNoOtherDatastore(t *testing.T) {
+	w := newObjectWorld(t, allowed)
+	w.created()
+	w.apply(w.spec(func(s *cluster.Spec) {
+		s.ControlPlane.Patches = []cluster.Source{{Inline: "cluster: {apiServer: {extraArgs: {etcd_servers: 'postgres://kine:s3cr3t@db'}}}"}}
+	}))
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonInvalid, "spec.controlPlane.patches[0]: sets the flag etcd-servers", 1)
+	if shown := fmt.Sprint(w.object.Status); strings.Contains(shown, "s3cr3t") {
+		t.Errorf("the status has the password: %s", shown)
 	}
 }

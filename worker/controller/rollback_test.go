@@ -1,8 +1,10 @@
-package worker
+package controller
 
 import (
 	"testing"
 	"time"
+
+	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/check"
@@ -26,8 +28,20 @@ func TestDocumentsOutlastTheRollbackOfASource(t *testing.T) {
 			w.apply(w.spec())
 			w.follow()
 			spec, records := w.applied[0].Cluster, &activities.Records{Store: w.sources.Store, Checker: check.Checker{}, Now: time.Now}
-			ref := ok(t, records.OpenRecord, activities.OpenRecordInput{Cluster: spec, UID: "aaaaaaaaaaaa", Source: tc.source}).Record.Ref
-			ok(t, records.ForgetCluster, activities.ForgetClusterInput{Ref: ref, RolledBack: tc.rolledBack})
+			var s testsuite.WorkflowTestSuite
+			env := s.NewTestActivityEnvironment().SetTestTimeout(5 * time.Minute)
+			env.RegisterActivity(records)
+			var opened activities.OpenRecordResult
+			result, err := env.ExecuteActivity(records.OpenRecord, activities.OpenRecordInput{Cluster: spec, UID: "aaaaaaaaaaaa", Source: tc.source})
+			if err == nil {
+				err = result.Get(&opened)
+			}
+			if err == nil {
+				_, err = env.ExecuteActivity(records.ForgetCluster, activities.ForgetClusterInput{Ref: opened.Record.Ref, RolledBack: tc.rolledBack})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 			doc := spec.Spec.Manifests[0].Source
 			if _, err := w.sources.Body(t.Context(), cluster.Ref{Name: "demo"}, doc.Ref, doc.SHA256); fault.KindOf(err) != tc.want {
 				t.Errorf("the manifest is read with %v, want kind %q", err, tc.want)
