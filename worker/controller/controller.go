@@ -49,10 +49,10 @@ func Start(ctx context.Context, s Sources, temporal client.Client, runs activiti
 	if s.watch == nil {
 		return func() {}
 	}
-	f := &objectFollower{sources: s, runs: runs, starter: temporal, progress: progressIn(temporal), queue: queue, log: log, now: time.Now}
+	r := &reconciler{sources: s, runs: runs, starter: temporal, progress: progressIn(temporal), queue: queue, log: log, now: time.Now}
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := s.watch(ctx, log, f.reconcile); err != nil {
+		if err := s.watch(ctx, log, r.reconcile); err != nil {
 			log.ErrorContext(ctx, "Cluster objects are not watched", "error", err)
 		}
 	})

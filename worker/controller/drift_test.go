@@ -19,7 +19,7 @@ func (w *objectWorld) compares(found activities.DriftReport) {
 	w.now, w.decisions = w.now.Add(time.Hour), 0
 	w.driftErr = fault.New(fault.NotYet, "read the drift", "it is being read")
 	for range 3 {
-		if pause, err := w.follower().reconcile(w.t.Context(), "demo"); err != nil || pause != busyPause {
+		if pause, err := w.reconciler().reconcile(w.t.Context(), "demo"); err != nil || pause != busyPause {
 			w.t.Errorf("during the comparison the object is read again after %s, %v", pause, err)
 		}
 	}

@@ -140,7 +140,7 @@ func TestObjectsAfterTheLossOfTheStore(t *testing.T) {
 	old.created()
 	w := newObjectWorld(t, allowed)
 	w.object = old.object
-	if _, err := w.follower().reconcile(t.Context(), "demo"); !fault.Is(err, fault.Unavailable) || len(w.applied) > 0 {
+	if _, err := w.reconciler().reconcile(t.Context(), "demo"); !fault.Is(err, fault.Unavailable) || len(w.applied) > 0 {
 		t.Errorf("%d clusters were created, %v", len(w.applied), err)
 	}
 }

@@ -17,10 +17,10 @@ func TestObjectSaysHowOldItsStatusIs(t *testing.T) {
 	confirmed := w.now
 	w.now = w.now.Add(idlePause)
 	away := fault.New(fault.Unavailable, "read the record", "the store is away")
-	w.follower().reportProblem(t.Context(), w.object, away)
+	w.reconciler().reportProblem(t.Context(), w.object, away)
 	w.wants(metav1.ConditionTrue, reasonApplied, "created", 1)
 	w.now = confirmed.Add(readyLife)
-	w.follower().reportProblem(t.Context(), w.object, away)
+	w.reconciler().reportProblem(t.Context(), w.object, away)
 	w.wants(metav1.ConditionUnknown, reasonRetrying, "the store is away", 1)
 	if at := w.object.Status.LastCheckTime; !at.Time.Equal(confirmed) {
 		t.Errorf("it is said to be confirmed at %s, want %s", at, confirmed)

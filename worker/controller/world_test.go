@@ -246,8 +246,8 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 	return endedRun{result: out}, nil
 }
 
-func (w *objectWorld) follower() *objectFollower {
-	return &objectFollower{
+func (w *objectWorld) reconciler() *reconciler {
+	return &reconciler{
 		sources: w.sources, runs: w, starter: w, progress: func(context.Context, string) api.Progress {
 			return api.Progress{Steps: []api.StepStatus{{Name: "network", State: api.StepDone}, {Name: "machines", State: api.StepDoing, Detail: "1 of 2"}}}
 		},
@@ -258,7 +258,7 @@ func (w *objectWorld) follower() *objectFollower {
 // follow reconciles the object as one of several workers does.
 func (w *objectWorld) follow() {
 	w.t.Helper()
-	if _, err := w.follower().reconcile(w.t.Context(), "demo"); err != nil {
+	if _, err := w.reconciler().reconcile(w.t.Context(), "demo"); err != nil {
 		w.t.Fatal(err)
 	}
 }
