@@ -114,7 +114,7 @@ func (s Systems) nodeConfig(ctx context.Context, bundle secrets.Value, address s
 	if s.NodeConfig != nil {
 		return s.NodeConfig(ctx, bundle, address)
 	}
-	return talos.ProbeConfig(ctx, talos.DialOptions{Bundle: bundle, Address: address})
+	return talos.Machines{}.Config(ctx, bundle, address)
 }
 
 // printConfigs lists the changed paths of the machine config of each group, and then why some are refused.

@@ -223,7 +223,7 @@ func (u *upgradeFlags) consent(a *app, rec cluster.Record, l *loaded) ([]string,
 		return nil, nil
 	}
 	if len(rec.ControlPlanes) > 0 && !u.yes {
-		if from := talos.LocalAddressFor(rec.ControlPlanes[0].Address); plan.LocksOut(from, rec.Spec, l.Cluster.Spec) {
+		if from := (talos.Machines{}).CallsFrom(rec.ControlPlanes[0].Address); plan.LocksOut(from, rec.Spec, l.Cluster.Spec) {
 			text := fmt.Sprintf("In the given spec no range of network.adminCIDRs contains %s, this host's address: kubectl and talosctl will not reach "+
 				"cluster %q from here.", from, rec.Ref.Name)
 			if err := a.confirmed("change administrators", text, rec.Ref.Name); err != nil {

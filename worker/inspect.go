@@ -20,7 +20,7 @@ func (inspector) Authorities(bundle secrets.Value) ([]cluster.Certificate, error
 }
 
 func (inspector) Node(ctx context.Context, bundle secrets.Value, address string) (cluster.Inspection, error) {
-	return talos.Inspect(ctx, talos.DialOptions{Bundle: bundle, Address: address})
+	return talos.Inspect(ctx, bundle, address)
 }
 
 func (inspector) Flags(config secrets.Value) ([]cluster.ComponentFlags, error) {

@@ -46,7 +46,7 @@ type Systems struct {
 func newSystems(c config, st *store.Store, seen *telemetry.Telemetry) Systems {
 	resolver, factory := seen.Redact.Watch(newResolver(c, st)), talos.Factory{URL: c.FactoryURL}
 	return Systems{
-		Clouds: accounts(c, resolver, seen), Machines: adapter.Machines{}, Kube: kubeAdapter{}, Factory: factory, Inspect: inspector{factory},
+		Clouds: accounts(c, resolver, seen), Machines: talos.Machines{}, Kube: kubeAdapter{}, Factory: factory, Inspect: inspector{factory},
 		Configs: adapter.Configs{}, Rotating: adapter.Rotating{},
 		Files: etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}, Secrets: resolver, Own: seen.Redact.Watch(settingsResolver(st)),
 		Boundary: activities.Boundary{Observe: seen.ActivityDone},

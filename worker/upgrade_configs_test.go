@@ -34,7 +34,7 @@ func (f *fleet) patched(patch string) *activities.PinnedStage {
 
 // trials keeps the configs that nodes are given to try, and lets no trial end by itself.
 type trials struct {
-	adapter.Machines
+	talos.Machines
 	tried []string
 }
 
@@ -52,7 +52,7 @@ func TestConfigThatNeedsARebootOnAnEmulatedNode(t *testing.T) {
 		"name: metrics\nportSelector: {ports: [9100], protocol: tcp}\ningress: [{subnet: 10.11.0.0/24}]\n")
 	apply := func(undrained bool) (activities.ApplyConfigResult, cluster.NodeFacts) {
 		out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: stage, Undrained: undrained})
-		facts, err := talos.ProbeFacts(t.Context(), talos.DialOptions{Bundle: f.bundle(), Address: f.targets[0].Node.Address})
+		facts, err := talos.Machines{}.Facts(t.Context(), f.bundle(), f.targets[0].Node.Address)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +111,7 @@ func TestConfigHasToFitTheVolumesOfANode(t *testing.T) {
 	keeps(0, f.patched(patch))
 
 	first := f.targets[0].Node
-	if err := (adapter.Machines{}).Apply(t.Context(), f.bundle(), first.Address, encrypting(first.Name), false); err != nil {
+	if err := (talos.Machines{}).Apply(t.Context(), f.bundle(), first.Address, encrypting(first.Name), false); err != nil {
 		t.Fatal(err)
 	}
 	if out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(0)}); !out.Changed {

@@ -115,7 +115,7 @@ func newFleet(t *testing.T, count int) *fleet {
 	kept := keptStore(t)
 	timing := activities.Timing{Poll: 50 * time.Millisecond}
 	f := &fleet{t: t, lab: nodetest.New(t), ref: cluster.Ref{Name: "demo", UID: "u1"}}
-	machines, configs := adapter.Machines{}, adapter.Configs{}
+	machines, configs := talos.Machines{}, adapter.Configs{}
 	kube := &activities.KubeClients{Store: kept, Kube: readyKube{}}
 	f.kept = kept
 	f.talos = &activities.Talos{Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: oneCloud{}, Timing: timing}
@@ -146,7 +146,7 @@ func newFleet(t *testing.T, count int) *fleet {
 	for range count {
 		f.boot()
 	}
-	if err := (adapter.Machines{}).Bootstrap(t.Context(), f.bundle(), f.bootstrapped(0).Node.Address); err != nil {
+	if err := (talos.Machines{}).Bootstrap(t.Context(), f.bundle(), f.bootstrapped(0).Node.Address); err != nil {
 		t.Fatal(err)
 	}
 	ok(t, f.etcd.WaitEtcdGate, activities.EtcdGateInput{Ref: f.ref, Nodes: f.targets})

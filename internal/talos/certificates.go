@@ -82,12 +82,12 @@ func withRenewal(name string, cert *stdx509.Certificate, hundredths int64) clust
 	return out
 }
 
-// Inspect looks at a node once. Errors as of ProbeFacts; NotYet in maintenance
+// Inspect looks at a node once. Errors as of Machines.Facts; NotYet in maintenance
 // mode. A certificate of the machine API that has expired already keeps it from
 // being reached at all, which is Unauthorized.
-func Inspect(ctx context.Context, opts DialOptions) (cluster.Inspection, error) {
+func Inspect(ctx context.Context, bundle secrets.Value, address string) (cluster.Inspection, error) {
 	out := cluster.Inspection{FreeBytes: -1}
-	n, err := Dial(ctx, opts)
+	n, err := Dial(ctx, bundle, address)
 	if err != nil {
 		return out, err
 	}

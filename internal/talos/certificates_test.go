@@ -45,7 +45,7 @@ func TestInspect(t *testing.T) {
 	m := newMachines(t, "v1.14.1", 1)
 	read := func() map[string]time.Duration {
 		t.Helper()
-		got, err := talos.Inspect(t.Context(), m.dial(0))
+		got, err := talos.Inspect(t.Context(), m.bundle, m.address(0))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +73,7 @@ func TestInspect(t *testing.T) {
 	waiting := m.lab.Server("demo-cp-9", nil, image("v1.14.1"))
 	m.lab.Boot(waiting)
 	await(t, "maintenance mode", func(ctx context.Context) (bool, string, error) {
-		_, err := talos.Inspect(ctx, talos.DialOptions{Bundle: m.bundle, Address: waiting.Loopback.String()})
+		_, err := talos.Inspect(ctx, m.bundle, waiting.Loopback.String())
 		return fault.Is(err, fault.NotYet), "", nil
 	})
 }
@@ -97,7 +97,7 @@ func TestExpiredNode(t *testing.T) {
 			return v
 		}
 		address := listenAs(t, nodeCertificate(t, b, at(tc.from), at(tc.until)))
-		_, err := talos.Inspect(t.Context(), talos.DialOptions{Bundle: b, Address: address})
+		_, err := talos.Inspect(t.Context(), b, address)
 		if fault.KindOf(err) != fault.Unauthorized || !strings.Contains(err.Error(), tc.words) {
 			t.Errorf("%s: %v", fault.KindOf(err), err)
 		}

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// DefaultTTL is the lifetime of the client certificate that Dial mints:
+	// clientTTL is the lifetime of the client certificate that Dial mints:
 	// longer than any activity attempt that uses one connection.
-	DefaultTTL = 10 * time.Minute
+	clientTTL = 10 * time.Minute
 	// dialTimeout bounds connecting and the TLS handshake.
 	dialTimeout = 5 * time.Second
 	// readTimeout bounds a call that reads, writeTimeout one that changes
@@ -30,17 +30,6 @@ const (
 	readTimeout  = 10 * time.Second
 	writeTimeout = 30 * time.Second
 )
-
-// DialOptions says whom to call and how to prove who calls.
-type DialOptions struct {
-	// Bundle is the PKI bundle of the cluster.
-	Bundle secrets.Value
-	// Address is an IP address or host name of the node, the port (default
-	// 50000) may follow. Nodes' certificates name their addresses.
-	Address string
-	// TTL is the lifetime of the client certificate, DefaultTTL when zero.
-	TTL time.Duration
-}
 
 // Node is a connection to the machine API of one node, with role os:admin.
 // Close it; never keep it across a reboot.
@@ -59,21 +48,19 @@ type system struct {
 }
 
 // Dial connects to a node that has a config and checks that it belongs to the
-// cluster. Errors: NotYet when the node waits for a config (maintenance mode),
+// cluster of the PKI bundle. The address is an IP address or host name that the node's
+// certificate names; the port (default 50000) may follow.
+// Errors: NotYet when the node waits for a config (maintenance mode),
 // Unauthorized when it presents another cluster's certificate, Unavailable when it
 // does not answer.
-func Dial(ctx context.Context, opts DialOptions) (*Node, error) {
+func Dial(ctx context.Context, bundle secrets.Value, address string) (*Node, error) {
 	const op = "dial machine API"
 	now := time.Now()
-	bundle, err := loadBundle(opts.Bundle, now)
+	pki, err := loadBundle(bundle, now)
 	if err != nil {
 		return nil, err
 	}
-	ttl := opts.TTL
-	if ttl <= 0 {
-		ttl = DefaultTTL
-	}
-	id, err := bundle.GenerateTalosAPIClientCertificateWithTTL(role.MakeSet(role.Admin), ttl+clockSkew)
+	id, err := pki.GenerateTalosAPIClientCertificateWithTTL(role.MakeSet(role.Admin), clientTTL+clockSkew)
 	if err != nil {
 		return nil, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
 	}
@@ -82,10 +69,10 @@ func Dial(ctx context.Context, opts DialOptions) (*Node, error) {
 		return nil, fault.New(fault.Internal, op, "the minted certificate does not fit its key")
 	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(bundle.Certs.OS.Crt) {
+	if !roots.AppendCertsFromPEM(pki.Certs.OS.Crt) {
 		return nil, fault.New(fault.Internal, op, "the bundle's Talos CA cannot be read")
 	}
-	address := withPort(opts.Address)
+	address = withPort(address)
 	cfg := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{pair}}
 	cert, err := handshake(ctx, address, cfg)
 	if err != nil {
@@ -202,10 +189,10 @@ func cause(err error) string {
 	return err.Error()
 }
 
-// LocalAddressFor is the address that this host has on its way to a node; empty when there is
+// CallsFrom returns the address that this host has on its way to a node; empty when there is
 // no way. Nothing is sent. Another address may reach the node where a network
 // translates them.
-func LocalAddressFor(address string) string {
+func (Machines) CallsFrom(address string) string {
 	to, err := netip.ParseAddrPort(withPort(address))
 	if err != nil {
 		return ""

@@ -16,19 +16,6 @@ import (
 // calls its cluster unhealthy, and stops the service then.
 const leaveTimeout = 6 * time.Minute
 
-// ProbeEtcdHealth asks one node once. It asks the node's own member only
-// and answers below quorum too: Leader is 0 then, and nothing else
-// is known, since Talos refuses lists of members and alarms without a leader. Errors
-// as of ProbeNode; NotYet in maintenance mode; Invalid when another server runs in place of etcd.
-func ProbeEtcdHealth(ctx context.Context, opts DialOptions) (cluster.EtcdHealth, error) {
-	n, err := Dial(ctx, opts)
-	if err != nil {
-		return cluster.EtcdHealth{}, err
-	}
-	out, err := n.EtcdHealth(ctx)
-	return out, closeAfter(n, err)
-}
-
 // EtcdHealth reports this node's member and all members as it knows them.
 func (n *etcd) EtcdHealth(ctx context.Context) (cluster.EtcdHealth, error) {
 	var out cluster.EtcdHealth

@@ -41,7 +41,7 @@ func TestMembership(t *testing.T) {
 	// Without quorum the rest still says how it is, and changes nothing.
 	m.nodes[next].PowerOff()
 	await(t, "loss of quorum", func(ctx context.Context) (bool, string, error) {
-		h, err := talos.ProbeEtcdHealth(ctx, m.dial(healthy))
+		h, err := machineAPI.EtcdHealth(ctx, m.bundle, m.address(healthy))
 		return h.Running && h.Leader == 0 && len(h.Members) == 0 && len(h.Errors) > 0 && len(h.Alarms) == 0, "", err
 	})
 	m.refused(healthy, "forfeit without quorum", fault.Unavailable, "no leader", forfeit)
@@ -56,7 +56,7 @@ func TestMembership(t *testing.T) {
 	m.must(next, "leave again", leave)
 	m.awaitVoters(healthy, 1)
 	await(t, "the member that left", func(ctx context.Context) (bool, string, error) {
-		h, err := talos.ProbeEtcdHealth(ctx, m.dial(next))
+		h, err := machineAPI.EtcdHealth(ctx, m.bundle, m.address(next))
 		return !h.Running, "", err
 	})
 	m.refused(healthy, "forfeit by the only one", fault.Unsafe, "only one member", forfeit)
@@ -102,7 +102,7 @@ func TestRecover(t *testing.T) {
 	m.servers, m.nodes = nil, nil
 	m.boot("v1.14.1")
 	await(t, "machine API", func(ctx context.Context) (bool, string, error) {
-		f, err := talos.ProbeFacts(ctx, m.dial(0))
+		f, err := machineAPI.Facts(ctx, m.bundle, m.address(0))
 		return f.Version != "", "", err
 	})
 	damaged := bytes.Clone(snapshot.Bytes())
@@ -138,7 +138,7 @@ func TestRecover(t *testing.T) {
 	m.nodes = append(m.nodes, m.lab.Boot(worker))
 	last := len(m.servers) - 1
 	await(t, "machine API of the worker", func(ctx context.Context) (bool, string, error) {
-		f, err := talos.ProbeFacts(ctx, m.dial(last))
+		f, err := machineAPI.Facts(ctx, m.bundle, m.address(last))
 		return f.Version != "", "", err
 	})
 	if h := m.health(last); h.Running {

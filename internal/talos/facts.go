@@ -23,10 +23,10 @@ import (
 // MaintenanceStage is the stage of a node that waits for a config.
 const MaintenanceStage = "maintenance"
 
-// ProbeFacts looks once. A node in maintenance mode is a state, not an error: its
-// stage is MaintenanceStage and nothing else is known. Errors as of ProbeNode.
-func ProbeFacts(ctx context.Context, opts DialOptions) (cluster.NodeFacts, error) {
-	n, err := Dial(ctx, opts)
+// Facts looks once. A node in maintenance mode is a state, not an error: its
+// stage is MaintenanceStage and nothing else is known. Errors as of Machines.Probe.
+func (Machines) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
+	n, err := Dial(ctx, bundle, address)
 	if fault.Is(err, fault.NotYet) {
 		return cluster.NodeFacts{Stage: MaintenanceStage, FreeBytes: -1}, nil
 	} else if err != nil {
@@ -36,21 +36,19 @@ func ProbeFacts(ctx context.Context, opts DialOptions) (cluster.NodeFacts, error
 	return out, closeAfter(n, err)
 }
 
-// ProbeConfig reads the machine config that a node runs. Errors as of ProbeNode; NotYet while it has none.
-func ProbeConfig(ctx context.Context, opts DialOptions) (secrets.Value, error) {
+// Config reads the machine config that a node runs. Errors as of Machines.Probe; NotYet while it has none.
+func (Machines) Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
 	const op = "read machine config"
-	n, err := Dial(ctx, opts)
+	res, err := askNode(ctx, bundle, address, func(n *Node) (*config.MachineConfig, error) {
+		return call(ctx, n.system, op, repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
+			return getResource[*config.MachineConfig](ctx, n.system, config.ActiveID)
+		})
+	})
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	res, err := call(ctx, n.system, op, repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
-		return getResource[*config.MachineConfig](ctx, n.system, config.ActiveID)
-	})
-	if err = closeAfter(n, err); err != nil {
-		return secrets.Value{}, err
-	}
 	if res == nil {
-		return secrets.Value{}, fault.New(fault.NotYet, op, "%s has no config yet", opts.Address)
+		return secrets.Value{}, fault.New(fault.NotYet, op, "%s has no config yet", address)
 	}
 	raw, err := encode(res.Provider())
 	return secrets.NewValue(raw), err

@@ -31,12 +31,12 @@ func TestComplete(t *testing.T) {
 			lab := nodetest.New(t)
 			server := lab.Server("demo-cp-1", begin.Reveal(), image(version))
 			lab.Boot(server)
-			options := talos.DialOptions{Bundle: b, Address: server.Loopback.String()}
+			address := server.Loopback.String()
 			await(t, "machine API", func(ctx context.Context) (bool, string, error) {
-				s, err := talos.ProbeNode(ctx, options)
+				s, err := machineAPI.Probe(ctx, b, address)
 				return s.Version == version, s.Stage, err
 			})
-			n, asked := dial(t, b, options.Address), 0
+			n, asked := dial(t, b, address), 0
 			for range 2 { // a complete config is not changed
 				if err := n.Complete(t.Context(), func() (secrets.Value, error) { asked++; return whole, nil }); err != nil {
 					t.Fatal(err)

@@ -91,7 +91,7 @@ func (w *wire) answer(caller, node net.Conn) {
 func (m *machines) lose(i int, what string, kind fault.Kind, work func(*talos.Node) error) {
 	m.t.Helper()
 	w := newWire(m.t, m.servers[i].Loopback.String(), kind == fault.Ambiguous)
-	n, err := talos.Dial(m.t.Context(), talos.DialOptions{Bundle: m.bundle, Address: w.address})
+	n, err := talos.Dial(m.t.Context(), m.bundle, w.address)
 	if err == nil {
 		_, err = n.Version(m.t.Context())
 	}

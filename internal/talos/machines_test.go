@@ -83,13 +83,14 @@ func (m *machines) boot(version string) {
 	m.nodes = append(m.nodes, m.lab.Boot(s))
 }
 
-func (m *machines) dial(i int) talos.DialOptions {
-	return talos.DialOptions{Bundle: m.bundle, Address: m.servers[i].Loopback.String()}
-}
+// machineAPI is the client under test.
+var machineAPI talos.Machines
+
+func (m *machines) address(i int) string { return m.servers[i].Loopback.String() }
 
 // on dials, works and closes, as the worker does.
 func (m *machines) on(i int, work func(*talos.Node) error) error {
-	n, err := talos.Dial(m.t.Context(), m.dial(i))
+	n, err := talos.Dial(m.t.Context(), m.bundle, m.address(i))
 	if err != nil {
 		return err
 	}
@@ -114,7 +115,7 @@ func (m *machines) refused(i int, what string, kind fault.Kind, text string, wor
 
 func (m *machines) facts(i int) cluster.NodeFacts {
 	m.t.Helper()
-	f, err := talos.ProbeFacts(m.t.Context(), m.dial(i))
+	f, err := machineAPI.Facts(m.t.Context(), m.bundle, m.address(i))
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -126,7 +127,7 @@ func (m *machines) awaitReady(i int, wanted func(cluster.NodeFacts) bool) cluste
 	m.t.Helper()
 	var got cluster.NodeFacts
 	await(m.t, m.name(i)+" ready", func(ctx context.Context) (bool, string, error) {
-		f, err := talos.ProbeFacts(ctx, m.dial(i))
+		f, err := machineAPI.Facts(ctx, m.bundle, m.address(i))
 		got = f
 		return err == nil && f.Stage == "running" && f.Ready && wanted(f), f.Version + " " + f.Schematic + " " + f.Stage, err
 	})
@@ -135,7 +136,7 @@ func (m *machines) awaitReady(i int, wanted func(cluster.NodeFacts) bool) cluste
 
 func (m *machines) health(i int) cluster.EtcdHealth {
 	m.t.Helper()
-	h, err := talos.ProbeEtcdHealth(m.t.Context(), m.dial(i))
+	h, err := machineAPI.EtcdHealth(m.t.Context(), m.bundle, m.address(i))
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -145,7 +146,7 @@ func (m *machines) health(i int) cluster.EtcdHealth {
 func (m *machines) awaitVoters(i, count int) {
 	m.t.Helper()
 	await(m.t, "voters", func(ctx context.Context) (bool, string, error) {
-		h, err := talos.ProbeEtcdHealth(ctx, m.dial(i))
+		h, err := machineAPI.EtcdHealth(ctx, m.bundle, m.address(i))
 		voters := 0
 		for _, member := range h.Members {
 			if !member.Learner {

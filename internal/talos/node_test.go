@@ -87,7 +87,7 @@ func voters(h cluster.EtcdHealth) []string {
 
 func dial(t *testing.T, b secrets.Value, address string) *talos.Node {
 	t.Helper()
-	n, err := talos.Dial(t.Context(), talos.DialOptions{Bundle: b, Address: address})
+	n, err := talos.Dial(t.Context(), b, address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,19 +114,19 @@ func TestControlPlane(t *testing.T) {
 
 			first := lab.Server("demo-cp-1", render(t, b, version, "demo-cp-1").Reveal(), image(version))
 			lab.Boot(first)
-			options := talos.DialOptions{Bundle: b, Address: first.Loopback.String()}
+			address := first.Loopback.String()
 			await(t, "machine API", func(ctx context.Context) (bool, string, error) {
-				s, err := talos.ProbeNode(ctx, options)
+				s, err := machineAPI.Probe(ctx, b, address)
 				return s.Version == version, s.Stage, err
 			})
-			before, err := talos.ProbeEtcdHealth(ctx, options)
+			before, err := machineAPI.EtcdHealth(ctx, b, address)
 			if err != nil || before.Running {
 				t.Errorf("etcd before bootstrap: %+v, %v", before, err)
 			}
 
 			var outcome talos.BootstrapOutcome
 			await(t, "bootstrap", func(ctx context.Context) (bool, string, error) {
-				n, err := talos.Dial(ctx, options)
+				n, err := talos.Dial(ctx, b, address)
 				if err != nil {
 					return false, "", err
 				}
@@ -141,12 +141,12 @@ func TestControlPlane(t *testing.T) {
 			}
 			etcd := func(wanted int) func(context.Context) (bool, string, error) {
 				return func(ctx context.Context) (bool, string, error) {
-					h, err := talos.ProbeEtcdHealth(ctx, options)
+					h, err := machineAPI.EtcdHealth(ctx, b, address)
 					return len(voters(h)) == wanted && len(h.Members) == wanted && len(h.Alarms)+len(h.Errors) == 0, fmt.Sprintf("%+v", h), err
 				}
 			}
 			await(t, "etcd with one member", etcd(1))
-			n := dial(t, b, options.Address)
+			n := dial(t, b, address)
 			if again, err := n.Bootstrap(ctx); err != nil || again != talos.BootstrapAlready {
 				t.Errorf("second bootstrap: %s, %v", again, err)
 			}
@@ -156,17 +156,17 @@ func TestControlPlane(t *testing.T) {
 			third := lab.Server("demo-cp-3", nil, image(version))
 			waits := lab.Boot(third)
 			await(t, "maintenance mode", func(ctx context.Context) (bool, string, error) {
-				state, err := talos.ProbeNode(ctx, talos.DialOptions{Bundle: b, Address: third.Loopback.String()})
+				state, err := machineAPI.Probe(ctx, b, third.Loopback.String())
 				return state.Maintenance, "", err
 			})
-			if _, err := talos.Dial(ctx, talos.DialOptions{Bundle: b, Address: third.Loopback.String()}); fault.KindOf(err) != fault.NotYet {
+			if _, err := talos.Dial(ctx, b, third.Loopback.String()); fault.KindOf(err) != fault.NotYet {
 				t.Errorf("dial in maintenance mode: %v", err)
 			}
 			waits.Destroy()
 			third.UserData = render(t, b, version, "demo-cp-3").Reveal()
 			lab.Boot(third)
 			await(t, "three voters", etcd(3))
-			seen, err := talos.ProbeEtcdHealth(ctx, options)
+			seen, err := machineAPI.EtcdHealth(ctx, b, address)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -177,7 +177,7 @@ func TestControlPlane(t *testing.T) {
 				t.Error("no leader")
 			}
 			await(t, "machine ready", func(ctx context.Context) (bool, string, error) {
-				s, err := talos.ProbeNode(ctx, options)
+				s, err := machineAPI.Probe(ctx, b, address)
 				return s.Ready && s.Stage == "running", fmt.Sprintf("%+v", s), err
 			})
 			if err := n.Apply(ctx, render(t, b, version, "demo-cp-1"), false); err != nil {
@@ -192,7 +192,7 @@ func TestControlPlane(t *testing.T) {
 				t.Fatal(err)
 			}
 			await(t, "the node that is off falls silent", func(ctx context.Context) (bool, string, error) {
-				_, err := talos.ProbeNode(ctx, talos.DialOptions{Bundle: b, Address: second.Loopback.String()})
+				_, err := machineAPI.Probe(ctx, b, second.Loopback.String())
 				return fault.Is(err, fault.Unavailable), "", nil
 			})
 			// Between leaving and power off the node may have joined once more;
@@ -225,25 +225,25 @@ func TestWhoAnswers(t *testing.T) {
 	s := lab.Server("demo-cp-1", render(t, b, version, "demo-cp-1").Reveal(), image(version))
 	lab.Boot(s)
 	await(t, "machine API", func(ctx context.Context) (bool, string, error) {
-		state, err := talos.ProbeNode(ctx, talos.DialOptions{Bundle: b, Address: s.Loopback.String()})
+		state, err := machineAPI.Probe(ctx, b, s.Loopback.String())
 		return state.Version != "", "", err
 	})
-	_, err := talos.Dial(t.Context(), talos.DialOptions{Bundle: other, Address: s.Loopback.String()})
+	_, err := talos.Dial(t.Context(), other, s.Loopback.String())
 	if fault.KindOf(err) != fault.Unauthorized || !strings.Contains(err.Error(), "another cluster's certificate") {
 		t.Errorf("a foreign cluster: %s: %v", fault.KindOf(err), err)
 	}
 
 	address := proc.Refusing(t)
-	_, err = talos.ProbeNode(t.Context(), talos.DialOptions{Bundle: b, Address: address})
+	_, err = machineAPI.Probe(t.Context(), b, address)
 	if fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "adminCIDRs") {
 		t.Errorf("no server listens: %s: %v", fault.KindOf(err), err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := talos.ProbeNode(ctx, talos.DialOptions{Bundle: b, Address: address}); fault.KindOf(err) != fault.Unavailable {
+	if _, err := machineAPI.Probe(ctx, b, address); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("cancelled: %s: %v", fault.KindOf(err), err)
 	}
-	if _, err := talos.Dial(t.Context(), talos.DialOptions{Address: address}); fault.KindOf(err) != fault.Internal {
+	if _, err := talos.Dial(t.Context(), secrets.Value{}, address); fault.KindOf(err) != fault.Internal {
 		t.Errorf("no bundle: %v", err)
 	}
 }
@@ -281,7 +281,7 @@ func TestWorker(t *testing.T) {
 			t.Errorf("%s: node IP %s, not the private %s", version, got.InternalIP, s.Private[0])
 		}
 		await(t, "machine API", func(ctx context.Context) (bool, string, error) {
-			state, err := talos.ProbeNode(ctx, talos.DialOptions{Bundle: b, Address: s.Loopback.String()})
+			state, err := machineAPI.Probe(ctx, b, s.Loopback.String())
 			return state.Version == version, "", err
 		})
 		n := dial(t, b, s.Loopback.String())

@@ -30,11 +30,11 @@ func TestRefusedCertificate(t *testing.T) {
 	lab.Boot(server)
 	address := server.Loopback.String()
 	await(t, "machine API", func(ctx context.Context) (bool, string, error) {
-		s, err := talos.ProbeNode(ctx, talos.DialOptions{Bundle: old, Address: address})
+		s, err := machineAPI.Probe(ctx, old, address)
 		return s.Version == version, s.Stage, err
 	})
 	for range 50 {
-		if _, err := talos.ProbeNode(t.Context(), talos.DialOptions{Bundle: stranger, Address: address}); !fault.Is(err, fault.Unauthorized) {
+		if _, err := machineAPI.Probe(t.Context(), stranger, address); !fault.Is(err, fault.Unauthorized) {
 			t.Fatalf("want that it refuses the certificate: %v", err)
 		}
 	}

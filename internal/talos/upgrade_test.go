@@ -44,13 +44,13 @@ func TestFacts(t *testing.T) {
 			waiting := m.lab.Server("demo-cp-9", nil, image(version))
 			m.lab.Boot(waiting)
 			await(t, "maintenance mode", func(ctx context.Context) (bool, string, error) {
-				f, err := talos.ProbeFacts(ctx, talos.DialOptions{Bundle: m.bundle, Address: waiting.Loopback.String()})
+				f, err := machineAPI.Facts(ctx, m.bundle, waiting.Loopback.String())
 				return f.Stage == talos.MaintenanceStage && f.FreeBytes == -1, f.Stage, err
 			})
 			signed := m.lab.Server("demo-cp-8", m.config(0).Reveal(), image(version), func(s *guest.Server) { s.Image.SecureBoot = true })
 			m.lab.Boot(signed)
 			await(t, "secure boot", func(ctx context.Context) (bool, string, error) {
-				f, err := talos.ProbeFacts(ctx, talos.DialOptions{Bundle: m.bundle, Address: signed.Loopback.String()})
+				f, err := machineAPI.Facts(ctx, m.bundle, signed.Loopback.String())
 				return f.SecureBoot && !got.SecureBoot, f.Stage, err
 			})
 		})

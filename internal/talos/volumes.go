@@ -8,13 +8,14 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// ProbeEncryption reads which of the volumes that a node has opened are encrypted, by their ids. A volume stays as it was
-// opened, whatever config the node has got since. Errors as of ProbeNode; NotYet until it has tried its system volumes.
-func ProbeEncryption(ctx context.Context, opts DialOptions) (map[string]bool, error) {
+// Encryption reads which of the volumes that a node has opened are encrypted, by their ids. A volume stays as it was
+// opened, whatever config the node has got since. Errors as of Machines.Probe; NotYet until it has tried its system volumes.
+func (Machines) Encryption(ctx context.Context, bundle secrets.Value, address string) (map[string]bool, error) {
 	const op = "read the volumes"
-	n, err := Dial(ctx, opts)
+	n, err := Dial(ctx, bundle, address)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +34,7 @@ func ProbeEncryption(ctx context.Context, opts DialOptions) (map[string]bool, er
 		}
 	}
 	if !tried[constants.StatePartitionLabel] || !tried[constants.EphemeralPartitionLabel] {
-		return nil, fault.New(fault.NotYet, op, "%s has not opened its system volumes yet", opts.Address)
+		return nil, fault.New(fault.NotYet, op, "%s has not opened its system volumes yet", address)
 	}
 	return out, nil
 }

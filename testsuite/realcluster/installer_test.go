@@ -49,7 +49,7 @@ func (c *cluster) dial(server stack.Resource) *talos.Node {
 	c.must(err)
 	bundle, err := st.GetObject(ctx, rec.Pinned.Bundle)
 	c.must(errors.Join(err, st.Close()))
-	node, err := talos.Dial(ctx, talos.DialOptions{Bundle: bundle, Address: server.Address})
+	node, err := talos.Dial(ctx, bundle, server.Address)
 	c.must(err)
 	c.t.Cleanup(func() { c.must(node.Close()) })
 	return node

@@ -55,10 +55,6 @@ func (Rotating) Credential(bundle secrets.Value, name cluster.SecretName) (secre
 func (Rotating) TokenKey(bundle secrets.Value) (string, error) { return talos.TokenKey(bundle) }
 
 // KubeletSigned implements activities.RotatingSecrets.
-func (Rotating) KubeletSigned(ctx context.Context, bundle secrets.Value, address string) (signed bool, err error) {
-	err = onNode(ctx, bundle, address, func(n *talos.Node) error {
-		signed, err = n.KubeletSigned(ctx, bundle)
-		return err
-	})
-	return signed, err
+func (Rotating) KubeletSigned(ctx context.Context, bundle secrets.Value, address string) (bool, error) {
+	return talos.Machines{}.KubeletSigned(ctx, bundle, address)
 }

@@ -62,7 +62,7 @@ func age(s *e2e.System) {
 	}
 	image := strings.TrimSuffix(rec.Pinned.InstallerImage, e2e.OldTalos) + ancientTalos
 	for node := range s.MachinesOf(elder) {
-		n, err := talos.Dial(s.T.Context(), talos.DialOptions{Bundle: bundle, Address: s.Address(elder, node)})
+		n, err := talos.Dial(s.T.Context(), bundle, s.Address(elder, node))
 		if err != nil {
 			s.T.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func age(s *e2e.System) {
 		}
 		s.Until(node+" runs "+ancientTalos, func() bool {
 			boots := s.AllBoots(elder)[node]
-			f, err := talos.ProbeFacts(s.T.Context(), talos.DialOptions{Bundle: bundle, Address: s.Address(elder, node)})
+			f, err := talos.Machines{}.Facts(s.T.Context(), bundle, s.Address(elder, node))
 			return boots[len(boots)-1] == ancientTalos && err == nil && f.Ready && f.Version == ancientTalos
 		})
 	}

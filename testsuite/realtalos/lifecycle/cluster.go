@@ -87,7 +87,7 @@ func newCluster(t *testing.T, env Environment) *Cluster {
 	c := &Cluster{t: t, env: env, ref: cluster.Ref{Name: "real", UID: "u1"}, keep: keep}
 	clouds := provider{env: env}
 	c.cloud = &activities.Cloud{Clouds: clouds, Store: keep, Configs: adapter.Configs{}, Factory: images{}, Timing: timing}
-	machines, configs := adapter.Machines{}, adapter.Configs{}
+	machines, configs := talos.Machines{}, adapter.Configs{}
 	kube := &activities.KubeClients{Store: keep, Kube: noKube{}}
 	c.talos = &activities.Talos{Store: keep, Machines: machines, Configs: configs, Kube: kube, Clouds: clouds, Timing: timing}
 	c.etcd = &activities.Etcd{Store: keep, Machines: machines, Kube: kube, Clouds: clouds, Timing: timing, Now: time.Now}
