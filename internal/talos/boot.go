@@ -50,9 +50,7 @@ func (n *system) Boot(ctx context.Context) (cluster.NodeBoot, error) {
 			}
 		}
 	}
-	var f cluster.NodeFacts
-	err = n.readBootID(ctx, &f)
-	out.ID = f.BootID
+	out.ID, err = n.bootID(ctx)
 	return out, err
 }
 

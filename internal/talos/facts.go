@@ -57,33 +57,39 @@ func (Machines) Config(ctx context.Context, bundle secrets.Value, address string
 // Facts reads what the node runs. What it does not know yet, because it has just
 // booted, is left empty. Errors: Unavailable when it stops to answer.
 func (n *system) Facts(ctx context.Context) (cluster.NodeFacts, error) {
-	out := cluster.NodeFacts{FreeBytes: -1}
+	r := factsReader{node: n, facts: cluster.NodeFacts{FreeBytes: -1}}
 	var err error
-	if out.Version, err = n.Version(ctx); err != nil {
-		return out, err
+	if r.facts.Version, err = n.Version(ctx); err != nil {
+		return r.facts, err
 	}
-	for _, read := range []func(context.Context, *cluster.NodeFacts) error{
-		n.readStatus, n.readSecurity, n.readBootID, n.readExtensions, n.readConfig, n.readNextConfig, n.readSpace,
+	for _, read := range []func(context.Context) error{
+		r.readStatus, r.readSecurity, r.readBootID, r.readExtensions, r.readConfig, r.readNextConfig, r.readSpace,
 	} {
-		if err := read(ctx, &out); err != nil && !fault.Is(err, fault.NotYet, fault.NotFound) {
-			return out, err
+		if err := read(ctx); err != nil && !fault.Is(err, fault.NotYet, fault.NotFound) {
+			return r.facts, err
 		}
 	}
-	return out, nil
+	return r.facts, nil
 }
 
-func (n *system) readStatus(ctx context.Context, f *cluster.NodeFacts) error {
-	s, err := n.MachineStatus(ctx)
-	f.Stage, f.Ready, f.Unmet = s.Stage, s.Ready, s.Unmet
+// factsReader collects the facts of a node. Each method fills in what one call tells.
+type factsReader struct {
+	node  *system
+	facts cluster.NodeFacts
+}
+
+func (r *factsReader) readStatus(ctx context.Context) error {
+	s, err := r.node.MachineStatus(ctx)
+	r.facts.Stage, r.facts.Ready, r.facts.Unmet = s.Stage, s.Ready, s.Unmet
 	return err
 }
 
-func (n *system) readSecurity(ctx context.Context, f *cluster.NodeFacts) error {
-	res, err := call(ctx, n, "read security state", repeatable, readTimeout, func(ctx context.Context) (*runtime.SecurityState, error) {
-		return getResource[*runtime.SecurityState](ctx, n, runtime.SecurityStateID)
+func (r *factsReader) readSecurity(ctx context.Context) error {
+	res, err := call(ctx, r.node, "read security state", repeatable, readTimeout, func(ctx context.Context) (*runtime.SecurityState, error) {
+		return getResource[*runtime.SecurityState](ctx, r.node, runtime.SecurityStateID)
 	})
 	if res != nil {
-		f.SecureBoot = res.TypedSpec().SecureBoot
+		r.facts.SecureBoot = res.TypedSpec().SecureBoot
 	}
 	return err
 }
@@ -91,9 +97,14 @@ func (n *system) readSecurity(ctx context.Context, f *cluster.NodeFacts) error {
 // bootIDFile is the kernel's own; the resource of Talos 1.14 shows its content.
 const bootIDFile = "/proc/sys/kernel/random/boot_id"
 
-func (n *system) readBootID(ctx context.Context, f *cluster.NodeFacts) error {
+// bootID returns the id of the node's current boot.
+func (n *system) bootID(ctx context.Context) (string, error) {
 	text, err := n.read(ctx, "read boot id", bootIDFile)
-	f.BootID = strings.TrimSpace(text)
+	return strings.TrimSpace(text), err
+}
+
+func (r *factsReader) readBootID(ctx context.Context) (err error) {
+	r.facts.BootID, err = r.node.bootID(ctx)
 	return err
 }
 
@@ -103,9 +114,9 @@ const (
 	modulesExtension   = "modules.dep"
 )
 
-func (n *system) readExtensions(ctx context.Context, f *cluster.NodeFacts) error {
-	list, err := call(ctx, n, "list extensions", repeatable, readTimeout, func(ctx context.Context) (safe.List[*runtime.ExtensionStatus], error) {
-		return safe.StateListAll[*runtime.ExtensionStatus](ctx, n.api.COSI)
+func (r *factsReader) readExtensions(ctx context.Context) error {
+	list, err := call(ctx, r.node, "list extensions", repeatable, readTimeout, func(ctx context.Context) (safe.List[*runtime.ExtensionStatus], error) {
+		return safe.StateListAll[*runtime.ExtensionStatus](ctx, r.node.api.COSI)
 	})
 	if err != nil {
 		return err
@@ -113,46 +124,46 @@ func (n *system) readExtensions(ctx context.Context, f *cluster.NodeFacts) error
 	for e := range list.All() {
 		switch m := e.TypedSpec().Metadata; m.Name {
 		case schematicExtension:
-			f.Schematic = m.Version
+			r.facts.Schematic = m.Version
 		case modulesExtension:
 		default:
-			f.Extensions = append(f.Extensions, m.Name)
+			r.facts.Extensions = append(r.facts.Extensions, m.Name)
 		}
 	}
-	slices.Sort(f.Extensions)
+	slices.Sort(r.facts.Extensions)
 	return nil
 }
 
-func (n *system) readConfig(ctx context.Context, f *cluster.NodeFacts) error {
+func (r *factsReader) readConfig(ctx context.Context) error {
 	const op = "read machine config"
-	res, err := call(ctx, n, op, repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
-		return getResource[*config.MachineConfig](ctx, n, config.ActiveID)
+	res, err := call(ctx, r.node, op, repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
+		return getResource[*config.MachineConfig](ctx, r.node, config.ActiveID)
 	})
 	if err != nil || res == nil {
 		return err
 	}
 	cfg := res.Provider()
 	i := imagesOf(cfg)
-	f.Kubelet, f.APIServer, f.ControllerManager, f.Scheduler = i.Kubelet, i.APIServer, i.ControllerManager, i.Scheduler
+	r.facts.Kubelet, r.facts.APIServer, r.facts.ControllerManager, r.facts.Scheduler = i.Kubelet, i.APIServer, i.ControllerManager, i.Scheduler
 	if k := cfg.K8sKubeletConfig(); k != nil {
-		f.Taints = registeredTaints(k.ExtraConfig())
+		r.facts.Taints = registeredTaints(k.ExtraConfig())
 	}
-	f.ConfigSHA256, err = digestOf(cfg)
+	r.facts.ConfigSHA256, err = digestOf(cfg)
 	return err
 }
 
 // readNextConfig reads the config that the node has saved in this boot, if any. It differs from the running
 // one when it was staged, and while another one is tried.
-func (n *system) readNextConfig(ctx context.Context, f *cluster.NodeFacts) error {
-	res, err := call(ctx, n, "read saved machine config", repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
-		return getResource[*config.MachineConfig](ctx, n, config.PersistentID)
+func (r *factsReader) readNextConfig(ctx context.Context) error {
+	res, err := call(ctx, r.node, "read saved machine config", repeatable, readTimeout, func(ctx context.Context) (*config.MachineConfig, error) {
+		return getResource[*config.MachineConfig](ctx, r.node, config.PersistentID)
 	})
 	if err != nil || res == nil {
 		return err
 	}
 	next, err := digestOf(res.Provider())
-	if next != f.ConfigSHA256 {
-		f.NextConfigSHA256 = next
+	if next != r.facts.ConfigSHA256 {
+		r.facts.NextConfigSHA256 = next
 	}
 	return err
 }
@@ -167,8 +178,8 @@ func getResource[R generic.ResourceWithRD](ctx context.Context, n *system, id re
 	return res, err
 }
 
-func (n *system) readSpace(ctx context.Context, f *cluster.NodeFacts) (err error) {
-	f.FreeBytes, _, err = n.space(ctx)
+func (r *factsReader) readSpace(ctx context.Context) (err error) {
+	r.facts.FreeBytes, _, err = r.node.space(ctx)
 	return err
 }
 

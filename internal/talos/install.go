@@ -50,8 +50,7 @@ func (n *system) Install(ctx context.Context, image, bootID string, progress fun
 	if err != nil || found.Earlier {
 		return found, err
 	}
-	var now cluster.NodeFacts
-	if err := n.readBootID(checks, &now); err != nil || bootID != "" && now.BootID != bootID {
+	if now, err := n.bootID(checks); err != nil || bootID != "" && now != bootID {
 		return cluster.Installation{Earlier: true}, err
 	}
 	code, last, err := n.runInstaller(ctx, image, once, stallTimeout, progress)
