@@ -4,24 +4,23 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
-	"mime"
+	"net"
 	"net/http"
-	"net/url"
 	"strings"
 
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/siderolabs/image-factory/pkg/client"
+	"oras.land/oras-go/v2/registry/remote/auth"
+	"oras.land/oras-go/v2/registry/remote/errcode"
 
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// Media types of manifests, those of the OCI and Docker's own.
-const (
-	ociIndex       = "application/vnd.oci.image.index.v1+json"
-	ociManifest    = "application/vnd.oci.image.manifest.v1+json"
-	dockerIndex    = "application/vnd.docker.distribution.manifest.list.v2+json"
-	dockerManifest = "application/vnd.docker.distribution.manifest.v2+json"
-)
+// manifestTypes are the media types of manifests, those of the OCI and Docker's own.
+const manifestTypes = ocispec.MediaTypeImageIndex + ", " + ocispec.MediaTypeImageManifest + ", " +
+	"application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json, application/json"
 
 // manifestMost bounds what is read of a manifest; the registries that Talos
 // installers are in allow 4 MiB.
@@ -29,18 +28,8 @@ const manifestMost = 4 << 20
 
 // manifest is an index of images, or one image.
 type manifest struct {
-	Manifests []struct {
-		Digest   string `json:"digest"`
-		Platform struct {
-			Architecture string `json:"architecture"`
-		} `json:"platform"`
-	} `json:"manifests"`
-	Config blob   `json:"config"`
-	Layers []blob `json:"layers"`
-}
-
-type blob struct {
-	Size int64 `json:"size"`
+	ocispec.Manifest
+	Manifests []ocispec.Descriptor `json:"manifests"`
 }
 
 // InstallerBytes returns how many bytes a node downloads for an installer image:
@@ -66,10 +55,10 @@ func (f Factory) InstallerBytes(ctx context.Context, image string) (int64, error
 	}
 	for _, m := range top.Manifests {
 		// Attestations are listed like images, of no architecture.
-		if arch := m.Platform.Architecture; arch == "" || arch == "unknown" {
+		if p := m.Platform; p == nil || p.Architecture == "" || p.Architecture == "unknown" {
 			continue
 		}
-		one, err := f.manifest(ctx, op, name, m.Digest)
+		one, err := f.manifest(ctx, op, name, m.Digest.String())
 		if err != nil {
 			return 0, err
 		}
@@ -99,66 +88,85 @@ func (f Factory) reference(op, image string) (name, tag string, err error) {
 	return rest[:colon], rest[colon+1:], nil
 }
 
-// manifest reads one manifest without credentials, from the registry to which the factory redirects.
-func (f Factory) manifest(ctx context.Context, op, name, reference string) (manifest, error) {
-	got, err := f.get(ctx, op, f.base()+"/v2/"+name+"/manifests/"+reference, "")
-	if err == nil && got.status == http.StatusUnauthorized {
-		var token string
-		if token, err = f.anonymousToken(ctx, op, got.challenge); err != nil {
-			return manifest{}, err
-		}
-		// The registry itself: a client drops the token on the way to another host.
-		got, err = f.get(ctx, op, got.from.String(), token)
-	}
+// manifest reads one manifest without credentials, from the registry to which the factory redirects. It does not use oras'
+// Repository, which fetches no token after a redirect, and needs a HEAD request for a response without a length.
+func (f Factory) manifest(ctx context.Context, op, name, reference string) (out manifest, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.base()+"/v2/"+name+"/manifests/"+reference, nil)
 	if err != nil {
-		return manifest{}, err
+		return out, fault.New(fault.Invalid, op, "the image factory or its registry returned an invalid address")
 	}
-	var out manifest
-	err = got.decode(op, &out)
-	return out, err
-}
-
-// answer is what a registry said in the end.
-type answer struct {
-	from      *url.URL // after all redirections
-	status    int
-	challenge string
-	body      []byte
-}
-
-// get asks for a manifest or a token.
-func (f Factory) get(ctx context.Context, op, address, token string) (answer, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil {
-		return answer{}, fault.New(fault.Invalid, op, "the image factory or its registry returned an invalid address")
-	}
-	req.Header.Set("Accept", strings.Join([]string{ociIndex, ociManifest, dockerIndex, dockerManifest, "application/json"}, ", "))
-	if token != "" {
-		req.Header.Set("Authorization", "Bearer "+token)
-	}
+	req.Header.Set("Accept", manifestTypes)
 	resp, err := f.withoutTimeout().Do(req)
 	if err != nil {
-		return answer{}, factoryError(op, err)
+		return out, factoryError(op, err)
 	}
-	out := answer{from: resp.Request.URL, status: resp.StatusCode, challenge: resp.Header.Get("WWW-Authenticate")}
-	out.body, err = io.ReadAll(io.LimitReader(resp.Body, manifestMost))
-	if closeErr := resp.Body.Close(); err == nil {
-		err = closeErr
+	if resp.StatusCode == http.StatusUnauthorized {
+		_ = resp.Body.Close() // it is not read
+		if resp, err = f.withToken(ctx, op, resp); err != nil {
+			return out, err
+		}
 	}
+	defer resp.Body.Close()
+	host := resp.Request.URL.Host
+	if resp.StatusCode != http.StatusOK {
+		return out, registryError(op, host, resp.StatusCode)
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, manifestMost))
 	if err != nil {
-		return answer{}, factoryError(op, err)
+		return out, factoryError(op, err)
+	}
+	if json.Unmarshal(body, &out) != nil {
+		return out, fault.New(fault.Internal, op, "the response of %s is not JSON", host)
 	}
 	return out, nil
 }
 
-func (a answer) decode(op string, out any) error {
-	if a.status != http.StatusOK {
-		return factoryError(op, &client.HTTPError{Code: a.status, Message: a.from.Host + ": " + http.StatusText(a.status)})
+// withToken repeats a refused request with the token that a registry wants of anonymous readers, too. The token goes only to
+// the host that has refused, and nothing that is secret is sent.
+func (f Factory) withToken(ctx context.Context, op string, refused *http.Response) (*http.Response, error) {
+	denied := fault.New(fault.Unauthorized, op, "the registry of the image factory requires authentication")
+	if scheme, _, _ := strings.Cut(refused.Header.Get("WWW-Authenticate"), " "); !strings.EqualFold(scheme, "bearer") {
+		return nil, denied
 	}
-	if err := json.Unmarshal(a.body, out); err != nil {
-		return fault.New(fault.Internal, op, "the response of %s is not JSON", a.from.Host)
+	req := refused.Request.Clone(ctx)
+	req.Header.Del("Authorization") // a URL with a user sets it, and oras would fetch no token
+	h := f.withoutTimeout()
+	h.Transport = httpsTokens{manifest: req.URL.String(), next: cmp.Or(h.Transport, http.DefaultTransport)}
+	resp, err := (&auth.Client{Client: h}).Do(req)
+	var status *errcode.ErrorResponse
+	var syntax *json.SyntaxError
+	var network net.Error
+	switch {
+	case err == nil:
+		return resp, nil
+	case errors.As(err, &status):
+		return nil, registryError(op, status.URL.Host, status.StatusCode)
+	case errors.As(err, &syntax):
+		return nil, fault.New(fault.Internal, op, "the token of %s is not JSON", req.URL.Host)
+	case errors.As(err, &network) && !errors.Is(err, errPlainToken):
+		return nil, factoryError(op, err)
 	}
-	return nil
+	return nil, denied
+}
+
+var errPlainToken = errors.New("the token service does not use HTTPS")
+
+// httpsTokens is a transport that asks for tokens over HTTPS only. oras alone allows HTTP if the registry uses it.
+type httpsTokens struct {
+	manifest string // its URL; all other requests are redirects, or ask for a token
+	next     http.RoundTripper
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t httpsTokens) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.URL.Scheme != "https" && req.Response == nil && req.URL.String() != t.manifest {
+		return nil, errPlainToken
+	}
+	return t.next.RoundTrip(req)
+}
+
+func registryError(op, host string, status int) error {
+	return factoryError(op, &client.HTTPError{Code: status, Message: host + ": " + http.StatusText(status)})
 }
 
 // withoutTimeout is the client without its own deadline: a factory builds before it
@@ -170,35 +178,4 @@ func (f Factory) withoutTimeout() *http.Client {
 	}
 	h.Timeout = 0
 	return &h
-}
-
-// anonymousToken asks for the token that a registry wants of anonymous readers, too.
-// Nothing that is secret is sent.
-func (f Factory) anonymousToken(ctx context.Context, op, challenge string) (string, error) {
-	scheme, rest, _ := strings.Cut(challenge, " ")
-	// The parameters are those of a media type, but for their separator.
-	_, values, err := mime.ParseMediaType("x/y;" + strings.ReplaceAll(rest, `",`, `";`))
-	realm, urlErr := url.Parse(values["realm"])
-	if err != nil || urlErr != nil || !strings.EqualFold(scheme, "bearer") || realm.Scheme != "https" {
-		return "", fault.New(fault.Unauthorized, op, "the registry of the image factory requires authentication")
-	}
-	query := realm.Query()
-	for _, key := range []string{"service", "scope"} {
-		if v := values[key]; v != "" {
-			query.Set(key, v)
-		}
-	}
-	realm.RawQuery = query.Encode()
-	got, err := f.get(ctx, op, realm.String(), "")
-	if err != nil {
-		return "", err
-	}
-	var out struct {
-		Token       string `json:"token"`
-		AccessToken string `json:"access_token"`
-	}
-	if err := got.decode(op, &out); err != nil {
-		return "", err
-	}
-	return cmp.Or(out.Token, out.AccessToken), nil
 }

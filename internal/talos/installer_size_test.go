@@ -77,9 +77,12 @@ func TestInstallerBytesOfARegistry(t *testing.T) {
 		})
 	}
 	t.Run("no anonymous readers", func(t *testing.T) {
-		for _, challenge := range []string{"", `Basic realm="x"`, `Bearer realm="http://plain.invalid/token"`} {
-			front := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
-				rw.Header().Set("WWW-Authenticate", challenge)
+		for _, challenge := range []string{"", `Basic realm="x"`, `Bearer realm="http://HOST/token"`} {
+			front := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/token" {
+					t.Error("a token is asked for without TLS")
+				}
+				rw.Header().Set("WWW-Authenticate", strings.ReplaceAll(challenge, "HOST", r.Host))
 				answerText(t, rw, 401, "")
 			}))
 			t.Cleanup(front.Close)
