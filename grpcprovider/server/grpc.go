@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // Limits of connections.
@@ -78,7 +80,7 @@ func observe(log *slog.Logger, m *Metrics) grpc.UnaryServerInterceptor {
 				from = p.Addr.String()
 			}
 			log.LogAttrs(ctx, level, "call", slog.String("method", method), slog.String("code", code.String()),
-				slog.Duration("took", took), slog.String("from", from), slog.String("answer", clip(status.Convert(err).Message())))
+				slog.Duration("took", took), slog.String("from", from), slog.String("answer", fault.Clip(status.Convert(err).Message(), maxQuoted)))
 		}
 		return out, err
 	}

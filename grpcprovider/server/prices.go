@@ -82,7 +82,7 @@ func (s *Server) PricingNodePrice(_ context.Context, in *pb.PricingNodePriceRequ
 	}
 	price, ok := s.o.Prices.Flavors[flavor]
 	if !ok {
-		return nil, status.Errorf(codes.NotFound, "flavor %q has no price", clip(flavor))
+		return nil, status.Errorf(codes.NotFound, "flavor %q has no price", fault.Clip(flavor, maxQuoted))
 	}
 	return &pb.PricingNodePriceResponse{Price: price * hours}, nil
 }

@@ -212,7 +212,7 @@ func (s *Server) NodeGroupDeleteNodes(ctx context.Context, in *pb.NodeGroupDelet
 		}
 		if !known[r] {
 			known[r] = true
-			nodes, names = append(nodes, r), append(names, clip(r.String()))
+			nodes, names = append(nodes, r), append(names, fault.Clip(r.String(), maxQuoted))
 		}
 	}
 	err = s.change(ctx, "delete-nodes", g, slog.Any("nodes", names), func(ctx context.Context) error {
@@ -265,7 +265,7 @@ func template(g *provider.Group, real cluster.NodeSize) (*pb.NodeGroupTemplateNo
 func (s *Server) group(id string) (*provider.Group, error) {
 	g, ok := s.o.Source.Group(id)
 	if !ok {
-		return nil, status.Errorf(codes.NotFound, "there is no node group %q", clip(id))
+		return nil, status.Errorf(codes.NotFound, "there is no node group %q", fault.Clip(id, maxQuoted))
 	}
 	return g, nil
 }
@@ -305,7 +305,7 @@ func describe(g *provider.Group) string {
 		text += " paused: " + g.Paused
 	}
 	if g.Unread != "" {
-		text += " as last read: " + clip(g.Unread)
+		text += " as last read: " + fault.Clip(g.Unread, maxQuoted)
 	}
 	return text
 }
@@ -344,11 +344,5 @@ var states = map[provider.State]pb.InstanceStatus_InstanceState{
 	provider.Deleting: pb.InstanceStatus_instanceDeleting,
 }
 
-// clip shortens text of clients in messages and logs.
-func clip(s string) string {
-	const limit = 200
-	if len(s) <= limit {
-		return s
-	}
-	return s[:limit] + "…"
-}
+// maxQuoted is how many bytes of the text of clients are repeated in messages and logs.
+const maxQuoted = 200

@@ -137,9 +137,7 @@ func refusal(resp *http.Response, body []byte) error {
 	}
 	_ = json.Unmarshal(body, &answer) // proxies answer with other formats
 	reason, _ := answer.Message.(string)
-	if r := []rune(reason); len(r) > maxReason {
-		reason = string(r[:maxReason]) + "…"
-	}
+	reason = fault.ClipRunes(reason, maxReason)
 	out := fault.New(kindOf(resp), opStatus, "%s", cmp.Or(reason, http.StatusText(resp.StatusCode), "the server refused the request"))
 	out.HTTPStatus = resp.StatusCode
 	if seconds, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && seconds > 0 {

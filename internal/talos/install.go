@@ -139,7 +139,7 @@ func exitError(op string, code int32, last string) error {
 	}
 	message := fmt.Sprintf("the installer ended with exit code %d%s", code, exits[code])
 	if last != "" {
-		message += ": " + clip(explainText(last))
+		message += ": " + oneLine(explainText(last))
 	}
 	return &fault.Error{Kind: kind, Op: op, Message: message + "; " + advice, Code: fmt.Sprintf("exit %d", code)}
 }

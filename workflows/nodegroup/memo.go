@@ -3,11 +3,11 @@ package nodegroup
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -96,7 +96,7 @@ func (g *group) newMemo(ctx workflow.Context) api.GroupMemo {
 		default:
 			o := api.MemoInstance{ID: m.ID, Instance: m.Instance, ProviderID: m.ProviderID, Phase: m.Phase, Since: m.Accepted}
 			if m.Failure != nil {
-				o.Kind, o.Reason, o.Message = m.Failure.Kind, m.Failure.Reason, truncate(m.Failure.Message, 120)
+				o.Kind, o.Reason, o.Message = m.Failure.Kind, m.Failure.Reason, fault.Clip(m.Failure.Message, 120)
 			}
 			out.Others = append(out.Others, o)
 		}
@@ -105,12 +105,4 @@ func (g *group) newMemo(ctx workflow.Context) api.GroupMemo {
 		return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), a.From-b.From)
 	})
 	return out
-}
-
-// truncate shortens a text to n bytes.
-func truncate(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	return strings.ToValidUTF8(s[:n], "") + "…"
 }

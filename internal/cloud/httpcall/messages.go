@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // maxMessage is the maximum number of characters of a message, so that lists and histories stay
@@ -11,12 +13,7 @@ import (
 const maxMessage = 300
 
 // Clip shortens a message of the cloud.
-func Clip(s string) string {
-	if r := []rune(s); len(r) > maxMessage {
-		return string(r[:maxMessage]) + "…"
-	}
-	return s
-}
+func Clip(s string) string { return fault.ClipRunes(s, maxMessage) }
 
 // Reason returns a short reason for a failed request where it is the same for all APIs. ok is false
 // for other errors.
