@@ -115,7 +115,7 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 		return err
 	}
 	if missing != nil {
-		c, err := backups.CopiedCluster(ctx, name, "")
+		c, err := backups.Backups().CopiedCluster(ctx, name, "")
 		switch {
 		case fault.Is(err, fault.NotFound) && from == "":
 			return a.store.withWorkerStore(ctx, nil, st.Location(), missing)
@@ -124,7 +124,7 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 		}
 		rec = c.Record
 	}
-	own, err := backups.Backups(ctx, rec.Ref)
+	own, err := backups.Backups().List(ctx, rec.Ref)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 
 // printUpgradeSnapshot names the newest snapshot that an upgrade has stored. It is no backup, but a restore may choose it.
 func printUpgradeSnapshot(ctx context.Context, out io.Writer, st *store.Store, ref cluster.Ref) {
-	found, at, err := st.NewestStream(ctx, store.InstancePrefix(ref)+snapshotFolder, api.SecondChoice)
+	found, at, err := st.Streams().Newest(ctx, store.InstancePrefix(ref)+snapshotFolder, api.SecondChoice)
 	switch {
 	case err == nil:
 		fmt.Fprintf(out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: ichor restore %s --snapshot latest\n",
@@ -195,7 +195,7 @@ func (a storeAccess) movedBackups(ctx context.Context, st *store.Store, rec clus
 		}
 		at, err := a.storeAt(ctx, st, where)
 		if err == nil {
-			f.backups, err = at.Backups(ctx, rec.Ref)
+			f.backups, err = at.Backups().List(ctx, rec.Ref)
 		}
 		f.err = err
 		out = append(out, f)
@@ -221,7 +221,7 @@ func printMoved(out io.Writer, all []formerStore) error {
 
 // formerBackups are those of deleted clusters that had the name before, oldest first.
 func formerBackups(ctx context.Context, backups *store.Store, of cluster.Ref) ([]cluster.StoredBackup, error) {
-	refs, err := backups.BackedUp(ctx, of.Name)
+	refs, err := backups.Backups().Clusters(ctx, of.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func formerBackups(ctx context.Context, backups *store.Store, of cluster.Ref) ([
 		if ref == of {
 			continue
 		}
-		list, err := backups.Backups(ctx, ref)
+		list, err := backups.Backups().List(ctx, ref)
 		if err != nil {
 			return nil, err
 		}

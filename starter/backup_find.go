@@ -121,7 +121,7 @@ func (a storeAccess) backup(ctx context.Context, st *store.Store, rec cluster.Re
 
 // named is backup in a store that is open.
 func named(ctx context.Context, backups *store.Store, key string) (chosen, error) {
-	b, err := backups.Backup(ctx, key)
+	b, err := backups.Backups().Get(ctx, key)
 	if err == nil && b.Proof != nil && b.Proof.Damage != "" {
 		err = fault.New(fault.Invalid, "use the backup "+key, "it is damaged: %s", b.Proof.Damage)
 	}
@@ -139,7 +139,7 @@ func newestAmong(all []cluster.StoredBackup) (best chosen, sure bool) {
 
 // newestOf is newestAmong for the backups in one store. Errors: NotFound.
 func newestOf(ctx context.Context, backups *store.Store, rec cluster.Record) (chosen, error) {
-	all, err := backups.Backups(ctx, rec.Ref)
+	all, err := backups.Backups().List(ctx, rec.Ref)
 	if err != nil {
 		return chosen{}, err
 	}
@@ -165,7 +165,7 @@ func (a storeAccess) newest(ctx context.Context, st *store.Store, rec cluster.Re
 	if err != nil {
 		return chosen{}, err
 	}
-	all, err := backups.Backups(ctx, rec.Ref)
+	all, err := backups.Backups().List(ctx, rec.Ref)
 	if err != nil {
 		return chosen{}, err
 	}
@@ -178,7 +178,7 @@ func (a storeAccess) newest(ctx context.Context, st *store.Store, rec cluster.Re
 		best, sure = newestAmong(all)
 	}
 	none := best.Key == ""
-	found, at, err := st.NewestStream(ctx, store.InstancePrefix(rec.Ref)+snapshotFolder, api.SecondChoice)
+	found, at, err := st.Streams().Newest(ctx, store.InstancePrefix(rec.Ref)+snapshotFolder, api.SecondChoice)
 	switch {
 	case none && silent != nil:
 		return chosen{}, olderOnly(rec.Ref.Name, found.Key, silent)
@@ -197,7 +197,7 @@ func (a storeAccess) formerList(ctx context.Context, st *store.Store, where stri
 	if err != nil {
 		return nil, err
 	}
-	return former.Backups(ctx, ref)
+	return former.Backups().List(ctx, ref)
 }
 
 // olderOnly says how to restore an older backup, or the snapshot of the last upgrade if there is one, while the store with the newest

@@ -46,16 +46,16 @@ func TestRestoreFromFormerStores(t *testing.T) {
 		return err
 	}
 	upgrade := store.InstancePrefix(rec.Ref) + snapshotFolder + "upgrade-1"
-	if _, err := own.EnsureStream(t.Context(), upgrade, write); err != nil {
+	if _, err := own.Streams().Ensure(t.Context(), upgrade, write); err != nil {
 		t.Fatal(err)
 	}
 	listed, _ := ichor(t, exitOK, "backups", "demo")
 	wantText(t, listed, "has no backups", upgrade, "ichor restore demo --snapshot latest")
 	backup := func(st *store.Store, name string) string { // later than the snapshot of the upgrade
 		t.Helper()
-		b, err := st.EnsureBackup(t.Context(), rec.Ref, name, write)
+		b, err := st.Backups().Ensure(t.Context(), rec.Ref, name, write)
 		if err == nil {
-			err = st.PutProof(t.Context(), b.Key, cluster.BackupProof{})
+			err = st.Backups().PutProof(t.Context(), b.Key, cluster.BackupProof{})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -84,7 +84,7 @@ func TestRestoreFromFormerStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	chooses(newestSnapshot, alone)
-	if err := present.DeleteBackup(t.Context(), alone); err != nil {
+	if err := present.Backups().Delete(t.Context(), alone); err != nil {
 		t.Fatal(err)
 	}
 	_, err = access.snapshot(t.Context(), "demo", newestSnapshot)

@@ -136,7 +136,7 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 		return chosen{}, rec, err
 	}
 	if missing {
-		c, err := backups.CopiedCluster(ctx, name, uid)
+		c, err := backups.Backups().CopiedCluster(ctx, name, uid)
 		if err != nil {
 			return chosen{}, rec, err
 		}

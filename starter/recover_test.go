@@ -16,12 +16,12 @@ import (
 // storedBackup stores a backup of a cluster that was checked.
 func storedBackup(t *testing.T, st *store.Store, ref cluster.Ref, day int, damage string) (key string) {
 	t.Helper()
-	b, err := st.EnsureBackup(t.Context(), ref, fmt.Sprintf("asked-202601%02dT000000.000Z", day), func(w io.Writer) error {
+	b, err := st.Backups().Ensure(t.Context(), ref, fmt.Sprintf("asked-202601%02dT000000.000Z", day), func(w io.Writer) error {
 		_, err := io.WriteString(w, "objects")
 		return err
 	})
 	if err == nil {
-		err = st.PutProof(t.Context(), b.Key, cluster.BackupProof{Damage: damage})
+		err = st.Backups().PutProof(t.Context(), b.Key, cluster.BackupProof{Damage: damage})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func TestRecoverWithoutARecord(t *testing.T) {
 	lost := cluster.Ref{Name: "lost", UID: "u1"}
 	key := storedBackup(t, st, lost, 1, "")
 	held := store.ClusterCopy{Record: cluster.Record{Schema: 1, Ref: lost}, Objects: map[string][]byte{}}
-	if err := st.CopyCluster(t.Context(), time.Now(), held); err != nil {
+	if err := st.Backups().CopyCluster(t.Context(), time.Now(), held); err != nil {
 		t.Fatal(err)
 	}
 	out, _ := ichor(t, exitOK, "backups", "lost", "--from", remote)
@@ -108,7 +108,7 @@ func TestRestoreSaysWhatIsLost(t *testing.T) {
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
 	key := store.InstancePrefix(cluster.Ref{Name: "demo", UID: "0123456789ab"}) + snapshotFolder + "upgrade-1"
-	if _, err := st.EnsureStream(t.Context(), key, func(io.Writer) error { return nil }); err != nil {
+	if _, err := st.Streams().Ensure(t.Context(), key, func(io.Writer) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	access := appWithStore().store
@@ -147,7 +147,7 @@ func TestBackupsInFormerStores(t *testing.T) {
 	wantText(t, out, newer, older, `"store": "`+st.Location())
 
 	// The newest one counts, also while the new store has none.
-	if err := remote.DeleteBackup(t.Context(), newer); err != nil {
+	if err := remote.Backups().Delete(t.Context(), newer); err != nil {
 		t.Fatal(err)
 	}
 	_, err = newestOf(t.Context(), remote, rec)

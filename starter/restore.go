@@ -84,7 +84,7 @@ func (a storeAccess) snapshot(ctx context.Context, name, key string) (chosen, er
 	case !strings.HasPrefix(key, folder):
 		return chosen{}, usageError{fmt.Errorf("--snapshot: %q is not the key of a backup of this cluster; ichor backups %s lists them", key, name)}
 	}
-	found, at, err := st.StreamTime(ctx, key)
+	found, at, err := st.Streams().GetWithTime(ctx, key)
 	return chosen{Stream: found, at: at}, err
 }
 

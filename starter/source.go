@@ -103,7 +103,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
 	if problems := src.Validate(); !problems.Has("name") {
-		if src, err = st.Source(ctx, f.Name); fault.Is(err, fault.NotFound) {
+		if src, err = st.Sources().Get(ctx, f.Name); fault.Is(err, fault.NotFound) {
 			src, err = cluster.GitSource{Name: f.Name, UID: rand.Text(), Branch: f.Branch}, nil
 		}
 		if err != nil {
@@ -122,11 +122,11 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 		return err
 	}
 	defer t.Close()
-	if err := st.PutSource(ctx, src); err != nil {
+	if err := st.Sources().Put(ctx, src); err != nil {
 		return err
 	}
 	// The new settings may allow what was refused.
-	if err := st.AddSourceRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
+	if err := st.Sources().AddRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
 		return err
 	}
 	every := f.every
@@ -251,7 +251,7 @@ func (a sourceCommands) named(ctx context.Context, st *store.Store, name string)
 	if !dnsLabel.MatchString(name) {
 		return cluster.GitSource{}, usageError{fmt.Errorf("%q is not the name of a source", name)}
 	}
-	src, err := st.Source(ctx, name)
+	src, err := st.Sources().Get(ctx, name)
 	if fault.Is(err, fault.NotFound) {
 		return src, fault.New(fault.NotFound, "find source "+name, "the store %s has no such source; ichor source list shows its sources", st.Location())
 	}
@@ -260,7 +260,7 @@ func (a sourceCommands) named(ctx context.Context, st *store.Store, name string)
 
 // request stores a request for the next run of a source, and starts that now.
 func (a sourceCommands) request(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource, r cluster.SourceRequest) error {
-	if err := st.AddSourceRequest(ctx, src, r); err != nil {
+	if err := st.Sources().AddRequest(ctx, src, r); err != nil {
 		return err
 	}
 	return a.ensureSchedule(ctx, t, src.Name, 0)

@@ -43,7 +43,7 @@ func setPaused(ctx context.Context, st *store.Store, src cluster.GitSource, name
 	if err := validName(name); err != nil {
 		return err
 	}
-	status, err := st.SourceStatus(ctx, src)
+	status, err := st.Sources().Status(ctx, src)
 	switch {
 	case err != nil:
 		return err
@@ -56,7 +56,7 @@ func setPaused(ctx context.Context, st *store.Store, src cluster.GitSource, name
 	default:
 		src.Paused = slices.DeleteFunc(src.Paused, func(n string) bool { return n == name })
 	}
-	return st.PutSource(ctx, src)
+	return st.Sources().Put(ctx, src)
 }
 
 // tellHeld names the clusters that do not go on with their source, as far as they can be read.

@@ -127,7 +127,7 @@ func newSourceRemove(a sourceCommands) *cobra.Command {
 				if err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Delete(ctx); err != nil && !missing(err) {
 					return connect.CLI.Fault("remove the schedule of source "+name, err)
 				}
-				if err := st.DeleteSource(ctx, name); err != nil {
+				if err := st.Sources().Delete(ctx, name); err != nil {
 					return err
 				}
 				return a.done(name, "Source %s is removed; its clusters stay.", name)
@@ -148,7 +148,7 @@ func (a sourceCommands) approveRemovals(ctx context.Context, t client.Client, na
 		return false, nil
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	sources, err := st.Sources(ctx)
+	sources, err := st.Sources().Names(ctx)
 	if err != nil {
 		return false, err
 	}

@@ -40,13 +40,13 @@ func ownerOf(ctx context.Context, st *store.Store, rec cluster.Record) (*owner, 
 	src.Adopt = []string{name} // only the workers know their list
 	if _, object := rec.Owner.Object(); !object {
 		var err error
-		if src, err = st.Source(ctx, rec.Owner.Source); fault.Is(err, fault.NotFound) {
+		if src, err = st.Sources().Get(ctx, rec.Owner.Source); fault.Is(err, fault.NotFound) {
 			return nil, nil
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	status, err := st.SourceStatus(ctx, src)
+	status, err := st.Sources().Status(ctx, src)
 	for _, c := range status.Clusters {
 		if c.Name == name && c.State != cluster.FollowMissing && src.Owns(rec, c) {
 			return &owner{Owner: rec.Owner, File: c.File, State: c.State, Paused: src.Pauses(name), source: src, run: c.RunID}, nil
@@ -102,7 +102,7 @@ func (a storeAccess) tellCancel(ctx context.Context, name string) {
 // requestCancel tells a Git source that its run was cancelled, and withdraws earlier requests to resume the cluster: a paused
 // source has not read them yet.
 func requestCancel(ctx context.Context, st *store.Store, name string, o owner) error {
-	requests, err := st.SourceRequests(ctx, o.source)
+	requests, err := st.Sources().Requests(ctx, o.source)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func requestCancel(ctx context.Context, st *store.Store, name string, o owner) e
 			return err
 		}
 	}
-	return st.AddSourceRequest(ctx, o.source, cluster.SourceRequest{Cancelled: o.run})
+	return st.Sources().AddRequest(ctx, o.source, cluster.SourceRequest{Cancelled: o.run})
 }
 
 func (a storeAccess) printOwner(name string, o owner, effect string) {

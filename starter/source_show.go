@@ -35,7 +35,7 @@ func newSourceList(a sourceCommands) *cobra.Command {
 				return err
 			}
 			defer func() { _ = st.Close() }() // nothing is buffered
-			names, err := st.Sources(ctx)
+			names, err := st.Sources().Names(ctx)
 			if err != nil {
 				return err
 			}
@@ -98,8 +98,8 @@ JSON: source, status and schedule.`,
 }
 
 func viewSource(ctx context.Context, st *store.Store, name string) (v sourceView, err error) {
-	if v.Source, err = st.Source(ctx, name); err == nil {
-		v.Status, err = st.SourceStatus(ctx, v.Source)
+	if v.Source, err = st.Sources().Get(ctx, name); err == nil {
+		v.Status, err = st.Sources().Status(ctx, v.Source)
 	}
 	return v, err
 }

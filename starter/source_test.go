@@ -52,7 +52,7 @@ func (s sourceSystem) run(code int, texts []string, args ...string) string {
 
 func (s sourceSystem) source() cluster.GitSource {
 	s.t.Helper()
-	src, err := s.st.Source(s.t.Context(), "fleet")
+	src, err := s.st.Sources().Get(s.t.Context(), "fleet")
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func (s sourceSystem) source() cluster.GitSource {
 // finds lets the source have this status, as workers write it.
 func (s sourceSystem) finds(status cluster.SourceStatus) {
 	s.t.Helper()
-	if err := s.st.PutSourceStatus(s.t.Context(), s.source(), status); err != nil {
+	if err := s.st.Sources().PutStatus(s.t.Context(), s.source(), status); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -70,7 +70,7 @@ func (s sourceSystem) finds(status cluster.SourceStatus) {
 // requests returns the requests for the source, and removes them.
 func (s sourceSystem) requests() []cluster.SourceRequest {
 	s.t.Helper()
-	found, err := s.st.SourceRequests(s.t.Context(), s.source())
+	found, err := s.st.Sources().Requests(s.t.Context(), s.source())
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func TestApproveRemovalsOfASource(t *testing.T) {
 	s := newSourceSystem(t)
 	s.run(exitNotFound, []string{"no upgrade is running"}, "approve", "demo")
 	src := cluster.GitSource{Name: "fleet", UID: "u1", Repository: "https://git.example.com/fleet", Branch: "main"}
-	if err := s.st.PutSource(t.Context(), src); err != nil {
+	if err := s.st.Sources().Put(t.Context(), src); err != nil {
 		t.Fatal(err)
 	}
 	s.finds(cluster.SourceStatus{Clusters: []cluster.FollowedCluster{
@@ -209,7 +209,7 @@ func TestApproveRemovalsOfASource(t *testing.T) {
 
 func TestOneClusterOfASource(t *testing.T) {
 	s := newSourceSystem(t)
-	if err := s.st.PutSource(t.Context(), cluster.GitSource{Name: "fleet", UID: "u1"}); err != nil {
+	if err := s.st.Sources().Put(t.Context(), cluster.GitSource{Name: "fleet", UID: "u1"}); err != nil {
 		t.Fatal(err)
 	}
 	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "c1"}, Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: "fleet"}}

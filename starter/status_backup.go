@@ -40,12 +40,12 @@ func (s *state) readBackups(ctx context.Context, a *app, st *store.Store, rec cl
 	proven := cluster.StoredBackup.Sound
 	backups, err := a.store.backupStore(ctx, st, rec)
 	if err == nil {
-		s.Backup.Last, err = backups.LastBackup(ctx, rec.Ref, proven)
+		s.Backup.Last, err = backups.Backups().Last(ctx, rec.Ref, proven)
 	}
 	// Until a new store has a backup, the newest one is in a former store.
 	for i := len(rec.FormerBackups) - 1; i >= 0 && err == nil && s.Backup.Last == nil; i-- {
 		if former, gone := a.store.storeAt(ctx, st, rec.FormerBackups[i]); gone == nil {
-			s.Backup.Last, err = former.LastBackup(ctx, rec.Ref, proven)
+			s.Backup.Last, err = former.Backups().Last(ctx, rec.Ref, proven)
 		}
 	}
 	if err != nil {

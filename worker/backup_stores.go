@@ -54,7 +54,7 @@ func (p *backupStores) opened(
 	ctx context.Context, where string, open func(context.Context, store.Options) (*store.Store, error),
 ) (activities.BackupStore, error) {
 	if where == "" {
-		return adapter.Backups{Store: p.own}, nil
+		return adapter.Backups{Store: p.own.Backups()}, nil
 	}
 	if !p.allows(where) {
 		return nil, fault.New(fault.Invalid, "open the store of backups",
@@ -64,7 +64,7 @@ func (p *backupStores) opened(
 	st := p.open[where]
 	p.mu.Unlock()
 	if st != nil {
-		return adapter.Backups{Store: st}, nil
+		return adapter.Backups{Store: st.Backups()}, nil
 	}
 	st, err := open(ctx, store.Options{URL: where, Key: p.key}) // without the lock: a store that is gone must not hold up the others
 	if err != nil {
@@ -73,10 +73,10 @@ func (p *backupStores) opened(
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if other := p.open[where]; other != nil { // opened meanwhile
-		return adapter.Backups{Store: other}, st.Close()
+		return adapter.Backups{Store: other.Backups()}, st.Close()
 	}
 	p.open[where] = st
-	return adapter.Backups{Store: st}, nil
+	return adapter.Backups{Store: st.Backups()}, nil
 }
 
 func (p *backupStores) allows(where string) bool {
@@ -92,17 +92,17 @@ func (p *backupStores) allows(where string) bool {
 
 // End implements activities.BackupStores.
 func (p *backupStores) End(ctx context.Context, e activities.EndedBackups) error {
-	return p.own.EndBackups(ctx, store.EndedBackups(e))
+	return p.own.Backups().End(ctx, store.EndedBackups(e))
 }
 
 // Prolong implements activities.BackupStores.
 func (p *backupStores) Prolong(ctx context.Context, ref cluster.Ref, until time.Time) error {
-	return p.own.ProlongBackups(ctx, ref, until)
+	return p.own.Backups().Prolong(ctx, ref, until)
 }
 
 // Ended implements activities.BackupStores.
 func (p *backupStores) Ended(ctx context.Context) ([]activities.EndedBackups, error) {
-	all, err := p.own.Ended(ctx)
+	all, err := p.own.Backups().Ended(ctx)
 	out := make([]activities.EndedBackups, len(all))
 	for i, e := range all {
 		out[i] = activities.EndedBackups(e)
@@ -112,7 +112,7 @@ func (p *backupStores) Ended(ctx context.Context) ([]activities.EndedBackups, er
 
 // ForgetEnded implements activities.BackupStores.
 func (p *backupStores) ForgetEnded(ctx context.Context, ref cluster.Ref) error {
-	return p.own.ForgetEnded(ctx, ref)
+	return p.own.Backups().ForgetEnded(ctx, ref)
 }
 
 // PutBack implements activities.BackupStores. The keys come from a store that may be another one, so those outside the

@@ -61,7 +61,7 @@ func TestReleasedStoreOpens(t *testing.T) {
 	if _, err := talos.Kubeconfig(talos.Access{Cluster: rec.Ref.Name, Bundle: bundle, Now: time.Now(), TTL: time.Hour}, rec.Endpoint); err != nil {
 		t.Errorf("no kubeconfig: %v", err)
 	}
-	snapshot, taken, err := kept.NewestStream(ctx, store.InstancePrefix(rec.Ref)+"etcd", nil)
+	snapshot, taken, err := kept.Store.Streams().Newest(ctx, store.InstancePrefix(rec.Ref)+"etcd", nil)
 	if err != nil || taken.IsZero() {
 		t.Fatalf("snapshot of %s, %v", taken, err)
 	}

@@ -90,9 +90,9 @@ func (l *life) source() (status cluster.SourceStatus, c cluster.FollowedCluster)
 	if !l.followed {
 		return status, c
 	}
-	src, err := l.world.Observed().Source(l.t.Context(), fleet)
+	src, err := l.world.Observed().Sources().Get(l.t.Context(), fleet)
 	l.must(err)
-	status, err = l.world.Observed().SourceStatus(l.t.Context(), src)
+	status, err = l.world.Observed().Sources().Status(l.t.Context(), src)
 	l.must(err)
 	if len(status.Clusters) > 0 {
 		c = status.Clusters[0]

@@ -122,7 +122,7 @@ func TestRestoreRevokesAgain(t *testing.T) {
 	afterRotation := func(name string, story func(l *life, backup string)) {
 		afterCreation(t, name, file{planes: 1, max: 3}, func(l *life) {
 			l.ichor("backup", demo)
-			last, err := l.world.Observed().LastBackup(l.t.Context(), l.record().Ref, cluster.StoredBackup.Sound)
+			last, err := l.world.Observed().Backups().Last(l.t.Context(), l.record().Ref, cluster.StoredBackup.Sound)
 			l.must(err)
 			l.disturb()
 			l.ichor("rotate", demo, "bootstrap-token", "aggregator-ca", "--yes")

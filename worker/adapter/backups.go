@@ -2,6 +2,7 @@ package adapter
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -10,7 +11,47 @@ import (
 )
 
 // Backups implements activities.BackupStore.
-type Backups struct{ *store.Store }
+type Backups struct{ Store store.Backups }
+
+// EnsureBackup implements activities.BackupStore.
+func (b Backups) EnsureBackup(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (cluster.StoredBackup, error) {
+	return b.Store.Ensure(ctx, ref, name, write)
+}
+
+// Backup implements activities.BackupStore.
+func (b Backups) Backup(ctx context.Context, key string) (cluster.StoredBackup, error) {
+	return b.Store.Get(ctx, key)
+}
+
+// Backups implements activities.BackupStore.
+func (b Backups) Backups(ctx context.Context, ref cluster.Ref) ([]cluster.StoredBackup, error) {
+	return b.Store.List(ctx, ref)
+}
+
+// LastBackup implements activities.BackupStore.
+func (b Backups) LastBackup(ctx context.Context, ref cluster.Ref, wanted func(cluster.StoredBackup) bool) (*cluster.StoredBackup, error) {
+	return b.Store.Last(ctx, ref, wanted)
+}
+
+// ReadBackup implements activities.BackupStore.
+func (b Backups) ReadBackup(ctx context.Context, backup cluster.StoredBackup, w io.Writer) error {
+	return b.Store.Read(ctx, backup, w)
+}
+
+// PutProof implements activities.BackupStore.
+func (b Backups) PutProof(ctx context.Context, key string, proof cluster.BackupProof) error {
+	return b.Store.PutProof(ctx, key, proof)
+}
+
+// DeleteBackup implements activities.BackupStore.
+func (b Backups) DeleteBackup(ctx context.Context, key string) error {
+	return b.Store.Delete(ctx, key)
+}
+
+// DeleteBackups implements activities.BackupStore.
+func (b Backups) DeleteBackups(ctx context.Context, ref cluster.Ref) error {
+	return b.Store.DeleteAll(ctx, ref)
+}
 
 // CopyRecord implements activities.BackupStore.
 func (b Backups) CopyRecord(ctx context.Context, at time.Time, rec cluster.Record, objects map[string]secrets.Value) error {
@@ -18,12 +59,12 @@ func (b Backups) CopyRecord(ctx context.Context, at time.Time, rec cluster.Recor
 	for key, body := range objects {
 		c.Objects[key] = body.Reveal()
 	}
-	return b.CopyCluster(ctx, at, c)
+	return b.Store.CopyCluster(ctx, at, c)
 }
 
 // CopiedRecord implements activities.BackupStore.
 func (b Backups) CopiedRecord(ctx context.Context, name, uid string) (cluster.Record, map[string]secrets.Value, error) {
-	c, err := b.CopiedCluster(ctx, name, uid)
+	c, err := b.Store.CopiedCluster(ctx, name, uid)
 	objects := map[string]secrets.Value{}
 	for key, body := range c.Objects {
 		objects[key] = secrets.NewValue(body)

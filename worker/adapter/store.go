@@ -15,7 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
-// Store implements activities.Store.
+// Store implements activities.Store and activities.SourceStore.
 type Store struct{ *store.Store }
 
 // Record implements activities.Store.
@@ -118,7 +118,7 @@ func (s Store) Probe(ctx context.Context, ref cluster.Ref) error {
 
 // EnsureStream implements activities.Store.
 func (s Store) EnsureStream(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (activities.SnapshotResult, error) {
-	kept, err := s.Store.EnsureStream(ctx, store.InstancePrefix(ref)+name, write)
+	kept, err := s.Store.Streams().Ensure(ctx, store.InstancePrefix(ref)+name, write)
 	return activities.SnapshotResult(kept), err
 }
 
@@ -127,7 +127,7 @@ func (s Store) ReadStream(ctx context.Context, ref cluster.Ref, stream activitie
 	if err := belongs(stream.Key, store.InstancePrefix(ref), ref); err != nil {
 		return err
 	}
-	return s.Store.ReadStream(ctx, store.Stream(stream), w)
+	return s.Store.Streams().Read(ctx, store.Stream(stream), w)
 }
 
 // StreamTime implements activities.Store.
@@ -135,14 +135,14 @@ func (s Store) StreamTime(ctx context.Context, ref cluster.Ref, key string) (tim
 	if err := belongs(key, store.InstancePrefix(ref), ref); err != nil {
 		return time.Time{}, err
 	}
-	_, at, err := s.Store.StreamTime(ctx, key)
+	_, at, err := s.Store.Streams().GetWithTime(ctx, key)
 	return at, err
 }
 
 // Streams implements activities.Store.
 func (s Store) Streams(ctx context.Context, ref cluster.Ref, prefix string) ([]string, error) {
 	of := store.InstancePrefix(ref)
-	out, err := s.Store.Streams(ctx, of+prefix)
+	out, err := s.Store.Streams().Keys(ctx, of+prefix)
 	for i, key := range out {
 		out[i] = strings.TrimPrefix(key, of)
 	}
@@ -151,7 +151,7 @@ func (s Store) Streams(ctx context.Context, ref cluster.Ref, prefix string) ([]s
 
 // ForgetStream implements activities.Store.
 func (s Store) ForgetStream(ctx context.Context, ref cluster.Ref, name string) error {
-	return s.DeleteStream(ctx, store.InstancePrefix(ref)+name)
+	return s.Store.Streams().Delete(ctx, store.InstancePrefix(ref)+name)
 }
 
 func bodyRefs(spec cluster.Spec) []string {

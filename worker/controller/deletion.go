@@ -33,7 +33,7 @@ func (r *reconciler) forget(ctx context.Context, name string) error {
 		r.log.InfoContext(ctx, "a Cluster object is gone, and its cluster stays; to delete it: ichor delete "+name, "cluster", name)
 		return nil
 	}
-	return r.sources.DeleteSource(ctx, objectSource+name)
+	return r.sources.Sources().Delete(ctx, objectSource+name)
 }
 
 // guard gives an object the finalizer if its deletion shall delete the cluster, and removes it from others.

@@ -138,7 +138,7 @@ func TestSourceBeginsAnewAfterItsRemoval(t *testing.T) {
 	w := newWorld(t, nil)
 	w.applied(file("a"))
 	old, status := w.stored(), w.status()
-	if err := w.st.DeleteSource(t.Context(), "fleet"); err != nil {
+	if err := w.st.Sources().Delete(t.Context(), "fleet"); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.st.PutSourceStatus(t.Context(), old, status); err != nil {
@@ -151,7 +151,7 @@ func TestSourceBeginsAnewAfterItsRemoval(t *testing.T) {
 		t.Errorf("the commit has to follow %v", w.earlier)
 	}
 	w.wants("a", cluster.FollowRefused, "--adopt a")
-	if err := w.st.DeleteSource(t.Context(), "fleet"); err != nil {
+	if err := w.st.Sources().Delete(t.Context(), "fleet"); err != nil {
 		t.Fatal(err)
 	}
 	if keys, err := w.st.List(t.Context(), "sources"); err != nil || len(keys) > 0 {
@@ -161,7 +161,7 @@ func TestSourceBeginsAnewAfterItsRemoval(t *testing.T) {
 
 func TestRemovedSourceEnds(t *testing.T) {
 	w := newWorld(t, nil)
-	if err := w.st.DeleteSource(t.Context(), "fleet"); err != nil {
+	if err := w.st.Sources().Delete(t.Context(), "fleet"); err != nil {
 		t.Fatal(err)
 	}
 	if out := w.pass(); out.Problem != "the source was removed" {

@@ -79,7 +79,7 @@ func newWorld(t *testing.T, change func(*cluster.GitSource)) *world {
 
 func (w *world) source(src cluster.GitSource) {
 	w.t.Helper()
-	if err := w.st.PutSource(w.t.Context(), src); err != nil {
+	if err := w.st.Sources().Put(w.t.Context(), src); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -95,7 +95,7 @@ func (w *world) stored() cluster.GitSource {
 
 func (w *world) ask(r cluster.SourceRequest) {
 	w.t.Helper()
-	if err := w.st.AddSourceRequest(w.t.Context(), w.stored(), r); err != nil {
+	if err := w.st.Sources().AddRequest(w.t.Context(), w.stored(), r); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -29,6 +29,12 @@ const (
 	copiesKept = 3
 )
 
+// Backups are the backups of etcd in a store, with the results of their checks and the copies of records that a recovery needs.
+type Backups struct{ store *Store }
+
+// Backups returns the backups in the store.
+func (s *Store) Backups() Backups { return Backups{s} }
+
 // BackupPrefix is the folder of the backups of a cluster.
 func BackupPrefix(ref cluster.Ref) string { return backupsOf(ref.Name) + ref.UID + "/" }
 
@@ -53,10 +59,10 @@ func BackupOf(key string) (cluster.Ref, bool) {
 	return cluster.Ref{Name: parts[1], UID: parts[2]}, true
 }
 
-// EnsureBackup stores what write writes, compressed, unless there is a backup with this name already. Concurrent
+// Ensure stores what write writes, compressed, unless there is a backup with this name already. Concurrent
 // callers get the same one.
-func (s *Store) EnsureBackup(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (cluster.StoredBackup, error) {
-	st, err := s.EnsureStream(ctx, BackupKey(ref, name), func(w io.Writer) error {
+func (s Backups) Ensure(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (cluster.StoredBackup, error) {
+	st, err := s.store.Streams().Ensure(ctx, BackupKey(ref, name), func(w io.Writer) error {
 		zip, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
 		if err != nil {
 			return fault.Wrap(fault.Internal, "compress a backup", err)
@@ -69,15 +75,15 @@ func (s *Store) EnsureBackup(ctx context.Context, ref cluster.Ref, name string, 
 	if err != nil {
 		return cluster.StoredBackup{}, err
 	}
-	return s.Backup(ctx, st.Key)
+	return s.Get(ctx, st.Key)
 }
 
-// Backup returns a backup by its key. NotFound is proof of absence.
-func (s *Store) Backup(ctx context.Context, key string) (cluster.StoredBackup, error) {
+// Get returns a backup by its key. NotFound is proof of absence.
+func (s Backups) Get(ctx context.Context, key string) (cluster.StoredBackup, error) {
 	if !IsBackup(key) {
 		return cluster.StoredBackup{}, fault.New(fault.Invalid, "read "+key, "is not the key of a backup")
 	}
-	head, err := s.streamHead(ctx, key)
+	head, err := s.store.Streams().head(ctx, key)
 	if err != nil {
 		return cluster.StoredBackup{}, err
 	}
@@ -102,8 +108,8 @@ func proofKey(key string) string {
 }
 
 // proof reads what is known of a backup, nil if it was not checked.
-func (s *Store) proof(ctx context.Context, key string) (*cluster.BackupProof, error) {
-	v, err := s.GetObject(ctx, proofKey(key))
+func (s Backups) proof(ctx context.Context, key string) (*cluster.BackupProof, error) {
+	v, err := s.store.GetObject(ctx, proofKey(key))
 	if fault.Is(err, fault.NotFound) {
 		return nil, nil
 	}
@@ -118,22 +124,22 @@ func (s *Store) proof(ctx context.Context, key string) (*cluster.BackupProof, er
 }
 
 // PutProof stores what is known of a backup.
-func (s *Store) PutProof(ctx context.Context, key string, proof cluster.BackupProof) error {
+func (s Backups) PutProof(ctx context.Context, key string, proof cluster.BackupProof) error {
 	body, err := json.Marshal(proof)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "write "+proofKey(key), err)
 	}
-	_, err = s.PutObject(ctx, proofKey(key), secrets.NewValue(body))
+	_, err = s.store.PutObject(ctx, proofKey(key), secrets.NewValue(body))
 	return err
 }
 
-// ReadBackup writes the snapshot in a backup to w. Errors: NotFound; Invalid when it is damaged or not the one
+// Read writes the snapshot in a backup to w. Errors: NotFound; Invalid when it is damaged or not the one
 // that is meant, after what was read of it has been written; those of w.
-func (s *Store) ReadBackup(ctx context.Context, b cluster.StoredBackup, w io.Writer) error {
+func (s Backups) Read(ctx context.Context, b cluster.StoredBackup, w io.Writer) error {
 	r, pipe := io.Pipe()
 	ended := make(chan error, 1)
 	go func() {
-		err := s.ReadStream(ctx, Stream{Key: b.Key, SHA256: b.SHA256}, pipe)
+		err := s.store.Streams().Read(ctx, Stream{Key: b.Key, SHA256: b.SHA256}, pipe)
 		_ = pipe.CloseWithError(err) // never fails; the reader gets err or io.EOF
 		ended <- err
 	}()
@@ -172,10 +178,10 @@ func (r *recorded) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Backups returns the backups of a cluster, oldest first. One that is damaged is listed with the damage, and hides no
+// List returns the backups of a cluster, oldest first. One that is damaged is listed with the damage, and hides no
 // others.
-func (s *Store) Backups(ctx context.Context, ref cluster.Ref) ([]cluster.StoredBackup, error) {
-	keys, err := s.Streams(ctx, BackupPrefix(ref)+backupData)
+func (s Backups) List(ctx context.Context, ref cluster.Ref) ([]cluster.StoredBackup, error) {
+	keys, err := s.store.Streams().Keys(ctx, BackupPrefix(ref)+backupData)
 	if err != nil {
 		return nil, err
 	}
@@ -194,8 +200,8 @@ func (s *Store) Backups(ctx context.Context, ref cluster.Ref) ([]cluster.StoredB
 }
 
 // listed reads a backup that was in a list; nil if it was deleted since then.
-func (s *Store) listed(ctx context.Context, key string) (*cluster.StoredBackup, error) {
-	b, err := s.Backup(ctx, key)
+func (s Backups) listed(ctx context.Context, key string) (*cluster.StoredBackup, error) {
+	b, err := s.Get(ctx, key)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return nil, nil
@@ -206,9 +212,9 @@ func (s *Store) listed(ctx context.Context, key string) (*cluster.StoredBackup, 
 	return &b, err
 }
 
-// LastBackup returns the newest backup of a cluster that is wanted, nil if there is none. It reads no older ones.
-func (s *Store) LastBackup(ctx context.Context, ref cluster.Ref, wanted func(cluster.StoredBackup) bool) (*cluster.StoredBackup, error) {
-	keys, err := s.Streams(ctx, BackupPrefix(ref)+backupData)
+// Last returns the newest backup of a cluster that is wanted, nil if there is none. It reads no older ones.
+func (s Backups) Last(ctx context.Context, ref cluster.Ref, wanted func(cluster.StoredBackup) bool) (*cluster.StoredBackup, error) {
+	keys, err := s.store.Streams().Keys(ctx, BackupPrefix(ref)+backupData)
 	if err != nil {
 		return nil, err
 	}
@@ -222,9 +228,9 @@ func (s *Store) LastBackup(ctx context.Context, ref cluster.Ref, wanted func(clu
 	return nil, nil
 }
 
-// BackedUp returns all clusters of a name that have backups. Clusters that were deleted have others than their successors.
-func (s *Store) BackedUp(ctx context.Context, name string) ([]cluster.Ref, error) {
-	keys, err := s.List(ctx, backupsOf(name))
+// Clusters returns all clusters of a name that have backups. Clusters that were deleted have others than their successors.
+func (s Backups) Clusters(ctx context.Context, name string) ([]cluster.Ref, error) {
+	keys, err := s.store.List(ctx, backupsOf(name))
 	var out []cluster.Ref
 	for _, key := range keys {
 		ref := cluster.Ref{Name: name, UID: strings.Split(key, "/")[2]}
@@ -235,23 +241,23 @@ func (s *Store) BackedUp(ctx context.Context, name string) ([]cluster.Ref, error
 	return out, err
 }
 
-// DeleteBackup deletes a backup; an absent one is success.
-func (s *Store) DeleteBackup(ctx context.Context, key string) error {
+// Delete deletes a backup; an absent one is success.
+func (s Backups) Delete(ctx context.Context, key string) error {
 	if !IsBackup(key) {
 		return fault.New(fault.Invalid, "delete "+key, "is not the key of a backup")
 	}
-	if err := s.DeleteStream(ctx, key); err != nil {
+	if err := s.store.Streams().Delete(ctx, key); err != nil {
 		return err
 	}
-	return s.DeleteObject(ctx, proofKey(key))
+	return s.store.DeleteObject(ctx, proofKey(key))
 }
 
-// DeleteBackups deletes all backups of a cluster, and the copies of its record.
-func (s *Store) DeleteBackups(ctx context.Context, ref cluster.Ref) error {
+// DeleteAll deletes all backups of a cluster, and the copies of its record.
+func (s Backups) DeleteAll(ctx context.Context, ref cluster.Ref) error {
 	if ref.Name == "" || ref.UID == "" {
 		return fault.New(fault.Invalid, "delete backups", "no cluster is specified")
 	}
-	return s.DeletePrefix(ctx, BackupPrefix(ref))
+	return s.store.DeletePrefix(ctx, BackupPrefix(ref))
 }
 
 // ClusterCopy is what beside the backups of a cluster is needed to recover it: the record and the objects that it
@@ -263,7 +269,7 @@ type ClusterCopy struct {
 
 // CopyCluster stores a copy of a cluster's record and of its objects beside its backups, unless the last copy is the
 // same. at is the time of the backup that it belongs to. Older copies are deleted, unless the store protects them.
-func (s *Store) CopyCluster(ctx context.Context, at time.Time, c ClusterCopy) error {
+func (s Backups) CopyCluster(ctx context.Context, at time.Time, c ClusterCopy) error {
 	folder := BackupPrefix(c.Record.Ref) + backupCopies
 	packed := ClusterCopy{Record: c.Record, Objects: map[string][]byte{}}
 	for key, plain := range c.Objects { // rendered charts have megabytes, and shrink to a tenth
@@ -277,12 +283,12 @@ func (s *Store) CopyCluster(ctx context.Context, at time.Time, c ClusterCopy) er
 	if err != nil {
 		return fault.Wrap(fault.Internal, "copy the record", err)
 	}
-	keys, err := s.List(ctx, folder)
+	keys, err := s.store.List(ctx, folder)
 	if err != nil {
 		return err
 	}
 	if len(keys) > 0 {
-		last, err := s.GetObject(ctx, keys[len(keys)-1])
+		last, err := s.store.GetObject(ctx, keys[len(keys)-1])
 		if err == nil && digestOf(last.Reveal()) == digestOf(body) {
 			return nil
 		}
@@ -290,11 +296,11 @@ func (s *Store) CopyCluster(ctx context.Context, at time.Time, c ClusterCopy) er
 			return err
 		}
 	}
-	if _, err = s.PutObject(ctx, folder+at.UTC().Format(backupTime), secrets.NewValue(body)); err != nil {
+	if _, err = s.store.PutObject(ctx, folder+at.UTC().Format(backupTime), secrets.NewValue(body)); err != nil {
 		return err
 	}
 	for _, key := range keys[:max(len(keys)+1-copiesKept, 0)] {
-		if err := s.DeleteObject(ctx, key); err != nil && !fault.Is(err, fault.Unauthorized, fault.Invalid) {
+		if err := s.store.DeleteObject(ctx, key); err != nil && !fault.Is(err, fault.Unauthorized, fault.Invalid) {
 			return err
 		}
 	}
@@ -319,18 +325,18 @@ func unzipped(body []byte) ([]byte, error) {
 
 // CopiedCluster returns the last copy of the record of a cluster that had a name; of the one with a uid, if that is not
 // empty. For a damaged copy it returns the one before. Errors: NotFound; Invalid when all are damaged.
-func (s *Store) CopiedCluster(ctx context.Context, name, uid string) (ClusterCopy, error) {
+func (s Backups) CopiedCluster(ctx context.Context, name, uid string) (ClusterCopy, error) {
 	folder := backupsOf(name)
 	if uid != "" {
 		folder = BackupPrefix(cluster.Ref{Name: name, UID: uid})
 	}
-	keys, err := s.List(ctx, folder)
+	keys, err := s.store.List(ctx, folder)
 	if err != nil {
 		return ClusterCopy{}, err
 	}
 	keys = slices.DeleteFunc(keys, func(key string) bool { return path.Base(path.Dir(key))+"/" != backupCopies })
 	if len(keys) == 0 {
-		return ClusterCopy{}, fault.New(fault.NotFound, "find a copy of the record", "%s has no backups of a cluster %q", s.Location(), name)
+		return ClusterCopy{}, fault.New(fault.NotFound, "find a copy of the record", "%s has no backups of a cluster %q", s.store.Location(), name)
 	}
 	slices.SortStableFunc(keys, func(a, b string) int { return strings.Compare(path.Base(b), path.Base(a)) })
 	var damage error
@@ -350,8 +356,8 @@ func (s *Store) CopiedCluster(ctx context.Context, name, uid string) (ClusterCop
 }
 
 // readCopy reads one copy of the record of a cluster with a name.
-func (s *Store) readCopy(ctx context.Context, from, name string) (ClusterCopy, error) {
-	v, err := s.GetObject(ctx, from)
+func (s Backups) readCopy(ctx context.Context, from, name string) (ClusterCopy, error) {
+	v, err := s.store.GetObject(ctx, from)
 	if err != nil {
 		return ClusterCopy{}, err
 	}

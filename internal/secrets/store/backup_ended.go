@@ -27,14 +27,14 @@ type EndedBackups struct {
 
 func endedKey(ref cluster.Ref) string { return endedFolder + ref.Name + "/" + ref.UID }
 
-// EndBackups notes when the backups of a deleted cluster expire. The first time counts, so that a repetition
+// End notes when the backups of a deleted cluster expire. The first time counts, so that a repetition
 // changes nothing.
-func (s *Store) EndBackups(ctx context.Context, e EndedBackups) error {
+func (s Backups) End(ctx context.Context, e EndedBackups) error {
 	body, err := json.Marshal(e)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "end the backups", err)
 	}
-	err = s.CreateObject(ctx, endedKey(e.Ref), secrets.NewValue(body))
+	err = s.store.CreateObject(ctx, endedKey(e.Ref), secrets.NewValue(body))
 	switch {
 	case fault.Is(err, fault.Conflict):
 		return nil
@@ -45,8 +45,8 @@ func (s *Store) EndBackups(ctx context.Context, e EndedBackups) error {
 }
 
 // Ended lists the backups of deleted clusters.
-func (s *Store) Ended(ctx context.Context) ([]EndedBackups, error) {
-	keys, err := s.List(ctx, endedFolder)
+func (s Backups) Ended(ctx context.Context) ([]EndedBackups, error) {
+	keys, err := s.store.List(ctx, endedFolder)
 	if err != nil {
 		return nil, err
 	}
@@ -64,9 +64,9 @@ func (s *Store) Ended(ctx context.Context) ([]EndedBackups, error) {
 	return out, nil
 }
 
-func (s *Store) ended(ctx context.Context, key string) (EndedBackups, error) {
+func (s Backups) ended(ctx context.Context, key string) (EndedBackups, error) {
 	var e EndedBackups
-	v, err := s.GetObject(ctx, key)
+	v, err := s.store.GetObject(ctx, key)
 	if err != nil {
 		return e, err
 	}
@@ -76,9 +76,9 @@ func (s *Store) ended(ctx context.Context, key string) (EndedBackups, error) {
 	return e, nil
 }
 
-// ProlongBackups lets the backups of a deleted cluster expire later, while they are used. Without a note of EndBackups they
+// Prolong lets the backups of a deleted cluster expire later, while they are used. Without a note of End they
 // do not expire.
-func (s *Store) ProlongBackups(ctx context.Context, ref cluster.Ref, until time.Time) error {
+func (s Backups) Prolong(ctx context.Context, ref cluster.Ref, until time.Time) error {
 	e, err := s.ended(ctx, endedKey(ref))
 	if fault.Is(err, fault.NotFound) {
 		return nil
@@ -91,11 +91,11 @@ func (s *Store) ProlongBackups(ctx context.Context, ref cluster.Ref, until time.
 	if err != nil {
 		return fault.Wrap(fault.Internal, "prolong the backups", err)
 	}
-	_, err = s.PutObject(ctx, endedKey(ref), secrets.NewValue(body))
+	_, err = s.store.PutObject(ctx, endedKey(ref), secrets.NewValue(body))
 	return err
 }
 
-// ForgetEnded deletes the note of EndBackups: the backups are gone, or the cluster was recovered.
-func (s *Store) ForgetEnded(ctx context.Context, ref cluster.Ref) error {
-	return s.DeleteObject(ctx, endedKey(ref))
+// ForgetEnded deletes the note of End: the backups are gone, or the cluster was recovered.
+func (s Backups) ForgetEnded(ctx context.Context, ref cluster.Ref) error {
+	return s.store.DeleteObject(ctx, endedKey(ref))
 }

@@ -92,9 +92,9 @@ func TestVanishedStore(t *testing.T) {
 				"list":          func() error { _, err := s.List(ctx, "clusters/prod"); return err },
 				"delete":        func() error { return s.DeleteObject(ctx, "clusters/prod/x") },
 				"delete all":    func() error { return s.DeletePrefix(ctx, "clusters/prod") },
-				"newest":        func() error { _, _, err := s.NewestStream(ctx, "clusters/prod", nil); return err },
+				"newest":        func() error { _, _, err := s.Streams().Newest(ctx, "clusters/prod", nil); return err },
 				"keep a stream": func() error {
-					_, err := s.EnsureStream(ctx, "clusters/prod/s", func(w io.Writer) error { _, err := w.Write([]byte("x")); return err })
+					_, err := s.Streams().Ensure(ctx, "clusters/prod/s", func(w io.Writer) error { _, err := w.Write([]byte("x")); return err })
 					return err
 				},
 			} {

@@ -3,6 +3,8 @@ package store
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
+	"encoding/hex"
 	"errors"
 	"strings"
 
@@ -206,4 +208,27 @@ func (s *Store) EnsureBundle(ctx context.Context, ref cluster.Ref, generate func
 	// What cannot be read back must not become the identity of a cluster.
 	_, err = s.GetObject(ctx, key)
 	return key, created && err == nil, err
+}
+
+// Probe proves that objects below a prefix can be written, read and removed.
+func (s *Store) Probe(ctx context.Context, prefix string) error {
+	folder, err := asFolder(prefix)
+	if err != nil {
+		return err
+	}
+	var id [8]byte
+	// Reading random bytes never fails (crypto/rand).
+	_, _ = rand.Read(id[:])
+	key, text := folder+"probe-"+hex.EncodeToString(id[:]), hex.EncodeToString(id[:])
+	if _, err := s.PutObject(ctx, key, secrets.NewValue([]byte(text))); err != nil {
+		return err
+	}
+	got, err := s.GetObject(ctx, key)
+	if err != nil {
+		return err
+	}
+	if got.RevealString() != text {
+		return fault.New(fault.Invalid, "probe the store", "it returned other data than was written")
+	}
+	return s.DeleteObject(ctx, key)
 }

@@ -145,7 +145,7 @@ func TestSnapshotsOverABadLine(t *testing.T) {
 	body := pattern(9<<20 + 17)
 	o.add(t, faults.Fault{Route: "PUT /**", Nth: 2, Count: 1, Effect: faults.CommitThenDrop})
 	o.Corrupt(".parts/", 1)
-	kept, err := s.EnsureStream(ctx, streamKey, func(w io.Writer) error {
+	kept, err := s.Streams().Ensure(ctx, streamKey, func(w io.Writer) error {
 		_, err := w.Write(body)
 		return err
 	})
@@ -155,7 +155,7 @@ func TestSnapshotsOverABadLine(t *testing.T) {
 	o.Truncate(".parts/", 1)
 	o.Corrupt(".parts/", 1)
 	var got bytes.Buffer
-	if err := s.ReadStream(ctx, kept, &got); err != nil || !bytes.Equal(got.Bytes(), body) {
+	if err := s.Streams().Read(ctx, kept, &got); err != nil || !bytes.Equal(got.Bytes(), body) {
 		t.Errorf("read %d bytes, %v", got.Len(), err)
 	}
 }

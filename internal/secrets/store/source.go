@@ -21,6 +21,12 @@ const (
 	specsFolder    = "specs"
 )
 
+// Sources are the Git sources in a store, with their status, requests and specs.
+type Sources struct{ store *Store }
+
+// Sources returns the Git sources in the store.
+func (s *Store) Sources() Sources { return Sources{s} }
+
 func sourceKey(name string, path ...string) string {
 	return "sources/" + name + "/" + strings.Join(path, "/")
 }
@@ -29,22 +35,22 @@ func ownKey(src cluster.GitSource, path ...string) string {
 	return sourceKey(src.Name, append([]string{src.UID}, path...)...)
 }
 
-// Source reads a Git source. NotFound is proof that there is none.
-func (s *Store) Source(ctx context.Context, name string) (cluster.GitSource, error) {
-	return readJSON[cluster.GitSource](ctx, s, sourceKey(name, sourceObject))
+// Get reads a Git source. NotFound is proof that there is none.
+func (s Sources) Get(ctx context.Context, name string) (cluster.GitSource, error) {
+	return readJSON[cluster.GitSource](ctx, s.store, sourceKey(name, sourceObject))
 }
 
-// PutSource writes a Git source in place of an older one. A new source needs a UID.
-func (s *Store) PutSource(ctx context.Context, src cluster.GitSource) error {
+// Put writes a Git source in place of an older one. A new source needs a UID.
+func (s Sources) Put(ctx context.Context, src cluster.GitSource) error {
 	if src.UID == "" {
 		return fault.New(fault.Internal, "store source "+src.Name, "it has no UID")
 	}
 	return s.writeJSON(ctx, sourceKey(src.Name, sourceObject), src)
 }
 
-// Sources returns the names of all Git sources.
-func (s *Store) Sources(ctx context.Context) ([]string, error) {
-	keys, err := s.List(ctx, "sources")
+// Names returns the names of all Git sources.
+func (s Sources) Names(ctx context.Context) ([]string, error) {
+	keys, err := s.store.List(ctx, "sources")
 	var out []string
 	for _, key := range keys {
 		if parts := strings.Split(key, "/"); len(parts) == 3 && parts[2] == sourceObject {
@@ -54,43 +60,43 @@ func (s *Store) Sources(ctx context.Context) ([]string, error) {
 	return out, err
 }
 
-// DeleteSource deletes a Git source with all that is stored of it. Safe to repeat. The source itself goes first, so
+// Delete deletes a Git source with all that is stored of it. Safe to repeat. The source itself goes first, so
 // that no run begins any more.
-func (s *Store) DeleteSource(ctx context.Context, name string) error {
-	if err := s.DeleteObject(ctx, sourceKey(name, sourceObject)); err != nil {
+func (s Sources) Delete(ctx context.Context, name string) error {
+	if err := s.store.DeleteObject(ctx, sourceKey(name, sourceObject)); err != nil {
 		return err
 	}
-	return s.DeletePrefix(ctx, sourceKey(name))
+	return s.store.DeletePrefix(ctx, sourceKey(name))
 }
 
-// SourceStatus reads the status of a Git source. It is empty before the first run.
-func (s *Store) SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
-	out, err := readJSON[cluster.SourceStatus](ctx, s, ownKey(src, statusObject))
+// Status reads the status of a Git source. It is empty before the first run.
+func (s Sources) Status(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
+	out, err := readJSON[cluster.SourceStatus](ctx, s.store, ownKey(src, statusObject))
 	if fault.Is(err, fault.NotFound) {
 		return cluster.SourceStatus{}, nil
 	}
 	return out, err
 }
 
-// PutSourceStatus writes the status of a Git source.
-func (s *Store) PutSourceStatus(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus) error {
+// PutStatus writes the status of a Git source.
+func (s Sources) PutStatus(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus) error {
 	return s.writeJSON(ctx, ownKey(src, statusObject), status)
 }
 
-// AddSourceRequest stores a request of an operator for the next run of a source.
-func (s *Store) AddSourceRequest(ctx context.Context, src cluster.GitSource, r cluster.SourceRequest) error {
+// AddRequest stores a request of an operator for the next run of a source.
+func (s Sources) AddRequest(ctx context.Context, src cluster.GitSource, r cluster.SourceRequest) error {
 	return s.writeJSON(ctx, ownKey(src, requestsFolder, rand.Text()), r)
 }
 
-// SourceRequests reads the requests for a source, by the keys with which DeleteObject ends them.
-func (s *Store) SourceRequests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
-	keys, err := s.List(ctx, ownKey(src, requestsFolder))
+// Requests reads the requests for a source, by the keys with which DeleteObject ends them.
+func (s Sources) Requests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
+	keys, err := s.store.List(ctx, ownKey(src, requestsFolder))
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]cluster.SourceRequest{}
 	for _, key := range keys {
-		r, err := readJSON[cluster.SourceRequest](ctx, s, key)
+		r, err := readJSON[cluster.SourceRequest](ctx, s.store, key)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return nil, err
 		}
@@ -99,13 +105,13 @@ func (s *Store) SourceRequests(ctx context.Context, src cluster.GitSource) (map[
 	return out, nil
 }
 
-// SourceSpec reads the spec that a source has for a cluster.
-func (s *Store) SourceSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error) {
-	return readJSON[cluster.Cluster](ctx, s, ownKey(src, specsFolder, clusterName))
+// Spec reads the spec that a source has for a cluster.
+func (s Sources) Spec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error) {
+	return readJSON[cluster.Cluster](ctx, s.store, ownKey(src, specsFolder, clusterName))
 }
 
-// PutSourceSpec writes the spec that a source has for a cluster. Its documents are references.
-func (s *Store) PutSourceSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
+// PutSpec writes the spec that a source has for a cluster. Its documents are references.
+func (s Sources) PutSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
 	return s.writeJSON(ctx, ownKey(src, specsFolder, spec.Metadata.Name), spec)
 }
 
@@ -121,11 +127,11 @@ func readJSON[T any](ctx context.Context, s *Store, key string) (T, error) {
 	return out, nil
 }
 
-func (s *Store) writeJSON(ctx context.Context, key string, v any) error {
+func (s Sources) writeJSON(ctx context.Context, key string, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "write "+key, err)
 	}
-	_, err = s.PutObject(ctx, key, secrets.NewValue(body))
+	_, err = s.store.PutObject(ctx, key, secrets.NewValue(body))
 	return err
 }

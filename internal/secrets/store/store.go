@@ -41,7 +41,7 @@ type Options struct {
 	Key string
 }
 
-// Store is an open store. It is safe for concurrent use.
+// Store is an open store with its objects and records. Backups, Sources and Streams build on it. All are safe for concurrent use.
 type Store struct {
 	back     backend
 	location string

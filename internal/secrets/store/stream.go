@@ -26,6 +26,12 @@ type Stream struct {
 	Bytes  int64
 }
 
+// Streams reads and writes the streams of a store.
+type Streams struct{ store *Store }
+
+// Streams returns the streams in the store.
+func (s *Store) Streams() Streams { return Streams{s} }
+
 // partSize bounds what a stream needs in memory: one part, and one sealed.
 const partSize = 4 << 20
 
@@ -41,21 +47,21 @@ type streamHead struct {
 	At time.Time `json:"at,omitzero"`
 }
 
-// Stream returns what is kept under a key. NotFound is proof of absence.
-func (s *Store) Stream(ctx context.Context, key string) (Stream, error) {
-	head, err := s.streamHead(ctx, key)
+// Get returns what is kept under a key. NotFound is proof of absence.
+func (s Streams) Get(ctx context.Context, key string) (Stream, error) {
+	head, err := s.head(ctx, key)
 	return Stream{Key: key, SHA256: head.SHA256, Bytes: head.Bytes}, err
 }
 
-// StreamTime is Stream with the time when the stream was completed, which is zero for those of old releases.
-func (s *Store) StreamTime(ctx context.Context, key string) (Stream, time.Time, error) {
-	head, err := s.streamHead(ctx, key)
+// GetWithTime is Get with the time when the stream was completed, which is zero for those of old releases.
+func (s Streams) GetWithTime(ctx context.Context, key string) (Stream, time.Time, error) {
+	head, err := s.head(ctx, key)
 	return Stream{Key: key, SHA256: head.SHA256, Bytes: head.Bytes}, head.At, err
 }
 
-func (s *Store) streamHead(ctx context.Context, key string) (streamHead, error) {
+func (s Streams) head(ctx context.Context, key string) (streamHead, error) {
 	var head streamHead
-	v, err := s.GetObject(ctx, key)
+	v, err := s.store.GetObject(ctx, key)
 	if err != nil {
 		return head, err
 	}
@@ -70,12 +76,12 @@ const partsSuffix = ".parts/"
 
 func partsOf(key string) string { return key + partsSuffix }
 
-// EnsureStream keeps what write writes under a key, unless there is a stream
+// Ensure keeps what write writes under a key, unless there is a stream
 // already, and returns what is kept then: of several callers at once one wins. A
 // write that fails leaves nothing that is seen, and its error is returned. What earlier ones
 // have left in the folder of the key is deleted first: it may be why there is no room.
-func (s *Store) EnsureStream(ctx context.Context, key string, write func(io.Writer) error) (Stream, error) {
-	have, err := s.Stream(ctx, key)
+func (s Streams) Ensure(ctx context.Context, key string, write func(io.Writer) error) (Stream, error) {
+	have, err := s.Get(ctx, key)
 	if !fault.Is(err, fault.NotFound) {
 		return have, err
 	}
@@ -83,17 +89,17 @@ func (s *Store) EnsureStream(ctx context.Context, key string, write func(io.Writ
 	var id [8]byte
 	// Reading random bytes never fails (crypto/rand).
 	_, _ = rand.Read(id[:])
-	w := &streamWriter{ctx: ctx, store: s, folder: partsOf(key) + hex.EncodeToString(id[:]) + "/", whole: sha256.New()}
+	w := &streamWriter{ctx: ctx, store: s.store, folder: partsOf(key) + hex.EncodeToString(id[:]) + "/", whole: sha256.New()}
 	if err := w.fill(write); err != nil {
 		s.removeParts(ctx, w.folder)
 		return Stream{}, err
 	}
-	head := streamHead{Folder: w.folder, Parts: w.parts, SHA256: hex.EncodeToString(w.whole.Sum(nil)), Bytes: w.bytes, At: s.now().UTC()}
+	head := streamHead{Folder: w.folder, Parts: w.parts, SHA256: hex.EncodeToString(w.whole.Sum(nil)), Bytes: w.bytes, At: s.store.now().UTC()}
 	body, err := json.Marshal(head)
 	if err != nil {
 		return Stream{}, fault.Wrap(fault.Internal, "keep "+key, err)
 	}
-	err = s.CreateObject(ctx, key, secrets.NewValue(body))
+	err = s.store.CreateObject(ctx, key, secrets.NewValue(body))
 	switch {
 	case fault.Is(err, fault.Conflict): // another caller was first
 		s.removeParts(ctx, w.folder)
@@ -102,16 +108,16 @@ func (s *Store) EnsureStream(ctx context.Context, key string, write func(io.Writ
 	case err != nil:
 		return Stream{}, err
 	}
-	return s.Stream(ctx, key)
+	return s.Get(ctx, key)
 }
 
-// Streams returns the keys of the streams whose keys begin with a prefix, sorted.
-func (s *Store) Streams(ctx context.Context, prefix string) ([]string, error) {
+// Keys returns the keys of the streams whose keys begin with a prefix, sorted.
+func (s Streams) Keys(ctx context.Context, prefix string) ([]string, error) {
 	folder, err := asFolder(path.Dir(prefix))
 	if err != nil {
 		return nil, err
 	}
-	entries, err := s.back.listDirect(ctx, folder) // large ones have thousands of parts
+	entries, err := s.store.back.listDirect(ctx, folder) // large ones have thousands of parts
 	var keys []string
 	for _, e := range entries {
 		if strings.HasPrefix(e.key, prefix) {
@@ -121,28 +127,28 @@ func (s *Store) Streams(ctx context.Context, prefix string) ([]string, error) {
 	return keys, err
 }
 
-// DeleteStream deletes a stream; absent is success. Its head goes first, so that half of
+// Delete deletes a stream; absent is success. Its head goes first, so that half of
 // it is never taken for the whole.
-func (s *Store) DeleteStream(ctx context.Context, key string) error {
-	if err := s.DeleteObject(ctx, key); err != nil {
+func (s Streams) Delete(ctx context.Context, key string) error {
+	if err := s.store.DeleteObject(ctx, key); err != nil {
 		return err
 	}
-	return s.DeletePrefix(ctx, partsOf(key))
+	return s.store.DeletePrefix(ctx, partsOf(key))
 }
 
 // removeParts removes parts that no head names. What it cannot remove is left to
 // removeLeftParts.
-func (s *Store) removeParts(ctx context.Context, folder string) {
+func (s Streams) removeParts(ctx context.Context, folder string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	_ = s.DeletePrefix(ctx, folder)
+	_ = s.store.DeletePrefix(ctx, folder)
 }
 
-// ReadStream writes a stream to w. Errors: NotFound; Invalid when it is damaged or
+// Read writes a stream to w. Errors: NotFound; Invalid when it is damaged or
 // not the one that is meant, after what was read of it has been written.
-func (s *Store) ReadStream(ctx context.Context, st Stream, w io.Writer) error {
+func (s Streams) Read(ctx context.Context, st Stream, w io.Writer) error {
 	op := "read " + st.Key
-	head, err := s.streamHead(ctx, st.Key)
+	head, err := s.head(ctx, st.Key)
 	if err != nil {
 		return err
 	}
@@ -151,7 +157,7 @@ func (s *Store) ReadStream(ctx context.Context, st Stream, w io.Writer) error {
 	}
 	whole := sha256.New()
 	for i := range head.Parts {
-		part, err := s.GetObject(ctx, partKey(head.Folder, i))
+		part, err := s.store.GetObject(ctx, partKey(head.Folder, i))
 		if fault.Is(err, fault.NotFound) {
 			return fault.New(fault.Invalid, op, "part %d of %d is missing", i+1, head.Parts)
 		}
@@ -217,27 +223,4 @@ func (w *streamWriter) flush() error {
 	w.parts, w.bytes = w.parts+1, w.bytes+int64(len(w.buf))
 	w.buf = w.buf[:0]
 	return nil
-}
-
-// Probe proves that objects below a prefix can be written, read and removed.
-func (s *Store) Probe(ctx context.Context, prefix string) error {
-	folder, err := asFolder(prefix)
-	if err != nil {
-		return err
-	}
-	var id [8]byte
-	// Reading random bytes never fails (crypto/rand).
-	_, _ = rand.Read(id[:])
-	key, text := folder+"probe-"+hex.EncodeToString(id[:]), hex.EncodeToString(id[:])
-	if _, err := s.PutObject(ctx, key, secrets.NewValue([]byte(text))); err != nil {
-		return err
-	}
-	got, err := s.GetObject(ctx, key)
-	if err != nil {
-		return err
-	}
-	if got.RevealString() != text {
-		return fault.New(fault.Invalid, "probe the store", "it returned other data than was written")
-	}
-	return s.DeleteObject(ctx, key)
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// NewestStream returns the stream in a folder that was completed last, and when, by the clock of the process
+// Newest returns the stream in a folder that was completed last, and when, by the clock of the process
 // that wrote it. That time is stored in the stream, since the times of files and objects change when a store is
 // copied; they only count for old streams without it. A stream for which second is true is returned only when
 // there is no other; second may be nil. A damaged one hides no others. Errors: NotFound when there is none, Invalid when all are
 // damaged.
-func (s *Store) NewestStream(ctx context.Context, prefix string, second func(key string) bool) (Stream, time.Time, error) {
+func (s Streams) Newest(ctx context.Context, prefix string, second func(key string) bool) (Stream, time.Time, error) {
 	folder, err := asFolder(prefix)
 	if err != nil {
 		return Stream{}, time.Time{}, err
 	}
-	entries, err := s.back.listDirect(ctx, folder)
+	entries, err := s.store.back.listDirect(ctx, folder)
 	if err != nil {
 		return Stream{}, time.Time{}, err
 	}
@@ -26,7 +26,7 @@ func (s *Store) NewestStream(ctx context.Context, prefix string, second func(key
 	var damage error
 	fallback := false // whether newest is a second choice
 	for _, e := range entries {
-		head, err := s.streamHead(ctx, e.key)
+		head, err := s.head(ctx, e.key)
 		if fault.Is(err, fault.Invalid) {
 			damage = err
 			continue

@@ -15,8 +15,8 @@ import (
 const partsAbandoned = 3 * time.Hour
 
 // removeLeftParts deletes the parts in a folder that belong to no stream: a writer was killed or has failed, or so has a deletion.
-func (s *Store) removeLeftParts(ctx context.Context, folder string) error {
-	entries, err := s.back.list(ctx, folder)
+func (s Streams) removeLeftParts(ctx context.Context, folder string) error {
+	entries, err := s.store.back.list(ctx, folder)
 	if err != nil {
 		return err
 	}
@@ -27,10 +27,10 @@ func (s *Store) removeLeftParts(ctx context.Context, folder string) error {
 		}
 	}
 	for _, parts := range slices.Sorted(maps.Keys(written)) {
-		if s.now().Sub(written[parts]) < partsAbandoned {
+		if s.store.now().Sub(written[parts]) < partsAbandoned {
 			continue
 		}
-		head, err := s.streamHead(ctx, parts[:strings.LastIndex(parts, partsSuffix)])
+		head, err := s.head(ctx, parts[:strings.LastIndex(parts, partsSuffix)])
 		switch {
 		case fault.Is(err, fault.Invalid): // a damaged head may name them
 			continue
@@ -39,7 +39,7 @@ func (s *Store) removeLeftParts(ctx context.Context, folder string) error {
 		case head.Folder == parts:
 			continue
 		}
-		if err := s.DeletePrefix(ctx, parts); err != nil {
+		if err := s.store.DeletePrefix(ctx, parts); err != nil {
 			return err
 		}
 	}

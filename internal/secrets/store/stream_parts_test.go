@@ -24,7 +24,7 @@ func TestLeftPartsAreDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }() // nothing is buffered
-	if _, err := s.EnsureStream(ctx, folder+"whole", func(w io.Writer) error {
+	if _, err := s.Streams().Ensure(ctx, folder+"whole", func(w io.Writer) error {
 		_, err := io.WriteString(w, "objects")
 		return err
 	}); err != nil {
@@ -44,7 +44,7 @@ func TestLeftPartsAreDeleted(t *testing.T) {
 	for _, age := range []time.Duration{partsAbandoned - time.Hour, partsAbandoned + time.Hour} {
 		s.now = func() time.Time { return before[0].modified.Add(age) }
 		full := func(io.Writer) error { return fault.New(fault.Unavailable, "write", "no room") }
-		if _, err := s.EnsureStream(ctx, folder+"next", full); !fault.Is(err, fault.Unavailable) {
+		if _, err := s.Streams().Ensure(ctx, folder+"next", full); !fault.Is(err, fault.Unavailable) {
 			t.Fatal(err)
 		}
 		var want []string

@@ -28,11 +28,11 @@ const streamKey = "clusters/demo/instances/u1/etcd/first"
 func TestStreams(t *testing.T) {
 	each(t, func(t *testing.T, s *store.Store) {
 		ctx := t.Context()
-		if _, err := s.Stream(ctx, streamKey); !fault.Is(err, fault.NotFound) {
+		if _, err := s.Streams().Get(ctx, streamKey); !fault.Is(err, fault.NotFound) {
 			t.Fatalf("a stream that is not there: %v", err)
 		}
 		body := pattern(9<<20 + 17)
-		kept, err := s.EnsureStream(ctx, streamKey, func(w io.Writer) error {
+		kept, err := s.Streams().Ensure(ctx, streamKey, func(w io.Writer) error {
 			// Neither the writer's pieces nor the store's parts show.
 			_, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{bytes.NewReader(body)}, make([]byte, 100_003))
 			return err
@@ -40,7 +40,7 @@ func TestStreams(t *testing.T) {
 		if err != nil || kept.Bytes != int64(len(body)) || kept.Key != streamKey {
 			t.Fatalf("kept %+v, %v", kept, err)
 		}
-		again, err := s.EnsureStream(ctx, streamKey, func(io.Writer) error {
+		again, err := s.Streams().Ensure(ctx, streamKey, func(io.Writer) error {
 			t.Error("what is there was written again")
 			return nil
 		})
@@ -48,12 +48,12 @@ func TestStreams(t *testing.T) {
 			t.Errorf("again %+v, %v; want %+v", again, err, kept)
 		}
 		var got bytes.Buffer
-		if err := s.ReadStream(ctx, kept, &got); err != nil || !bytes.Equal(got.Bytes(), body) {
+		if err := s.Streams().Read(ctx, kept, &got); err != nil || !bytes.Equal(got.Bytes(), body) {
 			t.Errorf("read %d bytes, %v", got.Len(), err)
 		}
 		other := kept
 		other.SHA256 = strings.Repeat("0", 64)
-		wantKind(t, s.ReadStream(ctx, other, io.Discard), fault.Invalid)
+		wantKind(t, s.Streams().Read(ctx, other, io.Discard), fault.Invalid)
 	})
 }
 
@@ -64,16 +64,16 @@ func TestDeletedStreamsLeaveNothing(t *testing.T) {
 		ctx := t.Context()
 		const folder = "clusters/demo/instances/u1/etcd/"
 		for _, name := range []string{"scheduled-2", "scheduled-1", "asked-1"} {
-			if _, err := s.EnsureStream(ctx, folder+name, func(w io.Writer) error { _, err := w.Write([]byte(name)); return err }); err != nil {
+			if _, err := s.Streams().Ensure(ctx, folder+name, func(w io.Writer) error { _, err := w.Write([]byte(name)); return err }); err != nil {
 				t.Fatal(err)
 			}
 		}
-		got, err := s.Streams(ctx, folder+"scheduled-")
+		got, err := s.Streams().Keys(ctx, folder+"scheduled-")
 		if want := []string{folder + "scheduled-1", folder + "scheduled-2"}; err != nil || !slices.Equal(got, want) {
 			t.Errorf("streams %v, %v; want %v", got, err, want)
 		}
 		for range 2 { // absent is success
-			if err := s.DeleteStream(ctx, folder+"scheduled-1"); err != nil {
+			if err := s.Streams().Delete(ctx, folder+"scheduled-1"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -88,7 +88,7 @@ func TestFailedStreamsLeaveNothing(t *testing.T) {
 	each(t, func(t *testing.T, s *store.Store) {
 		ctx := t.Context()
 		broken := errors.New("the connection broke")
-		_, err := s.EnsureStream(ctx, streamKey, func(w io.Writer) error {
+		_, err := s.Streams().Ensure(ctx, streamKey, func(w io.Writer) error {
 			if _, err := w.Write(pattern(5 << 20)); err != nil {
 				return err
 			}
@@ -97,7 +97,7 @@ func TestFailedStreamsLeaveNothing(t *testing.T) {
 		if !errors.Is(err, broken) {
 			t.Fatalf("got %v", err)
 		}
-		if _, err := s.Stream(ctx, streamKey); !fault.Is(err, fault.NotFound) {
+		if _, err := s.Streams().Get(ctx, streamKey); !fault.Is(err, fault.NotFound) {
 			t.Errorf("half a stream is seen: %v", err)
 		}
 		keys, err := s.List(ctx, "clusters/demo")
@@ -115,7 +115,7 @@ func TestStreamsHaveOneWinner(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range writers {
 			all.Go(func() {
-				kept[i], errs[i] = s.EnsureStream(context.WithoutCancel(t.Context()), streamKey, func(w io.Writer) error {
+				kept[i], errs[i] = s.Streams().Ensure(context.WithoutCancel(t.Context()), streamKey, func(w io.Writer) error {
 					_, err := w.Write(bytes.Repeat([]byte{byte('a' + i)}, 100+i))
 					return err
 				})
@@ -127,7 +127,7 @@ func TestStreamsHaveOneWinner(t *testing.T) {
 				t.Errorf("writer %d got %+v, %v; writer 0 %+v", i, kept[i], errs[i], kept[0])
 			}
 		}
-		if err := s.ReadStream(t.Context(), kept[0], io.Discard); err != nil {
+		if err := s.Streams().Read(t.Context(), kept[0], io.Discard); err != nil {
 			t.Error(err)
 		}
 		keys, err := s.List(t.Context(), "clusters/demo")
@@ -140,7 +140,7 @@ func TestStreamsHaveOneWinner(t *testing.T) {
 func TestDamagedStreamsAreRefused(t *testing.T) {
 	each(t, func(t *testing.T, s *store.Store) {
 		ctx := t.Context()
-		kept, err := s.EnsureStream(ctx, streamKey, func(w io.Writer) error {
+		kept, err := s.Streams().Ensure(ctx, streamKey, func(w io.Writer) error {
 			_, err := w.Write(pattern(9 << 20))
 			return err
 		})
@@ -158,15 +158,15 @@ func TestDamagedStreamsAreRefused(t *testing.T) {
 		if err := s.DeleteObject(ctx, parts[1]); err != nil {
 			t.Fatal(err)
 		}
-		wantKind(t, s.ReadStream(ctx, kept, io.Discard), fault.Invalid)
+		wantKind(t, s.Streams().Read(ctx, kept, io.Discard), fault.Invalid)
 		if _, err := s.PutObject(ctx, parts[1], value("something else")); err != nil {
 			t.Fatal(err)
 		}
-		wantKind(t, s.ReadStream(ctx, kept, io.Discard), fault.Invalid)
+		wantKind(t, s.Streams().Read(ctx, kept, io.Discard), fault.Invalid)
 		if _, err := s.PutObject(ctx, streamKey, value("no head")); err != nil {
 			t.Fatal(err)
 		}
-		wantKind(t, s.ReadStream(ctx, kept, io.Discard), fault.Invalid)
+		wantKind(t, s.Streams().Read(ctx, kept, io.Discard), fault.Invalid)
 	})
 }
 

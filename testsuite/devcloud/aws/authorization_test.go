@@ -191,7 +191,7 @@ func TestPolicyOfTheStore(t *testing.T) {
 			return err
 		}
 		ctx := t.Context()
-		if _, err := s.EnsureStream(ctx, "clusters/demo/etcd/one", func(w io.Writer) error {
+		if _, err := s.Streams().Ensure(ctx, "clusters/demo/etcd/one", func(w io.Writer) error {
 			_, err := w.Write(bytes.Repeat([]byte("snapshot "), 1<<20))
 			return err
 		}); err != nil {

@@ -90,7 +90,7 @@ func TestObjectStorageOfTheCloud(t *testing.T) {
 	ctx := t.Context()
 	s := must(openStore(t))(t)
 	body := bytes.Repeat([]byte("snapshot "), 1<<20)
-	kept := must(s.EnsureStream(ctx, "clusters/demo/instances/u1/etcd/one", func(w io.Writer) error {
+	kept := must(s.Streams().Ensure(ctx, "clusters/demo/instances/u1/etcd/one", func(w io.Writer) error {
 		_, err := w.Write(body)
 		return err
 	}))(t)
@@ -103,7 +103,7 @@ func TestObjectStorageOfTheCloud(t *testing.T) {
 	c.aws.Storage().Corrupt(".parts/", 1)
 	c.aws.Reset()
 	var got bytes.Buffer
-	if err := s.ReadStream(ctx, kept, &got); err != nil || !bytes.Equal(got.Bytes(), body) {
+	if err := s.Streams().Read(ctx, kept, &got); err != nil || !bytes.Equal(got.Bytes(), body) {
 		t.Errorf("read %d bytes, %v", got.Len(), err)
 	}
 }

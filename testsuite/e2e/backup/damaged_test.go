@@ -70,7 +70,7 @@ func TestDamagedBackups(t *testing.T) {
 			s := s.On(t)
 			for _, command := range restores(s, name) {
 				stored++
-				b, err := st.EnsureBackup(t.Context(), before.Ref, fmt.Sprintf("asked-202601%02dT000000.000Z", stored), func(w io.Writer) error {
+				b, err := st.Backups().Ensure(t.Context(), before.Ref, fmt.Sprintf("asked-202601%02dT000000.000Z", stored), func(w io.Writer) error {
 					_, err := w.Write(tc.snapshot)
 					return err
 				})
