@@ -108,13 +108,14 @@ func TestDownSignalsOnlyHoldersOfLocks(t *testing.T) {
 
 func TestOnlyAnIncompleteDatabaseIsRemoved(t *testing.T) {
 	f := Folder(t.TempDir())
+	server := temporalServer{f}
 	for _, complete := range []bool{false, true} {
-		must(t, f.prepareDatabase())
+		must(t, server.prepareDatabase())
 		must(t, os.WriteFile(f.path(databaseFile), []byte("x"), 0o600))
 		if complete {
-			must(t, f.completeDatabase())
+			must(t, server.completeDatabase())
 		}
-		must(t, f.prepareDatabase())
+		must(t, server.prepareDatabase())
 		if _, err := os.Stat(f.path(databaseFile)); complete != (err == nil) {
 			t.Errorf("complete: %v, but at the next start: %v", complete, err)
 		}
@@ -138,7 +139,7 @@ func TestRotationKeepsTheWriter(t *testing.T) {
 }
 
 func TestUnitQuotesPaths(t *testing.T) {
-	unit := Folder("/data/100% \"mine\"\nExecStop=x").unit(&Config{Ichor: "/my bin/ichor"})
+	unit := service{"/data/100% \"mine\"\nExecStop=x"}.unit(&Config{Ichor: "/my bin/ichor"})
 	for _, want := range []string{`ExecStart="/my bin/ichor" up --supervise`, `Environment="ICHOR_LOCAL_DIR=/data/100%% \"mine\"\nExecStop=x"`} {
 		if !strings.Contains(unit, "\n"+want+"\n") {
 			t.Errorf("no line %s in:\n%s", want, unit)

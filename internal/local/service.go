@@ -30,20 +30,23 @@ func unitFile() (string, error) {
 // unitQuote quotes for systemd, which reads C escapes in double quotes, and expands specifiers that begin with a percent sign.
 func unitQuote(s string) string { return strings.ReplaceAll(strconv.Quote(s), "%", "%%") }
 
-// ownsUnit reports whether the unit exists and runs this folder. All folders of a user share its name.
-func (f Folder) ownsUnit() bool {
+// service is the systemd user unit that runs the supervisor of a folder.
+type service struct{ folder Folder }
+
+// ownsUnit reports whether the unit exists and runs the folder. All folders of a user share its name.
+func (s service) ownsUnit() bool {
 	name, err := unitFile()
 	if err != nil {
 		return false
 	}
 	text, err := os.ReadFile(name)
-	return err == nil && strings.Contains(string(text), "\nEnvironment="+unitQuote(FolderVariable+"="+string(f))+"\n")
+	return err == nil && strings.Contains(string(text), "\nEnvironment="+unitQuote(FolderVariable+"="+string(s.folder))+"\n")
 }
 
 // unit returns the text of the unit. It contains no credentials, since systemctl shows them to other users.
-func (f Folder) unit(c *Config) string {
+func (s service) unit(c *Config) string {
 	var env strings.Builder
-	for _, pair := range f.supervisorEnv().environ() {
+	for _, pair := range s.folder.supervisorEnv().environ() {
 		env.WriteString("Environment=" + unitQuote(pair) + "\n")
 	}
 	return fmt.Sprintf(`# Written by ichor up --service, which overwrites changes. Use: systemctl --user edit ichor
@@ -63,28 +66,28 @@ WantedBy=default.target
 `, unitQuote(c.Ichor), strings.Join(supervisorArgs, " "), &env)
 }
 
-// installService writes and enables the unit.
-func (f Folder) installService(ctx context.Context, c *Config) error {
+// install writes and enables the unit.
+func (s service) install(ctx context.Context, c *Config) error {
 	name, err := unitFile()
 	if err != nil {
 		return err
 	}
-	if _, err := os.Lstat(name); err == nil && !f.ownsUnit() {
-		return fmt.Errorf("%s belongs to another installation than %s; remove that unit first, or run: ichor up --service=false", name, f)
+	if _, err := os.Lstat(name); err == nil && !s.ownsUnit() {
+		return fmt.Errorf("%s belongs to another installation than %s; remove that unit first, or run: ichor up --service=false", name, s.folder)
 	}
 	if err := systemctl(ctx, "daemon-reload"); err != nil { // nothing is written without a systemd user session
 		return fmt.Errorf("%w; without a systemd user session, run: ichor up --service=false", err)
 	}
-	if err := writeFile(name, []byte(f.unit(c))); err != nil {
+	if err := writeFile(name, []byte(s.unit(c))); err != nil {
 		return err
 	}
 	return systemctl(ctx, "enable", Unit) // also reloads the units
 }
 
-// removeService disables and deletes the unit of this folder. It needs no systemd, so that it also works where the session is gone.
-func (f Folder) removeService() error {
+// remove disables and deletes the unit of the folder. It needs no systemd, so that it also works where the session is gone.
+func (s service) remove() error {
 	name, err := unitFile()
-	if err != nil || !f.ownsUnit() {
+	if err != nil || !s.ownsUnit() {
 		return err
 	}
 	if err := ignoreMissing(os.Remove(filepath.Join(filepath.Dir(name), "default.target.wants", Unit))); err != nil {

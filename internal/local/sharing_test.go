@@ -63,7 +63,7 @@ func TestUnitOfAnotherFolderStays(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", "")
 	t.Setenv("PATH", t.TempDir()) // a call of systemctl fails
-	first, second, c := Folder(t.TempDir()), Folder(t.TempDir()), &Config{Service: true}
+	first, second, c := service{Folder(t.TempDir())}, Folder(t.TempDir()), &Config{Service: true}
 	name, err := unitFile()
 	must(t, err)
 	must(t, writeFile(name, []byte(first.unit(c))))
@@ -76,7 +76,7 @@ func TestUnitOfAnotherFolderStays(t *testing.T) {
 	if !first.ownsUnit() {
 		t.Fatal("the unit of the first folder is gone")
 	}
-	if must(t, first.removeService()); first.ownsUnit() {
+	if must(t, first.remove()); first.ownsUnit() {
 		t.Error("the first folder cannot remove its unit")
 	}
 }
@@ -98,14 +98,14 @@ func TestUpLeavesAForegroundSupervisor(t *testing.T) {
 // otherServer is the Temporal of another folder. It calls refused for each request that it does not serve.
 type otherServer struct {
 	workflowservice.UnimplementedWorkflowServiceServer
-	folder  Folder
+	server  temporalServer
 	refused func()
 }
 
 func (s otherServer) DescribeTaskQueue(
 	_ context.Context, r *workflowservice.DescribeTaskQueueRequest,
 ) (*workflowservice.DescribeTaskQueueResponse, error) {
-	if r.GetNamespace() != "default" && r.GetNamespace() != s.folder.marker() {
+	if r.GetNamespace() != "default" && r.GetNamespace() != s.server.marker() {
 		s.refused()
 		return nil, errors.New("no such namespace")
 	}
@@ -121,12 +121,12 @@ func TestOnlyTheOwnTemporalIsReady(t *testing.T) {
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	other, server := Folder(t.TempDir()), grpc.NewServer()
-	workflowservice.RegisterWorkflowServiceServer(server, otherServer{folder: other, refused: cancel})
+	other, server := temporalServer{Folder(t.TempDir())}, grpc.NewServer()
+	workflowservice.RegisterWorkflowServiceServer(server, otherServer{server: other, refused: cancel})
 	go func() { _ = server.Serve(l) }()
 	defer server.Stop()
-	must(t, other.awaitTemporal(ctx, l.Addr().String()))
-	if Folder(t.TempDir()).awaitTemporal(ctx, l.Addr().String()) == nil {
+	must(t, other.await(ctx, l.Addr().String()))
+	if (temporalServer{Folder(t.TempDir())}).await(ctx, l.Addr().String()) == nil {
 		t.Error("the server of another folder was accepted")
 	}
 }

@@ -128,12 +128,13 @@ func (s supervisor) runTemporal(ctx context.Context, c *Config) error {
 	if err := errors.Join(s.stop(ctx, Worker), s.stop(ctx, Temporal)); err != nil { // those of a killed supervisor
 		return err
 	}
-	cmd, state, err := s.temporalCommand(c)
+	server := temporalServer{s.Folder}
+	cmd, state, err := server.command(c)
 	if err != nil {
 		return err
 	}
 	return s.run(ctx, Temporal, cmd, state, func(ctx context.Context) error {
-		if err := s.awaitTemporal(ctx, state.Address); err != nil {
+		if err := server.await(ctx, state.Address); err != nil {
 			return err
 		}
 		s.keepRunning(ctx, Worker, func(ctx context.Context, c *Config) error { return s.runWorker(ctx, c, state.Address) })

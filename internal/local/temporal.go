@@ -69,13 +69,16 @@ func firstFreePort(from int) (int, error) {
 	return 0, fmt.Errorf("the ports %d to %d are in use", from, from+portAttempts-1)
 }
 
-// marker is an empty namespace that only the server of this folder has. Another server may take a port between its check and the start.
-func (f Folder) marker() string {
-	sum := sha256.Sum256([]byte(f))
+// temporalServer is the Temporal server of a folder, with its database.
+type temporalServer struct{ folder Folder }
+
+// marker is an empty namespace that only this server has. Another server may take a port between its check and the start.
+func (t temporalServer) marker() string {
+	sum := sha256.Sum256([]byte(t.folder))
 	return fmt.Sprintf("ichor-up-%x", sum[:6])
 }
 
-func (f Folder) temporalCommand(c *Config) (*exec.Cmd, State, error) {
+func (t temporalServer) command(c *Config) (*exec.Cmd, State, error) {
 	port, err := firstFreePort(c.Port)
 	if err != nil {
 		return nil, State{}, err
@@ -85,36 +88,36 @@ func (f Folder) temporalCommand(c *Config) (*exec.Cmd, State, error) {
 		return nil, State{}, err
 	}
 	cmd := exec.Command(c.Temporal, append(ServerArgs(port), //nolint:gosec,noctx // the user's own program, which run stops
-		"--ui-port", strconv.Itoa(ui), "--db-filename", databaseFile, "--namespace", f.marker(),
+		"--ui-port", strconv.Itoa(ui), "--db-filename", databaseFile, "--namespace", t.marker(),
 		// Every commit is synced: after a power failure, a workflow must still know the machines that it has created.
 		"--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", "synchronous=2")...)
 	cmd.Env = Env{"TEMPORAL_CONFIG_FILE": os.DevNull}.environ()
-	return cmd, State{Digest: c.digest(Temporal), Address: Address(port), UI: "http://" + Address(ui)}, f.prepareDatabase()
+	return cmd, State{Digest: c.digest(Temporal), Address: Address(port), UI: "http://" + Address(ui)}, t.prepareDatabase()
 }
 
 // prepareDatabase removes a database whose creation was interrupted, since Temporal only writes its schema to a new file.
-func (f Folder) prepareDatabase() error {
-	if _, err := os.Stat(f.path(databaseFile)); errors.Is(err, fs.ErrNotExist) {
-		if err := writeFile(f.path(incompleteFile), nil); err != nil {
+func (t temporalServer) prepareDatabase() error {
+	if _, err := os.Stat(t.folder.path(databaseFile)); errors.Is(err, fs.ErrNotExist) {
+		if err := writeFile(t.folder.path(incompleteFile), nil); err != nil {
 			return err
 		}
 	}
-	if _, err := os.Stat(f.path(incompleteFile)); err != nil {
+	if _, err := os.Stat(t.folder.path(incompleteFile)); err != nil {
 		return ignoreMissing(err)
 	}
 	var errs []error
 	for _, suffix := range []string{"", "-wal", "-shm", "-journal"} {
-		errs = append(errs, ignoreMissing(os.Remove(f.path(databaseFile+suffix))))
+		errs = append(errs, ignoreMissing(os.Remove(t.folder.path(databaseFile+suffix))))
 	}
 	return errors.Join(errs...)
 }
 
 // completeDatabase durably ends the creation of the database, before the first workflow can start.
-func (f Folder) completeDatabase() error {
-	if err := os.Remove(f.path(incompleteFile)); err != nil {
+func (t temporalServer) completeDatabase() error {
+	if err := os.Remove(t.folder.path(incompleteFile)); err != nil {
 		return ignoreMissing(err)
 	}
-	dir, err := os.Open(string(f))
+	dir, err := os.Open(string(t.folder))
 	if err != nil {
 		return err
 	}
@@ -128,11 +131,11 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// awaitTemporal waits until the server of this folder answers at an address.
-func (f Folder) awaitTemporal(ctx context.Context, address string) error {
+// await waits until this server answers at an address.
+func (t temporalServer) await(ctx context.Context, address string) error {
 	for {
-		if _, err := pollers(ctx, address, f.marker(), "readiness"); err == nil {
-			return f.completeDatabase()
+		if _, err := pollers(ctx, address, t.marker(), "readiness"); err == nil {
+			return t.completeDatabase()
 		}
 		if err := sleep(ctx, 2*pollInterval); err != nil {
 			return err

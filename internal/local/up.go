@@ -74,7 +74,7 @@ func (f Folder) revert(ctx context.Context, failed, previous *Config, wasRunning
 	}
 	err := errors.Join(f.stopAll(ctx), ignoreMissing(f.save(previous)))
 	if failed.Service && (previous == nil || !previous.Service) {
-		err = errors.Join(err, f.removeService())
+		err = errors.Join(err, service{f}.remove())
 	}
 	return err
 }
@@ -82,9 +82,9 @@ func (f Folder) revert(ctx context.Context, failed, previous *Config, wasRunning
 // apply makes c the configuration of the running processes.
 func (f Folder) apply(ctx context.Context, previous, c *Config, foreground bool) (done <-chan error, err error) {
 	if c.Service {
-		err = f.installService(ctx, c)
+		err = service{f}.install(ctx, c)
 	} else if previous != nil && previous.Service {
-		err = f.removeService()
+		err = service{f}.remove()
 	}
 	if err == nil {
 		err = f.save(c)
@@ -190,7 +190,7 @@ func (f Folder) Down(ctx context.Context) (wasRunning bool, err error) {
 		wasRunning = wasRunning || f.State(p).Running
 	}
 	c, err := f.Config()
-	if err == nil && c != nil && c.Service && f.ownsUnit() {
+	if err == nil && c != nil && c.Service && (service{f}).ownsUnit() {
 		err = systemctl(ctx, "disable", "--now", Unit)
 	}
 	return wasRunning, fault.Wrap(fault.Unavailable, op, errors.Join(err, f.stopAll(ctx)))
