@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -27,14 +28,13 @@ func (c *Control) runState() runbook.RunState {
 		}
 	}
 	if c.State.Begun {
-		s.Announces = c.versionsText()
+		s.Announces = versionsText(c.State.From, activities.VersionsOf(c.Cluster.Resolved.Pinned))
 	}
 	return s
 }
 
 // versionsText says which versions the upgrade changes; empty if it changes only settings.
-func (c *Control) versionsText() string {
-	from, to := c.State.From, activities.VersionsOf(c.Cluster.Resolved.Pinned)
+func versionsText(from, to plan.Versions) string {
 	var out []string
 	if from.Talos != to.Talos {
 		out = append(out, "Talos "+from.Talos+" to "+to.Talos)

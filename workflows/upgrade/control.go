@@ -8,7 +8,6 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -143,69 +142,11 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 			return runbook.Fail(fault.Conflict, "%s does not wait for an approval; this does: %s", req.Node, c.approvalFor.text)
 		}
 	case api.SignalSkipNode:
-		return c.validateSkip(req)
+		return c.skipper().validate(req.Node)
 	case api.SignalReplaceNode:
 		return c.validateReplacement(req.Node)
 	}
 	return nil
-}
-
-func (c *Control) validateSkip(req api.UpgradeRequest) error {
-	if req.Node == "" {
-		return runbook.Fail(fault.Invalid, "node: is required")
-	}
-	if err := c.validateOlderAPI(req.Node); err != nil {
-		return err
-	}
-	if n := c.Course.findNode(req.Node); n != nil {
-		switch n.State {
-		case plan.RolloutDone:
-			if c.isLastWork() {
-				return runbook.Fail(fault.Conflict, "%s is already upgraded", n.Name)
-			}
-		case plan.RolloutSkipped:
-			return runbook.Fail(fault.Conflict, "%s is already skipped", n.Name)
-		case plan.RolloutRunning:
-			if !n.Blocked {
-				return runbook.Fail(fault.Conflict, "%s has been in progress since %s; skip it when it is blocked, or cancel the upgrade", n.Name,
-					n.Began.UTC().Format(time.RFC3339))
-			}
-		}
-		return nil
-	}
-	if len(c.Cluster.Observed) == 0 {
-		return runbook.Fail(fault.Conflict, "the nodes of %s are not known yet; try again in a moment", c.Book.Ref().Name)
-	}
-	if id, _ := c.Cluster.identify(req.Node); id == "" {
-		return runbook.Fail(fault.Invalid, "node: cluster %s has no node %q", c.Book.Ref().Name, req.Node)
-	}
-	return nil
-}
-
-// validateOlderAPI refuses to skip a control plane whose API server would stay older than the
-// kubelets.
-func (c *Control) validateOlderAPI(name string) error {
-	n := c.Cluster.FindObserved(name)
-	if n.Role != cluster.RoleControlPlane {
-		return nil
-	}
-	for at := c.Course.Done; at < len(c.Course.Plan.Stages); at++ {
-		stage := c.Course.Plan.Stages[at].Stage
-		if stage.Kind != plan.StageKubernetes || at == c.Course.stage && c.Course.work == api.WorkKubelet {
-			continue
-		}
-		if plan.ComponentOutdated(n, plan.ComponentAPIServer, stage.To.Kubernetes) {
-			return runbook.Fail(fault.Conflict, "%s is a control plane and %s follows: no kubelet may be newer than an API server; cancel the upgrade instead",
-				n.Name, DescribeStage(stage))
-		}
-	}
-	return nil
-}
-
-// isLastWork reports whether no other work on the nodes follows the current one.
-func (c *Control) isLastWork() bool {
-	i := c.Course.stage
-	return i == len(c.Course.Plan.Stages)-1 && (c.Course.Plan.Stages[i].Kind != plan.StageKubernetes || c.Course.work == api.WorkKubelet)
 }
 
 // question is a step that waits for the approval of an operator.
@@ -258,7 +199,7 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 		c.approved = true
 		return "approved: " + c.approvalFor.text, nil
 	case api.SignalSkipNode:
-		return c.skip(req.Node), nil
+		return c.skipper().skip(req.Node), nil
 	case api.SignalReplaceNode:
 		return c.requestReplacement(req.Node), nil
 	}
@@ -280,25 +221,6 @@ func (c *Control) resume(ctx workflow.Context) {
 		}
 	}
 	c.Page(ctx)
-}
-
-// skip skips a node, in the current and all later stages.
-func (c *Control) skip(name string) string {
-	id, _ := c.Cluster.identify(name)
-	if n := c.Course.findNode(name); n != nil {
-		id = n.Machine
-		switch n.State {
-		case plan.RolloutRunning:
-			n.skip = true
-			n.stop()
-		case plan.RolloutPending, plan.RolloutFailed:
-			n.State = plan.RolloutSkipped
-		}
-	}
-	if !slices.Contains(c.State.Skipped, id) {
-		c.State.Skipped = append(c.State.Skipped, id)
-	}
-	return c.Cluster.NameOf(id) + " is skipped and keeps its system"
 }
 
 // awaitApproval waits for an approval, or until over is true.

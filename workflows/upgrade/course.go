@@ -74,6 +74,11 @@ func (c *Course) running() int {
 	return count
 }
 
+// isLastWork reports whether no other work on the nodes follows the current one.
+func (c *Course) isLastWork() bool {
+	return c.stage == len(c.Plan.Stages)-1 && (c.Plan.Stages[c.stage].Kind != plan.StageKubernetes || c.work == api.WorkKubelet)
+}
+
 // findNode finds a node of the rollout by machine id or name.
 func (c *Course) findNode(name string) *rollingNode {
 	i := slices.IndexFunc(c.nodes, func(n *rollingNode) bool { return n.Machine == name || n.Name == name })
