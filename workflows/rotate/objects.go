@@ -10,91 +10,123 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
+// objects changes the Kubernetes objects that depend on a secret, in one step of its replacement.
+type objects struct {
+	*runbook.Runbook
+	id     activities.RotationInput
+	secret cluster.SecretName
+	// step is the name of the step in the progress.
+	step string
+	// oldTokens, if set, is how long tokens of the old key are accepted.
+	oldTokens *cluster.Duration
+	result    *api.RotateResult
+}
+
+func (r *rotation) objects(s plan.RotationStep) objects {
+	return objects{Runbook: &r.Runbook, id: r.id(), secret: r.record.Rotation.Secret, step: r.stepName(s), oldTokens: r.in.OldTokens, result: &r.result}
+}
+
+// renew replaces what the old secret has made, before it is dropped.
+func (o objects) renew(ctx workflow.Context) error {
+	switch o.secret {
+	case cluster.KubernetesCA:
+		return o.restartClients(ctx)
+	case cluster.ServiceAccountKey:
+		// Programs may read their token only when they start, too: API servers accept it for a year, but only with the key that signed it.
+		if err := o.restartClients(ctx); err != nil {
+			return err
+		}
+		return o.renewTokens(ctx)
+	case cluster.EncryptionKey:
+		return o.encrypt(ctx)
+	}
+	return nil // Talos renews its certificates by itself
+}
+
 // restartClients restarts what may still trust only the old authority, one tier after the other.
-func (r *rotation) restartClients(ctx workflow.Context) error {
+func (o objects) restartClients(ctx workflow.Context) error {
 	tiers := []cluster.ClientTier{""}
 	if workflow.GetVersion(ctx, changeTiers, workflow.DefaultVersion, 1) >= 1 {
 		tiers = []cluster.ClientTier{cluster.TierNetwork, cluster.TierDNS, cluster.TierOthers}
 	}
-	r.result.Restarted = nil
+	o.result.Restarted = nil
 	for _, tier := range tiers {
-		if err := r.restartTier(ctx, tier); err != nil {
+		if err := o.restartTier(ctx, tier); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *rotation) restartTier(ctx workflow.Context, tier cluster.ClientTier) error {
-	limit := r.Timing().Joined
-	out, err := runbook.Call(ctx, &r.Caller, r.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
-		activities.RestartClientsInput{RotationInput: r.id(), Tier: tier})
+func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier) error {
+	limit := o.Timing().Joined
+	out, err := runbook.Call(ctx, &o.Caller, o.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
+		activities.RestartClientsInput{RotationInput: o.id, Tier: tier})
 	if err != nil {
 		return err
 	}
-	r.result.Restarted = append(r.result.Restarted, out.Workloads...)
+	o.result.Restarted = append(o.result.Restarted, out.Workloads...)
 	if tier == cluster.TierNetwork {
-		if err := r.noteLate(ctx, runbook.Do(ctx, &r.Caller, r.Waiting("replace the CNI pods", limit), runbook.ARotations.EvictOldPods,
-			activities.EvictOldPodsInput{RotationInput: r.id(), Workloads: out.Workloads})); err != nil {
+		if err := o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("replace the CNI pods", limit), runbook.ARotations.EvictOldPods,
+			activities.EvictOldPodsInput{RotationInput: o.id, Workloads: out.Workloads})); err != nil {
 			return err
 		}
 	}
-	return r.noteLate(ctx, runbook.Do(ctx, &r.Caller, r.Waiting("rollout of the restarted workloads", limit), runbook.AManifests.WaitRollout,
-		activities.WaitRolloutInput{Ref: r.Ref(), Workloads: out.Workloads}))
+	return o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("rollout of the restarted workloads", limit), runbook.AManifests.WaitRollout,
+		activities.WaitRolloutInput{Ref: o.Ref(), Workloads: out.Workloads}))
 }
 
 // noteLate only notes a rollout that has not ended in time. Its workload had problems before, and the later ones cannot use the API while they wait.
-func (r *rotation) noteLate(ctx workflow.Context, err error) error {
+func (o objects) noteLate(ctx workflow.Context, err error) error {
 	if kind := runbook.KindOf(err); kind == fault.NotYet || kind == fault.Ambiguous || kind == fault.Unavailable {
-		r.Note(ctx, "restarted workloads are not rolled out: %s", runbook.MessageOf(err))
+		o.Note(ctx, "restarted workloads are not rolled out: %s", runbook.MessageOf(err))
 		return ctx.Err()
 	}
 	return err
 }
 
 // renewTokens waits until no pod needs the old key: pods get new tokens from their kubelets.
-func (r *rotation) renewTokens(ctx workflow.Context) error {
-	out, err := runbook.Call(ctx, &r.Caller, r.Short("renew tokens of service accounts"), runbook.ARotations.RenewTokens, r.id())
+func (o objects) renewTokens(ctx workflow.Context) error {
+	out, err := runbook.Call(ctx, &o.Caller, o.Short("renew tokens of service accounts"), runbook.ARotations.RenewTokens, o.id)
 	if err != nil {
 		return err
 	}
-	r.result.Tokens = out.Secrets
+	o.result.Tokens = out.Secrets
 	until := out.Until
-	if r.in.OldTokens != nil {
-		until = workflow.Now(ctx).Add(time.Duration(*r.in.OldTokens))
+	if o.oldTokens != nil {
+		until = workflow.Now(ctx).Add(time.Duration(*o.oldTokens))
 	}
 	left := until.Sub(workflow.Now(ctx))
 	if left <= 0 {
 		return nil
 	}
-	r.SetDetail(ctx, r.stepName(plan.RotationStep{Phase: cluster.RotationUse, Role: cluster.RoleControlPlane}),
-		"tokens of the old key are accepted until %s", until.UTC().Format(time.RFC3339))
+	o.SetDetail(ctx, o.step, "tokens of the old key are accepted until %s", until.UTC().Format(time.RFC3339))
 	return runbook.Sleep(ctx, left, "pods replace their tokens")
 }
 
-func (r *rotation) encrypt(ctx workflow.Context) error {
-	return r.RetryWhenResumed(ctx, "encrypt Secrets", func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &r.Caller, r.Waiting("encrypt Secrets with the new key", r.Timing().Image), runbook.ARotations.EncryptSecrets, r.id())
-		r.result.Encrypted += out.Written
+func (o objects) encrypt(ctx workflow.Context) error {
+	return o.RetryWhenResumed(ctx, "encrypt Secrets", func(ctx workflow.Context) error {
+		out, err := runbook.Call(ctx, &o.Caller, o.Waiting("encrypt Secrets with the new key", o.Timing().Image), runbook.ARotations.EncryptSecrets, o.id)
+		o.result.Encrypted += out.Written
 		return err
 	})
 }
 
 // revoke removes the old secret from the objects of the cluster that still accept it.
-func (r *rotation) revoke(ctx workflow.Context) error {
-	name := r.record.Rotation.Secret
+func (o objects) revoke(ctx workflow.Context) error {
 	inObjects := []cluster.SecretName{cluster.KubernetesCA, cluster.AggregatorCA, cluster.BootstrapToken}
-	if !slices.Contains(inObjects, name) || workflow.GetVersion(ctx, changeRevoke, workflow.DefaultVersion, 1) < 1 {
+	if !slices.Contains(inObjects, o.secret) || workflow.GetVersion(ctx, changeRevoke, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
-	what := "revoke the old " + string(name)
-	return r.RetryWhenResumed(ctx, what, func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &r.Caller, r.Waiting(what, r.Timing().Joined), runbook.ARotations.RevokeSecret, r.id())
-		if name == cluster.BootstrapToken {
-			r.result.OtherTokens = out.OtherTokens
+	what := "revoke the old " + string(o.secret)
+	return o.RetryWhenResumed(ctx, what, func(ctx workflow.Context) error {
+		out, err := runbook.Call(ctx, &o.Caller, o.Waiting(what, o.Timing().Joined), runbook.ARotations.RevokeSecret, o.id)
+		if o.secret == cluster.BootstrapToken {
+			o.result.OtherTokens = out.OtherTokens
 		}
 		return err
 	})

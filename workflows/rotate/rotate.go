@@ -76,25 +76,12 @@ func (r *rotation) phase(ctx workflow.Context, s plan.RotationStep) error {
 		return err
 	}
 	if steps := plan.RotationSteps(r.record.Rotation.Secret); s == steps[len(steps)-1] {
-		return r.revoke(ctx)
+		return r.objects(s).revoke(ctx)
 	}
 	if s.Phase != cluster.RotationUse || s.Role != cluster.RoleControlPlane {
 		return nil
 	}
-	// What the old secret has made is replaced before it is dropped.
-	switch r.record.Rotation.Secret {
-	case cluster.KubernetesCA:
-		return r.restartClients(ctx)
-	case cluster.ServiceAccountKey:
-		// Programs may read their token only when they start, too: API servers accept it for a year, but only with the key that signed it.
-		if err := r.restartClients(ctx); err != nil {
-			return err
-		}
-		return r.renewTokens(ctx)
-	case cluster.EncryptionKey:
-		return r.encrypt(ctx)
-	}
-	return nil // Talos renews its certificates by itself
+	return r.objects(s).renew(ctx)
 }
 
 // pause gives people the time to bring the new service account key to verifiers outside the cluster, before it signs the first token.
