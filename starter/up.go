@@ -88,6 +88,7 @@ func (u *upCommand) validate() error {
 		return errors.New("--service and --foreground cannot be combined")
 	}
 	shell := local.Shell()
+	shell[local.CodecKeysVariable] = u.app.cfg.CodecKeys // --env with this name lets a saved codec key go
 	for i, name := range u.env {
 		if shell[name] == "" { // the text may be NAME=SECRET, so it is not repeated
 			return fmt.Errorf("--env: entry %d is not the name of an exported variable that the worker can use; "+
@@ -182,7 +183,7 @@ func programs(worker, previous string) (ichor, found string, err error) {
 }
 
 // checkStore reports whether the store may have clusters. It refuses those of another installation, since two Temporal servers would
-// both manage them, and another task queue, on which their workflows would not run.
+// both manage them, another task queue, on which their workflows would not run, and keys that cannot read their data.
 func (u *upCommand) checkStore(ctx context.Context, previous, c *local.Config) (inUse bool, err error) {
 	const op = "start the local installation"
 	o := store.Options{URL: c.Store, Key: c.StoreKey}
@@ -210,8 +211,10 @@ func (u *upCommand) checkStore(ctx context.Context, previous, c *local.Config) (
 	case inUse && previous != nil && previous.TaskQueue != c.TaskQueue:
 		return true, fault.New(fault.Conflict, op, "the task queue cannot change to %s while clusters exist, since their workflows run on %s; "+
 			"run: ichor up --task-queue %s", c.TaskQueue, previous.TaskQueue, shellWord(previous.TaskQueue))
+	case inUse:
+		return true, c.CheckKeys(previous, err, u.env)
 	}
-	return inUse, nil
+	return false, nil
 }
 
 func (u *upCommand) print(r local.Result, c *local.Config, updated []string) error {

@@ -3,6 +3,7 @@ package starter
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -29,6 +30,8 @@ func TestUpChecksTheStore(t *testing.T) {
 	defer func() { _ = st.Close() }()
 	want("an empty store", nil, false, false, false)
 	want("another task queue without clusters", otherQueue, false, false, false)
+	otherCodec := &local.Config{Store: c.Store, TaskQueue: c.TaskQueue, CodecKeys: "file:/old"}
+	want("other codec keys without clusters", otherCodec, false, false, false)
 	record := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
 	if _, err := st.PutRecord(t.Context(), record, 0); err != nil {
 		t.Fatal(err)
@@ -37,6 +40,12 @@ func TestUpChecksTheStore(t *testing.T) {
 	want("adopted clusters", nil, true, true, false)
 	want("own clusters", c, false, true, false)
 	want("another task queue", otherQueue, false, true, true)
+	want("other codec keys", otherCodec, false, true, true)
+	saved := *c
+	c.StoreKey = c.Store + ".key"
+	want("the same store key by another name", &saved, false, true, false)
+	c.StoreKey = "base64key://" + strings.Repeat("A", 43) + "="
+	want("another store key", &saved, false, true, true)
 }
 
 // A worker that --worker has named is found again without the flag.

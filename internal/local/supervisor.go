@@ -46,7 +46,7 @@ func fileVersion(name string) string {
 
 func (c *Config) workerEnv() Env {
 	return c.Env.Merge(Env{
-		"ICHOR_STORE": c.Store, "ICHOR_STORE_KEY": c.StoreKey, "ICHOR_TASK_QUEUE": c.TaskQueue, "ICHOR_CODEC_KEYS": c.CodecKeys,
+		"ICHOR_STORE": c.Store, "ICHOR_STORE_KEY": c.StoreKey, "ICHOR_TASK_QUEUE": c.TaskQueue, CodecKeysVariable: c.CodecKeys,
 	})
 }
 

@@ -1,0 +1,40 @@
+package local
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// CodecKeysVariable is the environment variable that Config.CodecKeys is saved from.
+const CodecKeysVariable = "ICHOR_CODEC_KEYS"
+
+// CheckKeys refuses keys that cannot read what the previous configuration has written. Call it only if clusters may exist. storeErr is the
+// error of reading the store with c, and replace has the names of the variables that the user replaces on purpose. Error: Conflict.
+func (c *Config) CheckKeys(previous *Config, storeErr error, replace []string) error {
+	const op = "start the local installation"
+	if previous == nil {
+		return nil
+	}
+	if storeErr != nil && c.StoreKey != previous.StoreKey { // neither is shown, since the URL may contain the key
+		return fault.New(fault.Conflict, op, "the saved store key cannot be replaced by one that does not open the store (%v). "+
+			"To keep it, omit --store-key and run: unset ICHOR_STORE_KEY; ichor up", storeErr)
+	}
+	saved, wanted := keyReferences(previous.CodecKeys), keyReferences(c.CodecKeys)
+	removed := slices.DeleteFunc(saved, func(ref string) bool { return slices.Contains(wanted, ref) })
+	if len(removed) == 0 || slices.Contains(replace, CodecKeysVariable) {
+		return nil
+	}
+	return fault.New(fault.Conflict, op, "your codec keys lack %s, which the workflow histories of your clusters may need. "+
+		"Set %[2]s=%[3]s and run ichor up again. If no history needs it, run: ichor up --env %[2]s",
+		strings.Join(removed, ","), CodecKeysVariable, strings.Join(slices.Concat(removed, wanted), ","))
+}
+
+func keyReferences(list string) []string {
+	refs := strings.Split(list, ",")
+	for i, ref := range refs {
+		refs[i] = strings.TrimSpace(ref)
+	}
+	return slices.DeleteFunc(refs, func(ref string) bool { return ref == "" })
+}
