@@ -186,7 +186,7 @@ func (p planAnswer) contentDigest(rec cluster.Record) string {
 		parts = append(parts, c.String(), string(c.Effect))
 	}
 	parts = append(parts, p.Removed...)
-	return sha([]byte(strings.Join(parts, "\x00")))
+	return cluster.Digest([]byte(strings.Join(parts, "\x00")))
 }
 
 // readPlan reads the output of ichor plan -o json.

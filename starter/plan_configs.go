@@ -3,8 +3,6 @@ package starter
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"slices"
@@ -81,7 +79,7 @@ func (e existingCluster) Object(ctx context.Context, key string) (secrets.Value,
 
 func (e existingCluster) Document(ctx context.Context, src cluster.Source) (secrets.Value, error) {
 	for _, body := range e.documents {
-		if sum := sha256.Sum256(body); hex.EncodeToString(sum[:]) == src.SHA256 {
+		if cluster.Digest(body) == src.SHA256 {
 			return secrets.NewValue(body), nil
 		}
 	}

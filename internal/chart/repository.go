@@ -2,8 +2,6 @@ package chart
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"net/http"
 	"net/url"
 	"slices"
@@ -56,8 +54,7 @@ func (s server) chart(ctx context.Context, base *url.URL, from cluster.Chart) ([
 	if err != nil {
 		return nil, err
 	}
-	sum := sha256.Sum256(archive)
-	if want := strings.TrimPrefix(entry.Digest, "sha256:"); want != "" && !strings.EqualFold(want, hex.EncodeToString(sum[:])) {
+	if want := strings.TrimPrefix(entry.Digest, "sha256:"); want != "" && !strings.EqualFold(want, cluster.Digest(archive)) {
 		return nil, fault.New(fault.Invalid, opFetch, "the archive of %s does not match the digest in its repository's index", from)
 	}
 	return archive, nil

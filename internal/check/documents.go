@@ -2,8 +2,6 @@ package check
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"io"
 	"iter"
@@ -30,8 +28,8 @@ func checkBodies(c cluster.Cluster, have map[string][]byte, p *cluster.Problems)
 			p.Add(s.Field, "has %d bytes; the limit is %d", len(body), MaxBody)
 			continue
 		}
-		if sum := sha256.Sum256(body); s.Source.SHA256 != "" && hex.EncodeToString(sum[:]) != s.Source.SHA256 {
-			p.Add(s.Field+".sha256", "is not the digest of the document, which is %x", sum)
+		if sum := cluster.Digest(body); s.Source.SHA256 != "" && sum != s.Source.SHA256 {
+			p.Add(s.Field+".sha256", "is not the digest of the document, which is %s", sum)
 		}
 		switch {
 		case s.Chart:

@@ -15,7 +15,7 @@ func CanonicalBody(raw []byte, known func(sha256 string) bool) ([]byte, *Problem
 	if bad != nil {
 		return raw, bad
 	}
-	if known == nil || known(sumOf(text)) {
+	if known == nil || known(Digest(text)) {
 		return text, nil
 	}
 	windows := func() []byte { return bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n")) }
@@ -25,14 +25,15 @@ func CanonicalBody(raw []byte, known func(sha256 string) bool) ([]byte, *Problem
 		func() []byte { return bytes.Join([][]byte{markUTF8, text}, nil) },
 		func() []byte { return bytes.Join([][]byte{markUTF8, windows()}, nil) },
 	} {
-		if f := form(); known(sumOf(f)) {
+		if f := form(); known(Digest(f)) {
 			return f, nil
 		}
 	}
 	return text, nil
 }
 
-func sumOf(b []byte) string {
+// Digest returns the SHA-256 of b in lowercase hexadecimal.
+func Digest(b []byte) string {
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])
 }

@@ -3,8 +3,6 @@ package cluster
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"maps"
 	"net/netip"
@@ -144,8 +142,7 @@ func (c Cluster) Digest() string {
 		panic("cluster: a spec cannot be written as JSON: " + err.Error())
 	}
 	// Digests in records were made while this field was always written.
-	sum := sha256.Sum256(bytes.ReplaceAll(b, []byte(`"rendered":{"from":`), []byte(`"rendered":{"manifest":{},"from":`)))
-	return hex.EncodeToString(sum[:])
+	return Digest(bytes.ReplaceAll(b, []byte(`"rendered":{"from":`), []byte(`"rendered":{"manifest":{},"from":`)))
 }
 
 // NamedSource is a document of a spec with its field path.

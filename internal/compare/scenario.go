@@ -1,8 +1,6 @@
 package compare
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"reflect"
 	"slices"
 	"strings"
@@ -32,8 +30,7 @@ func scenarioOf(f File) (scenario, error) {
 	c := f.Cluster.Normalise()
 	for _, s := range c.Sources() {
 		if body, ok := f.Bodies[s.Field]; ok {
-			sum := sha256.Sum256(body)
-			*s.Source = cluster.Source{File: s.Source.File, Inline: string(body), SHA256: hex.EncodeToString(sum[:])}
+			*s.Source = cluster.Source{File: s.Source.File, Inline: string(body), SHA256: cluster.Digest(body)}
 		}
 	}
 	return scenario{name: f.Name, spec: c.Spec, cloud: cloud, cluster: c.Metadata.Name}, nil

@@ -3,8 +3,6 @@ package specfile
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"io/fs"
 	"net/url"
@@ -135,7 +133,7 @@ func (r Reader) archive(ctx context.Context, l *Loaded, c cluster.Chart, was clu
 	if archive, err = r.fetchChart(ctx, c); err != nil {
 		return sum, nil, err
 	}
-	switch got := digestOf(archive); {
+	switch got := cluster.Digest(archive); {
 	case sum == "" || got == sum:
 		return got, archive, nil
 	case c.SHA256 != "":
@@ -226,14 +224,9 @@ func madeOf(chart string, skipCRDs bool, kubernetes string, values [][]byte) str
 	parts := fmt.Appendln(nil, chart, skipCRDs, kubernetes)
 	for _, body := range values {
 		said, _ := cluster.ContentDigest(body)
-		parts = fmt.Appendln(parts, cmp.Or(said, digestOf(body)))
+		parts = fmt.Appendln(parts, cmp.Or(said, cluster.Digest(body)))
 	}
-	return digestOf(parts)
-}
-
-func digestOf(body []byte) string {
-	sum := sha256.Sum256(body)
-	return hex.EncodeToString(sum[:])
+	return cluster.Digest(parts)
 }
 
 // ForKubernetes returns the recorded spec of a cluster with another version of Kubernetes, for which its addons are

@@ -74,7 +74,7 @@ func (f *fixture) reader() Reader {
 func (f *fixture) apply(t *testing.T, l Loaded) {
 	t.Helper()
 	for _, body := range l.Documents {
-		f.documents[digestOf(body)] = body
+		f.documents[cluster.Digest(body)] = body
 	}
 	f.had = l.WithDigests().Spec.Addons
 }
@@ -89,7 +89,7 @@ func TestUnchangedAddons(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := first.Cluster.Spec.Addons[0]
-	if a.Rendered.Kubernetes != "v1.36" || a.Chart.SHA256 != digestOf([]byte("first")) ||
+	if a.Rendered.Kubernetes != "v1.36" || a.Chart.SHA256 != cluster.Digest([]byte("first")) ||
 		cmp.Diff([]string{"example.com/v1", "example.com/v1/B"}, a.Rendered.APIs) != "" {
 		t.Errorf("%+v", a)
 	}
@@ -146,8 +146,8 @@ func TestEarlierAddons(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.apply(t, first)
-			delete(f.documents, digestOf([]byte("first")))
-			earlier, sum := first.WithDigests(), digestOf(nil)
+			delete(f.documents, cluster.Digest([]byte("first")))
+			earlier, sum := first.WithDigests(), cluster.Digest(nil)
 			earlier.Spec.Addons[0].Rendered = cluster.Rendering{
 				From: "earlier", Manifest: cluster.Source{Ref: cluster.BodyPrefix("demo") + sum, SHA256: sum}, Installs: true, Kubernetes: "v1.36",
 			}
@@ -202,7 +202,7 @@ func TestAddonsAreRefused(t *testing.T) {
 // Presets bring config patches, which are checked like those of the spec.
 func TestPresets(t *testing.T) {
 	f := &fixture{fakeCharts: &fakeCharts{archives: map[string]string{}}, documents: map[string][]byte{}}
-	chart := ", chart: {sha256: " + digestOf(nil) + "}}"
+	chart := ", chart: {sha256: " + cluster.Digest(nil) + "}}"
 	l, err := f.read(t, "v1.36.3", "[{preset: cilium"+chart+", {preset: kubelet-csr-approver"+chart+", {preset: metrics-server"+chart+"]")
 	if err != nil || len(l.Cluster.Spec.Talos.Patches) != 5 || len(f.rendered) != 3 {
 		t.Errorf("%v, %d patches, %d rendered", err, len(l.Cluster.Spec.Talos.Patches), len(f.rendered))

@@ -69,7 +69,7 @@ func readerOf(l Loaded) Reader {
 		},
 		Stored: func(_ context.Context, s cluster.Source) ([]byte, error) {
 			for _, body := range l.Documents {
-				if digestOf(body) == s.SHA256 {
+				if cluster.Digest(body) == s.SHA256 {
 					return body, nil
 				}
 			}

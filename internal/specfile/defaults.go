@@ -52,7 +52,7 @@ func (r Reader) Complete(ctx context.Context, c cluster.Cluster) (out cluster.Cl
 	}
 	for _, s := range l.Cluster.Sources() {
 		if body, ok := l.Documents[s.Field]; ok {
-			sum := digestOf(body)
+			sum := cluster.Digest(body)
 			*s.Source, document = cluster.Source{Ref: cluster.BodyPrefix(c.Metadata.Name) + sum, SHA256: sum}, body
 		}
 	}

@@ -54,7 +54,7 @@ func (r Reader) load(ctx context.Context, l *Loaded, s cluster.NamedSource) (why
 	if s.Source.URL != "" && s.Source.SHA256 != "" {
 		had = stored(key, s.Source.SHA256)
 	}
-	if had != nil && stored(cluster.OriginKey(key), digestOf(origin(s.Source.URL))) != nil {
+	if had != nil && stored(cluster.OriginKey(key), cluster.Digest(origin(s.Source.URL))) != nil {
 		l.Documents[s.Field] = had
 		return ""
 	}
@@ -74,7 +74,7 @@ func (r Reader) load(ctx context.Context, l *Loaded, s cluster.NamedSource) (why
 }
 
 // origin is what the store keeps of a URL, which may contain secrets.
-func origin(url string) []byte { return []byte(digestOf([]byte(url))) }
+func origin(url string) []byte { return []byte(cluster.Digest([]byte(url))) }
 
 // document returns a document in the form in which it is stored, or why it cannot be read. The reason has
 // neither content nor URLs, which may contain secrets. For references it returns nothing.

@@ -2,8 +2,6 @@ package specfile
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -81,8 +79,7 @@ func (l Loaded) WithDigests() cluster.Cluster {
 	c := l.Cluster.Normalise()
 	for _, s := range c.Sources() {
 		if body, ok := l.Documents[s.Field]; ok {
-			digest := sha256.Sum256(body)
-			sum := hex.EncodeToString(digest[:])
+			sum := cluster.Digest(body)
 			*s.Source = cluster.Source{Ref: cluster.BodyPrefix(c.Metadata.Name) + sum, SHA256: sum}
 		}
 	}

@@ -216,7 +216,7 @@ func withCluster(t *testing.T, text string) Reader {
 		},
 		Stored: func(_ context.Context, s cluster.Source) ([]byte, error) {
 			for _, body := range l.Documents {
-				if digestOf(body) == s.SHA256 {
+				if cluster.Digest(body) == s.SHA256 {
 					return body, nil
 				}
 			}

@@ -155,7 +155,7 @@ func TestPinnedDocumentsComeFromTheStore(t *testing.T) {
 	}))
 	defer server.Close()
 	pinned := func(body string) string {
-		return string(spec("url: '" + server.URL + "/a', sha256: " + digestOf([]byte(body))))
+		return string(spec("url: '" + server.URL + "/a', sha256: " + cluster.Digest([]byte(body))))
 	}
 	r := withCluster(t, pinned(manifest))
 	away.Store(true)
@@ -171,7 +171,7 @@ func TestPinnedDocumentsComeFromTheStore(t *testing.T) {
 type bodies map[string][]byte
 
 func (b bodies) GetBody(_ context.Context, key, sum string) (secrets.Value, error) {
-	if digestOf(b[key]) != sum {
+	if cluster.Digest(b[key]) != sum {
 		return secrets.Value{}, errors.New("there is no such document")
 	}
 	return secrets.NewValue(b[key]), nil
@@ -179,11 +179,11 @@ func (b bodies) GetBody(_ context.Context, key, sum string) (secrets.Value, erro
 
 func (b bodies) PutObject(_ context.Context, key string, v secrets.Value) (string, error) {
 	b[key] = v.Reveal()
-	return digestOf(b[key]), nil
+	return cluster.Digest(b[key]), nil
 }
 
 func (b bodies) PutBody(ctx context.Context, name string, body secrets.Value) (ref, sum string, err error) {
-	ref = cluster.BodyPrefix(name) + digestOf(body.Reveal())
+	ref = cluster.BodyPrefix(name) + cluster.Digest(body.Reveal())
 	sum, err = b.PutObject(ctx, ref, body)
 	return ref, sum, err
 }
@@ -204,7 +204,7 @@ func TestAnotherURLWithTheFormerDigest(t *testing.T) {
 		return v.Reveal(), err
 	}}
 	at := func(path string) []byte {
-		return spec("url: '" + server.URL + path + "', sha256: " + digestOf([]byte(manifest)))
+		return spec("url: '" + server.URL + path + "', sha256: " + cluster.Digest([]byte(manifest)))
 	}
 	for range 2 {
 		l, err := r.Read(t.Context(), at("/v1"))

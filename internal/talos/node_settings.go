@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -102,7 +101,7 @@ func (n *settings) digests(cfg coreconfig.Provider) error {
 	}
 	a, kubeletErr := yaml.Marshal(kubelet)
 	b, volumesErr := yaml.Marshal(volumes)
-	n.KubeletDigest, n.VolumesDigest = fmt.Sprintf("%x", sha256.Sum256(a)), fmt.Sprintf("%x", sha256.Sum256(b))
+	n.KubeletDigest, n.VolumesDigest = cluster.Digest(a), cluster.Digest(b)
 	return errors.Join(kubeletErr, volumesErr)
 }
 

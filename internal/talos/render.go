@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -143,8 +141,7 @@ func Render(req RenderRequest) (Rendered, error) {
 			return out, err
 		}
 	}
-	sum := sha256.Sum256(data)
-	return Rendered{UserData: secrets.NewValue(data), SHA256: hex.EncodeToString(sum[:]), Size: len(data), RawSize: len(raw)}, nil
+	return Rendered{UserData: secrets.NewValue(data), SHA256: cluster.Digest(data), Size: len(data), RawSize: len(raw)}, nil
 }
 
 // base generates the config of a role and adds the documents that every Ichor

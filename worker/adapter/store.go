@@ -2,8 +2,6 @@ package adapter
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"io"
 	"strings"
 	"time"
@@ -62,8 +60,7 @@ func (s Store) EnsureObject(ctx context.Context, ref cluster.Ref, name string, b
 	if err != nil {
 		return key, "", err
 	}
-	digest := sha256.Sum256(kept.Reveal())
-	return key, hex.EncodeToString(digest[:]), nil
+	return key, cluster.Digest(kept.Reveal()), nil
 }
 
 // belongs returns an error (Unsafe) for a key without the prefix of its cluster.

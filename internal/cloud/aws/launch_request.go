@@ -1,9 +1,7 @@
 package aws
 
 import (
-	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"strconv"
 	"strings"
 
@@ -37,8 +35,7 @@ const hopLimit = 3
 // spec, in the rendered user data and in the release of Ichor, and must still not create a second
 // machine. It has the 64 characters that are allowed.
 func clientToken(s cloud.MachineSpec) string {
-	sum := sha256.Sum256([]byte(strings.Join([]string{"ichor machine", s.Owner.Cluster.UID, s.ID, strconv.Itoa(s.Attempt)}, "\x00")))
-	return hex.EncodeToString(sum[:])
+	return cluster.Digest([]byte(strings.Join([]string{"ichor machine", s.Owner.Cluster.UID, s.ID, strconv.Itoa(s.Attempt)}, "\x00")))
 }
 
 // checkMachine refuses an invalid request before it is sent.

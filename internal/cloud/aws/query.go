@@ -2,8 +2,6 @@ package aws
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/xml"
 	"io"
 	"net/http"
@@ -16,6 +14,8 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // queryClient calls a service with the Query protocol. A client of the SDK would add megabytes to the worker for a few actions (5 MB
@@ -84,8 +84,7 @@ func (c *queryClient) post(ctx context.Context, action string, header http.Heade
 	if err != nil {
 		return nil, nil, err
 	}
-	sum := sha256.Sum256([]byte(body))
-	if err := v4.NewSigner().SignHTTP(ctx, keys, req, hex.EncodeToString(sum[:]), c.service, c.region, time.Now()); err != nil {
+	if err := v4.NewSigner().SignHTTP(ctx, keys, req, cluster.Digest([]byte(body)), c.service, c.region, time.Now()); err != nil {
 		return nil, nil, err
 	}
 	resp, err := c.http.Do(req)

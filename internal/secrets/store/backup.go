@@ -289,7 +289,7 @@ func (s Backups) CopyCluster(ctx context.Context, at time.Time, c ClusterCopy) e
 	}
 	if len(keys) > 0 {
 		last, err := s.store.GetObject(ctx, keys[len(keys)-1])
-		if err == nil && digestOf(last.Reveal()) == digestOf(body) {
+		if err == nil && cluster.Digest(last.Reveal()) == cluster.Digest(body) {
 			return nil
 		}
 		if err != nil && !fault.Is(err, fault.NotFound, fault.Invalid) {

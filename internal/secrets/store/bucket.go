@@ -3,8 +3,6 @@ package store
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"io"
 	"slices"
@@ -16,6 +14,7 @@ import (
 	"gocloud.dev/blob"
 	"gocloud.dev/gcerrors"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -61,7 +60,7 @@ func (s *bucket) get(ctx context.Context, key string) ([]byte, error) {
 		case errors.Is(err, errIncomplete) && try < attempts && ctx.Err() == nil:
 		case err != nil:
 			return nil, s.fault(op, err)
-		case sum == "" || sum == digestOf(body):
+		case sum == "" || sum == cluster.Digest(body):
 			return body, nil
 		case try == attempts:
 			return nil, fault.New(fault.Invalid, op, "its bytes do not have the SHA-256 that was written with them, in %d reads", attempts)
@@ -184,7 +183,7 @@ func (s *bucket) write(ctx context.Context, key string, body []byte, absent bool
 	return s.b.WriteAll(ctx, key, body, &blob.WriterOptions{
 		ContentType: contentType,
 		IfNotExist:  absent,
-		Metadata:    map[string]string{digestName: digestOf(body)},
+		Metadata:    map[string]string{digestName: cluster.Digest(body)},
 	})
 }
 
@@ -233,11 +232,6 @@ func (s *bucket) remove(ctx context.Context, key string) error {
 }
 
 func (s *bucket) close() error { return s.fault("close the store", s.b.Close()) }
-
-func digestOf(body []byte) string {
-	sum := sha256.Sum256(body)
-	return hex.EncodeToString(sum[:])
-}
 
 // cloudFault gives an error of an object store or of the key service a kind.
 func cloudFault(op string, err error) error {

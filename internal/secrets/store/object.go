@@ -31,7 +31,7 @@ func (s *Store) PutObject(ctx context.Context, key string, v secrets.Value) (str
 	if err := s.put(ctx, key, v); err != nil {
 		return "", err
 	}
-	return digestOf(v.Reveal()), nil
+	return cluster.Digest(v.Reveal()), nil
 }
 
 func (s *Store) put(ctx context.Context, key string, v secrets.Value) error {
@@ -92,7 +92,7 @@ func writeFault(err error, unknown fault.Kind) error {
 // digest and returns the key and the SHA-256 in hexadecimal, the two parts of a
 // cluster.Source that may travel.
 func (s *Store) PutBody(ctx context.Context, clusterName string, body secrets.Value) (ref, sha string, err error) {
-	sha = digestOf(body.Reveal())
+	sha = cluster.Digest(body.Reveal())
 	ref = ClusterPrefix(clusterName) + "bodies/" + sha
 	_, err = s.PutObject(ctx, ref, body)
 	return ref, sha, err
@@ -104,7 +104,7 @@ func (s *Store) GetBody(ctx context.Context, ref, sha string) (secrets.Value, er
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	if digestOf(v.Reveal()) != sha {
+	if cluster.Digest(v.Reveal()) != sha {
 		// The true digest is not told: who knows it may ask for the object.
 		return secrets.Value{}, fault.New(fault.Invalid, "read "+ref, "its SHA-256 is not %s", sha)
 	}
