@@ -27,7 +27,7 @@ func Cloudscale() Cloud {
 			Secrets:     []string{"kube-system/cloudscale"},
 			Fields: []SpecificField{{
 				"NetworkRuleConfig[ichor-kubernetes-api].ingress", ValueEndpoint,
-				"a load balancer with an address of its own may connect from it; one that is a DNS name connects from the network of the nodes",
+				"a load balancer with a fixed IP may connect from that IP; one with a DNS name connects from the node network",
 			}},
 		},
 	}

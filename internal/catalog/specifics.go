@@ -60,16 +60,16 @@ const (
 // document are those of the config contract v1.14, the others those of v1.13.
 func commonFields() []SpecificField {
 	const (
-		installs = "an installer writes the kernel arguments of the platform that it was made for"
-		host     = "the cloud names the load balancer of the Kubernetes API when it makes it"
-		cert     = "the certificate is for the host of the load balancer"
+		installs = "each installer writes its own platform's kernel arguments"
+		host     = "the cloud assigns the load balancer's address"
+		cert     = "the certificate covers the load balancer's address"
 	)
 	return []SpecificField{
 		{"installer", ValuePlatform, installs},
 		{"machine.install.image", ValuePlatform, installs},
 		{"cluster.controlPlane.endpoint", ValueEndpoint, host},
 		{"KubeClusterConfig.endpoint", ValueEndpoint, host},
-		{"KubeServiceAccountConfig.issuer.issuerURL", ValueEndpoint, "service accounts' tokens are issued by the Kubernetes API under its own URL"},
+		{"KubeServiceAccountConfig.issuer.issuerURL", ValueEndpoint, "service account tokens name the endpoint as their issuer"},
 		{"machine.certSANs", ValueEndpoint, cert},
 		{"cluster.apiServer.certSANs", ValueEndpoint, cert},
 		{"KubeAPIServerConfig.certExtraSANs", ValueEndpoint, cert},

@@ -66,9 +66,9 @@ func backups(ctx context.Context, s settings) (string, error) {
 	}
 	t.row("Most memory of the weekly test's etcd", func(d database) string { return mebibytes(d.steps[1].etcd) })
 	return introduction("Backup and restore", "-only backup", host(),
-		"The times are those of `ichor backup` and `ichor restore` for one control plane, with a folder as the store. They include transferring the\n"+
-			"snapshot from and to the simulated node. Most objects are 3 KiB, and some are 250 KiB. The weekly test runs a real etcd beside the worker.\n"+
-			"The figure for etcd's memory excludes reclaimable file pages. The first backup figure is the median of three runs.") + t.String(), nil
+		"`ichor backup` and `ichor restore` run against one simulated control plane, with a folder as the store. Times include the snapshot's\n"+
+			"transfer. Most objects in etcd are 3 KiB, and some are 250 KiB. The weekly restore test runs a real etcd beside the Ichor worker.\n"+
+			"That etcd's memory figure excludes reclaimable file pages. The first row is the median of three runs.") + t.String(), nil
 }
 
 func (s settings) measureBackups(ctx context.Context, megabytes int64) (out database, err error) {

@@ -18,8 +18,20 @@ func watchHost() func() string {
 		if allNow > all {
 			busy = 1 - (idleNow-idle)/(allNow-all)
 		}
-		return fmt.Sprintf("%s, busy for %.0f%% of the time", machine(), 100*busy)
+		return hostText(machine(), busy)
 	}
+}
+
+// usualHost is named once at the top of the page. Only sections that were measured elsewhere name their host.
+const usualHost = "2 processors (AMD EPYC) with 24 GiB of memory, go1.26.8"
+
+// hostText is the first line of a section's notes.
+func hostText(host string, busy float64) string {
+	text := fmt.Sprintf("CPU utilisation was %.0f%%.", 100*busy)
+	if host == usualHost {
+		return text
+	}
+	return "Measured on " + host + ". " + text
 }
 
 // processorTime is all and idle processor time since boot; idle includes waiting for disks.

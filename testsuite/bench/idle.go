@@ -121,8 +121,8 @@ func idleText(s settings, host string, o idleness) string {
 		return fmt.Sprintf("%.1f", o.perHour(float64(o.cloudCalls))/float64(o.groups))
 	})
 	return introduction("Idle node groups", fmt.Sprintf("-only idle -idle %d -idle-every %s -idle-rounds %d", s.idle, s.idleEvery, s.idleRounds), host,
-		fmt.Sprintf(`Ichor compares each group with the cloud every %s (`+"`--reconcile-interval`"+`). The benchmark uses %s and scales
-the results to that default. Node checks are excluded. By default they add 60 actions per group per hour (`+"`--node-interval`"+`).`,
+		fmt.Sprintf(`By default, the Ichor worker compares each group with the cloud every %s (`+"`--reconcile-interval`"+`). The benchmark uses %s and scales
+the results to that default. The figures exclude node checks, which by default add 60 actions per group per hour (`+"`--node-interval`"+`).`,
 			interval(activities.DefaultTiming().Reconcile), interval(s.idleEvery))) + t.String()
 }
 

@@ -124,9 +124,9 @@ func loopText(host string, current, released contender) string {
 		ratios[i] = float64(current.took[i]) / float64(released.took[i])
 	}
 	return introduction("One loop of the Cluster Autoscaler", fmt.Sprintf("-only loop -loops %d", rounds), host, fmt.Sprintf(
-		"A loop over %d nodes in %d groups is %d calls in sequence over mutual TLS. The current and the released provider\n"+
-			"serve the same groups and take turns. The loop's ratio is the median over all pairs of turns. `make bench ONLY=loop` builds both\n"+
-			"providers and runs the command.", loopSize.nodes(), loopSize.groups, calls)) +
+		"For %d nodes in %d groups, one loop makes %d calls in sequence over mutual TLS. The current and the released\n"+
+			"`ichor-grpcprovider` take turns serving the same groups. The loop's ratio is the median of the ratios of all rounds.\n"+
+			"To reproduce it, run `make bench ONLY=loop`.", loopSize.nodes(), loopSize.groups, calls)) +
 		fmt.Sprintf("| What | Current | Release `%s` | Ratio |\n|---|---|---|---|\n", baseline) +
 		fmt.Sprintf("| **One loop**, median | %s | %s | **%.2f** |\n", short(median(current.took)), short(median(released.took)), median(ratios)) +
 		fmt.Sprintf("| Processor time of the provider in one loop | %s | %s | %.2f |\n\n", short(current.processor/time.Duration(rounds)),

@@ -45,11 +45,11 @@ const head = `# Benchmarks
 <!-- Written by ` + "`make bench`" + `; do not edit. -->
 
 ` + "`make bench`" + ` measures Ichor's commands with a real Temporal server and real Kubernetes API servers.
-The clouds and their machines are simulated by [devcloud](../../testsuite/devcloud/README.md). Everything
-runs on one machine and shares its processors. The command above each table repeats its measurement.
+The clouds and their machines are simulated by [devcloud](../../testsuite/devcloud/README.md). Everything shares one host.
+Unless a section says otherwise, that host has ` + usualHost + `.
 
-The critical path is the time that an operation would take with no unnecessary waiting. Each step lasts as long as
-it took the cloud, Talos or Kubernetes in that run. It starts as soon as its dependencies are ready:
+The critical path is how long an operation would take if every step started as soon as its dependencies were ready.
+Each step lasts as long as the cloud, Talos or Kubernetes took in that run. The dependencies are:
 
 - A machine needs the image, its subnet and the endpoint's address. The clouds return that address before
   the load balancer is running.
@@ -57,11 +57,10 @@ it took the cloud, Talos or Kubernetes in that run. It starts as soon as its dep
 - etcd starts on the first control plane that boots. The other control planes join one by one.
 - The endpoint needs an API server, the load balancer and one backend. A node needs the endpoint and the cloud
   controller manager.
-- The machines and the load balancer are deleted at the same time. AWS refuses to delete their network before they are gone.
+- The machines and the load balancer are deleted at the same time. On AWS, the network must be deleted after them.
 
-Temporal actions are what Temporal Cloud [bills](https://docs.temporal.io/cloud/actions). They are counted in the
-histories of all workflows. The count excludes queries from ` + "`ichor watch`" + ` and the autoscaler's
-provider. API calls are Ichor's calls to the cloud.
+Temporal actions are what Temporal Cloud [bills](https://docs.temporal.io/cloud/actions). They are counted from all workflow histories,
+which excludes queries by ` + "`ichor watch`" + ` and ` + "`ichor-grpcprovider`" + `. API calls are Ichor's calls to the cloud.
 `
 
 func opening(name string) string { return "<!-- begin " + name + " -->\n" }
@@ -92,10 +91,9 @@ func replace(page, name, text string) string {
 }
 
 // introduction is the beginning of a section: its title, the command that measures it, the machine, and
-// and further notes.
+// further notes.
 func introduction(title, args, host, notes string) string {
-	return fmt.Sprintf("## %s\n\n```sh\ngo run ./testsuite/bench %s -out docs/reference/benchmarks.md\n```\n\nMeasured on %s.\n%s\n\n", title, args, host,
-		notes)
+	return fmt.Sprintf("## %s\n\n```sh\ngo run ./testsuite/bench %s -out docs/reference/benchmarks.md\n```\n\n%s\n%s\n\n", title, args, host, notes)
 }
 
 // table writes a row for each name, with a cell for each column.

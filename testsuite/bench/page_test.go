@@ -49,6 +49,14 @@ idle 1
 	}
 }
 
+func TestHostText(t *testing.T) {
+	for host, want := range map[string]string{usualHost: "CPU utilisation was 17%.", "a machine": "Measured on a machine. CPU utilisation was 17%."} {
+		if got := hostText(host, 0.17); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
 func TestParseSections(t *testing.T) {
 	s, err := parse([]string{"-only", "idle,provider", "-sizes", "2x3"})
 	if err != nil || !cmp.Equal(s.only, []string{"idle", "provider"}) || !cmp.Equal(s.sizes, []size{{2, 3}}, cmp.AllowUnexported(size{})) {
@@ -96,7 +104,7 @@ func TestTexts(t *testing.T) {
 				provisioned: operation{46 * sec, 40 * sec}, deleted: operation{6 * sec, 5 * sec}, spent: spending{actions: 9, requests: calls(6)},
 			}}}}),
 			[]string{
-				"-only provisioning -shapes 1+2 -runs 1 -speed 10 -out", "Measured on a machine.", "| What | 1 control planes, 2 workers |",
+				"-only provisioning -shapes 1+2 -runs 1 -speed 10 -out", "\n\na machine\n", "| What | 1 control planes, 2 workers |",
 				"| Provisioned in | 46.00 s |",
 				"| – **ratio** | **1.15** |", "| Deleted in | 6.00 s |", "| – **ratio** | **1.20** |", "| Temporal actions per node, for provisioning | 3.0 |",
 				"| API calls per node, for provisioning | 2.0 |",

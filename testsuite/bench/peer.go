@@ -347,14 +347,14 @@ func (c comparison) figure(tool, phase string, of func(lap) time.Duration) time.
 	return median(took)
 }
 
-const peersNotes = `%s, in turn with %s. ` + "`make bench-peers`" + ` builds
-what it needs and runs the command. Each tool creates the same cluster in an empty account. OpenTofu uses [this
-configuration](../../testsuite/bench/peer/cluster.tf). The image is already built. Times are medians, measured
-from the start of a command.
+const peersNotes = `%s. Ichor takes turns with %s.
+Each tool creates the same cluster in an empty account, from a prebuilt image. Times are medians, measured
+from the start of a command. To reproduce them, run ` + "`make bench-peers`" + `.
 
-OpenTofu runs as most people use it: at most ten operations at once, and ` + "`talos_cluster_health`" + ` waits for the
-nodes.%s Nodes are ready when the Kubernetes API says so and the cloud controller manager has initialised them. Only Ichor sets up a
-firewall on each node, restricts API access to the cluster and administrators, and checks for leftover resources after a deletion.`
+OpenTofu uses a [typical configuration](../../testsuite/bench/peer/cluster.tf): at most ten operations run at once, and
+` + "`talos_cluster_health`" + ` waits for the nodes.%s
+A node counts as ready once it is Ready and the cloud controller manager has initialised it. Unlike OpenTofu, Ichor also sets up node
+firewalls, admits only the cluster and its administrators to the API, and checks for leftover resources after deletion.`
 
 const tunedNote = " Tuned, it runs everything at once (`%s`) and does not wait."
 

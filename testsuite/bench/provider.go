@@ -347,7 +347,7 @@ func providerText(s settings, host string, all []served) string {
 	t.row("One loop of the autoscaler, median", func(o served) string { return short(o.loop) })
 	t.row("Resident memory of the provider", func(o served) string { return mebibytes(o.memory) })
 	return introduction("Answers to the Cluster Autoscaler", fmt.Sprintf("-only provider -sizes %s -calls %d", strings.Join(sizes, ","), s.calls), host,
-		"99% of the calls to `ichor-grpcprovider` were answered within these times, over mutual TLS.") + t.String()
+		"Times are 99th percentiles of calls to `ichor-grpcprovider` over mutual TLS. \"Worker\" means the Ichor worker.") + t.String()
 }
 
 // latency is how long calls of one kind took, sorted.

@@ -149,5 +149,6 @@ func scaleUpText(s settings, host string, all []variant) string {
 	perMachine("Temporal actions per machine", func(u spending) int { return u.actions })
 	perMachine("API calls per machine", func(u spending) int { return len(u.requests) })
 	return introduction(fmt.Sprintf("Scale-up by %d machines", s.burst), fmt.Sprintf("-only scale-up -burst %d -runs %d", s.burst, s.runs), host,
-		fmt.Sprintf("One `IncreaseSize` call scales up an empty group in real time, at the default limit of %d API calls per second.", requestRate)) + t.String()
+		fmt.Sprintf("One `IncreaseSize` call scales up an empty group in real time, at the default request rate of %d API calls per second.\n"+
+			`"As many calls" means all API calls up to the last create call.`, requestRate)) + t.String()
 }

@@ -50,8 +50,8 @@ func sizesText(host string, all []large) string {
 	})
 	t.row("Most memory of Ichor's worker", func(l large) string { return mebibytes(l.memory) })
 	return introduction("Size", "-only size -large "+strings.Join(shapes, ","), host,
-		fmt.Sprintf(`This measures one cluster's worker nodes on cloudscale.ch. Kubernetes is absent, so a running machine counts as ready.
-The cloud and Ichor's waits run %d times faster than real time, and the results are converted to real time.
+		fmt.Sprintf(`One cluster's worker nodes are created and deleted on cloudscale.ch. Kubernetes does not run, so a running machine counts as ready.
+The cloud and Ichor's waits run %d times faster than real time. Results are converted to real time.
 [How large an installation can be](../explanation/sizing.md) explains the figures.`, largeSpeed)) +
 		t.String()
 }

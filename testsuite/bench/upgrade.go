@@ -329,9 +329,9 @@ func upgradeText(s settings, host string, all []rollout) string {
 	t.row("Temporal actions per node", func(r rollout) string { return fmt.Sprintf("%.1f", float64(r.spent.actions)/float64(r.workers+1)) })
 	return introduction("Rolling upgrade",
 		fmt.Sprintf("-only upgrade -rolls %s -window %d -pod-stop %s -roll-speed %g", strings.Join(counts, ","), s.window, s.podStop, s.rollSpeed), host,
-		fmt.Sprintf(`Worker nodes get a new Talos image, %d at a time. "Waits for the machines" adds up image pull, installation, drain,
-reboot and health checks, assuming that %d nodes are always in progress. Ichor saves time by pulling before a node's turn, and by installing
-while evicted pods terminate. With pods, each node has one pod that takes %s to terminate. Without pods, only the early pull saves time.
+		fmt.Sprintf(`Worker nodes get a new Talos image, %d at a time. "Waits for the machines" is the baseline: each node's image pull, installation, drain,
+reboot and health checks run in sequence, with %d nodes always in progress. Ichor is faster because it pulls the image before a node's turn
+and installs it while evicted pods terminate. "With pods" means one pod per node, which takes %s to terminate. Without pods, only the early pull saves time.
 The cloud and Ichor's waits run %g times faster than real time. Ichor's own work runs at normal speed.`, s.window, s.window, s.podStop, s.rollSpeed)) +
 		t.String()
 }

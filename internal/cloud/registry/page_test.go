@@ -150,7 +150,7 @@ func (c column) kinds(t *testing.T, change func(*cloud.InfrastructureSpec)) stri
 	for i, kind := range order {
 		order[i] = "`" + kind + "`"
 		if two[kind] > one[kind] {
-			order[i] += " (one for each zone)"
+			order[i] += " (one per zone)"
 		}
 	}
 	return strings.Join(order, ", ")
@@ -263,7 +263,7 @@ func cloudFields(clouds []catalog.Cloud) []row {
 			out = append(out, row{title: title, means: f.Why, say: func(_ *testing.T, c column) string {
 				i := slices.IndexFunc(c.limits.Specifics.AllFields(), func(x catalog.SpecificField) bool { return x.Field == f.Field })
 				if i < 0 {
-					return "no value of the cloud"
+					return "not cloud-specific"
 				}
 				return "the " + string(c.limits.Specifics.AllFields()[i].Holds)
 			}})

@@ -82,7 +82,7 @@ func (c column) together(t *testing.T) string {
 	case n == 0:
 		t.Errorf("%s sent no request", c.limits.Name)
 	case n < many:
-		return "one for all"
+		return "one in total"
 	}
-	return "one each"
+	return "one per machine"
 }

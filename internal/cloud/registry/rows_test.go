@@ -38,20 +38,20 @@ var modes = map[cloud.IdempotencyMode]string{
 
 var sections = []section{{"In the spec", []row{
 	{"Zone", "`spec.cloud.zone`, for example", "", func(_ *testing.T, c column) string { return "`" + c.zone + "`" }},
-	{"Zones ZoneForm Regional RegionOf", "Zones", "others are refused", func(_ *testing.T, c column) string {
+	{"Zones ZoneForm Regional RegionOf", "Zones", "other zones are refused", func(_ *testing.T, c column) string {
 		if c.limits.Regional {
-			return "those of one region, `" + c.limits.RegionOf(c.zone) + "` for `" + c.zone + "`"
+			return "any in one region (`" + c.zone + "` is in `" + c.limits.RegionOf(c.zone) + "`)"
 		}
 		return words(c.limits.Zones)
 	}},
-	{"ZonalNetworks", "Machines of one cluster", "as far as a private network reaches", func(_ *testing.T, c column) string {
+	{"ZonalNetworks", "Machines of one cluster", "limited by the private network's scope", func(_ *testing.T, c column) string {
 		if c.limits.ZonalNetworks {
 			return "in one zone"
 		}
 		return "in all zones of a region"
 	}},
 	{
-		"Chain", "`spec.cloud.credentials`", "`chain:` uses the worker's own credentials",
+		"Chain", "`spec.cloud.credentials`", "`chain:` uses the Ichor worker's own credentials",
 		func(_ *testing.T, c column) string {
 			return references(c.limits.Chain)
 		},
@@ -63,18 +63,18 @@ var sections = []section{{"In the spec", []row{
 		}
 		return fmt.Sprintf("%d addresses", c.limits.NetworkTaken)
 	}},
-	{"ZoneBits ZoneTaken", "… is divided into subnets", "machines of a zone share one", func(_ *testing.T, c column) string {
+	{"ZoneBits ZoneTaken", "… is divided into subnets", "", func(_ *testing.T, c column) string {
 		if c.limits.ZoneBits == 0 {
 			return "one"
 		}
-		return fmt.Sprintf("%d, one for each zone; machines cannot get %d addresses of each", 1<<c.limits.ZoneBits, c.limits.ZoneTaken)
+		return fmt.Sprintf("%d, one per zone, each with %d reserved addresses", 1<<c.limits.ZoneBits, c.limits.ZoneTaken)
 	}},
 	{"MinDiskGiB", "`diskGiB`, at least", "", func(_ *testing.T, c column) string { return gib(c.limits.MinDiskGiB) }},
 	{"HypervisorMiB HypervisorPercent", "Maximum hypervisor overhead", "subtracted from the autoscaler's node template", func(_ *testing.T, c column) string {
 		if c.limits.HypervisorMiB == 0 && c.limits.HypervisorPercent == 0 {
 			return "none"
 		}
-		return fmt.Sprintf("%d MiB and %d%% of the flavor's", c.limits.HypervisorMiB, c.limits.HypervisorPercent)
+		return fmt.Sprintf("%d MiB plus %d%% of the flavor's memory", c.limits.HypervisorMiB, c.limits.HypervisorPercent)
 	}},
 	{"Unbootable", "Refused flavors", "Talos does not boot on flavors with this prefix", func(_ *testing.T, c column) string {
 		return words(c.limits.Unbootable)
@@ -85,13 +85,13 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "`" + strings.ReplaceAll(c.limits.Suggested.String(), "|", `\|`) + "`"
 	}},
-	{"UserDataMax UserDataGzip", "Largest machine config", "it is the machine's user data, so keep config patches short", func(_ *testing.T, c column) string {
+	{"UserDataMax UserDataGzip", "Largest machine config", "the cloud limits user data, so keep config patches short", func(_ *testing.T, c column) string {
 		if c.caps.UserDataGzip {
 			return kib(c.caps.UserDataMax) + " when compressed"
 		}
 		return kib(c.caps.UserDataMax)
 	}},
-	{"UserDataFirst", "… reaches the machine", "a [setting of the worker](worker.md) may say otherwise", func(_ *testing.T, c column) string {
+	{"UserDataFirst", "… reaches the machine", "[configurable](worker.md) on some clouds", func(_ *testing.T, c column) string {
 		if c.caps.UserDataFirst {
 			return "first document as user data, the others through the machine API"
 		}
@@ -108,11 +108,11 @@ var sections = []section{{"In the spec", []row{
 		"Idempotency", "Repeated creates are recognised by", "see [never twice](../explanation/never-twice.md)",
 		func(_ *testing.T, c column) string { return modes[c.caps.Idempotency] },
 	},
-	{"", "After a create without an answer", "if it had no effect", func(_ *testing.T, c column) string {
+	{"", "After a create without an answer", "", func(_ *testing.T, c column) string {
 		if c.caps.Idempotency == cloud.NativeToken {
 			return "the same request is sent again"
 		}
-		return "another one is sent after " + span(c.caps.Settle+c.caps.AbsenceWindow)
+		return "if no machine appears within " + span(c.caps.Settle+c.caps.AbsenceWindow) + ", a new request is sent"
 	}},
 	{"SpreadLimit", "Spread over hosts", "for groups with `antiAffinity`", func(t *testing.T, c column) string { return c.placement(t) }},
 	{"SpreadAtOnce", "… whose machines are created", "", func(_ *testing.T, c column) string {
@@ -129,7 +129,7 @@ var sections = []section{{"In the spec", []row{
 		return "`" + c.limits.Specifics.ProviderID + "`"
 	}},
 	{
-		"NodesByProviderID", "The cloud controller finds a node by", "Ichor tells the node its provider ID where the name is not enough",
+		"NodesByProviderID", "The cloud controller finds a node by", "Ichor sets the node's provider ID if the controller needs it",
 		func(_ *testing.T, c column) string {
 			if c.caps.NodesByProviderID {
 				return "its provider ID"
@@ -139,7 +139,7 @@ var sections = []section{{"In the spec", []row{
 	},
 	{"", "Cloud controller of the examples", "", func(_ *testing.T, c column) string { return "`" + cmp.Or(c.controller, "none") + "`" }},
 	{
-		"Controllers", "Images of the vendor's controllers", "their names contain this",
+		"Controllers", "Images of the vendor's controllers", "substrings of image names",
 		func(_ *testing.T, c column) string { return words(c.limits.Specifics.Controllers) },
 	},
 	{"Secrets", "Secrets of these controllers", "as namespace/name", func(_ *testing.T, c column) string { return words(c.limits.Specifics.Secrets) }},
@@ -149,10 +149,10 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "the nodes: Talos ingress rules"
 	}},
-	{"SizeOf", "Flavor names encode the size", "lets `ichor validate` compare alternatives", func(_ *testing.T, c column) string {
+	{"SizeOf", "Flavor names encode the size", "lets `ichor validate` compare fallback flavors", func(_ *testing.T, c column) string {
 		return yes(c.limits.SizeOf != nil)
 	}},
-	{"VolumeZoneLabel", "Labels by zone", "in the autoscaler's template of an empty group", func(_ *testing.T, c column) string {
+	{"VolumeZoneLabel", "Labels by zone", "in the autoscaler's node template for empty groups", func(_ *testing.T, c column) string {
 		labels, ok := c.provider.(cloud.NodeLabels)
 		if !ok {
 			return "none"
@@ -166,25 +166,25 @@ var sections = []section{{"In the spec", []row{
 	{"Adopts", "Existing machines can be adopted", "for [clusters built by other means](../guides/standalone.md)", func(_ *testing.T, c column) string {
 		return yes(c.limits.Adopts)
 	}},
-	{"Params", "`params` of their groups", "parameters of machines in such clusters", func(_ *testing.T, c column) string {
+	{"Params", "`params` of their groups", "machine parameters for standalone groups", func(_ *testing.T, c column) string {
 		return words(c.limits.Params)
 	}},
 }}, {"Images", []row{
 	{"TalosPlatform Platform ImageFormat", "From the Image Factory", "", func(_ *testing.T, c column) string {
 		return "`" + c.caps.TalosPlatform + "-ARCH." + c.caps.ImageFormat + "`"
 	}},
-	{"", "Imported by Ichor", "once for each schematic, version and zone or region, for all clusters of the account", func(_ *testing.T, c column) string {
+	{"", "Imported by Ichor", "once per account, schematic, version and zone (or region)", func(_ *testing.T, c column) string {
 		_, ok := c.provider.(cloud.Images)
 		return yes(ok)
 	}},
-	{"ImageExtensions", "Extensions in published images", "a cluster with exactly these needs no import", func(_ *testing.T, c column) string {
+	{"ImageExtensions", "Extensions in published images", "clusters with exactly these extensions skip the import", func(_ *testing.T, c column) string {
 		if len(c.limits.ImageExtensions) == 0 {
 			return "not applicable"
 		}
 		return words(c.limits.ImageExtensions)
 	}},
 }}, {"Network and endpoint", []row{
-	{"", "Created for a cluster, in this order", "one step each", func(t *testing.T, c column) string {
+	{"", "Created for a cluster, in this order", "", func(t *testing.T, c column) string {
 		return c.kinds(t, func(*cloud.InfrastructureSpec) {})
 	}},
 	{"", "… in an existing network", "existing resources are checked and never deleted", func(t *testing.T, c column) string {
@@ -212,17 +212,17 @@ var sections = []section{{"In the spec", []row{
 	}},
 	{"Resources", "Repeated creates are recognised by", "", func(_ *testing.T, c column) string { return modes[cmp.Or(c.caps.Resources, c.caps.Idempotency)] }},
 }}, {"Requests", []row{
-	{"", "To list the machines of a cluster", "and one more for each further page", func(t *testing.T, c column) string { return c.listing(t) }},
-	{"", "To read several machines at the same time", "as when a node group grows", func(t *testing.T, c column) string { return c.together(t) }},
+	{"", "To list the machines of a cluster", "plus one request per additional page", func(t *testing.T, c column) string { return c.listing(t) }},
+	{"", "To read several machines at the same time", "for example, during a scale-up", func(t *testing.T, c column) string { return c.together(t) }},
 }}, {"Waits", []row{
-	{"Settle", "`--settle`", "how long a create without an answer may still take effect", func(_ *testing.T, c column) string { return span(c.caps.Settle) }},
+	{"Settle", "`--settle`", "how long an unanswered create request may still take effect", func(_ *testing.T, c column) string { return span(c.caps.Settle) }},
 	{
-		"AbsenceWindow", "`--absence-window`", "minimum time between the two reads that verify it had no effect",
+		"AbsenceWindow", "`--absence-window`", "minimum time between two reads that confirm a create request had no effect",
 		func(_ *testing.T, c column) string { return span(c.caps.AbsenceWindow) },
 	},
 	{"CreateTimeout", "`--create-timeout`", "timeout of one create request", func(_ *testing.T, c column) string { return span(c.caps.CreateTimeout) }},
 	{
-		"PostWindow", "`--post-window`", "how late in an attempt the create request may be sent",
+		"PostWindow", "`--post-window`", "deadline for sending a create request, from the attempt's start",
 		func(_ *testing.T, c column) string { return span(c.caps.PostWindow) },
 	},
 	{"Poll", "`--cloud-poll`", "polling interval for cloud resources", func(_ *testing.T, c column) string { return span(c.caps.Poll) }},
