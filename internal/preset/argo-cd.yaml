@@ -1,4 +1,4 @@
-summary: Argo CD, which applies what Git repositories say
+summary: Argo CD, for GitOps
 addon:
   namespace: argocd
   chart:

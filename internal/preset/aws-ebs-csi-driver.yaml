@@ -1,4 +1,4 @@
-summary: EBS volumes of AWS, with a default storage class
+summary: AWS EBS volumes, with a default storage class
 clouds: [aws]
 addon:
   namespace: kube-system

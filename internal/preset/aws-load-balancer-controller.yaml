@@ -1,4 +1,4 @@
-summary: application load balancers of AWS for Ingresses
+summary: AWS Application Load Balancers for Ingresses
 clouds: [aws]
 addon:
   namespace: kube-system

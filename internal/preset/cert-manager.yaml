@@ -1,4 +1,4 @@
-summary: certificates from Let's Encrypt and other authorities
+summary: certificates from Let's Encrypt and other CAs
 addon:
   namespace: cert-manager
   chart:

@@ -1,4 +1,4 @@
-summary: the CNI Cilium instead of flannel and kube-proxy
+summary: the Cilium CNI, replacing flannel and kube-proxy
 addon:
   namespace: kube-system
   permanent: true

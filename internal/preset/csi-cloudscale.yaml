@@ -1,4 +1,4 @@
-summary: volumes of cloudscale.ch
+summary: cloudscale.ch volumes
 clouds: [cloudscale]
 addon:
   namespace: kube-system

@@ -1,4 +1,4 @@
-summary: Flux, which applies what Git repositories say
+summary: Flux, for GitOps
 addon:
   namespace: flux-system
   chart:

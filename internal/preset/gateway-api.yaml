@@ -1,4 +1,4 @@
-summary: the kinds of the Gateway API, which a controller such as Traefik serves
+summary: the Gateway API CRDs, without a controller
 addon:
   namespace: kube-system
   chart:

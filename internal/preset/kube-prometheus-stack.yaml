@@ -1,4 +1,4 @@
-summary: Prometheus, Alertmanager and Grafana with dashboards and alerts for the cluster
+summary: Prometheus, Alertmanager and Grafana, with dashboards and alerts
 addon:
   namespace: monitoring
   # The exporter of the nodes' metrics reads files of the host.

@@ -1,4 +1,4 @@
-summary: certificates of the cluster's authority for the kubelets, which metrics-server and kubectl logs check
+summary: CA-signed kubelet serving certificates, which metrics-server and the API server can verify
 addon:
   namespace: kube-system
   chart:

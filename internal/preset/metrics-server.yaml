@@ -1,4 +1,4 @@
-summary: CPU and memory of nodes and pods, for kubectl top and the HorizontalPodAutoscaler
+summary: CPU and memory metrics for kubectl top and the HorizontalPodAutoscaler
 addon:
   namespace: kube-system
   chart:
@@ -7,4 +7,4 @@ addon:
     version: 3.13.1
     sha256: 084e6edb680cf4e2acc30bd496568c53fdf663cbacf6e17876b25785c35b7a13
 with: [kubelet-csr-approver]
-tried: {version: 3.13.1, objects: 9, clouds: [aws, cloudscale], lacks: "all but its API, which a container serves"}
+tried: {version: 3.13.1, objects: 9, clouds: [aws, cloudscale], lacks: "yes, except the metrics API, which needs running containers"}

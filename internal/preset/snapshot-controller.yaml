@@ -1,4 +1,4 @@
-summary: snapshots of volumes, for drivers that make them
+summary: volume snapshots, if the CSI driver supports them
 addon:
   namespace: kube-system
   chart:

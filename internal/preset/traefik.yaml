@@ -1,4 +1,4 @@
-summary: Traefik behind a load balancer of the cloud, for Gateways and Ingresses
+summary: Traefik behind a cloud load balancer, for Gateways and Ingresses
 addon:
   namespace: traefik
   chart: {repository: "https://traefik.github.io/charts", name: traefik, version: 41.3.0}
@@ -10,4 +10,4 @@ addon:
           listeners: {web: {namespacePolicy: {from: All}}}
 with: [gateway-api]
 needs: the cloud controller manager, which creates the load balancer, on AWS with the policy for Services from the guide
-tried: {version: 41.3.0, objects: 34, clouds: [aws, cloudscale], lacks: "all but its load balancer, which a container requests"}
+tried: {version: 41.3.0, objects: 34, clouds: [aws, cloudscale], lacks: "yes, except the load balancer, which needs running containers"}
