@@ -260,7 +260,7 @@ func TestForgetClusterDetachesPolicies(t *testing.T) {
 			s := withEBS()
 			s.rec.Phase, s.rec.Policies, s.policies, s.cloudErr = cluster.PhaseDeleting, ebsOf, []string{ebsPolicy}, err
 			r := s.upgrades().Records
-			r.Store = forgetful{fixtureStore{clusterFixture: s}, new([]cluster.Ref)}
+			r.Store = forgetful{fixtureStore: fixtureStore{clusterFixture: s}, forgotten: new([]cluster.Ref)}
 			out, failed := act(t, r.ForgetCluster, ForgetClusterInput{Ref: testRef})
 			switch {
 			case fault.Is(err, fault.Unavailable):

@@ -23,7 +23,7 @@ type Backups struct {
 	Files    SnapshotFiles
 	Machines Machines
 	Settings BackupSettings
-	// Schedules are for stopped.
+	// Schedules are for Overdue.
 	Schedules BackupSchedules
 	// Now returns the time of checks.
 	Now func() time.Time

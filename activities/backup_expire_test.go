@@ -32,7 +32,7 @@ func TestPruneBackups(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
-			stores := s.backups()
+			stores := newStores(s)
 			stores.protected = tc.protected
 			open, _ := stores.Open(t.Context(), "")
 			backups := open.(*fakeStore)
@@ -46,7 +46,7 @@ func TestPruneBackups(t *testing.T) {
 					}
 				}
 			}
-			out, err := act(t, s.backupActivities(stores, nil).PruneBackups, PruneBackupsInput{Ref: testRef})
+			out, err := act(t, backupsOf(s, stores, nil).PruneBackups, PruneBackupsInput{Ref: testRef})
 			wantType(t, err, "")
 			var left []string
 			for _, key := range sortedKeys(backups.bodies) {
@@ -66,8 +66,8 @@ func TestPruneBackupsInFormerStores(t *testing.T) {
 	next.Backup = &cluster.Backup{Where: "file:///new"}
 	s.rec.FormerBackups = cluster.FormerBackups(s.rec, next)
 	s.rec.Spec = next
-	stores := s.backups()
-	b := s.backupActivities(stores, nil)
+	stores := newStores(s)
+	b := backupsOf(s, stores, nil)
 	former, _ := stores.Open(t.Context(), "")
 	present, _ := stores.Open(t.Context(), "file:///new")
 	add := func(to BackupStore, kind string, hour int) {
@@ -113,11 +113,11 @@ func TestPruneBackupsInFormerStores(t *testing.T) {
 // The backup that tells when an etcd was last started stays until the next test is due. Otherwise each day has one.
 func TestPruneBackupsKeepsTheTestedOne(t *testing.T) {
 	s := newFixture()
-	stores := s.backups()
+	stores := newStores(s)
 	open, _ := stores.Open(t.Context(), "")
 	backups := open.(*fakeStore)
 	started := 0
-	b := s.backupActivities(stores, func() error { started++; return nil })
+	b := backupsOf(s, stores, func() error { started++; return nil })
 	begin := b.Now()
 	for i := range 15 * 4 {
 		now := begin.Add(time.Duration(i) * 6 * time.Hour)
@@ -138,7 +138,7 @@ func TestPruneBackupsKeepsTheTestedOne(t *testing.T) {
 func TestPruneBackupsOfOneStoreWithTwoURLs(t *testing.T) {
 	s := newFixture()
 	s.rec.FormerBackups, s.rec.Spec.Backup = []string{"s3://one"}, &cluster.Backup{Where: "s3://one?ssetype=AES256"}
-	stores := s.backups()
+	stores := newStores(s)
 	opened, _ := stores.Open(t.Context(), "s3://one")
 	one := opened.(*fakeStore)
 	stores.stores["s3://one?ssetype=AES256"] = one
@@ -146,7 +146,7 @@ func TestPruneBackupsOfOneStoreWithTwoURLs(t *testing.T) {
 		key := backupPrefix(testRef) + scheduledSnapshot + time.Date(2026, 1, 1, hour, 0, 0, 0, time.UTC).Format(snapshotTime)
 		one.bodies[key], one.proofs[key] = "all", cluster.BackupProof{}
 	}
-	_, err := act(t, s.backupActivities(stores, nil).PruneBackups, PruneBackupsInput{Ref: testRef})
+	_, err := act(t, backupsOf(s, stores, nil).PruneBackups, PruneBackupsInput{Ref: testRef})
 	if wantType(t, err, ""); len(one.bodies) != 2 {
 		t.Errorf("%d backups are left, want 2", len(one.bodies))
 	}
@@ -172,8 +172,8 @@ func TestExpireBackups(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
-			stores = s.backups()
-			b := s.backupActivities(stores, nil)
+			stores = newStores(s)
+			b := backupsOf(s, stores, nil)
 			s.rec.Spec.Backup = &cluster.Backup{Where: "file:///b", AfterDelete: new(cluster.Duration(tc.grace))}
 			open, _ := stores.Open(t.Context(), "file:///b")
 			open.(*fakeStore).bodies[backupPrefix(testRef)+"etcd/asked-20260101T000000.000Z"] = "all"
@@ -209,8 +209,8 @@ func TestExpireBackupsWithoutAFormerStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
 			s.rec.Phase = cluster.PhaseDeleted
-			stores := s.backups()
-			b := s.backupActivities(stores, nil)
+			stores := newStores(s)
+			b := backupsOf(s, stores, nil)
 			for _, where := range all {
 				open, _ := stores.Open(t.Context(), where)
 				open.(*fakeStore).bodies[backupPrefix(testRef)+"etcd/asked-20260101T000000.000Z"] = "all"
@@ -249,8 +249,8 @@ func TestExpireBackupsWithoutAFormerStore(t *testing.T) {
 func TestExpireBackupsOfOthers(t *testing.T) {
 	s := newFixture()
 	s.rec.Phase = cluster.PhaseDeleted
-	stores := s.backups()
-	b := s.backupActivities(stores, nil)
+	stores := newStores(s)
+	b := backupsOf(s, stores, nil)
 	stores.broken = "s3://gone"
 	for i, where := range []string{"s3://gone", "s3://there"} {
 		if err := stores.End(t.Context(), EndedBackups{Ref: cluster.Ref{Name: "demo", UID: string(rune('a' + i))}, Where: where}); err != nil {
@@ -271,7 +271,7 @@ func TestPruneFormerStoresAtEveryMoment(t *testing.T) {
 	everyMoment(t, func() *clusterFixture {
 		s := newFixture()
 		s.rec.FormerBackups, s.rec.Spec.Backup = []string{""}, &cluster.Backup{Where: present}
-		stores = s.backups()
+		stores = newStores(s)
 		for hour, where := range []string{"", "", present, present} {
 			opened, _ := stores.Open(t.Context(), where)
 			key := backupPrefix(testRef) + scheduledSnapshot + time.Date(2026, 1, 1, hour, 0, 0, 0, time.UTC).Format(snapshotTime)
@@ -279,7 +279,7 @@ func TestPruneFormerStoresAtEveryMoment(t *testing.T) {
 		}
 		return s
 	}, func(ctx context.Context, s *clusterFixture) error {
-		_, err := s.backupActivities(stores, nil).PruneBackups(ctx, PruneBackupsInput{Ref: testRef})
+		_, err := backupsOf(s, stores, nil).PruneBackups(ctx, PruneBackupsInput{Ref: testRef})
 		return err
 	}, func(t *testing.T, s *clusterFixture) {
 		t.Helper()

@@ -13,8 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// backups are the activities of a fixture with a place of its own.
-func (s *clusterFixture) backupActivities(stores *fakeStores, start func() error) *Backups {
+// backupsOf returns the activities of a fixture with a place of its own.
+func backupsOf(s *clusterFixture, stores *fakeStores, start func() error) *Backups {
 	return &Backups{
 		Store: fixtureStore{clusterFixture: s}, Stores: stores, Files: plainFiles{start}, Machines: s,
 		Settings: BackupSettings{Every: time.Hour, Keep: cluster.BackupKeep{Hourly: 2}},
@@ -57,8 +57,8 @@ func TestTakeBackup(t *testing.T) {
 			}
 			s.rec.Spec.Backup = &cluster.Backup{Where: "s3://elsewhere"}
 			tc.set(s)
-			stores := s.backups()
-			b := s.backupActivities(stores, missingPrograms)
+			stores := newStores(s)
+			b := backupsOf(s, stores, missingPrograms)
 			in := TakeBackupInput{Ref: testRef, At: time.Unix(1767225600, 0), Without: tc.without}
 			out, err := act(t, b.TakeBackup, in)
 			wantType(t, err, tc.want)
@@ -98,11 +98,11 @@ func TestCheckBackup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
-			stores := s.backups()
+			stores := newStores(s)
 			backups, _ := stores.Open(t.Context(), "")
 			key := backupPrefix(testRef) + "etcd/asked-20260101T000000.000Z"
 			backups.(*fakeStore).bodies[key] = tc.body
-			b := s.backupActivities(stores, tc.start)
+			b := backupsOf(s, stores, tc.start)
 			for range 2 { // it may be repeated
 				out, err := act(t, b.CheckBackup, CheckBackupInput{Ref: testRef, Key: key})
 				wantType(t, err, "")
@@ -130,7 +130,7 @@ func TestDamagedBackupIsMarked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
-			stores := s.backups()
+			stores := newStores(s)
 			open, _ := stores.Open(t.Context(), "")
 			backups := open.(*fakeStore)
 			backups.bodies[key] = tc.body
@@ -145,7 +145,7 @@ func TestDamagedBackupIsMarked(t *testing.T) {
 				return
 			}
 			delete(backups.proofs, key)
-			_, err = act(t, s.backupActivities(stores, nil).FindBackup, FindBackupInput{Name: testRef.Name, Key: key})
+			_, err = act(t, backupsOf(s, stores, nil).FindBackup, FindBackupInput{Name: testRef.Name, Key: key})
 			wantType(t, err, fault.Invalid)
 			if backups.proofs[key].Damage == "" {
 				t.Error("a recovery does not mark it")
@@ -170,7 +170,7 @@ func TestFindBackup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
-			stores := s.backups()
+			stores := newStores(s)
 			open, _ := stores.Open(t.Context(), "")
 			backups := open.(*fakeStore)
 			backups.bodies[key] = "all"
@@ -178,7 +178,7 @@ func TestFindBackup(t *testing.T) {
 			unfinished.Recovery = &cluster.Recovery{ID: "earlier", Key: "another"}
 			unfinished.Owner, s.rec.Owner = cluster.Owner{Source: "first"}, cluster.Owner{Source: "last"}
 			backups.copies = []cluster.Record{unfinished}
-			b := s.backupActivities(stores, nil)
+			b := backupsOf(s, stores, nil)
 			if err := stores.End(t.Context(), EndedBackups{Ref: testRef, Until: b.Now().Add(time.Minute)}); err != nil {
 				t.Fatal(err)
 			}
@@ -215,7 +215,7 @@ func TestBackupAtEveryMoment(t *testing.T) {
 	everyMoment(t, func() *clusterFixture {
 		s := newFixture()
 		s.rec.ControlPlanes = []cluster.NodeAddress{planes[0].Node, planes[1].Node}
-		stores = s.backups()
+		stores = newStores(s)
 		backups, _ := stores.Open(t.Context(), "")
 		for n := range 2 {
 			key := backupPrefix(testRef) + "etcd/scheduled-" + at(n).Format(snapshotTime)
@@ -223,7 +223,7 @@ func TestBackupAtEveryMoment(t *testing.T) {
 		}
 		return s
 	}, func(ctx context.Context, s *clusterFixture) error {
-		b := s.backupActivities(stores, missingPrograms)
+		b := backupsOf(s, stores, missingPrograms)
 		out, err := b.TakeBackup(ctx, TakeBackupInput{Ref: testRef, At: at(2), Scheduled: true})
 		if err == nil {
 			_, err = b.CheckBackup(ctx, CheckBackupInput{Ref: testRef, Key: out.Backup.Key})
@@ -293,7 +293,7 @@ func (s *backupSchedule) EnsureBackups(_ context.Context, _ cluster.Ref, every t
 }
 
 // That a cluster is not backed up any more is noticed without a run of its schedule, which may be paused or missing.
-func TestWatchNodesNoticesStoppedBackups(t *testing.T) {
+func TestOverdue(t *testing.T) {
 	now := time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
 	ago := func(hours int) time.Time { return now.Add(-time.Duration(hours) * time.Hour) }
 	old := &cluster.StoppedBackups{Last: ago(3)}
@@ -351,11 +351,11 @@ func TestWatchNodesNoticesStoppedBackups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
 			s.rec.Phase = cluster.PhaseReady
-			stores := s.backups()
+			stores := newStores(s)
 			if tc.change != nil {
 				tc.change(s, stores)
 			}
-			b := s.backupActivities(stores, missingPrograms)
+			b := backupsOf(s, stores, missingPrograms)
 			if tc.schedule.now.Every == 0 {
 				tc.schedule.now.Every = time.Hour
 			}
@@ -368,14 +368,13 @@ func TestWatchNodesNoticesStoppedBackups(t *testing.T) {
 				key := backupPrefix(testRef) + scheduledSnapshot + tc.last.Format(snapshotTime)
 				kept.(*fakeStore).bodies[key], kept.(*fakeStore).proofs[key] = "x", cluster.BackupProof{At: tc.last}
 			}
-			w := &Watch{Backups: b}
-			got, err := act(t, func(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
-				return NodesSeen{Backups: w.seeBackups(ctx, in)}, nil
-			}, WatchNodesInput{Cluster: testRef, Etcd: true, Known: NodesSeen{Backups: tc.known}})
+			got, err := act(t, func(ctx context.Context, ref cluster.Ref) (*cluster.StoppedBackups, error) {
+				return Overdue(ctx, b, ref, tc.known), nil
+			}, testRef)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tc.want, got.Backups); diff != "" || tc.schedule.made != tc.made {
+			if diff := cmp.Diff(tc.want, got); diff != "" || tc.schedule.made != tc.made {
 				t.Errorf("created or updated a schedule with %s, want %s\n%s", tc.schedule.made, tc.made, diff)
 			}
 		})

@@ -20,11 +20,11 @@ import (
 // A backup is proven before the test of the week begins, and stays so if that cannot be done.
 func TestBackupIsProvenBeforeItsTest(t *testing.T) {
 	s := newFixture()
-	stores := s.backups()
+	stores := newStores(s)
 	open, _ := stores.Open(t.Context(), "")
 	backups, key := open.(*fakeStore), backupPrefix(testRef)+"etcd/asked-20260101T000000.000Z"
 	backups.bodies[key] = "all"
-	b := s.backupActivities(stores, func() error {
+	b := backupsOf(s, stores, func() error {
 		if backups.proofs[key].Keys == 0 {
 			t.Error("a worker that is killed now leaves it unproven")
 		}
@@ -39,7 +39,7 @@ func TestBackupIsProvenBeforeItsTest(t *testing.T) {
 // While etcd has the alarm CORRUPT, the last backups from before it stay.
 func TestCorruptBackupsReplaceNone(t *testing.T) {
 	s := newFixture()
-	stores := s.backups()
+	stores := newStores(s)
 	open, _ := stores.Open(t.Context(), "")
 	backups := open.(*fakeStore)
 	var keys []string
@@ -51,7 +51,7 @@ func TestCorruptBackupsReplaceNone(t *testing.T) {
 		}
 		backups.bodies[key], backups.proofs[key], keys = "all", proof, append(keys, key)
 	}
-	_, err := act(t, s.backupActivities(stores, nil).PruneBackups, PruneBackupsInput{Ref: testRef})
+	_, err := act(t, backupsOf(s, stores, nil).PruneBackups, PruneBackupsInput{Ref: testRef})
 	if got := sortedKeys(backups.bodies); err != nil || !slices.Equal(got, keys) {
 		t.Errorf("left are %v, %v", got, err)
 	}
@@ -64,7 +64,7 @@ func TestBackupWithoutLeaderHasTheNewestData(t *testing.T) {
 		n := s.nodes[p.Node.Address]
 		n.etcd.Leader, n.etcd.Applied = 0, []uint64{7, 900, 800}[i]
 	}
-	out, err := act(t, s.backupActivities(s.backups(), nil).TakeBackup, TakeBackupInput{Ref: testRef, At: time.Unix(1767225600, 0)})
+	out, err := act(t, backupsOf(s, newStores(s), nil).TakeBackup, TakeBackupInput{Ref: testRef, At: time.Unix(1767225600, 0)})
 	if err != nil || out.Node != planes[1].Node.Name || !out.Backup.Leaderless() {
 		t.Errorf("%+v, %v", out, err)
 	}
@@ -74,14 +74,14 @@ func TestBackupWithoutLeaderHasTheNewestData(t *testing.T) {
 func TestFirstBackupAwaitsTheCluster(t *testing.T) {
 	s := newFixture()
 	s.rec.Phase, s.rec.ControlPlanes = cluster.PhaseCreating, []cluster.NodeAddress{planes[0].Node}
-	stores := s.backups()
+	stores := newStores(s)
 	_, err := act(t, func(ctx context.Context, in TakeBackupInput) (TakeBackupResult, error) {
 		time.AfterFunc(100*time.Millisecond, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.rec.Phase = cluster.PhaseReady
 		})
-		return s.backupActivities(stores, nil).TakeBackup(ctx, in)
+		return backupsOf(s, stores, nil).TakeBackup(ctx, in)
 	}, TakeBackupInput{Ref: testRef, At: time.Unix(1767225600, 0), Scheduled: true})
 	wantType(t, err, "")
 	if copies := stores.stores[""].copies; len(copies) != 1 || copies[0].Phase != cluster.PhaseReady {

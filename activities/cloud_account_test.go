@@ -33,11 +33,11 @@ func TestAnotherAccountProvesNothing(t *testing.T) {
 			return err
 		},
 		"InspectGroup": func(ctx context.Context, s *groupFixture, account string) error {
-			_, err := s.watch().InspectGroup(ctx, InspectGroupInput{Owner: testOwner, Kube: KubeTarget{None: true}, Known: known, Account: account})
+			_, err := watchOf(s).InspectGroup(ctx, InspectGroupInput{Owner: testOwner, Kube: KubeTarget{None: true}, Known: known, Account: account})
 			return err
 		},
 		"WatchGroup": func(ctx context.Context, s *groupFixture, account string) error {
-			out, err := s.watch().WatchGroup(ctx, WatchGroupInput{Owner: testOwner, Kube: KubeTarget{None: true}, Known: known, Account: account})
+			out, err := watchOf(s).WatchGroup(ctx, WatchGroupInput{Owner: testOwner, Kube: KubeTarget{None: true}, Known: known, Account: account})
 			unnamed := cloud.IsUnproven(s.account) && len(s.machines) == 0
 			if (err != nil || unnamed) && len(out.Missing) > 0 {
 				t.Errorf("a refused proof tells of %v", out.Missing)

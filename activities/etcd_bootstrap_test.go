@@ -65,9 +65,9 @@ func TestBootstrapEtcd(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			s, restore := newRestore()
+			s, fresh := withFreshPlanes()
 			s.rec.BootstrapMachine = "n1"
-			in := BootstrapEtcdInput{Ref: testRef, Node: restore.Target.Node, Peers: []cluster.NodeAddress{restore.Peers[0].Node, restore.Peers[1].Node}}
+			in := BootstrapEtcdInput{Ref: testRef, Node: fresh[0].Node, Peers: []cluster.NodeAddress{fresh[1].Node, fresh[2].Node}}
 			if tc.set != nil {
 				tc.set(s, &in)
 			}

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -164,7 +165,7 @@ func TestLossNeedsEveryControlPlane(t *testing.T) {
 		proven := true
 		for i := range rapid.IntRange(1, 7).Draw(t, "control planes") {
 			answer := rapid.SampledFrom([]fault.Answer{fault.Yes, fault.No, fault.NoAnswer}).Draw(t, "answer")
-			p.list = append(p.list, etcdPlane{UpgradeTarget: plane(i), lost: answer})
+			p.list = append(p.list, etcdPlane{UpgradeTarget: UpgradeTarget{Node: cluster.NodeAddress{Name: fmt.Sprint("cp-", i)}}, lost: answer})
 			proven = proven && answer == fault.Yes
 		}
 		err := fault.Prove("restore", p.lossProofs(EtcdLossInput{Ref: testRef})...)

@@ -15,18 +15,24 @@ func freshPlane(id, address string) UpgradeTarget {
 	return UpgradeTarget{Role: cluster.RoleControlPlane, Group: "cp", Node: cluster.NodeAddress{MachineID: id, Name: "demo-cp-" + id, Address: address}}
 }
 
-// newRestore has three new control planes that wait for an etcd.
-func newRestore() (*clusterFixture, RestoreEtcdInput) {
+// withFreshPlanes returns a cluster with three new control planes that wait for an etcd.
+func withFreshPlanes() (*clusterFixture, []UpgradeTarget) {
 	s := newFixture()
 	all := []UpgradeTarget{freshPlane("n1", "192.0.2.50"), freshPlane("n2", "192.0.2.51"), freshPlane("n3", "192.0.2.52")}
 	for _, t := range all {
 		s.nodes[t.Node.Address] = &fakeNode{name: t.Node.Name, address: t.Node.Address, etcd: cluster.EtcdHealth{Service: "Preparing"}}
 		s.machines = append(s.machines, cloud.Machine{Ref: cloud.MachineRef{ID: t.Node.MachineID}, State: cloud.MachineRunning})
 	}
+	return s, all
+}
+
+// newRestore restores etcd on the first of three new control planes.
+func newRestore() (*clusterFixture, RestoreEtcdInput) {
+	s, all := withFreshPlanes()
 	s.streams["etcd/before"] = canary + " snapshot"
 	return s, RestoreEtcdInput{
 		NodeWorkInput: workOn(all[0]), Replaces: "c1", Peers: all[1:],
-		Snapshot: SnapshotResult{Key: "etcd/before", SHA256: digestOf(s.streams["etcd/before"])},
+		Snapshot: SnapshotResult{Key: "etcd/before", SHA256: cluster.Digest([]byte(s.streams["etcd/before"]))},
 	}
 }
 
@@ -117,7 +123,7 @@ func TestRestoreEtcd(t *testing.T) {
 		{name: "wrong credential", set: func(s *clusterFixture, in *RestoreEtcdInput) {
 			s.nodes[in.Peers[0].Node.Address].err = fault.New(fault.Unauthorized, "dial", "another cluster")
 		}, want: fault.Unauthorized},
-		{name: "another snapshot", set: func(_ *clusterFixture, in *RestoreEtcdInput) { in.Snapshot.SHA256 = digestOf("other") }, want: fault.Invalid},
+		{name: "another snapshot", set: func(_ *clusterFixture, in *RestoreEtcdInput) { in.Snapshot.SHA256 = cluster.Digest([]byte("other")) }, want: fault.Invalid},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

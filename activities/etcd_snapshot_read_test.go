@@ -25,7 +25,7 @@ func TestReadSnapshotOfAFormerStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture()
 			s.rec.Spec.Backup, s.rec.FormerBackups = &cluster.Backup{Where: "s3://present"}, tc.former
-			stores := s.backups()
+			stores := newStores(s)
 			stores.broken = silent
 			open, _ := stores.Open(t.Context(), "s3://old")
 			old := open.(*fakeStore)

@@ -67,7 +67,7 @@ type fakeStores struct {
 	broken string
 }
 
-func (s *clusterFixture) backups() *fakeStores {
+func newStores(s *clusterFixture) *fakeStores {
 	return &fakeStores{clusterFixture: s, stores: map[string]*fakeStore{}}
 }
 
@@ -165,7 +165,7 @@ func (p *fakeStore) Backup(_ context.Context, key string) (cluster.StoredBackup,
 	}
 	name := key[strings.LastIndex(key, "/")+1:]
 	at, err := time.Parse(snapshotTime, strings.Split(name, "-")[1])
-	out := cluster.StoredBackup{Name: name, At: at, Key: key, SHA256: digestOf(body), Bytes: int64(len(body))}
+	out := cluster.StoredBackup{Name: name, At: at, Key: key, SHA256: cluster.Digest([]byte(body)), Bytes: int64(len(body))}
 	if proof, ok := p.proofs[key]; ok {
 		out.Proof = &proof
 	}

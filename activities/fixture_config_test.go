@@ -91,7 +91,7 @@ func (c fixtureConfigs) UserData(req UserDataRequest) (secrets.Value, string, er
 		patches = append(patches, string(b.Body))
 	}
 	text := fmt.Sprintf("%s|%s|%s|%+v|%s", req.Base.Reveal(), req.Machine, strings.Join(patches, ","), req.Components, canary)
-	return secrets.NewValue([]byte(text)), digestOf(text), nil
+	return secrets.NewValue([]byte(text)), cluster.Digest([]byte(text)), nil
 }
 
 func (c fixtureConfigs) Rebase(rec cluster.Record, base secrets.Value, _ cluster.Role) (secrets.Value, error) {
@@ -100,7 +100,7 @@ func (c fixtureConfigs) Rebase(rec cluster.Record, base secrets.Value, _ cluster
 }
 
 func (c fixtureConfigs) Digest(config secrets.Value) (string, error) {
-	return digestOf(string(config.Reveal())), nil
+	return cluster.Digest(config.Reveal()), nil
 }
 
 func (fixtureConfigs) Patches(context.Context, cluster.Record, cluster.Spec, ExistingCluster) ([]cluster.GroupConfig, error) {
@@ -118,7 +118,7 @@ func (c fixtureConfigs) WithFirewall(config, _ secrets.Value) (secrets.Value, bo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	const alone = "the new firewall"
-	return secrets.NewValue([]byte(alone)), len(c.rec.FormerAdmins) > 0 && string(config.Reveal()) != digestOf(alone), nil
+	return secrets.NewValue([]byte(alone)), len(c.rec.FormerAdmins) > 0 && string(config.Reveal()) != cluster.Digest([]byte(alone)), nil
 }
 
 func (c fixtureConfigs) Images(config secrets.Value) (cluster.Images, error) {

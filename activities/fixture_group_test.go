@@ -222,7 +222,7 @@ func (s *groupFixture) kube() *Kube {
 	return &Kube{Clients: &KubeClients{Kube: kubeOf{groupFixture: s}, Store: storeOf{groupFixture: s}, Secrets: s}, Timing: quick}
 }
 
-func (s *groupFixture) watch() *Watch {
+func watchOf(s *groupFixture) *Watch {
 	return &Watch{Clouds: s, Kube: s.kube().Clients, Timing: quick}
 }
 

@@ -135,7 +135,7 @@ func (s *clusterFixture) Shutdown(_ context.Context, _ secrets.Value, address st
 
 func (s *clusterFixture) Apply(_ context.Context, _ secrets.Value, address string, config secrets.Value, staged bool) error {
 	return s.node(fmt.Sprint("apply staged=", staged), address, func(n *fakeNode) error {
-		sum := digestOf(string(config.Reveal()))
+		sum := cluster.Digest(config.Reveal())
 		switch {
 		case staged:
 			n.staged = sum
@@ -154,7 +154,7 @@ func (s *clusterFixture) Try(_ context.Context, _ secrets.Value, address string,
 			return fault.New(fault.Internal, "try", "it would never go back")
 		}
 		if !s.shutOut {
-			n.facts.ConfigSHA256 = digestOf(string(config.Reveal()))
+			n.facts.ConfigSHA256 = cluster.Digest(config.Reveal())
 		}
 		return nil
 	})

@@ -100,7 +100,7 @@ func (s fixtureStore) EnsureObject(_ context.Context, _ cluster.Ref, name string
 	if _, ok := s.objects[name]; !ok {
 		s.objects[name] = string(body.Reveal())
 	}
-	return name, digestOf(s.objects[name]), nil
+	return name, cluster.Digest([]byte(s.objects[name])), nil
 }
 
 func (s fixtureStore) Body(_ context.Context, _ cluster.Ref, ref, sum string) (secrets.Value, error) {
@@ -135,14 +135,14 @@ func (s fixtureStore) EnsureStream(_ context.Context, _ cluster.Ref, name string
 			return SnapshotResult{}, err
 		}
 	}
-	return SnapshotResult{Key: name, SHA256: digestOf(kept), Bytes: int64(len(kept))}, nil
+	return SnapshotResult{Key: name, SHA256: cluster.Digest([]byte(kept)), Bytes: int64(len(kept))}, nil
 }
 
 func (s fixtureStore) ReadStream(_ context.Context, _ cluster.Ref, stream SnapshotResult, w io.Writer) error {
 	s.mu.Lock()
 	kept, ok := s.streams[stream.Key]
 	s.mu.Unlock()
-	if !ok || digestOf(kept) != stream.SHA256 {
+	if !ok || cluster.Digest([]byte(kept)) != stream.SHA256 {
 		return fault.New(fault.Invalid, "read stream", "not the one that is meant")
 	}
 	_, err := io.WriteString(w, kept)

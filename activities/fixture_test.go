@@ -199,7 +199,7 @@ func (s *clusterFixture) upgrades() *everything {
 		Addons:    &Addons{Store: store, Kube: kube, Secrets: s, Clouds: fixtureRoles{s}, Timing: quick},
 		Drift:     &Drift{Store: store, Clouds: s, Kube: kube, Secrets: s, Machines: s, Configs: configs},
 		Snapshots: &Snapshots{Store: store, Machines: s},
-		Restores:  &Restores{Store: store, Stores: s.backups(), Files: plainFiles{}, Machines: s, Etcd: etcd, Timing: quick, Now: now},
+		Restores:  &Restores{Store: store, Stores: newStores(s), Files: plainFiles{}, Machines: s, Etcd: etcd, Timing: quick, Now: now},
 		Versions: &Versions{
 			Store: store, Checker: s, Configs: configs, Factory: fixtureFactory{s}, Releases: s, Machines: s, Clouds: s, Secrets: s, Timing: quick,
 		},

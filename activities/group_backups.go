@@ -17,20 +17,26 @@ func (w *Watch) seeBackups(ctx context.Context, in WatchNodesInput) *cluster.Sto
 	if !in.Etcd || w.Backups == nil || activity.GetInfo(ctx).Attempt%nodesPerEtcd != 1 && !unread {
 		return in.Known.Backups
 	}
-	ctx, cancel := within(ctx, factsTimeout) // the nodes must not wait for it
+	return Overdue(ctx, w.Backups, in.Cluster, in.Known.Backups)
+}
+
+// Overdue returns since when a cluster is not backed up any more, nil while it is. known is the previous result, which stays if the
+// store or Temporal is unreachable. It returns within seconds, since the watch of the cluster's nodes waits for it.
+func Overdue(ctx context.Context, b *Backups, ref cluster.Ref, known *cluster.StoppedBackups) *cluster.StoppedBackups {
+	ctx, cancel := within(ctx, factsTimeout)
 	defer cancel()
-	out, err := stopped(ctx, w.Backups, in.Cluster, in.Known.Backups)
+	out, err := b.stopped(ctx, ref, known)
 	if err == nil {
 		return out
 	}
-	activity.GetLogger(ctx).Warn("cannot determine whether the cluster is backed up", "cluster", in.Cluster.Name, "error", err)
-	return cmp.Or(in.Known.Backups, &cluster.StoppedBackups{Unread: err.Error()})
+	activity.GetLogger(ctx).Warn("cannot determine whether the cluster is backed up", "cluster", ref.Name, "error", err)
+	return cmp.Or(known, &cluster.StoppedBackups{Unread: err.Error()})
 }
 
 // stopped compares the newest proven backup of a cluster with its schedule. A schedule that is missing is created again: who wants
 // no backups says so in the spec or pauses it. One that is not as the settings want it is updated, and what is known stays: the last
 // backup has the age that the former settings allow.
-func stopped(ctx context.Context, b *Backups, ref cluster.Ref, known *cluster.StoppedBackups) (*cluster.StoppedBackups, error) {
+func (b *Backups) stopped(ctx context.Context, ref cluster.Ref, known *cluster.StoppedBackups) (*cluster.StoppedBackups, error) {
 	rec, _, err := readRecord(ctx, b.Store, ref)
 	if err != nil {
 		return nil, err

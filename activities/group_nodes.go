@@ -144,7 +144,8 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 			out.Down = append(out.Down, name)
 		}
 	}
-	w.notReady.set(activity.GetMetricsHandler(ctx), map[string]string{"cluster": in.Cluster.Name, "group": in.Group}, len(out.Down), 4*w.Timing.Nodes)
+	tags := map[string]string{"cluster": in.Cluster.Name, "group": in.Group}
+	w.notReady.report(activity.GetMetricsHandler(ctx), MetricNodesNotReady, tags, float64(len(out.Down)), 4*w.Timing.Nodes)
 	return out, nil
 }
 
@@ -155,10 +156,6 @@ const MetricNodesNotReady = "ichor_nodes_not_ready"
 type gauges struct {
 	mu     sync.Mutex
 	timers map[string]*time.Timer
-}
-
-func (g *gauges) set(to client.MetricsHandler, tags map[string]string, n int, life time.Duration) {
-	g.report(to, MetricNodesNotReady, tags, float64(n), life)
 }
 
 // report sets one of the metrics.

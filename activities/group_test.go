@@ -242,7 +242,7 @@ func TestInspectGroup(t *testing.T) {
 				tc.kube.Ref = testRef
 			}
 			err := tc.s.run(t, func(ctx context.Context) (err error) {
-				got, err = tc.s.watch().InspectGroup(ctx, InspectGroupInput{Owner: testOwner, Kube: tc.kube, Known: tc.known})
+				got, err = watchOf(&tc.s).InspectGroup(ctx, InspectGroupInput{Owner: testOwner, Kube: tc.kube, Known: tc.known})
 				return err
 			})
 			wantType(t, err, tc.kind)
@@ -324,7 +324,7 @@ func TestWatchGroup(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			var got WatchGroupResult
 			err := tc.s.run(t, func(ctx context.Context) (err error) {
-				got, err = tc.s.watch().WatchGroup(ctx, WatchGroupInput{Owner: testOwner, Kube: tc.kube, Known: tc.known})
+				got, err = watchOf(&tc.s).WatchGroup(ctx, WatchGroupInput{Owner: testOwner, Kube: tc.kube, Known: tc.known})
 				return err
 			})
 			wantType(t, err, tc.kind)
@@ -345,7 +345,7 @@ func TestWatchGroupNamesMachines(t *testing.T) {
 		got := WatchGroupResult{Members: []MemberFact{fact("a", "1")}}
 		for range 3 { // it tells what has changed, and is asked again
 			err := s.run(t, func(ctx context.Context) (err error) {
-				got, err = s.watch().WatchGroup(ctx, WatchGroupInput{Owner: testOwner, Known: got.Members})
+				got, err = watchOf(s).WatchGroup(ctx, WatchGroupInput{Owner: testOwner, Known: got.Members})
 				return err
 			})
 			wantType(t, err, "")
@@ -365,7 +365,7 @@ func TestWatchGroupSparesTheAccount(t *testing.T) {
 	s := &groupFixture{machines: []cloud.Machine{machine("a", "1", cloud.MachineRunning)}}
 	checks := 0
 	s.nodesErr = fault.New(fault.Unavailable, "list nodes", "refused")
-	w := s.watch()
+	w := watchOf(s)
 	w.Kube.Kube = counting{kubeOf{groupFixture: s}, &checks}
 	err := s.run(t, func(ctx context.Context) error {
 		_, err := w.WatchGroup(ctx, WatchGroupInput{Owner: testOwner, Known: []MemberFact{fact("a", "1")}})

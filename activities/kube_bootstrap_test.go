@@ -122,7 +122,7 @@ func (s *bootFixture) reach(t *testing.T, which ...UpgradeTarget) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.nodes[p.Node.Address].facts.ConfigSHA256 = digestOf(string(config.Reveal()))
+		s.nodes[p.Node.Address].facts.ConfigSHA256 = cluster.Digest(config.Reveal())
 	}
 }
 

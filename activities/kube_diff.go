@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -231,12 +230,7 @@ func boundedTexts(list []string) []string {
 }
 
 // cut limits the length of a text from outside.
-func cut(s string) string {
-	if utf8.RuneCountInString(s) <= mostRunes {
-		return s
-	}
-	return string([]rune(s)[:mostRunes]) + "…"
-}
+func cut(s string) string { return fault.ClipRunes(s, mostRunes) }
 
 // changedManifests returns the manifests of now that are new or have another content than before.
 func changedManifests(before, now []cluster.Manifest) []cluster.Manifest {

@@ -18,29 +18,29 @@ type NoticeMessage struct {
 }
 
 // over reports whether the message says that the notice is over.
-func (m NoticeMessage) over() bool { return !m.Ended.IsZero() }
+func (d delivery) over() bool { return !d.Ended.IsZero() }
 
 // headline is the message in one line.
-func (m NoticeMessage) headline() string {
+func (d delivery) headline() string {
 	switch {
-	case !m.over():
-		return m.Cluster + ": " + m.What
-	case m.Outcome != "" && m.Info:
-		return m.Cluster + ": " + m.Outcome
-	case m.Outcome != "":
-		return fmt.Sprintf("%s: resolved (%s): %s", m.Cluster, m.Outcome, m.What)
+	case !d.over():
+		return d.Cluster + ": " + d.What
+	case d.Outcome != "" && d.Info:
+		return d.Cluster + ": " + d.Outcome
+	case d.Outcome != "":
+		return fmt.Sprintf("%s: resolved (%s): %s", d.Cluster, d.Outcome, d.What)
 	}
-	return fmt.Sprintf("%s: resolved after %s: %s", m.Cluster, lasted(m.Ended.Sub(m.Since)), m.What)
+	return fmt.Sprintf("%s: resolved after %s: %s", d.Cluster, lasted(d.Ended.Sub(d.Since)), d.What)
 }
 
 // text is the message for people: what has happened, what it means, and what to type.
-func (m NoticeMessage) text() string {
-	lines := []string{m.headline()}
-	if !m.over() && m.Means != "" {
-		lines = append(lines, m.Means)
+func (d delivery) text() string {
+	lines := []string{d.headline()}
+	if !d.over() && d.Means != "" {
+		lines = append(lines, d.Means)
 	}
-	if !m.over() && m.Do != "" {
-		lines = append(lines, "→ "+m.Do)
+	if !d.over() && d.Do != "" {
+		lines = append(lines, "→ "+d.Do)
 	}
 	return strings.Join(lines, "\n")
 }

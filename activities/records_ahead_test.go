@@ -90,12 +90,12 @@ func TestCheckSnapshotTellsItsAge(t *testing.T) {
 	for key, want := range map[string]time.Time{backup: at.Add(time.Hour), "etcd/upgrade": at} {
 		s := newFixture()
 		s.rec.AheadSince, s.streams = at, map[string]string{key: "all"}
-		stores := s.backups()
+		stores := newStores(s)
 		present, _ := stores.Open(t.Context(), "")
 		present.(*fakeStore).bodies[key] = "all"
 		e := s.upgrades().Restores
 		e.Stores, e.Store = stores, timedStore{Store: e.Store, at: at}
-		out, err := act(t, e.CheckSnapshot, CheckSnapshotInput{Ref: testRef, Snapshot: SnapshotResult{Key: key, SHA256: digestOf("all")}})
+		out, err := act(t, e.CheckSnapshot, CheckSnapshotInput{Ref: testRef, Snapshot: SnapshotResult{Key: key, SHA256: cluster.Digest([]byte("all"))}})
 		wantType(t, err, "")
 		if !out.TakenBy.Equal(want) {
 			t.Errorf("%s was taken by %v", key, out.TakenBy)

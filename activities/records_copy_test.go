@@ -37,7 +37,7 @@ func TestOutdatedRecordIsReplaced(t *testing.T) {
 				s := newFixture()
 				s.rec.Epoch, s.rec.UpdatedAt = 5, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 				s.rec.ControlPlanes = []cluster.NodeAddress{planes[0].Node}
-				stores := s.backups()
+				stores := newStores(s)
 				open, _ := stores.Open(t.Context(), "")
 				backups, copied := open.(*fakeStore), s.rec
 				copied.Epoch, copied.UpdatedAt, copied.SpecDigest = s.rec.Epoch+tc.epochs, s.rec.UpdatedAt.Add(tc.time), "copied"
@@ -50,7 +50,7 @@ func TestOutdatedRecordIsReplaced(t *testing.T) {
 				if tc.phase != "" {
 					s.rec.Phase = tc.phase
 				}
-				b, e := s.backupActivities(stores, nil), s.upgrades()
+				b, e := backupsOf(s, stores, nil), s.upgrades()
 				e.Stores = stores
 				want, refusal := tc.others, fault.Kind("")
 				call := func() (err error) {
@@ -89,7 +89,7 @@ func TestOutdatedRecordAtEveryMoment(t *testing.T) {
 	everyMoment(t, newFixture, func(ctx context.Context, s *clusterFixture) error {
 		copied := newFixture().rec
 		copied.Epoch, copied.Pinned.Bundle = copied.Epoch+1, "rotated"
-		c := recordCopies{fixtureStore{clusterFixture: s}, s.backups(), &fakeStore{
+		c := recordCopies{fixtureStore{clusterFixture: s}, newStores(s), &fakeStore{
 			copies: []cluster.Record{copied}, copied: map[string]secrets.Value{"rotated": secrets.NewValue([]byte("keys"))},
 		}}
 		_, err := c.catchUp(ctx, testRef, isLater)

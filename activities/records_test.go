@@ -25,7 +25,7 @@ func TestForgetNeedsTheUID(t *testing.T) {
 	var forgotten []cluster.Ref
 	s := newFixture()
 	s.rec.Phase = cluster.PhaseDeleting
-	r := &Records{Store: forgetful{fixtureStore{clusterFixture: s}, &forgotten}, Now: s.upgrades().Records.Now}
+	r := &Records{Store: forgetful{fixtureStore: fixtureStore{clusterFixture: s}, forgotten: &forgotten}, Now: s.upgrades().Records.Now}
 	forget := func(ref cluster.Ref) error {
 		_, err := act(t, r.ForgetCluster, ForgetClusterInput{Ref: ref})
 		return err

@@ -52,7 +52,7 @@ func TestRecoveryAcceptsFormerKeys(t *testing.T) {
 	}
 	s = newFixture()
 	advanced(t, s, cluster.EncryptionKey, len(plan.RotationSteps(cluster.EncryptionKey)))
-	if _, err := act(t, s.rotations().FinishRotation, rotationID); err != nil {
+	if _, err := act(t, rotationsOf(s).FinishRotation, rotationID); err != nil {
 		t.Fatal(err)
 	}
 	configs := recoveredConfigs(t, s)

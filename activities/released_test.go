@@ -19,13 +19,13 @@ func TestReleasedMessages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	activities := map[string]reflect.Method{}
+	byName := map[string]reflect.Method{}
 	for _, s := range []any{
 		&Records{}, &Cloud{}, &Watch{}, &Talos{}, &Etcd{}, &Kube{}, &Manifests{}, &Versions{}, &Groups{}, &Locks{},
 		&Preflight{}, &Sweeps{}, &Backups{}, &Snapshots{}, &Restores{},
 	} {
 		for m := range reflect.TypeOf(s).Methods() {
-			activities[m.Name] = m
+			byName[m.Name] = m
 		}
 	}
 	then := messages{t: t, fields: map[string][][2]string{}, seen: map[string]reflect.Type{}}
@@ -39,7 +39,7 @@ func TestReleasedMessages(t *testing.T) {
 		}
 	}
 	for _, c := range calls {
-		m, ok := activities[c[1]]
+		m, ok := byName[c[1]]
 		if !ok {
 			t.Errorf("there is no activity %s", c[1])
 			continue

@@ -32,7 +32,7 @@ func (o *fixtureObjects) KubeletHeartbeat(context.Context, string) (time.Time, e
 func TestWorkerProvesItsRestartedKubelet(t *testing.T) {
 	s := newFixture()
 	advanced(t, s, cluster.KubernetesCA, 2)
-	r, objects := s.rotations(), &fixtureObjects{}
+	r, objects := rotationsOf(s), &fixtureObjects{}
 	r.Objects = objects
 	o, err := r.open(t.Context(), rotationID)
 	if err != nil {
@@ -79,7 +79,7 @@ func TestAPIServerProvesCredentials(t *testing.T) {
 	} {
 		s := newFixture()
 		advanced(t, s, cluster.AggregatorCA, 1)
-		r := s.rotations()
+		r := rotationsOf(s)
 		r.Objects = &fixtureObjects{accepted: tc.accepted}
 		o, err := r.open(t.Context(), rotationID)
 		if err != nil {

@@ -138,10 +138,10 @@ func (a *Rotations) phaseConfig(ctx context.Context, rec cluster.Record, r clust
 // storeBase stores a base config that was made of another, unless it is the same. The name follows from both, so that a repeated call finds the
 // same object.
 func (a *Rotations) storeBase(ctx context.Context, ref cluster.Ref, from cluster.BaseConfig, what string, body secrets.Value) (cluster.BaseConfig, error) {
-	if digestOf(string(body.Reveal())) == from.SHA256 {
+	if cluster.Digest(body.Reveal()) == from.SHA256 {
 		return from, nil
 	}
-	key, sum, err := a.Store.EnsureObject(ctx, ref, "base-"+string(from.Role)+"-"+digestOf(from.SHA256 + "\n" + what)[:12], body)
+	key, sum, err := a.Store.EnsureObject(ctx, ref, "base-"+string(from.Role)+"-"+cluster.Digest([]byte(from.SHA256 + "\n" + what))[:12], body)
 	return cluster.BaseConfig{Role: from.Role, Ref: key, SHA256: sum}, err
 }
 

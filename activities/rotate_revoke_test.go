@@ -20,7 +20,7 @@ func (o *fixtureObjects) DeleteBootstrapToken(_ context.Context, former, _ secre
 func TestRevokeBootstrapToken(t *testing.T) {
 	s := newFixture()
 	advanced(t, s, cluster.BootstrapToken, len(plan.RotationSteps(cluster.BootstrapToken)))
-	r, objects := s.rotations(), &fixtureObjects{accepted: []plan.SecretVersion{plan.OldSecret}}
+	r, objects := rotationsOf(s), &fixtureObjects{accepted: []plan.SecretVersion{plan.OldSecret}}
 	r.Objects = objects
 	o, err := r.open(t.Context(), rotationID)
 	if err != nil {

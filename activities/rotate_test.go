@@ -67,7 +67,7 @@ func (s fixtureSecrets) Probe(_ context.Context, bundle secrets.Value, address s
 	return cluster.NodeProbe{}, nil
 }
 
-func (s *clusterFixture) rotations(accepts ...plan.SecretVersion) *Rotations {
+func rotationsOf(s *clusterFixture, accepts ...plan.SecretVersion) *Rotations {
 	u := s.upgrades()
 	made := fixtureSecrets{clusterFixture: s, accepts: accepts}
 	return &Rotations{
@@ -103,7 +103,7 @@ func advanceAll(ctx context.Context, r *Rotations, name cluster.SecretName, n in
 
 func advanced(t *testing.T, s *clusterFixture, name cluster.SecretName, n int) {
 	t.Helper()
-	wantType(t, do(t, func(ctx context.Context, r *Rotations) error { return advanceAll(ctx, r, name, n) }, s.rotations()), "")
+	wantType(t, do(t, func(ctx context.Context, r *Rotations) error { return advanceAll(ctx, r, name, n) }, rotationsOf(s)), "")
 }
 
 // The record gets the base configs and the bundle of each phase, whatever happens to the worker.
@@ -111,7 +111,7 @@ func TestRotationAtEveryMoment(t *testing.T) {
 	for _, name := range cluster.SecretNames() {
 		for n := range len(plan.RotationSteps(name)) + 1 {
 			t.Run(fmt.Sprint(name, " ", n), func(t *testing.T) {
-				everyMoment(t, newFixture, func(ctx context.Context, s *clusterFixture) error { return advanceAll(ctx, s.rotations(), name, n) },
+				everyMoment(t, newFixture, func(ctx context.Context, s *clusterFixture) error { return advanceAll(ctx, rotationsOf(s), name, n) },
 					func(t *testing.T, s *clusterFixture) {
 						t.Helper()
 						wantPhases(t, s, name, n)
@@ -155,7 +155,7 @@ func wantPhases(t *testing.T, s *clusterFixture, name cluster.SecretName, steps 
 // A delayed attempt of an earlier rotation changes nothing, and none begins while another is not finished.
 func TestRotationRefused(t *testing.T) {
 	s := newFixture()
-	r := s.rotations()
+	r := rotationsOf(s)
 	steps := plan.RotationSteps(cluster.TalosCA)
 	begin := func(id string, name cluster.SecretName, from string) error {
 		_, err := act(t, r.BeginRotation, BeginRotationInput{RotationInput: RotationInput{Ref: testRef, ID: id}, Secret: name, From: from})
@@ -212,7 +212,7 @@ func TestPlanRotation(t *testing.T) {
 				s.rec.Spec.Talos.Patches = append(s.rec.Spec.Talos.Patches, source("p", "own"))
 				s.bodies["p@own"] = tc.patch
 			}
-			out, err := act(t, s.rotations().PlanRotation, PlanRotationInput{Name: "demo", Secrets: tc.ask})
+			out, err := act(t, rotationsOf(s).PlanRotation, PlanRotationInput{Name: "demo", Secrets: tc.ask})
 			if tc.refused != "" {
 				wantType(t, err, fault.Invalid, tc.refused, "nothing was changed")
 			} else if err != nil || !slices.Equal(out.Secrets, tc.want) || len(out.Left) != tc.left {
@@ -230,14 +230,14 @@ func TestPlanContinuesRotation(t *testing.T) {
 	s := newFixture()
 	s.rec.Pinned.Contract = "v1.14"
 	s.rec.Rotation = &cluster.Rotation{ID: "r1", Secret: cluster.EncryptionKey, Old: "bundle", New: "bundle"}
-	out, err := act(t, s.rotations().PlanRotation, PlanRotationInput{Name: "demo", Secrets: []cluster.SecretName{cluster.TalosCA}})
+	out, err := act(t, rotationsOf(s).PlanRotation, PlanRotationInput{Name: "demo", Secrets: []cluster.SecretName{cluster.TalosCA}})
 	if want := []cluster.SecretName{cluster.EncryptionKey, cluster.TalosCA}; err != nil || !slices.Equal(out.Secrets, want) {
 		t.Errorf("%v, %v", out.Secrets, err)
 	}
-	_, err = act(t, s.rotations().PlanRotation, PlanRotationInput{Name: "demo"})
+	_, err = act(t, rotationsOf(s).PlanRotation, PlanRotationInput{Name: "demo"})
 	wantType(t, err, fault.Conflict, "ichor rotate demo encryption-key")
 	s.rec.Spec.Talos.Patches, s.bodies["p@own"] = append(s.rec.Spec.Talos.Patches, source("p", "own")), "talos-ca=[own]"
-	_, err = act(t, s.rotations().PlanRotation, PlanRotationInput{Name: "demo", Secrets: []cluster.SecretName{cluster.TalosCA}})
+	_, err = act(t, rotationsOf(s).PlanRotation, PlanRotationInput{Name: "demo", Secrets: []cluster.SecretName{cluster.TalosCA}})
 	wantType(t, err, fault.Invalid, "a config patch for group cp")
 }
 
@@ -248,7 +248,7 @@ func TestProveRotation(t *testing.T) {
 		for _, has := range append([]cluster.RotationPhase{""}, phases...) {
 			s := newFixture()
 			advanced(t, s, cluster.TalosCA, 1)
-			r := s.rotations(plan.SecretsOf(has)...)
+			r := rotationsOf(s, plan.SecretsOf(has)...)
 			o, err := r.open(t.Context(), rotationID)
 			if err != nil {
 				t.Fatal(err)
@@ -272,7 +272,7 @@ func TestSilentNodeProvesNothing(t *testing.T) {
 	wantType(t, do(t, func(ctx context.Context, in ProveRotationInput) error {
 		ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 		defer cancel()
-		return s.rotations(plan.NewSecret).ProveRotation(ctx, in)
+		return rotationsOf(s, plan.NewSecret).ProveRotation(ctx, in)
 	}, ProveRotationInput{RotationInput: rotationID, Target: workers[0], Phase: cluster.RotationDrop}), fault.Unavailable)
 }
 
@@ -284,7 +284,7 @@ func TestAcceptFormerKeys(t *testing.T) {
 		s.rec.FormerKeys = []cluster.BaseConfig{{Role: cluster.RoleControlPlane, Ref: "former", SHA256: "3"}}
 		return s
 	}, func(ctx context.Context, s *clusterFixture) error {
-		_, err := s.rotations().AcceptFormerKeys(ctx, RotationInput{Ref: testRef, ID: "restored"})
+		_, err := rotationsOf(s).AcceptFormerKeys(ctx, RotationInput{Ref: testRef, ID: "restored"})
 		return err
 	}, func(t *testing.T, s *clusterFixture) {
 		t.Helper()
@@ -298,12 +298,12 @@ func TestAcceptFormerKeys(t *testing.T) {
 	// The snapshot may have Secrets of the key that an unfinished rotation has dropped.
 	dropped := newFixture()
 	advanced(t, dropped, cluster.EncryptionKey, len(plan.RotationSteps(cluster.EncryptionKey)))
-	if rec, err := act(t, dropped.rotations().AcceptFormerKeys, RotationInput{Ref: testRef, ID: "restored"}); err != nil || rec.Rotation == nil ||
+	if rec, err := act(t, rotationsOf(dropped).AcceptFormerKeys, RotationInput{Ref: testRef, ID: "restored"}); err != nil || rec.Rotation == nil ||
 		rec.Rotation.ID != rotationID.ID || rec.Rotation.ControlPlanes != cluster.RotationUse {
 		t.Errorf("while the old key is dropped: %+v, %v", rec.Rotation, err)
 	}
 	s := newFixture()
-	if rec, err := act(t, s.rotations().AcceptFormerKeys, rotationID); err != nil || rec.Rotation != nil || s.rev != 7 {
+	if rec, err := act(t, rotationsOf(s).AcceptFormerKeys, rotationID); err != nil || rec.Rotation != nil || s.rev != 7 {
 		t.Errorf("without former keys: %+v, %v", rec.Rotation, err)
 	}
 }

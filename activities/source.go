@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// SourceStore has the Git sources in the store. Their methods are those of store.Store.
+// SourceStore has the Git sources in the store. Its methods are described in store.Sources.
 type SourceStore interface {
 	Record(ctx context.Context, name string) (cluster.Record, int64, error)
 	PutRecord(ctx context.Context, rec cluster.Record, expect int64) (int64, error)

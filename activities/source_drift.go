@@ -92,7 +92,7 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 		}
 		return nil
 	}
-	if what := digestOf(strings.Join(texts(correctable), "\n")); what != d.Tried && d.Failure == "" && f.mayCorrect(ctx, report) {
+	if what := cluster.Digest([]byte(strings.Join(texts(correctable), "\n"))); what != d.Tried && d.Failure == "" && f.mayCorrect(ctx, report) {
 		d.Tried, d.Failure, out.Corrects = what, "", true
 		out.Apply = f.recorded()
 	}

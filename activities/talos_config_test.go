@@ -56,7 +56,7 @@ func TestStagedConfigIsTakenBack(t *testing.T) {
 	}
 	wanted, err := act(t, u.ApplyMachineConfig, in)
 	wantType(t, err, "")
-	n.staged = digestOf("cancelled")
+	n.staged = cluster.Digest([]byte("cancelled"))
 	if !differs() {
 		t.Error("the staged config is not noticed")
 	}

@@ -3,8 +3,6 @@ package activities
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -149,7 +147,7 @@ func (v *Versions) rebase(ctx context.Context, rec, view cluster.Record) ([]clus
 		}
 		name := "base-" + string(b.Role) + "-" + stageID(b, view.Pinned)
 		if !sameAdmins(rec.Spec, view.Spec) {
-			name += "-" + digestOf(strings.Join(view.Spec.Network.AdminCIDRs, ","))[:12]
+			name += "-" + cluster.Digest([]byte(strings.Join(view.Spec.Network.AdminCIDRs, ",")))[:12]
 		}
 		key, sum, err := v.Store.EnsureObject(ctx, rec.Ref, name, body)
 		if err != nil {
@@ -222,12 +220,7 @@ func pinned(images cluster.Images, group, version string) error {
 
 // stageID returns a short digest of a base config and the versions of a stage, for keys in the store.
 func stageID(from cluster.BaseConfig, f cluster.Pinned) string {
-	return digestOf(fmt.Sprintf("%s\n%s\n%s\n%s\n%s", from.SHA256, f.TalosVersion, f.Schematic, f.KubernetesVersion, f.InstallerImage))[:12]
-}
-
-func digestOf(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:])
+	return cluster.Digest([]byte(fmt.Sprintf("%s\n%s\n%s\n%s\n%s", from.SHA256, f.TalosVersion, f.Schematic, f.KubernetesVersion, f.InstallerImage)))[:12]
 }
 
 // shortID shortens a schematic for messages.

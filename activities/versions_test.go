@@ -222,7 +222,7 @@ func TestPinStage(t *testing.T) {
 		}
 		for _, b := range out.Pinned.BaseConfig {
 			body := s.objects[b.Ref]
-			if !strings.HasPrefix(b.Ref, "base-"+string(b.Role)+"-") || !strings.HasSuffix(body, "v1.14.1 v1.36.2") || digestOf(body) != b.SHA256 {
+			if !strings.HasPrefix(b.Ref, "base-"+string(b.Role)+"-") || !strings.HasSuffix(body, "v1.14.1 v1.36.2") || cluster.Digest([]byte(body)) != b.SHA256 {
 				t.Errorf("base %+v holds %q", b, body)
 			}
 		}

@@ -19,7 +19,7 @@ func nodeSettings(s cluster.Spec) map[string]string {
 		shared, talos := configs.Talos, s.TalosOf(group)
 		shared.Schematic, shared.Extensions = talos.Schematic, talos.Extensions
 		text, _ := json.Marshal([]any{shared, configs.Network, own}) // a spec can always be encoded
-		return digestOf(string(text))[:12]
+		return cluster.Digest(text)[:12]
 	}
 	cp := configs.ControlPlane
 	cp.Flavor, cp.DiskGiB = s.ControlPlane.Flavor, s.ControlPlane.DiskGiB

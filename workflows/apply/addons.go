@@ -21,8 +21,8 @@ const (
 	stepHealth      = "wait for addons"
 )
 
-// addons applies the addons that the record says are due, and deletes the objects of former ones.
-type addons struct {
+// releases applies the addons that the record says are due, and deletes the objects of former ones.
+type releases struct {
 	book    *runbook.Runbook
 	cluster *upgrade.Cluster
 	state   *api.UpgradeState
@@ -38,7 +38,7 @@ type addons struct {
 
 // beginAddons applies the namespaces and definitions of the addons that are due, if manifests are to be applied that are not the same
 // in the spec before: these may have objects of kinds that an addon brings. It fails only when it is cancelled.
-func (a *addons) beginAddons(ctx workflow.Context, before cluster.Spec) error {
+func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error {
 	rec := a.cluster.Resolved.Record
 	names := activities.DueAddons(rec)
 	changed := slices.ContainsFunc(rec.Spec.Manifests, func(now cluster.Manifest) bool { return !slices.Contains(before.Manifests, now) })
@@ -55,7 +55,7 @@ func (a *addons) beginAddons(ctx workflow.Context, before cluster.Spec) error {
 
 // installAddons applies the addons that the record says are to be applied, and returns the entries of its Due that stay. An addon
 // that fails does not stop the run: the result names it, and the next run tries it again.
-func (a *addons) installAddons(ctx workflow.Context) (left []string, err error) {
+func (a *releases) installAddons(ctx workflow.Context) (left []string, err error) {
 	names := activities.DueAddons(a.cluster.Resolved.Record)
 	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(a.tried, name) })
 	if len(names) == 0 {
@@ -86,10 +86,10 @@ func (a *addons) installAddons(ctx workflow.Context) (left []string, err error) 
 }
 
 // addonPatience is how long addons may wait without any progress before people are told: three minutes with the default backoff.
-func (a *addons) addonPatience() time.Duration { return 90 * a.book.Timing().Backoff }
+func (a *releases) addonPatience() time.Duration { return 90 * a.book.Timing().Backoff }
 
 // applyAddons applies addons. The upgrade is blocked while they are stuck.
-func (a *addons) applyAddons(ctx workflow.Context, in activities.InstallAddonsInput) (out activities.InstallAddonsResult, err error) {
+func (a *releases) applyAddons(ctx workflow.Context, in activities.InstallAddonsInput) (out activities.InstallAddonsResult, err error) {
 	install := func() error {
 		out, err = runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepAddons, a.book.Timing().Joined), runbook.AAddons.InstallAddons, in)
 		return err
@@ -101,7 +101,7 @@ func (a *addons) applyAddons(ctx workflow.Context, in activities.InstallAddonsIn
 	return out, err
 }
 
-func (a *addons) warnOfAddons(problems []activities.AddonProblem) {
+func (a *releases) warnOfAddons(problems []activities.AddonProblem) {
 	for _, p := range problems {
 		a.outcome.warnings = append(a.outcome.warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})
 		if p.Failed {
@@ -111,7 +111,7 @@ func (a *addons) warnOfAddons(problems []activities.AddonProblem) {
 }
 
 // prune deletes the objects that only former addons have.
-func (a *addons) prune(ctx workflow.Context) error {
+func (a *releases) prune(ctx workflow.Context) error {
 	// As long as a new version is not deployed, the objects of the former one may be needed.
 	names := slices.DeleteFunc(a.prunedAddons(ctx), func(name string) bool { return slices.Contains(a.left, activities.DueOf([]string{name})[0]) })
 	if len(names) == 0 || len(a.left) > 0 && workflow.GetVersion(ctx, changePruneEach, workflow.DefaultVersion, 1) < 1 {
@@ -121,10 +121,10 @@ func (a *addons) prune(ctx workflow.Context) error {
 }
 
 // wereApplied reports whether this run has applied addons that may not be healthy yet.
-func (a *addons) wereApplied(workflow.Context) bool { return len(a.applied) > 0 }
+func (a *releases) wereApplied(workflow.Context) bool { return len(a.applied) > 0 }
 
 // await waits until the addons that this run has applied are healthy.
-func (a *addons) await(ctx workflow.Context) error {
+func (a *releases) await(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepHealth, a.book.Timing().Joined), runbook.AAddons.WaitAddons,
 		activities.WaitAddonsInput{Ref: a.book.Ref(), Names: a.applied})
 	if ctx.Err() != nil {
@@ -141,7 +141,7 @@ func (a *addons) await(ctx workflow.Context) error {
 
 // prunedAddons returns the names of the addons whose former objects are to be deleted: those that the spec has in another version, and
 // those whose removal is confirmed.
-func (a *addons) prunedAddons(ctx workflow.Context) []string {
+func (a *releases) prunedAddons(ctx workflow.Context) []string {
 	var out []string
 	for _, f := range a.cluster.Resolved.Record.FormerAddons {
 		name := cluster.AddonOf(f.Manifest)
@@ -156,7 +156,7 @@ func (a *addons) prunedAddons(ctx workflow.Context) []string {
 	return out
 }
 
-func (a *addons) pruneAddons(ctx workflow.Context, names []string) error {
+func (a *releases) pruneAddons(ctx workflow.Context, names []string) error {
 	a.state.Begun = true
 	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Refusable(stepPruneAddons, a.book.Timing().Joined), runbook.AAddons.PruneAddons,
 		activities.PruneAddonsInput{Ref: a.book.Ref(), Names: names})

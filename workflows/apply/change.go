@@ -20,7 +20,7 @@ type change struct {
 	control  *upgrade.Control
 	stages   *upgrade.Stages
 
-	addons     *addons
+	addons     *releases
 	gates      *gates
 	manifests  *manifests
 	members    *membership
@@ -54,7 +54,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 
 	c := &change{name: in.Cluster, planOnly: in.PlanOnly, book: book, course: course, state: state, control: control}
 	c.gates = &gates{book: book, state: state, strategy: strategy}
-	c.addons = &addons{book: book, cluster: known, state: state, outcome: out, removeAll: in.Prune, remove: in.RemoveAddons}
+	c.addons = &releases{book: book, cluster: known, state: state, outcome: out, removeAll: in.Prune, remove: in.RemoveAddons}
 	c.manifests = &manifests{book: book, cluster: known, state: state, outcome: out, addons: c.addons, gates: c.gates, mayPrune: in.Prune}
 	c.stages = &upgrade.Stages{
 		Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, Control: control, Warnings: &out.warnings,

@@ -27,7 +27,7 @@ type manifests struct {
 	cluster *upgrade.Cluster
 	state   *api.UpgradeState
 	outcome *outcome
-	addons  *addons
+	addons  *releases
 	gates   *gates
 	// mayPrune confirms that the objects of former manifests are deleted.
 	mayPrune bool

@@ -23,7 +23,7 @@ type unfinished struct {
 	state     *api.UpgradeState
 	stages    *upgrade.Stages
 	manifests *manifests
-	addons    *addons
+	addons    *releases
 }
 
 // isDue reports whether the recorded spec demands something that no upgrade has confirmed.

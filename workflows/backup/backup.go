@@ -34,7 +34,7 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 		return out, runbook.Fail(fault.Invalid, "cluster: is required, the name of the cluster")
 	}
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Cluster), api.AttrKind.ValueSet("snapshot"))
-	b := &backup{in: in}
+	b := &job{in: in}
 	rec, err := runbook.Call(ctx, &b.Caller, b.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster})
 	switch {
 	case runbook.KindOf(err) == fault.NotFound:
@@ -60,14 +60,14 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 	return out, err
 }
 
-// backup is a running BackupCluster.
-type backup struct {
+// job is a running BackupCluster.
+type job struct {
 	runbook.Caller
 	in api.BackupInput
 }
 
 // run takes a backup, from another control plane if one is damaged, and deletes expired ones.
-func (b *backup) run(ctx workflow.Context, out *api.BackupResult) error {
+func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 	take := activities.TakeBackupInput{Ref: out.Cluster, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: b.in.Scheduled}
 	for {
 		taken, err := runbook.Call(ctx, &b.Caller, b.limited("back up etcd"), runbook.ABackups.TakeBackup, take)
@@ -105,17 +105,17 @@ func (b *backup) run(ctx workflow.Context, out *api.BackupResult) error {
 	return nil
 }
 
-func (b *backup) prune(ctx workflow.Context, out api.BackupResult) (activities.PruneBackupsResult, error) {
+func (b *job) prune(ctx workflow.Context, out api.BackupResult) (activities.PruneBackupsResult, error) {
 	return runbook.Call(ctx, &b.Caller, b.limited("delete expired backups"), runbook.ABackups.PruneBackups, activities.PruneBackupsInput{Ref: out.Cluster})
 }
 
-func (b *backup) limited(summary string) workflow.ActivityOptions {
+func (b *job) limited(summary string) workflow.ActivityOptions {
 	opts := b.Waiting(summary, runbook.TransferLimit)
 	opts.RetryPolicy.MaximumAttempts = maxAttempts
 	return opts
 }
 
-func (b *backup) message(out api.BackupResult) string {
+func (b *job) message(out api.BackupResult) string {
 	from := ""
 	if out.Node != "" {
 		from = ", from " + out.Node
@@ -138,6 +138,6 @@ func (b *backup) message(out api.BackupResult) string {
 
 // ExpireBackups deletes the backups of clusters that were deleted long enough ago.
 func ExpireBackups(ctx workflow.Context, in activities.ExpireBackupsInput) (activities.ExpireBackupsResult, error) {
-	b := &backup{}
+	b := &job{}
 	return runbook.Call(ctx, &b.Caller, b.limited("delete backups of deleted clusters"), runbook.ABackups.ExpireBackups, in)
 }

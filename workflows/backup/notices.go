@@ -11,7 +11,7 @@ import (
 
 // tell publishes that two backups in a row have failed by schedule, or that no etcd starts from the last one, and that this is
 // over. Who makes one by command sees how it ends.
-func (b *backup) tell(ctx workflow.Context, out api.BackupResult, err error) {
+func (b *job) tell(ctx workflow.Context, out api.BackupResult, err error) {
 	failedBefore := workflow.GetLastError(ctx) != nil // the schedule knows it
 	u := plan.NoticesUpdate{Cluster: b.in.Cluster, Subject: api.SubjectBackups}
 	switch why := refused(out); {

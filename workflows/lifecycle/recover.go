@@ -210,12 +210,12 @@ func (r *recovery) restore(ctx workflow.Context) error {
 
 // restoreOn starts etcd on one of the control planes. before is the machine that the record names for another one.
 func (r *recovery) restoreOn(ctx workflow.Context, nodes []activities.UpgradeTarget, at int, before string) error {
-	target, backup := nodes[at], r.backup.Backup
+	target, from := nodes[at], r.backup.Backup
 	r.control.bootstrapped = target.Node.Address
 	return runbook.Do(ctx, &r.Caller, r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap), runbook.ARestores.RestoreEtcd,
 		activities.RestoreEtcdInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
-			Snapshot:      activities.SnapshotResult{Key: backup.Key, SHA256: backup.SHA256, Bytes: backup.Bytes},
+			Snapshot:      activities.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes},
 			Peers:         slices.Delete(slices.Clone(nodes), at, at+1), Replaces: before,
 		})
 }

@@ -61,13 +61,13 @@ func (w *readiness) watchReadyNodes() {
 		opts := w.Short("watch the ready nodes of " + w.in.Group)
 		opts.ScheduleToCloseTimeout, opts.WaitForCancellation = maxRunAge, false
 		opts.RetryPolicy = &temporal.RetryPolicy{InitialInterval: every, BackoffCoefficient: 1}
-		watch, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.AWatch.WatchNodes, in), w.state.Generation
-		if err := workflow.Await(ctx, func() bool { return watch.IsReady() || w.state.Generation != known && w.readyNodesChanged(nodes) }); err != nil ||
-			!watch.IsReady() {
+		watching, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.AWatch.WatchNodes, in), w.state.Generation
+		if err := workflow.Await(ctx, func() bool { return watching.IsReady() || w.state.Generation != known && w.readyNodesChanged(nodes) }); err != nil ||
+			!watching.IsReady() {
 			return // the next watch begins with the current nodes
 		}
 		var out activities.NodesSeen
-		switch err := watch.Get(ctx, &out); {
+		switch err := watching.Get(ctx, &out); {
 		case err == nil:
 			w.nodeWatchFailures = 0
 			w.handleNodeStatus(ctx, in, out)

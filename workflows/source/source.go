@@ -85,10 +85,10 @@ func followAll(ctx workflow.Context, d *runbook.Caller, source string, names []s
 const followTimeout = 2 * time.Minute
 
 // follow brings one cluster a step further.
-func follow(ctx workflow.Context, d *runbook.Caller, source, name string) (cluster.FollowedCluster, error) {
+func follow(ctx workflow.Context, d *runbook.Caller, from, name string) (cluster.FollowedCluster, error) {
 	opts := d.Short("compare cluster " + name)
 	opts.ScheduleToCloseTimeout = followTimeout
-	out, err := runbook.Call(ctx, d, opts, aSources.FollowCluster, activities.FollowClusterInput{Source: source, Cluster: name})
+	out, err := runbook.Call(ctx, d, opts, aSources.FollowCluster, activities.FollowClusterInput{Source: from, Cluster: name})
 	if err == nil && out.CheckDrift {
 		out.Cluster.Drift.Run, err = checkDrift(ctx, name)
 	}
@@ -96,7 +96,7 @@ func follow(ctx workflow.Context, d *runbook.Caller, source, name string) (clust
 		return out.Cluster, err
 	}
 	c := out.Cluster
-	runID, err := apply(ctx, source, c, *out.Apply, out.Corrects)
+	runID, err := apply(ctx, from, c, *out.Apply, out.Corrects)
 	if out.Corrects {
 		return correcting(c, runID, err)
 	}
