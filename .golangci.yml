@@ -339,6 +339,7 @@ linters:
           allow:
             - $gostd
             - go.temporal.io/
+            - github.com/ichor-project/ichor/activities
             - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
             - github.com/ichor-project/ichor/internal/cluster$
@@ -354,7 +355,7 @@ linters:
           allow:
             - $gostd
             - go.temporal.io/
-            - github.com/ichor-project/ichor/activities$
+            - github.com/ichor-project/ichor/activities
             - github.com/ichor-project/ichor/internal/cloud$
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
@@ -410,7 +411,7 @@ linters:
           list-mode: lax
           files: ["${config-path}/grpcprovider/standalone/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/activities$
+            - github.com/ichor-project/ichor/activities/wire$
             - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/connect$

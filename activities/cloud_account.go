@@ -11,18 +11,18 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// accounts distinguishes a cluster's cloud account from others: in a wrong account all
+// Accounts distinguishes a cluster's cloud account from others: in a wrong account all
 // resources of the cluster seem to be gone. An account is identified by the name that the
 // cloud gives it or, where there is none, by its credential. Another credential is accepted
 // once it can see a resource with the cluster's uid, so a record may list several accounts.
-type accounts struct {
-	store Store
-	// known, when not empty, is the first account of an owner that has no record.
-	known string
+type Accounts struct {
+	Store Store
+	// Known, when not empty, is the first account of an owner that has no record.
+	Known string
 }
 
 // seen records that the account has resources of the cluster.
-func (a accounts) seen(ctx context.Context, ref cluster.Ref, account string) error {
+func (a Accounts) seen(ctx context.Context, ref cluster.Ref, account string) error {
 	if cloud.IsUnproven(account) {
 		return nil
 	}
@@ -30,15 +30,15 @@ func (a accounts) seen(ctx context.Context, ref cluster.Ref, account string) err
 	if err != nil || rec == nil || slices.Contains(rec.Accounts, account) {
 		return err
 	}
-	_, err = (&Records{Store: a.store, Now: time.Now}).UpdateRecord(ctx, RecordChange{Ref: ref, Account: account})
+	_, err = (&Records{Store: a.Store, Now: time.Now}).UpdateRecord(ctx, RecordChange{Ref: ref, Account: account})
 	return err
 }
 
-// prove returns nil when the account is known to be the cluster's, so that a resource that
+// Prove returns nil when the account is known to be the cluster's, so that a resource that
 // was not found there is absent. For a cluster without a known account any is accepted.
 // Errors: Unauthorized when it may be another account, Unavailable when the cloud did not
 // say which account it is.
-func (a accounts) prove(ctx context.Context, ref cluster.Ref, p cloud.Provider, account string) error {
+func (a Accounts) Prove(ctx context.Context, ref cluster.Ref, p cloud.Provider, account string) error {
 	rec, err := a.record(ctx, ref)
 	if err != nil {
 		return err
@@ -47,8 +47,8 @@ func (a accounts) prove(ctx context.Context, ref cluster.Ref, p cloud.Provider, 
 	if rec != nil {
 		known = slices.Clone(rec.Accounts)
 	}
-	if a.known != "" {
-		known = append(known, a.known)
+	if a.Known != "" {
+		known = append(known, a.Known)
 	}
 	unnamed := cloud.IsUnproven(account)
 	if !unnamed && (len(known) == 0 || slices.Contains(known, account)) {
@@ -77,8 +77,8 @@ func (a accounts) prove(ctx context.Context, ref cluster.Ref, p cloud.Provider, 
 }
 
 // record returns nil for an owner without a record.
-func (a accounts) record(ctx context.Context, ref cluster.Ref) (*cluster.Record, error) {
-	rec, _, err := a.store.Record(ctx, ref.Name)
+func (a Accounts) record(ctx context.Context, ref cluster.Ref) (*cluster.Record, error) {
+	rec, _, err := a.Store.Record(ctx, ref.Name)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return nil, nil

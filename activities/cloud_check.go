@@ -7,47 +7,24 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
-
-// CheckAccountInput is a spec to check before anything is created. Without control planes
-// only the credentials are checked, and without a cloud the result has only the time.
-type CheckAccountInput struct {
-	Name string       `json:"name"`
-	Spec cluster.Spec `json:"spec"`
-	// Offer requests what the account offers for a new cluster.
-	Offer bool `json:"offer,omitempty"`
-	// PricesOf requests the prices of these flavors.
-	PricesOf []string `json:"pricesOf,omitempty"`
-}
-
-// CheckAccountResult lists what an account lacks for a spec.
-type CheckAccountResult struct {
-	// Account is the short name of the account, as in workflow ids of images.
-	Account string `json:"account"`
-	// Lacks are in the order of the spec's fields, empty when the cluster can be made.
-	Lacks []cloud.AccountProblem `json:"lacks,omitempty"`
-	// At is the time on the worker's clock.
-	At time.Time `json:"at"`
-	// Workflows are types that workers of earlier releases lack and this one has. The workflow adds them.
-	Workflows []string `json:"workflows,omitempty"`
-	// Offer and Prices are set on request.
-	Offer  *Offer `json:"offer,omitempty"`
-	Prices Prices `json:"prices,omitzero"`
-}
 
 // CheckAccount lists everything that provisioning a spec would lack. It creates nothing but
 // the schematic at the Image Factory, which costs nothing. Errors: Unauthorized, NotFound or
 // Invalid for the credentials; Unavailable.
-func (c *Cloud) CheckAccount(ctx context.Context, in CheckAccountInput) (CheckAccountResult, error) {
-	defer heartbeat(ctx, "checking the account")()
+func (c *Cloud) CheckAccount(ctx context.Context, in wire.CheckAccountInput) (wire.CheckAccountResult, error) {
+	defer attempt.Heartbeat(ctx, "checking the account")()
 	return c.lacks(ctx, in)
 }
 
-func (c *Cloud) lacks(ctx context.Context, in CheckAccountInput) (CheckAccountResult, error) {
-	out := CheckAccountResult{At: time.Now().UTC()}
+func (c *Cloud) lacks(ctx context.Context, in wire.CheckAccountInput) (wire.CheckAccountResult, error) {
+	out := wire.CheckAccountResult{At: time.Now().UTC()}
 	if in.Spec.Cloud.Provider == "" {
 		return out, nil
 	}
@@ -85,7 +62,7 @@ func (c *Cloud) lacks(ctx context.Context, in CheckAccountInput) (CheckAccountRe
 		out.Lacks = append(out.Lacks, lackOf("spec.talos", err))
 	}
 	for i, s := range spec.Secrets {
-		if _, err := c.Secrets.Resolve(ctx, refOf(s)); err != nil {
+		if _, err := c.Secrets.Resolve(ctx, RefOf(s)); err != nil {
 			out.Lacks = append(out.Lacks, lackOf(fmt.Sprintf("spec.secrets[%d].from", i), err))
 		}
 	}
@@ -94,7 +71,7 @@ func (c *Cloud) lacks(ctx context.Context, in CheckAccountInput) (CheckAccountRe
 }
 
 // newSmallerAlternatives are the smaller alternatives of a spec, unless its cluster has them or the store cannot tell.
-func (c *Cloud) newSmallerAlternatives(ctx context.Context, in CheckAccountInput, flavors []cloud.Flavor) problemList {
+func (c *Cloud) newSmallerAlternatives(ctx context.Context, in wire.CheckAccountInput, flavors []cloud.Flavor) ProblemList {
 	all := smallerAlternatives(cluster.Spec{}, in.Spec, flavors)
 	if len(all) == 0 {
 		return nil
@@ -152,4 +129,18 @@ func needsOf(name string, spec cluster.Spec) cloud.Needs {
 		})
 	}
 	return n
+}
+
+// unreadableReceivers lists the references of receivers that the worker cannot read.
+func unreadableReceivers(ctx context.Context, from secrets.Resolver, all []cluster.Receiver) []cloud.AccountProblem {
+	var out []cloud.AccountProblem
+	for i, r := range all {
+		if _, err := secrets.ResolveOptional(ctx, from, r.URL); err != nil {
+			out = append(out, lackOf(fmt.Sprintf("spec.notify[%d].url", i), err))
+		}
+		if _, err := secrets.ResolveOptional(ctx, from, r.Key); err != nil {
+			out = append(out, lackOf(fmt.Sprintf("spec.notify[%d].key", i), err))
+		}
+	}
+	return out
 }

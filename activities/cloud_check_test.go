@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -8,14 +8,17 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // askable is an account that reports problems, and records the requests.
 type askable struct {
-	*groupFixture
+	*fixture.Group
 	lacks  []cloud.AccountProblem
 	asked  []cloud.Needs
 	closed error
@@ -38,9 +41,9 @@ func TestCheckAccountNamesEverythingAtOnce(t *testing.T) {
 	spec.ControlPlane.Replicas, spec.Cloud.Provider = 3, "x"
 	spec.Secrets = []cluster.KubeSecret{{From: "env:TOKEN"}}
 	quota := cloud.AccountProblem{Field: "spec.nodeGroups[0]", Problem: "5 servers are left, 9 are needed", Remedy: "ask for more"}
-	a := &askable{groupFixture: &groupFixture{flavors: mixedFlavors}, lacks: []cloud.AccountProblem{quota}}
-	c := &Cloud{Clouds: a, Secrets: a, Factory: namingFactory{refuses: "nvidia"}}
-	got, err := c.lacks(t.Context(), CheckAccountInput{Name: "demo", Spec: spec})
+	a := &askable{Group: &fixture.Group{Offered: mixedFlavors}, lacks: []cloud.AccountProblem{quota}}
+	c := &activities.Cloud{Clouds: a, Secrets: a, Factory: namingFactory{refuses: "nvidia"}}
+	got, err := activities.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: spec})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,8 +74,9 @@ func TestCheckAccountTellsAWrongClock(t *testing.T) {
 		-2 * time.Hour: "the clock of ichor-worker's machine is 2h0m0s behind the cloud's, " +
 			"so machines and clusters will refuse the certificates that it issues",
 	} {
-		a := &askable{groupFixture: &groupFixture{flavors: mixedFlavors}, ahead: ahead}
-		got, err := (&Cloud{Clouds: a}).lacks(t.Context(), CheckAccountInput{Name: "demo", Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}})
+		a := &askable{Group: &fixture.Group{Offered: mixedFlavors}, ahead: ahead}
+		got, err := activities.Lacks(&activities.Cloud{Clouds: a}, t.Context(),
+			wire.CheckAccountInput{Name: "demo", Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,11 +92,11 @@ func TestCheckAccountTellsAWrongClock(t *testing.T) {
 
 // An unknown flavor is reported with its field in the spec, without a check of its quota.
 func TestCheckAccountOfUnknownSizes(t *testing.T) {
-	a := &askable{groupFixture: &groupFixture{flavors: mixedFlavors[:1]}}
-	c := &Cloud{Clouds: a, Secrets: a, Factory: namingFactory{}}
+	a := &askable{Group: &fixture.Group{Offered: mixedFlavors[:1]}}
+	c := &activities.Cloud{Clouds: a, Secrets: a, Factory: namingFactory{}}
 	spec := mixed()
 	spec.ControlPlane.Replicas, spec.Cloud.Provider = 3, "x"
-	got, err := c.lacks(t.Context(), CheckAccountInput{Name: "demo", Spec: spec})
+	got, err := activities.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: spec})
 	if err != nil || len(got.Lacks) == 0 || len(a.asked) != 0 {
 		t.Fatalf("%+v, %v, asked %d times", got, err, len(a.asked))
 	}
@@ -103,23 +107,23 @@ func TestCheckAccountWithoutMachines(t *testing.T) {
 	for name, tc := range map[string]struct {
 		spec   cluster.Spec
 		closed error
-		want   CheckAccountResult
+		want   wire.CheckAccountResult
 		kind   fault.Kind
 	}{
 		"only the time":        {closed: refused},
-		"accepted credentials": {spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}, want: CheckAccountResult{Account: "acc0"}},
+		"accepted credentials": {spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}, want: wire.CheckAccountResult{Account: "acc0"}},
 		"refused credentials":  {spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}, closed: refused, kind: fault.Unauthorized},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &Cloud{Clouds: &askable{groupFixture: &groupFixture{}, closed: tc.closed}}
-			got, err := c.lacks(t.Context(), CheckAccountInput{Name: "demo", Spec: tc.spec})
+			c := &activities.Cloud{Clouds: &askable{Group: &fixture.Group{}, closed: tc.closed}}
+			got, err := activities.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: tc.spec})
 			if (err != nil) != (tc.kind != "") || err != nil && fault.KindOf(err) != tc.kind {
 				t.Fatalf("error %v, want kind %q", err, tc.kind)
 			}
 			if got.At.IsZero() {
 				t.Error("the worker does not tell its time")
 			}
-			if diff := cmp.Diff(tc.want, got, cmpopts.IgnoreFields(CheckAccountResult{}, "At")); diff != "" {
+			if diff := cmp.Diff(tc.want, got, cmpopts.IgnoreFields(wire.CheckAccountResult{}, "At")); diff != "" {
 				t.Error(diff)
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -51,10 +52,10 @@ func (c *Cloud) DeleteMachines(ctx context.Context, in DeleteMachinesInput) erro
 	}
 	rest, seen := slices.Clone(in.Machines), false
 	var failed error
-	return pollAt(ctx, fmt.Sprintf("delete %d machines", len(in.Machines)), afterDelete(p.Capabilities()),
+	return attempt.PollAt(ctx, fmt.Sprintf("delete %d machines", len(in.Machines)), afterDelete(p.Capabilities()),
 		func(ctx context.Context) (bool, string, error) {
 			gone, errs := make([]bool, len(rest)), make([]error, len(rest))
-			_ = each(rest, func(i int, ref cloud.MachineRef) error {
+			_ = attempt.Each(rest, func(i int, ref cloud.MachineRef) error {
 				gone[i], errs[i] = p.DeleteMachine(ctx, ref)
 				return nil
 			})
@@ -76,7 +77,7 @@ func (c *Cloud) DeleteMachines(ctx context.Context, in DeleteMachinesInput) erro
 				return false, fmt.Sprintf("%d of %d machines are being deleted", len(rest), len(in.Machines)), retry
 			}
 			if failed == nil && !seen {
-				return true, "", accounts{store: c.Store, known: in.Account}.prove(ctx, in.Machines[0].Owner.Cluster, p, account)
+				return true, "", Accounts{Store: c.Store, Known: in.Account}.Prove(ctx, in.Machines[0].Owner.Cluster, p, account)
 			}
 			return true, "", failed
 		})
@@ -124,7 +125,7 @@ func (c *Cloud) DeleteResources(ctx context.Context, in DeleteResourcesInput) (D
 		return DeleteResourcesResult{}, nil
 	}
 	d := &deletion{provider: p, infra: infra, owner: in.Owner, leaves: in.Machines}
-	err = pollAt(ctx, "delete the infrastructure", afterDelete(p.Capabilities()), d.check)
+	err = attempt.PollAt(ctx, "delete the infrastructure", afterDelete(p.Capabilities()), d.check)
 	return DeleteResourcesResult{Deleted: d.deleted, Waiting: len(d.rest)}, err
 }
 
@@ -222,7 +223,7 @@ func (d *deletion) deleteNext(ctx context.Context) error {
 		}
 	}
 	gone := make([]bool, len(next))
-	err := each(next, func(i int, r *pendingResource) error {
+	err := attempt.Each(next, func(i int, r *pendingResource) error {
 		var err error
 		gone[i], err = d.infra.DeleteResource(ctx, r.Resource)
 		r.accepted, r.why = r.accepted || err == nil, err
@@ -273,10 +274,10 @@ func (c *Cloud) WaitDeleted(ctx context.Context, in ListOwnedInput) (ListOwnedRe
 		return ListOwnedResult{}, err
 	}
 	var left ListOwnedResult
-	known := accounts{store: c.Store}
+	known := Accounts{Store: c.Store}
 	first := true
 	until := time.Now().Add(p.Capabilities().Settle)
-	err = pollAt(ctx, "confirm that nothing remains", afterDelete(p.Capabilities()), func(ctx context.Context) (bool, string, error) {
+	err = attempt.PollAt(ctx, "confirm that nothing remains", afterDelete(p.Capabilities()), func(ctx context.Context) (bool, string, error) {
 		if first {
 			all, err := owned(cloud.WithReadsAtOnce(ctx), p, in.Owner)
 			if err != nil {
@@ -290,7 +291,7 @@ func (c *Cloud) WaitDeleted(ctx context.Context, in ListOwnedInput) (ListOwnedRe
 			}
 		}
 		if left.Empty() {
-			return true, "", known.prove(ctx, in.Owner.Cluster, p, account)
+			return true, "", known.Prove(ctx, in.Owner.Cluster, p, account)
 		}
 		ending := len(left.Resources)+len(left.Images) == 0 && !slices.ContainsFunc(left.Machines, isKept)
 		return !ending || time.Now().After(until), fmt.Sprintf("%d machines are being deleted", len(left.Machines)), nil

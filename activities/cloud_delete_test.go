@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -10,9 +10,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // endingCloud carries out deletions after some reads, and refuses those of resources in use.
@@ -126,7 +128,7 @@ func (e *endingCloud) DeleteResource(_ context.Context, r cloud.Resource) (bool,
 func newEndingCloud(n int) *endingCloud {
 	e := &endingCloud{checks: map[string]int{}, errs: map[string][]error{}}
 	for i := range n {
-		e.machines = append(e.machines, machine(fmt.Sprint("m", i), fmt.Sprint(i), cloud.MachineRunning))
+		e.machines = append(e.machines, fixture.Machine(fmt.Sprint("m", i), fmt.Sprint(i), cloud.MachineRunning))
 	}
 	add := func(kind, id, parent string, d *cloud.Deletion) {
 		e.resources = append(e.resources, cloud.Resource{Kind: kind, ID: id, Name: id, Parent: parent, Deletion: d})
@@ -142,8 +144,8 @@ func newEndingCloud(n int) *endingCloud {
 }
 
 // cloudOf returns the activities of a cluster in this cloud.
-func (e *endingCloud) cloudOf(s *groupFixture) *Cloud {
-	c := s.cloud()
+func (e *endingCloud) cloudOf(s *fixture.Group) *activities.Cloud {
+	c := s.Cloud()
 	c.Clouds = e
 	return c
 }
@@ -168,7 +170,7 @@ func TestDeleteMachines(t *testing.T) {
 		"one has gone, others begin": {prepare: func(e *endingCloud) { e.machines = e.machines[1:] }, log: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e, s := newEndingCloud(3), &groupFixture{account: "A", accounts: []string{"A"}}
+			e, s := newEndingCloud(3), &fixture.Group{Account: "A", Accounts: []string{"A"}}
 			var refs []cloud.MachineRef
 			for _, m := range e.machines {
 				refs = append(refs, m.Ref)
@@ -176,10 +178,10 @@ func TestDeleteMachines(t *testing.T) {
 			if tc.prepare != nil {
 				tc.prepare(e)
 			}
-			err := s.run(t, func(ctx context.Context) error {
-				return e.cloudOf(s).DeleteMachines(ctx, DeleteMachinesInput{Machines: refs, Request: tc.request})
+			err := s.Run(t, func(ctx context.Context) error {
+				return e.cloudOf(s).DeleteMachines(ctx, activities.DeleteMachinesInput{Machines: refs, Request: tc.request})
 			})
-			wantType(t, err, tc.want)
+			fixture.WantType(t, err, tc.want)
 			if len(e.log) != tc.log || len(e.machines) != tc.left {
 				t.Errorf("deleted %v, left %v", e.log, e.machines)
 			}
@@ -188,12 +190,12 @@ func TestDeleteMachines(t *testing.T) {
 }
 
 // deleteResources runs the activity and returns its result.
-func deleteResources(t *testing.T, e *endingCloud, machines bool) (DeleteResourcesResult, error) {
+func deleteResources(t *testing.T, e *endingCloud, machines bool) (activities.DeleteResourcesResult, error) {
 	t.Helper()
-	s := &groupFixture{account: "A", accounts: []string{"A"}}
-	var out DeleteResourcesResult
-	err := s.run(t, func(ctx context.Context) (err error) {
-		out, err = e.cloudOf(s).DeleteResources(ctx, DeleteResourcesInput{Owner: cloud.Owner{Cluster: testRef}, Machines: machines})
+	s := &fixture.Group{Account: "A", Accounts: []string{"A"}}
+	var out activities.DeleteResourcesResult
+	err := s.Run(t, func(ctx context.Context) (err error) {
+		out, err = e.cloudOf(s).DeleteResources(ctx, activities.DeleteResourcesInput{Owner: cloud.Owner{Cluster: fixture.Ref}, Machines: machines})
 		return err
 	})
 	return out, err
@@ -204,8 +206,8 @@ func deleteResources(t *testing.T, e *endingCloud, machines bool) (DeleteResourc
 func TestDeleteResourcesInOrder(t *testing.T) {
 	e := newEndingCloud(2)
 	out, err := deleteResources(t, e, true)
-	wantType(t, err, "")
-	if diff := cmp.Diff(DeleteResourcesResult{Deleted: 3, Waiting: 4}, out); diff != "" {
+	fixture.WantType(t, err, "")
+	if diff := cmp.Diff(activities.DeleteResourcesResult{Deleted: 3, Waiting: 4}, out); diff != "" {
 		t.Errorf("with machines (-want +got):\n%s", diff)
 	}
 	e.resources = slices.DeleteFunc(e.resources, func(r cloud.Resource) bool { return r.ID == "li" }) // gone with its parent
@@ -213,8 +215,8 @@ func TestDeleteResourcesInOrder(t *testing.T) {
 		e.checks[m.Ref.Cloud] = checksUntilGone
 	}
 	out, err = deleteResources(t, e, false)
-	wantType(t, err, "")
-	if diff := cmp.Diff(DeleteResourcesResult{Deleted: 4}, out); diff != "" {
+	fixture.WantType(t, err, "")
+	if diff := cmp.Diff(activities.DeleteResourcesResult{Deleted: 4}, out); diff != "" {
 		t.Errorf("without machines (-want +got):\n%s", diff)
 	}
 	if len(e.refused) > 0 || len(e.resources) > 0 || e.log[0] != "lb" || e.log[1] != "tg" || e.log[len(e.log)-1] != "net" {
@@ -231,14 +233,14 @@ func TestDeleteResourcesGoesRoundTrouble(t *testing.T) {
 	busy := fault.New(fault.Conflict, "delete", "it is changing")
 	e.errs["lb"] = []error{busy, busy, busy}
 	out, err := deleteResources(t, e, false)
-	wantType(t, err, "")
+	fixture.WantType(t, err, "")
 	if out.Deleted != 7 || e.log[0] != "g" || len(e.refused) > 0 {
 		t.Errorf("%+v: deleted %v, refused %v", out, e.log, e.refused)
 	}
 	e = newEndingCloud(0)
 	e.errs["s1"] = []error{fault.New(fault.Unsafe, "delete", "it has other tags")}
 	_, err = deleteResources(t, e, false)
-	wantType(t, err, fault.Unsafe, "other tags")
+	fixture.WantType(t, err, fault.Unsafe, "other tags")
 	if slices.Contains(e.log, "net") {
 		t.Errorf("deleted %v", e.log)
 	}
@@ -274,16 +276,16 @@ func TestWaitDeleted(t *testing.T) {
 		"everything is as ever": {func(*endingCloud) {}, 2, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e, s := newEndingCloud(2), &groupFixture{account: "A", accounts: []string{"A"}}
+			e, s := newEndingCloud(2), &fixture.Group{Account: "A", Accounts: []string{"A"}}
 			tc.prepare(e)
-			err := s.run(t, func(ctx context.Context) error {
-				out, err := e.cloudOf(s).WaitDeleted(ctx, ListOwnedInput{Owner: cloud.Owner{Cluster: testRef}})
+			err := s.Run(t, func(ctx context.Context) error {
+				out, err := e.cloudOf(s).WaitDeleted(ctx, activities.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
 				if len(out.Machines) != tc.machines || len(out.Resources) != tc.resources {
 					t.Errorf("left: %+v", out)
 				}
 				return err
 			})
-			wantType(t, err, "")
+			fixture.WantType(t, err, "")
 		})
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// problemList is a list of problems with fields of a spec, as one error.
-type problemList []cluster.Problem
+// ProblemList is a list of problems with fields of a spec, as one error.
+type ProblemList []cluster.Problem
 
-func (p problemList) Error() string {
+func (p ProblemList) Error() string {
 	all := make([]string, len(p))
 	for i, x := range p {
 		all[i] = x.String()
@@ -22,15 +22,15 @@ func (p problemList) Error() string {
 	return strings.Join(all, "; ")
 }
 
-// add adds a problem of a field.
-func (p *problemList) add(field, format string, args ...any) {
+// Add adds a problem of a field.
+func (p *ProblemList) Add(field, format string, args ...any) {
 	(*cluster.Problems)(p).Add(field, format, args...)
 }
 
 // unknownFlavors lists every flavor that the account does not offer in the zone for which
 // the spec names it, and groups whose image does not suit their flavor.
-func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) problemList {
-	var out problemList
+func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) ProblemList {
+	var out ProblemList
 	names := make([]string, 0, len(flavors))
 	for _, f := range flavors {
 		names = append(names, f.Name)
@@ -42,9 +42,9 @@ func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) problemList {
 		i := slices.Index(names, flavor)
 		switch {
 		case i < 0:
-			out.add(field, "the cloud has no flavor %q; it has %s", flavor, strings.Join(names, ", "))
+			out.Add(field, "the cloud has no flavor %q; it has %s", flavor, strings.Join(names, ", "))
 		case len(flavors[i].Zones) > 0 && !slices.Contains(flavors[i].Zones, zone):
-			out.add(field, "flavor %q is not offered in zone %q, only in %s", flavor, zone, strings.Join(flavors[i].Zones, ", "))
+			out.Add(field, "flavor %q is not offered in zone %q, only in %s", flavor, zone, strings.Join(flavors[i].Zones, ", "))
 		}
 	}
 	everywhere := func(field, flavor, zone string, zones []string) {
@@ -69,7 +69,7 @@ func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) problemList {
 			field, flavor := fmt.Sprintf("spec.nodeGroups[%d].alternatives[%d].flavor", i, j), cmp.Or(a.Flavor, g.Flavor)
 			check(field, flavor, cmp.Or(a.Zone, g.Zone))
 			if have, want := arch(flavor), arch(g.Flavor); have != "" && want != "" && have != want {
-				out.add(field, "flavor %q is %s, but the group's flavor is %s; all machines of a group use the same image", flavor, have, want)
+				out.Add(field, "flavor %q is %s, but the group's flavor is %s; all machines of a group use the same image", flavor, have, want)
 			}
 		}
 	}
@@ -78,7 +78,7 @@ func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) problemList {
 
 // smallerAlternatives lists the alternatives of groups that scale which have less of anything than the group's flavor. Those
 // that the cluster has already, by its spec had, stay allowed: older releases accepted them.
-func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problemList {
+func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) ProblemList {
 	named := map[string]cloud.Flavor{}
 	for _, f := range flavors {
 		named[f.Name] = f
@@ -89,7 +89,7 @@ func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problem
 	less := func(f, own cloud.Flavor) bool {
 		return f.VCPUs < own.VCPUs || f.MemoryMiB < own.MemoryMiB || f.GPUs < own.GPUs || own.GPUs > 0 && gpuResource(f) != gpuResource(own)
 	}
-	var out problemList
+	var out ProblemList
 	for i, g := range spec.NodeGroups {
 		was, _ := nodeGroup(had, g.Name)
 		for j, a := range g.Alternatives {
@@ -97,7 +97,7 @@ func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problem
 			other, known := named[a.Flavor]
 			kept := was.Flavor == g.Flavor && slices.ContainsFunc(was.Alternatives, func(b cluster.Alternative) bool { return b.Flavor == a.Flavor })
 			if known && !kept && g.Min < g.Max && less(other, own) {
-				out.add(fmt.Sprintf("spec.nodeGroups[%d].alternatives[%d].flavor", i, j), "%s (%s) is smaller than the group's %s (%s), so the autoscaler "+
+				out.Add(fmt.Sprintf("spec.nodeGroups[%d].alternatives[%d].flavor", i, j), "%s (%s) is smaller than the group's %s (%s), so the autoscaler "+
 					"would add machines that are too small for the pending pods; use a flavor of the same size, or put this one in a separate group",
 					a.Flavor, size(other), g.Flavor, size(own))
 			}
@@ -108,7 +108,7 @@ func smallerAlternatives(had, spec cluster.Spec, flavors []cloud.Flavor) problem
 
 // lacksDriver reports a group whose machines have GPUs and whose image has no driver for
 // them. Images with a schematic are not checked: only the Image Factory knows its contents.
-func lacksDriver(i int, g cluster.NodeGroup, spec cluster.Spec, flavors []cloud.Flavor) problemList {
+func lacksDriver(i int, g cluster.NodeGroup, spec cluster.Spec, flavors []cloud.Flavor) ProblemList {
 	f := slices.IndexFunc(flavors, func(f cloud.Flavor) bool { return f.Name == g.Flavor })
 	os := spec.TalosOf(g.Name)
 	if f < 0 || flavors[f].GPUs == 0 || !strings.Contains(strings.ToLower(flavors[f].GPUName), "nvidia") || g.Image != "" || os.Schematic != "" {
@@ -120,9 +120,10 @@ func lacksDriver(i int, g cluster.NodeGroup, spec cluster.Spec, flavors []cloud.
 	if has("nvidia") && has("nvidia-container-toolkit") && (has("nvidia-open-gpu-kernel-modules") || has("nonfree-kmod-nvidia")) {
 		return nil
 	}
-	return problemList{{Field: fmt.Sprintf("spec.nodeGroups[%d].extensions", i), Reason: fmt.Sprintf("flavor %q has %s, and the image has no driver for it: "+
+	return ProblemList{{Field: fmt.Sprintf("spec.nodeGroups[%d].extensions", i), Reason: fmt.Sprintf("flavor %q has %s, and the image has no driver for it: "+
 		"list siderolabs/nvidia-open-gpu-kernel-modules-lts and siderolabs/nvidia-container-toolkit-lts, or another pair of them",
 		g.Flavor, flavors[f].GPUName)}}
 }
 
-func refOf(s cluster.KubeSecret) secrets.Ref { return secrets.Ref(s.From) }
+// RefOf returns the reference from which a Secret of a spec gets its value.
+func RefOf(s cluster.KubeSecret) secrets.Ref { return secrets.Ref(s.From) }

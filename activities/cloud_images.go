@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -19,7 +20,7 @@ type PinVersionsInput struct {
 // FreezeVersions resolves versions, contract, schematic and image, which are pinned from
 // then on. Safe to repeat: a schematic is identified by its content.
 func (c *Cloud) FreezeVersions(ctx context.Context, in PinVersionsInput) (cluster.Pinned, error) {
-	defer heartbeat(ctx, "querying the Image Factory")()
+	defer attempt.Heartbeat(ctx, "querying the Image Factory")()
 	flavors, err := c.flavors(ctx, in.Spec.Cloud)
 	if err != nil {
 		return cluster.Pinned{}, err
@@ -87,7 +88,7 @@ func (c *Cloud) EnsureImage(ctx context.Context, in EnsureImageInput) (cloud.Ima
 	if err != nil {
 		return cloud.ImageResult{}, err
 	}
-	defer heartbeat(ctx, "ensuring image "+in.Spec.Name)()
+	defer attempt.Heartbeat(ctx, "ensuring image "+in.Spec.Name)()
 	if err := mayCreate(ctx, c.Store, in.User); err != nil { // a search tags the image, too
 		return cloud.ImageResult{}, err
 	}
@@ -102,7 +103,7 @@ type BuildImageInput struct {
 // BuildImage returns when the Image Factory has built an image: a cloud that imports it
 // would not wait that long.
 func (c *Cloud) BuildImage(ctx context.Context, in BuildImageInput) error {
-	defer heartbeat(ctx, "building "+in.Image.Name)()
+	defer attempt.Heartbeat(ctx, "building "+in.Image.Name)()
 	return c.Factory.BuildImage(ctx, in.Image.URL)
 }
 
@@ -120,7 +121,7 @@ func (c *Cloud) WaitImage(ctx context.Context, in WaitImageInput) (cloud.Image, 
 	if err != nil {
 		return now, err
 	}
-	err = poll(ctx, "wait for image import", caps.Poll, untilVisible(caps, func(ctx context.Context) (bool, string, error) {
+	err = attempt.Poll(ctx, "wait for image import", caps.Poll, untilVisible(caps, func(ctx context.Context) (bool, string, error) {
 		i, err := im.GetImage(ctx, in.ID)
 		if err != nil {
 			return false, "", err
@@ -148,7 +149,7 @@ func (c *Cloud) ReleaseImage(ctx context.Context, in ReleaseImageInput) error {
 	if err != nil {
 		return err
 	}
-	return poll(ctx, "release image "+in.Image.Name, caps.Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, "release image "+in.Image.Name, caps.Poll, func(ctx context.Context) (bool, string, error) {
 		done, err := im.ReleaseImage(ctx, in.Image, in.User)
 		return done, "is being released", err
 	})

@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -7,9 +7,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // namingFactory returns images with names made of their properties.
@@ -58,7 +60,7 @@ func mixed() cluster.Spec {
 // Groups with another architecture or other extensions get images of their own. Groups with an
 // existing image do not.
 func TestImagesOfGroupsThatDiffer(t *testing.T) {
-	got, err := resolveVersions(t.Context(), namingFactory{}, mixed(), cloud.Capabilities{}, mixedFlavors)
+	got, err := activities.ResolveVersions(t.Context(), namingFactory{}, mixed(), cloud.Capabilities{}, mixedFlavors)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +75,7 @@ func TestImagesOfGroupsThatDiffer(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	_, err = resolveVersions(t.Context(), namingFactory{refuses: "nvidia"}, mixed(), cloud.Capabilities{}, mixedFlavors)
+	_, err = activities.ResolveVersions(t.Context(), namingFactory{refuses: "nvidia"}, mixed(), cloud.Capabilities{}, mixedFlavors)
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "spec.nodeGroups[2]") {
 		t.Errorf("an extension that there is not: %v", err)
 	}
@@ -82,7 +84,7 @@ func TestImagesOfGroupsThatDiffer(t *testing.T) {
 // An upgrade keeps the ids of images that the cluster still uses, and records the others as former
 // ones.
 func TestRetireImagesOfGroups(t *testing.T) {
-	was, err := resolveVersions(t.Context(), namingFactory{}, mixed(), cloud.Capabilities{}, mixedFlavors)
+	was, err := activities.ResolveVersions(t.Context(), namingFactory{}, mixed(), cloud.Capabilities{}, mixedFlavors)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,24 +93,24 @@ func TestRetireImagesOfGroups(t *testing.T) {
 	}
 	spec := mixed()
 	spec.NodeGroups[2].Extensions = append(spec.NodeGroups[2].Extensions, "siderolabs/zfs")
-	if sameImages(mixed(), spec) || !sameImages(spec, spec) {
+	if activities.SameImages(mixed(), spec) || !activities.SameImages(spec, spec) {
 		t.Error("another extension of a group is a change of images, and only that")
 	}
-	now, err := resolveVersions(t.Context(), namingFactory{}, spec, cloud.Capabilities{}, mixedFlavors)
+	now, err := activities.ResolveVersions(t.Context(), namingFactory{}, spec, cloud.Capabilities{}, mixedFlavors)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rec := cluster.Record{Pinned: now}
-	noteFormer(&rec, was)
+	activities.NoteFormer(&rec, was)
 	if len(rec.Former) != 1 || !strings.Contains(rec.Former[0].Image, "nvidia") || strings.Contains(rec.Former[0].Image, "zfs") {
 		t.Errorf("retired: %+v", rec.Former)
 	}
 	rec.Pinned = was
-	noteFormer(&rec, now)
+	activities.NoteFormer(&rec, now)
 	if len(rec.Former) != 1 || !strings.Contains(rec.Former[0].Image, "zfs") {
 		t.Errorf("retired after going back: %+v", rec.Former)
 	}
-	if idOf(was, "ucode/arm64") != "id of ucode/arm64" || idOf(was, "other") != "" {
+	if activities.IDOf(was, "ucode/arm64") != "id of ucode/arm64" || activities.IDOf(was, "other") != "" {
 		t.Error("ids of images are mixed up")
 	}
 }
@@ -140,7 +142,7 @@ func TestChecksOfMixedGroups(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			spec := mixed()
 			tc.edit(&spec)
-			got := unknownFlavors(spec, mixedFlavors).Error()
+			got := activities.UnknownFlavors(spec, mixedFlavors).Error()
 			if (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}
@@ -154,7 +156,7 @@ func TestZonesOfTheInfrastructure(t *testing.T) {
 	spec.ControlPlane.Zones = []string{"c", "a"}
 	spec.NodeGroups[0].Alternatives = []cluster.Alternative{{Zone: "d"}, {Flavor: "x86"}}
 	spec.NodeGroups[1].Zone = "b"
-	if diff := cmp.Diff([]string{"a", "b", "c", "d"}, InfrastructureSpec(testRef, spec).Zones); diff != "" {
+	if diff := cmp.Diff([]string{"a", "b", "c", "d"}, activities.InfrastructureSpec(fixture.Ref, spec).Zones); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

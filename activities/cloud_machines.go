@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -18,16 +20,10 @@ type Cloud struct {
 	Store   Store
 	Configs MachineConfigs
 	Factory Factory
-	Timing  Timing
+	Timing  wire.Timing
 	Secrets secrets.Resolver
 	// Releases is needed for offers only.
 	Releases Releases
-}
-
-// UserData names user data in the store, for machines whose config Ichor does not render.
-type UserData struct {
-	Ref    string `json:"ref"`
-	SHA256 string `json:"sha256"`
 }
 
 // EnsureMachineInput describes a machine. The workflow sets Create only when no earlier
@@ -38,7 +34,7 @@ type EnsureMachineInput struct {
 	Machine cloud.MachineSpec `json:"machine"`
 	Create  bool              `json:"create"`
 	// UserData replaces the rendered config.
-	UserData *UserData `json:"userData,omitempty"`
+	UserData *wire.UserData `json:"userData,omitempty"`
 }
 
 // EnsureMachineResult is the machine that was found or created.
@@ -57,7 +53,7 @@ func (c *Cloud) EnsureMachine(ctx context.Context, in EnsureMachineInput) (Ensur
 	if err != nil {
 		return out, err
 	}
-	defer heartbeat(ctx, "ensuring machine "+in.Machine.Name)()
+	defer attempt.Heartbeat(ctx, "ensuring machine "+in.Machine.Name)()
 	begun := time.Now()
 	req := cloud.EnsureMachineRequest{Spec: in.Machine, Create: in.Create}
 	if in.Create {
@@ -96,7 +92,7 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 		req.UserData, err = c.Store.Body(ctx, owner, u.Ref, u.SHA256)
 		return req, err
 	}
-	rec, bundle, err := open(ctx, c.Store, owner)
+	rec, bundle, err := OpenCluster(ctx, c.Store, owner)
 	if err != nil {
 		return req, err
 	}
@@ -108,7 +104,7 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 	}
 	caps := p.Capabilities()
 	req.Spec.Private = rec.Spec.Network.PrivateNodes
-	req.UserData, req.Spec.UserDataSHA256, err = newRenderer(c.Store, c.Configs, rec, bundle).render(ctx, UserDataRequest{
+	req.UserData, req.Spec.UserDataSHA256, err = NewRenderer(c.Store, c.Configs, rec, bundle).render(ctx, UserDataRequest{
 		Role: m.Role, Group: m.Owner.Group, Machine: m.Name, First: caps.UserDataFirst, Gzip: caps.UserDataGzip,
 		Components: plan.NewMachineVersions(rec, m.Role),
 	})
@@ -157,7 +153,7 @@ type ListMachinesInput struct {
 
 // ListMachines returns all machines of the owner; the list is complete.
 func (c *Cloud) ListMachines(ctx context.Context, in ListMachinesInput) ([]cloud.Machine, error) {
-	defer heartbeat(ctx, "listing machines")()
+	defer attempt.Heartbeat(ctx, "listing machines")()
 	p, _, err := c.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
 		return nil, err
@@ -184,10 +180,10 @@ func (c *Cloud) DeleteMachine(ctx context.Context, in DeleteMachineInput) error 
 		return err
 	}
 	seen := false
-	return poll(ctx, "delete machine "+in.Ref.ID, p.Capabilities().Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, "delete machine "+in.Ref.ID, p.Capabilities().Poll, func(ctx context.Context) (bool, string, error) {
 		gone, err := p.DeleteMachine(ctx, in.Ref)
 		if err == nil && gone && !seen {
-			err = accounts{store: c.Store, known: in.Account}.prove(ctx, in.Ref.Owner.Cluster, p, account)
+			err = Accounts{Store: c.Store, Known: in.Account}.Prove(ctx, in.Ref.Owner.Cluster, p, account)
 		}
 		seen = seen || err == nil && !gone
 		return gone, "machine is being deleted", err

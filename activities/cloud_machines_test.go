@@ -1,67 +1,71 @@
-package activities
+package activities_test
 
 import (
 	"context"
 	"testing"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // imageFixture is a fixture whose cloud imports images.
 type imageFixture struct {
-	*groupFixture
+	*fixture.Group
 	cloud.Images
 	images []cloud.Image
 }
 
 func (s imageFixture) ListImages(_ context.Context, user cloud.Owner) ([]cloud.Image, error) {
-	if user.Cluster != testRef {
+	if user.Cluster != fixture.Ref {
 		return nil, nil
 	}
 	return s.images, nil
 }
 
 func (s imageFixture) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
-	return s, s.account, nil
+	return s, s.Account, nil
 }
 
 // A config contains secrets, so only machines with the record's groups, account and images get one.
 func TestConfigsOfTheRecordOnly(t *testing.T) {
 	for name, tc := range map[string]struct {
-		change func(*EnsureMachineInput)
+		change func(*activities.EnsureMachineInput)
 		want   fault.Kind
 	}{
-		"as recorded":               {func(*EnsureMachineInput) {}, ""},
-		"an image of the group":     {func(in *EnsureMachineInput) { in.Machine.Owner.Group, in.Machine.ImageID = "own", "image-own" }, ""},
-		"a former image":            {func(in *EnsureMachineInput) { in.Machine.ImageID = "image-former" }, ""},
-		"another group's image":     {func(in *EnsureMachineInput) { in.Machine.ImageID = "image-own" }, fault.Unsafe},
-		"an image marked by others": {func(in *EnsureMachineInput) { in.Machine.ImageID = "image-strange" }, fault.Unsafe},
-		"an unknown image":          {func(in *EnsureMachineInput) { in.Machine.ImageID = "image-x" }, fault.Unsafe},
-		"another cloud":             {func(in *EnsureMachineInput) { in.Cloud.Provider = "other" }, fault.Unsafe},
-		"another account":           {func(in *EnsureMachineInput) { in.Cloud.Credentials = "env:MINE" }, fault.Unsafe},
-		"an unknown group":          {func(in *EnsureMachineInput) { in.Machine.Owner.Group = "mine" }, fault.Unsafe},
-		"the role of a control plane": {func(in *EnsureMachineInput) {
+		"as recorded": {func(*activities.EnsureMachineInput) {}, ""},
+		"an image of the group": {func(in *activities.EnsureMachineInput) {
+			in.Machine.Owner.Group, in.Machine.ImageID = "own", "image-own"
+		}, ""},
+		"a former image":            {func(in *activities.EnsureMachineInput) { in.Machine.ImageID = "image-former" }, ""},
+		"another group's image":     {func(in *activities.EnsureMachineInput) { in.Machine.ImageID = "image-own" }, fault.Unsafe},
+		"an image marked by others": {func(in *activities.EnsureMachineInput) { in.Machine.ImageID = "image-strange" }, fault.Unsafe},
+		"an unknown image":          {func(in *activities.EnsureMachineInput) { in.Machine.ImageID = "image-x" }, fault.Unsafe},
+		"another cloud":             {func(in *activities.EnsureMachineInput) { in.Cloud.Provider = "other" }, fault.Unsafe},
+		"another account":           {func(in *activities.EnsureMachineInput) { in.Cloud.Credentials = "env:MINE" }, fault.Unsafe},
+		"an unknown group":          {func(in *activities.EnsureMachineInput) { in.Machine.Owner.Group = "mine" }, fault.Unsafe},
+		"the role of a control plane": {func(in *activities.EnsureMachineInput) {
 			in.Machine.Role = cluster.RoleControlPlane
 		}, fault.Unsafe},
-		"another cluster of the name": {func(in *EnsureMachineInput) { in.Machine.Owner.Cluster.UID = "u0" }, fault.Conflict},
+		"another cluster of the name": {func(in *activities.EnsureMachineInput) { in.Machine.Owner.Cluster.UID = "u0" }, fault.Conflict},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := &groupFixture{}
-			c := s.cloud()
-			c.Clouds = imageFixture{groupFixture: s, images: []cloud.Image{{ID: "image-former", Name: "former-z1"}, {ID: "image-strange", Name: "strange-z1"}}}
-			in := EnsureMachineInput{Cloud: testCloud, Create: true, Machine: cloud.MachineSpec{
-				ID: "a", Name: "demo-worker-a", Owner: testOwner, Role: cluster.RoleWorker, ImageID: "image-now",
+			s := &fixture.Group{}
+			c := s.Cloud()
+			c.Clouds = imageFixture{Group: s, images: []cloud.Image{{ID: "image-former", Name: "former-z1"}, {ID: "image-strange", Name: "strange-z1"}}}
+			in := activities.EnsureMachineInput{Cloud: fixture.Cloud, Create: true, Machine: cloud.MachineSpec{
+				ID: "a", Name: "demo-worker-a", Owner: fixture.Owner, Role: cluster.RoleWorker, ImageID: "image-now",
 			}}
 			tc.change(&in)
-			err := s.run(t, func(ctx context.Context) error {
+			err := s.Run(t, func(ctx context.Context) error {
 				_, err := c.EnsureMachine(ctx, in)
 				return err
 			})
-			wantType(t, err, tc.want)
-			if refused := tc.want != ""; refused != (len(s.created) == 0) || refused != (len(s.rendered) == 0) {
-				t.Errorf("%d machines, %d configs", len(s.created), len(s.rendered))
+			fixture.WantType(t, err, tc.want)
+			if refused := tc.want != ""; refused != (len(s.Created) == 0) || refused != (len(s.Rendered) == 0) {
+				t.Errorf("%d machines, %d configs", len(s.Created), len(s.Rendered))
 			}
 		})
 	}
@@ -70,14 +74,14 @@ func TestConfigsOfTheRecordOnly(t *testing.T) {
 // A group gets new credentials after they were recorded. Until then the former ones of the same account serve.
 func TestFormerCredentialsServe(t *testing.T) {
 	for account, want := range map[string]fault.Kind{"the cluster's": "", "another": fault.Unsafe} {
-		s := &groupFixture{account: account, accounts: []string{"the cluster's"}}
-		c := s.cloud()
-		c.Clouds = imageFixture{groupFixture: s}
-		in := EnsureMachineInput{Cloud: testCloud, Create: true, Machine: cloud.MachineSpec{
-			ID: "a", Name: "demo-worker-a", Owner: testOwner, Role: cluster.RoleWorker, ImageID: "image-now",
+		s := &fixture.Group{Account: account, Accounts: []string{"the cluster's"}}
+		c := s.Cloud()
+		c.Clouds = imageFixture{Group: s}
+		in := activities.EnsureMachineInput{Cloud: fixture.Cloud, Create: true, Machine: cloud.MachineSpec{
+			ID: "a", Name: "demo-worker-a", Owner: fixture.Owner, Role: cluster.RoleWorker, ImageID: "image-now",
 		}}
 		in.Cloud.Credentials = "env:FORMER"
-		wantType(t, s.run(t, func(ctx context.Context) error {
+		fixture.WantType(t, s.Run(t, func(ctx context.Context) error {
 			_, err := c.EnsureMachine(ctx, in)
 			return err
 		}), want)

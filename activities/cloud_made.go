@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -25,7 +26,7 @@ type DeleteMadeResult struct {
 func (c *Cloud) DeleteMade(ctx context.Context, in MadeInput) (DeleteMadeResult, error) {
 	var out DeleteMadeResult
 	deleted := map[string]bool{}
-	err := poll(ctx, "delete load balancers and volumes", c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	err := attempt.Poll(ctx, "delete load balancers and volumes", c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		rec, p, err := openDeleted(ctx, c.Store, c.Clouds, in.Ref)
 		if err != nil {
 			return false, "", err
@@ -70,7 +71,7 @@ func (c *Cloud) DeleteMade(ctx context.Context, in MadeInput) (DeleteMadeResult,
 // deleteEach makes one attempt for each resource, and names the first of them with what the cloud has answered.
 func deleteEach(ctx context.Context, cleaner cloud.Cleaner, ref cluster.Ref, all []cluster.MadeResource) (string, error) {
 	saw := make([]string, len(all))
-	err := each(all, func(i int, r cluster.MadeResource) error {
+	err := attempt.Each(all, func(i int, r cluster.MadeResource) error {
 		saw[i] = r.String() + " is being deleted"
 		err := cleaner.DeleteMade(ctx, cloud.Owner{Cluster: ref}, r)
 		if fault.Is(err, fault.Conflict) { // something still uses it

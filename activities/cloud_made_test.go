@@ -1,22 +1,24 @@
-package activities
+package activities_test
 
 import (
 	"context"
 	"testing"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // A recovered cluster has the uid and the volumes of the deleted one. An old attempt must not reach them.
 func TestMadeOfALivingClusterStays(t *testing.T) {
 	for _, phase := range []cluster.Phase{cluster.PhaseCreating, cluster.PhaseReady, cluster.PhaseFailed} {
-		s := newFixture()
-		s.rec.Phase = phase
-		c := &Cloud{Store: fixtureStore{clusterFixture: s}}
-		wantType(t, do(t, func(ctx context.Context, in MadeInput) error {
+		s := fixture.New()
+		s.Rec.Phase = phase
+		c := &activities.Cloud{Store: fixture.Store{Cluster: s}}
+		fixture.WantType(t, fixture.Do(t, func(ctx context.Context, in activities.MadeInput) error {
 			_, err := c.DeleteMade(ctx, in)
 			return err
-		}, MadeInput{Ref: testRef, Volumes: true}), fault.Unsafe)
+		}, activities.MadeInput{Ref: fixture.Ref, Volumes: true}), fault.Unsafe)
 	}
 }

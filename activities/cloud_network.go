@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // PlanNetworkChangeInput is a cluster and its next spec.
@@ -30,18 +32,18 @@ type PlanNetworkChangeResult struct {
 // recorded before they are opened, so that a later run can close them if the spec never
 // becomes the cluster's. Safe to repeat. A cloud without infrastructure has no steps.
 func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput) (PlanNetworkChangeResult, error) {
-	defer heartbeat(ctx, "planning the network")()
+	defer attempt.Heartbeat(ctx, "planning the network")()
 	var out PlanNetworkChangeResult
 	p, _, err := c.Clouds.Open(ctx, in.Spec.Cloud)
 	if err != nil {
 		return out, err
 	}
-	out.Record, err = swapRecord(ctx, c.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	out.Record, err = SwapRecord(ctx, c.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if in.Close {
 			return false, nil
 		}
-		open := except(in.Spec.Network.AdminCIDRs, rec.Spec.Network.AdminCIDRs)
-		all := sorted(slices.Concat(rec.FormerAdmins, open))
+		open := plan.Except(in.Spec.Network.AdminCIDRs, rec.Spec.Network.AdminCIDRs)
+		all := plan.SortedSet(slices.Concat(rec.FormerAdmins, open))
 		changed := !slices.Equal(all, rec.FormerAdmins)
 		rec.FormerAdmins = all
 		return changed, nil
@@ -56,9 +58,9 @@ func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput
 	rec := out.Record
 	want := InfrastructureSpec(in.Ref, in.Spec)
 	if in.Close {
-		want.FormerCIDRs = except(rec.FormerAdmins, in.Spec.Network.AdminCIDRs)
+		want.FormerCIDRs = plan.Except(rec.FormerAdmins, in.Spec.Network.AdminCIDRs)
 	} else {
-		want.AllowedCIDRs = sorted(slices.Concat(want.AllowedCIDRs, rec.Spec.Network.AdminCIDRs, rec.FormerAdmins))
+		want.AllowedCIDRs = plan.SortedSet(slices.Concat(want.AllowedCIDRs, rec.Spec.Network.AdminCIDRs, rec.FormerAdmins))
 	}
 	// Without allowed ranges here, every rule that admits administrators differs.
 	had := InfrastructureSpec(in.Ref, rec.Spec)

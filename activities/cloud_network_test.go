@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -8,34 +8,37 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // A group that a spec lacks is deleted only with consent; a plan needs no consent.
 func TestResolveGroupsThatComeAndGo(t *testing.T) {
-	s := newFixture()
-	spec := s.rec.Spec
+	s := fixture.New()
+	spec := s.Rec.Spec
 	spec.NodeGroups = []cluster.NodeGroup{{Name: "db", Flavor: "small", Min: 1, Max: 2, Extensions: []string{"siderolabs/b", "siderolabs/c"}}}
-	in := ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{Spec: &spec}}
-	_, err := act(t, s.upgrades().ResolveUpgrade, in)
-	wantType(t, err, fault.Invalid, `group "worker" is missing`, "removeGroups", "--yes")
+	in := activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &spec}}
+	_, err := fixture.Act(t, s.Activities().ResolveUpgrade, in)
+	fixture.WantType(t, err, fault.Invalid, `group "worker" is missing`, "removeGroups", "--yes")
 
 	in.PlanOnly = true
-	_, err = act(t, s.upgrades().ResolveUpgrade, in)
-	wantType(t, err, "")
+	_, err = fixture.Act(t, s.Activities().ResolveUpgrade, in)
+	fixture.WantType(t, err, "")
 	in.PlanOnly, in.Change.RemoveGroups = false, []string{"worker", "unknown"}
-	out, err := act(t, s.upgrades().ResolveUpgrade, in)
-	wantType(t, err, "")
+	out, err := fixture.Act(t, s.Activities().ResolveUpgrade, in)
+	fixture.WantType(t, err, "")
 	if out.ConfigChanged {
 		t.Error("nodes that exist would get another config")
 	}
-	want := s.rec.Pinned.WithVariant("db", cluster.Pinned{
-		Schematic: schematicB, Image: "b-v1.13.5", ImageURL: "https://factory/bv1.13.5",
-		InstallerImage: "factory/fake-installer/" + schematicB + ":v1.13.5",
+	want := s.Rec.Pinned.WithVariant("db", cluster.Pinned{
+		Schematic: fixture.SchematicB, Image: "b-v1.13.5", ImageURL: "https://factory/bv1.13.5",
+		InstallerImage: "factory/fake-installer/" + fixture.SchematicB + ":v1.13.5",
 	})
-	if diff := cmp.Diff(want.ForGroup("db").Image, out.Pinned.ForGroup("db").Image); diff != "" || out.Pinned.Image != s.rec.Pinned.Image ||
+	if diff := cmp.Diff(want.ForGroup("db").Image, out.Pinned.ForGroup("db").Image); diff != "" || out.Pinned.Image != s.Rec.Pinned.Image ||
 		out.Pinned.ImageID != "img-1" {
 		t.Errorf("frozen %+v", out.Pinned)
 	}
@@ -43,25 +46,25 @@ func TestResolveGroupsThatComeAndGo(t *testing.T) {
 
 // Other administrators change the firewall of every node, and with it the base configs.
 func TestStagesChangeAdministrators(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	spec := s.rec.Spec
+	s := fixture.New()
+	u := s.Activities()
+	spec := s.Rec.Spec
 	spec.Network.AdminCIDRs = []string{"203.0.113.0/24"}
-	stage, err := act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", schematicA, "v1.35.1"))
-	wantType(t, err, "")
+	stage, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+	fixture.WantType(t, err, "")
 	for i, b := range stage.Pinned.BaseConfig {
-		if b.Ref == s.rec.Pinned.BaseConfig[i].Ref {
+		if b.Ref == s.Rec.Pinned.BaseConfig[i].Ref {
 			t.Errorf("the base config of %s stays", b.Role)
 		}
 	}
 	spec.Network.AdminCIDRs = []string{"203.0.113.0/25"}
-	other, err := act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", schematicA, "v1.35.1"))
-	wantType(t, err, "")
+	other, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+	fixture.WantType(t, err, "")
 	if other.Pinned.BaseConfig[0].Ref == stage.Pinned.BaseConfig[0].Ref {
 		t.Error("two ranges have one base config")
 	}
-	rec, err := act(t, u.CommitLeg, CommitStageInput{Ref: testRef, Spec: stage.Spec, SpecDigest: stage.SpecDigest, Pinned: stage.Pinned})
-	wantType(t, err, "")
+	rec, err := fixture.Act(t, u.CommitLeg, activities.CommitStageInput{Ref: fixture.Ref, Spec: stage.Spec, SpecDigest: stage.SpecDigest, Pinned: stage.Pinned})
+	fixture.WantType(t, err, "")
 	if diff := cmp.Diff([]string{"192.0.2.0/24"}, rec.FormerAdmins); diff != "" {
 		t.Errorf("former administrators (-want +got):\n%s", diff)
 	}
@@ -78,17 +81,17 @@ func TestAdministratorsKeepTheWorker(t *testing.T) {
 		"it never was there": {[]string{"192.0.2.0/24"}, []string{"203.0.113.0/24"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newFixture()
-			s.rec.ControlPlanes = []cluster.NodeAddress{planes[0].Node}
-			s.rec.Spec.Network.AdminCIDRs = tc.was
-			spec := s.rec.Spec
+			s := fixture.New()
+			s.Rec.ControlPlanes = []cluster.NodeAddress{fixture.Planes[0].Node}
+			s.Rec.Spec.Network.AdminCIDRs = tc.was
+			spec := s.Rec.Spec
 			spec.Network.AdminCIDRs = tc.want
-			_, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{Spec: &spec}})
+			_, err := fixture.Act(t, s.Activities().ResolveUpgrade, activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &spec}})
 			if !tc.refused {
-				wantType(t, err, "")
+				fixture.WantType(t, err, "")
 				return
 			}
-			wantType(t, err, fault.Invalid, "spec.network.adminCIDRs: this worker connects to nodes from 198.51.100.7")
+			fixture.WantType(t, err, fault.Invalid, "spec.network.adminCIDRs: this worker connects to nodes from 198.51.100.7")
 		})
 	}
 }
@@ -114,16 +117,16 @@ func (planner) Open(context.Context, cluster.Cloud) (cloud.Provider, string, err
 }
 
 func TestPlanNetworkChange(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
+	s := fixture.New()
+	u := s.Activities()
 	u.Cloud.Clouds = planner{}
-	spec := s.rec.Spec
+	spec := s.Rec.Spec
 	spec.Network.AdminCIDRs = []string{"203.0.113.0/24"}
 	spec.NodeGroups = append(slices.Clone(spec.NodeGroups), cluster.NodeGroup{Name: "far", Flavor: "small", Zone: "z2", Max: 1})
 	steps := func(closes bool) []string {
 		t.Helper()
-		out, err := act(t, u.PlanNetworkChange, PlanNetworkChangeInput{Ref: testRef, Spec: spec, Close: closes})
-		wantType(t, err, "")
+		out, err := fixture.Act(t, u.PlanNetworkChange, activities.PlanNetworkChangeInput{Ref: fixture.Ref, Spec: spec, Close: closes})
+		fixture.WantType(t, err, "")
 		var got []string
 		for _, s := range out.Steps {
 			got = append(got, strings.TrimSpace(s.Kind+" "+s.Key))
@@ -138,66 +141,66 @@ func TestPlanNetworkChange(t *testing.T) {
 		t.Errorf("to open (-want +got):\n%s", diff)
 	}
 	// The ranges are recorded once, in case the upgrade is given up here.
-	rev := s.rev
-	if diff := cmp.Diff(open, steps(false)); diff != "" || s.rev != rev || !slices.Equal(s.rec.FormerAdmins, []string{"203.0.113.0/24"}) {
-		t.Errorf("again it writes %v:\n%s", s.rec.FormerAdmins, diff)
+	rev := s.Rev
+	if diff := cmp.Diff(open, steps(false)); diff != "" || s.Rev != rev || !slices.Equal(s.Rec.FormerAdmins, []string{"203.0.113.0/24"}) {
+		t.Errorf("again it writes %v:\n%s", s.Rec.FormerAdmins, diff)
 	}
-	stage, err := act(t, s.upgrades().FreezeLeg, pinTo(s, spec, "v1.13.5", schematicA, "v1.35.1"))
-	wantType(t, err, "")
-	_, err = act(t, u.CommitLeg, CommitStageInput{Ref: testRef, Spec: stage.Spec, SpecDigest: stage.SpecDigest, Pinned: stage.Pinned})
-	wantType(t, err, "")
+	stage, err := fixture.Act(t, s.Activities().FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+	fixture.WantType(t, err, "")
+	_, err = fixture.Act(t, u.CommitLeg, activities.CommitStageInput{Ref: fixture.Ref, Spec: stage.Spec, SpecDigest: stage.SpecDigest, Pinned: stage.Pinned})
+	fixture.WantType(t, err, "")
 	if diff := cmp.Diff([]string{"listener", "allowed=203.0.113.0/24", "former=192.0.2.0/24"}, steps(true)); diff != "" {
 		t.Errorf("to close (-want +got):\n%s", diff)
 	}
 }
 
 func TestSettleRecord(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	s.rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
-	s.rec.FormerAdmins = []string{"192.0.2.0/28", "203.0.113.0/24"}
-	in := SettleRecordInput{Ref: testRef, Groups: []string{"old"}, Admins: []string{"203.0.113.0/24"}}
+	s := fixture.New()
+	u := s.Activities()
+	s.Rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
+	s.Rec.FormerAdmins = []string{"192.0.2.0/28", "203.0.113.0/24"}
+	in := activities.SettleRecordInput{Ref: fixture.Ref, Groups: []string{"old"}, Admins: []string{"203.0.113.0/24"}}
 	for range 2 {
-		rec, err := act(t, u.SettleRecord, in)
-		wantType(t, err, "")
-		if len(rec.GroupWorkflows) != 2 || !slices.Equal(rec.FormerAdmins, []string{"192.0.2.0/28"}) || s.rev != 8 {
-			t.Errorf("revision %d: %+v", s.rev, rec)
+		rec, err := fixture.Act(t, u.SettleRecord, in)
+		fixture.WantType(t, err, "")
+		if len(rec.GroupWorkflows) != 2 || !slices.Equal(rec.FormerAdmins, []string{"192.0.2.0/28"}) || s.Rev != 8 {
+			t.Errorf("revision %d: %+v", s.Rev, rec)
 		}
 	}
-	_, err := act(t, u.SettleRecord, SettleRecordInput{Ref: testRef, Groups: []string{"worker"}})
-	wantType(t, err, fault.Conflict, "the record's spec has it")
+	_, err := fixture.Act(t, u.SettleRecord, activities.SettleRecordInput{Ref: fixture.Ref, Groups: []string{"worker"}})
+	fixture.WantType(t, err, fault.Conflict, "the record's spec has it")
 }
 
 // Address ranges are recorded and removed once, whenever the worker is killed.
 func TestRecordOfSettingsAtEveryMoment(t *testing.T) {
-	everyMoment(t, newFixture, func(ctx context.Context, s *clusterFixture) error {
-		u := s.upgrades()
+	fixture.EveryMoment(t, fixture.New, func(ctx context.Context, s *fixture.Cluster) error {
+		u := s.Activities()
 		u.Cloud.Clouds = planner{}
-		spec := s.rec.Spec
+		spec := s.Rec.Spec
 		spec.Network.AdminCIDRs = []string{"203.0.113.0/24"}
-		out, err := u.PlanNetworkChange(ctx, PlanNetworkChangeInput{Ref: testRef, Spec: spec})
+		out, err := u.PlanNetworkChange(ctx, activities.PlanNetworkChangeInput{Ref: fixture.Ref, Spec: spec})
 		if err == nil && len(out.Steps) != 1 {
 			err = fault.New(fault.Internal, "plan", "%v", out.Steps)
 		}
 		return err
-	}, func(t *testing.T, s *clusterFixture) {
+	}, func(t *testing.T, s *fixture.Cluster) {
 		t.Helper()
-		if !slices.Equal(s.rec.FormerAdmins, []string{"203.0.113.0/24"}) {
-			t.Errorf("noted are %v", s.rec.FormerAdmins)
+		if !slices.Equal(s.Rec.FormerAdmins, []string{"203.0.113.0/24"}) {
+			t.Errorf("noted are %v", s.Rec.FormerAdmins)
 		}
 	})
-	everyMoment(t, func() *clusterFixture {
-		s := newFixture()
-		s.rec.GroupWorkflows = []string{cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
-		s.rec.FormerAdmins = []string{"203.0.113.0/24"}
+	fixture.EveryMoment(t, func() *fixture.Cluster {
+		s := fixture.New()
+		s.Rec.GroupWorkflows = []string{cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
+		s.Rec.FormerAdmins = []string{"203.0.113.0/24"}
 		return s
-	}, func(ctx context.Context, s *clusterFixture) error {
-		_, err := s.upgrades().SettleRecord(ctx, SettleRecordInput{Ref: testRef, Groups: []string{"old"}, Admins: []string{"203.0.113.0/24"}})
+	}, func(ctx context.Context, s *fixture.Cluster) error {
+		_, err := s.Activities().SettleRecord(ctx, activities.SettleRecordInput{Ref: fixture.Ref, Groups: []string{"old"}, Admins: []string{"203.0.113.0/24"}})
 		return err
-	}, func(t *testing.T, s *clusterFixture) {
+	}, func(t *testing.T, s *fixture.Cluster) {
 		t.Helper()
-		if !slices.Equal(s.rec.GroupWorkflows, []string{cluster.GroupID("demo", "worker")}) || len(s.rec.FormerAdmins) != 0 {
-			t.Errorf("left are %v and %v", s.rec.GroupWorkflows, s.rec.FormerAdmins)
+		if !slices.Equal(s.Rec.GroupWorkflows, []string{cluster.GroupID("demo", "worker")}) || len(s.Rec.FormerAdmins) != 0 {
+			t.Errorf("left are %v and %v", s.Rec.GroupWorkflows, s.Rec.FormerAdmins)
 		}
 	})
 }

@@ -4,35 +4,18 @@ import (
 	"context"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 )
 
-// Offer is what an account and the Image Factory offer for a new cluster.
-type Offer struct {
-	Flavors  []cloud.Flavor    `json:"flavors"`
-	Versions plan.VersionRules `json:"versions"`
-	// Priced says that the cloud has a price list.
-	Priced bool `json:"priced,omitempty"`
-	// NoRole says that machines need a role in this cloud, and that the worker's settings name none that exists.
-	NoRole bool `json:"noRole,omitempty"`
-}
-
-// Prices are list prices. They are empty for a cloud whose API has none.
-type Prices struct {
-	Flavors map[string]cloud.Price `json:"flavors,omitempty"`
-	// Error is why the price list could not be read to the end.
-	Error string `json:"error,omitempty"`
-}
-
 // offerOf returns the offer of an account with these flavors. Errors are those of the Image Factory.
-func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, releases Releases) (*Offer, error) {
+func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, releases Releases) (*wire.Offer, error) {
 	rules, err := releases.Rules(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := &Offer{Flavors: flavors, Versions: rules}
+	out := &wire.Offer{Flavors: flavors, Versions: rules}
 	_, out.Priced = p.(cloud.Priced)
 	if r, ok := p.(cloud.Roles); ok {
 		ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
@@ -46,16 +29,16 @@ func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, rele
 // optionalTimeout limits requests for what an offer can do without. A worker in a private network may not reach these services at all.
 const optionalTimeout = 15 * time.Second
 
-func pricesOf(ctx context.Context, p cloud.Provider, flavors []string) Prices {
+func pricesOf(ctx context.Context, p cloud.Provider, flavors []string) wire.Prices {
 	list, ok := p.(cloud.Priced)
 	if !ok || len(flavors) == 0 {
-		return Prices{}
+		return wire.Prices{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 	found, err := list.Prices(ctx, flavors)
 	if err != nil {
-		return Prices{Flavors: found, Error: err.Error()}
+		return wire.Prices{Flavors: found, Error: err.Error()}
 	}
-	return Prices{Flavors: found}
+	return wire.Prices{Flavors: found}
 }

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -23,13 +26,13 @@ type ResolveCloudResult struct {
 	Capabilities cloud.Capabilities `json:"capabilities"`
 	// Steps are the infrastructure resources in the order of creation.
 	Steps  []cloud.Step `json:"steps"`
-	Timing Timing       `json:"timing"`
+	Timing wire.Timing  `json:"timing"`
 }
 
 // ResolveCloud checks credentials, flavors, zones and secrets, and plans the
 // infrastructure. It creates nothing.
 func (c *Cloud) ResolveCloud(ctx context.Context, in ResolveCloudInput) (ResolveCloudResult, error) {
-	defer heartbeat(ctx, "resolving the account")()
+	defer attempt.Heartbeat(ctx, "resolving the account")()
 	var out ResolveCloudResult
 	p, account, err := c.Clouds.Open(ctx, in.Spec.Cloud)
 	if err != nil {
@@ -43,13 +46,13 @@ func (c *Cloud) ResolveCloud(ctx context.Context, in ResolveCloudInput) (Resolve
 		return out, fault.Wrap(fault.Invalid, "check flavors", problems)
 	}
 	for i, s := range in.Spec.Secrets {
-		if _, err := c.Secrets.Resolve(ctx, refOf(s)); err != nil {
+		if _, err := c.Secrets.Resolve(ctx, RefOf(s)); err != nil {
 			return out, fault.New(fault.KindOf(err), "check secrets", "spec.secrets[%d].from: %v", i, err)
 		}
 	}
 	// A creation that has begun continues in the same account only.
-	known := accounts{store: c.Store}
-	if err := known.prove(ctx, in.Ref, p, account); err != nil {
+	known := Accounts{Store: c.Store}
+	if err := known.Prove(ctx, in.Ref, p, account); err != nil {
 		return out, err
 	}
 	if err := known.seen(ctx, in.Ref, account); err != nil {
@@ -129,7 +132,7 @@ func (c *Cloud) EnsureResource(ctx context.Context, in EnsureResourceInput) (clo
 	if err != nil {
 		return cloud.ResourceResult{}, err
 	}
-	defer heartbeat(ctx, "ensuring "+in.Step.Title)()
+	defer attempt.Heartbeat(ctx, "ensuring "+in.Step.Title)()
 	if in.Create {
 		if err := mayCreate(ctx, c.Store, in.Owner); err != nil {
 			return cloud.ResourceResult{}, err
@@ -148,7 +151,7 @@ type PlacementStepInput struct {
 
 // GetPlacementStep returns the planned server group that spreads machines over hosts.
 func (c *Cloud) GetPlacementStep(ctx context.Context, in PlacementStepInput) (cloud.Step, error) {
-	defer heartbeat(ctx, "planning")()
+	defer attempt.Heartbeat(ctx, "planning")()
 	infra, _, err := infrastructure(ctx, c.Clouds, in.Cloud)
 	if err != nil {
 		return cloud.Step{}, err
@@ -169,7 +172,7 @@ func (c *Cloud) WaitResource(ctx context.Context, in WaitResourceInput) (cloud.R
 		return in.Resource, err
 	}
 	now := in.Resource
-	err = poll(ctx, "wait for "+in.Resource.Kind+" "+in.Resource.Name, caps.Poll, untilVisible(caps, func(ctx context.Context) (bool, string, error) {
+	err = attempt.Poll(ctx, "wait for "+in.Resource.Kind+" "+in.Resource.Name, caps.Poll, untilVisible(caps, func(ctx context.Context) (bool, string, error) {
 		r, err := infra.GetResource(ctx, in.Resource)
 		if err == nil {
 			now = r
@@ -191,7 +194,7 @@ func (c *Cloud) SyncEndpoint(ctx context.Context, in SyncEndpointInput) (cloud.M
 	if err != nil {
 		return cloud.MembersStatus{}, err
 	}
-	defer heartbeat(ctx, "syncing endpoint members")()
+	defer attempt.Heartbeat(ctx, "syncing endpoint members")()
 	return infra.SyncMembers(ctx, in.SyncMembersRequest)
 }
 
@@ -203,7 +206,7 @@ type EndpointInput struct {
 
 // GetEndpointHost returns the host of the Kubernetes API.
 func (c *Cloud) GetEndpointHost(ctx context.Context, in EndpointInput) (string, error) {
-	defer heartbeat(ctx, "reading the endpoint")()
+	defer attempt.Heartbeat(ctx, "reading the endpoint")()
 	infra, _, err := infrastructure(ctx, c.Clouds, in.Cloud)
 	if err != nil {
 		return "", err
@@ -234,7 +237,7 @@ func (r ListOwnedResult) Empty() bool { return len(r.Machines)+len(r.Resources)+
 // ListOwned lists all resources of a cluster in an account; the list is complete. Errors:
 // Unauthorized when it is empty and the account may be another one than the cluster's.
 func (c *Cloud) ListOwned(ctx context.Context, in ListOwnedInput) (ListOwnedResult, error) {
-	defer heartbeat(ctx, "listing what the cluster owns")()
+	defer attempt.Heartbeat(ctx, "listing what the cluster owns")()
 	p, account, err := c.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
 		return ListOwnedResult{}, err
@@ -243,9 +246,9 @@ func (c *Cloud) ListOwned(ctx context.Context, in ListOwnedInput) (ListOwnedResu
 	if err != nil {
 		return ListOwnedResult{}, err
 	}
-	known := accounts{store: c.Store}
+	known := Accounts{Store: c.Store}
 	if out.Empty() {
-		return out, known.prove(ctx, in.Owner.Cluster, p, account)
+		return out, known.Prove(ctx, in.Owner.Cluster, p, account)
 	}
 	return out, known.seen(ctx, in.Owner.Cluster, account)
 }
@@ -266,7 +269,7 @@ func (c *Cloud) DeleteResource(ctx context.Context, in DeleteResourceInput) erro
 	if err != nil {
 		return err
 	}
-	return poll(ctx, "delete "+in.Resource.Kind+" "+in.Resource.Name, caps.Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, "delete "+in.Resource.Kind+" "+in.Resource.Name, caps.Poll, func(ctx context.Context) (bool, string, error) {
 		gone, err := infra.DeleteResource(ctx, in.Resource)
 		return gone, "is being deleted", err
 	})
@@ -280,7 +283,7 @@ type OpenAccountInput struct {
 // OpenAccount checks the credentials and returns the result of ResolveCloud without steps.
 // It does not check the spec: a cluster can be deleted whatever its spec says.
 func (c *Cloud) OpenAccount(ctx context.Context, in OpenAccountInput) (ResolveCloudResult, error) {
-	defer heartbeat(ctx, "opening the account")()
+	defer attempt.Heartbeat(ctx, "opening the account")()
 	p, account, err := c.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
 		return ResolveCloudResult{}, err
@@ -289,4 +292,24 @@ func (c *Cloud) OpenAccount(ctx context.Context, in OpenAccountInput) (ResolveCl
 		return ResolveCloudResult{}, err
 	}
 	return ResolveCloudResult{Account: account, Capabilities: p.Capabilities(), Timing: c.Timing}, nil
+}
+
+// untilVisible makes a condition wait for a resource whose id the cloud has returned. Reads
+// may lag behind writes, so NotFound is an error only after the time that proves absence.
+func untilVisible(caps cloud.Capabilities, check attempt.Condition) attempt.Condition {
+	var missing time.Time
+	return func(ctx context.Context) (bool, string, error) {
+		done, saw, err := check(ctx)
+		if !fault.Is(err, fault.NotFound) {
+			missing = time.Time{}
+			return done, saw, err
+		}
+		if missing.IsZero() {
+			missing = time.Now()
+		}
+		if time.Since(missing) >= caps.Settle+caps.AbsenceWindow {
+			return false, saw, err
+		}
+		return false, "not visible yet", nil
+	}
 }

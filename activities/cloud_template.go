@@ -11,6 +11,7 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -44,7 +45,7 @@ type GetNodeTemplateInput struct {
 // the kernel, Talos and the kubelet. It reads only. Errors: Invalid when the account has no
 // such flavor.
 func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (cluster.NodeTemplate, error) {
-	defer heartbeat(ctx, "computing the node template")()
+	defer attempt.Heartbeat(ctx, "computing the node template")()
 	var out cluster.NodeTemplate
 	p, _, err := c.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
@@ -63,22 +64,22 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 	var extensions []string
 	var own []cluster.Tag
 	if !in.Standalone {
-		r, _, err := openRenderer(ctx, c.Store, c.Configs, in.Ref, nil)
+		r, _, err := OpenRenderer(ctx, c.Store, c.Configs, in.Ref, nil)
 		if err != nil {
 			return out, err
 		}
-		data, _, err := r.config(ctx, in.Role, in.Group, cluster.MachineName(in.Ref.Name, in.Group, "template"), cluster.Components{})
+		data, _, err := r.Config(ctx, in.Role, in.Group, cluster.MachineName(in.Ref.Name, in.Group, "template"), cluster.Components{})
 		if err != nil {
 			return out, err
 		}
 		if settings, err = c.Configs.NodeSettings(data); err != nil {
 			return out, err
 		}
-		g, _ := nodeGroup(r.rec.Spec, in.Group)
-		os := r.rec.Spec.TalosOf(in.Group)
+		g, _ := nodeGroup(r.Rec.Spec, in.Group)
+		os := r.Rec.Spec.TalosOf(in.Group)
 		in.Resources, in.System, extensions = g.Amounts(), g.Image+" "+os.Schematic, os.Extensions
 		if g.Image == "" && len(extensions) > 0 {
-			own, out.Incomplete = c.extensionLabels(ctx, r.rec.Pinned.TalosVersion, extensions)
+			own, out.Incomplete = c.extensionLabels(ctx, r.Rec.Pinned.TalosVersion, extensions)
 		}
 	}
 	if l, ok := p.(cloud.AccountLabels); ok {
@@ -106,7 +107,7 @@ const extensionsTimeout = 10 * time.Second
 // extensionLabels asks the Image Factory. A group needs no factory to grow, so an error only leaves these labels out. again says
 // that another attempt may get them.
 func (c *Cloud) extensionLabels(ctx context.Context, version string, names []string) (labels []cluster.Tag, again bool) {
-	asking, cancel := within(ctx, extensionsTimeout)
+	asking, cancel := attempt.Within(ctx, extensionsTimeout)
 	defer cancel()
 	labels, err := c.Factory.ExtensionLabels(asking, version, names)
 	if err != nil {
@@ -134,7 +135,7 @@ func templateLabels(p cloud.Provider, in GetNodeTemplateInput, f cloud.Flavor, o
 	labels := map[string]string{
 		"kubernetes.io/os":            "linux",
 		"kubernetes.io/arch":          f.Arch,
-		flavorLabel:                   f.Name,
+		FlavorLabel:                   f.Name,
 		"topology.kubernetes.io/zone": in.Zone,
 	}
 	if l, ok := p.(cloud.NodeLabels); ok {
@@ -160,15 +161,15 @@ func templateLabels(p cloud.Provider, in GetNodeTemplateInput, f cloud.Flavor, o
 	return out
 }
 
-// flavorLabel is where cloud controllers write the flavor of a node.
-const flavorLabel = "node.kubernetes.io/instance-type"
+// FlavorLabel is where cloud controllers write the flavor of a node.
+const FlavorLabel = "node.kubernetes.io/instance-type"
 
 // oldLabels maps deprecated labels that nodes still get to the current ones (kubelet,
 // initialNode; cloud-provider, node controller).
 var oldLabels = map[string]string{
 	"beta.kubernetes.io/os":                    "kubernetes.io/os",
 	"beta.kubernetes.io/arch":                  "kubernetes.io/arch",
-	"beta.kubernetes.io/instance-type":         flavorLabel,
+	"beta.kubernetes.io/instance-type":         FlavorLabel,
 	"failure-domain.beta.kubernetes.io/zone":   "topology.kubernetes.io/zone",
 	"failure-domain.beta.kubernetes.io/region": "topology.kubernetes.io/region",
 }
@@ -188,7 +189,7 @@ type AdoptMachinesInput struct {
 // a group already are not changed. Safe to repeat. Errors: Invalid when the cloud does not
 // support it.
 func (c *Cloud) AdoptMachines(ctx context.Context, in AdoptMachinesInput) ([]cloud.Machine, error) {
-	defer heartbeat(ctx, "adopting machines")()
+	defer attempt.Heartbeat(ctx, "adopting machines")()
 	p, _, err := c.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
 		return nil, err

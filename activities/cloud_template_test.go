@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -7,41 +7,46 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 func TestGivenUserData(t *testing.T) {
-	s := &groupFixture{unknown: true, bodies: map[string]string{"bodies/x@sum": "prepared"}}
-	in := EnsureMachineInput{Machine: cloud.MachineSpec{ID: "a", Owner: testOwner}, Create: true, UserData: &UserData{Ref: "bodies/x", SHA256: "sum"}}
-	var out EnsureMachineResult
-	err := s.run(t, func(ctx context.Context) (err error) {
-		out, err = s.cloud().EnsureMachine(ctx, in)
+	s := &fixture.Group{Unknown: true, Bodies: map[string]string{"bodies/x@sum": "prepared"}}
+	in := activities.EnsureMachineInput{
+		Machine: cloud.MachineSpec{ID: "a", Owner: fixture.Owner}, Create: true, UserData: &wire.UserData{Ref: "bodies/x", SHA256: "sum"},
+	}
+	var out activities.EnsureMachineResult
+	err := s.Run(t, func(ctx context.Context) (err error) {
+		out, err = s.Cloud().EnsureMachine(ctx, in)
 		return err
 	})
-	wantType(t, err, "")
-	if len(s.created) != 1 || s.created[0].UserData.RevealString() != "prepared" || s.created[0].Spec.UserDataSHA256 != "sum" || out.ConfigSHA256 != "sum" ||
-		len(s.rendered) > 0 {
-		t.Errorf("created %d machines, %d configs rendered, result %+v", len(s.created), len(s.rendered), out)
+	fixture.WantType(t, err, "")
+	if len(s.Created) != 1 || s.Created[0].UserData.RevealString() != "prepared" || s.Created[0].Spec.UserDataSHA256 != "sum" || out.ConfigSHA256 != "sum" ||
+		len(s.Rendered) > 0 {
+		t.Errorf("created %d machines, %d configs rendered, result %+v", len(s.Created), len(s.Rendered), out)
 	}
 	in.UserData.SHA256 = "other"
-	err = s.run(t, func(ctx context.Context) error {
-		_, err := s.cloud().EnsureMachine(ctx, in)
+	err = s.Run(t, func(ctx context.Context) error {
+		_, err := s.Cloud().EnsureMachine(ctx, in)
 		return err
 	})
-	wantType(t, err, fault.NotFound)
-	if len(s.created) != 1 {
+	fixture.WantType(t, err, fault.NotFound)
+	if len(s.Created) != 1 {
 		t.Error("a machine was made without its user data")
 	}
 	// Files of a cluster that Ichor made are no user data.
-	in.UserData.SHA256, s.unknown = "sum", false
-	err = s.run(t, func(ctx context.Context) error {
-		_, err := s.cloud().EnsureMachine(ctx, in)
+	in.UserData.SHA256, s.Unknown = "sum", false
+	err = s.Run(t, func(ctx context.Context) error {
+		_, err := s.Cloud().EnsureMachine(ctx, in)
 		return err
 	})
-	wantType(t, err, fault.Unsafe, `Ichor made cluster "demo"`)
+	fixture.WantType(t, err, fault.Unsafe, `Ichor made cluster "demo"`)
 }
 
 func TestGetNodeTemplate(t *testing.T) {
@@ -51,24 +56,24 @@ func TestGetNodeTemplate(t *testing.T) {
 	}
 	kubelet := plan.DefaultKubelet(cluster.RoleWorker)
 	kubelet.MaxPods = 50
-	s := &groupFixture{flavors: flavors, settings: plan.NodeSettings{
+	s := &fixture.Group{Offered: flavors, Settings: plan.NodeSettings{
 		Kubelet: kubelet, Labels: []cluster.Tag{{Key: "example.com/tier", Value: "general"}, {Key: "node.kubernetes.io/flag", Value: ""}},
 		Taints: []cluster.Taint{{Key: "example.com/only", Effect: "NoSchedule"}},
 	}}
-	get := func(in GetNodeTemplateInput) (out cluster.NodeTemplate, err error) {
-		in.Ref, in.Group, in.Role, in.Zone, in.DiskGiB = testRef, "worker", cluster.RoleWorker, "lpg1", 50
-		err = s.run(t, func(ctx context.Context) (err error) {
-			out, err = s.cloud().GetNodeTemplate(ctx, in)
+	get := func(in activities.GetNodeTemplateInput) (out cluster.NodeTemplate, err error) {
+		in.Ref, in.Group, in.Role, in.Zone, in.DiskGiB = fixture.Ref, "worker", cluster.RoleWorker, "lpg1", 50
+		err = s.Run(t, func(ctx context.Context) (err error) {
+			out, err = s.Cloud().GetNodeTemplate(ctx, in)
 			return err
 		})
 		return out, err
 	}
 
-	got, err := get(GetNodeTemplateInput{Flavor: "flex-4-2"})
-	wantType(t, err, "")
+	got, err := get(activities.GetNodeTemplateInput{Flavor: "flex-4-2"})
+	fixture.WantType(t, err, "")
 	capacity, allocatable := plan.EstimateNodeResources(plan.MachineSize{VCPUs: 2, MemoryMiB: 4096, DiskGiB: 50}, kubelet)
 	want := cluster.NodeTemplate{
-		Capacity: capacity, Allocatable: allocatable, Taints: s.settings.Taints, Basis: got.Basis, Hardware: got.Hardware,
+		Capacity: capacity, Allocatable: allocatable, Taints: s.Settings.Taints, Basis: got.Basis, Hardware: got.Hardware,
 		Further: []cluster.Amount{{Name: "hugepages-1Gi"}, {Name: "hugepages-2Mi"}},
 		Labels: []cluster.Tag{
 			{Key: "beta.kubernetes.io/arch", Value: "amd64"},
@@ -86,30 +91,30 @@ func TestGetNodeTemplate(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("template (-want +got):\n%s", diff)
 	}
-	if len(s.rendered) != 1 || s.rendered[0].Group != "worker" || s.rendered[0].Role != cluster.RoleWorker {
-		t.Errorf("rendered %+v", s.rendered)
+	if len(s.Rendered) != 1 || s.Rendered[0].Group != "worker" || s.Rendered[0].Role != cluster.RoleWorker {
+		t.Errorf("rendered %+v", s.Rendered)
 	}
 
-	got, err = get(GetNodeTemplateInput{
+	got, err = get(activities.GetNodeTemplateInput{
 		Flavor: "gpu1", Standalone: true, Labels: []cluster.Tag{{Key: "pool", Value: "x"}},
 		Taints: []cluster.Taint{{Key: "gpu", Effect: "NoExecute"}},
 	})
-	wantType(t, err, "")
-	if got.Capacity.GPUs != 1 || got.Allocatable.GPUResource != "nvidia.com/gpu" || got.Capacity.Pods != 110 || len(s.rendered) != 1 {
-		t.Errorf("stand-alone: %+v, %d configs rendered", got, len(s.rendered))
+	fixture.WantType(t, err, "")
+	if got.Capacity.GPUs != 1 || got.Allocatable.GPUResource != "nvidia.com/gpu" || got.Capacity.Pods != 110 || len(s.Rendered) != 1 {
+		t.Errorf("stand-alone: %+v, %d configs rendered", got, len(s.Rendered))
 	}
 	if diff := cmp.Diff([]cluster.Taint{{Key: "gpu", Effect: "NoExecute"}}, got.Taints); diff != "" ||
 		!slices.Contains(got.Labels, cluster.Tag{Key: "pool", Value: "x"}) {
 		t.Errorf("stand-alone: labels %v, taints %v", got.Labels, got.Taints)
 	}
 
-	_, err = get(GetNodeTemplateInput{Flavor: "flex-1-1"})
-	wantType(t, err, fault.Invalid, "flex-1-1")
+	_, err = get(activities.GetNodeTemplateInput{Flavor: "flex-1-1"})
+	fixture.WantType(t, err, fault.Invalid, "flex-1-1")
 }
 
 // labellingFactory knows the version of each extension, or answers with an error.
 type labellingFactory struct {
-	Factory
+	activities.Factory
 	err error
 }
 
@@ -133,15 +138,15 @@ func TestTemplateHasTheLabelsOfExtensions(t *testing.T) {
 		"the factory refuses":         {group: "worker", answer: refused},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := &groupFixture{flavors: []cloud.Flavor{{Name: "flex"}}, talos: cluster.Talos{Extensions: []string{"gvisor"}}}
-			c := s.cloud()
+			s := &fixture.Group{Offered: []cloud.Flavor{{Name: "flex"}}, Talos: cluster.Talos{Extensions: []string{"gvisor"}}}
+			c := s.Cloud()
 			c.Factory = labellingFactory{err: tc.answer}
 			var got cluster.NodeTemplate
-			err := s.run(t, func(ctx context.Context) (err error) {
-				got, err = c.GetNodeTemplate(ctx, GetNodeTemplateInput{Ref: testRef, Group: tc.group, Role: cluster.RoleWorker, Flavor: "flex"})
+			err := s.Run(t, func(ctx context.Context) (err error) {
+				got, err = c.GetNodeTemplate(ctx, activities.GetNodeTemplateInput{Ref: fixture.Ref, Group: tc.group, Role: cluster.RoleWorker, Flavor: "flex"})
 				return err
 			})
-			wantType(t, err, "")
+			fixture.WantType(t, err, "")
 			if has := slices.Contains(got.Labels, cluster.Tag{Key: "gvisor", Value: "1"}); has != tc.has || got.Incomplete != tc.incomplete {
 				t.Errorf("%+v", got)
 			}
@@ -150,12 +155,12 @@ func TestTemplateHasTheLabelsOfExtensions(t *testing.T) {
 }
 
 func TestAdoptMachinesNeedsACloudThatCan(t *testing.T) {
-	s := &groupFixture{}
-	err := s.run(t, func(ctx context.Context) error {
-		_, err := s.cloud().AdoptMachines(ctx, AdoptMachinesInput{Cloud: cluster.Cloud{Provider: "nimbus"}, Owner: testOwner})
+	s := &fixture.Group{}
+	err := s.Run(t, func(ctx context.Context) error {
+		_, err := s.Cloud().AdoptMachines(ctx, activities.AdoptMachinesInput{Cloud: cluster.Cloud{Provider: "nimbus"}, Owner: fixture.Owner})
 		return err
 	})
-	wantType(t, err, fault.Invalid, "nimbus")
+	fixture.WantType(t, err, fault.Invalid, "nimbus")
 }
 
 func TestUnknownFlavorsOfAlternatives(t *testing.T) {
@@ -166,8 +171,8 @@ func TestUnknownFlavorsOfAlternatives(t *testing.T) {
 			Alternatives: []cluster.Alternative{{Flavor: "b"}, {Flavor: "none"}, {Zone: "rma1"}, {Zone: "rma1", Flavor: "b"}},
 		}},
 	}
-	got := unknownFlavors(spec, []cloud.Flavor{{Name: "a", Zones: []string{"lpg1"}}, {Name: "b", Zones: []string{"lpg1", "rma1"}}})
-	want := problemList{
+	got := activities.UnknownFlavors(spec, []cloud.Flavor{{Name: "a", Zones: []string{"lpg1"}}, {Name: "b", Zones: []string{"lpg1", "rma1"}}})
+	want := activities.ProblemList{
 		{Field: "spec.nodeGroups[0].alternatives[1].flavor", Reason: `the cloud has no flavor "none"; it has a, b`},
 		{Field: "spec.nodeGroups[0].alternatives[2].flavor", Reason: `flavor "a" is not offered in zone "rma1", only in lpg1`},
 	}
@@ -190,9 +195,10 @@ func TestMemoryOnAWSErrsLow(t *testing.T) {
 		"c5.18xlarge": {147456, 140728},
 		"r6a.metal":   {1572864, 1537773},
 	} {
-		s := &groupFixture{flavors: []cloud.Flavor{{Name: name, MemoryMiB: tc.flavor}}}
-		got, err := act(t, s.cloud().GetNodeTemplate, GetNodeTemplateInput{Cloud: cluster.Cloud{Provider: "aws"}, Flavor: name, Standalone: true})
-		wantType(t, err, "")
+		s := &fixture.Group{Offered: []cloud.Flavor{{Name: name, MemoryMiB: tc.flavor}}}
+		got, err := fixture.Act(t, s.Cloud().GetNodeTemplate,
+			activities.GetNodeTemplateInput{Cloud: cluster.Cloud{Provider: "aws"}, Flavor: name, Standalone: true})
+		fixture.WantType(t, err, "")
 		if promised := int(got.Capacity.MemoryBytes >> 20); promised >= tc.reported || promised < tc.reported*9/10 {
 			t.Errorf("%s: %d MiB are promised, and it has %d", name, promised, tc.reported)
 		}
@@ -201,35 +207,35 @@ func TestMemoryOnAWSErrsLow(t *testing.T) {
 
 // The basis changes with all that decides the size of a node, and with nothing else.
 func TestBasisOfATemplate(t *testing.T) {
-	s := &groupFixture{flavors: []cloud.Flavor{{Name: "a", VCPUs: 2, MemoryMiB: 4096}, {Name: "b", VCPUs: 2, MemoryMiB: 4096}}}
-	get := func(change func(*GetNodeTemplateInput)) cluster.NodeTemplate {
-		in := GetNodeTemplateInput{Flavor: "a", DiskGiB: 50, Standalone: true}
+	s := &fixture.Group{Offered: []cloud.Flavor{{Name: "a", VCPUs: 2, MemoryMiB: 4096}, {Name: "b", VCPUs: 2, MemoryMiB: 4096}}}
+	get := func(change func(*activities.GetNodeTemplateInput)) cluster.NodeTemplate {
+		in := activities.GetNodeTemplateInput{Flavor: "a", DiskGiB: 50, Standalone: true}
 		change(&in)
-		got, err := act(t, s.cloud().GetNodeTemplate, in)
-		wantType(t, err, "")
+		got, err := fixture.Act(t, s.Cloud().GetNodeTemplate, in)
+		fixture.WantType(t, err, "")
 		return got
 	}
-	plain := get(func(*GetNodeTemplateInput) {})
-	pages := func(in *GetNodeTemplateInput) {
+	plain := get(func(*activities.GetNodeTemplateInput) {})
+	pages := func(in *activities.GetNodeTemplateInput) {
 		in.Resources = []cluster.Amount{{Name: "hugepages-1Gi", Value: 1 << 30}}
 	}
-	for name, change := range map[string]func(*GetNodeTemplateInput){
-		"flavor": func(in *GetNodeTemplateInput) { in.Flavor = "b" },
-		"disk":   func(in *GetNodeTemplateInput) { in.DiskGiB++ },
-		"system": func(in *GetNodeTemplateInput) { in.System = "other" },
+	for name, change := range map[string]func(*activities.GetNodeTemplateInput){
+		"flavor": func(in *activities.GetNodeTemplateInput) { in.Flavor = "b" },
+		"disk":   func(in *activities.GetNodeTemplateInput) { in.DiskGiB++ },
+		"system": func(in *activities.GetNodeTemplateInput) { in.System = "other" },
 		"pages":  pages,
 	} {
 		if got := get(change); got.Basis == plain.Basis || (got.Hardware == plain.Hardware) != (name == "pages") {
 			t.Errorf("%s: %+v, before %+v", name, got, plain)
 		}
 	}
-	if get(func(in *GetNodeTemplateInput) { in.Resources = []cluster.Amount{{Name: "a.b/c", Value: 1}} }).Basis != plain.Basis {
+	if get(func(in *activities.GetNodeTemplateInput) { in.Resources = []cluster.Amount{{Name: "a.b/c", Value: 1}} }).Basis != plain.Basis {
 		t.Error("a device changes the basis")
 	}
 	configured := func(settings plan.NodeSettings) cluster.NodeTemplate {
-		s.settings = settings
-		return get(func(in *GetNodeTemplateInput) {
-			in.Standalone, in.Ref, in.Group, in.Role = false, testRef, "worker", cluster.RoleWorker
+		s.Settings = settings
+		return get(func(in *activities.GetNodeTemplateInput) {
+			in.Standalone, in.Ref, in.Group, in.Role = false, fixture.Ref, "worker", cluster.RoleWorker
 		})
 	}
 	before := configured(plan.NodeSettings{})
@@ -237,27 +243,11 @@ func TestBasisOfATemplate(t *testing.T) {
 	if kubelet.Basis == before.Basis || kubelet.Hardware != before.Hardware || volumes.Basis == before.Basis || volumes.Hardware == before.Hardware {
 		t.Errorf("before %+v, with another kubelet %+v, with other volumes %+v", before, kubelet, volumes)
 	}
-	if get(func(in *GetNodeTemplateInput) { in.Zone, in.Labels = "other", []cluster.Tag{{Key: "a"}} }).Basis != plain.Basis {
+	if get(func(in *activities.GetNodeTemplateInput) { in.Zone, in.Labels = "other", []cluster.Tag{{Key: "a"}} }).Basis != plain.Basis {
 		t.Error("zone and labels change the basis")
 	}
 	if less := plain.Allocatable.MemoryBytes - get(pages).Allocatable.MemoryBytes; less != 1<<30 {
 		t.Errorf("1 GiB of huge pages take %d bytes", less)
-	}
-}
-
-func TestOnlyModelsAreObserved(t *testing.T) {
-	models := Models{Basis: "b", Flavor: "own", Except: []string{"former"}}
-	var got *Observed
-	for _, n := range []struct {
-		member, flavor string
-		memory         int64
-	}{{"former", "own", 100}, {"adopted", "other", 200}, {"unlabelled", "", 400}, {"new", "own", 300}} {
-		seen := node(n.member, "1", true, n.memory)
-		seen.Labels = map[string]string{flavorLabel: n.flavor}
-		got = models.least(got, n.member, seen)
-	}
-	if got.Capacity.MemoryBytes != 300 || got.Basis != "b" {
-		t.Errorf("observed %+v", got)
 	}
 }
 
@@ -291,7 +281,7 @@ func TestSmallerAlternatives(t *testing.T) {
 		"it has another":         {had: spec("own", "cpus", 0), want: spec("own", "memory", 0), refused: 1},
 		"the own flavor is more": {had: spec("own", "equal", 0), want: spec("larger", "equal", 0), refused: 1},
 	} {
-		if got := smallerAlternatives(tc.had, tc.want, flavors); len(got) != tc.refused {
+		if got := activities.SmallerAlternatives(tc.had, tc.want, flavors); len(got) != tc.refused {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

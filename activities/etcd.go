@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -20,95 +22,95 @@ type Etcd struct {
 	Machines Machines
 	Kube     *KubeClients
 	Clouds   Clouds
-	Timing   Timing
+	Timing   wire.Timing
 	// Now returns the time for records.
 	Now func() time.Time
 }
 
-// etcdView is the state of etcd as the control planes report it. Nodes are given by name.
-type etcdView struct {
-	// seen has the answers of nodes that run etcd, silent the reason why each of the others
+// EtcdState is the state of etcd as the control planes report it. Nodes are given by name.
+type EtcdState struct {
+	// Seen has the answers of nodes that run etcd, Silent the reason why each of the others
 	// does not run it or does not answer.
-	seen   map[string]cluster.EtcdHealth
-	silent map[string]string
+	Seen   map[string]cluster.EtcdHealth
+	Silent map[string]string
 	// down are the nodes that answer and do not run etcd. On failed ones Talos has stopped
 	// trying to start it.
 	down, failed []string
 	// unanswered is the error of the first node that does not answer.
 	unanswered error
-	// voters and learners are the members that the answers list, sorted.
-	voters, learners []string
-	// leader is empty unless all members name the same one.
-	leader string
-	// alarms are those of all members, sorted.
-	alarms []string
-	// split describes how the members' lists of members differ, if they do.
-	split string
+	// Voters and Learners are the members that the answers list, sorted.
+	Voters, Learners []string
+	// Leader is empty unless all members name the same one.
+	Leader string
+	// Alarms are those of all members, sorted.
+	Alarms []string
+	// Split describes how the members' lists of members differ, if they do.
+	Split string
 }
 
-// readEtcd reads the state of etcd from all control planes. A node that does not answer is
+// ReadEtcd reads the state of etcd from all control planes. A node that does not answer is
 // part of the result. Errors: Unauthorized.
-func readEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []UpgradeTarget) (etcdView, error) {
-	healths, errs := askEtcd(ctx, m, bundle, nodes)
+func ReadEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []wire.UpgradeTarget) (EtcdState, error) {
+	healths, errs := AskEtcd(ctx, m, bundle, nodes)
 	if err := ctx.Err(); err != nil {
-		return etcdView{}, err
+		return EtcdState{}, err
 	}
-	v := etcdView{seen: map[string]cluster.EtcdHealth{}, silent: map[string]string{}}
+	v := EtcdState{Seen: map[string]cluster.EtcdHealth{}, Silent: map[string]string{}}
 	for i, t := range nodes {
 		switch {
 		case fault.Is(errs[i], fault.Unauthorized):
 			return v, errs[i]
 		case errs[i] != nil:
-			v.silent[t.Node.Name] = errs[i].Error()
+			v.Silent[t.Node.Name] = errs[i].Error()
 			if v.unanswered == nil {
 				v.unanswered = errs[i]
 			}
 		case !healths[i].Running:
 			v.down = append(v.down, t.Node.Name)
-			v.silent[t.Node.Name] = etcdDown
-			if healths[i].Service == etcdFailed {
+			v.Silent[t.Node.Name] = EtcdDown
+			if healths[i].Service == EtcdFailed {
 				v.failed = append(v.failed, t.Node.Name)
-				v.silent[t.Node.Name] += ", and Talos has stopped trying to start it; check its console, and reboot it"
+				v.Silent[t.Node.Name] += ", and Talos has stopped trying to start it; check its console, and reboot it"
 			}
 		default:
 			nameMembers(healths[i].Members, nodes)
-			v.seen[t.Node.Name] = healths[i]
+			v.Seen[t.Node.Name] = healths[i]
 		}
 	}
 	v.combine()
 	return v, nil
 }
 
-// askEtcd asks all control planes for the health of etcd, and returns an answer or an error for
+// AskEtcd asks all control planes for the health of etcd, and returns an answer or an error for
 // each.
-func askEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []UpgradeTarget) ([]cluster.EtcdHealth, []error) {
+func AskEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []wire.UpgradeTarget) ([]cluster.EtcdHealth, []error) {
 	healths, errs := make([]cluster.EtcdHealth, len(nodes)), make([]error, len(nodes))
-	_ = each(nodes, func(i int, t UpgradeTarget) error {
-		healths[i], errs[i] = etcdHealth(ctx, m, bundle, t)
+	_ = attempt.Each(nodes, func(i int, t wire.UpgradeTarget) error {
+		healths[i], errs[i] = MemberHealth(ctx, m, bundle, t)
 		return nil
 	})
 	return healths, errs
 }
 
-// etcdHealth asks one control plane for the health of etcd.
-func etcdHealth(ctx context.Context, m Machines, bundle secrets.Value, t UpgradeTarget) (cluster.EtcdHealth, error) {
-	ctx, cancel := within(ctx, factsTimeout)
+// MemberHealth asks one control plane for the health of etcd.
+func MemberHealth(ctx context.Context, m Machines, bundle secrets.Value, t wire.UpgradeTarget) (cluster.EtcdHealth, error) {
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	return m.EtcdHealth(ctx, bundle, t.Node.Address)
 }
 
 // combine computes the state of etcd from the answers of its members.
-func (v *etcdView) combine() {
+func (v *EtcdState) combine() {
 	leaders := map[uint64]bool{}
 	byID := map[uint64]string{}
 	first := true
-	for _, name := range sortedKeys(v.seen) {
-		h := v.seen[name]
+	for _, name := range plan.SortedKeys(v.Seen) {
+		h := v.Seen[name]
 		leaders[h.Leader] = true
 		if h.Leader == 0 && len(h.Members) == 0 {
 			continue // without a leader a member does not list the others
 		}
-		v.alarms = append(v.alarms, h.Alarms...) // each member reports those of all
+		v.Alarms = append(v.Alarms, h.Alarms...) // each member reports those of all
 		var voters, learners []string
 		for _, m := range h.Members {
 			byID[m.ID] = m.Name
@@ -121,54 +123,45 @@ func (v *etcdView) combine() {
 		slices.Sort(voters)
 		slices.Sort(learners)
 		if first {
-			v.voters, v.learners, first = voters, learners, false
-		} else if v.split == "" && (!slices.Equal(v.voters, voters) || !slices.Equal(v.learners, learners)) {
-			v.split = fmt.Sprintf("%s sees voters %s and learners %s, others voters %s and learners %s", name, listed(voters), listed(learners),
-				listed(v.voters), listed(v.learners))
+			v.Voters, v.Learners, first = voters, learners, false
+		} else if v.Split == "" && (!slices.Equal(v.Voters, voters) || !slices.Equal(v.Learners, learners)) {
+			v.Split = fmt.Sprintf("%s sees voters %s and learners %s, others voters %s and learners %s", name, wire.Listed(voters), wire.Listed(learners),
+				wire.Listed(v.Voters), wire.Listed(v.Learners))
 		}
 	}
 	if len(leaders) == 1 {
 		for id := range leaders {
-			v.leader = byID[id]
+			v.Leader = byID[id]
 		}
 	}
-	slices.Sort(v.alarms)
-	v.alarms = slices.Compact(v.alarms)
+	slices.Sort(v.Alarms)
+	v.Alarms = slices.Compact(v.Alarms)
 }
 
-// broken returns the names of members that report errors, except the given one.
-func (v etcdView) broken(except string) []string {
-	return slices.DeleteFunc(sortedKeys(v.seen), func(name string) bool { return name == except || len(v.seen[name].Errors) == 0 })
+// Broken returns the names of members that report errors, except the given one.
+func (v EtcdState) Broken(except string) []string {
+	return slices.DeleteFunc(plan.SortedKeys(v.Seen), func(name string) bool { return name == except || len(v.Seen[name].Errors) == 0 })
 }
 
-// errors returns the errors that a member reports.
-func (v etcdView) errors(name string) string {
-	return name + ": " + strings.Join(v.seen[name].Errors, ", ")
-}
-
-func sortedKeys[T any](m map[string]T) []string {
-	out := make([]string, 0, len(m))
-	for k := range m {
-		out = append(out, k)
-	}
-	slices.Sort(out)
-	return out
+// Errors returns the errors that a member reports.
+func (v EtcdState) Errors(name string) string {
+	return name + ": " + strings.Join(v.Seen[name].Errors, ", ")
 }
 
 // healthy counts the voters that answer and have a leader, except the given one.
-func (v etcdView) healthy(except string) int {
+func (v EtcdState) healthy(except string) int {
 	n := 0
-	for name, h := range v.seen {
-		if name != except && h.Leader != 0 && !h.Learner && len(h.Errors) == 0 && slices.Contains(v.voters, name) {
+	for name, h := range v.Seen {
+		if name != except && h.Leader != 0 && !h.Learner && len(h.Errors) == 0 && slices.Contains(v.Voters, name) {
 			n++
 		}
 	}
 	return n
 }
 
-// compare returns members that are none of the given machines, and machines that are no member.
-func (v etcdView) compare(machines []string) (unknown, absent []string) {
-	members := slices.Concat(v.voters, v.learners)
+// Compare returns members that are none of the given machines, and machines that are no member.
+func (v EtcdState) Compare(machines []string) (unknown, absent []string) {
+	members := slices.Concat(v.Voters, v.Learners)
 	for _, m := range members {
 		if !slices.Contains(machines, m) {
 			unknown = append(unknown, m)
@@ -206,8 +199,8 @@ type EtcdView struct {
 func (e *Etcd) WaitEtcd(ctx context.Context, in WaitEtcdInput) (EtcdView, error) {
 	nodes := ControlPlanes(in.Nodes)
 	var rebooted []string
-	v, err := e.wait(ctx, EtcdGateInput{Ref: in.Ref, Nodes: nodes}, func(ctx context.Context, bundle secrets.Value, v etcdView) (string, error) {
-		i := slices.IndexFunc(nodes, func(t UpgradeTarget) bool {
+	v, err := e.wait(ctx, EtcdGateInput{Ref: in.Ref, Nodes: nodes}, func(ctx context.Context, bundle secrets.Value, v EtcdState) (string, error) {
+		i := slices.IndexFunc(nodes, func(t wire.UpgradeTarget) bool {
 			return slices.Contains(v.failed, t.Node.Name) && !slices.Contains(rebooted, t.Node.Name)
 		})
 		if i < 0 {
@@ -220,9 +213,9 @@ func (e *Etcd) WaitEtcd(ctx context.Context, in WaitEtcdInput) (EtcdView, error)
 		}
 		return nodes[i].Node.Name + " had stopped trying to join etcd, and is being rebooted", err
 	})
-	out := EtcdView{Running: err == nil, Voters: v.voters, Leader: v.leader}
+	out := EtcdView{Running: err == nil, Voters: v.Voters, Leader: v.Leader}
 	if err == nil && len(nodes) > 0 {
-		out.Service = v.seen[nodes[len(nodes)-1].Node.Name].Service
+		out.Service = v.Seen[nodes[len(nodes)-1].Node.Name].Service
 	}
 	return out, err
 }
@@ -232,8 +225,8 @@ type EtcdGateInput struct {
 	Ref cluster.Ref `json:"ref"`
 	// Nodes are all control planes. Leaving is the name of the one that will be out of
 	// service next, if any.
-	Nodes   []UpgradeTarget `json:"nodes"`
-	Leaving string          `json:"leaving,omitempty"`
+	Nodes   []wire.UpgradeTarget `json:"nodes"`
+	Leaving string               `json:"leaving,omitempty"`
 	// ForGood means that Leaving will not come back, so that of two members one may leave.
 	ForGood bool `json:"forGood,omitempty"`
 	// Single consents to the outage of the only control plane.
@@ -262,20 +255,20 @@ type EtcdGateResult struct {
 // are too few members to take one out, and for the only control plane without consent.
 func (e *Etcd) WaitEtcdGate(ctx context.Context, in EtcdGateInput) (EtcdGateResult, error) {
 	v, err := e.wait(ctx, in, nil)
-	return EtcdGateResult{Leader: v.leader, Voters: v.voters}, err
+	return EtcdGateResult{Leader: v.Leader, Voters: v.Voters}, err
 }
 
 // wait returns when etcd is healthy. repair, which may be nil, is called before each check; when
 // it has done something, it returns a description of that.
-func (e *Etcd) wait(ctx context.Context, in EtcdGateInput, repair func(context.Context, secrets.Value, etcdView) (string, error)) (etcdView, error) {
-	var out etcdView
-	_, bundle, err := open(ctx, e.Store, in.Ref)
+func (e *Etcd) wait(ctx context.Context, in EtcdGateInput, repair func(context.Context, secrets.Value, EtcdState) (string, error)) (EtcdState, error) {
+	var out EtcdState
+	_, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
-	hold := stable{need: in.Stable}
-	err = poll(ctx, "wait for etcd", e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		v, err := readEtcd(ctx, e.Machines, bundle, in.Nodes)
+	hold := attempt.Stable{Need: in.Stable}
+	err = attempt.Poll(ctx, "wait for etcd", e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		v, err := ReadEtcd(ctx, e.Machines, bundle, in.Nodes)
 		missing := ""
 		if err == nil && repair != nil {
 			missing, err = repair(ctx, bundle, v)
@@ -290,30 +283,30 @@ func (e *Etcd) wait(ctx context.Context, in EtcdGateInput, repair func(context.C
 			missing, err = e.peersReady(ctx, bundle, in)
 		}
 		if err != nil || missing != "" {
-			hold.broken()
+			hold.Broken()
 			return false, missing, err
 		}
 		out = v
-		done, saw := hold.holds()
-		return done, fmt.Sprintf("%d voters, led by %s; %s", len(v.voters), v.leader, saw), nil
+		done, saw := hold.Holds()
+		return done, fmt.Sprintf("%d voters, led by %s; %s", len(v.Voters), v.Leader, saw), nil
 	})
 	return out, err
 }
 
 // readsDataAfter returns an error (Unsafe) when the etcd of the other slot's system cannot read
 // the data on the node.
-func (e *Etcd) readsDataAfter(ctx context.Context, bundle secrets.Value, v etcdView, in EtcdGateInput) error {
-	i := slices.IndexFunc(in.Nodes, func(t UpgradeTarget) bool { return t.Node.Name == in.Leaving })
+func (e *Etcd) readsDataAfter(ctx context.Context, bundle secrets.Value, v EtcdState, in EtcdGateInput) error {
+	i := slices.IndexFunc(in.Nodes, func(t wire.UpgradeTarget) bool { return t.Node.Name == in.Leaving })
 	if i < 0 {
 		return fault.New(fault.Internal, "roll back", "%s is not a control plane", in.Leaving)
 	}
-	f, err := facts(ctx, e.Machines, bundle, in.Nodes[i])
+	f, err := ReadFacts(ctx, e.Machines, bundle, in.Nodes[i])
 	if err != nil {
 		return err
 	}
-	storage := v.seen[in.Leaving].Storage
-	for _, name := range sortedKeys(v.seen) {
-		storage = cmp.Or(storage, v.seen[name].Storage) // the same for all members
+	storage := v.Seen[in.Leaving].Storage
+	for _, name := range plan.SortedKeys(v.Seen) {
+		storage = cmp.Or(storage, v.Seen[name].Storage) // the same for all members
 	}
 	if ok, why := plan.EtcdReadableAfterRollback(f.Version, in.Other, storage); !ok {
 		return fault.New(fault.Unsafe, "roll back",
@@ -326,17 +319,17 @@ func (e *Etcd) readsDataAfter(ctx context.Context, bundle secrets.Value, v etcdV
 
 // peersReady returns which control planes, except the leaving one, are not ready.
 func (e *Etcd) peersReady(ctx context.Context, bundle secrets.Value, in EtcdGateInput) (missing string, err error) {
-	peers := slices.DeleteFunc(slices.Clone(in.Nodes), func(t UpgradeTarget) bool { return t.Node.Name == in.Leaving })
+	peers := slices.DeleteFunc(slices.Clone(in.Nodes), func(t wire.UpgradeTarget) bool { return t.Node.Name == in.Leaving })
 	out := make([]string, len(peers))
-	err = each(peers, func(i int, t UpgradeTarget) error {
-		f, err := facts(ctx, e.Machines, bundle, t)
+	err = attempt.Each(peers, func(i int, t wire.UpgradeTarget) error {
+		f, err := ReadFacts(ctx, e.Machines, bundle, t)
 		switch {
 		case err != nil:
 			out[i] = t.Node.Name + ": its machine API does not answer"
 		case f.Stage != "running" || !f.Ready:
-			out[i] = fmt.Sprintf("%s: stage %s, not ready: %s", t.Node.Name, f.Stage, listed(f.Unmet))
+			out[i] = fmt.Sprintf("%s: stage %s, not ready: %s", t.Node.Name, f.Stage, wire.Listed(f.Unmet))
 		case in.ForGood: // it may be new
-			if out[i], err = e.Kube.serving(ctx, in.Ref, t, nil); out[i] != "" {
+			if out[i], err = e.Kube.Serving(ctx, in.Ref, t, nil); out[i] != "" {
 				out[i] = t.Node.Name + ": " + out[i]
 			}
 		}
@@ -346,7 +339,7 @@ func (e *Etcd) peersReady(ctx context.Context, bundle secrets.Value, in EtcdGate
 }
 
 // gate returns what is missing, or Unsafe when waiting would not help.
-func (v etcdView) gate(in EtcdGateInput) (missing string, err error) {
+func (v EtcdState) gate(in EtcdGateInput) (missing string, err error) {
 	const op = "take a control plane out"
 	switch {
 	case in.Leaving != "" && len(in.Nodes) == 1 && !in.Single:
@@ -364,16 +357,16 @@ func (v etcdView) gate(in EtcdGateInput) (missing string, err error) {
 		return missing, nil
 	}
 	if in.ForGood {
-		if left, need := v.healthy(in.Leaving), plan.Quorum(len(v.voters)-1); left < need {
+		if left, need := v.healthy(in.Leaving), plan.Quorum(len(v.Voters)-1); left < need {
 			return fmt.Sprintf("%d healthy voters would be left without %s, and quorum would be %d", left, in.Leaving, need), nil
 		}
 		return "", nil
 	}
-	if len(v.voters) == 2 {
+	if len(v.Voters) == 2 {
 		_, why := plan.QuorumAllows(2, 2, 0, 1)
 		return "", fault.New(fault.Unsafe, op, "%s", why)
 	}
-	if left, need := v.healthy(in.Leaving), plan.Quorum(len(v.voters)); left < need {
+	if left, need := v.healthy(in.Leaving), plan.Quorum(len(v.Voters)); left < need {
 		return fmt.Sprintf("%d healthy voters would be left without %s, and quorum is %d", left, in.Leaving, need), nil
 	}
 	return "", nil
@@ -381,50 +374,50 @@ func (v etcdView) gate(in EtcdGateInput) (missing string, err error) {
 
 // losesNothing reports whether etcd is no worse without the leaving node, by the node's own answer: it runs no etcd, or its member
 // has no leader or has errors, and is the only one or not needed for quorum.
-func (v etcdView) losesNothing(in EtcdGateInput) bool {
-	own, runs := v.seen[in.Leaving]
+func (v EtcdState) losesNothing(in EtcdGateInput) bool {
+	own, runs := v.Seen[in.Leaving]
 	if !runs {
 		return slices.Contains(v.down, in.Leaving)
 	}
-	spared := len(in.Nodes) == 1 || v.healthy(in.Leaving) >= plan.Quorum(max(len(v.voters), len(in.Nodes)))
+	spared := len(in.Nodes) == 1 || v.healthy(in.Leaving) >= plan.Quorum(max(len(v.Voters), len(in.Nodes)))
 	return spared && (own.Leader == 0 || len(own.Errors) > 0)
 }
 
 // unhealthy returns why etcd is not healthy, apart from the leaving node; empty when it is.
-func (v etcdView) unhealthy(in EtcdGateInput) string {
-	for _, name := range names(in.Nodes) {
-		if why, ok := v.silent[name]; ok && name != in.Leaving {
+func (v EtcdState) unhealthy(in EtcdGateInput) string {
+	for _, name := range NodeNames(in.Nodes) {
+		if why, ok := v.Silent[name]; ok && name != in.Leaving {
 			return name + ": " + why
 		}
 	}
-	if len(v.seen) == 0 {
-		return in.Leaving + ": " + v.silent[in.Leaving]
+	if len(v.Seen) == 0 {
+		return in.Leaving + ": " + v.Silent[in.Leaving]
 	}
-	if len(v.voters)+len(v.learners) == 0 {
+	if len(v.Voters)+len(v.Learners) == 0 {
 		return "there is no leader"
 	}
-	unknown, absent := v.compare(names(in.Nodes))
+	unknown, absent := v.Compare(NodeNames(in.Nodes))
 	absent = slices.DeleteFunc(absent, func(name string) bool { return name == in.Leaving })
 	switch {
-	case v.split != "":
-		return v.split
+	case v.Split != "":
+		return v.Split
 	case len(unknown) > 0:
-		return "etcd members that are not control planes of this cluster: " + listed(unknown)
+		return "etcd members that are not control planes of this cluster: " + wire.Listed(unknown)
 	case len(absent) > 0:
-		return "control planes that are not etcd members: " + listed(absent)
-	case len(v.learners) > 0:
-		return "learners that do not vote yet: " + listed(v.learners) + "; a learner that takes more than ten minutes will not catch up, so replace it"
-	case v.leader == "":
+		return "control planes that are not etcd members: " + wire.Listed(absent)
+	case len(v.Learners) > 0:
+		return "learners that do not vote yet: " + wire.Listed(v.Learners) + "; a learner that takes more than ten minutes will not catch up, so replace it"
+	case v.Leader == "":
 		return "the members do not agree on a leader"
-	case len(v.alarms) > 0:
-		return "alarms: " + strings.Join(v.alarms, "; ")
+	case len(v.Alarms) > 0:
+		return "alarms: " + strings.Join(v.Alarms, "; ")
 	}
-	broken := v.broken(in.Leaving)
+	broken := v.Broken(in.Leaving)
 	if len(broken) == 0 {
 		return ""
 	}
 	for i, name := range broken {
-		broken[i] = v.errors(name)
+		broken[i] = v.Errors(name)
 	}
 	return "errors: " + strings.Join(broken, "; ")
 }
@@ -433,19 +426,19 @@ func (v etcdView) unhealthy(in EtcdGateInput) string {
 // another one leads. It does nothing on a node that does not lead, and on the only member. It
 // waits while another member is unhealthy or a learner, since Talos might choose that one.
 func (e *Etcd) ForfeitLeadership(ctx context.Context, in EtcdGateInput) error {
-	_, bundle, err := open(ctx, e.Store, in.Ref)
+	_, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
 	if err != nil {
 		return err
 	}
-	return poll(ctx, "hand over the leadership of "+in.Leaving, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		v, err := readEtcd(ctx, e.Machines, bundle, in.Nodes)
+	return attempt.Poll(ctx, "hand over the leadership of "+in.Leaving, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		v, err := ReadEtcd(ctx, e.Machines, bundle, in.Nodes)
 		if err != nil {
 			return false, "", err
 		}
-		own, runs := v.seen[in.Leaving]
+		own, runs := v.Seen[in.Leaving]
 		switch {
 		case !runs && !slices.Contains(v.down, in.Leaving):
-			return false, in.Leaving + ": " + v.silent[in.Leaving], nil
+			return false, in.Leaving + ": " + v.Silent[in.Leaving], nil
 		case !runs || own.Leader != 0 && own.Leader != own.MemberID:
 			return true, "another member is the leader", nil
 		case own.Leader == 0 && in.Broken:
@@ -463,8 +456,8 @@ func (e *Etcd) ForfeitLeadership(ctx context.Context, in EtcdGateInput) error {
 	})
 }
 
-// etcdDown is the reason in etcdView.silent for nodes that answer and do not run etcd.
-const etcdDown = "etcd does not run there"
+// EtcdDown is the reason in EtcdState.Silent for nodes that answer and do not run etcd.
+const EtcdDown = "etcd does not run there"
 
-// etcdFailed is the state, as Talos names it, of a service that it has stopped trying to start.
-const etcdFailed = "Failed"
+// EtcdFailed is the state, as Talos names it, of a service that it has stopped trying to start.
+const EtcdFailed = "Failed"

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -25,15 +26,15 @@ type BootstrapEtcdInput struct {
 // not; Unavailable while a control plane does not answer.
 func (e *Etcd) BootstrapEtcd(ctx context.Context, in BootstrapEtcdInput) error {
 	const op = "bootstrap etcd"
-	rec, bundle, err := open(ctx, e.Store, in.Ref)
+	rec, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
 	if err != nil {
 		return err
 	}
 	if rec.BootstrapMachine != in.Node.MachineID {
 		return fault.New(fault.Unsafe, op, "machine %s is not the recorded bootstrap machine %q", in.Node.MachineID, rec.BootstrapMachine)
 	}
-	asked := calledBefore(ctx)
-	return poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	asked := attempt.CalledBefore(ctx)
+	return attempt.Poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		runs, err := e.runs(ctx, bundle, in.Node)
 		if err != nil {
 			return false, "asking " + in.Node.Name, err
@@ -42,7 +43,7 @@ func (e *Etcd) BootstrapEtcd(ctx context.Context, in BootstrapEtcdInput) error {
 			return true, "etcd runs", nil
 		}
 		// Each call stops the service, and Talos does not start it again if etcd has just written its first file.
-		if time.Since(asked) < e.Timing.settle() {
+		if time.Since(asked) < e.Timing.Settle() {
 			return false, "checking whether an earlier request has started etcd", nil
 		}
 		if len(in.Peers) > 0 {

@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -6,16 +6,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // beginners are control planes of a cluster without an etcd.
 type beginners struct {
-	Machines // panics where a test expects no call
-	fixture  *clusterFixture
-	begun    []string
+	activities.Machines // panics where a test expects no call
+	fixture             *fixture.Cluster
+	begun               []string
 }
 
 func (b *beginners) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
@@ -31,49 +34,54 @@ func TestBootstrapEtcd(t *testing.T) {
 	running := cluster.EtcdHealth{Running: true, MemberID: 9, Leader: 9}
 	for _, tc := range []struct {
 		name  string
-		set   func(*clusterFixture, *BootstrapEtcdInput)
+		set   func(*fixture.Cluster, *activities.BootstrapEtcdInput)
 		want  fault.Kind
 		words []string
 		begun int
 	}{
 		{name: "the recorded one", begun: 1},
 		{
-			name: "another than the recorded one", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.rec.BootstrapMachine = "n2" }, want: fault.Unsafe,
+			name: "another than the recorded one", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) { s.Rec.BootstrapMachine = "n2" },
+			want:  fault.Unsafe,
 			words: []string{"not the recorded"},
 		},
 		{
-			name: "a peer runs etcd", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.nodes["192.0.2.52"].etcd = running }, want: fault.Unsafe,
+			name: "a peer runs etcd", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) { s.Nodes["192.0.2.52"].Etcd = running },
+			want:  fault.Unsafe,
 			words: []string{"demo-cp-n3, it is not true that"},
 		},
 		{
-			name: "a peer's etcd has no leader", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.nodes["192.0.2.52"].etcd.Running = true },
+			name: "a peer's etcd has no leader", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) { s.Nodes["192.0.2.52"].Etcd.Running = true },
 			want: fault.Unavailable, words: []string{"its member has no leader"},
 		},
 		{
-			name: "a network split hides a peer", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.silent(freshPlane("n3", "192.0.2.52")) },
+			name: "a network split hides a peer", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) {
+				s.Silent(fixture.FreshPlane("n3", "192.0.2.52"))
+			},
 			want: fault.Unavailable, words: []string{"demo-cp-n3 (192.0.2.52:50000) is unreachable, so Ichor cannot verify"},
 		},
-		{name: "wrong credential", set: func(s *clusterFixture, _ *BootstrapEtcdInput) {
-			s.nodes["192.0.2.52"].err = fault.New(fault.Unauthorized, "dial", "another cluster")
+		{name: "wrong credential", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) {
+			s.Nodes["192.0.2.52"].Err = fault.New(fault.Unauthorized, "dial", "another cluster")
 		}, want: fault.Unauthorized},
-		{name: "alone", begun: 1, set: func(_ *clusterFixture, in *BootstrapEtcdInput) { in.Peers = nil }},
-		{name: "it runs already", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.nodes["192.0.2.50"].etcd = running }},
+		{name: "alone", begun: 1, set: func(_ *fixture.Cluster, in *activities.BootstrapEtcdInput) { in.Peers = nil }},
+		{name: "it runs already", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) { s.Nodes["192.0.2.50"].Etcd = running }},
 		{
-			name: "it runs already, without a leader", set: func(s *clusterFixture, _ *BootstrapEtcdInput) { s.nodes["192.0.2.50"].etcd.Running = true },
+			name: "it runs already, without a leader",
+			set:  func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) { s.Nodes["192.0.2.50"].Etcd.Running = true },
 			want: fault.Unavailable, words: []string{"its member has no leader"},
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			s, fresh := withFreshPlanes()
-			s.rec.BootstrapMachine = "n1"
-			in := BootstrapEtcdInput{Ref: testRef, Node: fresh[0].Node, Peers: []cluster.NodeAddress{fresh[1].Node, fresh[2].Node}}
+			s, fresh := fixture.WithFreshPlanes()
+			s.Rec.BootstrapMachine = "n1"
+			in := activities.BootstrapEtcdInput{Ref: fixture.Ref, Node: fresh[0].Node, Peers: []cluster.NodeAddress{fresh[1].Node, fresh[2].Node}}
 			if tc.set != nil {
 				tc.set(s, &in)
 			}
 			b := &beginners{fixture: s}
-			etcd := &Etcd{Store: fixtureStore{clusterFixture: s}, Machines: b, Timing: Timing{Poll: time.Millisecond}}
-			wantType(t, do(t, etcd.BootstrapEtcd, in), tc.want, tc.words...)
+			etcd := &activities.Etcd{Store: fixture.Store{Cluster: s}, Machines: b, Timing: wire.Timing{Poll: time.Millisecond}}
+			fixture.WantType(t, fixture.Do(t, etcd.BootstrapEtcd, in), tc.want, tc.words...)
 			if len(b.begun) != tc.begun {
 				t.Errorf("begun on %v", b.begun)
 			}
@@ -83,14 +91,14 @@ func TestBootstrapEtcd(t *testing.T) {
 
 // latecomers are control planes whose etcd joins only after a reboot.
 type latecomers struct {
-	Machines // panics where a test expects no call
-	fixture  *clusterFixture
-	rebooted []string
+	activities.Machines // panics where a test expects no call
+	fixture             *fixture.Cluster
+	rebooted            []string
 }
 
 func (l *latecomers) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
-	if address == planes[2].Node.Address && len(l.rebooted) == 0 {
-		return cluster.EtcdHealth{Service: etcdFailed}, nil
+	if address == fixture.Planes[2].Node.Address && len(l.rebooted) == 0 {
+		return cluster.EtcdHealth{Service: activities.EtcdFailed}, nil
 	}
 	h, err := l.fixture.EtcdHealth(ctx, bundle, address)
 	h.Service = "Running"
@@ -104,14 +112,15 @@ func (l *latecomers) Reboot(_ context.Context, _ secrets.Value, address string, 
 
 // A control plane that booted long before the bootstrap has stopped trying to join etcd.
 func TestWaitEtcdOfLatecomers(t *testing.T) {
-	l := &latecomers{fixture: newFixture()}
-	etcd := &Etcd{Store: fixtureStore{clusterFixture: l.fixture}, Machines: l, Timing: quick}
-	out, err := act(t, etcd.WaitEtcd, WaitEtcdInput{Ref: testRef, Nodes: []cluster.NodeAddress{planes[0].Node, planes[1].Node, planes[2].Node}})
-	wantType(t, err, "")
-	if !out.Running || out.Service != "Running" || out.Leader != "demo-cp-2" || !slices.Equal(out.Voters, names(planes)) {
+	l := &latecomers{fixture: fixture.New()}
+	etcd := &activities.Etcd{Store: fixture.Store{Cluster: l.fixture}, Machines: l, Timing: fixture.Quick}
+	out, err := fixture.Act(t, etcd.WaitEtcd,
+		activities.WaitEtcdInput{Ref: fixture.Ref, Nodes: []cluster.NodeAddress{fixture.Planes[0].Node, fixture.Planes[1].Node, fixture.Planes[2].Node}})
+	fixture.WantType(t, err, "")
+	if !out.Running || out.Service != "Running" || out.Leader != "demo-cp-2" || !slices.Equal(out.Voters, activities.NodeNames(fixture.Planes)) {
 		t.Errorf("etcd is %+v", out)
 	}
-	if len(l.rebooted) != 1 || l.rebooted[0] != planes[2].Node.Address {
+	if len(l.rebooted) != 1 || l.rebooted[0] != fixture.Planes[2].Node.Address {
 		t.Errorf("rebooted %v", l.rebooted)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -17,7 +19,7 @@ import (
 type EtcdLossInput struct {
 	Ref cluster.Ref `json:"ref"`
 	// Nodes are all control planes of the record; their machines may be gone.
-	Nodes []UpgradeTarget `json:"nodes"`
+	Nodes []wire.UpgradeTarget `json:"nodes"`
 	// UnreachableIsLost means that the operator has confirmed the loss of machines that run
 	// according to the cloud and do not answer.
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
@@ -33,12 +35,12 @@ type EtcdLossInput struct {
 // while, when a machine runs and does not answer.
 func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
 	const op = "verify that etcd is lost"
-	rec, bundle, err := open(ctx, e.Store, in.Ref)
+	rec, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
 	if err != nil {
 		return err
 	}
 	var proven, missing time.Time // since when the proof is complete, or not
-	return poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		planes, err := e.etcdPlanes(ctx, rec, bundle, in.Nodes)
 		if err != nil {
 			return false, "", err
@@ -55,26 +57,26 @@ func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
 			return false, "", verdict
 		case verdict != nil && missing.IsZero():
 			proven, missing = time.Time{}, time.Now()
-		case verdict != nil && time.Since(missing) >= e.Timing.settle():
+		case verdict != nil && time.Since(missing) >= e.Timing.Settle():
 			return false, "", refused(op, verdict)
 		case verdict != nil:
 			proven = time.Time{}
 		case proven.IsZero():
 			proven = time.Now()
 		}
-		return !proven.IsZero() && time.Since(proven) >= e.Timing.settle(), planes.String(), nil
+		return !proven.IsZero() && time.Since(proven) >= e.Timing.Settle(), planes.String(), nil
 	})
 }
 
 // refused returns a proof that is still missing after a while as Unsafe, so that the workflow
 // asks the operator instead of trying again.
 func refused(op string, verdict error) error {
-	return fault.New(fault.Unsafe, op, "%s", reasonOf(verdict))
+	return fault.New(fault.Unsafe, op, "%s", fault.MessageOf(verdict))
 }
 
 // etcdPlane is the state of etcd on one control plane.
 type etcdPlane struct {
-	UpgradeTarget
+	wire.UpgradeTarget
 	// lost is the answer to whether this control plane has lost etcd. runs means that its
 	// member runs without a leader.
 	lost fault.Answer
@@ -96,8 +98,8 @@ type etcdPlanes struct {
 // not answer. A machine that runs and does not answer has no answer in the result. Errors:
 // Unauthorized when a running machine answers for another cluster, or the cloud refuses the
 // credential.
-func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secrets.Value, nodes []UpgradeTarget) (etcdPlanes, error) {
-	healths, errs := askEtcd(ctx, e.Machines, bundle, nodes)
+func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secrets.Value, nodes []wire.UpgradeTarget) (etcdPlanes, error) {
+	healths, errs := AskEtcd(ctx, e.Machines, bundle, nodes)
 	if err := ctx.Err(); err != nil {
 		return etcdPlanes{}, err
 	}
@@ -152,7 +154,7 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 
 // isOther reports whether a member of etcd belongs to another node than the one that was asked:
 // a replacement may have got its address.
-func isOther(h cluster.EtcdHealth, t UpgradeTarget) bool {
+func isOther(h cluster.EtcdHealth, t wire.UpgradeTarget) bool {
 	i := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return m.ID == h.MemberID })
 	return i >= 0 && h.Members[i].Name != t.Node.Name
 }
@@ -171,7 +173,7 @@ func readAccount(ctx context.Context, clouds Clouds, store Store, rec cluster.Re
 		return accountView{}, err
 	}
 	out := accountView{provider: p, prove: func(ctx context.Context) error {
-		return accounts{store: store}.prove(ctx, rec.Ref, p, name)
+		return Accounts{Store: store}.Prove(ctx, rec.Ref, p, name)
 	}}
 	out.machines, err = p.ListMachines(ctx, cloud.Owner{Cluster: rec.Ref})
 	return out, err
@@ -200,7 +202,7 @@ func (e *Etcd) firewallHint(rec cluster.Record, groups bool, silent []etcdPlane)
 	}
 	return fmt.Sprintf("The cloud reports that it is running, so check the firewalls: this worker connects%s and spec.network.adminCIDRs (%s), "+
 		"enforced by %s, must allow it on port 50000",
-		from, listed(rec.Spec.Network.AdminCIDRs), rule)
+		from, wire.Listed(rec.Spec.Network.AdminCIDRs), rule)
 }
 
 // silent returns the control planes without an answer from the node or the cloud.
@@ -260,8 +262,8 @@ func (p etcdPlanes) lives(rec cluster.Record) fault.Proof {
 // restored reports whether etcd was restored on a machine that is none of these control planes.
 // RestoreEtcd records that machine for the bootstrap, and it is the restored cluster that
 // answers then.
-func (a accountView) restored(ctx context.Context, rec cluster.Record, nodes []UpgradeTarget) (bool, error) {
-	if slices.ContainsFunc(nodes, func(t UpgradeTarget) bool { return t.Node.MachineID == rec.BootstrapMachine }) {
+func (a accountView) restored(ctx context.Context, rec cluster.Record, nodes []wire.UpgradeTarget) (bool, error) {
+	if slices.ContainsFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == rec.BootstrapMachine }) {
 		return false, nil
 	}
 	m, exists, err := a.machine(ctx, rec.BootstrapMachine)
@@ -270,7 +272,7 @@ func (a accountView) restored(ctx context.Context, rec cluster.Record, nodes []U
 
 // kubernetesLives reports whether the Kubernetes API is ready and uses the etcd of these control
 // planes.
-func (e *Etcd) kubernetesLives(ctx context.Context, rec cluster.Record, nodes []UpgradeTarget) (bool, error) {
+func (e *Etcd) kubernetesLives(ctx context.Context, rec cluster.Record, nodes []wire.UpgradeTarget) (bool, error) {
 	// An API that does not answer proves nothing; the answers of the nodes decide then.
 	if !e.kubernetesReady(ctx, rec.Ref) {
 		return false, nil
@@ -284,11 +286,39 @@ func (e *Etcd) kubernetesLives(ctx context.Context, rec cluster.Record, nodes []
 }
 
 func (e *Etcd) kubernetesReady(ctx context.Context, ref cluster.Ref) bool {
-	api, _, err := e.Kube.api(ctx, ref)
+	api, _, err := e.Kube.API(ctx, ref)
 	if err != nil {
 		return false
 	}
-	ctx, cancel := within(ctx, nodeTimeout)
+	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	return api.Ready(ctx) == nil
+}
+
+// ProveNoEtcd returns nil when each of some control planes reports that it runs no etcd, or the cloud that its machine is off.
+// Errors: those of fault.Prove, and Unauthorized.
+func ProveNoEtcd(ctx context.Context, e *Etcd, op string, rec cluster.Record, bundle secrets.Value, nodes []wire.UpgradeTarget) error {
+	planes, err := e.etcdPlanes(ctx, rec, bundle, nodes)
+	if err != nil || len(planes.list) == 0 {
+		return err
+	}
+	return fault.Prove(op, planes.noneProofs()...)
+}
+
+// noneProofs returns the proofs that no other control plane runs etcd.
+func (p etcdPlanes) noneProofs() []fault.Proof {
+	out := make([]fault.Proof, len(p.list))
+	for i, t := range p.list {
+		out[i] = fault.Proof{
+			Statement: "no other control plane runs etcd", Source: t.Node.Name, Answer: t.lost,
+			Remedy: t.says + "; Ichor does not overwrite a working cluster",
+		}
+		switch {
+		case t.runs:
+			out[i].Answer = fault.No
+		case t.lost == fault.NoAnswer:
+			out[i].Source, out[i].Remedy = machineAPI([]etcdPlane{t}), p.remedy
+		}
+	}
+	return out
 }

@@ -5,11 +5,27 @@ import (
 	"io"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
+
+// AddonAPI is the part of KubeAPI for addons.
+type AddonAPI interface {
+	// InstallRelease installs or upgrades a release unless it is current, and returns what it has deleted or left; a dry run returns all
+	// changes. hook, unless nil, is told of each hook that it waits for. Errors: NotYet with what it waits for; Invalid with the way out.
+	InstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error)
+	// UninstallRelease is the same for the removal of a release. An absent one is success.
+	UninstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error)
+	// ReleaseManifest returns the objects that the cluster has of a release.
+	ReleaseManifest(ctx context.Context, r cluster.Release) ([]byte, error)
+	// CompareRelease returns how a release and its objects differ from what Ichor has installed.
+	CompareRelease(ctx context.Context, r cluster.Release) ([]cluster.ObjectChange, error)
+	// AddonHealth returns the objects of an addon that are not healthy.
+	AddonHealth(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectProblem, error)
+}
 
 // Clouds opens cloud accounts. Each account is opened once per process, so that all callers share
 // its rate limit.
@@ -50,9 +66,9 @@ type Store interface {
 	// EnsureStream stores the output of write under a name of the cluster unless there is an
 	// object; all callers get the same one. Incomplete objects are not visible. Objects may
 	// have any size and use a bounded amount of memory.
-	EnsureStream(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (SnapshotResult, error)
+	EnsureStream(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (wire.SnapshotResult, error)
 	// ReadStream copies a stored stream of this cluster to w and checks its digest.
-	ReadStream(ctx context.Context, ref cluster.Ref, stream SnapshotResult, w io.Writer) error
+	ReadStream(ctx context.Context, ref cluster.Ref, stream wire.SnapshotResult, w io.Writer) error
 	// StreamTime returns when a stream of this cluster was completed; zero for those of old releases.
 	StreamTime(ctx context.Context, ref cluster.Ref, key string) (time.Time, error)
 	// Streams lists the names of this cluster's streams with a prefix.

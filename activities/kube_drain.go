@@ -9,14 +9,16 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // DrainNodeInput names a node whose machine will be deleted.
 type DrainNodeInput struct {
-	Kube KubeTarget `json:"kube"`
-	Name string     `json:"name"`
+	Kube wire.KubeTarget `json:"kube"`
+	Name string          `json:"name"`
 	// Machines are the provider IDs of its machine.
 	Machines []string `json:"machines,omitempty"`
 	// Group is the node's. Its settings in the record apply, unless Drain has others.
@@ -59,7 +61,7 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 	if err != nil {
 		return out, err
 	}
-	defer heartbeat(ctx, "checking for local volumes")()
+	defer attempt.Heartbeat(ctx, "checking for local volumes")()
 	return out, k.spare(ctx, in.Kube, in.Name, in.Volumes)
 }
 
@@ -78,7 +80,7 @@ func (k *Kube) DrainForWork(ctx context.Context, in DrainForWorkInput) (DrainRes
 	if len(in.Options.Taints) > 0 {
 		d.ID += "/taints" // the same run may drain the whole node later
 	}
-	return k.drain(ctx, KubeTarget{Ref: in.Ref}, d, drainExtras{early: in.Early}, func(cluster.Record) cluster.DrainOptions { return in.Options })
+	return k.drain(ctx, wire.KubeTarget{Ref: in.Ref}, d, drainExtras{early: in.Early}, func(cluster.Record) cluster.DrainOptions { return in.Options })
 }
 
 // volumesTimeout limits the wait for the volumes of evicted pods. It is half the time after which Kubernetes detaches a volume by force.
@@ -93,17 +95,17 @@ type drainExtras struct {
 // drain requests evictions until no pod remains or the node is absent, and waits for volumes as long as volumesTimeout and the
 // activity's time allow. The options are chosen anew in each round.
 func (k *Kube) drain(
-	ctx context.Context, t KubeTarget, d cluster.Drain, extras drainExtras, options func(recorded cluster.Record) cluster.DrainOptions,
+	ctx context.Context, t wire.KubeTarget, d cluster.Drain, extras drainExtras, options func(recorded cluster.Record) cluster.DrainOptions,
 ) (DrainResult, error) {
 	var attached []string
 	var terminating bool
-	emptied := stable{need: volumesTimeout}
-	err := poll(ctx, "drain node "+d.Node.Name, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	emptied := attempt.Stable{Need: volumesTimeout}
+	err := attempt.Poll(ctx, "drain node "+d.Node.Name, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		api, recorded, err := k.Clients.openWithRecord(ctx, t)
 		if err != nil {
 			return false, "", err
 		}
-		ctx, cancel := within(ctx, drainTimeout)
+		ctx, cancel := attempt.Within(ctx, drainTimeout)
 		defer cancel()
 		d.Options = options(recorded)
 		left, err := api.DrainRound(ctx, d)
@@ -118,11 +120,11 @@ func (k *Kube) drain(
 			}
 		}
 		if attached = left.Volumes; len(attached) == 0 {
-			emptied.broken()
+			emptied.Broken()
 			terminating = extras.early && left.Terminating
 			return len(left.Pods) == 0 || terminating, leftText(left.Pods), nil
 		}
-		over, _ := emptied.holds()
+		over, _ := emptied.Holds()
 		return over, "no pod is left; volumes are still attached: " + namedFew(attached, ", "), nil
 	})
 	if len(attached) == 0 || err != nil && !fault.Is(err, fault.NotYet) {
@@ -130,15 +132,6 @@ func (k *Kube) drain(
 	}
 	activity.GetLogger(ctx).Warn("volumes are still attached after the drain", "node", d.Node.Name, "volumes", attached)
 	return DrainResult{Note: "volumes were still attached after the drain: " + namedFew(attached, ", ")}, nil
-}
-
-// openWithRecord returns a client and the record, which is empty for a cluster without one.
-func (k *KubeClients) openWithRecord(ctx context.Context, t KubeTarget) (KubeAPI, cluster.Record, error) {
-	if t.Kubeconfig != "" {
-		api, err := k.open(ctx, t)
-		return api, cluster.Record{}, err
-	}
-	return k.api(ctx, t.Ref)
 }
 
 // drainTimeout limits the requests for eviction of all pods on a node, not the drain: a node has up to

@@ -1,25 +1,30 @@
-package activities
+package activities_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // drainingKube lets a test answer the rounds of a drain.
 type drainingKube struct {
-	kubeOf
+	fixture.KubeOf
 	round func(cluster.Drain) (cluster.DrainState, error)
 }
 
-func (k drainingKube) Open(context.Context, cluster.Record, secrets.Value, string) (KubeAPI, error) {
+func (k drainingKube) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
 	return k, nil
 }
 
@@ -28,12 +33,12 @@ func (k drainingKube) DrainRound(_ context.Context, d cluster.Drain) (cluster.Dr
 }
 
 // bothDrains are the activities that drain.
-var bothDrains = map[string]func(context.Context, *Kube) (DrainResult, error){
-	"DrainNode": func(ctx context.Context, k *Kube) (DrainResult, error) {
-		return k.DrainNode(ctx, DrainNodeInput{Kube: KubeTarget{Ref: testRef}, Name: "n"})
+var bothDrains = map[string]func(context.Context, *activities.Kube) (activities.DrainResult, error){
+	"DrainNode": func(ctx context.Context, k *activities.Kube) (activities.DrainResult, error) {
+		return k.DrainNode(ctx, activities.DrainNodeInput{Kube: wire.KubeTarget{Ref: fixture.Ref}, Name: "n"})
 	},
-	"DrainForWork": func(ctx context.Context, k *Kube) (DrainResult, error) {
-		return k.DrainForWork(ctx, DrainForWorkInput{NodeWorkInput: workOn(workers[0])})
+	"DrainForWork": func(ctx context.Context, k *activities.Kube) (activities.DrainResult, error) {
+		return k.DrainForWork(ctx, activities.DrainForWorkInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0])})
 	},
 }
 
@@ -48,7 +53,7 @@ func TestDrainWaitsForVolumes(t *testing.T) {
 		want                  fault.Kind
 	}{
 		{name: "detached", detached: 2 * time.Minute, limit: 9 * time.Minute, took: 2 * time.Minute},
-		{name: "stays attached", detached: never, limit: 9 * time.Minute, took: time.Minute + volumesTimeout, noted: true},
+		{name: "stays attached", detached: never, limit: 9 * time.Minute, took: time.Minute + activities.VolumesTimeout, noted: true},
 		{name: "the drain's time is over", detached: never, limit: 95 * time.Second, took: 90 * time.Second, noted: true},
 		{name: "node gone", detached: 2 * time.Minute, then: fault.New(fault.NotFound, "drain", "gone"), limit: 9 * time.Minute, took: 2 * time.Minute},
 		{
@@ -59,7 +64,7 @@ func TestDrainWaitsForVolumes(t *testing.T) {
 		for name, drain := range bothDrains {
 			t.Run(tc.name+"/"+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					k, begun := (&groupFixture{}).kube(), time.Now()
+					k, begun := (&fixture.Group{}).Kube(), time.Now()
 					k.Timing.Poll = 10 * time.Second
 					k.Clients.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
 						switch since := time.Since(begun); {
@@ -70,8 +75,8 @@ func TestDrainWaitsForVolumes(t *testing.T) {
 						}
 						return cluster.DrainState{}, tc.then
 					}}
-					var out DrainResult
-					wantType(t, execute(t, nil, func(ctx context.Context) (err error) {
+					var out activities.DrainResult
+					fixture.WantType(t, fixture.Execute(t, nil, func(ctx context.Context) (err error) {
 						ctx, cancel := context.WithTimeout(ctx, tc.limit)
 						defer cancel()
 						out, err = drain(ctx, k)
@@ -90,7 +95,7 @@ func TestDrainWaitsForVolumes(t *testing.T) {
 func TestDrainReturnsEarly(t *testing.T) {
 	for early, want := range map[bool]time.Duration{true: time.Minute, false: 2 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
-			k, begun := (&groupFixture{}).kube(), time.Now()
+			k, begun := (&fixture.Group{}).Kube(), time.Now()
 			k.Timing.Poll = 10 * time.Second
 			k.Clients.Kube = drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
 				if since := time.Since(begun); since < 2*time.Minute {
@@ -98,9 +103,9 @@ func TestDrainReturnsEarly(t *testing.T) {
 				}
 				return cluster.DrainState{}, nil
 			}}
-			var out DrainResult
-			wantType(t, execute(t, nil, func(ctx context.Context) (err error) {
-				out, err = k.DrainForWork(ctx, DrainForWorkInput{NodeWorkInput: workOn(workers[0]), Early: early})
+			var out activities.DrainResult
+			fixture.WantType(t, fixture.Execute(t, nil, func(ctx context.Context) (err error) {
+				out, err = k.DrainForWork(ctx, activities.DrainForWorkInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Early: early})
 				return err
 			}), "")
 			if took := time.Since(begun); took != want || out.Terminating != early {
@@ -112,16 +117,17 @@ func TestDrainReturnsEarly(t *testing.T) {
 
 // All attempts of a drain have one id. The drain for new taints has another than that of the whole node.
 func TestDrainsHaveTheirOwnIDs(t *testing.T) {
-	s, ids := &groupFixture{}, map[string]int{}
-	k := s.kube()
+	s, ids := &fixture.Group{}, map[string]int{}
+	k := s.Kube()
 	k.Clients.Kube = drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) { ids[d.ID]++; return cluster.DrainState{}, nil }}
 	for range 2 {
 		for _, taints := range [][]cluster.Taint{nil, {{Key: "example.com/db"}}} {
-			_, err := act(t, k.DrainForWork, DrainForWorkInput{NodeWorkInput: workOn(workers[0]), Options: cluster.DrainOptions{Taints: taints}})
-			wantType(t, err, "")
+			_, err := fixture.Act(t, k.DrainForWork,
+				activities.DrainForWorkInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Options: cluster.DrainOptions{Taints: taints}})
+			fixture.WantType(t, err, "")
 		}
-		_, err := act(t, k.DrainNode, DrainNodeInput{Kube: KubeTarget{Ref: testRef}, Name: "n", ID: "k3vxa"})
-		wantType(t, err, "")
+		_, err := fixture.Act(t, k.DrainNode, activities.DrainNodeInput{Kube: wire.KubeTarget{Ref: fixture.Ref}, Name: "n", ID: "k3vxa"})
+		fixture.WantType(t, err, "")
 	}
 	if len(ids) != 3 || ids["k3vxa"] != 2 || ids[""] != 0 {
 		t.Errorf("ids: %v", ids)
@@ -134,7 +140,7 @@ type replacingKube struct {
 	hold func(name, holder string) error
 }
 
-func (k replacingKube) Open(context.Context, cluster.Record, secrets.Value, string) (KubeAPI, error) {
+func (k replacingKube) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
 	return k, nil
 }
 
@@ -144,7 +150,7 @@ func (k replacingKube) HoldNode(_ context.Context, name, holder string, _ bool) 
 
 // Another workflow holds the replacement in the first round, and has released it in the second.
 func TestDrainHoldsTheReplacementAgain(t *testing.T) {
-	k, rounds, held := (&groupFixture{}).kube(), 0, ""
+	k, rounds, held := (&fixture.Group{}).Kube(), 0, ""
 	k.Clients.Kube = replacingKube{
 		drainingKube: drainingKube{round: func(cluster.Drain) (cluster.DrainState, error) {
 			if rounds++; rounds > 2 {
@@ -160,7 +166,7 @@ func TestDrainHoldsTheReplacementAgain(t *testing.T) {
 			return nil
 		},
 	}
-	_, err := act(t, k.DrainNode, DrainNodeInput{Kube: KubeTarget{Ref: testRef}, Name: "old", Replacement: "new"})
+	_, err := fixture.Act(t, k.DrainNode, activities.DrainNodeInput{Kube: wire.KubeTarget{Ref: fixture.Ref}, Name: "old", Replacement: "new"})
 	if want := "new by " + cluster.ReplacementHolder("old"); err != nil || held != want {
 		t.Errorf("held %q, want %q; %v", held, want, err)
 	}
@@ -168,31 +174,74 @@ func TestDrainHoldsTheReplacementAgain(t *testing.T) {
 
 // The record keeps the options of a group that its spec loses, through further stages and until the group is deleted.
 func TestRecordKeepsTheDrainOfARemovedGroup(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	stages := []CommitStageInput{pinnedStage(t, s, "v1.13.9", "v1.35.1"), pinnedStage(t, s, "v1.13.9", "v1.35.2")}
-	s.rec.Spec.NodeGroups = append(slices.Clone(s.rec.Spec.NodeGroups), cluster.NodeGroup{Name: "old"})
-	s.rec.Spec.Updates = &cluster.UpgradeStrategy{Groups: []cluster.GroupStrategy{{Group: "old", Force: true}, {Group: "worker", Force: true}}}
-	s.rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
+	s := fixture.New()
+	u := s.Activities()
+	stages := []activities.CommitStageInput{pinnedStage(t, s, "v1.13.9", "v1.35.1"), pinnedStage(t, s, "v1.13.9", "v1.35.2")}
+	s.Rec.Spec.NodeGroups = append(slices.Clone(s.Rec.Spec.NodeGroups), cluster.NodeGroup{Name: "old"})
+	s.Rec.Spec.Updates = &cluster.UpgradeStrategy{Groups: []cluster.GroupStrategy{{Group: "old", Force: true}, {Group: "worker", Force: true}}}
+	s.Rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
 	forced := func(group string) (force bool) {
-		k := &Kube{Timing: quick, Clients: &KubeClients{Store: u.Records.Store, Kube: drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) {
-			force = d.Options.Force
-			return cluster.DrainState{}, nil
-		}}}}
-		_, err := act(t, k.DrainNode, DrainNodeInput{Kube: KubeTarget{Ref: testRef}, Name: "n", Group: group})
-		wantType(t, err, "")
+		k := &activities.Kube{
+			Timing: fixture.Quick,
+			Clients: &activities.KubeClients{Store: u.Records.Store, Kube: drainingKube{round: func(d cluster.Drain) (cluster.DrainState, error) {
+				force = d.Options.Force
+				return cluster.DrainState{}, nil
+			}}},
+		}
+		_, err := fixture.Act(t, k.DrainNode, activities.DrainNodeInput{Kube: wire.KubeTarget{Ref: fixture.Ref}, Name: "n", Group: group})
+		fixture.WantType(t, err, "")
 		return force
 	}
 	for _, stage := range stages {
 		stage.From = ""
-		_, err := act(t, u.CommitLeg, stage)
-		wantType(t, err, "")
+		_, err := fixture.Act(t, u.CommitLeg, stage)
+		fixture.WantType(t, err, "")
 		if !forced("old") || forced("worker") {
-			t.Errorf("the record has %+v and %+v", s.rec.FormerDrains, s.rec.Spec.Updates)
+			t.Errorf("the record has %+v and %+v", s.Rec.FormerDrains, s.Rec.Spec.Updates)
 		}
 	}
-	rec, err := act(t, u.SettleRecord, SettleRecordInput{Ref: testRef, Groups: []string{"old"}})
+	rec, err := fixture.Act(t, u.SettleRecord, activities.SettleRecordInput{Ref: fixture.Ref, Groups: []string{"old"}})
 	if err != nil || rec.FormerDrains != nil {
 		t.Errorf("after the group's deletion the record has %+v; %v", rec.FormerDrains, err)
+	}
+}
+
+func TestDrainNode(t *testing.T) {
+	web := cluster.RemainingPod{Namespace: "apps", Name: "web", Why: "The disruption budget web needs 2 healthy pods and has 2 currently"}
+	job := cluster.RemainingPod{Namespace: "apps", Name: "job", Why: "is ending"}
+	many := make([]cluster.RemainingPod, 7)
+	for i := range many {
+		many[i] = cluster.RemainingPod{Namespace: "a", Name: fmt.Sprint("p", i), Why: "is ending"}
+	}
+	for _, tc := range []struct {
+		name  string
+		s     fixture.Group
+		kube  wire.KubeTarget
+		want  fault.Kind
+		words []string
+	}{
+		{name: "empties in rounds", s: fixture.Group{Pods: [][]cluster.RemainingPod{{job, web}, {web}, {}}}},
+		{
+			name: "budget holds", s: fixture.Group{Pods: [][]cluster.RemainingPod{{job, web}, {web}}}, want: fault.NotYet,
+			words: []string{"drain node n", "1 pods are left: apps/web: The disruption budget web needs 2"},
+		},
+		{
+			name: "names a few", s: fixture.Group{Pods: [][]cluster.RemainingPod{many}}, want: fault.NotYet,
+			words: []string{"7 pods are left: a/p0", "and 2 more"},
+		},
+		{name: "node gone", s: fixture.Group{Absent: true}},
+		{name: "no way to the API", kube: wire.KubeTarget{None: true}, s: fixture.Group{EvictErr: errors.New("must not be asked")}},
+		{name: "API down", s: fixture.Group{EvictErr: fault.New(fault.Unavailable, "drain node", "refused")}, want: fault.Unavailable},
+		{name: "not allowed", s: fixture.Group{EvictErr: fault.New(fault.Unauthorized, "evict", "cannot")}, want: fault.Unauthorized},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			k := tc.s.Kube()
+			tc.kube.Ref = fixture.Ref
+			err := tc.s.Run(t, func(ctx context.Context) error {
+				_, err := k.DrainNode(ctx, activities.DrainNodeInput{Kube: tc.kube, Name: "n"})
+				return err
+			})
+			fixture.WantType(t, err, tc.want, tc.words...)
+		})
 	}
 }

@@ -5,25 +5,27 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
-// nodeReady reads the Node object of a target, and returns why it is not ready.
-func (k *KubeClients) nodeReady(ctx context.Context, in NodeWorkInput) (cluster.KubeNode, string, error) {
-	api, _, err := k.api(ctx, in.Ref)
+// NodeReady reads the Node object of a target, and returns why it is not ready.
+func (k *KubeClients) NodeReady(ctx context.Context, in NodeWorkInput) (cluster.KubeNode, string, error) {
+	api, _, err := k.API(ctx, in.Ref)
 	if err != nil {
-		return cluster.KubeNode{}, apiSilent, err
+		return cluster.KubeNode{}, APISilent, err
 	}
-	ctx, cancel := within(ctx, nodeTimeout)
+	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	o, err := api.GetNode(ctx, in.Target.Node.Name)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return o, "it has no Node object", nil
 	case err != nil:
-		return o, apiSilent, err
+		return o, APISilent, err
 	case !o.Ready:
 		return o, "its node is not Ready: " + o.Reason, nil
 	}
@@ -43,26 +45,26 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 	node := in.Target.Node.Name
 	// A node that has got a newer version in the meantime keeps it.
 	reached := func(runs string) bool { return tagOf(runs) == in.Version || plan.Newer(tagOf(runs), in.Version) }
-	return poll(ctx, "wait for "+in.Component+" of "+node, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, _, err := k.Clients.api(ctx, in.Ref)
+	return attempt.Poll(ctx, "wait for "+in.Component+" of "+node, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		api, _, err := k.Clients.API(ctx, in.Ref)
 		if err != nil {
 			return false, "", err
 		}
 		if in.Component == plan.ComponentKubelet {
-			o, missing, err := k.Clients.nodeReady(ctx, in.NodeWorkInput)
+			o, missing, err := k.Clients.NodeReady(ctx, in.NodeWorkInput)
 			if err == nil && missing == "" && !reached(o.Version) {
 				missing = fmt.Sprintf("it runs %s instead of %s", o.Version, in.Version)
 			}
 			return err == nil && missing == "", missing, err
 		}
-		ctx, cancel := within(ctx, nodeTimeout)
+		ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 		defer cancel()
 		pod, err := api.StaticPod(ctx, node, in.Component)
 		switch {
 		case fault.Is(err, fault.NotFound):
 			return false, "it has no pod", nil
 		case err != nil:
-			return false, apiSilent, err
+			return false, APISilent, err
 		case !reached(pod.Version):
 			return false, fmt.Sprintf("it runs %s instead of %s", pod.Version, in.Version), nil
 		case !pod.Ready:
@@ -81,46 +83,46 @@ type GatesInput struct {
 	Node string `json:"node,omitempty"`
 	// Target, if set, is that node. Then its components of the control plane and its pods of the DaemonSets in Working
 	// must have started in its current boot, and be ready.
-	Target  UpgradeTarget `json:"target,omitzero"`
-	Working []string      `json:"working,omitempty"`
+	Target  wire.UpgradeTarget `json:"target,omitzero"`
+	Working []string           `json:"working,omitempty"`
 }
 
 // WaitGates returns when all gates have held, and the node has worked, for the time in.Stable. Errors:
 // NotYet, naming the gate, when the time is over; Invalid, at once, when one cannot be evaluated.
 func (k *Kube) WaitGates(ctx context.Context, in GatesInput) error {
-	hold := stable{need: in.Stable}
-	return poll(ctx, "wait for health gates", k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	hold := attempt.Stable{Need: in.Stable}
+	return attempt.Poll(ctx, "wait for health gates", k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		missing, err := k.gatesHold(ctx, in)
 		if err != nil || missing != "" {
-			hold.broken()
+			hold.Broken()
 			return false, missing, err
 		}
-		done, saw := hold.holds()
+		done, saw := hold.Holds()
 		return done, saw, nil
 	})
 }
 
 func (k *Kube) gatesHold(ctx context.Context, in GatesInput) (missing string, err error) {
 	if in.Target.Node.Address != "" {
-		missing, err := k.Clients.serving(ctx, in.Ref, in.Target, in.Working)
+		missing, err := k.Clients.Serving(ctx, in.Ref, in.Target, in.Working)
 		if err != nil || missing != "" {
 			return in.Node + ": " + missing, err
 		}
 	} else if in.Node != "" {
-		work := NodeWorkInput{Ref: in.Ref, Target: UpgradeTarget{Node: cluster.NodeAddress{Name: in.Node}}}
-		if _, missing, err := k.Clients.nodeReady(ctx, work); err != nil || missing != "" {
+		work := NodeWorkInput{Ref: in.Ref, Target: wire.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Node}}}
+		if _, missing, err := k.Clients.NodeReady(ctx, work); err != nil || missing != "" {
 			return in.Node + ": " + missing, err
 		}
 	}
 	if len(in.Gates) == 0 {
 		return "", nil
 	}
-	api, _, err := k.Clients.api(ctx, in.Ref)
+	api, _, err := k.Clients.API(ctx, in.Ref)
 	if err != nil {
-		return apiSilent, err
+		return APISilent, err
 	}
 	for _, g := range in.Gates {
-		if err := holds(ctx, api, g); err != nil {
+		if err := GateHolds(ctx, api, g); err != nil {
 			return "gate " + g.Name, err
 		}
 	}
@@ -130,9 +132,9 @@ func (k *Kube) gatesHold(ctx context.Context, in GatesInput) (missing string, er
 // gateTimeout limits one evaluation of a gate, such as a slow HTTP request.
 const gateTimeout = drainTimeout
 
-// holds evaluates a gate once, and returns nil when it holds.
-func holds(ctx context.Context, api KubeAPI, g plan.Gate) error {
-	ctx, cancel := within(ctx, gateTimeout)
+// GateHolds evaluates a gate once, and returns nil when it holds.
+func GateHolds(ctx context.Context, api KubeAPI, g plan.Gate) error {
+	ctx, cancel := attempt.Within(ctx, gateTimeout)
 	defer cancel()
 	return api.Gate(ctx, g)
 }

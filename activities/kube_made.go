@@ -6,6 +6,7 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -41,7 +42,7 @@ type ListMadeResult struct {
 // record, where the earlier list stays if the Kubernetes API does not answer, and notes which load balancers the cloud confirms.
 // Errors: Unsafe unless the cluster is being deleted.
 func (k *Kube) ListMade(ctx context.Context, in MadeInput) (ListMadeResult, error) {
-	defer heartbeat(ctx, "listing load balancers and volumes")()
+	defer attempt.Heartbeat(ctx, "listing load balancers and volumes")()
 	var out ListMadeResult
 	if k.Clouds == nil {
 		return out, nil
@@ -105,21 +106,9 @@ func (k *KubeClients) readMade(ctx context.Context, ref cluster.Ref, p cloud.Pro
 	return made, err
 }
 
-// apiAt returns a client for one control plane, or the cached one for the endpoint if node is empty.
-func (k *KubeClients) apiAt(ctx context.Context, ref cluster.Ref, node string) (KubeAPI, error) {
-	if node == "" {
-		return k.open(ctx, KubeTarget{Ref: ref})
-	}
-	rec, bundle, err := open(ctx, k.Store, ref)
-	if err != nil {
-		return nil, err
-	}
-	return k.Kube.Open(ctx, rec, bundle, node)
-}
-
-// refreshMade renews the stored list of a ready cluster, for the day on which it is deleted without an API. After a failure the
+// RefreshMade renews the stored list of a ready cluster, for the day on which it is deleted without an API. After a failure the
 // earlier list stays. k may be nil.
-func (k *KubeClients) refreshMade(ctx context.Context, rec cluster.Record, p cloud.Provider) {
+func (k *KubeClients) RefreshMade(ctx context.Context, rec cluster.Record, p cloud.Provider) {
 	if k == nil {
 		return
 	}
@@ -148,7 +137,7 @@ func storeMade(ctx context.Context, s Store, was cluster.Record, made cluster.Ma
 // changeMade changes Record.Made. UpdatedAt stays, since workflows tell by it whether the cluster was changed.
 func changeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*cluster.Record) bool) (cluster.Record, error) {
 	var updated time.Time
-	return swapRecord(ctx, s, func() time.Time { return updated }, ref, func(rec *cluster.Record) (bool, error) {
+	return SwapRecord(ctx, s, func() time.Time { return updated }, ref, func(rec *cluster.Record) (bool, error) {
 		updated = rec.UpdatedAt
 		return change(rec), nil
 	})
@@ -156,7 +145,7 @@ func changeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*clus
 
 // openDeleted returns the record and the cloud of a cluster that is being deleted, or is deleted. A recovered one has the same uid.
 func openDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
-	rec, _, err := readRecord(ctx, s, ref)
+	rec, _, err := ReadRecord(ctx, s, ref)
 	if err != nil {
 		return rec, nil, err
 	}

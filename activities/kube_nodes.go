@@ -4,9 +4,19 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
+
+// Kube acts on the nodes of clusters through their Kubernetes API.
+type Kube struct {
+	Clients *KubeClients
+	// Clouds have the load balancers that controllers make. It may be nil in tests of other activities.
+	Clouds Clouds
+	Timing wire.Timing
+}
 
 // HoldNodeInput names a node and the workflow that will work on it.
 type HoldNodeInput struct {
@@ -18,7 +28,7 @@ type HoldNodeInput struct {
 // its previous settings. It ends the hold of a workflow that does not run any more. Safe to repeat. Errors: NotFound; Conflict
 // when another workflow holds it.
 func (k *Kube) HoldNode(ctx context.Context, in HoldNodeInput) error {
-	defer heartbeat(ctx, "holding the node")()
+	defer attempt.Heartbeat(ctx, "holding the node")()
 	return k.Clients.onNode(ctx, in.NodeWorkInput, func(ctx context.Context, api KubeAPI) error {
 		name := in.Target.Node.Name
 		conflict := api.HoldNode(ctx, name, in.Holder, in.Cordon)
@@ -29,7 +39,7 @@ func (k *Kube) HoldNode(ctx context.Context, in HoldNodeInput) error {
 		if err != nil {
 			return err
 		}
-		if left, err := k.Clients.holdIsLeft(ctx, n, nil); !left {
+		if left, err := k.Clients.HoldIsLeft(ctx, n, nil); !left {
 			return cmp.Or(err, conflict)
 		}
 		if err := api.ReleaseNode(ctx, name, n.Holder); err != nil {
@@ -41,28 +51,18 @@ func (k *Kube) HoldNode(ctx context.Context, in HoldNodeInput) error {
 
 // ReleaseNode undoes HoldNode of the same holder. If the node is absent or not held, that is success.
 func (k *Kube) ReleaseNode(ctx context.Context, in NodeWorkInput) error {
-	defer heartbeat(ctx, "releasing the node")()
+	defer attempt.Heartbeat(ctx, "releasing the node")()
 	return k.Clients.onNode(ctx, in, func(ctx context.Context, api KubeAPI) error {
 		return api.ReleaseNode(ctx, in.Target.Node.Name, in.Holder)
 	})
 }
 
-func (k *KubeClients) onNode(ctx context.Context, in NodeWorkInput, do func(context.Context, KubeAPI) error) error {
-	api, _, err := k.api(ctx, in.Ref)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := within(ctx, nodeTimeout)
-	defer cancel()
-	return do(ctx, api)
-}
-
 // DeleteNodeInput names a Node object whose machine is gone.
 type DeleteNodeInput struct {
 	// Ref names a cluster with a record. Kube, if set, replaces it.
-	Ref  cluster.Ref `json:"ref"`
-	Kube KubeTarget  `json:"kube,omitzero"`
-	Name string      `json:"name"`
+	Ref  cluster.Ref     `json:"ref"`
+	Kube wire.KubeTarget `json:"kube,omitzero"`
+	Name string          `json:"name"`
 	// UID is the uid of the Node object when it was cordoned. Machines are the provider IDs of the
 	// machine.
 	UID      string   `json:"uid,omitempty"`
@@ -74,12 +74,12 @@ type DeleteNodeInput struct {
 // DeleteNode deletes a Node object. If it is absent or belongs to another machine, nothing is deleted,
 // and that is success: a new machine may have the same name.
 func (k *Kube) DeleteNode(ctx context.Context, in DeleteNodeInput) error {
-	defer heartbeat(ctx, "deleting the Node object")()
+	defer attempt.Heartbeat(ctx, "deleting the Node object")()
 	target := in.Kube
-	if target == (KubeTarget{}) {
+	if target == (wire.KubeTarget{}) {
 		target.Ref = in.Ref
 	}
-	if err := k.Clients.node(ctx, target, func(ctx context.Context, api KubeAPI) error {
+	if err := k.Clients.Node(ctx, target, func(ctx context.Context, api KubeAPI) error {
 		return api.DeleteNode(ctx, cluster.NodeID{Name: in.Name, UID: in.UID, Machines: in.Machines})
 	}); err != nil {
 		return err
@@ -92,8 +92,8 @@ func (k *Kube) DeleteNode(ctx context.Context, in DeleteNodeInput) error {
 
 // CordonNodeInput names a node whose machine will be deleted.
 type CordonNodeInput struct {
-	Kube KubeTarget `json:"kube"`
-	Name string     `json:"name"`
+	Kube wire.KubeTarget `json:"kube"`
+	Name string          `json:"name"`
 	// Machines are the provider IDs of its machine.
 	Machines []string `json:"machines,omitempty"`
 	// Replacement is the node that takes its pods. It may be empty for long, so it is protected from the autoscaler until DeleteNode.
@@ -113,7 +113,7 @@ type CordonNodeResult struct {
 // restarts. If the node is absent or belongs to another machine, that is success. Safe to repeat.
 // Errors: Unsafe, with the reason LocalVolumes, for a node that must stay.
 func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeResult, error) {
-	defer heartbeat(ctx, "cordoning the node")()
+	defer attempt.Heartbeat(ctx, "cordoning the node")()
 	var out CordonNodeResult
 	if err := k.spare(ctx, in.Kube, in.Name, in.Volumes); err != nil {
 		return out, err
@@ -123,7 +123,7 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 	}); err != nil {
 		return out, err
 	}
-	err := k.Clients.node(ctx, in.Kube, func(ctx context.Context, api KubeAPI) (err error) {
+	err := k.Clients.Node(ctx, in.Kube, func(ctx context.Context, api KubeAPI) (err error) {
 		cordon := api.CordonNode
 		if in.Removal {
 			cordon = api.CordonForRemoval
@@ -136,12 +136,17 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 
 // changeHold holds or releases a node, if one is named, only against the autoscaler. A node that another workflow holds is protected
 // already, and no state of a new node may keep the old one from being deleted.
-func (k *KubeClients) changeHold(ctx context.Context, t KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
+func (k *KubeClients) changeHold(ctx context.Context, t wire.KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
 	if name == "" {
 		return nil
 	}
-	if err := k.node(ctx, t, do); !fault.Is(err, fault.Conflict, fault.Invalid) {
+	if err := k.Node(ctx, t, do); !fault.Is(err, fault.Conflict, fault.Invalid) {
 		return err
 	}
 	return nil
+}
+
+// WaitAPIInput names a cluster.
+type WaitAPIInput struct {
+	Ref cluster.Ref `json:"ref"`
 }

@@ -6,26 +6,28 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// serving returns why a node is not seen to work in its current boot and with its current config: its Node object, the
+// Serving returns why a node is not seen to work in its current boot and with its current config: its Node object, the
 // components of a control plane, and these DaemonSets.
 //
 // Being ready does not show that. Kubernetes keeps the statuses of a node and its pods across a reboot until the
 // kubelet replaces them, and Talos does not miss a static pod that has no status yet.
-func (k *KubeClients) serving(ctx context.Context, ref cluster.Ref, t UpgradeTarget, daemonSets []string) (missing string, err error) {
-	_, bundle, err := open(ctx, k.Store, ref)
+func (k *KubeClients) Serving(ctx context.Context, ref cluster.Ref, t wire.UpgradeTarget, daemonSets []string) (missing string, err error) {
+	_, bundle, err := OpenCluster(ctx, k.Store, ref)
 	if err != nil {
 		return "", err
 	}
-	reading, cancel := within(ctx, factsTimeout)
+	reading, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	boot, err := k.Machines.Boot(reading, bundle, t.Node.Address)
 	if err != nil {
 		return "its machine API does not report its current boot", err
 	}
-	node, missing, err := k.nodeReady(ctx, NodeWorkInput{Ref: ref, Target: t})
+	node, missing, err := k.NodeReady(ctx, NodeWorkInput{Ref: ref, Target: t})
 	if err != nil || missing != "" {
 		return missing, err
 	}
@@ -34,7 +36,7 @@ func (k *KubeClients) serving(ctx context.Context, ref cluster.Ref, t UpgradeTar
 	}
 	pods, err := k.systemPods(ctx, ref, t.Node.Name)
 	if err != nil {
-		return apiSilent, err
+		return APISilent, err
 	}
 	var all []string
 	lacks := podsLack(boot, pods, daemonSets)

@@ -9,6 +9,8 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -17,13 +19,13 @@ import (
 // volumesListTimeout limits the list of all PersistentVolumes, which has several pages in a large cluster.
 const volumesListTimeout = 20 * time.Second
 
-// localVolumes returns for each of some nodes the claims whose data may be only on its disk. The kubeconfig of a stand-alone group
+// LocalVolumes returns for each of some nodes the claims whose data may be only on its disk. The kubeconfig of a stand-alone group
 // need not have the permission for that: without it no volume is found.
-func (k *KubeClients) localVolumes(ctx context.Context, t KubeTarget, nodes []string) (map[string][]string, error) {
+func (k *KubeClients) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes []string) (map[string][]string, error) {
 	if len(nodes) == 0 || t.None {
 		return nil, nil
 	}
-	api, err := k.open(ctx, t)
+	api, err := k.Open(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -55,13 +57,13 @@ type FindLocalVolumesResult struct {
 
 // FindLocalVolumes finds the claims whose data may be only on the disks of some nodes. It reads only, and once.
 func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (FindLocalVolumesResult, error) {
-	defer heartbeat(ctx, "checking for local volumes")()
+	defer attempt.Heartbeat(ctx, "checking for local volumes")()
 	var out FindLocalVolumesResult
 	groupOf := map[string]string{}
 	maps.Copy(groupOf, in.Nodes)
 	if len(in.Groups) > 0 {
 		var all map[string]cluster.KubeNode
-		all, out.Unseen = k.Clients.nodeObjects(ctx, in.Ref)
+		all, out.Unseen = k.Clients.NodeObjects(ctx, in.Ref)
 		for name := range all {
 			for _, group := range in.Groups {
 				if id, ok := strings.CutPrefix(name, cluster.MachineName(in.Ref.Name, group, "")); ok && !strings.Contains(id, "-") {
@@ -70,11 +72,11 @@ func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (
 			}
 		}
 	}
-	claims, err := k.Clients.localVolumes(ctx, KubeTarget{Ref: in.Ref}, sortedKeys(groupOf))
+	claims, err := k.Clients.LocalVolumes(ctx, wire.KubeTarget{Ref: in.Ref}, plan.SortedKeys(groupOf))
 	if err != nil {
 		out.Unseen = err.Error()
 	}
-	for _, node := range sortedKeys(claims) {
+	for _, node := range plan.SortedKeys(claims) {
 		out.Refusals = append(out.Refusals, plan.Refusal{Field: node, Reason: plan.LocalVolumesRefusal(groupOf[node], claims[node])})
 	}
 	return out, ctx.Err()
@@ -93,12 +95,12 @@ type VolumeCheck struct {
 	Survivor bool `json:"survivor,omitempty"`
 }
 
-// unlistedClaims stands for the claims of a survivor, of which the restored etcd may know nothing.
-const unlistedClaims = "any claims that are newer than the backup"
+// UnlistedClaims stands for the claims of a survivor, of which the restored etcd may know nothing.
+const UnlistedClaims = "any claims that are newer than the backup"
 
 // spare refuses the deletion of a node with local volumes. Unless a spec lacks the node, it also lets it run pods again.
 // Errors: Unsafe, with the reason LocalVolumes.
-func (k *Kube) spare(ctx context.Context, t KubeTarget, name string, check *VolumeCheck) error {
+func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check *VolumeCheck) error {
 	if check == nil || t.None {
 		return nil
 	}
@@ -106,10 +108,10 @@ func (k *Kube) spare(ctx context.Context, t KubeTarget, name string, check *Volu
 	if err != nil || cmp.Or(check.Drain, new(rec.DrainOf(check.Group))).DeleteLocalVolumes {
 		return err
 	}
-	found, err := k.Clients.localVolumes(ctx, t, []string{name})
+	found, err := k.Clients.LocalVolumes(ctx, t, []string{name})
 	claims := found[name]
 	if check.Survivor {
-		claims = append(claims, unlistedClaims)
+		claims = append(claims, UnlistedClaims)
 	}
 	if err != nil || len(claims) == 0 {
 		return err
@@ -120,7 +122,7 @@ func (k *Kube) spare(ctx context.Context, t KubeTarget, name string, check *Volu
 		})
 	}
 	if err == nil && !check.Removal {
-		err = k.Clients.node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.KeepNode(ctx, name) })
+		err = k.Clients.Node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.KeepNode(ctx, name) })
 	}
 	if err != nil {
 		return err
@@ -128,13 +130,13 @@ func (k *Kube) spare(ctx context.Context, t KubeTarget, name string, check *Volu
 	return &fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: name + " " + plan.LocalVolumesRefusal(check.Group, claims)}
 }
 
-// releaseEmptied lets the Cluster Autoscaler remove the nodes again that were held for local volumes, and have none any more. After
+// ReleaseEmptied lets the Cluster Autoscaler remove the nodes again that were held for local volumes, and have none any more. After
 // an error they stay held until the next call.
-func (k *KubeClients) releaseEmptied(ctx context.Context, t KubeTarget, held []string) {
-	claims, err := k.localVolumes(ctx, t, held)
+func (k *KubeClients) ReleaseEmptied(ctx context.Context, t wire.KubeTarget, held []string) {
+	claims, err := k.LocalVolumes(ctx, t, held)
 	for _, name := range held {
 		if err == nil && len(claims[name]) == 0 {
-			err = k.node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.ReleaseNode(ctx, name, cluster.VolumesHolder) })
+			err = k.Node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.ReleaseNode(ctx, name, cluster.VolumesHolder) })
 		}
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -50,7 +51,7 @@ type OpenRecordResult struct {
 // to repeat. Errors: Conflict when the cluster exists with another spec, since provisioning never
 // changes a cluster.
 func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecordResult, error) {
-	defer heartbeat(ctx, "opening the record")()
+	defer attempt.Heartbeat(ctx, "opening the record")()
 	const op = "open cluster record"
 	var out OpenRecordResult
 	spec, digest, err := r.Checker.Check(ctx, in.Cluster)
@@ -99,11 +100,11 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 
 // haveBodies checks that all files of the spec are in the store. The error names all missing ones.
 func (r *Records) haveBodies(ctx context.Context, c cluster.Cluster) error {
-	var problems problemList
+	var problems ProblemList
 	for _, s := range c.Sources() {
 		switch _, err := r.Store.Body(ctx, cluster.Ref{Name: c.Metadata.Name}, s.Source.Ref, s.Source.SHA256); {
 		case fault.Is(err, fault.NotFound, fault.Invalid):
-			problems.add(s.Field, "%v; publish the spec again with: ichor spec publish", err)
+			problems.Add(s.Field, "%v; publish the spec again with: ichor spec publish", err)
 		case err != nil:
 			return err
 		}
@@ -143,8 +144,8 @@ type RecordChange struct {
 // when the name belongs to another uid or the phase cannot follow; Unsafe when the record has another
 // bootstrap machine, or against UnlessReady.
 func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Record, error) {
-	defer heartbeat(ctx, "updating the record")()
-	return swapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	defer attempt.Heartbeat(ctx, "updating the record")()
+	return SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if err := notReady(*rec, in.Ref); err != nil && in.UnlessReady {
 			return false, err
 		}
@@ -152,11 +153,11 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 	})
 }
 
-// swapRecord reads a record, calls change, and writes the record if change returns true. When the record was
+// SwapRecord reads a record, calls change, and writes the record if change returns true. When the record was
 // written in between, it starts again.
-func swapRecord(ctx context.Context, s Store, now func() time.Time, ref cluster.Ref, change func(*cluster.Record) (bool, error)) (cluster.Record, error) {
+func SwapRecord(ctx context.Context, s Store, now func() time.Time, ref cluster.Ref, change func(*cluster.Record) (bool, error)) (cluster.Record, error) {
 	for attempt := 0; ; attempt++ {
-		rec, rev, err := readRecord(ctx, s, ref)
+		rec, rev, err := ReadRecord(ctx, s, ref)
 		if err != nil {
 			return rec, err
 		}
@@ -288,7 +289,7 @@ type GetRecordInput struct {
 
 // GetRecord reads a record. Errors: NotFound when the name was never used.
 func (r *Records) GetRecord(ctx context.Context, in GetRecordInput) (cluster.Record, error) {
-	defer heartbeat(ctx, "reading the record")()
+	defer attempt.Heartbeat(ctx, "reading the record")()
 	rec, _, err := r.Store.Record(ctx, in.Name)
 	return rec, err
 }
@@ -307,7 +308,7 @@ type EnsureSecretsResult struct {
 // EnsureSecrets creates the cluster's PKI bundle once. Repeated and concurrent calls return the
 // same one.
 func (r *Records) EnsureSecrets(ctx context.Context, in EnsureSecretsInput) (EnsureSecretsResult, error) {
-	defer heartbeat(ctx, "ensuring the PKI bundle")()
+	defer attempt.Heartbeat(ctx, "ensuring the PKI bundle")()
 	key, err := r.Store.EnsureBundle(ctx, in.Ref, func() (secrets.Value, error) { return r.Configs.NewBundle(in.Contract) })
 	return EnsureSecretsResult{Bundle: key}, err
 }
@@ -325,9 +326,9 @@ type EnsureBaseConfigsResult struct {
 // EnsureBaseConfigs renders and stores the base config of each role once. Later versions of Ichor start
 // from the stored config, so that a newer generator does not change existing clusters.
 func (r *Records) EnsureBaseConfigs(ctx context.Context, in EnsureBaseConfigsInput) (EnsureBaseConfigsResult, error) {
-	defer heartbeat(ctx, "rendering base configs")()
+	defer attempt.Heartbeat(ctx, "rendering base configs")()
 	var out EnsureBaseConfigsResult
-	rec, _, err := readRecord(ctx, r.Store, in.Ref)
+	rec, _, err := ReadRecord(ctx, r.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -356,66 +357,8 @@ func (r *Records) EnsureBaseConfigs(ctx context.Context, in EnsureBaseConfigsInp
 	return out, nil
 }
 
-// AttachedPolicies are the policies that Ichor has attached to the roles of machines.
-type AttachedPolicies interface {
-	// DetachAll detaches those of a cluster, and returns the ones that stay, each with the reason. Safe to repeat.
-	DetachAll(ctx context.Context, rec cluster.Record) (kept []string, err error)
-}
-
-// BackupExpiry notes when the backups of deleted clusters expire.
-type BackupExpiry interface {
-	// End notes in the worker's store when the backups of a deleted cluster expire. The first time counts.
-	End(ctx context.Context, e EndedBackups) error
-	// ForgetEnded deletes the note of End.
-	ForgetEnded(ctx context.Context, ref cluster.Ref) error
-}
-
-// ForgetClusterInput names a cluster whose resources are deleted.
-type ForgetClusterInput struct {
-	Ref cluster.Ref `json:"ref"`
-	// RolledBack says that its creation has failed. The files of a source's spec stay then, for its next attempt.
-	RolledBack bool `json:"rolledBack,omitempty"`
-}
-
-// ForgetClusterResult says what stays of a cluster.
-type ForgetClusterResult struct {
-	// Kept are policies that Ichor has attached to roles and could not detach, each with the reason.
-	Kept []string `json:"kept,omitempty"`
-}
-
-// ForgetCluster detaches the policies that were attached for the addons of a cluster, deletes its PKI bundle, configs and files,
-// and sets the record's phase to deleted. Its backups stay for the time that the spec says. Safe to repeat. Errors: Unsafe
-// while the cluster is ready.
-func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (ForgetClusterResult, error) {
-	defer heartbeat(ctx, "deleting secrets")()
-	var out ForgetClusterResult
-	rec, _, err := readRecord(ctx, r.Store, in.Ref)
-	if err != nil {
-		return out, err
-	}
-	if err := notReady(rec, in.Ref); err != nil {
-		return out, err
-	}
-	if r.Policies != nil {
-		if out.Kept, err = r.Policies.DetachAll(ctx, rec); err != nil {
-			return out, err
-		}
-	}
-	if err := endBackups(ctx, r.Backups, rec, r.Now()); err != nil {
-		return out, err
-	}
-	if in.RolledBack && rec.Owner.Source != "" {
-		rec = cluster.Record{Ref: rec.Ref}
-	}
-	if err := r.Store.Forget(ctx, rec); err != nil {
-		return out, err
-	}
-	_, err = r.UpdateRecord(ctx, RecordChange{Ref: in.Ref, Phase: cluster.PhaseDeleted})
-	return out, err
-}
-
-// readRecord returns the record of a cluster and its revision. Errors: NotFound; Conflict when the name belongs to another uid.
-func readRecord(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record, int64, error) {
+// ReadRecord returns the record of a cluster and its revision. Errors: NotFound; Conflict when the name belongs to another uid.
+func ReadRecord(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record, int64, error) {
 	rec, rev, err := s.Record(ctx, ref.Name)
 	if err != nil {
 		return rec, rev, err
@@ -429,9 +372,9 @@ func readRecord(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record, 
 	return rec, rev, nil
 }
 
-// open reads a cluster's record and PKI bundle.
-func open(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record, secrets.Value, error) {
-	rec, _, err := readRecord(ctx, s, ref)
+// OpenCluster reads a cluster's record and PKI bundle.
+func OpenCluster(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record, secrets.Value, error) {
+	rec, _, err := ReadRecord(ctx, s, ref)
 	if err != nil {
 		return rec, secrets.Value{}, err
 	}

@@ -1,13 +1,14 @@
-package activities
+package activities_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 var newerAPIServer = cluster.Components{APIServer: "v1.36.2"}
@@ -25,15 +26,15 @@ func TestRefusedConfigIsNotAhead(t *testing.T) {
 		"refused by a node that runs it": {first: fault.Invalid, runs: true, stays: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newFixture()
+			s := fixture.New()
 			if tc.earlier {
-				goAhead(&s.rec, newerAPIServer, time.Unix(1, 0))
+				activities.GoAhead(&s.Rec, newerAPIServer, time.Unix(1, 0))
 			}
 			if tc.runs {
-				s.nodes[planes[0].Node.Address].facts.APIServer = "registry.k8s.io/kube-apiserver:v1.36.2"
+				s.Nodes[fixture.Planes[0].Node.Address].Facts.APIServer = "registry.k8s.io/kube-apiserver:v1.36.2"
 			}
 			next := tc.first
-			s.hook = func(method, _ string, _ bool) error {
+			s.Hook = func(method, _ string, _ bool) error {
 				if !strings.HasPrefix(method, "apply") {
 					return nil
 				}
@@ -41,10 +42,11 @@ func TestRefusedConfigIsNotAhead(t *testing.T) {
 				next = fault.Invalid
 				return err
 			}
-			_, err := act(t, s.upgrades().ApplyMachineConfig, ApplyConfigInput{NodeWorkInput: workOn(planes[0]), Components: newerAPIServer})
-			wantType(t, err, fault.Invalid)
-			if (s.rec.Ahead == newerAPIServer) != tc.stays || s.rec.AheadSince.IsZero() == tc.since {
-				t.Errorf("%+v since %v", s.rec.Ahead, s.rec.AheadSince)
+			_, err := fixture.Act(t, s.Activities().ApplyMachineConfig,
+				activities.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: newerAPIServer})
+			fixture.WantType(t, err, fault.Invalid)
+			if (s.Rec.Ahead == newerAPIServer) != tc.stays || s.Rec.AheadSince.IsZero() == tc.since {
+				t.Errorf("%+v since %v", s.Rec.Ahead, s.Rec.AheadSince)
 			}
 		})
 	}
@@ -61,44 +63,16 @@ func TestOlderDataDropsAhead(t *testing.T) {
 		"of an unknown age": {since: since, stays: true},
 		"set by hand":       {taken: since, stays: true},
 	} {
-		restored, recovered := newFixture(), newFixture()
-		restored.rec.Ahead, restored.rec.AheadSince = newerAPIServer, tc.since
-		recovered.rec.Ahead, recovered.rec.AheadSince = newerAPIServer, tc.since
-		_, err := act(t, restored.upgrades().UpdateRecord, RecordChange{Ref: testRef, Restored: tc.taken})
-		wantType(t, err, "")
-		_, err = act(t, recovered.upgrades().ReopenRecord, ReopenRecordInput{Ref: testRef, Recovery: cluster.Recovery{ID: "run"}, TakenBy: tc.taken})
-		wantType(t, err, "")
-		if (restored.rec.Ahead == newerAPIServer) != tc.stays || recovered.rec.Ahead != restored.rec.Ahead {
-			t.Errorf("%s: %+v after a restore, %+v after a recovery", name, restored.rec.Ahead, recovered.rec.Ahead)
-		}
-	}
-}
-
-// timedStore has streams that were completed at one time.
-type timedStore struct {
-	Store
-	at time.Time
-}
-
-func (s timedStore) StreamTime(context.Context, cluster.Ref, string) (time.Time, error) {
-	return s.at, nil
-}
-
-func TestCheckSnapshotTellsItsAge(t *testing.T) {
-	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	backup := backupPrefix(testRef) + "etcd/scheduled-20260101T000000.000Z"
-	for key, want := range map[string]time.Time{backup: at.Add(time.Hour), "etcd/upgrade": at} {
-		s := newFixture()
-		s.rec.AheadSince, s.streams = at, map[string]string{key: "all"}
-		stores := newStores(s)
-		present, _ := stores.Open(t.Context(), "")
-		present.(*fakeStore).bodies[key] = "all"
-		e := s.upgrades().Restores
-		e.Stores, e.Store = stores, timedStore{Store: e.Store, at: at}
-		out, err := act(t, e.CheckSnapshot, CheckSnapshotInput{Ref: testRef, Snapshot: SnapshotResult{Key: key, SHA256: cluster.Digest([]byte("all"))}})
-		wantType(t, err, "")
-		if !out.TakenBy.Equal(want) {
-			t.Errorf("%s was taken by %v", key, out.TakenBy)
+		restored, recovered := fixture.New(), fixture.New()
+		restored.Rec.Ahead, restored.Rec.AheadSince = newerAPIServer, tc.since
+		recovered.Rec.Ahead, recovered.Rec.AheadSince = newerAPIServer, tc.since
+		_, err := fixture.Act(t, restored.Activities().UpdateRecord, activities.RecordChange{Ref: fixture.Ref, Restored: tc.taken})
+		fixture.WantType(t, err, "")
+		_, err = fixture.Act(t, recovered.Activities().ReopenRecord,
+			activities.ReopenRecordInput{Ref: fixture.Ref, Recovery: cluster.Recovery{ID: "run"}, TakenBy: tc.taken})
+		fixture.WantType(t, err, "")
+		if (restored.Rec.Ahead == newerAPIServer) != tc.stays || recovered.Rec.Ahead != restored.Rec.Ahead {
+			t.Errorf("%s: %+v after a restore, %+v after a recovery", name, restored.Rec.Ahead, recovered.Rec.Ahead)
 		}
 	}
 }

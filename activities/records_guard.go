@@ -3,12 +3,11 @@ package activities
 import (
 	"context"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
-
-// The input of an activity may be old. Those that create for a cluster, or delete all of it, ask its record first.
 
 // mayCreate refuses a resource that no deletion would remove. One that is under way waits for creates and finds their results by
 // their tags. Errors: Unsafe when the cluster is deleted, or has lost its name to another.
@@ -39,7 +38,7 @@ func stillWanted(rec cluster.Record, ref cluster.Ref) error {
 // stillManaged refuses to delete a machine of a cluster that another installation manages now, and may have adopted it. The deletion
 // was decided with the record, so it does not wait for a store that is away. Errors: Unsafe.
 func stillManaged(ctx context.Context, s Store, ref cluster.Ref) error {
-	ctx, cancel := within(ctx, nodeTimeout)
+	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	if _, _, err := s.Record(ctx, ref.Name); fault.Is(err, fault.Unsafe) {
 		return err

@@ -1,28 +1,30 @@
-package activities
+package activities_test
 
 import (
 	"slices"
 	"testing"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 func TestRenewalIsDueFromItsPatchUntilItIsDone(t *testing.T) {
-	s := newFixture()
-	group, records := s.rec.Spec.NodeGroups[0].Name, s.upgrades().Records
+	s := fixture.New()
+	group, records := s.Rec.Spec.NodeGroups[0].Name, s.Activities().Records
 	due := cluster.DueRenewal(group)
 	stage := pinnedStage(t, s, "v1.14.1", "v1.35.1")
 	stage.Renewed = []string{group}
-	rec, err := act(t, records.CommitLeg, stage)
-	if wantType(t, err, ""); slices.Contains(rec.Due, due) {
+	rec, err := fixture.Act(t, records.CommitLeg, stage)
+	if fixture.WantType(t, err, ""); slices.Contains(rec.Due, due) {
 		t.Errorf("due before the patch: %v", rec.Due)
 	}
 
-	stage.From, stage.SpecDigest, stage.Spec.Talos.Patches = rec.SpecDigest, "patched", []cluster.Source{source("v", "1")}
-	rec, err = act(t, records.CommitLeg, stage)
-	wantType(t, err, "")
-	rec, err = act(t, records.SettleRecord, SettleRecordInput{Ref: testRef, Done: DueBeforeNodes(rec)}) // a node was skipped
-	if wantType(t, err, ""); !slices.Equal(rec.Due, []string{due}) {
+	stage.From, stage.SpecDigest, stage.Spec.Talos.Patches = rec.SpecDigest, "patched", []cluster.Source{fixture.Source("v", "1")}
+	rec, err = fixture.Act(t, records.CommitLeg, stage)
+	fixture.WantType(t, err, "")
+	rec, err = fixture.Act(t, records.SettleRecord, activities.SettleRecordInput{Ref: fixture.Ref, Done: activities.DueBeforeNodes(rec)}) // a node was skipped
+	if fixture.WantType(t, err, ""); !slices.Equal(rec.Due, []string{due}) {
 		t.Errorf("due while a machine is left: %v", rec.Due)
 	}
 }

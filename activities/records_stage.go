@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -32,8 +33,8 @@ type CommitStageInput struct {
 // the record has another spec than From; Unsafe when the PKI bundle or the config contract would
 // change, or a version would go down.
 func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.Record, error) {
-	defer heartbeat(ctx, "recording the stage")()
-	return swapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	defer attempt.Heartbeat(ctx, "recording the stage")()
+	return SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		const op = "record a stage of the upgrade"
 		if rec.SpecDigest == in.SpecDigest && samePinned(rec.Pinned, in.Pinned) && plan.SameSpec(rec.Spec, in.Spec) {
 			return false, nil
@@ -46,7 +47,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		case in.From != "" && rec.SpecDigest != in.From && rec.SpecDigest != in.SpecDigest:
 			return false, fault.New(fault.Conflict, op, "the record holds spec %.12s, and this stage begins at %.12s", rec.SpecDigest, in.From)
 		}
-		if err := upgradeable(*rec); err != nil {
+		if err := Upgradeable(*rec); err != nil {
 			return false, err
 		}
 		if err := notOlder(*rec, in); err != nil {
@@ -55,7 +56,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
 		rec.HealthySettings = healthySettings(*rec)
-		rec.Due = sorted(slices.Concat(dueAfter(*rec, in.Spec), dueRenewals(rec.Spec, in), dueRendering(*rec, in)))
+		rec.Due = plan.SortedSet(slices.Concat(dueAfter(*rec, in.Spec), dueRenewals(rec.Spec, in), dueRendering(*rec, in)))
 		rec.FormerAdmins = formerAdmins(*rec, in.Spec)
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
@@ -102,17 +103,17 @@ const (
 // dueAfter returns what has to be done when a spec is recorded.
 func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
 	out := append(slices.Clone(rec.Due), dueGroups)
-	for _, m := range changedManifests(rec.Spec.Manifests, spec.Manifests) {
+	for _, m := range ChangedManifests(rec.Spec.Manifests, spec.Manifests) {
 		out = append(out, dueManifest+m.Name)
 	}
-	out = append(out, DueOf(changedAddons(rec.Spec, spec))...)
+	out = append(out, plan.DueOf(plan.ChangedAddons(rec.Spec, spec))...)
 	for _, s := range plan.ChangedSecrets(rec.Spec.Secrets, spec.Secrets) {
-		out = append(out, dueSecret+secretName(s))
+		out = append(out, dueSecret+SecretName(s))
 	}
 	for _, what := range plan.Withdrawn(rec.Spec, spec) {
 		out = append(out, dueReplace+what)
 	}
-	return sorted(out)
+	return plan.SortedSet(out)
 }
 
 // dueRenewals returns the entries of a record's Due for the renewed groups whose patches a stage changes.
@@ -177,11 +178,11 @@ func AppliedManifests(rec cluster.Record) []cluster.Manifest {
 
 // AppliedSecrets returns the Kubernetes Secrets of a record that are not due.
 func AppliedSecrets(rec cluster.Record) []cluster.KubeSecret {
-	return slices.DeleteFunc(slices.Clone(rec.Spec.Secrets), func(s cluster.KubeSecret) bool { return slices.Contains(rec.Due, dueSecret+secretName(s)) })
+	return slices.DeleteFunc(slices.Clone(rec.Spec.Secrets), func(s cluster.KubeSecret) bool { return slices.Contains(rec.Due, dueSecret+SecretName(s)) })
 }
 
-// upgradeable returns an error (Conflict) unless the cluster is ready.
-func upgradeable(rec cluster.Record) error {
+// Upgradeable returns an error (Conflict) unless the cluster is ready.
+func Upgradeable(rec cluster.Record) error {
 	name := rec.Ref.Name
 	why := map[cluster.Phase]string{
 		cluster.PhaseCreating: "it is still being created; wait for that run",
@@ -277,8 +278,8 @@ type SettleRecordInput struct {
 // returns it.
 // Safe to repeat. Errors: Conflict when the record's spec has one of the groups.
 func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (cluster.Record, error) {
-	defer heartbeat(ctx, "updating the record")()
-	return swapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	defer attempt.Heartbeat(ctx, "updating the record")()
+	return SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		for _, name := range in.Groups {
 			if slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == name }) {
 				return false, fault.New(fault.Conflict, "forget group "+name, "the record's spec has it")
@@ -288,7 +289,7 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 			return slices.ContainsFunc(in.Groups, func(name string) bool { return id == cluster.GroupID(in.Ref.Name, name) })
 		}
 		groups := slices.DeleteFunc(slices.Clone(rec.GroupWorkflows), ended)
-		admins, due := except(rec.FormerAdmins, in.Admins), except(rec.Due, in.Done)
+		admins, due := plan.Except(rec.FormerAdmins, in.Admins), plan.Except(rec.Due, in.Done)
 		manifests := slices.DeleteFunc(slices.Clone(rec.FormerManifests), func(m cluster.Manifest) bool { return slices.Contains(in.Pruned, m.SHA256) })
 		addons := slices.DeleteFunc(slices.Clone(rec.FormerAddons), func(f cluster.FormerAddon) bool { return slices.Contains(in.PrunedAddons, f.ID()) })
 		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.FormerAdmins) || len(due) != len(rec.Due) ||
@@ -304,26 +305,10 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 
 // formerAdmins returns the address ranges to remove once a spec is recorded.
 func formerAdmins(rec cluster.Record, spec cluster.Spec) []string {
-	return except(sorted(slices.Concat(rec.FormerAdmins, rec.Spec.Network.AdminCIDRs)), spec.Network.AdminCIDRs)
+	return plan.Except(plan.SortedSet(slices.Concat(rec.FormerAdmins, rec.Spec.Network.AdminCIDRs)), spec.Network.AdminCIDRs)
 }
 
 // sameAdmins reports whether two normalised specs admit the same administrators.
 func sameAdmins(a, b cluster.Spec) bool {
 	return slices.Equal(a.Network.AdminCIDRs, b.Network.AdminCIDRs)
-}
-
-// except returns the items of a list that another one does not have; nil when there are none.
-func except(list, less []string) []string {
-	var out []string
-	for _, s := range list {
-		if !slices.Contains(less, s) {
-			out = append(out, s)
-		}
-	}
-	return out
-}
-
-func sorted(list []string) []string {
-	slices.Sort(list)
-	return slices.Compact(list)
 }

@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"encoding"
@@ -9,6 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/watch"
 )
 
 // TestReleasedMessages has every activity read and return each field that it had in the
@@ -21,8 +27,9 @@ func TestReleasedMessages(t *testing.T) {
 	}
 	byName := map[string]reflect.Method{}
 	for _, s := range []any{
-		&Records{}, &Cloud{}, &Watch{}, &Talos{}, &Etcd{}, &Kube{}, &Manifests{}, &Versions{}, &Groups{}, &Locks{},
-		&Preflight{}, &Sweeps{}, &Backups{}, &Snapshots{}, &Restores{},
+		&activities.Records{}, &activities.Cloud{}, &watch.Watch{}, &activities.Talos{}, &activities.Etcd{}, &activities.Kube{}, &activities.Manifests{},
+		&activities.Versions{}, &activities.Groups{}, &activities.Locks{},
+		&preflight.Preflight{}, &sweep.Sweeps{}, &backup.Backups{}, &backup.Snapshots{}, &backup.Restores{},
 	} {
 		for m := range reflect.TypeOf(s).Methods() {
 			byName[m.Name] = m

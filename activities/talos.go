@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -16,7 +18,7 @@ type Talos struct {
 	Configs  MachineConfigs
 	Kube     *KubeClients
 	Clouds   Clouds
-	Timing   Timing
+	Timing   wire.Timing
 	// Completion may be nil.
 	Completion *Completion
 }
@@ -35,13 +37,13 @@ type WaitMachineAPIInput struct {
 // cluster. Machines get their first config from the cloud only.
 func (a *Talos) WaitMachineAPI(ctx context.Context, in WaitMachineAPIInput) (cluster.NodeProbe, error) {
 	var last cluster.NodeProbe
-	rec, bundle, err := open(ctx, a.Store, in.Ref)
+	rec, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return last, err
 	}
 	const op = "wait for the machine API"
 	var since time.Time // when it began to wait for a config
-	err = poll(ctx, op+" of "+in.Node.Name, a.Timing.soon(), func(ctx context.Context) (bool, string, error) {
+	err = attempt.Poll(ctx, op+" of "+in.Node.Name, a.Timing.Soon(), func(ctx context.Context) (bool, string, error) {
 		p, err := a.Machines.Probe(ctx, bundle, in.Node.Address)
 		if err != nil {
 			return false, "no answer on " + in.Node.Address + ":50000", err
@@ -66,32 +68,25 @@ func (a *Talos) WaitMachineAPI(ctx context.Context, in WaitMachineAPIInput) (clu
 	return last, err
 }
 
-// UpgradeTarget is a node with its group and role.
-type UpgradeTarget struct {
-	Node  cluster.NodeAddress `json:"node"`
-	Group string              `json:"group"`
-	Role  cluster.Role        `json:"role"`
-}
-
 // NodeWorkInput names a node to work on.
 type NodeWorkInput struct {
-	Ref    cluster.Ref   `json:"ref"`
-	Target UpgradeTarget `json:"target"`
+	Ref    cluster.Ref        `json:"ref"`
+	Target wire.UpgradeTarget `json:"target"`
 	// Holder is the id of the workflow that works on it.
 	Holder string `json:"holder,omitempty"`
 }
 
 // ControlPlanes converts the control planes of a record.
-func ControlPlanes(nodes []cluster.NodeAddress) []UpgradeTarget {
-	out := make([]UpgradeTarget, len(nodes))
+func ControlPlanes(nodes []cluster.NodeAddress) []wire.UpgradeTarget {
+	out := make([]wire.UpgradeTarget, len(nodes))
 	for i, n := range nodes {
-		out[i] = UpgradeTarget{Node: n, Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane}
+		out[i] = wire.UpgradeTarget{Node: n, Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane}
 	}
 	return out
 }
 
-// names returns the names of targets, sorted.
-func names(targets []UpgradeTarget) []string {
+// NodeNames returns the names of targets, sorted.
+func NodeNames(targets []wire.UpgradeTarget) []string {
 	out := make([]string, 0, len(targets))
 	for _, t := range targets {
 		out = append(out, t.Node.Name)

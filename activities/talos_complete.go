@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -41,28 +43,30 @@ func (c *Completion) machine(ctx context.Context, rec cluster.Record, bundle sec
 	if err != nil || !p.Capabilities().UserDataFirst {
 		return err
 	}
-	return c.node(ctx, newRenderer(c.Store, c.Configs, rec, bundle), in.Role, in.Group, in.Node.Name, in.Node.Address)
+	return c.node(ctx, NewRenderer(c.Store, c.Configs, rec, bundle), in.Role, in.Group, in.Node.Name, in.Node.Address)
 }
 
-func (c *Completion) node(ctx context.Context, r *renderer, role cluster.Role, group, name, address string) error {
-	ctx, cancel := within(ctx, completionTimeout)
+func (c *Completion) node(ctx context.Context, r *Renderer, role cluster.Role, group, name, address string) error {
+	ctx, cancel := attempt.Within(ctx, completionTimeout)
 	defer cancel()
 	return c.Nodes.Complete(ctx, r.bundle, address, func() (secrets.Value, error) {
-		whole, _, err := r.config(ctx, role, group, name, plan.NewMachineVersions(r.rec, role))
+		whole, _, err := r.Config(ctx, role, group, name, plan.NewMachineVersions(r.Rec, role))
 		return whole, err
 	})
 }
 
-// workers completes the configs of the running members of a group that have not joined, and returns
+// Workers completes the configs of the running members of a group that have not joined, and returns
 // the reasons why some could not be completed, by id. whole has the ids of members whose config is
 // complete. For control planes WaitMachineAPI does this.
-func (c *Completion) workers(ctx context.Context, caps cloud.Capabilities, owner cloud.Owner, facts []MemberFact, whole map[string]bool) (map[string]string,
+func (c *Completion) Workers(
+	ctx context.Context, caps cloud.Capabilities, owner cloud.Owner, facts []wire.MemberFact, whole map[string]bool,
+) (map[string]string,
 	error,
 ) {
 	if c == nil || !caps.UserDataFirst || owner.Group == cluster.ControlPlaneGroup {
 		return nil, nil
 	}
-	var due []MemberFact
+	var due []wire.MemberFact
 	for _, f := range facts {
 		if f.State == cloud.MachineRunning && !f.Joined && f.Machine().Address() != "" && !whole[f.ID] {
 			due = append(due, f)
@@ -71,16 +75,16 @@ func (c *Completion) workers(ctx context.Context, caps cloud.Capabilities, owner
 	if len(due) == 0 {
 		return nil, nil
 	}
-	rec, bundle, err := open(ctx, c.Store, owner.Cluster)
+	rec, bundle, err := OpenCluster(ctx, c.Store, owner.Cluster)
 	if fault.Is(err, fault.NotFound) {
 		return nil, nil // the cluster has user data of its own
 	} else if err != nil {
 		return nil, err
 	}
-	r := newRenderer(c.Store, c.Configs, rec, bundle)
+	r := NewRenderer(c.Store, c.Configs, rec, bundle)
 	why := map[string]string{}
 	var mu sync.Mutex
-	return why, each(due, func(_ int, f MemberFact) error {
+	return why, attempt.Each(due, func(_ int, f wire.MemberFact) error {
 		err := c.node(ctx, r, cluster.RoleWorker, owner.Group, f.Name, f.Machine().Address())
 		mu.Lock()
 		defer mu.Unlock()

@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -8,10 +8,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // begun are nodes that have only the first document of their config.
@@ -33,25 +36,25 @@ func (b *begun) Complete(_ context.Context, _ secrets.Value, address string, who
 }
 
 // oneDocument is a cloud that accepts only the first document.
-type oneDocument struct{ *groupFixture }
+type oneDocument struct{ *fixture.Group }
 
 func (o oneDocument) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
 	return o, "", nil
 }
 
 func (o oneDocument) Capabilities() cloud.Capabilities {
-	caps := o.groupFixture.Capabilities()
+	caps := o.Group.Capabilities()
 	caps.UserDataFirst = true
 	return caps
 }
 
 func TestCompletionOfWorkers(t *testing.T) {
-	running := func(id, address string) MemberFact {
-		return MemberFact{ID: id, Name: "demo-worker-" + id, State: cloud.MachineRunning, Public: address}
+	running := func(id, address string) wire.MemberFact {
+		return wire.MemberFact{ID: id, Name: "demo-worker-" + id, State: cloud.MachineRunning, Public: address}
 	}
 	booting, joined := running("c", "192.0.2.3"), running("d", "192.0.2.4")
 	booting.State, joined.Joined = cloud.MachineCreating, true
-	facts := []MemberFact{running("a", "192.0.2.1"), running("b", "192.0.2.2"), booting, joined}
+	facts := []wire.MemberFact{running("a", "192.0.2.1"), running("b", "192.0.2.2"), booting, joined}
 	for name, test := range map[string]struct {
 		whole   bool // the cloud takes whole configs
 		group   string
@@ -65,16 +68,16 @@ func TestCompletionOfWorkers(t *testing.T) {
 		"a cluster that Ichor did not make":  {group: "worker", unknown: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, nodes := &groupFixture{unknown: test.unknown}, &begun{silent: map[string]bool{"192.0.2.2": true}}
+			s, nodes := &fixture.Group{Unknown: test.unknown}, &begun{silent: map[string]bool{"192.0.2.2": true}}
 			var p cloud.Provider = oneDocument{s}
 			if test.whole {
 				p = s
 			}
-			c := &Completion{Store: storeOf{groupFixture: s}, Configs: configsOf{groupFixture: s}, Nodes: nodes}
+			c := &activities.Completion{Store: fixture.StoreOf{Group: s}, Configs: fixture.ConfigsOf{Group: s}, Nodes: nodes}
 			done := map[string]bool{}
-			err := s.run(t, func(ctx context.Context) error {
+			err := s.Run(t, func(ctx context.Context) error {
 				for range 2 {
-					why, err := c.workers(ctx, p.Capabilities(), cloud.Owner{Cluster: testRef, Group: test.group}, facts, done)
+					why, err := c.Workers(ctx, p.Capabilities(), cloud.Owner{Cluster: fixture.Ref, Group: test.group}, facts, done)
 					if err != nil {
 						return err
 					}
@@ -84,13 +87,13 @@ func TestCompletionOfWorkers(t *testing.T) {
 				}
 				return nil
 			})
-			wantType(t, err, "")
+			fixture.WantType(t, err, "")
 			slices.Sort(nodes.asked)
 			if diff := cmp.Diff(test.asked, nodes.asked); diff != "" {
 				t.Errorf("nodes that were asked (-want +got):\n%s", diff)
 			}
 			var names []string
-			for _, r := range s.rendered {
+			for _, r := range s.Rendered {
 				names = append(names, r.Machine)
 				if r.First {
 					t.Error("the rest is the first document again")
@@ -105,14 +108,15 @@ func TestCompletionOfWorkers(t *testing.T) {
 
 // A control plane is ready only when it has its complete config.
 func TestCompletionOfAControlPlane(t *testing.T) {
-	s := newFixture()
+	s := fixture.New()
 	nodes := &begun{}
-	talos := &Talos{Store: fixtureStore{clusterFixture: s}, Machines: answering{}, Timing: quick, Completion: &Completion{
-		Clouds: oneDocument{&groupFixture{}}, Store: fixtureStore{clusterFixture: s}, Configs: fixtureConfigs{s}, Nodes: nodes,
+	talos := &activities.Talos{Store: fixture.Store{Cluster: s}, Machines: answering{}, Timing: fixture.Quick, Completion: &activities.Completion{
+		Clouds: oneDocument{&fixture.Group{}}, Store: fixture.Store{Cluster: s}, Configs: fixture.Configs{Cluster: s}, Nodes: nodes,
 	}}
-	_, err := act(t, talos.WaitMachineAPI, WaitMachineAPIInput{Ref: testRef, Group: "cp", Role: planes[0].Role, Node: planes[0].Node})
-	wantType(t, err, "")
-	if diff := cmp.Diff([]string{planes[0].Node.Address}, nodes.asked); diff != "" {
+	_, err := fixture.Act(t, talos.WaitMachineAPI,
+		activities.WaitMachineAPIInput{Ref: fixture.Ref, Group: "cp", Role: fixture.Planes[0].Role, Node: fixture.Planes[0].Node})
+	fixture.WantType(t, err, "")
+	if diff := cmp.Diff([]string{fixture.Planes[0].Node.Address}, nodes.asked); diff != "" {
 		t.Errorf("nodes that were asked (-want +got):\n%s", diff)
 	}
 }

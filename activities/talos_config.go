@@ -8,6 +8,8 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -18,7 +20,7 @@ import (
 type ApplyConfigInput struct {
 	NodeWorkInput
 	// Stage has the versions; nil means those of the record. Components replace some of them.
-	Stage      *PinnedStage       `json:"leg,omitempty"`
+	Stage      *wire.PinnedStage  `json:"leg,omitempty"`
 	Components cluster.Components `json:"components,omitzero"`
 	// KeepVersions leaves the node the versions of Kubernetes that it runs, whatever the record says: an upgrade may not be finished.
 	KeepVersions bool `json:"keepVersions,omitempty"`
@@ -46,7 +48,7 @@ type ApplyConfigResult struct {
 // Errors: Invalid, naming the field, when the config cannot be rendered or the node refuses it;
 // Unsafe when the worker could not connect and the node restored its previous config.
 func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (ApplyConfigResult, error) {
-	r, bundle, err := openRenderer(ctx, a.Store, a.Configs, in.Ref, in.Stage)
+	r, bundle, err := OpenRenderer(ctx, a.Store, a.Configs, in.Ref, in.Stage)
 	if err != nil {
 		return ApplyConfigResult{}, err
 	}
@@ -58,7 +60,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 	}
 	g := configChange{
 		control: a.Machines, configs: a.Configs, bundle: bundle, node: t.Node, undrained: in.Undrained,
-		onTrial: len(r.rec.FormerAdmins) > 0 || !calledBefore(ctx).IsZero(),
+		onTrial: len(r.Rec.FormerAdmins) > 0 || !attempt.CalledBefore(ctx).IsZero(),
 	}
 	if err := g.render(ctx, r, t, in.Components); err != nil {
 		return ApplyConfigResult{}, err
@@ -70,17 +72,17 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 	tainted := false
 	g.taint = func(ctx context.Context, f cluster.NodeFacts) (err error) {
 		if !tainted {
-			err = a.taint(ctx, in, r.rec.Spec, f.Taints, settings.Taints)
+			err = a.taint(ctx, in, r.Rec.Spec, f.Taints, settings.Taints)
 			tainted = err == nil
 		}
 		return err
 	}
-	err = poll(ctx, "apply the config of "+t.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		f, err := facts(ctx, a.Machines, bundle, t)
+	err = attempt.Poll(ctx, "apply the config of "+t.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		f, err := ReadFacts(ctx, a.Machines, bundle, t)
 		switch {
 		case err != nil:
 			return false, "does not answer", err
-		case f.Stage == maintenance:
+		case f.Stage == StageMaintenance:
 			return false, "", fault.New(fault.Unsafe, "apply the config of "+t.Node.Name,
 				"the node waits for a config (maintenance mode): it has lost its state and must be replaced")
 		}
@@ -92,7 +94,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 			return false, "does not report its config or its volumes", err
 		}
 		g.config, g.out.SHA256 = fit.config, fit.sha256
-		ctx, cancel := within(ctx, 2*factsTimeout)
+		ctx, cancel := attempt.Within(ctx, 2*attempt.FactsTimeout)
 		defer cancel()
 		return g.advance(ctx, f, fit.running)
 	})
@@ -101,15 +103,15 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 }
 
 // configuredVersions returns the versions of Kubernetes in the machine config that a node has.
-func (a *Talos) configuredVersions(ctx context.Context, bundle secrets.Value, t UpgradeTarget) (out cluster.Components, err error) {
-	err = poll(ctx, "read the versions of "+t.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		f, err := facts(ctx, a.Machines, bundle, t)
+func (a *Talos) configuredVersions(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) (out cluster.Components, err error) {
+	err = attempt.Poll(ctx, "read the versions of "+t.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		f, err := ReadFacts(ctx, a.Machines, bundle, t)
 		if err != nil {
 			return false, "does not answer", err
 		}
 		n := nodeOf(t, f)
 		out = cluster.Components{APIServer: n.APIServer, ControllerManager: n.ControllerManager, Scheduler: n.Scheduler, Kubelet: n.Kubelet}
-		return n.Kubelet != "" || f.Stage == maintenance, "does not report its versions", nil
+		return n.Kubelet != "" || f.Stage == StageMaintenance, "does not report its versions", nil
 	})
 	return out, err
 }
@@ -145,8 +147,8 @@ type configChange struct {
 }
 
 // render makes the config with some versions.
-func (g *configChange) render(ctx context.Context, r *renderer, t UpgradeTarget, versions cluster.Components) error {
-	config, _, err := r.config(ctx, t.Role, t.Group, t.Node.Name, versions)
+func (g *configChange) render(ctx context.Context, r *Renderer, t wire.UpgradeTarget, versions cluster.Components) error {
+	config, _, err := r.Config(ctx, t.Role, t.Group, t.Node.Name, versions)
 	if err == nil {
 		g.wanted, g.versions = config, versions
 	}
@@ -155,8 +157,8 @@ func (g *configChange) render(ctx context.Context, r *renderer, t UpgradeTarget,
 
 // keepNewer puts the newer versions that a node has into the config. It records those that a control plane is about to get, so
 // that no later machine starts an older API server on what this one stores.
-func (g *configChange) keepNewer(ctx context.Context, r *renderer, t UpgradeTarget, f cluster.NodeFacts) error {
-	version := r.rec.Pinned.KubernetesVersion
+func (g *configChange) keepNewer(ctx context.Context, r *Renderer, t wire.UpgradeTarget, f cluster.NodeFacts) error {
+	version := r.Rec.Pinned.KubernetesVersion
 	if kept := plan.KeepNewer(g.versions, version, nodeOf(t, f).Components()); kept != g.versions {
 		if err := g.render(ctx, r, t, kept); err != nil {
 			return err
@@ -170,7 +172,7 @@ func (g *configChange) keepNewer(ctx context.Context, r *renderer, t UpgradeTarg
 		Scheduler: cmp.Or(g.versions.Scheduler, version),
 	}
 	var before cluster.Record
-	after, err := swapRecord(ctx, r.store, time.Now, r.rec.Ref, func(rec *cluster.Record) (bool, error) {
+	after, err := SwapRecord(ctx, r.store, time.Now, r.Rec.Ref, func(rec *cluster.Record) (bool, error) {
 		had := rec.Ahead
 		sawAhead(rec, nodeOf(t, f).Components())
 		before = *rec
@@ -191,11 +193,11 @@ func (g *configChange) keepNewer(ctx context.Context, r *renderer, t UpgradeTarg
 
 // takeBack removes the versions that this attempt has added to the record, if the node has not got the config. Those that an earlier
 // attempt has added stay, since its config may have arrived.
-func (g *configChange) takeBack(ctx context.Context, r *renderer, result error) {
+func (g *configChange) takeBack(ctx context.Context, r *Renderer, result error) {
 	if g.undo == nil || !fault.Is(result, fault.Invalid, fault.Unsafe) && !g.out.NeedsReboot {
 		return
 	}
-	if _, err := swapRecord(ctx, r.store, time.Now, r.rec.Ref, g.undo); err != nil {
+	if _, err := SwapRecord(ctx, r.store, time.Now, r.Rec.Ref, g.undo); err != nil {
 		activity.GetLogger(ctx).Warn("the record keeps the versions of a refused config", "node", g.node.Name, "error", err)
 	}
 }

@@ -3,6 +3,7 @@ package activities
 import (
 	"context"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -18,12 +19,12 @@ type fitted struct {
 
 // fit leaves a node, whose running config has the digest runs, the settings with which its machine was made. Without an answer of
 // the node the result is the wanted config, with the error.
-func (r *renderer) fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (out fitted, err error) {
+func (r *Renderer) fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (out fitted, err error) {
 	out.config = wanted
 	if out.sha256, err = r.configs.Digest(wanted); err != nil || out.sha256 == runs {
 		return out, err
 	}
-	ctx, cancel := within(ctx, factsTimeout)
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	if out.running, err = m.Config(ctx, r.bundle, address); err != nil {
 		return out, err
@@ -45,10 +46,10 @@ func (r *renderer) fit(ctx context.Context, m Machines, address, runs string, wa
 }
 
 // needsReboot reports whether a node is known to need a reboot for a config, once it runs the Talos that the config is for.
-func (r *renderer) needsReboot(f fitted) bool {
+func (r *Renderer) needsReboot(f fitted) bool {
 	if f.running.Empty() {
 		return false
 	}
-	needs, err := r.configs.NeedsReboot(f.running, f.config, r.rec.Pinned.TalosVersion)
+	needs, err := r.configs.NeedsReboot(f.running, f.config, r.Rec.Pinned.TalosVersion)
 	return err == nil && needs
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -25,14 +27,14 @@ type PullImageInput struct {
 // pulls the etcd image of that Talos version, if known, so that etcd starts after the upgrade even
 // when the registry is unavailable. Errors: Invalid when there is no such image.
 func (a *Talos) PullImage(ctx context.Context, in PullImageInput) error {
-	r, bundle, err := openRenderer(ctx, a.Store, a.Configs, in.Ref, nil)
+	r, bundle, err := OpenRenderer(ctx, a.Store, a.Configs, in.Ref, nil)
 	if err != nil {
 		return err
 	}
 	if err := a.pull(ctx, bundle, in.Target, in.Image, in.Space); err != nil || in.Target.Role != cluster.RoleControlPlane || in.Space != cluster.SystemImage {
 		return err
 	}
-	config, _, err := r.config(ctx, in.Target.Role, in.Target.Group, in.Target.Node.Name, cluster.Components{})
+	config, _, err := r.Config(ctx, in.Target.Role, in.Target.Group, in.Target.Node.Name, cluster.Components{})
 	if err != nil {
 		return err
 	}
@@ -43,8 +45,8 @@ func (a *Talos) PullImage(ctx context.Context, in PullImageInput) error {
 	return a.pull(ctx, bundle, in.Target, images.Etcd, cluster.SystemImage)
 }
 
-func (a *Talos) pull(ctx context.Context, bundle secrets.Value, t UpgradeTarget, image string, space cluster.ImageSpace) error {
-	report, stop := progress(ctx, "pulling "+image)
+func (a *Talos) pull(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget, image string, space cluster.ImageSpace) error {
+	report, stop := attempt.Progress(ctx, "pulling "+image)
 	defer stop()
 	return a.Machines.Pull(ctx, bundle, t.Node.Address, image, space, report)
 }
@@ -52,17 +54,17 @@ func (a *Talos) pull(ctx context.Context, bundle secrets.Value, t UpgradeTarget,
 // PullComponentsInput names a node and a stage of an upgrade.
 type PullComponentsInput struct {
 	NodeWorkInput
-	Stage PinnedStage `json:"leg"`
+	Stage wire.PinnedStage `json:"leg"`
 }
 
 // PullComponentImages makes a node pull the images of Kubernetes for a stage, so that its
 // components restart without waiting for a registry. Images that it has are skipped.
 func (a *Talos) PullComponentImages(ctx context.Context, in PullComponentsInput) error {
-	r, bundle, err := openRenderer(ctx, a.Store, a.Configs, in.Ref, &in.Stage)
+	r, bundle, err := OpenRenderer(ctx, a.Store, a.Configs, in.Ref, &in.Stage)
 	if err != nil {
 		return err
 	}
-	config, _, err := r.config(ctx, in.Target.Role, in.Target.Group, in.Target.Node.Name, cluster.Components{})
+	config, _, err := r.Config(ctx, in.Target.Role, in.Target.Group, in.Target.Node.Name, cluster.Components{})
 	if err != nil {
 		return err
 	}
@@ -106,22 +108,22 @@ const installCalls = 3
 // an installer runs, and pulls the image again if the node has deleted it. Errors: Invalid and Unsafe when the
 // installer fails or does not start.
 func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.Installation, err error) {
-	_, bundle, err := open(ctx, a.Store, in.Ref)
+	_, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
 	op := "install " + in.Image + " on " + in.Target.Node.Name
-	report, stop := progress(ctx, "installing "+in.Image)
+	report, stop := attempt.Progress(ctx, "installing "+in.Image)
 	defer stop()
 	pulled, calls := false, 0
 	failed := func(what string, err error) (bool, string, error) {
 		if calls++; calls < installCalls {
-			return false, what + ": " + reasonOf(err), nil
+			return false, what + ": " + fault.MessageOf(err), nil
 		}
 		return false, "", fault.New(fault.Unsafe, op, "%d calls have failed: %s; check the node's free space and the connection to it, or replace the node",
-			calls, reasonOf(err))
+			calls, fault.MessageOf(err))
 	}
-	err = poll(ctx, op, a.Timing.Poll, func(ctx context.Context) (_ bool, _ string, err error) {
+	err = attempt.Poll(ctx, op, a.Timing.Poll, func(ctx context.Context) (_ bool, _ string, err error) {
 		out, err = a.Machines.Install(ctx, bundle, in.Target.Node.Address, in.Image, in.BootID, report)
 		switch {
 		case fault.Is(err, fault.Conflict):
@@ -157,7 +159,7 @@ type restartCall struct {
 
 // staleAfter is how long the state of a node is a reason for a call. Talos' calls name no boot, so a
 // worker that was suspended in between would end the next one.
-const staleAfter = 2 * factsTimeout
+const staleAfter = 2 * attempt.FactsTimeout
 
 // restart ends the boot with the given id, once. It repeats the call until it is accepted, and
 // returns when the node has another boot id. After a lost answer, and in a later attempt, it
@@ -166,16 +168,16 @@ func (a *Talos) restart(ctx context.Context, in NodeWorkInput, bootID string, c 
 	if bootID == "" {
 		return fault.New(fault.Internal, c.op, "the id of the current boot is not known")
 	}
-	_, bundle, err := open(ctx, a.Store, in.Ref)
+	_, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return err
 	}
-	asked := calledBefore(ctx) // when the last call was sent
+	asked := attempt.CalledBefore(ctx) // when the last call was sent
 	accepted := false
-	return poll(ctx, c.op+" "+in.Target.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, c.op+" "+in.Target.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		ctx, cancel := context.WithTimeout(ctx, staleAfter)
 		defer cancel()
-		f, err := facts(ctx, a.Machines, bundle, in.Target)
+		f, err := ReadFacts(ctx, a.Machines, bundle, in.Target)
 		switch {
 		case fault.Is(err, fault.Unavailable) && accepted:
 			return true, "went down", nil
@@ -221,7 +223,7 @@ func (a *Talos) RebootNode(ctx context.Context, in RebootInput) error {
 	reboot := func(ctx context.Context, bundle secrets.Value) error {
 		return a.Machines.Reboot(ctx, bundle, in.Target.Node.Address, cmp.Or(in.Mode, cluster.RebootDefault))
 	}
-	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "reboot", do: reboot, watch: a.Timing.settle(), again: true})
+	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "reboot", do: reboot, watch: a.Timing.Settle(), again: true})
 }
 
 // RollbackNode makes a node boot its other slot, once, as RebootNode. A second call would switch
@@ -232,7 +234,7 @@ func (a *Talos) RollbackNode(ctx context.Context, in RebootInput) error {
 	rollback := func(ctx context.Context, bundle secrets.Value) error {
 		return a.Machines.Rollback(ctx, bundle, in.Target.Node.Address)
 	}
-	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "roll back", do: rollback, watch: 5 * a.Timing.settle()})
+	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "roll back", do: rollback, watch: 5 * a.Timing.Settle()})
 }
 
 // WholeUpgradeInput names a node, the installer image and the id of the boot to end.
@@ -249,7 +251,7 @@ func (a *Talos) UpgradeTalosWhole(ctx context.Context, in WholeUpgradeInput) err
 	upgrade := func(_ context.Context, bundle secrets.Value) error {
 		return a.Machines.UpgradeWhole(ctx, bundle, in.Target.Node.Address, in.Image)
 	}
-	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "upgrade", do: upgrade, watch: a.Timing.settle()})
+	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "upgrade", do: upgrade, watch: a.Timing.Settle()})
 }
 
 // WaitBootedInput names a node and the versions that it must run.
@@ -268,19 +270,19 @@ type WaitBootedInput struct {
 // naming what is missing, when the time is over.
 func (a *Talos) WaitBooted(ctx context.Context, in WaitBootedInput) (plan.UpgradeNode, error) {
 	var out plan.UpgradeNode
-	_, bundle, err := open(ctx, a.Store, in.Ref)
+	_, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
-	hold := stable{need: in.Stable}
-	err = poll(ctx, "wait for "+in.Target.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	hold := attempt.Stable{Need: in.Stable}
+	err = attempt.Poll(ctx, "wait for "+in.Target.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		n, missing, err := a.booted(ctx, bundle, in)
 		if err != nil || missing != "" {
-			hold.broken()
+			hold.Broken()
 			return false, missing, err
 		}
 		out = n
-		done, saw := hold.holds()
+		done, saw := hold.Holds()
 		return done, saw, nil
 	})
 	return out, err
@@ -288,18 +290,18 @@ func (a *Talos) WaitBooted(ctx context.Context, in WaitBootedInput) (plan.Upgrad
 
 // booted reads the state of a node; missing is the reason why it is not as wanted.
 func (a *Talos) booted(ctx context.Context, bundle secrets.Value, in WaitBootedInput) (n plan.UpgradeNode, missing string, err error) {
-	f, err := facts(ctx, a.Machines, bundle, in.Target)
+	f, err := ReadFacts(ctx, a.Machines, bundle, in.Target)
 	if err != nil {
 		return n, "its machine API does not answer", err
 	}
 	n = nodeOf(in.Target, f)
 	switch {
-	case f.Stage == maintenance:
+	case f.Stage == StageMaintenance:
 		return n, "it waits for a config (maintenance mode)", nil
 	case in.BootID != "" && (f.BootID == "" || f.BootID == in.BootID):
 		return n, "it has not rebooted: stage " + f.Stage, nil
 	case f.Stage != "running" || !f.Ready:
-		return n, fmt.Sprintf("stage %s, not ready: %s", f.Stage, listed(f.Unmet)), nil
+		return n, fmt.Sprintf("stage %s, not ready: %s", f.Stage, wire.Listed(f.Unmet)), nil
 	case in.Want.Schematic != "" && n.Schematic == "":
 		return n, "it does not report its schematic", nil
 	case !sameImage(n, in.Want) && in.BootID != "":
@@ -309,7 +311,7 @@ func (a *Talos) booted(ctx context.Context, bundle secrets.Value, in WaitBootedI
 	case !sameImage(n, in.Want):
 		return n, fmt.Sprintf("it runs %s instead of %s", imageText(n.Talos, n.Schematic), imageText(in.Want.Talos, in.Want.Schematic)), nil
 	}
-	o, missing, err := a.Kube.nodeReady(ctx, in.NodeWorkInput)
+	o, missing, err := a.Kube.NodeReady(ctx, in.NodeWorkInput)
 	n.Cordoned, n.NodeReady = o.Cordoned, o.Ready
 	return n, missing, err
 }

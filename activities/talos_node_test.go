@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"testing"
@@ -7,9 +7,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 func TestInstallTalos(t *testing.T) {
@@ -39,8 +43,8 @@ func TestInstallTalos(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			s := newFixture()
-			s.hook = func(_, _ string, after bool) error {
+			s := fixture.New()
+			s.Hook = func(_, _ string, after bool) error {
 				if after || len(tc.errs) == 0 {
 					return nil
 				}
@@ -48,46 +52,52 @@ func TestInstallTalos(t *testing.T) {
 				tc.errs = tc.errs[1:]
 				return err
 			}
-			_, err := act(t, s.upgrades().InstallTalos, InstallInput{NodeWorkInput: workOn(workers[0]), Image: "img"})
-			wantType(t, err, tc.want)
-			if got := s.count("install img"); got != tc.calls {
+			_, err := fixture.Act(t, s.Activities().InstallTalos, activities.InstallInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "img"})
+			fixture.WantType(t, err, tc.want)
+			if got := s.Count("install img"); got != tc.calls {
 				t.Errorf("%d calls, want %d", got, tc.calls)
 			}
 		})
 	}
 	t.Run("busy for ever", func(t *testing.T) {
-		s := newFixture()
-		s.hook = func(string, string, bool) error { return fault.New(fault.Conflict, "install", "busy") }
-		_, err := act(t, s.upgrades().InstallTalos, InstallInput{NodeWorkInput: workOn(workers[0]), Image: "img"})
-		wantType(t, err, fault.NotYet, "an installer is already running")
+		s := fixture.New()
+		s.Hook = func(string, string, bool) error { return fault.New(fault.Conflict, "install", "busy") }
+		_, err := fixture.Act(t, s.Activities().InstallTalos, activities.InstallInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "img"})
+		fixture.WantType(t, err, fault.NotYet, "an installer is already running")
 	})
 }
 
 func TestPullImages(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	stage := PinnedStage{Spec: s.rec.Spec, SpecDigest: "x", Pinned: s.rec.Pinned}
-	wantType(t, do(t, u.PullImage, PullImageInput{NodeWorkInput: workOn(workers[0]), Image: "installer", Space: cluster.SystemImage}), "")
-	wantType(t, do(t, u.PullComponentImages, PullComponentsInput{NodeWorkInput: workOn(workers[0]), Stage: stage}), "")
-	wantType(t, do(t, u.PullComponentImages, PullComponentsInput{NodeWorkInput: workOn(planes[0]), Stage: stage}), "")
+	s := fixture.New()
+	u := s.Activities()
+	stage := wire.PinnedStage{Spec: s.Rec.Spec, SpecDigest: "x", Pinned: s.Rec.Pinned}
+	fixture.WantType(t, fixture.Do(t, u.PullImage, activities.PullImageInput{
+		NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "installer", Space: cluster.SystemImage,
+	}), "")
+	fixture.WantType(t, fixture.Do(t, u.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Stage: stage}),
+		"")
+	fixture.WantType(t, fixture.Do(t, u.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Stage: stage}),
+		"")
 	want := []string{
 		"pull installer system 192.0.2.11",
 		"pull kubelet:v1.35.1-slim system 192.0.2.11",
 		"pull kubelet:v1.35.1-slim system 192.0.2.1",
 		"pull api:v1.35.1 kubernetes 192.0.2.1", "pull cm:v1.35.1 kubernetes 192.0.2.1", "pull sched:v1.35.1 kubernetes 192.0.2.1",
 	}
-	if diff := cmp.Diff(want, s.calls); diff != "" {
+	if diff := cmp.Diff(want, s.Calls); diff != "" {
 		t.Error(diff)
 	}
-	s.hook = func(string, string, bool) error { return fault.New(fault.Invalid, "pull", "there is no image") }
-	wantType(t, do(t, u.PullImage, PullImageInput{NodeWorkInput: workOn(workers[0]), Image: "none", Space: cluster.SystemImage}), fault.Invalid)
+	s.Hook = func(string, string, bool) error { return fault.New(fault.Invalid, "pull", "there is no image") }
+	fixture.WantType(t, fixture.Do(t, u.PullImage, activities.PullImageInput{
+		NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "none", Space: cluster.SystemImage,
+	}), fault.Invalid)
 }
 
 // TestSilentRollback checks that a return of the boot loader to the old system is an error, though
 // the node is ready.
 func TestSilentRollback(t *testing.T) {
-	want := plan.Versions{Talos: "v1.14.1", Schematic: schematicB}
-	in := WaitBootedInput{NodeWorkInput: workOn(workers[0]), BootID: "boot-0", Want: want}
+	want := plan.Versions{Talos: "v1.14.1", Schematic: fixture.SchematicB}
+	in := activities.WaitBootedInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0", Want: want}
 	for _, tc := range []struct {
 		name  string
 		facts func(*cluster.NodeFacts)
@@ -116,12 +126,12 @@ func TestSilentRollback(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			s := newFixture()
-			n := s.nodes[workers[0].Node.Address]
-			n.facts.BootID = "boot-1"
-			tc.facts(&n.facts)
-			out, err := act(t, s.upgrades().WaitBooted, in)
-			wantType(t, err, tc.want, tc.words...)
+			s := fixture.New()
+			n := s.Nodes[fixture.Workers[0].Node.Address]
+			n.Facts.BootID = "boot-1"
+			tc.facts(&n.Facts)
+			out, err := fixture.Act(t, s.Activities().WaitBooted, in)
+			fixture.WantType(t, err, tc.want, tc.words...)
 			if tc.want == "" && (out.Talos != want.Talos || !out.NodeReady || out.BootID != "boot-1" || out.Kubelet != "v1.35.1") {
 				t.Errorf("got %+v", out)
 			}
@@ -130,23 +140,25 @@ func TestSilentRollback(t *testing.T) {
 	t.Run("no boot was needed", func(t *testing.T) {
 		in := in
 		in.BootID = ""
-		_, err := act(t, newFixture().upgrades().WaitBooted, in)
-		wantType(t, err, fault.NotYet, "it runs v1.13.5")
+		_, err := fixture.Act(t, fixture.New().Activities().WaitBooted, in)
+		fixture.WantType(t, err, fault.NotYet, "it runs v1.13.5")
 	})
 }
 
 func TestWaitBootedWaitsForTheNode(t *testing.T) {
-	in := WaitBootedInput{NodeWorkInput: workOn(workers[0]), BootID: "boot-0", Want: plan.Versions{Talos: "v1.13.5"}, Stable: 10 * time.Millisecond}
+	in := activities.WaitBootedInput{
+		NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0", Want: plan.Versions{Talos: "v1.13.5"}, Stable: 10 * time.Millisecond,
+	}
 	away := fault.New(fault.Unavailable, "dial", "refused")
 	for _, tc := range []struct {
 		name  string
-		set   func(*clusterFixture)
+		set   func(*fixture.Cluster)
 		want  fault.Kind
 		words []string
 	}{
-		{name: "comes back", set: func(s *clusterFixture) {
+		{name: "comes back", set: func(s *fixture.Cluster) {
 			checks := 0
-			s.hook = func(string, string, bool) error {
+			s.Hook = func(string, string, bool) error {
 				if checks++; checks < 5 {
 					return away
 				}
@@ -154,28 +166,29 @@ func TestWaitBootedWaitsForTheNode(t *testing.T) {
 			}
 		}},
 		{
-			name: "never back", set: func(s *clusterFixture) { s.hook = func(string, string, bool) error { return away } }, want: fault.Unavailable,
+			name: "never back", set: func(s *fixture.Cluster) { s.Hook = func(string, string, bool) error { return away } }, want: fault.Unavailable,
 			words: []string{"its machine API does not answer"},
 		},
 		{
-			name: "no Node object", set: func(s *clusterFixture) { delete(s.objectsOf, "demo-worker-1") }, want: fault.NotYet,
+			name: "no Node object", set: func(s *fixture.Cluster) { delete(s.ObjectsOf, "demo-worker-1") }, want: fault.NotYet,
 			words: []string{"has no Node object"},
 		},
-		{name: "node not Ready", set: func(s *clusterFixture) {
-			s.objectsOf["demo-worker-1"].Ready, s.objectsOf["demo-worker-1"].Reason = false, "no CNI"
+		{name: "node not Ready", set: func(s *fixture.Cluster) {
+			s.ObjectsOf["demo-worker-1"].Ready, s.ObjectsOf["demo-worker-1"].Reason = false, "no CNI"
 		}, want: fault.NotYet, words: []string{"not Ready: no CNI"}},
 		{
-			name: "Kubernetes away", set: func(s *clusterFixture) { s.kubeErr = fault.New(fault.Unavailable, "read node", "refused") }, want: fault.Unavailable,
-			words: []string{apiSilent},
+			name: "Kubernetes away", set: func(s *fixture.Cluster) { s.KubeErr = fault.New(fault.Unavailable, "read node", "refused") },
+			want:  fault.Unavailable,
+			words: []string{activities.APISilent},
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			s := newFixture()
-			s.nodes[workers[0].Node.Address].facts.BootID = "boot-1"
+			s := fixture.New()
+			s.Nodes[fixture.Workers[0].Node.Address].Facts.BootID = "boot-1"
 			tc.set(s)
-			_, err := act(t, s.upgrades().WaitBooted, in)
-			wantType(t, err, tc.want, tc.words...)
+			_, err := fixture.Act(t, s.Activities().WaitBooted, in)
+			fixture.WantType(t, err, tc.want, tc.words...)
 		})
 	}
 }
@@ -183,43 +196,48 @@ func TestWaitBootedWaitsForTheNode(t *testing.T) {
 // TestStable checks that the time starts again after an interruption.
 func TestStable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := stable{need: 10 * time.Second}
+		s := attempt.Stable{Need: 10 * time.Second}
 		check := func(want bool) {
 			t.Helper()
-			if done, saw := s.holds(); done != want {
+			if done, saw := s.Holds(); done != want {
 				t.Errorf("done is %v: %s", done, saw)
 			}
 		}
 		check(false)
 		time.Sleep(9 * time.Second)
 		check(false)
-		s.broken()
+		s.Broken()
 		time.Sleep(9 * time.Second)
 		check(false)
 		time.Sleep(10 * time.Second)
 		check(true)
 	})
-	if done, _ := (&stable{}).holds(); !done {
+	if done, _ := (&attempt.Stable{}).Holds(); !done {
 		t.Error("nothing to hold for is not enough")
 	}
 }
 
 func TestWaitBootedUntilItIsStable(t *testing.T) {
-	s := newFixture()
-	s.nodes[workers[0].Node.Address].facts.BootID = "boot-1"
-	_, err := act(t, s.upgrades().WaitBooted, WaitBootedInput{NodeWorkInput: workOn(workers[0]), BootID: "boot-0", Stable: time.Hour})
-	wantType(t, err, fault.NotYet, "healthy for", "of 1h0m0s")
+	s := fixture.New()
+	s.Nodes[fixture.Workers[0].Node.Address].Facts.BootID = "boot-1"
+	_, err := fixture.Act(t, s.Activities().WaitBooted,
+		activities.WaitBootedInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0", Stable: time.Hour})
+	fixture.WantType(t, err, fault.NotYet, "healthy for", "of 1h0m0s")
 }
 
 // A control plane pulls the etcd image of its next Talos version before it boots that.
 func TestPullImageWithEtcd(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	for _, target := range []UpgradeTarget{planes[0], workers[0]} {
-		wantType(t, do(t, u.PullImage, PullImageInput{NodeWorkInput: workOn(target), Image: "factory/installer:v1.14.1", Space: cluster.SystemImage}), "")
+	s := fixture.New()
+	u := s.Activities()
+	for _, target := range []wire.UpgradeTarget{fixture.Planes[0], fixture.Workers[0]} {
+		fixture.WantType(t, fixture.Do(t, u.PullImage, activities.PullImageInput{
+			NodeWorkInput: fixture.WorkOn(target), Image: "factory/installer:v1.14.1", Space: cluster.SystemImage,
+		}), "")
 	}
-	wantType(t, do(t, u.PullImage, PullImageInput{NodeWorkInput: workOn(planes[0]), Image: "factory/installer:v1.14.0", Space: cluster.SystemImage}), "")
-	if s.count("pull") != 4 || s.count("pull registry:5000/etcd:v3 system 192.0.2.1") != 1 {
-		t.Errorf("pulled %v", s.calls)
+	fixture.WantType(t, fixture.Do(t, u.PullImage, activities.PullImageInput{
+		NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Image: "factory/installer:v1.14.0", Space: cluster.SystemImage,
+	}), "")
+	if s.Count("pull") != 4 || s.Count("pull registry:5000/etcd:v3 system 192.0.2.1") != 1 {
+		t.Errorf("pulled %v", s.Calls)
 	}
 }

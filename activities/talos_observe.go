@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
-	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -14,20 +14,16 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// factsTimeout limits reading the state of a node: a few small reads over one connection. It is
-// shorter than any sensible heartbeat timeout.
-const factsTimeout = 15 * time.Second
-
-// maintenance is the stage, as Talos names it, of a node that waits for a config.
-const maintenance = "maintenance"
+// StageMaintenance is the stage, as Talos names it, of a node that waits for a config.
+const StageMaintenance = "maintenance"
 
 // ObserveNodesInput names nodes. Their configs are compared with those of Stage, if set, else of
 // the record.
 type ObserveNodesInput struct {
-	Ref    cluster.Ref        `json:"ref"`
-	Nodes  []UpgradeTarget    `json:"nodes"`
-	Stage  *PinnedStage       `json:"leg,omitempty"`
-	Wanted cluster.Components `json:"wanted,omitzero"`
+	Ref    cluster.Ref          `json:"ref"`
+	Nodes  []wire.UpgradeTarget `json:"nodes"`
+	Stage  *wire.PinnedStage    `json:"leg,omitempty"`
+	Wanted cluster.Components   `json:"wanted,omitzero"`
 	// Pods asks for the DaemonSets that work on each node.
 	Pods bool `json:"pods,omitempty"`
 }
@@ -45,13 +41,13 @@ type ObserveNodesResult struct {
 // ObserveNodes reads the versions and configs of nodes, and computes the digest that each config
 // should have. Errors of single nodes are in their Problem. It changes nothing.
 func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (ObserveNodesResult, error) {
-	defer heartbeat(ctx, fmt.Sprintf("reading the state of %d nodes", len(in.Nodes)))()
+	defer attempt.Heartbeat(ctx, fmt.Sprintf("reading the state of %d nodes", len(in.Nodes)))()
 	var out ObserveNodesResult
-	r, bundle, err := openRenderer(ctx, a.Store, a.Configs, in.Ref, in.Stage)
+	r, bundle, err := OpenRenderer(ctx, a.Store, a.Configs, in.Ref, in.Stage)
 	if err != nil {
 		return out, err
 	}
-	objects, unseen := a.Kube.nodeObjects(ctx, in.Ref)
+	objects, unseen := a.Kube.NodeObjects(ctx, in.Ref)
 	out.Unseen = unseen
 	for _, t := range in.Nodes {
 		if _, ok := objects[t.Node.Name]; !ok && unseen == "" {
@@ -59,7 +55,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		}
 	}
 	out.Nodes = make([]plan.UpgradeNode, len(in.Nodes))
-	err = each(in.Nodes, func(i int, t UpgradeTarget) error {
+	err = attempt.Each(in.Nodes, func(i int, t wire.UpgradeTarget) error {
 		n, f := a.observe(ctx, bundle, t)
 		if err := ctx.Err(); err != nil {
 			return err
@@ -69,7 +65,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		case t.Role == cluster.RoleControlPlane:
 			n.Leader, n.LeftEtcd = a.etcdRole(ctx, bundle, t)
 		default:
-			n.EvictFor = evicting(without(taintsOf(r.rec.Spec, t.Group), f.Taints))
+			n.EvictFor = evicting(without(taintsOf(r.Rec.Spec, t.Group), f.Taints))
 		}
 		if o, ok := objects[t.Node.Name]; ok {
 			n.Cordoned, n.NodeReady, n.Removal = o.Cordoned, o.Ready, o.Removal
@@ -80,7 +76,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 				}
 			}
 		}
-		config, _, err := r.config(ctx, t.Role, t.Group, t.Node.Name, in.Wanted)
+		config, _, err := r.Config(ctx, t.Role, t.Group, t.Node.Name, in.Wanted)
 		if err != nil {
 			return err
 		}
@@ -97,12 +93,12 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		}
 		// A node is up to date with its group's own image, or with one that is equivalent in this
 		// cloud.
-		cloud, _ := catalog.Named(r.rec.Spec.Cloud.Provider)
-		switch serves := cloud.Serves(n.Schematic, r.rec.Pinned.ForGroup(t.Group).Schematic); {
-		case n.Schematic == r.rec.Pinned.Schematic:
+		cloud, _ := catalog.Named(r.Rec.Spec.Cloud.Provider)
+		switch serves := cloud.Serves(n.Schematic, r.Rec.Pinned.ForGroup(t.Group).Schematic); {
+		case n.Schematic == r.Rec.Pinned.Schematic:
 			n.LacksVariant = !serves
 		case serves:
-			n.Variant, n.Schematic = n.Schematic, r.rec.Pinned.Schematic
+			n.Variant, n.Schematic = n.Schematic, r.Rec.Pinned.Schematic
 		}
 		out.Nodes[i] = n
 		return nil
@@ -114,14 +110,14 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 }
 
 // observe reads the state of one node. An error becomes its Problem.
-func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t UpgradeTarget) (plan.UpgradeNode, cluster.NodeFacts) {
-	f, err := facts(ctx, a.Machines, bundle, t)
+func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) (plan.UpgradeNode, cluster.NodeFacts) {
+	f, err := ReadFacts(ctx, a.Machines, bundle, t)
 	n := nodeOf(t, f)
 	switch {
 	case err != nil:
 		n = nodeOf(t, cluster.NodeFacts{})
 		n.Problem, n.Silent = err.Error(), fault.Is(err, fault.Unavailable)
-	case f.Stage == maintenance:
+	case f.Stage == StageMaintenance:
 		n.Problem = "waits for a config (maintenance mode)"
 	case f.Version == "":
 		n.Problem = "does not report its version"
@@ -129,14 +125,14 @@ func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t UpgradeTarg
 	return n, f
 }
 
-// facts reads the state of one node.
-func facts(ctx context.Context, m Machines, bundle secrets.Value, t UpgradeTarget) (cluster.NodeFacts, error) {
-	ctx, cancel := within(ctx, factsTimeout)
+// ReadFacts reads the state of one node.
+func ReadFacts(ctx context.Context, m Machines, bundle secrets.Value, t wire.UpgradeTarget) (cluster.NodeFacts, error) {
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	return m.Facts(ctx, bundle, t.Node.Address)
 }
 
-func nodeOf(t UpgradeTarget, f cluster.NodeFacts) plan.UpgradeNode {
+func nodeOf(t wire.UpgradeTarget, f cluster.NodeFacts) plan.UpgradeNode {
 	return plan.UpgradeNode{
 		Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role,
 		Ready: f.Ready, Stage: f.Stage, Unmet: f.Unmet, BootID: f.BootID, Talos: f.Version, Schematic: f.Schematic,
@@ -146,8 +142,8 @@ func nodeOf(t UpgradeTarget, f cluster.NodeFacts) plan.UpgradeNode {
 }
 
 // etcdRole reports whether a node leads etcd, and whether it is no member; false when it does not answer.
-func (a *Talos) etcdRole(ctx context.Context, bundle secrets.Value, t UpgradeTarget) (leads, left bool) {
-	h, err := etcdHealth(ctx, a.Machines, bundle, t)
+func (a *Talos) etcdRole(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) (leads, left bool) {
+	h, err := MemberHealth(ctx, a.Machines, bundle, t)
 	return err == nil && h.Running && h.Leader != 0 && h.Leader == h.MemberID, err == nil && !h.Running
 }
 
@@ -157,11 +153,4 @@ func tagOf(image string) string { return cmp.Or(cluster.ImageTag(image), image) 
 // sameImage reports whether a node runs the wanted versions; empty ones are not compared.
 func sameImage(have plan.UpgradeNode, want plan.Versions) bool {
 	return (want.Talos == "" || have.Talos == want.Talos) && (want.Schematic == "" || have.Schematic == want.Schematic)
-}
-
-func listed(names []string) string {
-	if len(names) == 0 {
-		return "none"
-	}
-	return strings.Join(names, ", ")
 }

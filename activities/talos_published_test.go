@@ -1,11 +1,13 @@
-package activities
+package activities_test
 
 import (
 	"slices"
 	"testing"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // On AWS, a cluster without extensions in its record may run published images, which have one. Its
@@ -17,18 +19,18 @@ func TestNodesOfPublishedImages(t *testing.T) {
 		behind                   bool
 	}{
 		{"AWS", "aws", plain, false},
-		{"AWS with extensions", "aws", schematicA, true},
+		{"AWS with extensions", "aws", fixture.SchematicA, true},
 		{"cloudscale.ch", "cloudscale", plain, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			s := newFixture()
-			s.rec.Spec.Cloud.Provider, s.rec.Pinned.Schematic = test.provider, test.recorded
-			for _, n := range s.nodes {
-				n.facts.Schematic = catalog.AWSPublished
+			s := fixture.New()
+			s.Rec.Spec.Cloud.Provider, s.Rec.Pinned.Schematic = test.provider, test.recorded
+			for _, n := range s.Nodes {
+				n.Facts.Schematic = catalog.AWSPublished
 			}
-			out, err := act(t, s.upgrades().ObserveNodes, ObserveNodesInput{Ref: testRef, Nodes: all})
-			wantType(t, err, "")
-			have := VersionsOf(s.rec.Pinned)
+			out, err := fixture.Act(t, s.Activities().ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All})
+			fixture.WantType(t, err, "")
+			have := activities.VersionsOf(s.Rec.Pinned)
 			stage := plan.Stage{Kind: plan.StageTalos, From: have, To: have}
 			for _, n := range out.Nodes {
 				if plan.NeedsStage(n, stage) != test.behind {
@@ -41,23 +43,23 @@ func TestNodesOfPublishedImages(t *testing.T) {
 
 // A group that gets extensions of its own installs them first, also if Kubernetes changes afterwards.
 func TestGroupGetsItsOwnExtensions(t *testing.T) {
-	s := newFixture()
-	u, want, from := s.upgrades(), s.rec.Spec, VersionsOf(s.rec.Pinned)
+	s := fixture.New()
+	u, want, from := s.Activities(), s.Rec.Spec, activities.VersionsOf(s.Rec.Pinned)
 	want.NodeGroups = slices.Clone(want.NodeGroups)
 	want.NodeGroups[0].Extensions, want.Kubernetes.Version = []string{"siderolabs/a", "siderolabs/b"}, "v1.35.2"
-	stage, err := act(t, u.FreezeLeg, PinStageInput{Ref: testRef, Spec: want, To: from})
-	wantType(t, err, "")
-	seen, err := act(t, u.ObserveNodes, ObserveNodesInput{Ref: testRef, Nodes: all, Stage: &stage})
-	wantType(t, err, "")
+	stage, err := fixture.Act(t, u.FreezeLeg, activities.PinStageInput{Ref: fixture.Ref, Spec: want, To: from})
+	fixture.WantType(t, err, "")
+	seen, err := fixture.Act(t, u.ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All, Stage: &stage})
+	fixture.WantType(t, err, "")
 	p := plan.PlanUpgrade(from, from, seen.Nodes, true, plan.VersionRules{}, plan.UpgradeStrategy{})
-	if len(p.Stages) != 2 || p.Stages[0].Kind != plan.StageTalos || len(p.Stages[0].Nodes) != len(workers) {
+	if len(p.Stages) != 2 || p.Stages[0].Kind != plan.StageTalos || len(p.Stages[0].Nodes) != len(fixture.Workers) {
 		t.Errorf("%+v", p)
 	}
-	for _, w := range workers {
-		s.nodes[w.Node.Address].facts.Schematic = schematicB
+	for _, w := range fixture.Workers {
+		s.Nodes[w.Node.Address].Facts.Schematic = fixture.SchematicB
 	}
-	seen, err = act(t, u.ObserveNodes, ObserveNodesInput{Ref: testRef, Nodes: all, Stage: &stage})
-	wantType(t, err, "")
+	seen, err = fixture.Act(t, u.ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All, Stage: &stage})
+	fixture.WantType(t, err, "")
 	if p := plan.PlanUpgrade(from, from, seen.Nodes, false, plan.VersionRules{}, plan.UpgradeStrategy{}); len(p.Stages) > 0 {
 		t.Errorf("afterwards: %+v", p)
 	}

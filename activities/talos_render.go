@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -21,26 +22,27 @@ func groupOf(rec cluster.Record, role cluster.Role, group string) error {
 	return fault.New(fault.Unsafe, "render a machine config", "cluster %q has no group %q with the role %q", rec.Ref.Name, group, role)
 }
 
-// renderer renders machine configs of one cluster, and caches the stored objects that it needs. It
+// Renderer renders machine configs of one cluster, and caches the stored objects that it needs. It
 // is safe for concurrent use.
-type renderer struct {
+type Renderer struct {
 	store   Store
 	configs MachineConfigs
-	rec     cluster.Record
+	Rec     cluster.Record
 	bundle  secrets.Value
 
 	mu    sync.Mutex
-	bases map[cluster.Role]secrets.Value
+	Bases map[cluster.Role]secrets.Value
 	have  map[string]secrets.Value // files by key
 }
 
-func newRenderer(s Store, configs MachineConfigs, rec cluster.Record, bundle secrets.Value) *renderer {
-	return &renderer{store: s, configs: configs, rec: rec, bundle: bundle, bases: map[cluster.Role]secrets.Value{}, have: map[string]secrets.Value{}}
+// NewRenderer returns a renderer for a record and the PKI bundle of its cluster.
+func NewRenderer(s Store, configs MachineConfigs, rec cluster.Record, bundle secrets.Value) *Renderer {
+	return &Renderer{store: s, configs: configs, Rec: rec, bundle: bundle, Bases: map[cluster.Role]secrets.Value{}, have: map[string]secrets.Value{}}
 }
 
-// openRenderer returns a renderer for the record, or for a stage that is not recorded yet.
-func openRenderer(ctx context.Context, s Store, configs MachineConfigs, ref cluster.Ref, stage *PinnedStage) (*renderer, secrets.Value, error) {
-	rec, bundle, err := open(ctx, s, ref)
+// OpenRenderer returns a renderer for the record, or for a stage that is not recorded yet.
+func OpenRenderer(ctx context.Context, s Store, configs MachineConfigs, ref cluster.Ref, stage *wire.PinnedStage) (*Renderer, secrets.Value, error) {
+	rec, bundle, err := OpenCluster(ctx, s, ref)
 	if err != nil {
 		return nil, bundle, err
 	}
@@ -48,41 +50,42 @@ func openRenderer(ctx context.Context, s Store, configs MachineConfigs, ref clus
 		rec.FormerAdmins = formerAdmins(rec, stage.Spec) // the stage may not be recorded yet
 		rec.Spec, rec.SpecDigest, rec.Pinned = stage.Spec, stage.SpecDigest, stage.Pinned
 	}
-	return newRenderer(s, configs, rec, bundle), bundle, nil
+	return NewRenderer(s, configs, rec, bundle), bundle, nil
 }
 
-// config renders the uncompressed config of a machine. c has versions that differ from the record's.
-func (r *renderer) config(ctx context.Context, role cluster.Role, group, name string, c cluster.Components) (secrets.Value, string, error) {
+// Config renders the uncompressed config of a machine. c has versions that differ from the record's.
+func (r *Renderer) Config(ctx context.Context, role cluster.Role, group, name string, c cluster.Components) (secrets.Value, string, error) {
 	return r.render(ctx, UserDataRequest{Role: role, Group: group, Machine: name, Components: c})
 }
 
 // render adds the cluster's data to a request, and renders it.
-func (r *renderer) render(ctx context.Context, req UserDataRequest) (secrets.Value, string, error) {
-	if err := groupOf(r.rec, req.Role, req.Group); err != nil {
+func (r *Renderer) render(ctx context.Context, req UserDataRequest) (secrets.Value, string, error) {
+	if err := groupOf(r.Rec, req.Role, req.Group); err != nil {
 		return secrets.Value{}, "", err
 	}
-	req.Record, req.Bundle = r.rec, r.bundle
+	req.Record, req.Bundle = r.Rec, r.bundle
 	var err error
-	if req.Base, err = r.base(ctx, req.Role); err != nil {
+	if req.Base, err = r.Base(ctx, req.Role); err != nil {
 		return secrets.Value{}, "", err
 	}
-	if req.Bodies, err = r.patches(ctx, req.Role, req.Group); err != nil {
+	if req.Bodies, err = r.Patches(ctx, req.Role, req.Group); err != nil {
 		return secrets.Value{}, "", err
 	}
 	return r.configs.UserData(req)
 }
 
-func (r *renderer) base(ctx context.Context, role cluster.Role) (secrets.Value, error) {
+// Base returns the base config of a role.
+func (r *Renderer) Base(ctx context.Context, role cluster.Role) (secrets.Value, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if base, ok := r.bases[role]; ok {
+	if base, ok := r.Bases[role]; ok {
 		return base, nil
 	}
-	for _, b := range r.rec.Pinned.BaseConfig {
+	for _, b := range r.Rec.Pinned.BaseConfig {
 		if b.Role == role {
-			base, err := r.store.Object(ctx, r.rec.Ref, b.Ref)
+			base, err := r.store.Object(ctx, r.Rec.Ref, b.Ref)
 			if err == nil {
-				r.bases[role] = base
+				r.Bases[role] = base
 			}
 			return base, err
 		}
@@ -90,13 +93,13 @@ func (r *renderer) base(ctx context.Context, role cluster.Role) (secrets.Value, 
 	return secrets.Value{}, fault.New(fault.Internal, "read base config", "the record has none for role %s", role)
 }
 
-// patches reads the patches for a machine: those for all nodes, the role and the group, in this order.
-func (r *renderer) patches(ctx context.Context, role cluster.Role, group string) ([]cluster.Patch, error) {
+// Patches reads the patches for a machine: those for all nodes, the role and the group, in this order.
+func (r *Renderer) Patches(ctx context.Context, role cluster.Role, group string) ([]cluster.Patch, error) {
 	var out []cluster.Patch
-	if install := r.rec.Pinned.InstallPatch(group); install != nil {
+	if install := r.Rec.Pinned.InstallPatch(group); install != nil {
 		out = append(out, cluster.Patch{Field: "the image of group " + group, Body: install})
 	}
-	for _, p := range r.rec.Spec.PatchesOf(role, group) {
+	for _, p := range r.Rec.Spec.PatchesOf(role, group) {
 		body, err := r.body(ctx, *p.Source)
 		if err != nil {
 			return nil, err
@@ -106,14 +109,14 @@ func (r *renderer) patches(ctx context.Context, role cluster.Role, group string)
 	return out, nil
 }
 
-func (r *renderer) body(ctx context.Context, src cluster.Source) (secrets.Value, error) {
+func (r *Renderer) body(ctx context.Context, src cluster.Source) (secrets.Value, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key := src.Ref + "@" + src.SHA256
 	if body, ok := r.have[key]; ok {
 		return body, nil
 	}
-	body, err := r.store.Body(ctx, r.rec.Ref, src.Ref, src.SHA256)
+	body, err := r.store.Body(ctx, r.Rec.Ref, src.Ref, src.SHA256)
 	if err == nil {
 		r.have[key] = body
 	}

@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -11,16 +11,19 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // slowNode shows the effect of a call some time after it has got it, as Talos does.
 type slowNode struct {
-	Machines // panics where a test expects no call
-	delay    time.Duration
-	answer   error
+	activities.Machines // panics where a test expects no call
+	delay               time.Duration
+	answer              error
 	// read is called after the node's state was read.
 	read  func()
 	mu    sync.Mutex
@@ -102,11 +105,11 @@ func TestBootstrapIsNotRepeatedWhileEtcdStarts(t *testing.T) {
 		"the answer is lost": {fault.New(fault.Unavailable, "bootstrap", "the connection broke"), 1},
 		"the worker is lost": {nil, 2},
 	} {
-		s, n := newFixture(), &slowNode{delay: 10 * time.Second, answer: tc.answer}
-		s.rec.BootstrapMachine = planes[0].Node.MachineID
-		etcd := &Etcd{Store: fixtureStore{clusterFixture: s}, Machines: n, Timing: DefaultTiming()}
+		s, n := fixture.New(), &slowNode{delay: 10 * time.Second, answer: tc.answer}
+		s.Rec.BootstrapMachine = fixture.Planes[0].Node.MachineID
+		etcd := &activities.Etcd{Store: fixture.Store{Cluster: s}, Machines: n, Timing: wire.DefaultTiming()}
 		attempts(t, tc.attempts, func(ctx context.Context) error {
-			return etcd.BootstrapEtcd(ctx, BootstrapEtcdInput{Ref: testRef, Node: planes[0].Node})
+			return etcd.BootstrapEtcd(ctx, activities.BootstrapEtcdInput{Ref: fixture.Ref, Node: fixture.Planes[0].Node})
 		})
 		if len(n.calls) != 1 {
 			t.Errorf("%s: called at %v", name, n.calls)
@@ -124,9 +127,9 @@ func TestRollbackIsNotRepeatedWhileTheNodeIsBusy(t *testing.T) {
 		"the worker is lost": {nil, 2},
 	} {
 		n := &slowNode{delay: time.Minute, answer: tc.answer}
-		talos := &Talos{Store: fixtureStore{clusterFixture: newFixture()}, Machines: n, Timing: DefaultTiming()}
+		talos := &activities.Talos{Store: fixture.Store{Cluster: fixture.New()}, Machines: n, Timing: wire.DefaultTiming()}
 		attempts(t, tc.attempts, func(ctx context.Context) error {
-			return talos.RollbackNode(ctx, RebootInput{NodeWorkInput: workOn(workers[0]), BootID: "boot-0"})
+			return talos.RollbackNode(ctx, activities.RebootInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0"})
 		})
 		if len(n.calls) != 1 {
 			t.Errorf("%s: called at %v", name, n.calls)
@@ -136,17 +139,17 @@ func TestRollbackIsNotRepeatedWhileTheNodeIsBusy(t *testing.T) {
 
 // A worker is suspended after it has read the boot id, and another one does its work meanwhile.
 func TestSuspendedWorkerEndsNoLaterBoot(t *testing.T) {
-	for name, restart := range map[string]func(*Talos, context.Context, RebootInput) error{
-		"reboot": (*Talos).RebootNode, "rollback": (*Talos).RollbackNode,
+	for name, restart := range map[string]func(*activities.Talos, context.Context, activities.RebootInput) error{
+		"reboot": (*activities.Talos).RebootNode, "rollback": (*activities.Talos).RollbackNode,
 	} {
 		n := &slowNode{}
 		n.read = sync.OnceFunc(func() {
 			n.calls = append(n.calls, time.Now())
 			time.Sleep(2 * time.Minute)
 		})
-		talos := &Talos{Store: fixtureStore{clusterFixture: newFixture()}, Machines: n, Timing: DefaultTiming()}
+		talos := &activities.Talos{Store: fixture.Store{Cluster: fixture.New()}, Machines: n, Timing: wire.DefaultTiming()}
 		attempts(t, 1, func(ctx context.Context) error {
-			return restart(talos, ctx, RebootInput{NodeWorkInput: workOn(workers[0]), BootID: "boot-0"})
+			return restart(talos, ctx, activities.RebootInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0"})
 		})
 		if len(n.calls) != 1 {
 			t.Errorf("%s: called at %v", name, n.calls)

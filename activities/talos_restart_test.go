@@ -1,27 +1,29 @@
-package activities
+package activities_test
 
 import (
 	"context"
 	"sync"
 	"testing"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // restarts are the activities that end a boot.
 var restarts = map[string]struct {
 	call string
-	do   func(*everything, context.Context, string) error
+	do   func(*fixture.Activities, context.Context, string) error
 }{
-	"RebootNode": {"reboot default", func(u *everything, ctx context.Context, boot string) error {
-		return u.RebootNode(ctx, RebootInput{NodeWorkInput: workOn(workers[0]), BootID: boot})
+	"RebootNode": {"reboot default", func(u *fixture.Activities, ctx context.Context, boot string) error {
+		return u.RebootNode(ctx, activities.RebootInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: boot})
 	}},
-	"RollbackNode": {"rollback", func(u *everything, ctx context.Context, boot string) error {
-		return u.RollbackNode(ctx, RebootInput{NodeWorkInput: workOn(workers[0]), BootID: boot})
+	"RollbackNode": {"rollback", func(u *fixture.Activities, ctx context.Context, boot string) error {
+		return u.RollbackNode(ctx, activities.RebootInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: boot})
 	}},
-	"UpgradeTalosWhole": {"whole img", func(u *everything, ctx context.Context, boot string) error {
-		return u.UpgradeTalosWhole(ctx, WholeUpgradeInput{NodeWorkInput: workOn(workers[0]), Image: "img", BootID: boot})
+	"UpgradeTalosWhole": {"whole img", func(u *fixture.Activities, ctx context.Context, boot string) error {
+		return u.UpgradeTalosWhole(ctx, activities.WholeUpgradeInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "img", BootID: boot})
 	}},
 }
 
@@ -31,8 +33,8 @@ func TestRestartsAreDoneOnce(t *testing.T) {
 	lost := fault.New(fault.Ambiguous, "call", "the answer was lost")
 	for _, tc := range []struct {
 		name  string
-		set   func(*clusterFixture, *fakeNode)
-		hook  func(*fakeNode, *int) func(method, address string, after bool) error
+		set   func(*fixture.Cluster, *fixture.Node)
+		hook  func(*fixture.Node, *int) func(method, address string, after bool) error
 		boot  string
 		boots int
 		want  fault.Kind
@@ -41,7 +43,7 @@ func TestRestartsAreDoneOnce(t *testing.T) {
 		{name: "once", boot: "boot-0", boots: 1},
 		{name: "another boot since", boot: "boot-before", boots: 0},
 		{name: "boot not known", boot: "", want: fault.Internal},
-		{name: "lost after the effect", boot: "boot-0", boots: 1, hook: func(_ *fakeNode, calls *int) func(string, string, bool) error {
+		{name: "lost after the effect", boot: "boot-0", boots: 1, hook: func(_ *fixture.Node, calls *int) func(string, string, bool) error {
 			return func(method, _ string, after bool) error {
 				if method == "facts" || !after {
 					return nil
@@ -50,7 +52,7 @@ func TestRestartsAreDoneOnce(t *testing.T) {
 				return lost
 			}
 		}},
-		{name: "lost before the effect", boot: "boot-0", boots: 1, hook: func(_ *fakeNode, calls *int) func(string, string, bool) error {
+		{name: "lost before the effect", boot: "boot-0", boots: 1, hook: func(_ *fixture.Node, calls *int) func(string, string, bool) error {
 			return func(method, _ string, after bool) error {
 				if method == "facts" || after {
 					return nil
@@ -61,7 +63,7 @@ func TestRestartsAreDoneOnce(t *testing.T) {
 				return nil
 			}
 		}},
-		{name: "busy at first", boot: "boot-0", boots: 1, hook: func(_ *fakeNode, calls *int) func(string, string, bool) error {
+		{name: "busy at first", boot: "boot-0", boots: 1, hook: func(_ *fixture.Node, calls *int) func(string, string, bool) error {
 			return func(method, _ string, after bool) error {
 				if method == "facts" || after {
 					return nil
@@ -72,51 +74,51 @@ func TestRestartsAreDoneOnce(t *testing.T) {
 				return nil
 			}
 		}},
-		{name: "on its way down", boot: "boot-0", boots: 0, set: func(_ *clusterFixture, n *fakeNode) { n.facts.Stage = "rebooting" }},
-		{name: "silent, then back", boot: "boot-0", boots: 1, set: func(s *clusterFixture, n *fakeNode) {
+		{name: "on its way down", boot: "boot-0", boots: 0, set: func(_ *fixture.Cluster, n *fixture.Node) { n.Facts.Stage = "rebooting" }},
+		{name: "silent, then back", boot: "boot-0", boots: 1, set: func(s *fixture.Cluster, n *fixture.Node) {
 			checks := 0
-			n.boot()
-			s.hook = func(method, _ string, _ bool) error {
+			n.Boot()
+			s.Hook = func(method, _ string, _ bool) error {
 				if checks++; method == "facts" && checks < 4 {
 					return fault.New(fault.Unavailable, "dial", "refused")
 				}
 				return nil
 			}
 		}},
-		{name: "silent for ever", boot: "boot-0", want: fault.Unavailable, words: []string{"does not answer"}, set: func(_ *clusterFixture, n *fakeNode) {
-			n.err = fault.New(fault.Unavailable, "dial", "refused")
+		{name: "silent for ever", boot: "boot-0", want: fault.Unavailable, words: []string{"does not answer"}, set: func(_ *fixture.Cluster, n *fixture.Node) {
+			n.Err = fault.New(fault.Unavailable, "dial", "refused")
 		}},
-		{name: "not allowed", boot: "boot-0", want: fault.Unauthorized, set: func(_ *clusterFixture, n *fakeNode) {
-			n.err = fault.New(fault.Unauthorized, "dial", "another cluster")
+		{name: "not allowed", boot: "boot-0", want: fault.Unauthorized, set: func(_ *fixture.Cluster, n *fixture.Node) {
+			n.Err = fault.New(fault.Unauthorized, "dial", "another cluster")
 		}},
 	} {
 		for name, r := range restarts {
 			t.Run(tc.name+"/"+name, func(t *testing.T) {
 				t.Parallel()
-				s := newFixture()
-				n := s.nodes[workers[0].Node.Address]
+				s := fixture.New()
+				n := s.Nodes[fixture.Workers[0].Node.Address]
 				calls := 0
 				if tc.set != nil {
 					tc.set(s, n)
 				}
 				if tc.hook != nil {
-					s.hook = tc.hook(n, &calls)
+					s.Hook = tc.hook(n, &calls)
 				}
-				u := s.upgrades()
-				err := do(t, func(ctx context.Context, boot string) error { return r.do(u, ctx, boot) }, tc.boot)
-				wantType(t, err, tc.want, tc.words...)
-				if n.boots != tc.boots {
-					t.Errorf("%d boots, want %d; calls %v", n.boots, tc.boots, s.calls)
+				u := s.Activities()
+				err := fixture.Do(t, func(ctx context.Context, boot string) error { return r.do(u, ctx, boot) }, tc.boot)
+				fixture.WantType(t, err, tc.want, tc.words...)
+				if n.Boots != tc.boots {
+					t.Errorf("%d boots, want %d; calls %v", n.Boots, tc.boots, s.Calls)
 				}
 				if tc.want != "" {
 					return
 				}
 				// A later attempt finds that it has rebooted.
-				n.facts.Stage = "running"
+				n.Facts.Stage = "running"
 				if tc.boots > 0 {
-					before := s.count(r.call)
-					wantType(t, do(t, func(ctx context.Context, boot string) error { return r.do(u, ctx, boot) }, tc.boot), "")
-					if s.count(r.call) != before {
+					before := s.Count(r.call)
+					fixture.WantType(t, fixture.Do(t, func(ctx context.Context, boot string) error { return r.do(u, ctx, boot) }, tc.boot), "")
+					if s.Count(r.call) != before {
 						t.Error("it was called again after it was done")
 					}
 				}
@@ -126,12 +128,12 @@ func TestRestartsAreDoneOnce(t *testing.T) {
 }
 
 func TestRebootTwiceAtOnce(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	n := s.nodes[workers[0].Node.Address]
+	s := fixture.New()
+	u := s.Activities()
+	n := s.Nodes[fixture.Workers[0].Node.Address]
 	// The other calls find the node down.
 	var calling sync.Mutex // held from the check until the node has rebooted
-	s.hook = func(method, _ string, after bool) error {
+	s.Hook = func(method, _ string, after bool) error {
 		switch {
 		case method != "reboot powercycle":
 			return nil
@@ -140,9 +142,9 @@ func TestRebootTwiceAtOnce(t *testing.T) {
 			return nil
 		}
 		calling.Lock()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if n.boots > 0 {
+		s.Mu.Lock()
+		defer s.Mu.Unlock()
+		if n.Boots > 0 {
 			calling.Unlock()
 			return fault.New(fault.Unavailable, "dial", "refused")
 		}
@@ -152,7 +154,8 @@ func TestRebootTwiceAtOnce(t *testing.T) {
 	var both sync.WaitGroup
 	for i := range errs {
 		both.Go(func() {
-			errs[i] = do(t, u.RebootNode, RebootInput{NodeWorkInput: workOn(workers[0]), BootID: "boot-0", Mode: cluster.RebootPowerCycle})
+			errs[i] = fixture.Do(t, u.RebootNode,
+				activities.RebootInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), BootID: "boot-0", Mode: cluster.RebootPowerCycle})
 		})
 	}
 	both.Wait()
@@ -161,19 +164,19 @@ func TestRebootTwiceAtOnce(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if n.boots != 1 {
-		t.Errorf("%d boots", n.boots)
+	if n.Boots != 1 {
+		t.Errorf("%d boots", n.Boots)
 	}
 }
 
 func TestRollbackIntoAnEmptySlot(t *testing.T) {
-	s := newFixture()
-	s.hook = func(method, _ string, _ bool) error {
+	s := fixture.New()
+	s.Hook = func(method, _ string, _ bool) error {
 		if method == "rollback" {
 			return fault.New(fault.Unsafe, "roll back", "the other slot is empty")
 		}
 		return nil
 	}
-	err := do(t, s.upgrades().RollbackNode, RebootInput{NodeWorkInput: workOn(planes[0]), BootID: "boot-0"})
-	wantType(t, err, fault.Unsafe, "the other slot is empty")
+	err := fixture.Do(t, s.Activities().RollbackNode, activities.RebootInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), BootID: "boot-0"})
+	fixture.WantType(t, err, fault.Unsafe, "the other slot is empty")
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -13,8 +15,8 @@ import (
 
 // StopControlPlanesInput names the control planes to turn off.
 type StopControlPlanesInput struct {
-	Ref   cluster.Ref     `json:"ref"`
-	Nodes []UpgradeTarget `json:"nodes"`
+	Ref   cluster.Ref          `json:"ref"`
+	Nodes []wire.UpgradeTarget `json:"nodes"`
 }
 
 // StopControlPlanes turns machines off through their machine API, without a drain, and returns when
@@ -23,16 +25,16 @@ type StopControlPlanesInput struct {
 // each machine is read from the cloud, since a new control plane may have got that of an old one,
 // and accepts the same certificates. Safe to repeat.
 func (a *Talos) StopControlPlanes(ctx context.Context, in StopControlPlanesInput) error {
-	rec, bundle, err := open(ctx, a.Store, in.Ref)
+	rec, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return err
 	}
 	var since time.Time // when all stopped answering
-	return poll(ctx, "turn the old control planes off", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, "turn the old control planes off", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		up := make([]string, len(in.Nodes))
 		have, err := readAccount(ctx, a.Clouds, a.Store, rec)
 		if err == nil {
-			err = each(in.Nodes, func(i int, t UpgradeTarget) (err error) {
+			err = attempt.Each(in.Nodes, func(i int, t wire.UpgradeTarget) (err error) {
 				up[i], err = a.stop(ctx, bundle, have, t)
 				return err
 			})
@@ -40,17 +42,17 @@ func (a *Talos) StopControlPlanes(ctx context.Context, in StopControlPlanesInput
 		up = slices.DeleteFunc(up, func(name string) bool { return name == "" })
 		if err != nil || len(up) > 0 {
 			since = time.Time{}
-			return false, listed(up) + " still on", err
+			return false, wire.Listed(up) + " still on", err
 		}
 		if since.IsZero() {
 			since = time.Now()
 		}
-		return time.Since(since) >= a.Timing.settle(), fmt.Sprintf("none of %d answers", len(in.Nodes)), nil
+		return time.Since(since) >= a.Timing.Settle(), fmt.Sprintf("none of %d answers", len(in.Nodes)), nil
 	})
 }
 
 // stop turns one machine off, and returns its name as long as it answers.
-func (a *Talos) stop(ctx context.Context, bundle secrets.Value, have accountView, t UpgradeTarget) (string, error) {
+func (a *Talos) stop(ctx context.Context, bundle secrets.Value, have accountView, t wire.UpgradeTarget) (string, error) {
 	m, exists, err := have.machine(ctx, t.Node.MachineID)
 	if err != nil || !exists {
 		return "", err
@@ -61,7 +63,7 @@ func (a *Talos) stop(ctx context.Context, bundle secrets.Value, have accountView
 	if t.Node.Address == "" {
 		return "", nil
 	}
-	f, err := facts(ctx, a.Machines, bundle, t)
+	f, err := ReadFacts(ctx, a.Machines, bundle, t)
 	switch {
 	case ctx.Err() != nil:
 		return "", ctx.Err()

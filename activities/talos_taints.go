@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -22,11 +23,11 @@ func (a *Talos) taint(ctx context.Context, in ApplyConfigInput, spec cluster.Spe
 	if len(on)+len(off) == 0 {
 		return nil
 	}
-	k, _, err := a.Kube.api(ctx, in.Ref)
+	k, _, err := a.Kube.API(ctx, in.Ref)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := within(ctx, nodeTimeout)
+	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	if err := k.SetTaints(ctx, in.Target.Node.Name, off, on); !fault.Is(err, fault.NotFound) {
 		return err

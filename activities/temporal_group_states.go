@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -64,7 +65,7 @@ type ReadGroupInput struct {
 // does not run; NotYet when the time is over.
 func (g *Groups) ReadGroup(ctx context.Context, in ReadGroupInput) (GroupState, error) {
 	var out GroupState
-	err := poll(ctx, "read group "+in.Group, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	err := attempt.Poll(ctx, "read group "+in.Group, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		var err error
 		if out, err = g.States.GroupState(ctx, in.Ref, in.Group); err != nil || len(in.Until) == 0 {
 			return err == nil, "", err

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"go.temporal.io/sdk/activity"
 )
 
 // Groups calls the workflows of node groups.
@@ -15,7 +18,7 @@ type Groups struct {
 	// Replacements may be nil where no member is replaced.
 	Replacements GroupReplacements
 	States       GroupStates
-	Timing       Timing
+	Timing       wire.Timing
 }
 
 // ReplaceInput names a member to replace by a new machine.
@@ -106,7 +109,7 @@ type GroupReplacements interface {
 // NotFound; Conflict when the group is paused or being deleted; Invalid for a member without a machine
 // when the group has reached its max; Unsafe for a control plane that is still a member of etcd.
 func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceResult, error) {
-	defer heartbeat(ctx, "asking for a replacement of "+in.Machine)()
+	defer attempt.Heartbeat(ctx, "asking for a replacement of "+in.Machine)()
 	return g.Replacements.Replace(ctx, in)
 }
 
@@ -115,7 +118,7 @@ func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceRes
 // with what it waits for, when the time is over; Unsafe, with the reason LocalVolumes, when the group keeps the member.
 func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 	const op = "wait for the replacement"
-	return poll(ctx, op, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, op, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		p, err := g.Replacements.Progress(ctx, in)
 		if err == nil && p.Spared {
 			err = &fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: p.Failed}
@@ -134,14 +137,14 @@ func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 // JoinControlPlane adds a machine to the control planes, or tries one again, and returns its name. Safe to
 // repeat. Errors: NotFound; Conflict when the group is paused or being deleted.
 func (g *Groups) JoinControlPlane(ctx context.Context, in JoinInput) (ReplaceResult, error) {
-	defer heartbeat(ctx, "asking for a control plane")()
+	defer attempt.Heartbeat(ctx, "asking for a control plane")()
 	return g.Replacements.Join(ctx, in)
 }
 
 // LeaveControlPlane has the machine of a control plane deleted. Safe to repeat. Errors: NotFound; Conflict when
 // the group is paused or being deleted; Unsafe for the only one, and for one that may be a member of etcd.
 func (g *Groups) LeaveControlPlane(ctx context.Context, in LeaveInput) (ReplaceResult, error) {
-	defer heartbeat(ctx, "asking to delete "+in.Machine)()
+	defer attempt.Heartbeat(ctx, "asking to delete "+in.Machine)()
 	return g.Replacements.Leave(ctx, in)
 }
 
@@ -169,7 +172,7 @@ type LeaseResult struct {
 // the lease of a member that is gone is success. Errors: Conflict when another holder has the lease
 // or the member is being deleted; NotFound when there is no such member.
 func (g *Groups) LeaseMember(ctx context.Context, in LeaseInput) (LeaseResult, error) {
-	defer heartbeat(ctx, "asking group "+in.Group)()
+	defer attempt.Heartbeat(ctx, "asking group "+in.Group)()
 	info := activity.GetInfo(ctx)
 	in.RequestID = fmt.Sprintf("%s-%s-%d", in.RequestID, info.ActivityID, info.Attempt)
 	out, err := g.Leases.Lease(ctx, in)

@@ -1,6 +1,10 @@
 package activities
 
-import "context"
+import (
+	"context"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+)
 
 // Runs reads the state of workflows.
 type Runs interface {
@@ -25,7 +29,7 @@ type FindHolderResult struct {
 
 // FindHolder returns the run that holds a lock, for the error message of another one. It reads only.
 func (l *Locks) FindHolder(ctx context.Context, in FindHolderInput) (FindHolderResult, error) {
-	defer heartbeat(ctx, "reading the lock")()
+	defer attempt.Heartbeat(ctx, "reading the lock")()
 	run, kind, err := l.Runs.Holder(ctx, in.WorkflowID)
 	return FindHolderResult{RunID: run, Type: kind}, err
 }

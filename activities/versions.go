@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -23,13 +25,13 @@ type Versions struct {
 	Machines Machines
 	Clouds   Clouds
 	Secrets  secrets.Resolver
-	Timing   Timing
+	Timing   wire.Timing
 }
 
 // ResolveUpgradeInput is a change of a cluster.
 type ResolveUpgradeInput struct {
 	Name     string               `json:"name"`
-	Change   UpgradeChange        `json:"change"`
+	Change   wire.UpgradeChange   `json:"change"`
 	Strategy plan.UpgradeStrategy `json:"strategy"`
 	// PlanOnly means that nothing will be changed, so that no consent is needed.
 	PlanOnly bool `json:"planOnly,omitempty"`
@@ -58,20 +60,20 @@ type ResolveUpgradeResult struct {
 
 	Account      string             `json:"account"`
 	Capabilities cloud.Capabilities `json:"capabilities"`
-	Timing       Timing             `json:"timing"`
+	Timing       wire.Timing        `json:"timing"`
 }
 
 // ResolveUpgrade returns the spec and the pinned versions of a cluster after a change. It changes
 // nothing but may create a schematic at the Image Factory. Errors: Invalid with all problems of the
 // change and of the strategy; Conflict when the cluster is not ready, or has another spec than the change is for.
 func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (ResolveUpgradeResult, error) {
-	defer heartbeat(ctx, "resolving the upgrade")()
+	defer attempt.Heartbeat(ctx, "resolving the upgrade")()
 	var out ResolveUpgradeResult
 	rec, _, err := v.Store.Record(ctx, in.Name)
 	if err != nil {
 		return out, err
 	}
-	if err := upgradeable(rec); err != nil {
+	if err := Upgradeable(rec); err != nil {
 		return out, err
 	}
 	if from := in.Change.From; from != "" && from != rec.SpecDigest {
@@ -85,7 +87,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if err != nil {
 		return out, err
 	}
-	if err := (accounts{store: v.Store}).prove(ctx, rec.Ref, p, account); err != nil {
+	if err := (Accounts{Store: v.Store}).Prove(ctx, rec.Ref, p, account); err != nil {
 		return out, err
 	}
 	machines, err := p.ListMachines(ctx, cloud.Owner{Cluster: rec.Ref})
@@ -117,7 +119,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 
 // resolveSpec returns the changed spec and its digest, or all its problems.
 func (v *Versions) resolveSpec(ctx context.Context, rec cluster.Record, in ResolveUpgradeInput) (cluster.Spec, string, error) {
-	var problems problemList
+	var problems ProblemList
 	was := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}.Normalise()
 	want := was
 	want.Spec = mergeChange(rec, in.Change, &problems)
@@ -142,18 +144,18 @@ func (v *Versions) resolveSpec(ctx context.Context, rec cluster.Record, in Resol
 		}
 	}
 	for _, r := range plan.CheckStrategy(in.Strategy, groups) {
-		problems.add(r.Field, "%s", r.Reason)
+		problems.Add(r.Field, "%s", r.Reason)
 	}
 	checked, digest, err := v.Checker.Check(ctx, want)
 	switch {
 	case fault.Is(err, fault.Invalid):
-		problems.add("", "%v", err)
+		problems.Add("", "%v", err)
 	case err != nil:
 		return cluster.Spec{}, "", err
 	default:
 		switch err := (&Records{Store: v.Store}).haveBodies(ctx, checked); {
 		case fault.Is(err, fault.Invalid):
-			problems.add("", "%v", err)
+			problems.Add("", "%v", err)
 		case err != nil:
 			return cluster.Spec{}, "", err
 		}
@@ -166,7 +168,7 @@ func (v *Versions) resolveSpec(ctx context.Context, rec cluster.Record, in Resol
 
 // lockedOut reports administrators without this worker, as far as it knows its own address: behind
 // a gateway, nodes see another one.
-func (v *Versions) lockedOut(rec cluster.Record, want cluster.Spec) problemList {
+func (v *Versions) lockedOut(rec cluster.Record, want cluster.Spec) ProblemList {
 	if sameAdmins(rec.Spec, want) || len(rec.ControlPlanes) == 0 {
 		return nil
 	}
@@ -174,8 +176,8 @@ func (v *Versions) lockedOut(rec cluster.Record, want cluster.Spec) problemList 
 	if !plan.LocksOut(from, rec.Spec, want) {
 		return nil
 	}
-	var out problemList
-	out.add("spec.network.adminCIDRs",
+	var out ProblemList
+	out.Add("spec.network.adminCIDRs",
 		"this worker connects to nodes from %s, which none of the ranges contains, so it would lose access to the cluster; keep a range that contains it", from)
 	return out
 }

@@ -7,34 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
-// UpgradeChange is a change by the operator. Empty fields change nothing. Single fields replace
-// those of Spec.
-type UpgradeChange struct {
-	// Spec is a published spec of the same cluster.
-	Spec              *cluster.Spec `json:"spec,omitempty"`
-	TalosVersion      string        `json:"talosVersion,omitempty"`
-	KubernetesVersion string        `json:"kubernetesVersion,omitempty"`
-	Schematic         string        `json:"schematic,omitempty"`
-	// Extensions replaces the list of system extensions unless it is nil.
-	Extensions []string `json:"extensions,omitzero"`
-	// Addons are the recorded ones, checked for KubernetesVersion.
-	Addons []cluster.Addon `json:"addons,omitempty"`
-	// RemoveGroups are node groups that Spec lacks and whose deletion the operator has confirmed.
-	// Unknown names are ignored.
-	RemoveGroups []string `json:"removeGroups,omitempty"`
-	// From is the digest of the recorded spec for which the change was reviewed. Another recorded spec is a
-	// Conflict.
-	From string `json:"from,omitempty"`
-}
-
 // mergeChange returns the changed spec, and adds contradictions to problems. The config contract of
 // the cluster is kept.
-func mergeChange(rec cluster.Record, c UpgradeChange, problems *problemList) cluster.Spec {
+func mergeChange(rec cluster.Record, c wire.UpgradeChange, problems *ProblemList) cluster.Spec {
 	spec := rec.Spec
 	if c.Spec != nil {
 		spec = c.Spec.WithDefaults(rec.Spec.Cloud.Credentials, rec.Spec.Network.CIDR)
@@ -51,7 +32,7 @@ func mergeChange(rec cluster.Record, c UpgradeChange, problems *problemList) clu
 	}
 	switch {
 	case c.Schematic != "" && c.Extensions != nil:
-		problems.add("change.schematic", "a schematic already defines its extensions; set either schematic or extensions")
+		problems.Add("change.schematic", "a schematic already defines its extensions; set either schematic or extensions")
 	case c.Schematic != "":
 		spec.Talos.Schematic, spec.Talos.Extensions = c.Schematic, nil
 	case c.Extensions != nil:
@@ -61,7 +42,7 @@ func mergeChange(rec cluster.Record, c UpgradeChange, problems *problemList) clu
 	// for another one.
 	pinned := rec.Pinned.Contract
 	if have := published.Contract; have != "" && have != pinned && have != cluster.MinorOf(published.Version) && have != rec.Spec.Talos.Contract {
-		problems.add("spec.talos.contract", "is %s for the life of the cluster; %s would generate other configs", pinned, have)
+		problems.Add("spec.talos.contract", "is %s for the life of the cluster; %s would generate other configs", pinned, have)
 	}
 	if pinned != "" {
 		spec.Talos.Contract = pinned
@@ -70,25 +51,25 @@ func mergeChange(rec cluster.Record, c UpgradeChange, problems *problemList) clu
 }
 
 // unchangeable lists the changes that no upgrade can make.
-func unchangeable(was, want cluster.Spec) problemList {
-	var out problemList
+func unchangeable(was, want cluster.Spec) ProblemList {
+	var out ProblemList
 	was.Talos.Contract = want.Talos.Contract // mergeChange compares it with the pinned one
 	for _, r := range plan.ImmutableChanges(was, want) {
-		out.add(r.Field, "%s", r.Reason)
+		out.Add(r.Field, "%s", r.Reason)
 	}
 	return out
 }
 
 // renderedForAnother lists the addons whose charts were not checked for the minor version of Kubernetes that a cluster is to get.
-func renderedForAnother(was, want cluster.Spec) problemList {
-	var out problemList
+func renderedForAnother(was, want cluster.Spec) ProblemList {
+	var out ProblemList
 	to := cluster.MinorOf(want.Kubernetes.Version)
 	if to == cluster.MinorOf(was.Kubernetes.Version) {
 		return nil // stages of an upgrade record a new version with the former addons
 	}
 	for i, a := range want.Addons {
 		if is := a.Rendered.Kubernetes; is != "" && is != to {
-			out.add(fmt.Sprintf("spec.addons[%d]", i), "its chart was checked for Kubernetes %s, not for %s: write the new version into the spec that names "+
+			out.Add(fmt.Sprintf("spec.addons[%d]", i), "its chart was checked for Kubernetes %s, not for %s: write the new version into the spec that names "+
 				"the chart, and use ichor apply or ichor spec publish", is, to)
 		}
 	}
@@ -96,11 +77,11 @@ func renderedForAnother(was, want cluster.Spec) problemList {
 }
 
 // unconsented lists the node groups that a change would delete without consent.
-func unconsented(was, want cluster.Spec, consented []string) problemList {
-	var out problemList
+func unconsented(was, want cluster.Spec, consented []string) ProblemList {
+	var out ProblemList
 	for _, g := range plan.RemovedGroups(was, want) {
 		if !slices.Contains(consented, g.Name) {
-			out.add("spec.nodeGroups",
+			out.Add("spec.nodeGroups",
 				"group %q is missing: to drain its nodes and delete its machines, approve this with removeGroups (ichor upgrade asks, or takes --yes)",
 				g.Name)
 		}
@@ -109,18 +90,18 @@ func unconsented(was, want cluster.Spec, consented []string) problemList {
 }
 
 // unresolved lists the changed secrets of a spec whose references this worker cannot read.
-func (v *Versions) unresolved(ctx context.Context, was, want cluster.Spec) (problemList, error) {
-	var out problemList
+func (v *Versions) unresolved(ctx context.Context, was, want cluster.Spec) (ProblemList, error) {
+	var out ProblemList
 	for i, s := range want.Secrets {
 		if slices.Contains(was.Secrets, s) {
 			continue
 		}
-		_, err := v.Secrets.Resolve(ctx, refOf(s))
+		_, err := v.Secrets.Resolve(ctx, RefOf(s))
 		switch {
 		case fault.Is(err, fault.Unavailable, fault.RateLimited):
 			return nil, err
 		case err != nil:
-			out.add(fmt.Sprintf("spec.secrets[%d].from", i), "%v", err)
+			out.Add(fmt.Sprintf("spec.secrets[%d].from", i), "%v", err)
 		}
 	}
 	return out, nil

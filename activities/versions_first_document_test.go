@@ -1,30 +1,31 @@
-package activities
+package activities_test
 
 import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 func TestStageWithoutAFirstDocument(t *testing.T) {
-	s := newFixture()
-	s.bodies["v@1"], s.bodies["w@2"] = "VolumeConfig", "other"
-	u := s.upgrades()
+	s := fixture.New()
+	s.Bodies["v@1"], s.Bodies["w@2"] = "VolumeConfig", "other"
+	u := s.Activities()
 	pin := func(spec cluster.Spec) error {
-		_, err := act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", schematicA, "v1.35.1"))
+		_, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 		return err
 	}
-	spec := s.rec.Spec
+	spec := s.Rec.Spec
 	spec.NodeGroups = []cluster.NodeGroup{spec.NodeGroups[0]}
-	spec.NodeGroups[0].Patches = []cluster.Source{source("v", "1")}
-	wantType(t, pin(spec), "")
+	spec.NodeGroups[0].Patches = []cluster.Source{fixture.Source("v", "1")}
+	fixture.WantType(t, pin(spec), "")
 
-	u.Versions.Clouds = oneDocument{&groupFixture{}}
-	wantType(t, pin(spec), fault.Invalid, "spec.nodeGroups[0].patches[0]")
+	u.Versions.Clouds = oneDocument{&fixture.Group{}}
+	fixture.WantType(t, pin(spec), fault.Invalid, "spec.nodeGroups[0].patches[0]")
 
 	// A group that has the patch takes other changes.
-	s.rec.Spec = spec
-	spec.Talos.Patches = []cluster.Source{source("w", "2")}
-	wantType(t, pin(spec), "")
+	s.Rec.Spec = spec
+	spec.Talos.Patches = []cluster.Source{fixture.Source("w", "2")}
+	fixture.WantType(t, pin(spec), "")
 }

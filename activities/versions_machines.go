@@ -27,7 +27,7 @@ func formerMachines(rec cluster.Record, want cluster.Spec, machines []cloud.Mach
 			out = append(out, m.Ref.ID)
 		}
 	}
-	return sorted(out)
+	return plan.SortedSet(out)
 }
 
 func nodeGroup(s cluster.Spec, name string) (cluster.NodeGroup, bool) {
@@ -95,7 +95,7 @@ func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want 
 	if err != nil {
 		return err
 	}
-	var problems problemList
+	var problems ProblemList
 	for _, l := range lacks {
 		if l.Later {
 			continue
@@ -104,7 +104,7 @@ func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want 
 		if l.Remedy != "" {
 			text += "; " + l.Remedy
 		}
-		problems.add(l.Field, "%s", text)
+		problems.Add(l.Field, "%s", text)
 	}
 	if len(problems) > 0 {
 		return fault.Wrap(fault.Invalid, "check the account", problems)

@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -8,10 +8,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // A machine is replaced if a change takes its flavor, zone or image from its group, and if an earlier change did so that
@@ -70,8 +73,8 @@ func TestFormerMachines(t *testing.T) {
 			}
 			rec := cluster.Record{Spec: spec(tc.was), Due: []string{"groups", "replace/" + group + "/" + tc.due}}
 			m := tc.machine
-			m.Ref = cloud.MachineRef{ID: "m", Owner: cloud.Owner{Cluster: testRef, Group: group}}
-			if got := formerMachines(rec, spec(tc.want), []cloud.Machine{m}); len(got) > 0 != want {
+			m.Ref = cloud.MachineRef{ID: "m", Owner: cloud.Owner{Cluster: fixture.Ref, Group: group}}
+			if got := activities.FormerMachines(rec, spec(tc.want), []cloud.Machine{m}); len(got) > 0 != want {
 				t.Errorf("%s: %v of group %s, want former: %t", name, got, group, want)
 			}
 		}
@@ -115,23 +118,23 @@ func TestResolveUpgradeAsksTheAccount(t *testing.T) {
 		"fewer and other control planes": {change: func(s *cluster.Spec) { s.ControlPlane.Replicas, s.ControlPlane.Flavor = 1, "large" }, lack: quota},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newFixture()
-			u := s.upgrades()
-			a := &askable{groupFixture: &groupFixture{flavors: []cloud.Flavor{{Name: "small"}, {Name: "large"}}}, lacks: []cloud.AccountProblem{tc.lack}}
+			s := fixture.New()
+			u := s.Activities()
+			a := &askable{Group: &fixture.Group{Offered: []cloud.Flavor{{Name: "small"}, {Name: "large"}}}, lacks: []cloud.AccountProblem{tc.lack}}
 			for range 4 {
-				a.machines = append(a.machines, cloud.Machine{Ref: cloud.MachineRef{Owner: testOwner}})
+				a.Machines = append(a.Machines, cloud.Machine{Ref: cloud.MachineRef{Owner: fixture.Owner}})
 			}
 			u.Versions.Clouds = a
-			spec := s.rec.Spec
+			spec := s.Rec.Spec
 			spec.NodeGroups = slices.Clone(spec.NodeGroups)
 			tc.change(&spec)
-			_, err := act(t, u.ResolveUpgrade, ResolveUpgradeInput{
-				Name: "demo", Change: UpgradeChange{Spec: &spec}, Strategy: plan.UpgradeStrategy{MaxUnavailable: tc.atOnce},
+			_, err := fixture.Act(t, u.ResolveUpgrade, activities.ResolveUpgradeInput{
+				Name: "demo", Change: wire.UpgradeChange{Spec: &spec}, Strategy: plan.UpgradeStrategy{MaxUnavailable: tc.atOnce},
 			})
 			if tc.want == "" {
-				wantType(t, err, "")
+				fixture.WantType(t, err, "")
 			} else {
-				wantType(t, err, tc.want, "spec.nodeGroups[0].flavor: 3 servers are left; ask for more")
+				fixture.WantType(t, err, tc.want, "spec.nodeGroups[0].flavor: 3 servers are left; ask for more")
 			}
 			var asked []int
 			for _, n := range a.asked {
@@ -148,30 +151,30 @@ func TestResolveUpgradeAsksTheAccount(t *testing.T) {
 
 // openedAccount is the cloud of a fixture, which notes the references that open it.
 type openedAccount struct {
-	*clusterFixture
+	*fixture.Cluster
 	opened []string
 }
 
 func (a *openedAccount) Open(ctx context.Context, c cluster.Cloud) (cloud.Provider, string, error) {
 	a.opened = append(a.opened, c.Credentials)
-	return a.clusterFixture.Open(ctx, c)
+	return a.Cluster.Open(ctx, c)
 }
 
 // Other credentials are accepted if they open the account of the cluster, and all stages use and record them.
 func TestUpgradeChangesCredentials(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	a := &openedAccount{clusterFixture: s}
+	s := fixture.New()
+	u := s.Activities()
+	a := &openedAccount{Cluster: s}
 	u.Versions.Clouds = a
-	s.rec.Accounts = []string{"former"}
-	spec := s.rec.Spec
+	s.Rec.Accounts = []string{"former"}
+	spec := s.Rec.Spec
 	spec.Cloud.Credentials, spec.Kubernetes.Version = "env:OTHER", "v1.36.2"
-	in := ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{Spec: &spec}}
-	out, err := act(t, u.ResolveUpgrade, in)
-	wantType(t, err, "")
+	in := activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &spec}}
+	out, err := fixture.Act(t, u.ResolveUpgrade, in)
+	fixture.WantType(t, err, "")
 	for _, kubernetes := range []string{"v1.35.1", "v1.36.2"} {
-		stage, err := act(t, u.FreezeLeg, pinTo(s, out.Spec, "v1.13.5", schematicA, kubernetes))
-		wantType(t, err, "")
+		stage, err := fixture.Act(t, u.FreezeLeg, pinTo(s, out.Spec, "v1.13.5", fixture.SchematicA, kubernetes))
+		fixture.WantType(t, err, "")
 		if stage.Spec.Cloud.Credentials != "env:OTHER" {
 			t.Errorf("the stage to Kubernetes %s records %q", kubernetes, stage.Spec.Cloud.Credentials)
 		}
@@ -179,7 +182,7 @@ func TestUpgradeChangesCredentials(t *testing.T) {
 	if slices.ContainsFunc(a.opened, func(ref string) bool { return ref != "env:OTHER" }) {
 		t.Errorf("opened with %v", a.opened)
 	}
-	s.rec.Accounts, s.machines = []string{"former"}, nil // an account in which the cluster has nothing
-	_, err = act(t, u.ResolveUpgrade, in)
-	wantType(t, err, fault.Unauthorized, "another account")
+	s.Rec.Accounts, s.Machines = []string{"former"}, nil // an account in which the cluster has nothing
+	_, err = fixture.Act(t, u.ResolveUpgrade, in)
+	fixture.WantType(t, err, fault.Unauthorized, "another account")
 }

@@ -1,14 +1,17 @@
-package activities
+package activities_test
 
 import (
 	"context"
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // The record of the fixture has Talos v1.13.5 and Kubernetes v1.35.1.
@@ -25,27 +28,28 @@ func TestRecordRefusesOlderVersions(t *testing.T) {
 		"Talos that no node runs":         {"v1.13.0", "v1.35.1", "v1.13.5", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newFixture()
+			s := fixture.New()
 			in := pinnedStage(t, s, tc.talos, tc.kubernetes)
 			in.UnusedTalos = tc.unused
 			for range 2 {
-				_, err := act(t, s.upgrades().CommitLeg, in)
-				wantType(t, err, tc.want)
+				_, err := fixture.Act(t, s.Activities().CommitLeg, in)
+				fixture.WantType(t, err, tc.want)
 			}
-			if written := s.rev != 7; written != (tc.want == "") {
-				t.Errorf("the record has %+v", VersionsOf(s.rec.Pinned))
+			if written := s.Rev != 7; written != (tc.want == "") {
+				t.Errorf("the record has %+v", activities.VersionsOf(s.Rec.Pinned))
 			}
 		})
 	}
 }
 
 func TestPinStageForLaggingNodes(t *testing.T) {
-	s := newFixture()
-	in := pinTo(s, s.rec.Spec, "v1.13.0", schematicA, "v1.34.2")
-	in.Record = VersionsOf(s.rec.Pinned)
-	out, err := act(t, s.upgrades().FreezeLeg, in)
-	wantType(t, err, "")
-	if VersionsOf(out.ForNodes().Pinned) != in.To || !samePinned(s.rec.Pinned, out.Recorded().Pinned) || out.Recorded().Spec.Kubernetes.Version != "v1.35.1" {
+	s := fixture.New()
+	in := pinTo(s, s.Rec.Spec, "v1.13.0", fixture.SchematicA, "v1.34.2")
+	in.Record = activities.VersionsOf(s.Rec.Pinned)
+	out, err := fixture.Act(t, s.Activities().FreezeLeg, in)
+	fixture.WantType(t, err, "")
+	if activities.VersionsOf(out.ForNodes().Pinned) != in.To || !activities.SamePinned(s.Rec.Pinned, out.Recorded().Pinned) ||
+		out.Recorded().Spec.Kubernetes.Version != "v1.35.1" {
 		t.Errorf("nodes get %+v, and the record %+v", out.Pinned, out.Recorded())
 	}
 }
@@ -53,14 +57,15 @@ func TestPinStageForLaggingNodes(t *testing.T) {
 // A newer component stays with every config, also with that of an attempt that comes late.
 func TestApplyMachineConfigKeepsNewerComponents(t *testing.T) {
 	for _, asked := range []cluster.Components{{}, {APIServer: "v1.35.2"}} {
-		s := newFixture()
-		s.nodes[planes[0].Node.Address].facts.APIServer = "registry.k8s.io/kube-apiserver:v1.36.2"
-		out, err := act(t, s.upgrades().ApplyMachineConfig, ApplyConfigInput{NodeWorkInput: workOn(planes[0]), Components: asked})
-		wantType(t, err, "")
-		same, err := act(t, newFixture().upgrades().ApplyMachineConfig,
-			ApplyConfigInput{NodeWorkInput: workOn(planes[0]), Components: cluster.Components{APIServer: "v1.36.2"}})
-		wantType(t, err, "")
-		if out.SHA256 != same.SHA256 || s.nodes[planes[0].Node.Address].facts.ConfigSHA256 != same.SHA256 {
+		s := fixture.New()
+		s.Nodes[fixture.Planes[0].Node.Address].Facts.APIServer = "registry.k8s.io/kube-apiserver:v1.36.2"
+		out, err := fixture.Act(t, s.Activities().ApplyMachineConfig,
+			activities.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: asked})
+		fixture.WantType(t, err, "")
+		same, err := fixture.Act(t, fixture.New().Activities().ApplyMachineConfig,
+			activities.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: cluster.Components{APIServer: "v1.36.2"}})
+		fixture.WantType(t, err, "")
+		if out.SHA256 != same.SHA256 || s.Nodes[fixture.Planes[0].Node.Address].Facts.ConfigSHA256 != same.SHA256 {
 			t.Errorf("asked for %+v, it has lost its API server", asked)
 		}
 	}
@@ -68,38 +73,38 @@ func TestApplyMachineConfigKeepsNewerComponents(t *testing.T) {
 
 // The record knows a new API server before a control plane gets it, and until it pins that version.
 func TestRecordIsAheadOfControlPlanes(t *testing.T) {
-	s := newFixture()
+	s := fixture.New()
 	commit := pinnedStage(t, s, "v1.13.5", "v1.36.2")
 	want := cluster.Components{APIServer: "v1.36.2"}
-	s.hook = func(method, _ string, _ bool) error {
-		if strings.HasPrefix(method, "apply") && s.rec.Ahead != want {
-			t.Errorf("at %s the record has %+v", method, s.rec.Ahead)
+	s.Hook = func(method, _ string, _ bool) error {
+		if strings.HasPrefix(method, "apply") && s.Rec.Ahead != want {
+			t.Errorf("at %s the record has %+v", method, s.Rec.Ahead)
 		}
 		return nil
 	}
 	old := plan.UpgradeNode{Role: cluster.RoleControlPlane, APIServer: "v1.35.1", ControllerManager: "v1.35.1", Scheduler: "v1.35.1", Kubelet: "v1.35.1"}
-	_, err := act(t, s.upgrades().ApplyMachineConfig, ApplyConfigInput{
-		NodeWorkInput: workOn(planes[0]), Stage: &PinnedStage{Spec: commit.Spec, Pinned: commit.Pinned},
+	_, err := fixture.Act(t, s.Activities().ApplyMachineConfig, activities.ApplyConfigInput{
+		NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Stage: &wire.PinnedStage{Spec: commit.Spec, Pinned: commit.Pinned},
 		Components: plan.ComponentVersions(old, plan.ComponentAPIServer, "v1.36.2"),
 	})
-	wantType(t, err, "")
-	rec, err := act(t, s.upgrades().UpdateRecord, RecordChange{Ref: testRef, Ahead: cluster.Components{APIServer: "v1.36.1"}})
-	wantType(t, err, "")
-	if rec.Ahead != want || s.count("apply") != 1 {
-		t.Errorf("the record has %+v after %v", rec.Ahead, s.calls)
+	fixture.WantType(t, err, "")
+	rec, err := fixture.Act(t, s.Activities().UpdateRecord, activities.RecordChange{Ref: fixture.Ref, Ahead: cluster.Components{APIServer: "v1.36.1"}})
+	fixture.WantType(t, err, "")
+	if rec.Ahead != want || s.Count("apply") != 1 {
+		t.Errorf("the record has %+v after %v", rec.Ahead, s.Calls)
 	}
-	rec, err = act(t, s.upgrades().CommitLeg, commit)
-	wantType(t, err, "")
+	rec, err = fixture.Act(t, s.Activities().CommitLeg, commit)
+	fixture.WantType(t, err, "")
 	if rec.Ahead != (cluster.Components{}) {
 		t.Errorf("with the pinned version the record has %+v", rec.Ahead)
 	}
 }
 
 // aheadStore has a record whose control planes have got a newer API server.
-type aheadStore struct{ storeOf }
+type aheadStore struct{ fixture.StoreOf }
 
 func (s aheadStore) Record(ctx context.Context, name string) (cluster.Record, int64, error) {
-	rec, rev, err := s.storeOf.Record(ctx, name)
+	rec, rev, err := s.StoreOf.Record(ctx, name)
 	rec.Pinned.KubernetesVersion, rec.Ahead = "v1.35.1", cluster.Components{APIServer: "v1.36.2"}
 	rec.Pinned.BaseConfig = []cluster.BaseConfig{{Role: cluster.RoleControlPlane, Ref: "base"}}
 	return rec, rev, err
@@ -107,24 +112,24 @@ func (s aheadStore) Record(ctx context.Context, name string) (cluster.Record, in
 
 // Every machine is created by EnsureMachine, and some get their complete config later.
 func TestNewControlPlanesGetTheNewestAPIServer(t *testing.T) {
-	s := &groupFixture{}
-	c := s.cloud()
-	c.Clouds, c.Store = imageFixture{groupFixture: s}, aheadStore{storeOf{groupFixture: s}}
-	owner := cloud.Owner{Cluster: testRef, Group: cluster.ControlPlaneGroup}
-	wantType(t, s.run(t, func(ctx context.Context) error {
-		if _, err := c.EnsureMachine(ctx, EnsureMachineInput{Cloud: testCloud, Create: true, Machine: cloud.MachineSpec{
+	s := &fixture.Group{}
+	c := s.Cloud()
+	c.Clouds, c.Store = imageFixture{Group: s}, aheadStore{fixture.StoreOf{Group: s}}
+	owner := cloud.Owner{Cluster: fixture.Ref, Group: cluster.ControlPlaneGroup}
+	fixture.WantType(t, s.Run(t, func(ctx context.Context) error {
+		if _, err := c.EnsureMachine(ctx, activities.EnsureMachineInput{Cloud: fixture.Cloud, Create: true, Machine: cloud.MachineSpec{
 			ID: "a", Name: "demo-cp-a", Owner: owner, Role: cluster.RoleControlPlane, ImageID: "image-now",
 		}}); err != nil {
 			return err
 		}
-		r, _, err := openRenderer(ctx, c.Store, c.Configs, testRef, nil)
+		r, _, err := activities.OpenRenderer(ctx, c.Store, c.Configs, fixture.Ref, nil)
 		if err != nil {
 			return err
 		}
-		return (&Completion{Nodes: &begun{}}).node(ctx, r, cluster.RoleControlPlane, owner.Group, "demo-cp-a", "192.0.2.1")
+		return activities.CompleteNode(&activities.Completion{Nodes: &begun{}}, ctx, r, cluster.RoleControlPlane, owner.Group, "demo-cp-a", "192.0.2.1")
 	}), "")
 	want := cluster.Components{APIServer: "v1.36.2"}
-	if len(s.rendered) != 2 || s.rendered[0].Components != want || s.rendered[1].Components != want {
-		t.Errorf("rendered: %+v", s.rendered)
+	if len(s.Rendered) != 2 || s.Rendered[0].Components != want || s.Rendered[1].Components != want {
+		t.Errorf("rendered: %+v", s.Rendered)
 	}
 }

@@ -5,9 +5,11 @@ import (
 	"path"
 	"slices"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -18,7 +20,7 @@ func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cl
 ) (renewed, replaced []string, err error) {
 	groups, err := v.Configs.Patches(ctx, rec, want, existing{Versions: v, rec: rec, machines: machines})
 	if refused := cluster.RefusedConfigs(groups); len(refused) > 0 {
-		return nil, nil, fault.Wrap(fault.Invalid, "check the patches", problemList(refused))
+		return nil, nil, fault.Wrap(fault.Invalid, "check the patches", ProblemList(refused))
 	}
 	for _, id := range rec.GroupWorkflows {
 		if group := path.Base(id); slices.Contains(rec.Due, cluster.DueRenewal(group)) {
@@ -33,7 +35,7 @@ func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cl
 			replaced = append(replaced, g.Group)
 		}
 	}
-	return sorted(renewed), replaced, err
+	return plan.SortedSet(renewed), replaced, err
 }
 
 // existing implements ExistingCluster.
@@ -56,10 +58,10 @@ func (e existing) Running(ctx context.Context, group string) map[string]secrets.
 	if err != nil {
 		return nil // no node can be asked
 	}
-	ctx, cancel := within(ctx, factsTimeout)
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	configs := make([]secrets.Value, len(e.machines))
-	_ = each(e.machines, func(i int, m cloud.Machine) (err error) { // a node that does not answer has none
+	_ = attempt.Each(e.machines, func(i int, m cloud.Machine) (err error) { // a node that does not answer has none
 		if m.Ref.Owner.Group == group && m.Address() != "" {
 			configs[i], err = e.Machines.Config(ctx, bundle, m.Address())
 		}

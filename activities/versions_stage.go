@@ -1,12 +1,13 @@
 package activities
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -22,30 +23,12 @@ type PinStageInput struct {
 	Record plan.Versions `json:"record,omitzero"`
 }
 
-// PinnedStage has the contents of the record after a stage.
-type PinnedStage struct {
-	Spec       cluster.Spec   `json:"spec"`
-	SpecDigest string         `json:"specDigest"`
-	Pinned     cluster.Pinned `json:"frozen"`
-	// Record has these contents instead, if the fields above are only for nodes that lag behind.
-	Record *PinnedStage `json:"record,omitempty"`
-}
-
-// Recorded returns the part of a stage that is recorded.
-func (s *PinnedStage) Recorded() *PinnedStage { return cmp.Or(s.Record, s) }
-
-// ForNodes returns the part of a stage that nodes get.
-func (s PinnedStage) ForNodes() PinnedStage {
-	s.Record = nil
-	return s
-}
-
 // FreezeLeg returns the contents of the record after a stage: spec, versions, images and base
 // configs, which it stores. A stage before the last one has the current spec with other versions;
 // all other changes come with the last versions, for which they were written. It renders a config
 // for each role and group to check the patches. Safe to repeat. Errors: Invalid, naming the field.
-func (v *Versions) FreezeLeg(ctx context.Context, in PinStageInput) (PinnedStage, error) {
-	defer heartbeat(ctx, "pinning Talos "+in.To.Talos+", Kubernetes "+in.To.Kubernetes)()
+func (v *Versions) FreezeLeg(ctx context.Context, in PinStageInput) (wire.PinnedStage, error) {
+	defer attempt.Heartbeat(ctx, "pinning Talos "+in.To.Talos+", Kubernetes "+in.To.Kubernetes)()
 	out, err := v.pinStage(ctx, in)
 	if err != nil || in.Record == (plan.Versions{}) {
 		return out, err
@@ -57,9 +40,9 @@ func (v *Versions) FreezeLeg(ctx context.Context, in PinStageInput) (PinnedStage
 }
 
 // pinStage returns the spec, images and base configs for the versions in.To.
-func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (PinnedStage, error) {
-	var out PinnedStage
-	rec, bundle, err := open(ctx, v.Store, in.Ref)
+func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (wire.PinnedStage, error) {
+	var out wire.PinnedStage
+	rec, bundle, err := OpenCluster(ctx, v.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -78,10 +61,10 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (PinnedStage,
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: in.Ref.Name}, Spec: spec}.Normalise()
 	out.Spec, out.SpecDigest = c.Spec, c.Digest()
 	if out.Pinned, err = v.pin(ctx, rec, out.Spec, p); err != nil {
-		return PinnedStage{}, err
+		return wire.PinnedStage{}, err
 	}
 	if got := VersionsOf(out.Pinned); got != in.To {
-		return PinnedStage{},
+		return wire.PinnedStage{},
 			fault.New(fault.Internal, "pin the versions of a stage", "it would give Talos %s with schematic %s and Kubernetes %s instead of %s, %s and %s",
 				got.Talos, shortID(got.Schematic), got.Kubernetes, in.To.Talos, shortID(in.To.Schematic), in.To.Kubernetes)
 	}
@@ -89,16 +72,16 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (PinnedStage,
 	view.Spec, view.SpecDigest, view.Pinned, view.FormerAdmins = out.Spec, out.SpecDigest, out.Pinned, formerAdmins(rec, out.Spec)
 	if len(out.Pinned.BaseConfig) == 0 {
 		if out.Pinned.BaseConfig, err = v.rebase(ctx, rec, view); err != nil {
-			return PinnedStage{}, err
+			return wire.PinnedStage{}, err
 		}
 		view.Pinned = out.Pinned
 	}
-	r := newRenderer(v.Store, v.Configs, view, bundle)
+	r := NewRenderer(v.Store, v.Configs, view, bundle)
 	if err = v.tryConfigs(ctx, r); err == nil && p.Capabilities().UserDataFirst {
-		err = tryFirstDocuments(ctx, newRenderer(v.Store, v.Configs, rec, bundle), r)
+		err = tryFirstDocuments(ctx, NewRenderer(v.Store, v.Configs, rec, bundle), r)
 	}
 	if err != nil {
-		return PinnedStage{}, err
+		return wire.PinnedStage{}, err
 	}
 	return out, nil
 }
@@ -160,9 +143,9 @@ func (v *Versions) rebase(ctx context.Context, rec, view cluster.Record) ([]clus
 
 // tryConfigs renders a config for each role and group, so that errors in patches are found before
 // anything changes.
-func (v *Versions) tryConfigs(ctx context.Context, r *renderer) error {
+func (v *Versions) tryConfigs(ctx context.Context, r *Renderer) error {
 	try := func(role cluster.Role, group string) error {
-		config, _, err := r.config(ctx, role, group, cluster.MachineName(r.rec.Ref.Name, group, "check"), cluster.Components{})
+		config, _, err := r.Config(ctx, role, group, cluster.MachineName(r.Rec.Ref.Name, group, "check"), cluster.Components{})
 		if err != nil {
 			return err
 		}
@@ -170,12 +153,12 @@ func (v *Versions) tryConfigs(ctx context.Context, r *renderer) error {
 		if err != nil {
 			return err
 		}
-		return pinned(images, group, r.rec.Pinned.KubernetesVersion)
+		return pinned(images, group, r.Rec.Pinned.KubernetesVersion)
 	}
 	if err := try(cluster.RoleControlPlane, cluster.ControlPlaneGroup); err != nil {
 		return err
 	}
-	for _, g := range r.rec.Spec.NodeGroups {
+	for _, g := range r.Rec.Spec.NodeGroups {
 		if err := try(cluster.RoleWorker, g.Name); err != nil {
 			return err
 		}
@@ -185,13 +168,13 @@ func (v *Versions) tryConfigs(ctx context.Context, r *renderer) error {
 
 // tryFirstDocuments returns an error if a stage would leave a group without a first document to boot its machines with. A group that
 // has none already takes all changes: its machines may be older than that setting of the worker.
-func tryFirstDocuments(ctx context.Context, recorded, stage *renderer) error {
+func tryFirstDocuments(ctx context.Context, recorded, stage *Renderer) error {
 	groups := []string{cluster.ControlPlaneGroup}
-	for _, g := range stage.rec.Spec.NodeGroups {
+	for _, g := range stage.Rec.Spec.NodeGroups {
 		groups = append(groups, g.Name)
 	}
 	for _, group := range groups {
-		req := UserDataRequest{Role: roleOfGroup(group), Group: group, Machine: cluster.MachineName(stage.rec.Ref.Name, group, "check"), First: true}
+		req := UserDataRequest{Role: roleOfGroup(group), Group: group, Machine: cluster.MachineName(stage.Rec.Ref.Name, group, "check"), First: true}
 		if _, _, err := stage.render(ctx, req); err != nil {
 			if _, _, had := recorded.render(ctx, req); !fault.Is(had, fault.Invalid) {
 				return err

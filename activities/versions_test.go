@@ -1,4 +1,4 @@
-package activities
+package activities_test
 
 import (
 	"context"
@@ -9,46 +9,47 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
-func source(ref, sum string) cluster.Source { return cluster.Source{Ref: ref, SHA256: sum} }
-
 func TestResolveUpgrade(t *testing.T) {
-	s := newFixture()
-	out, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{
+	s := fixture.New()
+	out, err := fixture.Act(t, s.Activities().ResolveUpgrade, activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{
 		TalosVersion: "v1.14.1", KubernetesVersion: "v1.36.2", Extensions: []string{},
 	}})
-	wantType(t, err, "")
-	want := s.rec.Pinned
-	want.TalosVersion, want.KubernetesVersion, want.Schematic = "v1.14.1", "v1.36.2", schematicB
+	fixture.WantType(t, err, "")
+	want := s.Rec.Pinned
+	want.TalosVersion, want.KubernetesVersion, want.Schematic = "v1.14.1", "v1.36.2", fixture.SchematicB
 	want.Image, want.ImageURL, want.ImageID = "b-v1.14.1", "https://factory/bv1.14.1", ""
-	want.InstallerImage, want.BaseConfig = "factory/fake-installer/"+schematicB+":v1.14.1", nil
+	want.InstallerImage, want.BaseConfig = "factory/fake-installer/"+fixture.SchematicB+":v1.14.1", nil
 	if diff := cmp.Diff(want, out.Pinned); diff != "" {
 		t.Errorf("frozen (-want +got):\n%s", diff)
 	}
 	if out.Spec.Talos.Contract != "v1.13" || len(out.Spec.Talos.Extensions) != 0 || out.ConfigChanged || out.Account != "acc" || len(out.Rules.Talos) != 3 {
 		t.Errorf("resolved to %+v", out)
 	}
-	if diff := cmp.Diff(s.rec, out.Record); diff != "" || s.rev != 7 {
+	if diff := cmp.Diff(s.Rec, out.Record); diff != "" || s.Rev != 7 {
 		t.Errorf("resolving wrote the record: %s", diff)
 	}
 }
 
 // Addons for another version of Kubernetes change nothing else in the recorded spec.
 func TestResolveUpgradeWithAddons(t *testing.T) {
-	s := withAddons("cni", "fine")
-	s.bodies["acni@next"] = "fine"
-	want := s.rec.Spec
+	s := fixture.WithAddons("cni", "fine")
+	s.Bodies["acni@next"] = "fine"
+	want := s.Rec.Spec
 	want.Kubernetes.Version, want.Addons = "v1.36.2", slices.Clone(want.Addons)
-	want.Addons[0].Rendered = cluster.Rendering{From: "for v1.36", Kubernetes: "v1.36", Manifest: source("acni", "next")}
-	out, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{
+	want.Addons[0].Rendered = cluster.Rendering{From: "for v1.36", Kubernetes: "v1.36", Manifest: fixture.Source("acni", "next")}
+	out, err := fixture.Act(t, s.Activities().ResolveUpgrade, activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{
 		KubernetesVersion: "v1.36.2", Addons: want.Addons,
 	}})
-	wantType(t, err, "")
+	fixture.WantType(t, err, "")
 	want.Talos.Contract = out.Spec.Talos.Contract
 	if diff := cmp.Diff(want, out.Spec); diff != "" {
 		t.Errorf("the spec (-want +got):\n%s", diff)
@@ -56,20 +57,21 @@ func TestResolveUpgradeWithAddons(t *testing.T) {
 }
 
 func TestResolveKeepsWhatDoesNotChange(t *testing.T) {
-	s := newFixture()
-	s.bodies["p@1"] = "patch"
-	spec := s.rec.Spec
+	s := fixture.New()
+	s.Bodies["p@1"] = "patch"
+	spec := s.Rec.Spec
 	spec.Talos.Contract = "v1.14" // as a spec is published that names a newer version and no contract
 	spec.Talos.Version = "v1.14.1"
 	spec.NodeGroups = []cluster.NodeGroup{spec.NodeGroups[0]}
 	spec.NodeGroups[0].Max, spec.NodeGroups[0].Labels = 9, map[string]string{"a": "b"}
 	spec.Manifests = spec.Manifests[:1]
-	out, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{Spec: &spec, TalosVersion: "v1.13.5"}})
-	wantType(t, err, "")
-	if s.frozen != 0 {
+	out, err := fixture.Act(t, s.Activities().ResolveUpgrade,
+		activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &spec, TalosVersion: "v1.13.5"}})
+	fixture.WantType(t, err, "")
+	if s.Frozen != 0 {
 		t.Error("the factory was asked although the image stays")
 	}
-	if diff := cmp.Diff(s.rec.Pinned, out.Pinned); diff != "" {
+	if diff := cmp.Diff(s.Rec.Pinned, out.Pinned); diff != "" {
 		t.Errorf("frozen (-want +got):\n%s", diff)
 	}
 	if !out.ConfigChanged || out.Spec.NodeGroups[0].Max != 9 || len(out.Spec.Manifests) != 1 {
@@ -84,16 +86,16 @@ func TestResolveKeepsWhatDoesNotChange(t *testing.T) {
 		{name: "bounds", change: func(s *cluster.Spec) { s.NodeGroups[0].Max = 7 }},
 		{name: "tags", change: func(s *cluster.Spec) { s.NodeGroups[0].Tags = map[string]string{"a": "b"} }},
 		{name: "manifests", change: func(s *cluster.Spec) { s.Manifests = nil }},
-		{name: "patch", change: func(s *cluster.Spec) { s.ControlPlane.Patches = []cluster.Source{source("p", "1")} }, config: true},
+		{name: "patch", change: func(s *cluster.Spec) { s.ControlPlane.Patches = []cluster.Source{fixture.Source("p", "1")} }, config: true},
 		{name: "taint", change: func(s *cluster.Spec) {
 			s.NodeGroups[0].Taints = []cluster.Taint{{Key: "k", Effect: "NoSchedule"}}
 		}, config: true},
 	} {
-		spec := s.rec.Spec
+		spec := s.Rec.Spec
 		spec.NodeGroups = []cluster.NodeGroup{spec.NodeGroups[0]}
 		tc.change(&spec)
-		out, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{Spec: &spec}})
-		wantType(t, err, "")
+		out, err := fixture.Act(t, s.Activities().ResolveUpgrade, activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &spec}})
+		fixture.WantType(t, err, "")
 		if out.ConfigChanged != tc.config {
 			t.Errorf("%s: config changed %v, want %v", tc.name, out.ConfigChanged, tc.config)
 		}
@@ -114,16 +116,16 @@ func (refusing) Open(context.Context, cluster.Cloud) (cloud.Provider, string, er
 }
 
 func TestResolveUpgradeRefusesZones(t *testing.T) {
-	u := newFixture().upgrades()
+	u := fixture.New().Activities()
 	u.Versions.Clouds = refusing{}
-	_, err := act(t, u.ResolveUpgrade, ResolveUpgradeInput{Name: "demo"})
-	wantType(t, err, fault.Invalid, "no such zone")
+	_, err := fixture.Act(t, u.ResolveUpgrade, activities.ResolveUpgradeInput{Name: "demo"})
+	fixture.WantType(t, err, fault.Invalid, "no such zone")
 }
 
 func TestResolveUpgradeRefusesAllAtOnce(t *testing.T) {
-	s := newFixture()
-	s.checkErr = fault.New(fault.Invalid, "check the cluster spec", "spec.kubernetes.version: is no version")
-	spec := s.rec.Spec
+	s := fixture.New()
+	s.CheckErr = fault.New(fault.Invalid, "check the cluster spec", "spec.kubernetes.version: is no version")
+	spec := s.Rec.Spec
 	spec.Cloud = cluster.Cloud{Provider: "other", Zone: "z2", Credentials: "env:OTHER"}
 	spec.Network.CIDR, spec.Network.PodCIDR, spec.Network.ServiceCIDR = "10.1.0.0/24", "10.2.0.0/16", "10.3.0.0/16"
 	spec.Network.AdminCIDRs = []string{"198.51.100.0/24"}
@@ -132,22 +134,22 @@ func TestResolveUpgradeRefusesAllAtOnce(t *testing.T) {
 	spec.NodeGroups = []cluster.NodeGroup{{Name: "gpu", Flavor: "small", Max: 1}}
 	spec.Talos.Contract = "v1.12"
 	spec.Secrets = []cluster.KubeSecret{{Namespace: "kube-system", Name: "x", Key: "y", From: "env:X"}}
-	_, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{
-		Name: "demo", Change: UpgradeChange{Spec: &spec, Schematic: schematicB, Extensions: []string{"siderolabs/b"}},
+	_, err := fixture.Act(t, s.Activities().ResolveUpgrade, activities.ResolveUpgradeInput{
+		Name: "demo", Change: wire.UpgradeChange{Spec: &spec, Schematic: fixture.SchematicB, Extensions: []string{"siderolabs/b"}},
 		Strategy: plan.UpgradeStrategy{MaxUnavailable: "0", Groups: []plan.GroupStrategy{{Group: "gone"}}},
 	})
-	wantType(t, err, fault.Invalid,
+	fixture.WantType(t, err, fault.Invalid,
 		"change.schematic: a schematic already defines its extensions", "spec.talos.contract: is v1.13 for the life of the cluster",
 		"spec.cloud.provider:", "spec.cloud.zone:", "spec.network.cidr:", "spec.network.podCIDR:",
 		"spec.network.serviceCIDR:", "spec.endpoint:", "spec.secrets[0].from:", `group "worker" is missing`,
 		"strategy.maxUnavailable:", "strategy.groups[0].group:", "spec.kubernetes.version: is no version")
 
 	t.Run("missing document", func(t *testing.T) {
-		s := newFixture()
-		spec := s.rec.Spec
-		spec.Talos.Patches = []cluster.Source{source("p", "1")}
-		_, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{Spec: &spec}})
-		wantType(t, err, fault.Invalid, "spec.talos.patches[0]:", "ichor spec publish")
+		s := fixture.New()
+		spec := s.Rec.Spec
+		spec.Talos.Patches = []cluster.Source{fixture.Source("p", "1")}
+		_, err := fixture.Act(t, s.Activities().ResolveUpgrade, activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &spec}})
+		fixture.WantType(t, err, fault.Invalid, "spec.talos.patches[0]:", "ichor spec publish")
 	})
 }
 
@@ -159,10 +161,11 @@ func TestResolveUpgradeRefusesAddonsForAnotherKubernetes(t *testing.T) {
 	}{
 		{"v1.35", "v1.36.2", fault.Invalid}, {"v1.36", "v1.36.2", ""}, {"v1.35", "v1.35.9", ""}, {"", "v1.36.2", ""},
 	} {
-		s := withAddons("cni", "fine")
-		s.rec.Spec.Addons[0].Rendered.Kubernetes = tc.rendered
-		_, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{KubernetesVersion: tc.to}})
-		wantType(t, err, tc.kind)
+		s := fixture.WithAddons("cni", "fine")
+		s.Rec.Spec.Addons[0].Rendered.Kubernetes = tc.rendered
+		_, err := fixture.Act(t, s.Activities().ResolveUpgrade,
+			activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{KubernetesVersion: tc.to}})
+		fixture.WantType(t, err, tc.kind)
 	}
 }
 
@@ -171,179 +174,182 @@ func TestResolveUpgradeNeedsAReadyCluster(t *testing.T) {
 		cluster.PhaseCreating: "still being created", cluster.PhaseFailed: "its creation failed", cluster.PhaseDeleting: "partially deleted",
 		cluster.PhaseDeleted: "was deleted", "later": "a newer Ichor",
 	} {
-		s := newFixture()
-		s.rec.Phase = phase
-		_, err := act(t, s.upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo"})
-		wantType(t, err, fault.Conflict, words)
+		s := fixture.New()
+		s.Rec.Phase = phase
+		_, err := fixture.Act(t, s.Activities().ResolveUpgrade, activities.ResolveUpgradeInput{Name: "demo"})
+		fixture.WantType(t, err, fault.Conflict, words)
 	}
-	_, err := act(t, newFixture().upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "none"})
-	wantType(t, err, fault.NotFound)
+	_, err := fixture.Act(t, fixture.New().Activities().ResolveUpgrade, activities.ResolveUpgradeInput{Name: "none"})
+	fixture.WantType(t, err, fault.NotFound)
 	for from, kind := range map[string]fault.Kind{"old": "", "older": fault.Conflict} { // the record has the digest "old"
-		_, err := act(t, newFixture().upgrades().ResolveUpgrade, ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{From: from}})
-		wantType(t, err, kind)
+		_, err := fixture.Act(t, fixture.New().Activities().ResolveUpgrade,
+			activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{From: from}})
+		fixture.WantType(t, err, kind)
 	}
 }
 
-func pinTo(_ *clusterFixture, spec cluster.Spec, talos, schematic, kubernetes string) PinStageInput {
-	return PinStageInput{Ref: testRef, Spec: spec, To: plan.Versions{Talos: talos, Schematic: schematic, Kubernetes: kubernetes}}
+func pinTo(_ *fixture.Cluster, spec cluster.Spec, talos, schematic, kubernetes string) activities.PinStageInput {
+	return activities.PinStageInput{Ref: fixture.Ref, Spec: spec, To: plan.Versions{Talos: talos, Schematic: schematic, Kubernetes: kubernetes}}
 }
 
 func TestPinStage(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	s.bodies["p@1"] = "patch"
-	want := s.rec.Spec
+	s := fixture.New()
+	u := s.Activities()
+	s.Bodies["p@1"] = "patch"
+	want := s.Rec.Spec
 	want.Talos.Version, want.Talos.Extensions, want.Kubernetes.Version = "v1.14.1", nil, "v1.36.2"
-	want.Talos.Patches = []cluster.Source{source("p", "1")}
-	before := s.rec
+	want.Talos.Patches = []cluster.Source{fixture.Source("p", "1")}
+	before := s.Rec
 
 	t.Run("intermediate", func(t *testing.T) {
-		out, err := act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", schematicB, "v1.35.1"))
-		wantType(t, err, "")
+		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.35.1"))
+		fixture.WantType(t, err, "")
 		f := out.Pinned
-		if f.TalosVersion != "v1.14.1" || f.Schematic != schematicB || f.KubernetesVersion != "v1.35.1" || f.ImageID != "" || f.Contract != "v1.13" ||
+		if f.TalosVersion != "v1.14.1" || f.Schematic != fixture.SchematicB || f.KubernetesVersion != "v1.35.1" || f.ImageID != "" || f.Contract != "v1.13" ||
 			f.Bundle != "bundle" {
 			t.Errorf("frozen %+v", f)
 		}
 		if len(out.Spec.Talos.Patches) != 0 || out.Spec.Kubernetes.Version != "v1.35.1" || out.Spec.Talos.Contract != "v1.13" {
 			t.Errorf("an intermediate stage has the spec %+v", out.Spec)
 		}
-		again, err := act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", schematicB, "v1.35.1"))
-		wantType(t, err, "")
+		again, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.35.1"))
+		fixture.WantType(t, err, "")
 		if diff := cmp.Diff(out, again); diff != "" {
 			t.Errorf("a repetition differs:\n%s", diff)
 		}
 	})
 	t.Run("last", func(t *testing.T) {
-		out, err := act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", schematicB, "v1.36.2"))
-		wantType(t, err, "")
+		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.36.2"))
+		fixture.WantType(t, err, "")
 		if len(out.Spec.Talos.Patches) != 1 || len(out.Pinned.BaseConfig) != 2 {
 			t.Errorf("the last stage is %+v", out)
 		}
 		for _, b := range out.Pinned.BaseConfig {
-			body := s.objects[b.Ref]
-			if !strings.HasPrefix(b.Ref, "base-"+string(b.Role)+"-") || !strings.HasSuffix(body, "v1.14.1 v1.36.2") || cluster.Digest([]byte(body)) != b.SHA256 {
+			body := s.Objects[b.Ref]
+			if !strings.HasPrefix(b.Ref, "base-"+string(b.Role)+"-") || !strings.HasSuffix(body, "v1.14.1 v1.36.2") ||
+				cluster.Digest([]byte(body)) != b.SHA256 {
 				t.Errorf("base %+v holds %q", b, body)
 			}
 		}
 	})
 	t.Run("a schematic of neither", func(t *testing.T) {
 		third := strings.Repeat("c", 64)
-		out, err := act(t, u.FreezeLeg, pinTo(s, want, "v1.13.9", third, "v1.35.1"))
-		wantType(t, err, "")
+		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.13.9", third, "v1.35.1"))
+		fixture.WantType(t, err, "")
 		if out.Pinned.Schematic != third || out.Spec.Talos.Schematic != third {
 			t.Errorf("frozen %+v", out.Pinned)
 		}
 	})
 	t.Run("config only", func(t *testing.T) {
-		spec := s.rec.Spec
-		spec.Talos.Patches = []cluster.Source{source("p", "1")}
-		out, err := act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", schematicA, "v1.35.1"))
-		wantType(t, err, "")
-		if diff := cmp.Diff(s.rec.Pinned, out.Pinned); diff != "" {
+		spec := s.Rec.Spec
+		spec.Talos.Patches = []cluster.Source{fixture.Source("p", "1")}
+		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		fixture.WantType(t, err, "")
+		if diff := cmp.Diff(s.Rec.Pinned, out.Pinned); diff != "" {
 			t.Errorf("frozen (-want +got):\n%s", diff)
 		}
 	})
 	t.Run("patch that does not fit", func(t *testing.T) {
-		s.bodies["q@2"] = "bad"
-		spec := s.rec.Spec
+		s.Bodies["q@2"] = "bad"
+		spec := s.Rec.Spec
 		spec.NodeGroups = []cluster.NodeGroup{spec.NodeGroups[0]}
-		spec.NodeGroups[0].Patches = []cluster.Source{source("q", "2")}
-		_, err := act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", schematicA, "v1.35.1"))
-		wantType(t, err, fault.Invalid, "spec.nodeGroups[0].patches[0]")
+		spec.NodeGroups[0].Patches = []cluster.Source{fixture.Source("q", "2")}
+		_, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		fixture.WantType(t, err, fault.Invalid, "spec.nodeGroups[0].patches[0]")
 	})
 	t.Run("patch that pins an image", func(t *testing.T) {
-		s.bodies["r@3"] = "pin-kubelet"
-		spec := s.rec.Spec
-		spec.Talos.Patches = []cluster.Source{source("r", "3")}
-		_, err := act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", schematicA, "v1.35.1"))
-		wantType(t, err, fault.Invalid, "keeps kubelet at v1.30.0", "v1.35.1")
+		s.Bodies["r@3"] = "pin-kubelet"
+		spec := s.Rec.Spec
+		spec.Talos.Patches = []cluster.Source{fixture.Source("r", "3")}
+		_, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		fixture.WantType(t, err, fault.Invalid, "keeps kubelet at v1.30.0", "v1.35.1")
 	})
-	if diff := cmp.Diff(before, s.rec); diff != "" {
+	if diff := cmp.Diff(before, s.Rec); diff != "" {
 		t.Errorf("pinning wrote the record:\n%s", diff)
 	}
 }
 
 // pinnedStage is a stage to other versions.
-func pinnedStage(t *testing.T, s *clusterFixture, talos, kubernetes string) CommitStageInput {
+func pinnedStage(t *testing.T, s *fixture.Cluster, talos, kubernetes string) activities.CommitStageInput {
 	t.Helper()
-	spec := s.rec.Spec
+	spec := s.Rec.Spec
 	spec.Talos.Version, spec.Kubernetes.Version = talos, kubernetes
-	f, err := act(t, s.upgrades().FreezeLeg, pinTo(s, spec, talos, schematicA, kubernetes))
-	wantType(t, err, "")
-	return CommitStageInput{Ref: testRef, From: s.rec.SpecDigest, Spec: f.Spec, SpecDigest: f.SpecDigest, Pinned: f.Pinned}
+	f, err := fixture.Act(t, s.Activities().FreezeLeg, pinTo(s, spec, talos, fixture.SchematicA, kubernetes))
+	fixture.WantType(t, err, "")
+	return activities.CommitStageInput{Ref: fixture.Ref, From: s.Rec.SpecDigest, Spec: f.Spec, SpecDigest: f.SpecDigest, Pinned: f.Pinned}
 }
 
 func TestCommitStage(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
+	s := fixture.New()
+	u := s.Activities()
 	first := pinnedStage(t, s, "v1.14.1", "v1.35.1")
 	// Another field is written in between.
-	s.meanwhile = func(rec *cluster.Record) { rec.Accounts = []string{"acc"} }
-	rec, err := act(t, u.CommitLeg, first)
-	wantType(t, err, "")
+	s.Meanwhile = func(rec *cluster.Record) { rec.Accounts = []string{"acc"} }
+	rec, err := fixture.Act(t, u.CommitLeg, first)
+	fixture.WantType(t, err, "")
 	if rec.SpecDigest != first.SpecDigest || rec.BootstrapMachine != "c1" || len(rec.Accounts) != 1 || !rec.UpdatedAt.Equal(u.Records.Now()) {
 		t.Errorf("recorded %+v", rec)
 	}
-	former := []cluster.FormerImage{{Image: "a-v1.13.5", ImageURL: "https://factory/a", Schematic: schematicA, TalosVersion: "v1.13.5"}}
+	former := []cluster.FormerImage{{Image: "a-v1.13.5", ImageURL: "https://factory/a", Schematic: fixture.SchematicA, TalosVersion: "v1.13.5"}}
 	if diff := cmp.Diff(former, rec.Former); diff != "" {
 		t.Errorf("former images (-want +got):\n%s", diff)
 	}
-	rev := s.rev
-	again, err := act(t, u.CommitLeg, first)
-	wantType(t, err, "")
-	if diff := cmp.Diff(rec, again); diff != "" || s.rev != rev {
+	rev := s.Rev
+	again, err := fixture.Act(t, u.CommitLeg, first)
+	fixture.WantType(t, err, "")
+	if diff := cmp.Diff(rec, again); diff != "" || s.Rev != rev {
 		t.Errorf("a repetition wrote %s", diff)
 	}
 	// The id of the image is recorded later, and a repeated call keeps it.
-	_, err = act(t, u.UpdateRecord, RecordChange{Ref: testRef, Pinned: &cluster.Pinned{Image: "a-v1.14.1", ImageID: "img-2"}})
-	wantType(t, err, "")
-	rec, err = act(t, u.CommitLeg, first)
-	wantType(t, err, "")
+	_, err = fixture.Act(t, u.UpdateRecord, activities.RecordChange{Ref: fixture.Ref, Pinned: &cluster.Pinned{Image: "a-v1.14.1", ImageID: "img-2"}})
+	fixture.WantType(t, err, "")
+	rec, err = fixture.Act(t, u.CommitLeg, first)
+	fixture.WantType(t, err, "")
 	if rec.Pinned.ImageID != "img-2" {
 		t.Errorf("image id %q", rec.Pinned.ImageID)
 	}
 	// A workflow that knows only the former image does not restore its id.
-	rec, err = act(t, u.UpdateRecord, RecordChange{Ref: testRef, Pinned: &cluster.Pinned{Image: "a-v1.13.5", ImageID: "img-1"}, Released: "a-v1.13.5"})
-	wantType(t, err, "")
+	rec, err = fixture.Act(t, u.UpdateRecord,
+		activities.RecordChange{Ref: fixture.Ref, Pinned: &cluster.Pinned{Image: "a-v1.13.5", ImageID: "img-1"}, Released: "a-v1.13.5"})
+	fixture.WantType(t, err, "")
 	if rec.Pinned.ImageID != "img-2" || len(rec.Former) != 0 {
 		t.Errorf("recorded %+v", rec)
 	}
 
 	second := pinnedStage(t, s, "v1.14.1", "v1.36.2")
-	_, err = act(t, u.CommitLeg, second)
-	wantType(t, err, "")
-	_, err = act(t, u.CommitLeg, first)
-	wantType(t, err, fault.Conflict, "this stage begins at old")
-	if s.rec.Pinned.KubernetesVersion != "v1.36.2" || s.rec.Pinned.ImageID != "img-2" {
-		t.Errorf("the late attempt changed %+v", s.rec.Pinned)
+	_, err = fixture.Act(t, u.CommitLeg, second)
+	fixture.WantType(t, err, "")
+	_, err = fixture.Act(t, u.CommitLeg, first)
+	fixture.WantType(t, err, fault.Conflict, "this stage begins at old")
+	if s.Rec.Pinned.KubernetesVersion != "v1.36.2" || s.Rec.Pinned.ImageID != "img-2" {
+		t.Errorf("the late attempt changed %+v", s.Rec.Pinned)
 	}
 }
 
 // A worker of an older release records the fields that it knows, with the digest of the whole spec.
 func TestPartOfASpecIsRecordedAgain(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	s.rec.Spec.Backup = &cluster.Backup{Off: true}
+	s := fixture.New()
+	u := s.Activities()
+	s.Rec.Spec.Backup = &cluster.Backup{Off: true}
 	in := pinnedStage(t, s, "v1.14.1", "v1.35.1")
-	_, err := act(t, u.CommitLeg, in)
-	wantType(t, err, "")
-	resolve := ResolveUpgradeInput{Name: "demo", Change: UpgradeChange{Spec: &in.Spec}}
-	out, err := act(t, u.ResolveUpgrade, resolve)
-	wantType(t, err, "")
+	_, err := fixture.Act(t, u.CommitLeg, in)
+	fixture.WantType(t, err, "")
+	resolve := activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &in.Spec}}
+	out, err := fixture.Act(t, u.ResolveUpgrade, resolve)
+	fixture.WantType(t, err, "")
 	if out.SpecDigest != in.SpecDigest || out.Record.SpecDigest != in.SpecDigest {
 		t.Fatalf("the record has the spec %q, and %q is wanted", out.Record.SpecDigest, out.SpecDigest)
 	}
 
-	s.rec.Spec.Backup = nil
-	out, err = act(t, u.ResolveUpgrade, resolve)
-	wantType(t, err, "")
+	s.Rec.Spec.Backup = nil
+	out, err = fixture.Act(t, u.ResolveUpgrade, resolve)
+	fixture.WantType(t, err, "")
 	if out.SpecDigest != in.SpecDigest || out.Record.SpecDigest != "" {
 		t.Errorf("the record without the backups counts as %q", out.Record.SpecDigest)
 	}
 	in.From = out.Record.SpecDigest
-	rec, err := act(t, u.CommitLeg, in)
-	wantType(t, err, "")
+	rec, err := fixture.Act(t, u.CommitLeg, in)
+	fixture.WantType(t, err, "")
 	if rec.Spec.Backup == nil || !rec.Spec.Backup.Off {
 		t.Errorf("the backups are recorded as %+v", rec.Spec.Backup)
 	}
@@ -351,37 +357,38 @@ func TestPartOfASpecIsRecordedAgain(t *testing.T) {
 
 // A commit records what follows from it, until an upgrade confirms that. Where a manifest is stored does not count.
 func TestCommitRecordsWhatIsDue(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
+	s := fixture.New()
+	u := s.Activities()
 	in := pinnedStage(t, s, "v1.14.1", "v1.35.1")
-	in.Spec.Manifests = []cluster.Manifest{{Name: "cni", Source: source("m1", "other")}, {Name: "ccm", Source: source("elsewhere", "s2")}}
-	s.rec.Spec.Secrets = []cluster.KubeSecret{kubeSecret("same", "env:OLD")}
+	in.Spec.Manifests = []cluster.Manifest{{Name: "cni", Source: fixture.Source("m1", "other")}, {Name: "ccm", Source: fixture.Source("elsewhere", "s2")}}
+	s.Rec.Spec.Secrets = []cluster.KubeSecret{kubeSecret("same", "env:OLD")}
 	in.Spec.Secrets = []cluster.KubeSecret{kubeSecret("same", "env:OLD"), kubeSecret("more", "env:NEW")}
-	rec, err := act(t, u.CommitLeg, in)
-	wantType(t, err, "")
-	if diff := cmp.Diff([]string{DueBootstrap, "groups", "manifest/cni", "secret/kube-system/cloud#more"}, rec.Due); diff != "" {
+	rec, err := fixture.Act(t, u.CommitLeg, in)
+	fixture.WantType(t, err, "")
+	if diff := cmp.Diff([]string{activities.DueBootstrap, "groups", "manifest/cni", "secret/kube-system/cloud#more"}, rec.Due); diff != "" {
 		t.Errorf("due (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(in.Spec.Manifests[1:], AppliedManifests(rec)); diff != "" {
+	if diff := cmp.Diff(in.Spec.Manifests[1:], activities.AppliedManifests(rec)); diff != "" {
 		t.Errorf("applied (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(in.Spec.Secrets[:1], AppliedSecrets(rec)); diff != "" {
+	if diff := cmp.Diff(in.Spec.Secrets[:1], activities.AppliedSecrets(rec)); diff != "" {
 		t.Errorf("set (-want +got):\n%s", diff)
 	}
-	rec, err = act(t, u.SettleRecord, SettleRecordInput{Ref: testRef, Done: []string{DueBootstrap, "groups", "secret/kube-system/cloud#more"}})
-	wantType(t, err, "")
+	rec, err = fixture.Act(t, u.SettleRecord,
+		activities.SettleRecordInput{Ref: fixture.Ref, Done: []string{activities.DueBootstrap, "groups", "secret/kube-system/cloud#more"}})
+	fixture.WantType(t, err, "")
 	next := pinnedStage(t, s, "v1.14.1", "v1.36.2")
 	next.Spec.Manifests, next.Spec.Secrets = in.Spec.Manifests, in.Spec.Secrets
-	again, err := act(t, u.CommitLeg, next)
-	wantType(t, err, "")
+	again, err := fixture.Act(t, u.CommitLeg, next)
+	fixture.WantType(t, err, "")
 	if len(rec.Due) != 1 || len(again.Due) != 3 {
 		t.Errorf("due %v, and after another stage %v", rec.Due, again.Due)
 	}
-	_, err = act(t, u.SettleRecord, SettleRecordInput{Ref: testRef, Done: again.Due})
-	wantType(t, err, "")
+	_, err = fixture.Act(t, u.SettleRecord, activities.SettleRecordInput{Ref: fixture.Ref, Done: again.Due})
+	fixture.WantType(t, err, "")
 	next.From, next.SpecDigest, next.Spec.Manifests = again.SpecDigest, "without manifests", nil
-	again, err = act(t, u.CommitLeg, next)
-	if wantType(t, err, ""); !slices.Equal(again.Due, []string{"groups"}) {
+	again, err = fixture.Act(t, u.CommitLeg, next)
+	if fixture.WantType(t, err, ""); !slices.Equal(again.Due, []string{"groups"}) {
 		t.Errorf("due after a change that no node gets: %v", again.Due)
 	}
 }
@@ -389,22 +396,22 @@ func TestCommitRecordsWhatIsDue(t *testing.T) {
 func TestCommitStageRefuses(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
-		change func(*clusterFixture, *CommitStageInput)
+		change func(*fixture.Cluster, *activities.CommitStageInput)
 		want   fault.Kind
 	}{
-		{"another bundle", func(_ *clusterFixture, in *CommitStageInput) { in.Pinned.Bundle = "other" }, fault.Unsafe},
-		{"another contract", func(_ *clusterFixture, in *CommitStageInput) { in.Pinned.Contract = "v1.14" }, fault.Unsafe},
-		{"no base configs", func(_ *clusterFixture, in *CommitStageInput) { in.Pinned.BaseConfig = nil }, fault.Internal},
-		{"another cluster", func(_ *clusterFixture, in *CommitStageInput) { in.Ref.UID = "u2" }, fault.Conflict},
-		{"being deleted", func(s *clusterFixture, _ *CommitStageInput) { s.rec.Phase = cluster.PhaseDeleting }, fault.Conflict},
+		{"another bundle", func(_ *fixture.Cluster, in *activities.CommitStageInput) { in.Pinned.Bundle = "other" }, fault.Unsafe},
+		{"another contract", func(_ *fixture.Cluster, in *activities.CommitStageInput) { in.Pinned.Contract = "v1.14" }, fault.Unsafe},
+		{"no base configs", func(_ *fixture.Cluster, in *activities.CommitStageInput) { in.Pinned.BaseConfig = nil }, fault.Internal},
+		{"another cluster", func(_ *fixture.Cluster, in *activities.CommitStageInput) { in.Ref.UID = "u2" }, fault.Conflict},
+		{"being deleted", func(s *fixture.Cluster, _ *activities.CommitStageInput) { s.Rec.Phase = cluster.PhaseDeleting }, fault.Conflict},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := newFixture()
+			s := fixture.New()
 			in := pinnedStage(t, s, "v1.14.1", "v1.35.1")
 			tc.change(s, &in)
-			_, err := act(t, s.upgrades().CommitLeg, in)
-			wantType(t, err, tc.want)
-			if s.rev != 7 {
+			_, err := fixture.Act(t, s.Activities().CommitLeg, in)
+			fixture.WantType(t, err, tc.want)
+			if s.Rev != 7 {
 				t.Error("the record was written")
 			}
 		})
@@ -412,13 +419,13 @@ func TestCommitStageRefuses(t *testing.T) {
 }
 
 func TestCommitStageTwiceAtOnce(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
+	s := fixture.New()
+	u := s.Activities()
 	in := pinnedStage(t, s, "v1.14.1", "v1.35.1")
 	errs := make([]error, 6)
 	var both sync.WaitGroup
 	for i := range errs {
-		both.Go(func() { _, errs[i] = act(t, u.CommitLeg, in) })
+		both.Go(func() { _, errs[i] = fixture.Act(t, u.CommitLeg, in) })
 	}
 	both.Wait()
 	for _, err := range errs {
@@ -426,38 +433,38 @@ func TestCommitStageTwiceAtOnce(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if s.rev != 8 {
-		t.Errorf("%d writes", s.rev-7)
+	if s.Rev != 8 {
+		t.Errorf("%d writes", s.Rev-7)
 	}
 }
 
 // TestFormerDocumentsAreKept checks that the files of earlier specs are recorded until the cluster
 // is deleted.
 func TestFormerDocumentsAreKept(t *testing.T) {
-	s := newFixture()
-	u := s.upgrades()
-	s.bodies["m3@s3"] = "new"
+	s := fixture.New()
+	u := s.Activities()
+	s.Bodies["m3@s3"] = "new"
 	commit := func(manifests ...cluster.Manifest) {
-		spec := s.rec.Spec
+		spec := s.Rec.Spec
 		spec.Manifests = manifests
-		f, err := act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", schematicA, "v1.35.1"))
-		wantType(t, err, "")
-		_, err = act(t, u.CommitLeg, CommitStageInput{Ref: testRef, Spec: f.Spec, SpecDigest: f.SpecDigest, Pinned: f.Pinned})
-		wantType(t, err, "")
+		f, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		fixture.WantType(t, err, "")
+		_, err = fixture.Act(t, u.CommitLeg, activities.CommitStageInput{Ref: fixture.Ref, Spec: f.Spec, SpecDigest: f.SpecDigest, Pinned: f.Pinned})
+		fixture.WantType(t, err, "")
 	}
-	cni, ccm := s.rec.Spec.Manifests[0], s.rec.Spec.Manifests[1]
-	commit(cni, cluster.Manifest{Name: "ccm", Source: source("m3", "s3")})
-	if diff := cmp.Diff([]string{"m2"}, s.rec.Documents); diff != "" {
+	cni, ccm := s.Rec.Spec.Manifests[0], s.Rec.Spec.Manifests[1]
+	commit(cni, cluster.Manifest{Name: "ccm", Source: fixture.Source("m3", "s3")})
+	if diff := cmp.Diff([]string{"m2"}, s.Rec.Documents); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]cluster.Manifest{ccm}, s.rec.FormerManifests); diff != "" {
+	if diff := cmp.Diff([]cluster.Manifest{ccm}, s.Rec.FormerManifests); diff != "" {
 		t.Error(diff)
 	}
 	commit(ccm)
-	if diff := cmp.Diff([]string{"m1", "m3"}, s.rec.Documents); diff != "" {
+	if diff := cmp.Diff([]string{"m1", "m3"}, s.Rec.Documents); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]cluster.Manifest{cni, {Name: "ccm", Source: source("m3", "s3")}}, s.rec.FormerManifests); diff != "" {
+	if diff := cmp.Diff([]cluster.Manifest{cni, {Name: "ccm", Source: fixture.Source("m3", "s3")}}, s.Rec.FormerManifests); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -54,7 +54,7 @@ func provenSettings(rec cluster.Record, unhealthy []string) map[string][]string 
 	for group, has := range nodeSettings(rec.Spec) {
 		known := rec.HealthySettings[group]
 		if !slices.Contains(unhealthy, group) {
-			known = append([]string{has}, except(known, []string{has})...)
+			known = append([]string{has}, plan.Except(known, []string{has})...)
 		}
 		out[group] = known[:min(len(known), mostHealthySettings)]
 	}

@@ -1,18 +1,20 @@
-package activities
+package activities_test
 
 import (
 	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 func TestWayBack(t *testing.T) {
 	type edit func(*cluster.Spec)
 	var (
-		bad     edit = func(s *cluster.Spec) { s.ControlPlane.Patches = []cluster.Source{source("bad", "1")} }
+		bad     edit = func(s *cluster.Spec) { s.ControlPlane.Patches = []cluster.Source{fixture.Source("bad", "1")} }
 		other   edit = func(s *cluster.Spec) { s.Talos.Extensions = []string{"siderolabs/zfs"} }
 		label   edit = func(s *cluster.Spec) { s.NodeGroups[0].Labels = map[string]string{"tier": "web"} }
 		batch   edit = func(s *cluster.Spec) { s.NodeGroups = append(s.NodeGroups, cluster.NodeGroup{Name: "later"}) }
@@ -54,8 +56,8 @@ func TestWayBack(t *testing.T) {
 		{"and a success follows", []change{{file: of(bad), stopped: true, released: true}, {file: of(bad, batch), broken: true}}, nil, plan.Corrects},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := newFixture()
-			records, first := s.upgrades().Records, s.rec.Spec
+			s := fixture.New()
+			records, first := s.Activities().Records, s.Rec.Spec
 			specOf := func(file []edit) cluster.Spec {
 				spec := first
 				spec.NodeGroups = slices.Clone(spec.NodeGroups)
@@ -65,21 +67,22 @@ func TestWayBack(t *testing.T) {
 				return spec
 			}
 			for i, e := range c.earlier {
-				_, err := act(t, records.CommitLeg, CommitStageInput{Ref: testRef, Spec: specOf(e.file), SpecDigest: fmt.Sprint(i), Pinned: s.rec.Pinned})
-				wantType(t, err, "")
-				end := SettleRecordInput{Ref: testRef, Done: s.rec.Due}
+				_, err := fixture.Act(t, records.CommitLeg,
+					activities.CommitStageInput{Ref: fixture.Ref, Spec: specOf(e.file), SpecDigest: fmt.Sprint(i), Pinned: s.Rec.Pinned})
+				fixture.WantType(t, err, "")
+				end := activities.SettleRecordInput{Ref: fixture.Ref, Done: s.Rec.Due}
 				if e.broken {
 					end.Unhealthy = []string{cluster.ControlPlaneGroup}
 				}
 				if !e.stopped {
-					_, err = act(t, records.SettleRecord, end)
-					wantType(t, err, "")
+					_, err = fixture.Act(t, records.SettleRecord, end)
+					fixture.WantType(t, err, "")
 				}
 				if e.released {
-					s.rec.HealthySettings = nil
+					s.Rec.HealthySettings = nil
 				}
 			}
-			if got := wayBack(s.rec, specOf(c.file)); got != c.want {
+			if got := activities.WayBack(s.Rec, specOf(c.file)); got != c.want {
 				t.Errorf("%q, want %q", got, c.want)
 			}
 		})

@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -63,8 +65,8 @@ func TestClustersShareTheRoleOfMachines(t *testing.T) {
 	}
 	kept := keptStore(t)
 	clouds := registry.New(registry.Options{Secrets: newResolver(config{}, nil), InstanceProfile: "ichor-nodes", Rate: 1000, Identify: true})
-	records := &activities.Records{Store: kept, Policies: activities.Policies{Clouds: clouds, Store: kept}, Now: time.Now}
-	installer := &activities.Addons{Store: kept, Kube: &activities.KubeClients{Store: kept, Kube: applied{}}, Clouds: clouds, Timing: activities.DefaultTiming()}
+	records := &activities.Records{Store: kept, Policies: addons.Policies{Clouds: clouds, Store: kept}, Now: time.Now}
+	installer := &addons.Addons{Store: kept, Kube: &activities.KubeClients{Store: kept, Kube: applied{}}, Clouds: clouds, Timing: wire.DefaultTiming()}
 
 	create := func(name string) cluster.Ref {
 		t.Helper()
@@ -85,7 +87,7 @@ func TestClustersShareTheRoleOfMachines(t *testing.T) {
 		if _, err := kept.PutRecord(t.Context(), rec, 0); err != nil {
 			t.Fatal(err)
 		}
-		if out := ok(t, installer.InstallAddons, activities.InstallAddonsInput{Ref: ref}); len(out.Problems) > 0 {
+		if out := ok(t, installer.InstallAddons, addons.InstallAddonsInput{Ref: ref}); len(out.Problems) > 0 {
 			t.Errorf("%s: %v", name, out.Problems)
 		}
 		return ref

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -41,18 +42,18 @@ func newBackupStores(c config, st *store.Store) *backupStores {
 }
 
 // Open implements activities.BackupStores.
-func (p *backupStores) Open(ctx context.Context, where string) (activities.BackupStore, error) {
+func (p *backupStores) Open(ctx context.Context, where string) (backup.BackupStore, error) {
 	return p.opened(ctx, where, store.Create)
 }
 
 // OpenFormer implements activities.BackupStores.
-func (p *backupStores) OpenFormer(ctx context.Context, where string) (activities.BackupStore, error) {
+func (p *backupStores) OpenFormer(ctx context.Context, where string) (backup.BackupStore, error) {
 	return p.opened(ctx, where, store.Open)
 }
 
 func (p *backupStores) opened(
 	ctx context.Context, where string, open func(context.Context, store.Options) (*store.Store, error),
-) (activities.BackupStore, error) {
+) (backup.BackupStore, error) {
 	if where == "" {
 		return adapter.Backups{Store: p.own.Backups()}, nil
 	}

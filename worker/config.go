@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/settings"
@@ -42,8 +43,8 @@ type config struct {
 	SecretFiles         string
 	RequestRate         float64
 	Activities          int
-	Sweep               activities.SweepSettings
-	Backups             activities.BackupSettings
+	Sweep               wire.SweepSettings
+	Backups             backup.BackupSettings
 	SnapshotsKept       int
 	BackupStores        string
 	Scratch             string
@@ -51,7 +52,7 @@ type config struct {
 	Objects             controller.Settings
 	Notify              notifySettings
 
-	Timing        activities.Timing
+	Timing        wire.Timing
 	Settle        time.Duration
 	AbsenceWindow time.Duration
 	CreateTimeout time.Duration
@@ -71,11 +72,11 @@ func defaultConfig() config {
 		TaskQueue: api.TaskQueue, FactoryURL: "https://factory.talos.dev", CloudscaleURL: "https://api.cloudscale.ch/",
 		CloudscaleUserData: wholeConfig,
 		MetricsListen:      "127.0.0.1:9090", LogFormat: "text", LogLevel: "info", CodecClear: codec.Accept, RequestRate: 10, Activities: 200,
-		Timing: activities.DefaultTiming(),
+		Timing: wire.DefaultTiming(),
 		// An orphan costs little in half an hour, and a machine that is being created must never
 		// count as one.
-		Sweep:   activities.SweepSettings{Mode: activities.SweepReport, Every: 30 * time.Minute, Age: 30 * time.Minute},
-		Backups: activities.BackupSettings{Every: cluster.DefaultBackupInterval, Keep: cluster.DefaultBackupKeep},
+		Sweep:   wire.SweepSettings{Mode: wire.SweepReport, Every: 30 * time.Minute, Age: 30 * time.Minute},
+		Backups: backup.BackupSettings{Every: cluster.DefaultBackupInterval, Keep: cluster.DefaultBackupKeep},
 		Notify:  notifySettings{Lasting: 5 * time.Minute},
 	}
 }
@@ -174,7 +175,7 @@ func (c *config) validate() []error {
 	if u := c.CloudscaleUserData; u != wholeConfig && u != firstDocument {
 		problems = append(problems, fmt.Errorf("cloudscale-user-data: %q is neither %s nor %s", u, wholeConfig, firstDocument))
 	}
-	if m := c.Sweep.Mode; m != activities.SweepOff && m != activities.SweepReport && m != activities.SweepDelete {
+	if m := c.Sweep.Mode; m != wire.SweepOff && m != wire.SweepReport && m != wire.SweepDelete {
 		problems = append(problems, fmt.Errorf("sweep: %q is none of off, report and delete", m))
 	}
 	if err := c.CodecClear.Check(); err != nil {

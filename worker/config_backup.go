@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/settings"
 )
@@ -39,10 +39,10 @@ func (c *config) keepOlderSettings(args []string, getenv func(string) string) {
 }
 
 // snapshots are the settings for schedules of older releases, until they are renewed.
-func (c *config) snapshots() activities.SnapshotSettings {
+func (c *config) snapshots() backup.SnapshotSettings {
 	keep := c.SnapshotsKept
 	if keep == 0 {
 		keep = 7
 	}
-	return activities.SnapshotSettings{Interval: c.Backups.Every, Keep: keep}
+	return backup.SnapshotSettings{Interval: c.Backups.Every, Keep: keep}
 }

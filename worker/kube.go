@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/kube"
@@ -51,7 +52,7 @@ func open(rec cluster.Record, bundle secrets.Value, node string) (helm.Releases,
 }
 
 // OpenRotation implements activities.RotationObjects.
-func (kubeAdapter) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.RotationAPI, error) {
+func (kubeAdapter) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (rotate.RotationAPI, error) {
 	releases, err := open(rec, bundle, node)
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -65,8 +65,8 @@ func (s notifySettings) keys() []secrets.Ref {
 }
 
 // newNotices creates the activities that send messages to people.
-func newNotices(c config, st *store.Store, sys Systems, temporal client.Client) *activities.Notices {
-	return &activities.Notices{
+func newNotices(c config, st *store.Store, sys Systems, temporal client.Client) *notify.Notices {
+	return &notify.Notices{
 		Store: adapter.Store{Store: st}, Receivers: c.Notify.Receivers, Lasting: c.Notify.Lasting, Secrets: sys.Secrets, Own: sys.Own,
 		Queue: noticeQueue{temporal, c.TaskQueue}, Post: adapter.PostJSON, PostForTime: adapter.PostForTime, Now: time.Now,
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -65,7 +66,7 @@ func TestReleasedStoreOpens(t *testing.T) {
 	if err != nil || taken.IsZero() {
 		t.Fatalf("snapshot of %s, %v", taken, err)
 	}
-	if err := kept.ReadStream(ctx, rec.Ref, activities.SnapshotResult(snapshot), io.Discard); err != nil {
+	if err := kept.ReadStream(ctx, rec.Ref, wire.SnapshotResult(snapshot), io.Discard); err != nil {
 		t.Error(err)
 	}
 	records := &activities.Records{Store: kept, Now: time.Now}

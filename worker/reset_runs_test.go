@@ -14,7 +14,7 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -24,7 +24,7 @@ import (
 func TestActivityOfAResetRunIsRefused(t *testing.T) {
 	c := devserver.Test(t, "../bin/tools/temporal").Client
 	w := worker.New(c, "reset", worker.Options{
-		DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}, newResetRuns(c.WorkflowService())},
+		DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}, newResetRuns(c.WorkflowService())},
 	})
 	var calls atomic.Int32
 	w.RegisterActivityWithOptions(func(context.Context) error { calls.Add(1); return nil }, activity.RegisterOptions{Name: "Wipe"})

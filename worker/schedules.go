@@ -10,7 +10,8 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -28,12 +29,12 @@ type schedules struct {
 }
 
 // EnsureSchedule implements activities.Schedules.
-func (s schedules) EnsureSchedule(ctx context.Context, ref cluster.Ref, settings activities.SweepSettings) error {
+func (s schedules) EnsureSchedule(ctx context.Context, ref cluster.Ref, settings wire.SweepSettings) error {
 	return s.ensure(ctx, s.sweep(ref, settings))
 }
 
 // RenewSchedule implements activities.Schedules.
-func (s schedules) RenewSchedule(ctx context.Context, ref cluster.Ref, settings activities.SweepSettings) error {
+func (s schedules) RenewSchedule(ctx context.Context, ref cluster.Ref, settings wire.SweepSettings) error {
 	return s.update(ctx, s.sweep(ref, settings))
 }
 
@@ -42,7 +43,7 @@ func (s schedules) DeleteSchedule(ctx context.Context, ref cluster.Ref) error {
 	return s.delete(ctx, cluster.SweepID(ref.Name))
 }
 
-func (s schedules) sweep(ref cluster.Ref, settings activities.SweepSettings) client.ScheduleOptions {
+func (s schedules) sweep(ref cluster.Ref, settings wire.SweepSettings) client.ScheduleOptions {
 	return s.options(cluster.SweepID(ref.Name), "finds machines of cluster "+ref.Name+" that no group claims",
 		spread(ref, settings.Every), api.TypeSweepOrphans, api.SweepInput{Cluster: ref, Settings: settings})
 }
@@ -153,16 +154,16 @@ func (s backups) DeleteBackups(ctx context.Context, ref cluster.Ref) error {
 }
 
 // BackupSchedule implements activities.BackupSchedules.
-func (s backups) BackupSchedule(ctx context.Context, ref cluster.Ref) (activities.BackupSchedule, error) {
+func (s backups) BackupSchedule(ctx context.Context, ref cluster.Ref) (backup.BackupSchedule, error) {
 	const op = "read the schedule of backups"
 	d, err := s.temporal.ScheduleClient().GetHandle(ctx, cluster.SnapshotID(ref.Name)).Describe(ctx)
 	if _, absent := errors.AsType[*serviceerror.NotFound](err); absent {
-		return activities.BackupSchedule{}, fault.Wrap(fault.NotFound, op, err)
+		return backup.BackupSchedule{}, fault.Wrap(fault.NotFound, op, err)
 	}
 	if err != nil {
-		return activities.BackupSchedule{}, connect.Worker.Fault(op, err)
+		return backup.BackupSchedule{}, connect.Worker.Fault(op, err)
 	}
-	out := activities.BackupSchedule{Created: d.Info.CreatedAt, Paused: api.PauseText(d.Schedule.State)}
+	out := backup.BackupSchedule{Created: d.Info.CreatedAt, Paused: api.PauseText(d.Schedule.State)}
 	if spec := d.Schedule.Spec; spec != nil && len(spec.Intervals) > 0 {
 		out.Every = spec.Intervals[0].Every
 	}

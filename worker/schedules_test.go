@@ -17,7 +17,9 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -79,9 +81,9 @@ func (planes) ListMachines(context.Context, cloud.Owner) ([]cloud.Machine, error
 	return out, nil
 }
 
-type noSchedules struct{ activities.Schedules }
+type noSchedules struct{ sweep.Schedules }
 
-func (noSchedules) RenewSchedule(context.Context, cluster.Ref, activities.SweepSettings) error {
+func (noSchedules) RenewSchedule(context.Context, cluster.Ref, wire.SweepSettings) error {
 	return nil
 }
 
@@ -114,21 +116,21 @@ func TestSweepNeedsEveryGroup(t *testing.T) {
 		"claims none": {groupServer{status: enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING}, "", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := &activities.Sweeps{
+			s := &sweep.Sweeps{
 				Store: st, Clouds: planes{}, Schedules: noSchedules{}, Owners: groups{tc.temporal},
-				Settings: activities.SweepSettings{Mode: activities.SweepReport, Age: 30 * time.Minute},
+				Settings: wire.SweepSettings{Mode: wire.SweepReport, Age: 30 * time.Minute},
 			}
 			var suite testsuite.WorkflowTestSuite
 			env := suite.NewTestActivityEnvironment()
 			env.RegisterActivity(s)
 			all, hour := []string{"uuid-c1", "uuid-c2", "uuid-c3", "uuid-w1"}, time.Hour
-			v, err := env.ExecuteActivity(s.FindOrphans, activities.FindOrphansInput{
+			v, err := env.ExecuteActivity(s.FindOrphans, sweep.FindOrphansInput{
 				Ref: ref, Suspects: all, Since: map[string]time.Duration{all[0]: hour, all[1]: hour, all[2]: hour, all[3]: hour},
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			var out activities.FindOrphansResult
+			var out sweep.FindOrphansResult
 			if err := v.Get(&out); err != nil {
 				t.Fatal(err)
 			}
@@ -206,7 +208,7 @@ func (s scheduleHandle) Describe(context.Context) (*client.ScheduleDescription, 
 // stays paused.
 func TestScheduleIsRenewed(t *testing.T) {
 	ref := cluster.Ref{Name: "prod", UID: "u1"}
-	settings := activities.SweepSettings{Mode: activities.SweepReport, Every: time.Hour, Age: 2 * time.Hour}
+	settings := wire.SweepSettings{Mode: wire.SweepReport, Every: time.Hour, Age: 2 * time.Hour}
 	for name, renew := range map[string]func(schedules) error{
 		"by a sweep":     func(s schedules) error { return s.RenewSchedule(t.Context(), ref, settings) },
 		"by a provision": func(s schedules) error { return s.EnsureSchedule(t.Context(), ref, settings) },
@@ -216,7 +218,7 @@ func TestScheduleIsRenewed(t *testing.T) {
 				Spec:  &client.ScheduleSpec{Intervals: []client.ScheduleIntervalSpec{{Every: time.Minute}}},
 				State: &client.ScheduleState{Paused: true, Note: "ask Ada"},
 				Action: &client.ScheduleWorkflowAction{Args: []any{api.SweepInput{
-					Cluster: ref, Settings: activities.SweepSettings{Mode: activities.SweepDelete},
+					Cluster: ref, Settings: wire.SweepSettings{Mode: wire.SweepDelete},
 				}}},
 			}
 			if err := renew(schedules{temporal: scheduled{now: &now}, queue: "ichor"}); err != nil {
@@ -270,7 +272,7 @@ func TestBackupsCatchUp(t *testing.T) {
 			if (err != nil) != (tc.refuse != nil) || starts != tc.starts {
 				t.Errorf("%d backups were started, want %d: %v", starts, tc.starts, err)
 			}
-			want := activities.BackupSchedule{Every: time.Hour}
+			want := backup.BackupSchedule{Every: time.Hour}
 			if tc.refuse != nil {
 				want.Every = tc.every
 			}
@@ -286,7 +288,7 @@ func TestBackupsCatchUp(t *testing.T) {
 
 // A schedule that is deleted while it is updated is missing afterwards. Only a sweep accepts that.
 func TestScheduleIsDeletedMeanwhile(t *testing.T) {
-	ref, settings := cluster.Ref{Name: "prod", UID: "u1"}, activities.SweepSettings{Every: time.Hour}
+	ref, settings := cluster.Ref{Name: "prod", UID: "u1"}, wire.SweepSettings{Every: time.Hour}
 	s := schedules{temporal: scheduled{}, queue: "ichor"}
 	if err := (backups{s}).EnsureBackups(t.Context(), ref, time.Hour); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("backups: %v", err)
@@ -305,7 +307,7 @@ func TestSweepsOfManyClusters(t *testing.T) {
 	perMinute := map[time.Duration]int{}
 	for i := range clusters {
 		ref := cluster.Ref{Name: fmt.Sprint("c", i), UID: fmt.Sprintf("%012x", i)}
-		times := schedules{}.sweep(ref, activities.SweepSettings{Every: minutes * time.Minute}).Spec.Intervals[0]
+		times := schedules{}.sweep(ref, wire.SweepSettings{Every: minutes * time.Minute}).Spec.Intervals[0]
 		if times.Every != minutes*time.Minute || times.Offset < 0 || times.Offset >= times.Every {
 			t.Fatalf("%+v", times)
 		}

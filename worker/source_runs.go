@@ -12,7 +12,8 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -28,13 +29,13 @@ const progressTimeout = 5 * time.Second
 type lifecycleRuns struct{ temporal client.Client }
 
 // Latest implements activities.LifecycleRuns.
-func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (activities.ClusterRun, error) {
+func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (source.ClusterRun, error) {
 	id := cluster.LifecycleID(clusterName)
 	info, err := runs(r).info(ctx, id)
 	if err != nil || info == nil {
-		return activities.ClusterRun{}, err
+		return source.ClusterRun{}, err
 	}
-	out := activities.ClusterRun{Type: info.GetType().GetName(), Current: info.GetExecution().GetRunId(), Running: api.Running(info.GetStatus())}
+	out := source.ClusterRun{Type: info.GetType().GetName(), Current: info.GetExecution().GetRunId(), Running: api.Running(info.GetStatus())}
 	out.ID, out.Deletes = cmp.Or(info.GetFirstRunId(), out.Current), out.Type == api.TypeDeleteCluster
 	out.Upkeep = out.Type == api.TypeReplaceNode || out.Type == api.TypeRotateSecrets
 	if !out.Running {
@@ -76,8 +77,8 @@ type runResult struct {
 
 // outcome is a failure unless the cluster was seen to be as its spec says. It may pass, unless people may have wanted a difference:
 // another run would upgrade a node that they have skipped, and would not create an object that they have deleted.
-func (r runResult) outcome() activities.RunOutcome {
-	out := activities.RunOutcome{Message: r.Message}
+func (r runResult) outcome() source.RunOutcome {
+	out := source.RunOutcome{Message: r.Message}
 	switch {
 	case api.ApplyResult{Differences: r.Differences, Unknown: r.Unknown}.IsMet():
 	case slices.ContainsFunc(plan.Unmet(r.Differences), func(d plan.Difference) bool { return d.Blocks || d.Remedy == plan.RemedyRestore }):
@@ -89,7 +90,7 @@ func (r runResult) outcome() activities.RunOutcome {
 }
 
 // Outcome implements activities.LifecycleRuns.
-func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (activities.RunOutcome, error) {
+func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (source.RunOutcome, error) {
 	const op = "read how an operation has ended"
 	var result runResult
 	err := r.temporal.GetWorkflow(ctx, cluster.LifecycleID(clusterName), runID).Get(ctx, &result)
@@ -97,27 +98,27 @@ func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (
 		return result.outcome(), nil
 	}
 	if _, ok := errors.AsType[*serviceerror.NotFound](err); ok {
-		return activities.RunOutcome{}, fault.New(fault.NotFound, op, "Temporal does not know run %s", runID)
+		return source.RunOutcome{}, fault.New(fault.NotFound, op, "Temporal does not know run %s", runID)
 	}
 	if _, ok := errors.AsType[*temporal.CanceledError](err); ok {
-		return activities.RunOutcome{Kind: fault.Unsafe, Message: "its run was cancelled", Stopped: true}, nil
+		return source.RunOutcome{Kind: fault.Unsafe, Message: "its run was cancelled", Stopped: true}, nil
 	}
 	if _, ok := errors.AsType[*temporal.TerminatedError](err); ok {
-		return activities.RunOutcome{Kind: fault.Unsafe, Message: "its run was terminated", Stopped: true}, nil
+		return source.RunOutcome{Kind: fault.Unsafe, Message: "its run was terminated", Stopped: true}, nil
 	}
 	if app, ok := errors.AsType[*temporal.ApplicationError](err); ok {
 		kind := fault.Kind(app.Type())
 		if !slices.Contains(fault.Kinds(), kind) {
 			kind = fault.Internal
 		}
-		out := activities.RunOutcome{Kind: kind, Message: app.Message()}
+		out := source.RunOutcome{Kind: kind, Message: app.Message()}
 		_ = app.Details(&out.Reason) // most errors have none
 		return out, nil
 	}
 	if temporal.IsTimeoutError(err) {
-		return activities.RunOutcome{Kind: fault.Internal, Message: "its run timed out"}, nil
+		return source.RunOutcome{Kind: fault.Internal, Message: "its run timed out"}, nil
 	}
-	return activities.RunOutcome{}, connect.Worker.Fault(op, err)
+	return source.RunOutcome{}, connect.Worker.Fault(op, err)
 }
 
 // Size implements activities.LifecycleRuns.
@@ -143,9 +144,9 @@ func (r lifecycleRuns) Cancel(ctx context.Context, clusterName, runID string) er
 }
 
 // Drift implements activities.LifecycleRuns.
-func (r lifecycleRuns) Drift(ctx context.Context, clusterName, runID string) (activities.DriftReport, error) {
+func (r lifecycleRuns) Drift(ctx context.Context, clusterName, runID string) (wire.DriftReport, error) {
 	const op = "read the drift"
-	var out activities.DriftReport
+	var out wire.DriftReport
 	id := cluster.DriftID(clusterName)
 	d, err := r.temporal.DescribeWorkflowExecution(ctx, id, runID)
 	if _, absent := errors.AsType[*serviceerror.NotFound](err); absent {

@@ -10,6 +10,9 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/etcd"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -29,17 +32,17 @@ type Systems struct {
 	}
 	Kube interface {
 		activities.Kubernetes
-		activities.RotationObjects
+		rotate.RotationObjects
 	}
 	Factory  talos.Factory
 	Configs  activities.MachineConfigs
-	Rotating activities.RotatingSecrets
+	Rotating rotate.RotatingSecrets
 	Inspect  activities.Inspector
-	Files    activities.SnapshotFiles
+	Files    backup.SnapshotFiles
 	// Secrets resolves the references in specs, and Own those in the worker's settings.
 	Secrets, Own secrets.Resolver
 	// Boundary is around each activity.
-	Boundary activities.Boundary
+	Boundary attempt.Boundary
 }
 
 // newSystems returns the clients that the settings describe.
@@ -49,7 +52,7 @@ func newSystems(c config, st *store.Store, seen *telemetry.Telemetry) Systems {
 		Clouds: accounts(c, resolver, seen), Machines: talos.Machines{}, Kube: kubeAdapter{}, Factory: factory, Inspect: inspector{factory},
 		Configs: adapter.Configs{}, Rotating: adapter.Rotating{},
 		Files: etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}, Secrets: resolver, Own: seen.Redact.Watch(settingsResolver(st)),
-		Boundary: activities.Boundary{Observe: seen.ActivityDone},
+		Boundary: attempt.Boundary{Observe: seen.ActivityDone},
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -18,7 +19,7 @@ import (
 )
 
 // patched returns the stage with a patch for all nodes.
-func (f *fleet) patched(patch string) *activities.PinnedStage {
+func (f *fleet) patched(patch string) *wire.PinnedStage {
 	f.t.Helper()
 	rec, _, err := f.kept.Record(f.t.Context(), f.ref.Name)
 	if err != nil {
@@ -29,7 +30,7 @@ func (f *fleet) patched(patch string) *activities.PinnedStage {
 		f.t.Fatal(err)
 	}
 	rec.Spec.Talos.Patches = []cluster.Source{{Ref: ref, SHA256: sum}}
-	return &activities.PinnedStage{Spec: rec.Spec, Pinned: rec.Pinned}
+	return &wire.PinnedStage{Spec: rec.Spec, Pinned: rec.Pinned}
 }
 
 // trials keeps the configs that nodes are given to try, and lets no trial end by itself.
@@ -100,7 +101,7 @@ func TestConfigHasToFitTheVolumesOfANode(t *testing.T) {
 		}
 		return config
 	}
-	keeps := func(node int, stage *activities.PinnedStage) {
+	keeps := func(node int, stage *wire.PinnedStage) {
 		t.Helper()
 		before := f.observe(node, stage)
 		out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(node), Stage: stage})
@@ -159,7 +160,7 @@ func TestWorkerRefusesAPatchOfWhatIsFixed(t *testing.T) {
 	f := newFleet(t, 1)
 	f.changes.Checker, f.changes.Releases, f.changes.Clouds = asWritten{}, asWritten{}, cloudWith{address: f.targets[0].Node.Address}
 	spec := f.patched("cluster:\n  network:\n    serviceSubnets: [10.51.0.0/16]\n").Spec
-	_, err := act(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: activities.UpgradeChange{Spec: &spec}})
+	_, err := act(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: wire.UpgradeChange{Spec: &spec}})
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "spec.talos.patches[0]: its line 3 changes cluster.network.serviceSubnets") {
 		t.Error(err)
 	}
@@ -173,6 +174,6 @@ func TestWorkerRefusesAPatchOfWhatIsFixed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []*cluster.Spec{&spec, &former} {
-		ok(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: activities.UpgradeChange{Spec: want}})
+		ok(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: wire.UpgradeChange{Spec: want}})
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/etcd"
@@ -102,10 +104,10 @@ type fleet struct {
 	etcd      *activities.Etcd
 	records   *activities.Records
 	changes   *activities.Versions
-	snapshots *activities.Snapshots
-	restores  *activities.Restores
+	snapshots *backup.Snapshots
+	restores  *backup.Restores
 	ref       cluster.Ref
-	targets   []activities.UpgradeTarget
+	targets   []wire.UpgradeTarget
 	nodes     []*talosnode.Node
 }
 
@@ -113,15 +115,15 @@ type fleet struct {
 func newFleet(t *testing.T, count int) *fleet {
 	t.Helper()
 	kept := keptStore(t)
-	timing := activities.Timing{Poll: 50 * time.Millisecond}
+	timing := wire.Timing{Poll: 50 * time.Millisecond}
 	f := &fleet{t: t, lab: nodetest.New(t), ref: cluster.Ref{Name: "demo", UID: "u1"}}
 	machines, configs := talos.Machines{}, adapter.Configs{}
 	kube := &activities.KubeClients{Store: kept, Kube: readyKube{}}
 	f.kept = kept
 	f.talos = &activities.Talos{Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: oneCloud{}, Timing: timing}
 	f.etcd = &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: oneCloud{}, Timing: timing, Now: time.Now}
-	f.snapshots = &activities.Snapshots{Store: kept, Machines: machines}
-	f.restores = &activities.Restores{Store: kept, Files: etcd.Files{}, Machines: machines, Etcd: f.etcd, Timing: timing, Now: time.Now}
+	f.snapshots = &backup.Snapshots{Store: kept, Machines: machines}
+	f.restores = &backup.Restores{Store: kept, Files: etcd.Files{}, Machines: machines, Etcd: f.etcd, Timing: timing, Now: time.Now}
 	f.records = &activities.Records{Store: kept, Configs: configs, Now: time.Now}
 	f.changes = &activities.Versions{Store: kept, Configs: configs, Factory: twoSchematics{}, Machines: machines, Clouds: oneCloud{}, Timing: timing}
 	spec := cluster.Cluster{Spec: cluster.Spec{
@@ -163,7 +165,7 @@ func (f *fleet) bundle() secrets.Value {
 }
 
 // boot adds a control plane with the config that the record renders.
-func (f *fleet) boot() activities.UpgradeTarget {
+func (f *fleet) boot() wire.UpgradeTarget {
 	f.t.Helper()
 	ctx, id := f.t.Context(), fmt.Sprint("c", len(f.targets)+1)
 	rec, _, err := f.kept.Record(ctx, f.ref.Name)
@@ -182,7 +184,7 @@ func (f *fleet) boot() activities.UpgradeTarget {
 		f.t.Fatal(err)
 	}
 	s := f.lab.Server(name, data.Reveal(), func(s *guest.Server) { s.Image.TalosVersion = rec.Pinned.TalosVersion })
-	target := activities.UpgradeTarget{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, Node: cluster.NodeAddress{
+	target := wire.UpgradeTarget{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, Node: cluster.NodeAddress{
 		MachineID: id, Name: name, Address: s.Loopback.String(),
 	}}
 	f.nodes, f.targets = append(f.nodes, f.lab.Boot(s)), append(f.targets, target)
@@ -190,7 +192,7 @@ func (f *fleet) boot() activities.UpgradeTarget {
 }
 
 // bootstrapped waits until a node's machine API answers.
-func (f *fleet) bootstrapped(i int) activities.UpgradeTarget {
+func (f *fleet) bootstrapped(i int) wire.UpgradeTarget {
 	f.t.Helper()
 	ok(f.t, f.talos.WaitMachineAPI, activities.WaitMachineAPIInput{Ref: f.ref, Group: "cp", Role: cluster.RoleControlPlane, Node: f.targets[i].Node})
 	return f.targets[i]
@@ -200,12 +202,12 @@ func (f *fleet) work(i int) activities.NodeWorkInput {
 	return activities.NodeWorkInput{Ref: f.ref, Target: f.targets[i], Holder: "test"}
 }
 
-func (f *fleet) observe(i int, stage *activities.PinnedStage) plan.UpgradeNode {
+func (f *fleet) observe(i int, stage *wire.PinnedStage) plan.UpgradeNode {
 	f.t.Helper()
 	return ok(f.t, f.talos.ObserveNodes, activities.ObserveNodesInput{Ref: f.ref, Nodes: f.targets[i : i+1], Stage: stage}).Nodes[0]
 }
 
-func (f *fleet) pin(to plan.Versions) *activities.PinnedStage {
+func (f *fleet) pin(to plan.Versions) *wire.PinnedStage {
 	f.t.Helper()
 	rec, _, err := f.kept.Record(f.t.Context(), f.ref.Name)
 	if err != nil {
@@ -338,7 +340,7 @@ func TestEtcdOfEmulatedNodes(t *testing.T) {
 	if after := ok(t, f.etcd.WaitEtcdGate, gate); after.Leader == before.Leader {
 		t.Errorf("%s leads still", after.Leader)
 	}
-	snapshot := ok(t, f.snapshots.SnapshotEtcd, activities.SnapshotInput{NodeWorkInput: f.work(0), Name: "before"})
+	snapshot := ok(t, f.snapshots.SnapshotEtcd, backup.SnapshotInput{NodeWorkInput: f.work(0), Name: "before"})
 	if snapshot.Bytes == 0 {
 		t.Errorf("snapshot %+v", snapshot)
 	}
@@ -357,7 +359,7 @@ func TestEtcdOfEmulatedNodes(t *testing.T) {
 
 	f.boot()
 	f.bootstrapped(3)
-	restore := activities.RestoreEtcdInput{NodeWorkInput: f.work(3), Snapshot: snapshot, Peers: f.targets[:3], Replaces: "c1"}
+	restore := backup.RestoreEtcdInput{NodeWorkInput: f.work(3), Snapshot: snapshot, Peers: f.targets[:3], Replaces: "c1"}
 	for range 2 {
 		ok(t, none(f.restores.RestoreEtcd), restore)
 	}

@@ -7,6 +7,14 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/source"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/gitsource"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
@@ -46,16 +54,16 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
 	notices := newNotices(c, st, sys, temporal)
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
-	backedUp := &activities.Backups{
+	backedUp := &backup.Backups{
 		Store: kept, Stores: stores, Files: files, Machines: machines, Settings: c.Backups, Schedules: backups{schedules{temporal, c.TaskQueue}}, Now: time.Now,
 	}
 	return workflows.Activities{
 		Records: &activities.Records{
 			Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now,
-			Policies: activities.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace,
+			Policies: addons.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace,
 		},
 		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver},
-		Watch: &activities.Watch{
+		Watch: &watch.Watch{
 			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices,
 			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, OnlyWaits: runs{temporal}.onlyWaits, Backups: backedUp,
 		},
@@ -65,28 +73,28 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Etcd:      etcd,
 		Kube:      &activities.Kube{Clients: kube, Clouds: accounts, Timing: c.Timing},
 		Manifests: &activities.Manifests{Store: kept, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs, Timing: c.Timing},
-		Addons:    &activities.Addons{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Timing: c.Timing},
-		Drift:     &activities.Drift{Store: kept, Clouds: accounts, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs},
-		Snapshots: &activities.Snapshots{Store: kept, Machines: machines, Settings: c.snapshots()},
-		Restores:  &activities.Restores{Store: kept, Stores: stores, Files: files, Machines: machines, Etcd: etcd, Timing: c.Timing, Now: time.Now},
+		Addons:    &addons.Addons{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Timing: c.Timing},
+		Drift:     &drift.Drift{Store: kept, Clouds: accounts, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs},
+		Snapshots: &backup.Snapshots{Store: kept, Machines: machines, Settings: c.snapshots()},
+		Restores:  &backup.Restores{Store: kept, Stores: stores, Files: files, Machines: machines, Etcd: etcd, Timing: c.Timing, Now: time.Now},
 		Versions: &activities.Versions{
 			Store: kept, Checker: checker{st}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
 			Secrets: resolver, Timing: c.Timing,
 		},
-		Preflight: &activities.Preflight{
+		Preflight: &preflight.Preflight{
 			Store: kept, Configs: configs, Machines: machines, Kube: kube, Factory: factory, Releases: factory, Inspect: sys.Inspect, Now: time.Now,
 		},
 		Groups: &activities.Groups{Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Timing: c.Timing},
 		Locks:  &activities.Locks{Runs: runs{temporal}},
-		Rotations: &activities.Rotations{
+		Rotations: &rotate.Rotations{
 			Store: kept, Configs: configs, Secrets: sys.Rotating, Machines: machines, Kube: kube, Objects: sys.Kube, Timing: c.Timing, Now: time.Now,
 		},
-		Sweeps: &activities.Sweeps{
+		Sweeps: &sweep.Sweeps{
 			Store: kept, Clouds: accounts, Schedules: schedules{temporal, c.TaskQueue}, Owners: groups{temporal}, Kube: kube,
 			Settings: c.Sweep, Backups: backedUp.Schedules, BackupEvery: c.Backups.Every,
 		},
 		Backups: backedUp,
-		Sources: &activities.Sources{
+		Sources: &source.Sources{
 			Store: from, Git: from, Runs: lifecycleRuns{temporal}, Secrets: resolver, Post: adapter.PostJSON, SetStatus: gitsource.SetStatus,
 			Paused: lifecycleRuns{temporal}.paused, Now: time.Now,
 		},

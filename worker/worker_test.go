@@ -16,6 +16,9 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/workflows"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -59,7 +62,7 @@ func TestScalingSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := activities.DefaultTiming()
+	want := wire.DefaultTiming()
 	want.Reconcile, want.Provision, want.HistoryLimit = 0, 2*time.Minute, 60
 	want.Replacements, want.GroupBackoff, want.Drain = 0, 10*time.Second, time.Minute
 	if diff := cmp.Diff(want, c.Timing); diff != "" {
@@ -125,8 +128,8 @@ func TestRegistrationOnARealWorker(t *testing.T) {
 	defer c.Close()
 	w := worker.New(c, api.TaskQueue, worker.Options{})
 	workflows.Register(w, workflows.Activities{
-		Records: &activities.Records{}, Cloud: &activities.Cloud{}, Watch: &activities.Watch{}, Talos: &activities.Talos{},
-		Kube: &activities.Kube{}, Sweeps: &activities.Sweeps{}, Locks: &activities.Locks{},
+		Records: &activities.Records{}, Cloud: &activities.Cloud{}, Watch: &watch.Watch{}, Talos: &activities.Talos{},
+		Kube: &activities.Kube{}, Sweeps: &sweep.Sweeps{}, Locks: &activities.Locks{},
 	})
 	defer func() {
 		if recover() == nil {
@@ -134,7 +137,7 @@ func TestRegistrationOnARealWorker(t *testing.T) {
 		}
 	}()
 	workflows.Register(w, workflows.Activities{
-		Records: &activities.Records{}, Cloud: &activities.Cloud{}, Watch: &activities.Watch{}, Talos: &activities.Talos{},
-		Kube: &activities.Kube{}, Sweeps: &activities.Sweeps{}, Locks: &activities.Locks{},
+		Records: &activities.Records{}, Cloud: &activities.Cloud{}, Watch: &watch.Watch{}, Talos: &activities.Talos{},
+		Kube: &activities.Kube{}, Sweeps: &sweep.Sweeps{}, Locks: &activities.Locks{},
 	})
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -43,14 +44,14 @@ func TestProvisionWithAddons(t *testing.T) {
 			w := newFakeWorld()
 			mocks := func(env *testsuite.TestWorkflowEnvironment) {
 				env.OnActivity("InstallAddons", mock.Anything, mock.Anything).Return(
-					func(_ context.Context, in activities.InstallAddonsInput) (activities.InstallAddonsResult, error) {
+					func(_ context.Context, in addons.InstallAddonsInput) (addons.InstallAddonsResult, error) {
 						if tc.err != nil {
-							return activities.InstallAddonsResult{}, activities.ApplicationError(tc.err)
+							return addons.InstallAddonsResult{}, attempt.ApplicationError(tc.err)
 						}
 						return installs(cluster.Spec{Addons: tc.addons}, in.Names), nil
 					})
 				env.OnActivity("WaitAddons", mock.Anything, mock.Anything).Return(
-					func(_ context.Context, in activities.WaitAddonsInput) (activities.WaitAddonsResult, error) {
+					func(_ context.Context, in addons.WaitAddonsInput) (addons.WaitAddonsResult, error) {
 						return checks(cluster.Spec{Addons: tc.addons}, in.Names), nil
 					})
 			}

@@ -12,7 +12,8 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	backupact "github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -50,27 +51,27 @@ func TestBackupCluster(t *testing.T) {
 			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 				env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
 					register := func(name string, f any) { env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name}) }
-					register("TakeBackup", func(_ context.Context, in activities.TakeBackupInput) (activities.TakeBackupResult, error) {
+					register("TakeBackup", func(_ context.Context, in backupact.TakeBackupInput) (backupact.TakeBackupResult, error) {
 						if in.Ref != w.record.Ref || in.At.IsZero() || in.Scheduled != tc.scheduled {
 							t.Errorf("asked for %+v", in)
 						}
 						without = in.Without
 						key := "backups/" + in.At.Format("05.000")
 						keys = append(keys, key)
-						return activities.TakeBackupResult{
+						return backupact.TakeBackupResult{
 							Backup: cluster.StoredBackup{Key: key, Bytes: 1025}, Node: "demo-cp-" + string(rune('1'+len(in.Without))), Skipped: tc.skipped,
 						}, nil
 					})
-					register("CheckBackup", func(_ context.Context, in activities.CheckBackupInput) (activities.CheckBackupResult, error) {
+					register("CheckBackup", func(_ context.Context, in backupact.CheckBackupInput) (backupact.CheckBackupResult, error) {
 						proof := &cluster.BackupProof{EtcdSnapshot: cluster.EtcdSnapshot{Keys: 7}}
 						if len(without) < tc.damaged {
 							proof.Damage = "a page is missing"
 						}
-						return activities.CheckBackupResult{Backup: cluster.StoredBackup{Key: in.Key, Bytes: 1025, Proof: proof}}, nil
+						return backupact.CheckBackupResult{Backup: cluster.StoredBackup{Key: in.Key, Bytes: 1025, Proof: proof}}, nil
 					})
-					register("PruneBackups", func(context.Context, activities.PruneBackupsInput) (activities.PruneBackupsResult, error) {
+					register("PruneBackups", func(context.Context, backupact.PruneBackupsInput) (backupact.PruneBackupsResult, error) {
 						pruned = true
-						return activities.PruneBackupsResult{Removed: 1}, nil
+						return backupact.PruneBackupsResult{Removed: 1}, nil
 					})
 				})
 				env.ExecuteWorkflow(backup.BackupCluster, api.BackupInput{Cluster: "demo", Scheduled: tc.scheduled})
@@ -112,21 +113,21 @@ func TestFailedBackupsArePublished(t *testing.T) {
 			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 				env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
 					register := func(name string, f any) { env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name}) }
-					register("TakeBackup", func(context.Context, activities.TakeBackupInput) (activities.TakeBackupResult, error) {
+					register("TakeBackup", func(context.Context, backupact.TakeBackupInput) (backupact.TakeBackupResult, error) {
 						if tc.fails {
-							return activities.TakeBackupResult{}, activities.ApplicationError(fault.New(fault.Invalid, "", "no disk"))
+							return backupact.TakeBackupResult{}, attempt.ApplicationError(fault.New(fault.Invalid, "", "no disk"))
 						}
-						return activities.TakeBackupResult{Backup: cluster.StoredBackup{Key: "one"}}, nil
+						return backupact.TakeBackupResult{Backup: cluster.StoredBackup{Key: "one"}}, nil
 					})
-					register("CheckBackup", func(context.Context, activities.CheckBackupInput) (activities.CheckBackupResult, error) {
+					register("CheckBackup", func(context.Context, backupact.CheckBackupInput) (backupact.CheckBackupResult, error) {
 						proof := &cluster.BackupProof{}
 						if tc.refused {
 							proof.Refused = "too old"
 						}
-						return activities.CheckBackupResult{Backup: cluster.StoredBackup{Key: "one", Proof: proof}}, nil
+						return backupact.CheckBackupResult{Backup: cluster.StoredBackup{Key: "one", Proof: proof}}, nil
 					})
-					register("PruneBackups", func(context.Context, activities.PruneBackupsInput) (activities.PruneBackupsResult, error) {
-						return activities.PruneBackupsResult{}, nil
+					register("PruneBackups", func(context.Context, backupact.PruneBackupsInput) (backupact.PruneBackupsResult, error) {
+						return backupact.PruneBackupsResult{}, nil
 					})
 				})
 				if tc.before {

@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -66,7 +66,7 @@ func (c *canceler) provision(t *testing.T, w *fakeWorld) error {
 	return provisionDemo(t, w, func(env *testsuite.TestWorkflowEnvironment) {
 		c.cancel = env.CancelWorkflow
 		env.SetWorkerOptions(worker.Options{
-			DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}, c},
+			DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}, c},
 		})
 	}).GetWorkflowError()
 }

@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -86,7 +86,7 @@ func realServer(t *testing.T, args ...string) devserver.Server {
 func startWorker(t *testing.T, c client.Client, world *fakeWorld) worker.Worker {
 	t.Helper()
 	w := worker.New(c, api.TaskQueue, worker.Options{
-		Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}, StickyScheduleToStartTimeout: time.Second,
+		Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}, StickyScheduleToStartTimeout: time.Second,
 		// The default reports a deadlock on a busy machine.
 		DeadlockDetectionTimeout: time.Minute,
 	})

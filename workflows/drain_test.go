@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -53,7 +54,7 @@ func (f *fakeFleet) DrainNode(_ context.Context, in activities.DrainNodeInput) (
 	f.mu.Lock()
 	f.drainsWith(in.Group, in.Drain)
 	f.mu.Unlock()
-	return f.drained, f.act("drain", activities.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
+	return f.drained, f.act("drain", wire.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
 }
 
 func wantDrains(t *testing.T, got []cluster.DrainOptions, want cluster.DrainOptions) {

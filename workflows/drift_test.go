@@ -11,6 +11,8 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	driftact "github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -89,7 +91,7 @@ func (f *fakeFleet) correcting(env *testsuite.TestWorkflowEnvironment) {
 	}
 	for name, fn := range map[string]any{
 		"OpenAccount": func(context.Context, activities.OpenAccountInput) (activities.ResolveCloudResult, error) {
-			return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: activities.DefaultTiming()}, nil
+			return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
 		},
 		"EnsureResource": func(_ context.Context, in activities.EnsureResourceInput) (cloud.ResourceResult, error) {
 			note("ensure " + in.Step.Key)
@@ -118,7 +120,7 @@ func TestApplyCorrectsDrift(t *testing.T) {
 	f := newFleet(3, 2, v13, v13)
 	f.record.SpecDigest = fakeDigest(f.spec(v13))
 	f.more = f.correcting
-	f.drift.cloud = activities.CompareCloudResult{
+	f.drift.cloud = driftact.CompareCloudResult{
 		Steps: []cloud.Step{{Kind: "listener", Key: "listener", Title: "listener demo-api"}}, Members: true,
 		Gone: []plan.GroupMachine{{ID: "worker00", Name: "demo-worker-00", Group: "worker", Joined: true}},
 	}

@@ -4,7 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -18,12 +19,12 @@ func testAddon(name, digest string) cluster.Addon {
 var addonSick = cluster.ObjectProblem{Object: "Deployment a/b", Problem: "no pod runs", Command: "kubectl describe"}
 
 // installs and checks are what InstallAddons and WaitAddons answer for the addons of a spec.
-func installs(spec cluster.Spec, names []string) (out activities.InstallAddonsResult) {
+func installs(spec cluster.Spec, names []string) (out addons.InstallAddonsResult) {
 	for _, m := range spec.AddonManifests() {
 		switch name := cluster.AddonOf(m); {
 		case names != nil && !slices.Contains(names, name):
 		case m.SHA256 == "waits":
-			out.Problems = append(out.Problems, activities.FailedAddon(name, "a hook runs"))
+			out.Problems = append(out.Problems, wire.FailedAddon(name, "a hook runs"))
 		default:
 			out.Applied = append(out.Applied, name)
 		}
@@ -31,10 +32,10 @@ func installs(spec cluster.Spec, names []string) (out activities.InstallAddonsRe
 	return out
 }
 
-func checks(spec cluster.Spec, names []string) (out activities.WaitAddonsResult) {
+func checks(spec cluster.Spec, names []string) (out addons.WaitAddonsResult) {
 	for _, m := range spec.AddonManifests() {
 		if name := cluster.AddonOf(m); m.SHA256 == "sick" && slices.Contains(names, name) {
-			out.Problems = append(out.Problems, activities.AddonProblem{Addon: name, ObjectProblem: addonSick})
+			out.Problems = append(out.Problems, wire.AddonProblem{Addon: name, ObjectProblem: addonSick})
 		}
 	}
 	return out
@@ -50,13 +51,13 @@ func (f *fakeFleet) noteAddons(spec cluster.Spec) {
 	f.record.FormerAddons = cluster.FormerAddons(f.record, spec)
 }
 
-func (f *fakeFleet) InstallAddons(_ context.Context, in activities.InstallAddonsInput) (activities.InstallAddonsResult, error) {
+func (f *fakeFleet) InstallAddons(_ context.Context, in addons.InstallAddonsInput) (addons.InstallAddonsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := installs(f.record.Spec, in.Names)
 	f.again = in.Again
 	if f.stuck != "" && in.Patience > 0 {
-		return activities.InstallAddonsResult{Stuck: f.stuck}, nil
+		return addons.InstallAddonsResult{Stuck: f.stuck}, nil
 	}
 	if f.stuck != "" {
 		return out, fault.New(fault.NotYet, "apply addons", "%s", f.stuck)
@@ -70,17 +71,17 @@ func (f *fakeFleet) InstallAddons(_ context.Context, in activities.InstallAddons
 	return out, nil
 }
 
-func (f *fakeFleet) WaitAddons(_ context.Context, in activities.WaitAddonsInput) (activities.WaitAddonsResult, error) {
+func (f *fakeFleet) WaitAddons(_ context.Context, in addons.WaitAddonsInput) (addons.WaitAddonsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.log, f.checked = append(f.log, "health"), in.Names
 	return checks(f.record.Spec, in.Names), nil
 }
 
-func (f *fakeFleet) PruneAddons(_ context.Context, in activities.PruneAddonsInput) (activities.PruneManifestsResult, error) {
+func (f *fakeFleet) PruneAddons(_ context.Context, in addons.PruneAddonsInput) (wire.PruneManifestsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var out activities.PruneManifestsResult
+	var out wire.PruneManifestsResult
 	for _, m := range f.record.FormerAddons {
 		if slices.Contains(in.Names, cluster.AddonOf(m.Manifest)) {
 			f.log = append(f.log, "prune "+m.SHA256)

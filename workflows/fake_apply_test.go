@@ -10,6 +10,8 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -62,10 +64,10 @@ func (f *fakeFleet) ResolveCloud(_ context.Context, in activities.ResolveCloudIn
 	if len(in.Spec.Secrets) > 0 {
 		return activities.ResolveCloudResult{}, fault.New(fault.NotFound, "check secrets", "they were removed after the creation")
 	}
-	return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: activities.DefaultTiming()}, nil
+	return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
 }
 
-func (f *fakeFleet) EnsureSweep(context.Context, activities.EnsureSweepInput) error { return nil }
+func (f *fakeFleet) EnsureSweep(context.Context, sweep.EnsureSweepInput) error { return nil }
 
 // ReadGroup finds machines that are booting when it is asked for the first time.
 func (f *fakeFleet) ReadGroup(_ context.Context, in activities.ReadGroupInput) (activities.GroupState, error) {

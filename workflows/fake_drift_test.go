@@ -4,14 +4,14 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // fakeDrift is what was changed without Ichor. What is put right is gone from it.
 type fakeDrift struct {
-	cloud   activities.CompareCloudResult
-	objects activities.CompareObjectsResult
+	cloud   drift.CompareCloudResult
+	objects drift.CompareObjectsResult
 	// nodes are those that lack labels or taints.
 	nodes []string
 	// grows is called when a workflow waits for the min of a group, and compared after each comparison of the objects.
@@ -19,7 +19,7 @@ type fakeDrift struct {
 }
 
 // CompareCloud checks its input: every member that is ready is one of the fleet.
-func (f *fakeFleet) CompareCloud(_ context.Context, in activities.CompareCloudInput) (activities.CompareCloudResult, error) {
+func (f *fakeFleet) CompareCloud(_ context.Context, in drift.CompareCloudInput) (drift.CompareCloudResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := f.drift.cloud
@@ -29,7 +29,7 @@ func (f *fakeFleet) CompareCloud(_ context.Context, in activities.CompareCloudIn
 	return out, f.silent
 }
 
-func (f *fakeFleet) CompareObjects(context.Context, activities.CompareObjectsInput) (activities.CompareObjectsResult, error) {
+func (f *fakeFleet) CompareObjects(context.Context, drift.CompareObjectsInput) (drift.CompareObjectsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.drift.compared != nil {
@@ -38,10 +38,10 @@ func (f *fakeFleet) CompareObjects(context.Context, activities.CompareObjectsInp
 	return f.drift.objects, f.silent
 }
 
-func (f *fakeFleet) RestoreNodes(context.Context, activities.RestoreNodesInput) (activities.RestoreNodesResult, error) {
+func (f *fakeFleet) RestoreNodes(context.Context, drift.RestoreNodesInput) (drift.RestoreNodesResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := activities.RestoreNodesResult{Changed: f.drift.nodes}
+	out := drift.RestoreNodesResult{Changed: f.drift.nodes}
 	for _, n := range f.drift.nodes {
 		f.log = append(f.log, "restore "+n)
 	}

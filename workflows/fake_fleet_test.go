@@ -13,6 +13,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -62,8 +65,8 @@ type fakeFleet struct {
 	told    map[string]api.GroupInput
 	trouble func(*api.GroupReport) // changes the reports of groups
 	relapse string                 // the node that has the old version again when all are read
-	diff    activities.DiffUpgradeManifestsResult
-	synced  activities.SyncBootstrapResult // what a sync does
+	diff    wire.DiffUpgradeManifestsResult
+	synced  wire.SyncBootstrapResult // what a sync does
 	// drift is how the cloud and the objects differ from the record, and silent the error of their comparison.
 	drift  fakeDrift
 	silent error
@@ -119,7 +122,7 @@ func (f *fakeFleet) add(group string, role cluster.Role, i int, v plan.Versions)
 	f.nodes = append(f.nodes, n)
 }
 
-func (f *fakeFleet) node(t activities.UpgradeTarget) *fakeNode {
+func (f *fakeFleet) node(t wire.UpgradeTarget) *fakeNode {
 	i := slices.IndexFunc(f.nodes, func(n *fakeNode) bool { return n.Machine == t.Node.MachineID })
 	if i < 0 {
 		return nil
@@ -128,7 +131,7 @@ func (f *fakeFleet) node(t activities.UpgradeTarget) *fakeNode {
 }
 
 // act does one thing to a node, unless the test refuses it.
-func (f *fakeFleet) act(action string, t activities.UpgradeTarget, do func(n *fakeNode)) error {
+func (f *fakeFleet) act(action string, t wire.UpgradeTarget, do func(n *fakeNode)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.counts[action+" "+t.Node.Name]++
@@ -167,7 +170,7 @@ func (f *fakeFleet) ResolveUpgrade(_ context.Context, in activities.ResolveUpgra
 		Record: f.record, Spec: f.spec(f.to), SpecDigest: fakeDigest(f.spec(f.to)),
 		Pinned:  cluster.Pinned{TalosVersion: f.to.Talos, Schematic: f.to.Schematic, KubernetesVersion: f.to.Kubernetes, Image: "img-" + f.to.Talos},
 		Changes: plan.SettingChanges(f.record.Spec, f.spec(f.to)), Back: f.back,
-		Rules: fleetRules, Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: activities.DefaultTiming(),
+		Rules: fleetRules, Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming(),
 	}, nil
 }
 
@@ -202,8 +205,8 @@ var fleetRules = plan.VersionRules{
 	TalosReleases: []string{"v1.12.8", "v1.13.9", "v1.14.1"}, KubernetesReleases: []string{"v1.35.4"}, KubernetesMax: "1.37",
 }
 
-func (f *fakeFleet) FreezeLeg(_ context.Context, in activities.PinStageInput) (activities.PinnedStage, error) {
-	pin := func(to plan.Versions) *activities.PinnedStage {
+func (f *fakeFleet) FreezeLeg(_ context.Context, in activities.PinStageInput) (wire.PinnedStage, error) {
+	pin := func(to plan.Versions) *wire.PinnedStage {
 		in.Spec.Talos.Version, in.Spec.Kubernetes.Version = to.Talos, to.Kubernetes
 		var variants []cluster.Variant
 		for _, g := range in.Spec.NodeGroups {
@@ -213,7 +216,7 @@ func (f *fakeFleet) FreezeLeg(_ context.Context, in activities.PinStageInput) (a
 				})
 			}
 		}
-		return &activities.PinnedStage{Spec: in.Spec, SpecDigest: fakeDigest(in.Spec), Pinned: cluster.Pinned{
+		return &wire.PinnedStage{Spec: in.Spec, SpecDigest: fakeDigest(in.Spec), Pinned: cluster.Pinned{
 			TalosVersion: to.Talos, Schematic: to.Schematic, KubernetesVersion: to.Kubernetes, Image: "img-" + to.Talos,
 			InstallerImage: "installer:" + to.Talos, Variants: variants,
 		}}
@@ -289,16 +292,16 @@ func (f *fakeFleet) ObserveNodes(_ context.Context, in activities.ObserveNodesIn
 	return out, nil
 }
 
-func (f *fakeFleet) CheckUpgrade(_ context.Context, in activities.CheckUpgradeInput) (activities.CheckUpgradeResult, error) {
-	out := activities.CheckUpgradeResult{Problems: slices.Concat(in.Groups, f.problems)}
+func (f *fakeFleet) CheckUpgrade(_ context.Context, in preflight.CheckUpgradeInput) (preflight.CheckUpgradeResult, error) {
+	out := preflight.CheckUpgradeResult{Problems: slices.Concat(in.Groups, f.problems)}
 	if f.asksConsent && !in.Strategy.SingleControlPlane && !in.Grows {
 		out.Problems = append(out.Problems, plan.Refusal{Field: "strategy.singleControlPlane", Reason: "consent to an outage"})
 	}
 	return out, nil
 }
 
-func (f *fakeFleet) SnapshotEtcd(_ context.Context, in activities.SnapshotInput) (activities.SnapshotResult, error) {
-	return activities.SnapshotResult{Key: in.Name}, f.act("snapshot", in.Target, nil)
+func (f *fakeFleet) SnapshotEtcd(_ context.Context, in backup.SnapshotInput) (wire.SnapshotResult, error) {
+	return wire.SnapshotResult{Key: in.Name}, f.act("snapshot", in.Target, nil)
 }
 
 func (f *fakeFleet) PullImage(ctx context.Context, in activities.PullImageInput) error {
@@ -441,7 +444,7 @@ func (f *fakeFleet) WaitComponent(_ context.Context, in activities.WaitComponent
 
 func (f *fakeFleet) WaitGates(_ context.Context, in activities.GatesInput) error {
 	if in.Node == "" && len(in.Gates) > 0 {
-		return f.act("gates", activities.UpgradeTarget{}, nil)
+		return f.act("gates", wire.UpgradeTarget{}, nil)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -486,10 +489,10 @@ func (f *fakeFleet) SetKubeSecrets(_ context.Context, in activities.SetKubeSecre
 	return out, nil
 }
 
-func (f *fakeFleet) PruneManifests(context.Context, activities.PruneManifestsInput) (activities.PruneManifestsResult, error) {
+func (f *fakeFleet) PruneManifests(context.Context, activities.PruneManifestsInput) (wire.PruneManifestsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := activities.PruneManifestsResult{Kept: []string{"Namespace shop: it may hold data"}}
+	out := wire.PruneManifestsResult{Kept: []string{"Namespace shop: it may hold data"}}
 	if f.refuse != nil {
 		if err := f.refuse("prune", "", 1); err != nil {
 			return out, err
@@ -502,21 +505,21 @@ func (f *fakeFleet) PruneManifests(context.Context, activities.PruneManifestsInp
 	return out, nil
 }
 
-func (f *fakeFleet) DiffUpgradeManifests(_ context.Context, in activities.DiffUpgradeManifestsInput) (activities.DiffUpgradeManifestsResult, error) {
+func (f *fakeFleet) DiffUpgradeManifests(_ context.Context, in preflight.DiffUpgradeManifestsInput) (wire.DiffUpgradeManifestsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.refuse != nil {
 		if err := f.refuse("compare", "", 1); err != nil {
-			return activities.DiffUpgradeManifestsResult{}, err
+			return wire.DiffUpgradeManifestsResult{}, err
 		}
 	}
 	if len(in.Nodes) == 0 || in.Stage.Pinned.KubernetesVersion != f.to.Kubernetes {
-		return activities.DiffUpgradeManifestsResult{}, fault.New(fault.Internal, "compare", "asked for %+v", in)
+		return wire.DiffUpgradeManifestsResult{}, fault.New(fault.Internal, "compare", "asked for %+v", in)
 	}
 	return f.diff, nil
 }
 
-func (f *fakeFleet) SyncBootstrapManifests(_ context.Context, in activities.SyncBootstrapInput) (activities.SyncBootstrapResult, error) {
+func (f *fakeFleet) SyncBootstrapManifests(_ context.Context, in activities.SyncBootstrapInput) (wire.SyncBootstrapResult, error) {
 	f.mu.Lock()
 	out := f.synced
 	f.mu.Unlock()
@@ -526,17 +529,17 @@ func (f *fakeFleet) SyncBootstrapManifests(_ context.Context, in activities.Sync
 	if len(out.Created)+len(out.Changed) == 0 {
 		return out, nil // nothing changed
 	}
-	return out, f.act("sync", activities.UpgradeTarget{}, nil)
+	return out, f.act("sync", wire.UpgradeTarget{}, nil)
 }
 
 func (f *fakeFleet) WaitRollout(_ context.Context, in activities.WaitRolloutInput) error {
-	return f.act(fmt.Sprint("rollout ", in.Workloads), activities.UpgradeTarget{}, nil)
+	return f.act(fmt.Sprint("rollout ", in.Workloads), wire.UpgradeTarget{}, nil)
 }
 
 func (f *fakeFleet) LeaseMember(_ context.Context, in activities.LeaseInput) (activities.LeaseResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	n := f.node(activities.UpgradeTarget{Node: cluster.NodeAddress{MachineID: in.Machine}})
+	n := f.node(wire.UpgradeTarget{Node: cluster.NodeAddress{MachineID: in.Machine}})
 	if n == nil {
 		return activities.LeaseResult{}, fault.New(fault.NotFound, "lease", "no member %s", in.Machine)
 	}

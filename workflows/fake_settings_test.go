@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -210,7 +211,7 @@ func (f *fakeFleet) DeleteMachine(_ context.Context, in activities.DeleteMachine
 }
 
 func (f *fakeFleet) CordonNode(_ context.Context, in activities.CordonNodeInput) (activities.CordonNodeResult, error) {
-	return activities.CordonNodeResult{UID: in.Name}, f.act("cordon", activities.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
+	return activities.CordonNodeResult{UID: in.Name}, f.act("cordon", wire.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
 }
 
 func (f *fakeFleet) FindLocalVolumes(context.Context, activities.FindLocalVolumesInput) (activities.FindLocalVolumesResult, error) {
@@ -218,5 +219,5 @@ func (f *fakeFleet) FindLocalVolumes(context.Context, activities.FindLocalVolume
 }
 
 func (f *fakeFleet) DeleteNode(_ context.Context, in activities.DeleteNodeInput) error {
-	return f.act("forget", activities.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
+	return f.act("forget", wire.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
 }

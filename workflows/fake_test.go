@@ -12,6 +12,13 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/notify"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -68,7 +75,7 @@ type fakeWorld struct {
 	// hides says that searches for one machine do not find it.
 	hides bool
 	// sweeps is the worker's setting for sweeps.
-	sweeps activities.SweepMode
+	sweeps wire.SweepMode
 	// receivers get messages, and published are the updates that are meant for them.
 	receivers []cluster.Receiver
 	published []plan.NoticesUpdate
@@ -103,10 +110,10 @@ func (w *fakeWorld) enter(op string) (before, after error) {
 }
 
 // watchNodes returns which of these nodes are not ready.
-func (w *fakeWorld) watchNodes(in activities.WatchNodesInput) activities.NodesSeen {
+func (w *fakeWorld) watchNodes(in watch.WatchNodesInput) watch.NodesSeen {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := activities.NodesSeen{Silent: w.mute, Backups: w.unbacked}
+	out := watch.NodesSeen{Silent: w.mute, Backups: w.unbacked}
 	for _, name := range in.Nodes {
 		at := slices.IndexFunc(w.machines, func(m cloud.Machine) bool { return m.Name == in.Prefix+name })
 		if at < 0 || w.silent != nil && w.silent(w.machines[at]) {
@@ -353,14 +360,14 @@ func (w *fakeWorld) Resolve(_ context.Context, ref secrets.Ref) (secrets.Value, 
 	return secrets.NewValue([]byte("s")), nil
 }
 
-func (w *fakeWorld) EnsureSchedule(context.Context, cluster.Ref, activities.SweepSettings) error {
+func (w *fakeWorld) EnsureSchedule(context.Context, cluster.Ref, wire.SweepSettings) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.objects["schedule"] = "on"
 	return nil
 }
 
-func (w *fakeWorld) RenewSchedule(context.Context, cluster.Ref, activities.SweepSettings) error {
+func (w *fakeWorld) RenewSchedule(context.Context, cluster.Ref, wire.SweepSettings) error {
 	return nil
 }
 
@@ -406,27 +413,27 @@ func (w *fakeWorld) Publish(_ context.Context, u plan.NoticesUpdate) error {
 }
 
 func (w *fakeWorld) activities() Activities {
-	t := activities.DefaultTiming()
+	t := wire.DefaultTiming()
 	t.Poll = 10 * time.Millisecond
 	kube := &activities.KubeClients{Store: fakeStore{w}, Kube: fakeKube{w: w}, Secrets: w}
 	etcd := &activities.Etcd{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t}
 	return Activities{
 		Records:   &activities.Records{Store: fakeStore{w}, Checker: w, Configs: w, Now: time.Now},
 		Cloud:     &activities.Cloud{Clouds: w, Store: fakeStore{w}, Configs: w, Factory: w, Timing: t, Secrets: w},
-		Watch:     &activities.Watch{Clouds: w, Kube: kube, Timing: t},
+		Watch:     &watch.Watch{Clouds: w, Kube: kube, Timing: t},
 		Talos:     &activities.Talos{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t},
 		Etcd:      etcd,
 		Kube:      &activities.Kube{Clients: kube, Timing: t},
 		Manifests: &activities.Manifests{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
-		Addons:    &activities.Addons{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
-		Drift:     &activities.Drift{Store: fakeStore{w}, Clouds: w, Kube: kube, Secrets: w},
-		Snapshots: &activities.Snapshots{Store: fakeStore{w}, Machines: fakeMachines{w: w}},
-		Restores:  &activities.Restores{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Etcd: etcd, Timing: t},
+		Addons:    &addons.Addons{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
+		Drift:     &drift.Drift{Store: fakeStore{w}, Clouds: w, Kube: kube, Secrets: w},
+		Snapshots: &backup.Snapshots{Store: fakeStore{w}, Machines: fakeMachines{w: w}},
+		Restores:  &backup.Restores{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Etcd: etcd, Timing: t},
 		Locks:     &activities.Locks{Runs: w},
-		Notices:   &activities.Notices{Store: fakeStore{w}, Receivers: w.receivers, Queue: w},
-		Sweeps: &activities.Sweeps{
+		Notices:   &notify.Notices{Store: fakeStore{w}, Receivers: w.receivers, Queue: w},
+		Sweeps: &sweep.Sweeps{
 			Store: fakeStore{w}, Clouds: w, Schedules: w, Owners: w, Kube: kube,
-			Settings: activities.SweepSettings{Mode: w.sweeps, Every: time.Hour, Age: time.Hour},
+			Settings: wire.SweepSettings{Mode: w.sweeps, Every: time.Hour, Age: time.Hour},
 		},
 	}
 }
@@ -438,12 +445,12 @@ type fakeStore struct{ *fakeWorld }
 
 func (fakeStore) Probe(context.Context, cluster.Ref) error { return nil }
 
-func (fakeStore) Stream(context.Context, cluster.Ref, string) (activities.SnapshotResult, error) {
-	return activities.SnapshotResult{}, fault.New(fault.NotFound, "read stream", "there is none")
+func (fakeStore) Stream(context.Context, cluster.Ref, string) (wire.SnapshotResult, error) {
+	return wire.SnapshotResult{}, fault.New(fault.NotFound, "read stream", "there is none")
 }
 
-func (fakeStore) EnsureStream(context.Context, cluster.Ref, string, func(io.Writer) error) (activities.SnapshotResult, error) {
-	return activities.SnapshotResult{}, nil
+func (fakeStore) EnsureStream(context.Context, cluster.Ref, string, func(io.Writer) error) (wire.SnapshotResult, error) {
+	return wire.SnapshotResult{}, nil
 }
 
 func (fakeStore) Streams(context.Context, cluster.Ref, string) ([]string, error) { return nil, nil }
@@ -456,7 +463,7 @@ func (fakeStore) StreamTime(context.Context, cluster.Ref, string) (time.Time, er
 	return time.Time{}, nil
 }
 
-func (fakeStore) ReadStream(context.Context, cluster.Ref, activities.SnapshotResult, io.Writer) error {
+func (fakeStore) ReadStream(context.Context, cluster.Ref, wire.SnapshotResult, io.Writer) error {
 	return nil
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -21,12 +22,12 @@ func TestGroupContinuesWithOtherCredentials(t *testing.T) {
 	revoked := ""
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("WatchGroup", mock.Anything, mock.Anything).After(30 * time.Second).Return(
-			func(_ context.Context, in activities.WatchGroupInput) (activities.WatchGroupResult, error) {
+			func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
-				out := activities.WatchGroupResult{Members: slices.Clone(in.Known)}
+				out := watch.WatchGroupResult{Members: slices.Clone(in.Known)}
 				if in.Cloud.Credentials == revoked {
-					return out, activities.ApplicationError(fault.New(fault.Unauthorized, "list machines", "token revoked"))
+					return out, attempt.ApplicationError(fault.New(fault.Unauthorized, "list machines", "token revoked"))
 				}
 				for i := range out.Members {
 					out.Members[i].NodeReady = true

@@ -11,6 +11,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -31,14 +34,14 @@ func lostCreate(w *fakeWorld, env *testsuite.TestWorkflowEnvironment) {
 		var out activities.EnsureMachineResult
 		var err error
 		out.MachineResult, err = fakeProvider{w}.EnsureMachine(ctx, cloud.EnsureMachineRequest{Spec: in.Machine, Create: in.Create})
-		return out, activities.ApplicationError(err)
+		return out, attempt.ApplicationError(err)
 	}
 	env.OnActivity("EnsureMachine", mock.Anything, mock.Anything).Once().After(time.Hour + 7*time.Second).Return(
 		func(ctx context.Context, in activities.EnsureMachineInput) (activities.EnsureMachineResult, error) {
 			if _, err := ensure(ctx, in); err != nil {
 				return activities.EnsureMachineResult{}, err
 			}
-			return activities.EnsureMachineResult{}, activities.ApplicationError(fault.New(fault.Ambiguous, "create", "no answer in time"))
+			return activities.EnsureMachineResult{}, attempt.ApplicationError(fault.New(fault.Ambiguous, "create", "no answer in time"))
 		})
 	env.OnActivity("EnsureMachine", mock.Anything, mock.Anything).Return(ensure)
 }
@@ -100,9 +103,9 @@ func TestAbsenceDoesNotFailANewGroup(t *testing.T) {
 	w := newFakeWorld()
 	calls := 0
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-		watch := func(_ context.Context, in activities.WatchGroupInput) (activities.WatchGroupResult, error) {
+		watch := func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
 			calls++
-			out := activities.WatchGroupResult{Members: slices.Clone(in.Known)}
+			out := watch.WatchGroupResult{Members: slices.Clone(in.Known)}
 			for i := range out.Members {
 				out.Members[i].State, out.Members[i].NodeReady = cloud.MachineRunning, calls > 5
 			}
@@ -247,9 +250,9 @@ func TestYoungMachineIsNotMissing(t *testing.T) {
 	calls := 0
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("WatchGroup", mock.Anything, mock.Anything).After(10 * time.Second).Return(
-			func(_ context.Context, in activities.WatchGroupInput) (activities.WatchGroupResult, error) {
+			func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
 				calls++
-				out := activities.WatchGroupResult{Members: slices.Clone(in.Known)}
+				out := watch.WatchGroupResult{Members: slices.Clone(in.Known)}
 				for i := range out.Members {
 					if calls == 1 {
 						out.Missing = append(out.Missing, out.Members[i].ID)
@@ -277,9 +280,9 @@ func TestUnwatchedMachineStays(t *testing.T) {
 	w := newFakeWorld()
 	calls := 0
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-		watch := func(_ context.Context, in activities.WatchGroupInput) (activities.WatchGroupResult, error) {
+		watch := func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
 			calls++
-			out := activities.WatchGroupResult{Members: slices.Clone(in.Known)}
+			out := watch.WatchGroupResult{Members: slices.Clone(in.Known)}
 			for i := range out.Members {
 				out.Members[i].State, out.Members[i].NodeReady = cloud.MachineRunning, calls > 3
 			}
@@ -398,13 +401,13 @@ func TestLateComparisonDeletesNothingAgain(t *testing.T) {
 	var listed []cloud.Machine
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("InspectGroup", mock.Anything, mock.Anything).After(5 * time.Minute).Return(
-			func(context.Context, activities.InspectGroupInput) (out activities.InspectGroupResult, _ error) {
+			func(context.Context, watch.InspectGroupInput) (out watch.InspectGroupResult, _ error) {
 				w.change(func() { out.Unknown, listed = listed, nil })
 				return out, nil
 			})
 	}
 	runGroup(t, w, scalable(1, 0, 3), map[time.Duration]act{
-		activities.DefaultTiming().Reconcile + 2*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
+		wire.DefaultTiming().Reconcile + 2*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
 			w.change(func() { listed = slices.Clone(w.machines) })
 			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{Nodes: []string{status(t, env).Members[0].ID}})
 		},

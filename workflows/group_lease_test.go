@@ -13,6 +13,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -128,7 +129,7 @@ func TestReleasesShareComparisons(t *testing.T) {
 				return
 			}
 			compared++
-			var in activities.InspectGroupInput
+			var in watch.InspectGroupInput
 			if err := args.Get(&in); err != nil || len(in.Known) == 0 {
 				t.Errorf("%d members are compared, %v", len(in.Known), err)
 			}

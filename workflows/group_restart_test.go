@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -40,7 +41,7 @@ func (r *restarting) prepare(w *fakeWorld, in api.GroupInput, least int) {
 		w.record.GroupWorkflows = []string{cluster.GroupID("demo", in.Group)}
 		w.record.Spec.NodeGroups = []cluster.NodeGroup{{Name: "worker", Flavor: in.Flavor, Min: least, Max: 5}}
 		env.SetContinuedExecutionRunID("reset")
-		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}, r}})
+		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}, r}})
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -148,10 +148,10 @@ func TestQuotaFailsMember(t *testing.T) {
 func slowWatch(w *fakeWorld) func(*testsuite.TestWorkflowEnvironment) {
 	return func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("WatchGroup", mock.Anything, mock.Anything).After(30 * time.Second).Return(
-			func(_ context.Context, in activities.WatchGroupInput) (activities.WatchGroupResult, error) {
+			func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
-				out := activities.WatchGroupResult{Members: slices.Clone(in.Known)}
+				out := watch.WatchGroupResult{Members: slices.Clone(in.Known)}
 				for i := range out.Members {
 					f := &out.Members[i]
 					for _, m := range w.machines {

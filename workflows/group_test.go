@@ -7,7 +7,7 @@ import (
 
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -18,7 +18,7 @@ import (
 var demoRef = cluster.Ref{Name: "demo", UID: "u1"}
 
 func groupInput(target int) api.GroupInput {
-	t := activities.DefaultTiming()
+	t := wire.DefaultTiming()
 	t.Poll = 10 * time.Millisecond
 	return api.GroupInput{
 		Cluster: demoRef, Group: "worker", Role: cluster.RoleWorker, Cloud: cluster.Cloud{Provider: "fake"}, Flavor: "flex-4-2",

@@ -12,6 +12,9 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -33,7 +36,7 @@ func TestAdoptedMachinesStay(t *testing.T) {
 		}
 	}
 	in := scalable(0, 0, 5)
-	in.Standalone = &api.Standalone{Kube: activities.KubeTarget{Kubeconfig: "in-cluster"}}
+	in.Standalone = &api.Standalone{Kube: wire.KubeTarget{Kubeconfig: "in-cluster"}}
 	runGroup(t, w, in, map[time.Duration]act{
 		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			s := status(t, env)
@@ -110,12 +113,12 @@ func TestOutageKeepsHealthyNodes(t *testing.T) {
 	outage := false
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("WatchGroup", mock.Anything, mock.Anything).After(30 * time.Second).Return(
-			func(_ context.Context, in activities.WatchGroupInput) (activities.WatchGroupResult, error) {
+			func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
-				out := activities.WatchGroupResult{Members: slices.Clone(in.Known)}
+				out := watch.WatchGroupResult{Members: slices.Clone(in.Known)}
 				if outage {
-					return out, activities.ApplicationError(fault.New(fault.Invalid, "list", "kubeconfig names an empty document"))
+					return out, attempt.ApplicationError(fault.New(fault.Invalid, "list", "kubeconfig names an empty document"))
 				}
 				for i := range out.Members {
 					out.Members[i].NodeReady = true
@@ -213,7 +216,7 @@ func TestRequestsDuringTheStart(t *testing.T) {
 		env.OnActivity("ListMachines", mock.Anything, mock.Anything).Return(
 			func(context.Context, activities.ListMachinesInput) ([]cloud.Machine, error) {
 				if down {
-					return nil, activities.ApplicationError(fault.New(fault.Invalid, "list", "down"))
+					return nil, attempt.ApplicationError(fault.New(fault.Invalid, "list", "down"))
 				}
 				return nil, nil
 			})
@@ -317,9 +320,9 @@ func TestUnseenAdoptedMachinesAreWatchedRarely(t *testing.T) {
 	calls := 0
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("WatchGroup", mock.Anything, mock.Anything).After(40 * time.Second).Return(
-			func(_ context.Context, in activities.WatchGroupInput) (activities.WatchGroupResult, error) {
+			func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
 				calls++
-				out := activities.WatchGroupResult{Members: slices.Clone(in.Known)}
+				out := watch.WatchGroupResult{Members: slices.Clone(in.Known)}
 				for i := range out.Members {
 					out.Members[i].State = cloud.MachineRunning
 				}
@@ -333,7 +336,7 @@ func TestUnseenAdoptedMachinesAreWatchedRarely(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := scalable(0, 0, 5)
-	in.Standalone = &api.Standalone{Kube: activities.KubeTarget{Kubeconfig: "in-cluster"}}
+	in.Standalone = &api.Standalone{Kube: wire.KubeTarget{Kubeconfig: "in-cluster"}}
 	runGroup(t, w, in, map[time.Duration]act{
 		10 * time.Hour: func(_ *testsuite.TestWorkflowEnvironment) {
 			if calls > 80 {

@@ -14,6 +14,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -50,7 +51,7 @@ func (c *creates) watch(w *fakeWorld) func(*testsuite.TestWorkflowEnvironment) {
 				if in.Create {
 					c.add("end " + in.Step.Key)
 				}
-				return r, activities.ApplicationError(err)
+				return r, attempt.ApplicationError(err)
 			})
 		env.SetOnActivityStartedListener(func(info *activity.Info, _ context.Context, args converter.EncodedValues) {
 			var in activities.EnsureResourceInput

@@ -15,7 +15,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -128,7 +128,7 @@ func receivers() []receiver {
 		{
 			kind: api.TypeSendNotices, id: cluster.NoticesID("demo"), input: jsonText(standing), field: "test",
 			signals: map[string]message{api.SignalNotices: {`{"subject":"s","at":"2000-01-01T00:00:01Z"}`, "deleted"}},
-			answers: map[string]any{"FindReceivers": activities.FindReceiversResult{Receivers: []cluster.Receiver{{Kind: "webhook"}}}},
+			answers: map[string]any{"FindReceivers": notify.FindReceiversResult{Receivers: []cluster.Receiver{{Kind: "webhook"}}}},
 		},
 		{kind: api.TypeRepairNodes, id: cluster.RepairID("demo"), input: ref, field: "timing"},
 		{kind: api.TypeSweepOrphans, id: cluster.SweepID("demo"), input: ref, field: "settings"},

@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -169,10 +169,10 @@ func TestProvisionInLines(t *testing.T) {
 func apiFrom(w *fakeWorld, answers *bool) {
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("WatchGroup", mock.Anything, mock.Anything).After(30 * time.Second).Return(
-			func(_ context.Context, in activities.WatchGroupInput) (activities.WatchGroupResult, error) {
+			func(_ context.Context, in watch.WatchGroupInput) (watch.WatchGroupResult, error) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
-				out := activities.WatchGroupResult{Members: slices.Clone(in.Known), Answered: *answers}
+				out := watch.WatchGroupResult{Members: slices.Clone(in.Known), Answered: *answers}
 				if !*answers {
 					out.Unseen = "no answer"
 				}

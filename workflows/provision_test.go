@@ -15,7 +15,8 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -41,7 +42,7 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 	t.Helper()
 	var s testsuite.WorkflowTestSuite
 	env := s.NewTestWorkflowEnvironment()
-	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue})
 	env.SetTestTimeout(time.Minute)
 	env.SetDetachedChildWait(false) // groups outlive the workflow that starts them
@@ -52,9 +53,9 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 	believeInput(env)
 	// WatchNodes is repeated until a node changes, and the skipped time would wait for that.
 	env.OnActivity("WatchNodes", mock.Anything, mock.Anything).After(time.Hour).Return(
-		func(_ context.Context, in activities.WatchNodesInput) (activities.NodesSeen, error) {
+		func(_ context.Context, in watch.WatchNodesInput) (watch.NodesSeen, error) {
 			if w.refuses {
-				return activities.NodesSeen{}, activities.ApplicationError(fault.New(fault.Unauthorized, "list nodes", "the token has expired"))
+				return watch.NodesSeen{}, attempt.ApplicationError(fault.New(fault.Unauthorized, "list nodes", "the token has expired"))
 			}
 			return w.watchNodes(in), nil
 		}).Maybe()

@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
@@ -56,7 +57,7 @@ func TestActivitiesAskTheRecord(t *testing.T) {
 			w.rev, w.record = 1, recordWith(in)
 			w.record.Ref.UID, w.record.Phase = state.uid, state.phase
 			env := (&testsuite.WorkflowTestSuite{}).NewTestActivityEnvironment()
-			env.SetWorkerOptions(worker.Options{Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+			env.SetWorkerOptions(worker.Options{Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 			env.RegisterActivity(w.activities().Cloud)
 			env.RegisterActivity(w.activities().Records)
 			_, err := env.ExecuteActivity(tc.activity, tc.in)

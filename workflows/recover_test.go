@@ -11,6 +11,8 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -78,19 +80,19 @@ func (l *leftWorker) recover(t *testing.T, more ...func(*testsuite.TestWorkflowE
 	register := func(env *testsuite.TestWorkflowEnvironment) {
 		for name, f := range map[string]any{
 			"ObserveNodes": l.ObserveNodes, "ApplyMachineConfig": l.ApplyMachineConfig, "RebootNode": l.RebootNode, "ReplaceMember": l.ReplaceMember,
-			"FindBackup": func(context.Context, activities.FindBackupInput) (activities.FindBackupResult, error) {
-				return activities.FindBackupResult{Record: l.record, Backup: cluster.StoredBackup{Key: "one"}}, nil
+			"FindBackup": func(context.Context, backup.FindBackupInput) (backup.FindBackupResult, error) {
+				return backup.FindBackupResult{Record: l.record, Backup: cluster.StoredBackup{Key: "one"}}, nil
 			},
 			"ProveEtcdLost": func(context.Context, activities.EtcdLossInput) error { return nil },
-			"RestoreEtcd": func(context.Context, activities.RestoreEtcdInput) error {
+			"RestoreEtcd": func(context.Context, backup.RestoreEtcdInput) error {
 				l.change(func() { l.objects["etcd"] = "runs" })
 				return nil
 			},
 			"DeleteLostNodes": func(context.Context, activities.DeleteLostNodesInput) (activities.DeleteLostNodesResult, error) {
 				return activities.DeleteLostNodesResult{}, nil
 			},
-			"SyncBootstrapManifests": func(context.Context, activities.SyncBootstrapInput) (activities.SyncBootstrapResult, error) {
-				return activities.SyncBootstrapResult{}, nil
+			"SyncBootstrapManifests": func(context.Context, activities.SyncBootstrapInput) (wire.SyncBootstrapResult, error) {
+				return wire.SyncBootstrapResult{}, nil
 			},
 		} {
 			env.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name})

@@ -5,6 +5,15 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	backupact "github.com/ichor-project/ichor/activities/backup"
+	driftact "github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/notify"
+	"github.com/ichor-project/ichor/activities/preflight"
+	rotateact "github.com/ichor-project/ichor/activities/rotate"
+	sourceact "github.com/ichor-project/ichor/activities/source"
+	sweepact "github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/apply"
 	"github.com/ichor-project/ichor/workflows/backup"
@@ -31,24 +40,24 @@ type Registry interface {
 type Activities struct {
 	Records   *activities.Records
 	Cloud     *activities.Cloud
-	Watch     *activities.Watch
+	Watch     *watch.Watch
 	Talos     *activities.Talos
 	Etcd      *activities.Etcd
 	Kube      *activities.Kube
 	Versions  *activities.Versions
-	Preflight *activities.Preflight
+	Preflight *preflight.Preflight
 	Groups    *activities.Groups
-	Sweeps    *activities.Sweeps
+	Sweeps    *sweepact.Sweeps
 	Locks     *activities.Locks
-	Sources   *activities.Sources
-	Notices   *activities.Notices
-	Backups   *activities.Backups
-	Rotations *activities.Rotations
+	Sources   *sourceact.Sources
+	Notices   *notify.Notices
+	Backups   *backupact.Backups
+	Rotations *rotateact.Rotations
 	Manifests *activities.Manifests
-	Addons    *activities.Addons
-	Drift     *activities.Drift
-	Snapshots *activities.Snapshots
-	Restores  *activities.Restores
+	Addons    *addons.Addons
+	Drift     *driftact.Drift
+	Snapshots *backupact.Snapshots
+	Restores  *backupact.Restores
 }
 
 // Register registers every workflow under its public name, with the signals that it takes, and every activity. A

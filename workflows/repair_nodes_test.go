@@ -16,6 +16,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -48,11 +51,11 @@ type sickNode struct {
 
 func (s *sickNode) did(call string) error {
 	s.log = append(s.log, call)
-	return activities.ApplicationError(s.refuses[call])
+	return attempt.ApplicationError(s.refuses[call])
 }
 
-func (s *sickNode) FindUnreadyNodes(_ context.Context, in activities.FindUnreadyInput) (activities.FindUnreadyResult, error) {
-	g, out := s.group, activities.FindUnreadyResult{RepairView: plan.RepairView{Cluster: "demo"}}
+func (s *sickNode) FindUnreadyNodes(_ context.Context, in watch.FindUnreadyInput) (watch.FindUnreadyResult, error) {
+	g, out := s.group, watch.FindUnreadyResult{RepairView: plan.RepairView{Cluster: "demo"}}
 	s.all++
 	if !slices.Contains(s.log, s.cured) && (s.heals == 0 || s.all < s.heals) {
 		g.NotReady = []plan.RepairNode{{ID: "abcde", Name: "demo-w-abcde", Address: "192.0.2.7", Volumes: s.volumes}}
@@ -86,7 +89,7 @@ func (s *sickNode) ObserveNodes(_ context.Context, in activities.ObserveNodesInp
 
 func (s *sickNode) RebootNode(_ context.Context, in activities.RebootInput) error {
 	if in.BootID != "boot-1" {
-		return activities.ApplicationError(fault.New(fault.Invalid, "reboot", "another boot"))
+		return attempt.ApplicationError(fault.New(fault.Invalid, "reboot", "another boot"))
 	}
 	return s.did("reboot")
 }
@@ -116,7 +119,7 @@ func (s *sickNode) run(t *testing.T) (api.RepairNodesResult, error) {
 	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 		var suite testsuite.WorkflowTestSuite
 		env := suite.NewTestWorkflowEnvironment()
-		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 		env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.RepairID("demo"), TaskQueue: api.TaskQueue})
 		env.SetTestTimeout(time.Minute)
 		env.RegisterWorkflowWithOptions(runbook.Announcing(repair.RepairNodes), workflow.RegisterOptions{Name: api.TypeRepairNodes})
@@ -135,7 +138,7 @@ func (s *sickNode) run(t *testing.T) (api.RepairNodesResult, error) {
 				return api.ReplaceNodeResult{}, s.did("replace the control plane")
 			}).Maybe()
 		env.RegisterDelayedCallback(env.CancelWorkflow, 24*time.Hour)
-		env.ExecuteWorkflow(api.TypeRepairNodes, api.RepairNodesInput{Cluster: demoRef, Timing: activities.DefaultTiming()})
+		env.ExecuteWorkflow(api.TypeRepairNodes, api.RepairNodesInput{Cluster: demoRef, Timing: wire.DefaultTiming()})
 		return env
 	})
 	return came[api.RepairNodesResult](t, env)

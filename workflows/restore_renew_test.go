@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 )
 
 func (r *restoring) DeleteLostNodes(context.Context, activities.DeleteLostNodesInput) (activities.DeleteLostNodesResult, error) {
@@ -22,7 +23,7 @@ func TestRestoreRenewsNodesAndBootstrapManifests(t *testing.T) {
 		t.Errorf("%v, %v, due %v: %s", err, r.log, r.record.Due, out.Message)
 	}
 	r = newRestoring()
-	r.synced = activities.SyncBootstrapResult{Reason: "no control plane has the record's config"}
+	r.synced = wire.SyncBootstrapResult{Reason: "no control plane has the record's config"}
 	if out, err := r.run(t, "etcd/one"); err != nil || !slices.Equal(r.record.Due, []string{activities.DueBootstrap}) ||
 		!strings.Contains(out.Message, r.synced.Reason) {
 		t.Errorf("%v, due %v: %s", err, r.record.Due, out.Message)

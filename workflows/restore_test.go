@@ -11,6 +11,8 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -62,11 +64,11 @@ func (r *restoring) StopControlPlanes(_ context.Context, in activities.StopContr
 	return r.did("stop all")
 }
 
-func (r *restoring) CheckSnapshot(_ context.Context, in activities.CheckSnapshotInput) (activities.CheckSnapshotResult, error) {
+func (r *restoring) CheckSnapshot(_ context.Context, in backup.CheckSnapshotInput) (backup.CheckSnapshotResult, error) {
 	if in.Snapshot.Key == "etcd/damaged" {
-		return activities.CheckSnapshotResult{}, fault.New(fault.Invalid, "read", "it does not match its checksum")
+		return backup.CheckSnapshotResult{}, fault.New(fault.Invalid, "read", "it does not match its checksum")
 	}
-	return activities.CheckSnapshotResult{EtcdSnapshot: cluster.EtcdSnapshot{Keys: 1}, TakenBy: snapshotTaken}, nil
+	return backup.CheckSnapshotResult{EtcdSnapshot: cluster.EtcdSnapshot{Keys: 1}, TakenBy: snapshotTaken}, nil
 }
 
 var snapshotTaken = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -93,7 +95,7 @@ func TestRestoreDropsWhatIsAhead(t *testing.T) {
 	}
 }
 
-func (r *restoring) RestoreEtcd(_ context.Context, in activities.RestoreEtcdInput) error {
+func (r *restoring) RestoreEtcd(_ context.Context, in backup.RestoreEtcdInput) error {
 	if in.Replaces != r.record.BootstrapMachine || len(in.Peers) != 2 {
 		return fault.New(fault.Unsafe, "restore", "replaces %s, peers %d", in.Replaces, len(in.Peers))
 	}
@@ -120,7 +122,7 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 		}
-		env.ExecuteWorkflow(repair.RestoreCluster, api.RestoreInput{Cluster: "demo", Snapshot: activities.SnapshotResult{Key: key}})
+		env.ExecuteWorkflow(repair.RestoreCluster, api.RestoreInput{Cluster: "demo", Snapshot: wire.SnapshotResult{Key: key}})
 		return env
 	})
 	if !env.IsWorkflowCompleted() {

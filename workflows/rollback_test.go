@@ -16,6 +16,8 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -46,7 +48,7 @@ func (s *slots) GetRecord(context.Context, activities.GetRecordInput) (cluster.R
 }
 
 func (s *slots) OpenAccount(context.Context, activities.OpenAccountInput) (activities.ResolveCloudResult, error) {
-	return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: activities.DefaultTiming()}, nil
+	return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
 }
 
 func (s *slots) RollbackNode(_ context.Context, in activities.RebootInput) error {
@@ -101,7 +103,7 @@ func repairEnv(t *testing.T, f *fakeFleet, wf any) *testsuite.TestWorkflowEnviro
 	var suite testsuite.WorkflowTestSuite
 	env := suite.NewTestWorkflowEnvironment()
 	env.SetTestTimeout(time.Minute)
-	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.LifecycleID("demo"), TaskQueue: api.TaskQueue})
 	env.RegisterWorkflow(wf)
 	f.register(env)

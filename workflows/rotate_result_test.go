@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -35,16 +35,16 @@ func TestRotateAsksForABackupOfTheStore(t *testing.T) {
 
 // A node that was joined by hand is not locked out without a word.
 func TestRotateWithOtherNodes(t *testing.T) {
-	works := activities.FindOtherNodesResult{Nodes: []string{"by-hand"}, Ready: []string{"by-hand"}}
+	works := rotate.FindOtherNodesResult{Nodes: []string{"by-hand"}, Ready: []string{"by-hand"}}
 	for name, tc := range map[string]struct {
-		others         activities.FindOtherNodesResult
+		others         rotate.FindOtherNodesResult
 		in             api.RotateInput
 		begun          bool
 		refused, named bool
 	}{
 		"it works":              {others: works, refused: true},
 		"as asked":              {others: works, in: api.RotateInput{LockOutOtherNodes: true}, named: true},
-		"it is not Ready":       {others: activities.FindOtherNodesResult{Nodes: works.Nodes}, named: true},
+		"it is not Ready":       {others: rotate.FindOtherNodesResult{Nodes: works.Nodes}, named: true},
 		"an unfinished one":     {others: works, begun: true, named: true},
 		"only of control plane": {others: works, in: api.RotateInput{Secrets: []cluster.SecretName{cluster.EncryptionKey}}},
 	} {

@@ -12,6 +12,9 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	rotateact "github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -36,7 +39,7 @@ type rotating struct {
 	stuck bool
 	reads int
 	// others are the Nodes that are no member of a group.
-	others activities.FindOtherNodesResult
+	others rotateact.FindOtherNodesResult
 	// unlisted means that the Kubernetes API does not list the Nodes.
 	unlisted bool
 	// told has what people know after each update.
@@ -62,15 +65,15 @@ func (r *rotating) did(what string) error {
 	return nil
 }
 
-func (r *rotating) PlanRotation(_ context.Context, in activities.PlanRotationInput) (activities.PlanRotationResult, error) {
-	out := activities.PlanRotationResult{Record: r.record, Secrets: in.Secrets}
+func (r *rotating) PlanRotation(_ context.Context, in rotateact.PlanRotationInput) (rotateact.PlanRotationResult, error) {
+	out := rotateact.PlanRotationResult{Record: r.record, Secrets: in.Secrets}
 	if len(in.Secrets) == 0 {
 		out.Secrets, out.Left = []cluster.SecretName{cluster.TalosCA}, []plan.Refusal{{Field: "encryption-key", Reason: "one key"}}
 	}
 	return out, r.did("plan")
 }
 
-func (r *rotating) FindOtherNodes(_ context.Context, in activities.FindOtherNodesInput) (activities.FindOtherNodesResult, error) {
+func (r *rotating) FindOtherNodes(_ context.Context, in rotateact.FindOtherNodesInput) (rotateact.FindOtherNodesResult, error) {
 	if r.unlisted {
 		return r.others, fault.New(fault.Unavailable, "list the nodes", "no answer")
 	}
@@ -80,7 +83,7 @@ func (r *rotating) FindOtherNodes(_ context.Context, in activities.FindOtherNode
 	return r.others, nil
 }
 
-func (r *rotating) BeginRotation(_ context.Context, in activities.BeginRotationInput) (cluster.Record, error) {
+func (r *rotating) BeginRotation(_ context.Context, in rotateact.BeginRotationInput) (cluster.Record, error) {
 	if r.record.Rotation == nil {
 		r.record.Rotation = &cluster.Rotation{ID: in.ID, Secret: in.Secret, Old: "old", New: "new"}
 		r.begun = append(r.begun, in.ID)
@@ -89,7 +92,7 @@ func (r *rotating) BeginRotation(_ context.Context, in activities.BeginRotationI
 }
 
 // AdvanceRotation refuses a phase while a node lacks the one before.
-func (r *rotating) AdvanceRotation(_ context.Context, in activities.AdvanceRotationInput) (cluster.Record, error) {
+func (r *rotating) AdvanceRotation(_ context.Context, in rotateact.AdvanceRotationInput) (cluster.Record, error) {
 	now := *r.record.Rotation
 	next, ok := plan.RecordStep(now, in.Step)
 	if !ok || in.ID != now.ID {
@@ -111,7 +114,7 @@ func (r *rotating) recorded(role cluster.Role) cluster.RotationPhase {
 	return r.record.Rotation.Workers
 }
 
-func (r *rotating) FinishRotation(_ context.Context, in activities.RotationInput) (cluster.Record, error) {
+func (r *rotating) FinishRotation(_ context.Context, in rotateact.RotationInput) (cluster.Record, error) {
 	if r.record.Rotation != nil && r.record.Rotation.ID == in.ID {
 		r.record.Rotation = nil
 		r.phases = map[string]cluster.RotationPhase{}
@@ -126,7 +129,7 @@ func (r *rotating) ApplyMachineConfig(_ context.Context, in activities.ApplyConf
 	return activities.ApplyConfigResult{Changed: true}, r.did("apply " + in.Target.Node.Name)
 }
 
-func (r *rotating) ProveRotation(_ context.Context, in activities.ProveRotationInput) error {
+func (r *rotating) ProveRotation(_ context.Context, in rotateact.ProveRotationInput) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if name := in.Target.Node.Name; r.phases[name] != in.Phase || (in.Target.Role == cluster.RoleControlPlane) != (in.Stable > 0) {
@@ -135,12 +138,12 @@ func (r *rotating) ProveRotation(_ context.Context, in activities.ProveRotationI
 	return r.did("prove " + in.Target.Node.Name)
 }
 
-func (r *rotating) RestartClients(_ context.Context, in activities.RestartClientsInput) (activities.RestartClientsResult, error) {
-	return activities.RestartClientsResult{Workloads: []cluster.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: string(in.Tier)}}},
+func (r *rotating) RestartClients(_ context.Context, in rotateact.RestartClientsInput) (rotateact.RestartClientsResult, error) {
+	return rotateact.RestartClientsResult{Workloads: []cluster.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: string(in.Tier)}}},
 		r.did("restart " + string(in.Tier))
 }
 
-func (r *rotating) EvictOldPods(_ context.Context, in activities.EvictOldPodsInput) error {
+func (r *rotating) EvictOldPods(_ context.Context, in rotateact.EvictOldPodsInput) error {
 	return r.did("evict " + in.Workloads[0].Name)
 }
 
@@ -148,28 +151,28 @@ func (r *rotating) WaitRollout(_ context.Context, in activities.WaitRolloutInput
 	return r.did("rollout " + in.Workloads[0].Name)
 }
 
-func (r *rotating) RenewTokens(context.Context, activities.RotationInput) (activities.RenewTokensResult, error) {
-	return activities.RenewTokensResult{Until: r.until, Secrets: []string{"shop/robot"}}, r.did("renew")
+func (r *rotating) RenewTokens(context.Context, rotateact.RotationInput) (rotateact.RenewTokensResult, error) {
+	return rotateact.RenewTokensResult{Until: r.until, Secrets: []string{"shop/robot"}}, r.did("renew")
 }
 
-func (r *rotating) EncryptSecrets(context.Context, activities.RotationInput) (activities.EncryptSecretsResult, error) {
-	return activities.EncryptSecretsResult{Written: 7}, r.did("encrypt")
+func (r *rotating) EncryptSecrets(context.Context, rotateact.RotationInput) (rotateact.EncryptSecretsResult, error) {
+	return rotateact.EncryptSecretsResult{Written: 7}, r.did("encrypt")
 }
 
-func (r *rotating) RevokeSecret(context.Context, activities.RotationInput) (activities.RevokeSecretResult, error) {
-	return activities.RevokeSecretResult{OtherTokens: []string{"bootstrap-token-others"}}, r.did("revoke")
+func (r *rotating) RevokeSecret(context.Context, rotateact.RotationInput) (rotateact.RevokeSecretResult, error) {
+	return rotateact.RevokeSecretResult{OtherTokens: []string{"bootstrap-token-others"}}, r.did("revoke")
 }
 
-func (r *rotating) StoreSnapshot(context.Context, activities.StoreSnapshotInput) (activities.StoreSnapshotResult, error) {
-	return activities.StoreSnapshotResult{Snapshot: activities.SnapshotResult{Key: "etcd/one"}}, r.did("snapshot")
+func (r *rotating) StoreSnapshot(context.Context, backup.StoreSnapshotInput) (wire.StoreSnapshotResult, error) {
+	return wire.StoreSnapshotResult{Snapshot: wire.SnapshotResult{Key: "etcd/one"}}, r.did("snapshot")
 }
 
-func (r *rotating) TakeBackup(context.Context, activities.TakeBackupInput) (activities.TakeBackupResult, error) {
-	return activities.TakeBackupResult{Backup: cluster.StoredBackup{Key: "backups/one"}}, r.did("snapshot")
+func (r *rotating) TakeBackup(context.Context, backup.TakeBackupInput) (backup.TakeBackupResult, error) {
+	return backup.TakeBackupResult{Backup: cluster.StoredBackup{Key: "backups/one"}}, r.did("snapshot")
 }
 
-func (r *rotating) CheckBackup(_ context.Context, in activities.CheckBackupInput) (activities.CheckBackupResult, error) {
-	return activities.CheckBackupResult{Backup: cluster.StoredBackup{Proof: &cluster.BackupProof{}}}, r.did("check " + in.Key)
+func (r *rotating) CheckBackup(_ context.Context, in backup.CheckBackupInput) (backup.CheckBackupResult, error) {
+	return backup.CheckBackupResult{Backup: cluster.StoredBackup{Proof: &cluster.BackupProof{}}}, r.did("check " + in.Key)
 }
 
 func (r *rotating) ReadGroup(ctx context.Context, in activities.ReadGroupInput) (activities.GroupState, error) {

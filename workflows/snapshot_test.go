@@ -8,7 +8,8 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	backupact "github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -39,11 +40,11 @@ func TestSnapshotCluster(t *testing.T) {
 			stored := 0
 			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 				env := newEnv(t, w, cluster.SnapshotID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
-					env.RegisterActivityWithOptions(func(_ context.Context, in activities.StoreSnapshotInput) (activities.StoreSnapshotResult, error) {
+					env.RegisterActivityWithOptions(func(_ context.Context, in backupact.StoreSnapshotInput) (wire.StoreSnapshotResult, error) {
 						if stored++; in.Ref != w.record.Ref || in.At.IsZero() || in.Scheduled != tc.scheduled {
 							t.Errorf("asked for %+v", in)
 						}
-						return activities.StoreSnapshotResult{Snapshot: activities.SnapshotResult{Key: "etcd/one", Bytes: 1025}, Node: "demo-cp-1"}, nil
+						return wire.StoreSnapshotResult{Snapshot: wire.SnapshotResult{Key: "etcd/one", Bytes: 1025}, Node: "demo-cp-1"}, nil
 					}, activity.RegisterOptions{Name: "StoreSnapshot"})
 				})
 				env.ExecuteWorkflow(backup.SnapshotCluster, api.SnapshotClusterInput{Cluster: "demo", Scheduled: tc.scheduled})

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	sweepact "github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -18,7 +19,7 @@ import (
 )
 
 // sweep runs one sweep after another one that returned before.
-func runSweep(t *testing.T, w *fakeWorld, mode activities.SweepMode, before *api.SweepResult) api.SweepResult {
+func runSweep(t *testing.T, w *fakeWorld, mode wire.SweepMode, before *api.SweepResult) api.SweepResult {
 	t.Helper()
 	w.sweeps = mode
 	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
@@ -33,7 +34,7 @@ func runSweep(t *testing.T, w *fakeWorld, mode activities.SweepMode, before *api
 		}
 		// The worker uses its own settings, not the older ones of the schedule.
 		env.ExecuteWorkflow(sweep.SweepOrphans,
-			api.SweepInput{Cluster: w.record.Ref, Settings: activities.SweepSettings{Mode: activities.SweepDelete, Age: time.Nanosecond}})
+			api.SweepInput{Cluster: w.record.Ref, Settings: wire.SweepSettings{Mode: wire.SweepDelete, Age: time.Nanosecond}})
 		return env
 	})
 	var out api.SweepResult
@@ -58,7 +59,7 @@ func TestSweepDeletesAfterTwoSweeps(t *testing.T) {
 					}
 				}
 			})
-			first := runSweep(t, w, activities.SweepDelete, nil)
+			first := runSweep(t, w, wire.SweepDelete, nil)
 			if len(first.Unclaimed) != 1 || len(first.Orphans) != 0 || len(w.machines) != 5 {
 				t.Errorf("first sweep: %+v, %d machines", first, len(w.machines))
 			}
@@ -67,17 +68,17 @@ func TestSweepDeletesAfterTwoSweeps(t *testing.T) {
 			for id, at := range first.Since {
 				soon.Since[id] = at.Add(30 * time.Minute)
 			}
-			if early := runSweep(t, w, activities.SweepDelete, &soon); len(early.Unclaimed) != 1 || len(early.Orphans) != 0 || len(w.machines) != 5 {
+			if early := runSweep(t, w, wire.SweepDelete, &soon); len(early.Unclaimed) != 1 || len(early.Orphans) != 0 || len(w.machines) != 5 {
 				t.Errorf("after half of the time: %+v, %d machines", early, len(w.machines))
 			}
-			told := runSweep(t, w, activities.SweepReport, &first)
+			told := runSweep(t, w, wire.SweepReport, &first)
 			if len(told.Orphans) != 1 || told.Deleted || len(w.machines) != 5 {
 				t.Errorf("dry run: %+v, %d machines", told, len(w.machines))
 			}
-			if off := runSweep(t, w, activities.SweepOff, &first); off.Skipped == "" || len(w.machines) != 5 {
+			if off := runSweep(t, w, wire.SweepOff, &first); off.Skipped == "" || len(w.machines) != 5 {
 				t.Errorf("switched off: %+v, %d machines", off, len(w.machines))
 			}
-			second := runSweep(t, w, activities.SweepDelete, &first)
+			second := runSweep(t, w, wire.SweepDelete, &first)
 			if len(second.Orphans) != 1 || second.Deleted != (left == 4) || len(w.machines) != left {
 				t.Errorf("second sweep: %+v, %d machines", second, len(w.machines))
 			}
@@ -92,8 +93,8 @@ func TestSweepOfAnOlderWorkerDeletesNothing(t *testing.T) {
 	provisionDemo(t, w, nil)
 	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 		env := newEnv(t, w, cluster.SweepID("demo"))
-		env.OnActivity("FindOrphans", mock.Anything, mock.Anything).Return(activities.FindOrphansResult{Unclaimed: []string{"x"}, Orphans: w.machines}, nil)
-		env.ExecuteWorkflow(sweep.SweepOrphans, api.SweepInput{Cluster: w.record.Ref, Settings: activities.SweepSettings{Mode: activities.SweepDelete}})
+		env.OnActivity("FindOrphans", mock.Anything, mock.Anything).Return(sweepact.FindOrphansResult{Unclaimed: []string{"x"}, Orphans: w.machines}, nil)
+		env.ExecuteWorkflow(sweep.SweepOrphans, api.SweepInput{Cluster: w.record.Ref, Settings: wire.SweepSettings{Mode: wire.SweepDelete}})
 		return env
 	})
 	var out api.SweepResult
@@ -116,13 +117,13 @@ func TestSweepSkipsWhatItCannotRead(t *testing.T) {
 			return nil, nil
 		}
 	})
-	out := runSweep(t, w, activities.SweepDelete, &api.SweepResult{Unclaimed: []string{w.machines[0].Ref.Cloud}})
+	out := runSweep(t, w, wire.SweepDelete, &api.SweepResult{Unclaimed: []string{w.machines[0].Ref.Cloud}})
 	if out.Skipped == "" || len(out.Orphans) != 0 || len(w.machines) != 5 {
 		t.Errorf("sweep: %+v, %d machines", out, len(w.machines))
 	}
 	// Groups of a cluster that is not ready may be creating machines, or ending.
 	w.change(func() { w.inject, w.record.Phase = nil, cluster.PhaseDeleting })
-	if out := runSweep(t, w, activities.SweepDelete, &api.SweepResult{Unclaimed: []string{w.machines[0].Ref.Cloud}}); !strings.Contains(out.Skipped,
+	if out := runSweep(t, w, wire.SweepDelete, &api.SweepResult{Unclaimed: []string{w.machines[0].Ref.Cloud}}); !strings.Contains(out.Skipped,
 		"deleting") || len(out.Unclaimed) > 0 {
 		t.Errorf("of a cluster that is being deleted: %+v", out)
 	}

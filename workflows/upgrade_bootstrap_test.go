@@ -10,13 +10,14 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-var someObjects = activities.SyncBootstrapResult{
+var someObjects = wire.SyncBootstrapResult{
 	Node: "demo-cp-00", Changed: []string{"DaemonSet kube-system/kube-proxy"}, Unchanged: 20,
 	Kept: []string{"Deployment kube-system/coredns: spec.replicas: set by kubectl"}, Left: []string{"ConfigMap kube-system/old"},
 	Workloads: []cluster.WorkloadRef{{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}},

@@ -16,6 +16,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -146,7 +147,7 @@ func (p *planesFleet) RemoveEtcdMember(_ context.Context, in activities.RemoveEt
 		if ok, why := plan.QuorumAllowsLeaving(len(p.etcd), len(p.etcd), 0); !ok || !in.Alive {
 			p.t.Errorf("%s leaves %v: %s", in.Name, p.etcd, why)
 		}
-		p.node(activities.UpgradeTarget{Node: cluster.NodeAddress{MachineID: p.etcd[i]}}).LeftEtcd = true
+		p.node(wire.UpgradeTarget{Node: cluster.NodeAddress{MachineID: p.etcd[i]}}).LeftEtcd = true
 		p.etcd = slices.Delete(p.etcd, i, i+1)
 		p.log = append(p.log, "remove "+in.Name)
 		return nil

@@ -18,7 +18,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -51,7 +51,7 @@ func (p *person) run() (answer, end string) {
 	acts := map[time.Duration]act{0: func(env *testsuite.TestWorkflowEnvironment) {
 		p.env = env
 		env.SetWorkerOptions(worker.Options{
-			Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}, p},
+			Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}, p},
 			// The default is too short for a busy machine with the race detector.
 			DeadlockDetectionTimeout: time.Minute,
 		})

@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -80,7 +81,7 @@ func TestRevertEndsWithItsGates(t *testing.T) {
 				f.to.Schematic, f.configured = "former", func() bool { return false }
 			}
 			f.wanted = func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} }
-			f.synced = activities.SyncBootstrapResult{Changed: []string{"kube-proxy"}, Workloads: []cluster.WorkloadRef{{Name: "kube-proxy"}}}
+			f.synced = wire.SyncBootstrapResult{Changed: []string{"kube-proxy"}, Workloads: []cluster.WorkloadRef{{Name: "kube-proxy"}}}
 			f.gates = func(in activities.GatesInput) error {
 				if len(in.Gates) > 0 && f.index("manifest shop") < 0 {
 					return fault.New(fault.NotYet, "wait for health gates", "gate shop")

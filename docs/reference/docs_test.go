@@ -192,7 +192,7 @@ func codeOf(body string) []string {
 
 // TestDefaultsOfTheWorker compares the durations in worker.md with the code.
 func TestDefaultsOfTheWorker(t *testing.T) {
-	files := append(parse(t, "worker"), parse(t, "activities")...)
+	files := append(parse(t, "worker"), parse(t, "activities/wire")...)
 	defaults := map[string]time.Duration{}
 	for _, f := range files {
 		ast.Inspect(f, func(node ast.Node) bool {
@@ -270,7 +270,7 @@ func TestReferenceNamesEverything(t *testing.T) {
 		{"workflows.md", "name", 12, quoted(constants(parse(t, "workflows/api"), "Type", "Signal", "Query"))},
 		{"workflows.md", "search attribute", 4, quoted(arguments(parse(t, "workflows/api"), 0, "NewSearchAttributeKeyKeyword"))},
 		{"errors.md", "kind", 12, quoted(kinds(parse(t, "internal/fault")))},
-		{"activities.md", "activity", 25, quoted(methods(parse(t, "activities")))},
+		{"activities.md", "activity", 115, quoted(methods(append(parse(t, "activities"), parse(t, "activities/*")...)))},
 		{"../guides/monitoring.md", "metric", 4, metrics(parse(t, "internal/telemetry"))},
 	} {
 		if len(tc.want) < tc.least {

@@ -10,7 +10,7 @@ import (
 	commonpb "go.temporal.io/api/common/v1"
 	historypb "go.temporal.io/api/history/v1"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -24,7 +24,7 @@ func TestStartTellsARunningGroupTheFile(t *testing.T) {
 	}{
 		{"max", func(g *api.GroupInput) { g.Max = 99 }, "max"},
 		{"several", func(g *api.GroupInput) { g.Min, g.Flavor, g.ImageID = 0, "flex-2-1", "x" }, "flavor, image, min"},
-		{"user data", func(g *api.GroupInput) { g.Standalone.UserData = &activities.UserData{Ref: "r", SHA256: "s"} }, "userData"},
+		{"user data", func(g *api.GroupInput) { g.Standalone.UserData = &wire.UserData{Ref: "r", SHA256: "s"} }, "userData"},
 		{"kubeconfig", func(g *api.GroupInput) { g.Standalone.Kube.None = true }, "kubeconfig"},
 		{"labels and taints", func(g *api.GroupInput) {
 			g.Standalone.Labels, g.Standalone.Taints = []cluster.Tag{{Key: "a"}}, []cluster.Taint{{Key: "b"}}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -56,7 +56,7 @@ func FuzzDecode(f *testing.F) {
 // checkInputs checks the inputs of the workflows of an accepted file.
 func checkInputs(t *testing.T, s settings) {
 	t.Helper()
-	userData := make([]activities.UserData, len(s.groups))
+	userData := make([]wire.UserData, len(s.groups))
 	once, errOnce := json.Marshal(s.setup("u", userData))
 	twice, errTwice := json.Marshal(s.setup("u", userData))
 	if errOnce != nil || errTwice != nil || string(once) != string(twice) {

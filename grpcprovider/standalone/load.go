@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -75,13 +75,13 @@ func Load(ctx context.Context, path string, st Store) (Setup, error) {
 	if err != nil {
 		return Setup{}, err
 	}
-	refs := make([]activities.UserData, len(bodies))
+	refs := make([]wire.UserData, len(bodies))
 	for i, body := range bodies {
 		ref, sum, err := st.PutBody(ctx, s.name, secrets.NewValue(body))
 		if err != nil {
 			return Setup{}, fmt.Errorf("store %s.userData: %w", s.groups[i].field, err)
 		}
-		refs[i] = activities.UserData{Ref: ref, SHA256: sum}
+		refs[i] = wire.UserData{Ref: ref, SHA256: sum}
 	}
 	return s.setup(uid, refs), nil
 }
@@ -165,16 +165,16 @@ func readFile(name string, most int64) ([]byte, error) {
 	return data, nil
 }
 
-func (s settings) setup(uid string, userData []activities.UserData) Setup {
+func (s settings) setup(uid string, userData []wire.UserData) Setup {
 	ref := cluster.Ref{Name: s.name, UID: uid}
 	out := Setup{Cluster: ref, Prices: s.prices, Notes: s.notes}
-	kube := activities.KubeTarget{Ref: ref}
+	kube := wire.KubeTarget{Ref: ref}
 	switch s.kubeconfig {
 	case KubeconfigNone:
 		kube.None = true
 		out.Notes = append(out.Notes, "kubeconfig is none: a running machine counts as joined, no machine is replaced, and no Node object is deleted")
 	case KubeconfigInCluster:
-		kube.Kubeconfig = activities.InCluster
+		kube.Kubeconfig = wire.InCluster
 	default:
 		kube.Kubeconfig = s.kubeconfig
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -63,7 +63,7 @@ func TestLoadTheOtherSpelling(t *testing.T) {
 		Tags:   []cluster.Tag{{Key: "k8s-autoscaler-group", Value: "worker"}, {Key: "k8s-cluster", Value: "shop"}, {Key: "team", Value: "web"}},
 		Spread: true, Max: 10,
 		Standalone: &api.Standalone{
-			Kube:     activities.KubeTarget{Ref: ref, Kubeconfig: activities.InCluster},
+			Kube:     wire.KubeTarget{Ref: ref, Kubeconfig: wire.InCluster},
 			UserData: s.Groups[0].Standalone.UserData,
 			AdoptTag: &cluster.Tag{Key: "k8s-autoscaler-group", Value: "worker"}, AdoptAlso: []cluster.Tag{{Key: "k8s-cluster", Value: "shop"}},
 			Labels: []cluster.Tag{{Key: "node.kubernetes.io/role", Value: "worker"}},
@@ -87,7 +87,7 @@ func TestLoadOurSpelling(t *testing.T) {
 	if worker.Zone != "rma1" || worker.DiskGiB != cluster.DefaultDiskGiB || worker.Target != 1 || worker.Min != 1 || !worker.Spread {
 		t.Errorf("defaults: %+v", worker)
 	}
-	if got := worker.Standalone.Kube; got != (activities.KubeTarget{Ref: s.Cluster, Kubeconfig: "kube:ichor/shop#kubeconfig"}) {
+	if got := worker.Standalone.Kube; got != (wire.KubeTarget{Ref: s.Cluster, Kubeconfig: "kube:ichor/shop#kubeconfig"}) {
 		t.Errorf("kubeconfig: %+v", got)
 	}
 	if diff := cmp.Diff(&cluster.Tag{Key: "k8s-autoscaler-group", Value: "worker"}, worker.Standalone.AdoptTag); diff != "" {

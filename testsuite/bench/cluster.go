@@ -12,7 +12,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -146,7 +146,7 @@ func (s *system) compare(ctx context.Context, o observed, steps func(observed) (
 
 // waits are the product's defaults divided by the speed, so that they stay in proportion to the cloud.
 func waits(speed float64, on cloudModel) map[string]string {
-	t := activities.DefaultTiming()
+	t := wire.DefaultTiming()
 	scale := func(d time.Duration) string { return time.Duration(float64(d) / speed).String() }
 	return map[string]string{
 		"ICHOR_POLL": scale(t.Poll), "ICHOR_BACKOFF": scale(t.Backoff), "ICHOR_CLOUD_POLL": scale(on.poll),

@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/devserver"
@@ -126,7 +126,7 @@ func groupInput(home string, g, members int) api.GroupInput {
 		Cloud: cluster.Cloud{Provider: "cloudscale", Zone: fleetZone, Credentials: "env:CLOUDSCALE_API_TOKEN"},
 		Zone:  fleetZone, Flavor: fleetFlavor, DiskGiB: 50, ImageID: "flatcar", Target: members, Max: members + spareSize,
 		Standalone: &api.Standalone{
-			Kube:   activities.KubeTarget{None: true},
+			Kube:   wire.KubeTarget{None: true},
 			Labels: []cluster.Tag{{Key: "pool", Value: fmt.Sprintf("g%04d", g)}},
 		},
 		State: &api.GroupState{

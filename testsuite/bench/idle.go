@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 )
 
 const (
@@ -44,7 +44,7 @@ func (s settings) measureIdle(ctx context.Context) (out idleness, err error) {
 	ctx, cancel := context.WithTimeout(ctx, idleTimeout)
 	defer cancel()
 	// The request rate grows as the interval shrinks.
-	rate := max(requestRate, requestRate*float64(activities.DefaultTiming().Reconcile)/float64(s.idleEvery))
+	rate := max(requestRate, requestRate*float64(wire.DefaultTiming().Reconcile)/float64(s.idleEvery))
 	sys, err := s.begin(ctx, "idle", idleSpeed, map[string]string{
 		"ICHOR_RECONCILE_INTERVAL": s.idleEvery.String(), "ICHOR_NODE_INTERVAL": "24h", "ICHOR_REQUEST_RATE": fmt.Sprint(rate),
 	})
@@ -104,7 +104,7 @@ func (s settings) measureIdle(ctx context.Context) (out idleness, err error) {
 // perHour converts a figure to one hour at the default interval.
 func (o idleness) perHour(n float64) float64 {
 	comparisons := float64(o.attempts) / float64(o.groups)
-	return n / comparisons * float64(time.Hour) / float64(activities.DefaultTiming().Reconcile)
+	return n / comparisons * float64(time.Hour) / float64(wire.DefaultTiming().Reconcile)
 }
 
 func idleText(s settings, host string, o idleness) string {
@@ -123,7 +123,7 @@ func idleText(s settings, host string, o idleness) string {
 	return introduction("Idle node groups", fmt.Sprintf("-only idle -idle %d -idle-every %s -idle-rounds %d", s.idle, s.idleEvery, s.idleRounds), host,
 		fmt.Sprintf(`By default, the Ichor worker compares each group with the cloud every %s (`+"`--reconcile-interval`"+`). The benchmark uses %s and scales
 the results to that default. The figures exclude node checks, which by default add 60 actions per group per hour (`+"`--node-interval`"+`).`,
-			interval(activities.DefaultTiming().Reconcile), interval(s.idleEvery))) + t.String()
+			interval(wire.DefaultTiming().Reconcile), interval(s.idleEvery))) + t.String()
 }
 
 // interval shows a duration without empty units.

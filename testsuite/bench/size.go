@@ -8,12 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	historypb "go.temporal.io/api/history/v1"
 	workflowpb "go.temporal.io/api/workflow/v1"
+	"google.golang.org/protobuf/proto"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -125,7 +124,7 @@ func (s *system) emptyGroups(ctx context.Context, z size) ([]api.GroupInput, err
 	for g := range out {
 		in := groupInput(largeCluster, g, z.members)
 		in.State, in.Max, in.Spread = nil, z.members, true
-		in.Standalone.UserData = &activities.UserData{Ref: ref, SHA256: sum}
+		in.Standalone.UserData = &wire.UserData{Ref: ref, SHA256: sum}
 		out[g] = in
 	}
 	return out, nil

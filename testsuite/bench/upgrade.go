@@ -17,7 +17,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -221,7 +221,7 @@ func (s *system) upgrade(ctx context.Context, nodes int, strategy plan.UpgradeSt
 	run, err := s.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: cluster.LifecycleID(clusterName), TaskQueue: api.TaskQueue, WorkflowExecutionErrorWhenAlreadyStarted: true,
 	}, api.TypeRollingUpgrade, api.UpgradeInput{
-		Cluster: clusterName, UpgradeChange: activities.UpgradeChange{Extensions: []string{"siderolabs/qemu-guest-agent"}}, Strategy: strategy,
+		Cluster: clusterName, UpgradeChange: wire.UpgradeChange{Extensions: []string{"siderolabs/qemu-guest-agent"}}, Strategy: strategy,
 	})
 	if err != nil {
 		return err

@@ -29,8 +29,14 @@ var (
 // below are the packages below level 2.
 var below = []string{"internal/catalog", "internal/cloud", "internal/cluster", "internal/download", "internal/fault", "internal/plan", "internal/secrets"}
 
+// acts are the packages below the activities of a feature.
+var acts = join([]string{"activities", "activities/attempt", "activities/wire", "internal/preset"}, below)
+
+// anyActivity is a package that all activities import.
+var anyActivity = []string{module + "/activities/attempt"}
+
 // decides are the packages below workflows.
-var decides = []string{"activities", "internal/cloud", "internal/cluster", "internal/fault", "internal/plan"}
+var decides = []string{"activities/...", "internal/cloud", "internal/cluster", "internal/fault", "internal/plan"}
 
 // table has the layers of CONTRIBUTING.md. The test fails for a package of the product without a row.
 var table = []layer{
@@ -100,9 +106,18 @@ var table = []layer{
 	{path: "internal/settings", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/telemetry", may: []string{"internal/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/externalgrpc/...", never: join(temporal, talos, clouds, stores)},
-	{path: "activities", may: append([]string{"internal/preset"}, below...), never: join(kubernetes, talos, clouds, stores)},
 
-	{path: "workflows/api", may: decides, never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/wire", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "activities/attempt", may: []string{"activities/wire", "internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
+	// Features use each other only as listed here.
+	{path: "activities/drift", may: join(acts, []string{"activities/addons"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/preflight", may: join(acts, []string{"activities/addons"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/source", may: join(acts, []string{"activities/notify"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/sweep", may: join(acts, []string{"activities/backup"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/watch", may: join(acts, []string{"activities/backup", "activities/notify"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/...", may: acts, never: join(kubernetes, talos, clouds, stores)},
+
+	{path: "workflows/api", may: decides, never: join(anyActivity, kubernetes, talos, clouds, stores)},
 	{path: "workflows/runbook", may: append([]string{"workflows/api"}, decides...), never: join(kubernetes, talos, clouds, stores)},
 	// Its phases create a cluster, run the stages of an upgrade, and compare the cluster afterwards. While it waits, it replaces nodes.
 	{
@@ -120,11 +135,11 @@ var table = []layer{
 	{path: "workflows", may: append([]string{"workflows/..."}, decides...), never: join(kubernetes, talos, clouds, stores)},
 	{path: "workflows/...", may: append([]string{"workflows/api", "workflows/runbook"}, decides...), never: join(kubernetes, talos, clouds, stores)},
 
-	{path: "worker/adapter", may: []string{"activities", "internal/..."}},
-	{path: "worker/controller", may: []string{"activities", "workflows/api", "worker/adapter", "internal/..."}},
+	{path: "worker/adapter", may: []string{"activities/...", "internal/..."}},
+	{path: "worker/controller", may: []string{"activities/...", "workflows/api", "worker/adapter", "internal/..."}},
 	// The commands that go install builds start the package with their code.
 	{path: "cmd/...", may: []string{"grpcprovider", "starter", "worker"}},
-	{path: "worker", may: []string{"activities", "workflows/...", "worker/adapter", "worker/controller", "internal/..."}},
+	{path: "worker", may: []string{"activities/...", "workflows/...", "worker/adapter", "worker/controller", "internal/..."}},
 	{
 		path: "starter",
 		may: []string{
@@ -138,7 +153,9 @@ var table = []layer{
 	},
 	{
 		path: "grpcprovider/standalone",
-		may:  []string{"activities", "workflows/api", "internal/catalog", "internal/cluster", "internal/connect", "internal/fault", "internal/secrets/..."},
+		may: []string{
+			"activities/wire", "workflows/api", "internal/catalog", "internal/cluster", "internal/connect", "internal/fault", "internal/secrets/...",
+		},
 		// Its files name clouds and clusters; it reaches none of them.
 		never: append([]string{"github.com/cloudscale-ch/"}, join(kubernetes, talos)...),
 	},

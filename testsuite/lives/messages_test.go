@@ -10,7 +10,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -23,7 +23,7 @@ type webhook struct {
 
 func (w *webhook) RoundTrip(r *http.Request) (*http.Response, error) {
 	defer r.Body.Close()
-	var m activities.NoticeDocument
+	var m notify.NoticeDocument
 	if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/chart"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -50,8 +50,8 @@ func (r Repositories) Head(ctx context.Context, src cluster.GitSource) (string, 
 }
 
 // Read implements activities.Repositories.
-func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier []string) (activities.SourceFiles, error) {
-	var out activities.SourceFiles
+func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier []string) (source.SourceFiles, error) {
+	var out source.SourceFiles
 	b, err := r.branch(ctx, src)
 	if err != nil {
 		return out, err
@@ -111,7 +111,7 @@ func readFile(files gitsource.Files, name string) ([]byte, error) {
 
 // Spec checks a spec and stores its documents; files are those that it can name. What is wrong with the file is no
 // error. unread says that a document behind a URL could not be read, which may pass.
-func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f activities.SpecFile, unread bool, err error) {
+func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f source.SpecFile, unread bool, err error) {
 	f.Path = name
 	reader := SpecReader(r.Store)
 	reader.Files, reader.Silent = files, r.silent

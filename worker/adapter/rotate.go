@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -14,7 +15,7 @@ import (
 // Rotating implements activities.RotatingSecrets with internal/talos.
 type Rotating struct{}
 
-var _ activities.RotatingSecrets = Rotating{}
+var _ rotate.RotatingSecrets = Rotating{}
 
 // Renew implements activities.RotatingSecrets.
 func (Rotating) Renew(bundle secrets.Value, contract string, name cluster.SecretName) (secrets.Value, error) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -114,13 +114,13 @@ func (s Store) Probe(ctx context.Context, ref cluster.Ref) error {
 }
 
 // EnsureStream implements activities.Store.
-func (s Store) EnsureStream(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (activities.SnapshotResult, error) {
+func (s Store) EnsureStream(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (wire.SnapshotResult, error) {
 	kept, err := s.Store.Streams().Ensure(ctx, store.InstancePrefix(ref)+name, write)
-	return activities.SnapshotResult(kept), err
+	return wire.SnapshotResult(kept), err
 }
 
 // ReadStream implements activities.Store.
-func (s Store) ReadStream(ctx context.Context, ref cluster.Ref, stream activities.SnapshotResult, w io.Writer) error {
+func (s Store) ReadStream(ctx context.Context, ref cluster.Ref, stream wire.SnapshotResult, w io.Writer) error {
 	if err := belongs(stream.Key, store.InstancePrefix(ref), ref); err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -58,7 +58,7 @@ func TestKeysOfOtherClusters(t *testing.T) {
 		"a base config as a document":  func() error { _, err := s.Body(ctx, prod, base, baseSum); return err },
 		"a document of a wrong digest": func() error { _, err := s.Body(ctx, prod, body, strings.Repeat("0", 64)); return err },
 		"a snapshot of a wrong digest": func() error {
-			return s.ReadStream(ctx, prod, activities.SnapshotResult{Key: snapshot.Key, SHA256: strings.Repeat("0", 64)}, io.Discard)
+			return s.ReadStream(ctx, prod, wire.SnapshotResult{Key: snapshot.Key, SHA256: strings.Repeat("0", 64)}, io.Discard)
 		},
 	} {
 		err := read()

@@ -5,13 +5,13 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // Flux removes the annotations that people have set with kubectl.
 func TestOnlyANewValueRetries(t *testing.T) {
-	for reason, out := range map[string]activities.RunOutcome{
+	for reason, out := range map[string]source.RunOutcome{
 		reasonStopped: {Kind: fault.Unsafe, Stopped: true}, reasonFailed: {Kind: fault.Quota},
 	} {
 		w := newObjectWorld(t, allowed)
@@ -37,7 +37,7 @@ func TestOtherSettingsRepeatNoOldRetry(t *testing.T) {
 	w.created()
 	w.apply(w.spec(largerMax), retry+"=1")
 	w.follow()
-	w.ends(activities.RunOutcome{Kind: fault.Unsafe, Stopped: true})
+	w.ends(source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
 	w.follow()
 	src := w.sources.sourceOf(w.object)
 	status, err := w.sources.SourceStatus(t.Context(), src)
@@ -65,7 +65,7 @@ func TestSuspendedObjects(t *testing.T) {
 	w.apply(w.spec(largerMax))
 	w.follow()
 	w.wants(metav1.ConditionUnknown, reasonApplying, "", 2)
-	w.ends(activities.RunOutcome{})
+	w.ends(source.RunOutcome{})
 
 	w.apply(w.spec(largerMax), suspend+"=true", deleteCluster+"=demo")
 	w.follow()

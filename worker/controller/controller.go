@@ -11,7 +11,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -45,7 +45,7 @@ func NewSources(c Settings, st *store.Store, resolver secrets.Resolver) (Sources
 }
 
 // Start lets clusters follow the Cluster objects of s, if it has any, until ctx ends. The returned function waits for the end.
-func Start(ctx context.Context, s Sources, temporal client.Client, runs activities.LifecycleRuns, queue string, log *slog.Logger) (wait func()) {
+func Start(ctx context.Context, s Sources, temporal client.Client, runs source.LifecycleRuns, queue string, log *slog.Logger) (wait func()) {
 	if s.watch == nil {
 		return func() {}
 	}

@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -55,7 +55,7 @@ func (r *reconciler) release(ctx context.Context, o *kube.ClusterObject) (*kube.
 }
 
 // findLast reads what is known of the cluster of an object that is being deleted, with its latest operation.
-func (r *reconciler) findLast(ctx context.Context, o *kube.ClusterObject) (is found, run activities.ClusterRun, err error) {
+func (r *reconciler) findLast(ctx context.Context, o *kube.ClusterObject) (is found, run source.ClusterRun, err error) {
 	is, err = r.find(ctx, o)
 	if err == nil && !is.exists() {
 		// A decision that began before the deletion may create the cluster yet. The next one does nothing.
@@ -70,7 +70,7 @@ func (r *reconciler) findLast(ctx context.Context, o *kube.ClusterObject) (is fo
 }
 
 // owned reports whether the object of a cluster has created or adopted it, or is creating it.
-func (f found) owned(run activities.ClusterRun) bool {
+func (f found) owned(run source.ClusterRun) bool {
 	if f.exists() {
 		return f.source.Owns(f.record, f.FollowedCluster)
 	}

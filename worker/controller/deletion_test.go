@@ -6,7 +6,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -40,7 +40,7 @@ func TestDeletedObjects(t *testing.T) {
 		w.follow()
 	}
 	w.wants(metav1.ConditionUnknown, reasonDeleting, "ichor watch demo", 1)
-	w.run.Running, w.outcome = false, activities.RunOutcome{Kind: fault.Unauthorized, Message: "the token is wrong"}
+	w.run.Running, w.outcome = false, source.RunOutcome{Kind: fault.Unauthorized, Message: "the token is wrong"}
 	for range 2 {
 		w.follow()
 	}
@@ -112,7 +112,7 @@ func TestFailedObjectsOwnNoCluster(t *testing.T) {
 	w := newObjectWorld(t, allowed)
 	w.apply(w.spec(), deleteCluster+"=demo")
 	w.follow()
-	w.run.Running, w.outcome = false, activities.RunOutcome{Kind: fault.Invalid, Message: "rolled back"}
+	w.run.Running, w.outcome = false, source.RunOutcome{Kind: fault.Invalid, Message: "rolled back"}
 	w.follow()
 	w.wants(metav1.ConditionFalse, reasonFailed, "rolled back", 1)
 	w.record(cluster.PhaseReady, cluster.Cluster{Spec: w.spec(largerMax)})
@@ -125,7 +125,7 @@ func TestFailedObjectsOwnNoCluster(t *testing.T) {
 	w = newObjectWorld(t, allowed)
 	w.apply(w.spec(), deleteCluster+"=demo")
 	w.follow()
-	w.ends(activities.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
+	w.ends(source.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
 	w.record(cluster.PhaseReady, cluster.Cluster{Spec: w.spec(largerMax)})
 	w.wantsClusterToStay()
 }

@@ -8,13 +8,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // compares lets an hour pass, and a comparison of the cluster with its record end.
-func (w *objectWorld) compares(found activities.DriftReport) {
+func (w *objectWorld) compares(found wire.DriftReport) {
 	w.t.Helper()
 	w.now, w.decisions = w.now.Add(time.Hour), 0
 	w.driftErr = fault.New(fault.NotYet, "read the drift", "it is being read")
@@ -50,14 +50,14 @@ func TestDriftOfObjects(t *testing.T) {
 		t.Errorf("before the first comparison there is %+v, and FollowSource ran %d times", c, w.decisions)
 	}
 	closed := plan.Difference{Where: "listener demo-api", What: "does not admit 192.0.2.0/24", Remedy: plan.RemedyApply, Correctable: true}
-	w.compares(activities.DriftReport{})
+	w.compares(wire.DriftReport{})
 	w.wantsDrift(metav1.ConditionFalse, reasonNoDifference, "")
-	w.compares(activities.DriftReport{Differences: []plan.Difference{closed}})
+	w.compares(wire.DriftReport{Differences: []plan.Difference{closed}})
 	w.wantsDrift(metav1.ConditionTrue, reasonDifferences, "listener demo-api: does not admit 192.0.2.0/24 (ichor apply -f FILE); ")
 	if n := strings.Count(strings.Join(w.events, " "), conditionDrifted); n != 1 {
 		t.Errorf("of the drift there are %d events: %v", n, w.events)
 	}
-	w.compares(activities.DriftReport{Unknown: []string{"node n: no answer"}})
+	w.compares(wire.DriftReport{Unknown: []string{"node n: no answer"}})
 	w.wantsDrift(metav1.ConditionUnknown, reasonNotCompared, "node n: no answer")
 
 	// What was found counts for the former spec.

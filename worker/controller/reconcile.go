@@ -8,7 +8,7 @@ import (
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -37,7 +37,7 @@ type workflowStarter interface {
 // cluster.
 type reconciler struct {
 	sources  Sources
-	runs     activities.LifecycleRuns
+	runs     source.LifecycleRuns
 	starter  workflowStarter
 	progress func(ctx context.Context, clusterName string) api.Progress
 	queue    string
@@ -144,7 +144,7 @@ func (r *reconciler) find(ctx context.Context, o *kube.ClusterObject) (found, er
 
 // due reports whether FollowSource has something to decide.
 func (r *reconciler) due(ctx context.Context, is found) (bool, error) {
-	if is.behind || is.State.Settled() && !activities.AsksForSize(is.FollowedCluster) {
+	if is.behind || is.State.Settled() && !source.AsksForSize(is.FollowedCluster) {
 		return is.behind || r.driftDue(ctx, is), nil
 	}
 	run, err := r.runs.Latest(ctx, is.Name)
@@ -157,7 +157,7 @@ func (r *reconciler) due(ctx context.Context, is found) (bool, error) {
 
 // driftDue reports whether the cluster has to be compared with its record, or such a comparison has ended.
 func (r *reconciler) driftDue(ctx context.Context, is found) bool {
-	if !is.exists() || !activities.DriftDue(is.FollowedCluster, r.now()) {
+	if !is.exists() || !source.DriftDue(is.FollowedCluster, r.now()) {
 		return false
 	}
 	if is.Drift.Run == "" {

@@ -8,7 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -23,7 +23,7 @@ func TestObjectAndItsCluster(t *testing.T) {
 	if o := w.applied[0].Origin; o == nil || o.Path != "Cluster clusters/demo" {
 		t.Errorf("the origin is %+v", o)
 	}
-	w.ends(activities.RunOutcome{Message: "created"})
+	w.ends(source.RunOutcome{Message: "created"})
 	for range 2 {
 		w.follow()
 	}
@@ -40,7 +40,7 @@ func TestObjectAndItsCluster(t *testing.T) {
 	w.apply(w.spec(largerMax))
 	w.follow()
 	w.wants(metav1.ConditionUnknown, reasonApplying, "", 2)
-	w.ends(activities.RunOutcome{Kind: fault.Invalid, Message: "no such flavor"})
+	w.ends(source.RunOutcome{Kind: fault.Invalid, Message: "no such flavor"})
 	for range 2 {
 		w.follow()
 	}

@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
@@ -182,8 +182,8 @@ func (s Sources) Head(ctx context.Context, src cluster.GitSource) (string, error
 }
 
 // Read implements activities.Repositories.
-func (s Sources) Read(ctx context.Context, src cluster.GitSource, earlier []string) (activities.SourceFiles, error) {
-	var out activities.SourceFiles
+func (s Sources) Read(ctx context.Context, src cluster.GitSource, earlier []string) (source.SourceFiles, error) {
+	var out source.SourceFiles
 	if !isObject(src.Name) {
 		return s.git.Read(ctx, src, earlier)
 	}
@@ -204,7 +204,7 @@ func (s Sources) Read(ctx context.Context, src cluster.GitSource, earlier []stri
 		return out, fault.Wrap(fault.Invalid, "read Cluster "+o.Name, err)
 	}
 	f, unread, err := s.git.Spec(ctx, src, noFiles{}, "Cluster "+o.Namespace+"/"+o.Name, data)
-	out.Files, out.Unread = []activities.SpecFile{f}, unread
+	out.Files, out.Unread = []source.SpecFile{f}, unread
 	return out, err
 }
 

@@ -23,7 +23,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	sourceact "github.com/ichor-project/ichor/activities/source"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
@@ -42,15 +44,15 @@ type objectWorld struct {
 	events  []string
 	keys    []string
 
-	run     activities.ClusterRun
-	outcome activities.RunOutcome
+	run     sourceact.ClusterRun
+	outcome sourceact.RunOutcome
 	applied []api.ApplyInput
 	deleted int
 	ending  bool           // the namespace is being deleted
 	sizes   map[string]int // of node groups
 
 	decisions int // runs of FollowSource
-	drift     activities.DriftReport
+	drift     wire.DriftReport
 	driftErr  error
 	now       time.Time
 }
@@ -178,11 +180,11 @@ func (w *objectWorld) Emit(_ context.Context, of *kube.ClusterObject, key string
 	return nil
 }
 
-func (w *objectWorld) Latest(context.Context, string) (activities.ClusterRun, error) {
+func (w *objectWorld) Latest(context.Context, string) (sourceact.ClusterRun, error) {
 	return w.run, nil
 }
 
-func (w *objectWorld) Outcome(context.Context, string, string) (activities.RunOutcome, error) {
+func (w *objectWorld) Outcome(context.Context, string, string) (sourceact.RunOutcome, error) {
 	return w.outcome, nil
 }
 
@@ -191,7 +193,7 @@ func (w *objectWorld) Size(_ context.Context, _ cluster.Ref, group string) (int,
 }
 
 func (w *objectWorld) Cancel(context.Context, string, string) error {
-	w.run.Running, w.outcome = false, activities.RunOutcome{Kind: fault.Unsafe, Message: "cancelled", Stopped: true}
+	w.run.Running, w.outcome = false, sourceact.RunOutcome{Kind: fault.Unsafe, Message: "cancelled", Stopped: true}
 	return nil
 }
 
@@ -206,7 +208,7 @@ func (r endedRun) Get(_ context.Context, out any) error {
 	return nil
 }
 
-func (w *objectWorld) Drift(context.Context, string, string) (activities.DriftReport, error) {
+func (w *objectWorld) Drift(context.Context, string, string) (wire.DriftReport, error) {
 	return w.drift, w.driftErr
 }
 
@@ -214,7 +216,7 @@ func (w *objectWorld) Drift(context.Context, string, string) (activities.DriftRe
 func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkflowOptions, kind any, args ...any) (client.WorkflowRun, error) {
 	if kind == api.TypeDeleteCluster {
 		w.deleted++
-		w.run = activities.ClusterRun{ID: "deletion", Current: "deletion", Type: api.TypeDeleteCluster, Running: true, Deletes: true}
+		w.run = sourceact.ClusterRun{ID: "deletion", Current: "deletion", Type: api.TypeDeleteCluster, Running: true, Deletes: true}
 		return endedRun{}, nil
 	}
 	w.decisions++
@@ -222,9 +224,9 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 	var s testsuite.WorkflowTestSuite
 	env := s.NewTestWorkflowEnvironment()
 	env.SetTestTimeout(5 * time.Minute)
-	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 	env.SetStartWorkflowOptions(opts)
-	env.RegisterActivity(&activities.Sources{Store: w.sources, Git: w.sources, Runs: w, Now: func() time.Time { return w.now }})
+	env.RegisterActivity(&sourceact.Sources{Store: w.sources, Git: w.sources, Runs: w, Now: func() time.Time { return w.now }})
 	apply := func(workflow.Context, api.ApplyInput) (api.ApplyResult, error) { return api.ApplyResult{}, nil }
 	env.RegisterWorkflowWithOptions(apply, workflow.RegisterOptions{Name: api.TypeApplyCluster})
 	check := func(workflow.Context, api.CheckDriftInput) (api.DriftReport, error) { return api.DriftReport{}, nil }
@@ -240,7 +242,7 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 	}
 	if status, err := w.sources.Store.SourceStatus(w.t.Context(), cluster.ObjectSource("demo")); err == nil && len(status.Clusters) > 0 {
 		if id := status.Clusters[0].RunID; id != "" && len(w.applied) > before {
-			w.run = activities.ClusterRun{ID: id, Current: id, Type: api.TypeApplyCluster, Running: true}
+			w.run = sourceact.ClusterRun{ID: id, Current: id, Type: api.TypeApplyCluster, Running: true}
 		}
 	}
 	return endedRun{result: out}, nil
@@ -264,7 +266,7 @@ func (w *objectWorld) follow() {
 }
 
 // ends ends the operation on the cluster. After a success it has the spec that was applied last.
-func (w *objectWorld) ends(out activities.RunOutcome) {
+func (w *objectWorld) ends(out sourceact.RunOutcome) {
 	w.t.Helper()
 	w.run.Running, w.outcome = false, out
 	if out.Kind == "" {
@@ -313,7 +315,7 @@ func (w *objectWorld) created(annotations ...string) {
 	w.t.Helper()
 	w.apply(w.spec(), annotations...)
 	w.follow()
-	w.ends(activities.RunOutcome{Message: "created"})
+	w.ends(sourceact.RunOutcome{Message: "created"})
 	w.follow()
 	w.wants(metav1.ConditionTrue, reasonApplied, "created", 1)
 }

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -35,7 +35,7 @@ func (in *BackupInput) UnmarshalJSON(b []byte) error {
 // BackupResult has the fields of SnapshotClusterResult, and what was found in the backup.
 type BackupResult struct {
 	Cluster cluster.Ref `json:"cluster"`
-	activities.StoreSnapshotResult
+	wire.StoreSnapshotResult
 	Backup cluster.StoredBackup `json:"backup"`
 	// NotStarted is the reason why no etcd was started from it though that was due.
 	NotStarted string `json:"notStarted,omitempty"`

@@ -6,7 +6,7 @@ import (
 
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -86,8 +86,8 @@ type ProvisionResult struct {
 	// Unchanged says that the cluster existed already, with the same spec.
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Addons says what is missing of the addons of a cluster that is ready.
-	Addons  []activities.AddonProblem `json:"addons,omitempty"`
-	Message string                    `json:"message"`
+	Addons  []wire.AddonProblem `json:"addons,omitempty"`
+	Message string              `json:"message"`
 }
 
 // Warnings are the problems of addons in the form of those of a change.
@@ -276,7 +276,7 @@ const (
 )
 
 // Observation is the detail of the heartbeats of activities.
-type Observation = activities.Observation
+type Observation = wire.Observation
 
 // StepStatus is one step of a runbook.
 type StepStatus struct {
@@ -326,23 +326,23 @@ type ImageResult struct {
 type CloudContext struct {
 	Account      string             `json:"account"`
 	Capabilities cloud.Capabilities `json:"capabilities"`
-	Timing       activities.Timing  `json:"timing"`
+	Timing       wire.Timing        `json:"timing"`
 }
 
 // CheckAccountInput is a spec to check; no resource is created for it.
-type CheckAccountInput = activities.CheckAccountInput
+type CheckAccountInput = wire.CheckAccountInput
 
 // CheckAccountResult lists what the account lacks for the spec.
-type CheckAccountResult = activities.CheckAccountResult
+type CheckAccountResult = wire.CheckAccountResult
 
 // Offer is what an account offers for a new cluster.
-type Offer = activities.Offer
+type Offer = wire.Offer
 
 // SweepInput is the argument of a cluster's schedule. Its settings are those of the worker that wrote
 // the schedule; the worker that runs the sweep uses its own.
 type SweepInput struct {
-	Cluster  cluster.Ref              `json:"cluster"`
-	Settings activities.SweepSettings `json:"settings"`
+	Cluster  cluster.Ref        `json:"cluster"`
+	Settings wire.SweepSettings `json:"settings"`
 }
 
 // SweepResult has the findings of one sweep; the next sweep reads it.

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -17,4 +17,4 @@ type CheckDriftInput struct {
 }
 
 // DriftReport is the result of CheckDrift.
-type DriftReport = activities.DriftReport
+type DriftReport = wire.DriftReport

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -64,9 +64,9 @@ type ZoneSubnet struct {
 type Standalone struct {
 	// Kube says how to read nodes. With Kube.None a running machine counts as ready, no machine is
 	// replaced and no Node object is deleted.
-	Kube activities.KubeTarget `json:"kube"`
+	Kube wire.KubeTarget `json:"kube"`
 	// UserData is the user data of new machines.
-	UserData *activities.UserData `json:"userData,omitempty"`
+	UserData *wire.UserData `json:"userData,omitempty"`
 	// AdoptTag is the tag of existing machines that become members when the group starts for the first
 	// time.
 	AdoptTag *cluster.Tag `json:"adoptTag,omitempty"`

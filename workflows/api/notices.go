@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -51,4 +51,4 @@ type SentNotice struct {
 }
 
 // NoticeMessage is a message to a receiver.
-type NoticeMessage = activities.NoticeMessage
+type NoticeMessage = wire.NoticeMessage

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -80,7 +80,7 @@ type ReplaceNodeResult struct {
 type RestoreInput struct {
 	Cluster string `json:"cluster"`
 	// Snapshot is one that an upgrade or SnapshotCluster has stored.
-	Snapshot activities.SnapshotResult `json:"snapshot"`
+	Snapshot wire.SnapshotResult `json:"snapshot"`
 	// UnreachableIsLost treats control planes as lost that do not answer although the cloud says
 	// that their machines run.
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -17,7 +17,7 @@ const QueryRepairs = "repairs"
 type RepairNodesInput struct {
 	Cluster cluster.Ref `json:"cluster"`
 	// Timing is that of the group that started the workflow.
-	Timing activities.Timing `json:"timing,omitzero"`
+	Timing wire.Timing `json:"timing,omitzero"`
 	// State is carried through continue-as-new only.
 	State *plan.RepairState `json:"state,omitempty"`
 }

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -63,8 +63,8 @@ type RotateResult struct {
 	// OtherTokens are the Secrets in kube-system of bootstrap tokens that no machine config has. They stay valid.
 	OtherTokens []string `json:"otherTokens,omitempty"`
 	// Snapshots of etcd were stored before the first change and after the last.
-	Snapshots []activities.SnapshotResult `json:"snapshots,omitempty"`
-	Message   string                      `json:"message"`
+	Snapshots []wire.SnapshotResult `json:"snapshots,omitempty"`
+	Message   string                `json:"message"`
 }
 
 // Outcome says what was replaced.

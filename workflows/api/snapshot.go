@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -28,10 +28,10 @@ func (in *SnapshotClusterInput) UnmarshalJSON(b []byte) error {
 // SnapshotClusterResult says where the snapshot is stored. RestoreInput accepts it unchanged.
 type SnapshotClusterResult struct {
 	Cluster cluster.Ref `json:"cluster"`
-	activities.StoreSnapshotResult
+	wire.StoreSnapshotResult
 	Message string `json:"message"`
 }
 
 // SecondChoice reports whether the snapshot with this key was scheduled and taken while etcd had no
 // leader. An earlier one may have more changes.
-func SecondChoice(key string) bool { return activities.SecondChoice(key) }
+func SecondChoice(key string) bool { return wire.SecondChoice(key) }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -37,7 +37,7 @@ const (
 // that bad input becomes one clear error.
 type UpgradeInput struct {
 	Cluster string `json:"cluster"`
-	activities.UpgradeChange
+	wire.UpgradeChange
 	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
 	// PlanOnly ends after the pre-flight, with the plan as the result.
 	PlanOnly bool `json:"planOnly,omitempty"`
@@ -72,8 +72,8 @@ type UpgradeState struct {
 	Replaced []string `json:"replaced,omitempty"`
 	Rounds   int      `json:"rounds,omitempty"`
 	// Snapshots were taken before control planes were touched.
-	Snapshots []activities.SnapshotResult `json:"snapshots,omitempty"`
-	Notes     []string                    `json:"notes,omitempty"`
+	Snapshots []wire.SnapshotResult `json:"snapshots,omitempty"`
+	Notes     []string              `json:"notes,omitempty"`
 	// From are the versions of the cluster when the upgrade began, Changes the settings that it
 	// changes.
 	From    plan.Versions        `json:"from,omitzero"`
@@ -107,14 +107,14 @@ type UpgradeResult struct {
 	FailedAddons []string `json:"failedAddons,omitempty"`
 	// Manifests lists the objects that the manifests would have changed when the upgrade began; nil if
 	// the comparison failed.
-	Manifests *activities.DiffUpgradeManifestsResult `json:"manifests,omitempty"`
+	Manifests *wire.DiffUpgradeManifestsResult `json:"manifests,omitempty"`
 	// Bootstrap lists the changes to the objects of Talos' bootstrap manifests.
-	Bootstrap activities.SyncBootstrapResult `json:"bootstrap,omitzero"`
+	Bootstrap wire.SyncBootstrapResult `json:"bootstrap,omitzero"`
 	// Reduced are the groups that had more machines than their max.
 	Reduced []string `json:"reduced,omitempty"`
 	// Pruned lists the objects of former manifests.
-	Pruned  activities.PruneManifestsResult `json:"pruned,omitzero"`
-	Message string                          `json:"message"`
+	Pruned  wire.PruneManifestsResult `json:"pruned,omitzero"`
+	Message string                    `json:"message"`
 }
 
 // Outcome says what the upgrade has done.
@@ -155,9 +155,9 @@ type UpgradeStatus struct {
 	Asks     string         `json:"asks,omitempty"` // the step that waits for an approval
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 	// Manifests and Bootstrap as in UpgradeResult.
-	Manifests *activities.DiffUpgradeManifestsResult `json:"manifests,omitempty"`
-	Bootstrap activities.SyncBootstrapResult         `json:"bootstrap,omitzero"`
-	State     UpgradeState                           `json:"state"`
+	Manifests *wire.DiffUpgradeManifestsResult `json:"manifests,omitempty"`
+	Bootstrap wire.SyncBootstrapResult         `json:"bootstrap,omitzero"`
+	State     UpgradeState                     `json:"state"`
 	// TakesReplacement says that the upgrade would accept SignalReplaceNode now. Replacements are the latest ones of this run, in order.
 	TakesReplacement bool              `json:"takesReplacement,omitempty"`
 	Replacements     []NodeReplacement `json:"replacements,omitempty"`
@@ -232,18 +232,18 @@ type NodeReport struct {
 
 // NodeUpgradeInput is the work on one node.
 type NodeUpgradeInput struct {
-	Ref    cluster.Ref              `json:"ref"`
-	Target activities.UpgradeTarget `json:"target"`
-	Work   NodeWork                 `json:"work"`
+	Ref    cluster.Ref        `json:"ref"`
+	Target wire.UpgradeTarget `json:"target"`
+	Work   NodeWork           `json:"work"`
 	// Stage is the state that the node gets.
-	Stage activities.PinnedStage `json:"leg"`
+	Stage wire.PinnedStage `json:"leg"`
 	// Seen is the node when the work was planned.
 	Seen plan.UpgradeNode `json:"seen"`
 	// OtherSlot is that of RollbackInput.
 	OtherSlot string `json:"otherSlot,omitempty"`
 	// ControlPlanes are all control planes; the checks of etcd need them.
-	ControlPlanes []activities.UpgradeTarget `json:"controlPlanes"`
-	Strategy      plan.UpgradeStrategy       `json:"strategy"`
+	ControlPlanes []wire.UpgradeTarget `json:"controlPlanes"`
+	Strategy      plan.UpgradeStrategy `json:"strategy"`
 	// Components are the versions that the node keeps, since other components are upgraded first.
 	Components   cluster.Components `json:"components,omitzero"`
 	CloudContext CloudContext       `json:"site"`

@@ -7,6 +7,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -40,13 +42,13 @@ type releases struct {
 // in the spec before: these may have objects of kinds that an addon brings. It fails only when it is cancelled.
 func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error {
 	rec := a.cluster.Resolved.Record
-	names := activities.DueAddons(rec)
+	names := plan.DueAddons(rec)
 	changed := slices.ContainsFunc(rec.Spec.Manifests, func(now cluster.Manifest) bool { return !slices.Contains(before.Manifests, now) })
 	if len(names) == 0 || !changed || workflow.GetVersion(ctx, changeAddonsFirst, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting("apply addons before manifests", a.book.Timing().Joined), runbook.AAddons.InstallAddons,
-		activities.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Begin: true, NoHooks: true, Patience: a.addonPatience()})
+		addons.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Begin: true, NoHooks: true, Patience: a.addonPatience()})
 	if err != nil && ctx.Err() == nil {
 		workflow.GetLogger(ctx).Warn("addons are applied after the manifests", "error", runbook.MessageOf(err))
 	}
@@ -56,14 +58,14 @@ func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error 
 // installAddons applies the addons that the record says are to be applied, and returns the entries of its Due that stay. An addon
 // that fails does not stop the run: the result names it, and the next run tries it again.
 func (a *releases) installAddons(ctx workflow.Context) (left []string, err error) {
-	names := activities.DueAddons(a.cluster.Resolved.Record)
+	names := plan.DueAddons(a.cluster.Resolved.Record)
 	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(a.tried, name) })
 	if len(names) == 0 {
 		return a.left, nil
 	}
 	a.tried = append(a.tried, names...)
 	err = a.book.Step(ctx, stepAddons, func(ctx workflow.Context) error {
-		out, err := a.applyAddons(ctx, activities.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Again: a.state.Again})
+		out, err := a.applyAddons(ctx, addons.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Again: a.state.Again})
 		if err != nil {
 			return err
 		}
@@ -76,7 +78,7 @@ func (a *releases) installAddons(ctx workflow.Context) (left []string, err error
 			if slices.Contains(out.Applied, name) {
 				a.outcome.others = append(a.outcome.others, "addon "+name+" applied")
 			} else {
-				a.left = append(a.left, activities.DueOf([]string{name})...)
+				a.left = append(a.left, plan.DueOf([]string{name})...)
 			}
 		}
 		a.book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), upgrade.Count(len(names), "addon"))
@@ -89,7 +91,7 @@ func (a *releases) installAddons(ctx workflow.Context) (left []string, err error
 func (a *releases) addonPatience() time.Duration { return 90 * a.book.Timing().Backoff }
 
 // applyAddons applies addons. The upgrade is blocked while they are stuck.
-func (a *releases) applyAddons(ctx workflow.Context, in activities.InstallAddonsInput) (out activities.InstallAddonsResult, err error) {
+func (a *releases) applyAddons(ctx workflow.Context, in addons.InstallAddonsInput) (out addons.InstallAddonsResult, err error) {
 	install := func() error {
 		out, err = runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepAddons, a.book.Timing().Joined), runbook.AAddons.InstallAddons, in)
 		return err
@@ -101,7 +103,7 @@ func (a *releases) applyAddons(ctx workflow.Context, in activities.InstallAddons
 	return out, err
 }
 
-func (a *releases) warnOfAddons(problems []activities.AddonProblem) {
+func (a *releases) warnOfAddons(problems []wire.AddonProblem) {
 	for _, p := range problems {
 		a.outcome.warnings = append(a.outcome.warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})
 		if p.Failed {
@@ -113,7 +115,7 @@ func (a *releases) warnOfAddons(problems []activities.AddonProblem) {
 // prune deletes the objects that only former addons have.
 func (a *releases) prune(ctx workflow.Context) error {
 	// As long as a new version is not deployed, the objects of the former one may be needed.
-	names := slices.DeleteFunc(a.prunedAddons(ctx), func(name string) bool { return slices.Contains(a.left, activities.DueOf([]string{name})[0]) })
+	names := slices.DeleteFunc(a.prunedAddons(ctx), func(name string) bool { return slices.Contains(a.left, plan.DueOf([]string{name})[0]) })
 	if len(names) == 0 || len(a.left) > 0 && workflow.GetVersion(ctx, changePruneEach, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
@@ -126,7 +128,7 @@ func (a *releases) wereApplied(workflow.Context) bool { return len(a.applied) > 
 // await waits until the addons that this run has applied are healthy.
 func (a *releases) await(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting(stepHealth, a.book.Timing().Joined), runbook.AAddons.WaitAddons,
-		activities.WaitAddonsInput{Ref: a.book.Ref(), Names: a.applied})
+		addons.WaitAddonsInput{Ref: a.book.Ref(), Names: a.applied})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -159,7 +161,7 @@ func (a *releases) prunedAddons(ctx workflow.Context) []string {
 func (a *releases) pruneAddons(ctx workflow.Context, names []string) error {
 	a.state.Begun = true
 	out, err := runbook.Call(ctx, &a.book.Caller, a.book.Refusable(stepPruneAddons, a.book.Timing().Joined), runbook.AAddons.PruneAddons,
-		activities.PruneAddonsInput{Ref: a.book.Ref(), Names: names})
+		addons.PruneAddonsInput{Ref: a.book.Ref(), Names: names})
 	if err != nil {
 		return err
 	}

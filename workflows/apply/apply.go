@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -169,6 +170,6 @@ func (a *application) isUnchanged(ctx workflow.Context, r api.UpgradeResult) (bo
 func upgradeInput(in api.ApplyInput) *api.UpgradeInput {
 	return &api.UpgradeInput{
 		Cluster: in.Metadata.Name, Strategy: plan.StrategyOf(in.Strategy, in.Spec), Removals: in.Removals, State: in.State,
-		UpgradeChange: activities.UpgradeChange{Spec: &in.Spec, RemoveGroups: in.RemoveGroups, From: in.From},
+		UpgradeChange: wire.UpgradeChange{Spec: &in.Spec, RemoveGroups: in.RemoveGroups, From: in.From},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -68,7 +69,7 @@ func (m *membership) remove(ctx workflow.Context, id string) error {
 		}
 	}
 	// Even if its node is not ready, it may be a healthy member of etcd, and one of two then has to agree to leave.
-	leaves := func(nodes []activities.UpgradeTarget) error {
+	leaves := func(nodes []wire.UpgradeTarget) error {
 		return runbook.Do(ctx, &m.book.Caller, m.book.Waiting("remove "+member.Name+" from etcd", m.book.Timing().Bootstrap),
 			runbook.AEtcd.RemoveEtcdMember,
 			activities.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: nodes, Name: member.Name, Alive: true})

@@ -9,6 +9,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -59,7 +61,7 @@ func (a *application) correctCloud(ctx workflow.Context) error {
 }
 
 // correctNetwork corrects the resources that differ, and the members of the endpoint.
-func (a *application) correctNetwork(ctx workflow.Context, in activities.CompareCloudInput, found activities.CompareCloudResult) error {
+func (a *application) correctNetwork(ctx workflow.Context, in drift.CompareCloudInput, found drift.CompareCloudResult) error {
 	have := found.Have
 	for _, s := range found.Steps {
 		// An earlier run may have been stopped while it created this.
@@ -114,7 +116,7 @@ func (a *application) correctNodes(ctx workflow.Context) error {
 	if !corrects(ctx) {
 		return nil
 	}
-	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.ADrift.RestoreNodes, activities.RestoreNodesInput{Ref: a.Ref()})
+	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.ADrift.RestoreNodes, drift.RestoreNodesInput{Ref: a.Ref()})
 	if err != nil {
 		return runbook.Failed(stepCorrectNodes, err)
 	}
@@ -137,7 +139,7 @@ func (a *application) correctNodes(ctx workflow.Context) error {
 			return err
 		}
 		addons, err := runbook.Call(ctx, &a.Caller, a.Waiting("addons", a.Timing().Joined), runbook.AAddons.InstallAddons,
-			activities.InstallAddonsInput{Ref: a.Ref(), Restore: true})
+			addons.InstallAddonsInput{Ref: a.Ref(), Restore: true})
 		a.corrected = append(a.corrected, fmt.Sprintf("addons (%d)", len(addons.Applied)))
 		for _, p := range addons.Problems {
 			a.warnings = append(a.warnings, plan.Refusal{Field: "addon " + p.Addon, Reason: p.ObjectProblem.String()})

@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -21,7 +22,7 @@ type drains struct {
 func (d *drains) forGood(ctx workflow.Context, group, node string, machines []string) error {
 	opts := d.book.Waiting("drain "+node, upgrade.DrainLimit(*d.strategy, d.book.Timing()))
 	out, err := runbook.Call(ctx, &d.book.Caller, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
-		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: d.override(group), Volumes: d.volumeCheck(group),
+		Kube: wire.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: d.override(group), Volumes: d.volumeCheck(group),
 	})
 	d.warnings.AddDrain(node, out.Note)
 	return err
@@ -38,7 +39,7 @@ func (d *drains) override(group string) *cluster.DrainSettings {
 // cordon cordons a node for its removal, unless it has local volumes.
 func (d *drains) cordon(ctx workflow.Context, group, node string, machines []string) (activities.CordonNodeResult, error) {
 	return runbook.Call(ctx, &d.book.Caller, d.book.Short("cordon "+node), runbook.AKube.CordonNode, activities.CordonNodeInput{
-		Kube: activities.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Removal: true, Volumes: d.volumeCheck(group),
+		Kube: wire.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Removal: true, Volumes: d.volumeCheck(group),
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -44,7 +45,7 @@ func (s *settings) pending(ctx workflow.Context) bool {
 
 // resolveAllGroups renders the final configs of all groups of a spec, which also validates the patches of new
 // ones.
-func (s *settings) resolveAllGroups(ctx workflow.Context, spec cluster.Spec) (activities.PinnedStage, error) {
+func (s *settings) resolveAllGroups(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
 	return runbook.Call(ctx, &s.book.Caller, s.book.Short("render the configs of all groups"), runbook.AVersions.FreezeLeg,
 		activities.PinStageInput{Ref: s.book.Ref(), Spec: spec, To: activities.VersionsOf(s.cluster.Resolved.Pinned)})
 }

@@ -8,6 +8,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -33,10 +35,10 @@ type manifests struct {
 	mayPrune bool
 
 	// diff is what the manifests would change.
-	diff *activities.DiffUpgradeManifestsResult
+	diff *wire.DiffUpgradeManifestsResult
 	// bootstrap is what was done to the objects that Talos renders, and bootstrapSynced says that
 	// this is done for the nodes as they are.
-	bootstrap       activities.SyncBootstrapResult
+	bootstrap       wire.SyncBootstrapResult
 	bootstrapSynced bool
 	// applied are the names of the manifests that this run has applied, and secrets those that it has set.
 	applied []string
@@ -44,7 +46,7 @@ type manifests struct {
 	// covered are the digests of former manifests whose objects the current ones all have.
 	covered []string
 	// pruned are the objects of former manifests.
-	pruned activities.PruneManifestsResult
+	pruned wire.PruneManifestsResult
 }
 
 // compareWithin limits the comparison, so that it cannot delay a plan for long.
@@ -57,7 +59,7 @@ func (m *manifests) compare(ctx workflow.Context) error {
 		return nil
 	}
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("compare manifests with the cluster", compareWithin),
-		runbook.APreflight.DiffUpgradeManifests, activities.DiffUpgradeManifestsInput{
+		runbook.APreflight.DiffUpgradeManifests, preflight.DiffUpgradeManifestsInput{
 			Ref: m.book.Ref(), Stage: m.cluster.Final, Before: m.book.Spec.Manifests,
 			Nodes: m.cluster.ControlPlanes(), ConfigChanged: m.cluster.Resolved.ConfigChanged,
 		})
@@ -165,7 +167,7 @@ func (m *manifests) syncBootstrapOnce(ctx workflow.Context) error {
 
 // noteBootstrap collects the changes to objects over all stages, and notes those that an operator
 // should know.
-func (m *manifests) noteBootstrap(ctx workflow.Context, out activities.SyncBootstrapResult) {
+func (m *manifests) noteBootstrap(ctx workflow.Context, out wire.SyncBootstrapResult) {
 	before := m.bootstrap
 	out.Created, out.Changed = union(before.Created, out.Created), union(before.Changed, out.Changed)
 	if len(out.Created)+len(out.Changed) > 0 {

@@ -8,6 +8,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -39,7 +41,7 @@ type planner struct {
 	outcome  *outcome
 	// name is that of the cluster, and change what is asked for.
 	name   string
-	change activities.UpgradeChange
+	change wire.UpgradeChange
 	// planOnly says that refusals are a part of the result, and no error.
 	planOnly bool
 	// driftOnly refuses every stage. Nodes differ for a reason that the comparison of a source has not seen, such as a rollback since then.
@@ -66,7 +68,7 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	p.book.Spec, *p.strategy = out.Record.Spec, plan.StrategyOf(*p.strategy, out.Spec)
 	p.book.Spec.Cloud = out.Spec.Cloud // it may have other credentials
 	if !p.state.Begun {                // later the record already has some of the changes
-		p.state.Changes, p.state.Again = out.Changes, activities.LeftAddons(out.Record, out.Spec)
+		p.state.Changes, p.state.Again = out.Changes, plan.LeftAddons(out.Record, out.Spec)
 	}
 	p.book.CloudContext = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}
 	p.book.BlocksOnRefusal = !p.book.ReadsOnly // a run without the lock is never resumed
@@ -228,7 +230,7 @@ func (p *planner) preflight(ctx workflow.Context) error {
 	nodes := p.cluster.Targets(func(m api.MemberStatus) bool { return !p.cluster.IsLeftOut(m.ID) })
 	_, leaving := p.members.failedAdditions()
 	out, err := runbook.Call(ctx, &p.book.Caller, p.book.Waiting("pre-flight checks", p.book.Timing().Joined), runbook.APreflight.CheckUpgrade,
-		activities.CheckUpgradeInput{
+		preflight.CheckUpgradeInput{
 			Ref: p.book.Ref(), Nodes: nodes, Stages: stages, Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
 			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Drained: drained,
 		})

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -73,7 +74,7 @@ func (r *removals) uncordon(ctx workflow.Context) error {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.ADrift.RestoreNodes,
-		activities.RestoreNodesInput{Ref: r.book.Ref(), Uncordon: names})
+		drift.RestoreNodesInput{Ref: r.book.Ref(), Uncordon: names})
 	if err == nil {
 		r.outcome.others = append(r.outcome.others, "the removal of "+upgrade.Count(len(names), "node")+" was reverted")
 	}

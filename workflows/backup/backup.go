@@ -9,6 +9,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -52,7 +55,7 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 		out.Cluster, out.Skipped = rec.Ref, "the cluster is "+string(rec.Phase)
 		out.Message = out.Skipped + "; its schedules end"
 		return out, runbook.Do(ctx, &b.Caller, b.Short("end the schedules of the cluster"), runbook.ASweeps.DeleteSweep,
-			activities.EnsureSweepInput{Ref: rec.Ref})
+			sweep.EnsureSweepInput{Ref: rec.Ref})
 	}
 	out.Cluster = rec.Ref
 	err = b.run(ctx, &out)
@@ -68,7 +71,7 @@ type job struct {
 
 // run takes a backup, from another control plane if one is damaged, and deletes expired ones.
 func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
-	take := activities.TakeBackupInput{Ref: out.Cluster, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: b.in.Scheduled}
+	take := backup.TakeBackupInput{Ref: out.Cluster, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: b.in.Scheduled}
 	for {
 		taken, err := runbook.Call(ctx, &b.Caller, b.limited("back up etcd"), runbook.ABackups.TakeBackup, take)
 		if err != nil {
@@ -79,13 +82,13 @@ func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 			return nil
 		}
 		checked, err := runbook.Call(ctx, &b.Caller, b.limited("verify the backup"), runbook.ABackups.CheckBackup,
-			activities.CheckBackupInput{Ref: out.Cluster, Key: taken.Backup.Key})
+			backup.CheckBackupInput{Ref: out.Cluster, Key: taken.Backup.Key})
 		if err != nil {
 			_, _ = b.prune(ctx, *out) // those that cannot be read must not pile up; the first error counts
 			return err
 		}
 		out.Backup, out.NotStarted, out.Node, out.Leaderless = checked.Backup, checked.NotStarted, taken.Node, taken.Leaderless
-		out.Snapshot = activities.SnapshotResult{Key: out.Backup.Key, SHA256: out.Backup.SHA256, Bytes: out.Backup.Bytes}
+		out.Snapshot = wire.SnapshotResult{Key: out.Backup.Key, SHA256: out.Backup.SHA256, Bytes: out.Backup.Bytes}
 		if out.Backup.Proven() {
 			break
 		}
@@ -105,8 +108,8 @@ func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 	return nil
 }
 
-func (b *job) prune(ctx workflow.Context, out api.BackupResult) (activities.PruneBackupsResult, error) {
-	return runbook.Call(ctx, &b.Caller, b.limited("delete expired backups"), runbook.ABackups.PruneBackups, activities.PruneBackupsInput{Ref: out.Cluster})
+func (b *job) prune(ctx workflow.Context, out api.BackupResult) (backup.PruneBackupsResult, error) {
+	return runbook.Call(ctx, &b.Caller, b.limited("delete expired backups"), runbook.ABackups.PruneBackups, backup.PruneBackupsInput{Ref: out.Cluster})
 }
 
 func (b *job) limited(summary string) workflow.ActivityOptions {
@@ -137,7 +140,7 @@ func (b *job) message(out api.BackupResult) string {
 }
 
 // ExpireBackups deletes the backups of clusters that were deleted long enough ago.
-func ExpireBackups(ctx workflow.Context, in activities.ExpireBackupsInput) (activities.ExpireBackupsResult, error) {
+func ExpireBackups(ctx workflow.Context, in backup.ExpireBackupsInput) (backup.ExpireBackupsResult, error) {
 	b := &job{}
 	return runbook.Call(ctx, &b.Caller, b.limited("delete backups of deleted clusters"), runbook.ABackups.ExpireBackups, in)
 }

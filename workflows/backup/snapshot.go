@@ -6,6 +6,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -39,12 +41,12 @@ func SnapshotCluster(ctx workflow.Context, in api.SnapshotClusterInput) (api.Sna
 		// The schedule was renewed while the cluster was deleted.
 		out.Skipped = "the cluster is " + string(rec.Phase)
 		out.Message = out.Skipped + "; its schedules end"
-		return out, runbook.Do(ctx, d, d.Short("end the schedules of the cluster"), runbook.ASweeps.DeleteSweep, activities.EnsureSweepInput{Ref: rec.Ref})
+		return out, runbook.Do(ctx, d, d.Short("end the schedules of the cluster"), runbook.ASweeps.DeleteSweep, sweep.EnsureSweepInput{Ref: rec.Ref})
 	}
 	opts := d.Waiting("snapshot of etcd", d.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = maxAttempts
 	out.StoreSnapshotResult, err = runbook.Call(ctx, d, opts, runbook.ASnapshots.StoreSnapshot,
-		activities.StoreSnapshotInput{Ref: rec.Ref, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: in.Scheduled})
+		backup.StoreSnapshotInput{Ref: rec.Ref, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: in.Scheduled})
 	if err != nil {
 		return out, err
 	}

@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -197,7 +198,7 @@ func (c *check) nodes(ctx workflow.Context) part {
 
 func (c *check) objects(ctx workflow.Context) part {
 	out, err := runbook.Call(ctx, &c.Caller, c.reading("compare objects with the record"), runbook.ADrift.CompareObjects,
-		activities.CompareObjectsInput{
+		drift.CompareObjectsInput{
 			Ref:           c.rec.Ref,
 			ControlPlanes: c.Targets(func(m runbook.AnsweredMember) bool { return m.Role == cluster.RoleControlPlane }),
 		})

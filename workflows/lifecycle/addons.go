@@ -8,6 +8,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -21,7 +24,7 @@ const (
 // cancelled: finishAddons tries the others again.
 func (c *controlPlane) beginAddons(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("apply addons", c.Timing().Bootstrap+c.Timing().Joined), runbook.AAddons.InstallAddons,
-		activities.InstallAddonsInput{Ref: c.Ref(), Node: c.bootstrapped, Begin: true, Behind: true})
+		addons.InstallAddonsInput{Ref: c.Ref(), Node: c.bootstrapped, Begin: true, Behind: true})
 	if temporal.IsCanceledError(err) {
 		return err
 	}
@@ -43,7 +46,7 @@ func (p *provision) finishAddons(ctx workflow.Context) {
 		}
 		names := p.appliedAddons
 		out, err := runbook.Call(ctx, &p.Caller, p.Waiting("wait for addons", p.Timing().Joined), runbook.AAddons.WaitAddons,
-			activities.WaitAddonsInput{Ref: p.Ref(), Names: names})
+			addons.WaitAddonsInput{Ref: p.Ref(), Names: names})
 		p.addonProblems(names, err, out.Problems...)
 		return nil
 	})
@@ -66,23 +69,23 @@ func (p *provision) addonsWithout(list []string) []string {
 // installAddons applies addons completely, and removes those that are from what is due.
 func (p *provision) installAddons(ctx workflow.Context, names []string) {
 	out, err := runbook.Call(ctx, &p.Caller, p.Waiting("apply the other addons", p.Timing().Joined), runbook.AAddons.InstallAddons,
-		activities.InstallAddonsInput{Ref: p.Ref(), Names: names, Behind: true})
+		addons.InstallAddonsInput{Ref: p.Ref(), Names: names, Behind: true})
 	p.addonProblems(names, err, out.Problems...)
 	if len(out.Applied) == 0 {
 		return
 	}
 	p.appliedAddons = append(p.appliedAddons, out.Applied...)
 	_, err = runbook.Call(ctx, &p.Caller, p.Short("update the record"), runbook.ARecords.SettleRecord,
-		activities.SettleRecordInput{Ref: p.Ref(), Done: activities.DueOf(out.Applied)})
+		activities.SettleRecordInput{Ref: p.Ref(), Done: plan.DueOf(out.Applied)})
 	if err != nil { // the next ichor apply applies them again, which changes nothing
 		workflow.GetLogger(ctx).Warn("addons remain pending", "error", runbook.MessageOf(err))
 	}
 }
 
 // addonProblems adds problems of addons to the result, and an error of a call for some of them.
-func (p *provision) addonProblems(names []string, err error, list ...activities.AddonProblem) {
+func (p *provision) addonProblems(names []string, err error, list ...wire.AddonProblem) {
 	if err != nil {
-		problem := activities.FailedAddon(strings.Join(names, ", "), runbook.MessageOf(err))
+		problem := wire.FailedAddon(strings.Join(names, ", "), runbook.MessageOf(err))
 		problem.Failed = slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(p.appliedAddons, name) })
 		list = append(list, problem)
 	}

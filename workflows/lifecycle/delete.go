@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -385,7 +386,7 @@ func someOf(out activities.ListOwnedResult, err error) (*activities.ListOwnedRes
 }
 
 func endSweeps(ctx workflow.Context, l *runbook.Runbook) error {
-	return runbook.Do(ctx, &l.Caller, l.Short("end the sweeps for orphaned machines"), runbook.ASweeps.DeleteSweep, activities.EnsureSweepInput{Ref: l.Ref()})
+	return runbook.Do(ctx, &l.Caller, l.Short("end the sweeps for orphaned machines"), runbook.ASweeps.DeleteSweep, sweep.EnsureSweepInput{Ref: l.Ref()})
 }
 
 // describe lists every resource with its name and id.

@@ -9,9 +9,11 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -222,12 +224,12 @@ func (p *provision) baseConfigs(ctx workflow.Context) error {
 // demand.
 func (p *provision) publish(ctx workflow.Context) error {
 	p.onRollback("end the sweeps", func(ctx workflow.Context) error { return endSweeps(ctx, &p.Runbook) })
-	err := runbook.Do(ctx, &p.Caller, p.Short("schedule sweeps for orphaned machines"), runbook.ASweeps.EnsureSweep, activities.EnsureSweepInput{Ref: p.Ref()})
+	err := runbook.Do(ctx, &p.Caller, p.Short("schedule sweeps for orphaned machines"), runbook.ASweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: p.Ref()})
 	if err != nil {
 		return err
 	}
 	// What the addons lack stays due until finishAddons, or the next ichor apply, has done it.
-	left := activities.DueOf(p.addonsWithout(p.appliedAddons))
+	left := plan.DueOf(p.addonsWithout(p.appliedAddons))
 	if err := p.save(ctx, activities.RecordChange{Phase: cluster.PhaseReady, Due: left}); err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -70,7 +72,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 type recovery struct {
 	*provision
 	in       api.RecoverInput
-	backup   activities.FindBackupResult
+	backup   backup.FindBackupResult
 	endpoint string // before the loss
 	left     leftWorkers
 	// unrevoked is what the result says about former secrets that may be accepted.
@@ -100,7 +102,7 @@ func (r *recovery) steps() [][]runbook.Phase {
 func (r *recovery) find(ctx workflow.Context) error {
 	var err error
 	r.backup, err = runbook.Call(ctx, &r.Caller, r.Transferring(stepFind, r.Timing().Image), runbook.ABackups.FindBackup,
-		activities.FindBackupInput{Name: r.in.Cluster, Key: r.in.Key, Where: r.in.Where})
+		backup.FindBackupInput{Name: r.in.Cluster, Key: r.in.Key, Where: r.in.Where})
 	rec := r.backup.Record
 	if err != nil {
 		return err
@@ -182,7 +184,7 @@ func (r *recovery) restore(ctx workflow.Context) error {
 		return err
 	}
 	nodes := activities.ControlPlanes(r.control.reachable())
-	at := slices.IndexFunc(nodes, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == rec.BootstrapMachine })
+	at := slices.IndexFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == rec.BootstrapMachine })
 	if at >= 0 || rec.BootstrapMachine == "" {
 		return r.restoreOn(ctx, nodes, max(at, 0), "")
 	}
@@ -209,13 +211,13 @@ func (r *recovery) restore(ctx workflow.Context) error {
 }
 
 // restoreOn starts etcd on one of the control planes. before is the machine that the record names for another one.
-func (r *recovery) restoreOn(ctx workflow.Context, nodes []activities.UpgradeTarget, at int, before string) error {
+func (r *recovery) restoreOn(ctx workflow.Context, nodes []wire.UpgradeTarget, at int, before string) error {
 	target, from := nodes[at], r.backup.Backup
 	r.control.bootstrapped = target.Node.Address
 	return runbook.Do(ctx, &r.Caller, r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap), runbook.ARestores.RestoreEtcd,
-		activities.RestoreEtcdInput{
+		backup.RestoreEtcdInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
-			Snapshot:      activities.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes},
+			Snapshot:      wire.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes},
 			Peers:         slices.Delete(slices.Clone(nodes), at, at+1), Replaces: before,
 		})
 }

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -24,7 +25,7 @@ const (
 
 // leftWorkers are the worker nodes whose machines exist when a recovery begins.
 type leftWorkers struct {
-	nodes []activities.UpgradeTarget
+	nodes []wire.UpgradeTarget
 	// lost are those that do not answer.
 	lost []cluster.NodeAddress
 }
@@ -32,7 +33,7 @@ type leftWorkers struct {
 func (l *leftWorkers) find(machines []cloud.Machine) {
 	for _, m := range machines {
 		if m.Role == cluster.RoleWorker && m.State != cloud.MachineDeleting {
-			l.nodes = append(l.nodes, activities.UpgradeTarget{
+			l.nodes = append(l.nodes, wire.UpgradeTarget{
 				Group: m.Ref.Owner.Group, Role: m.Role,
 				Node: cluster.NodeAddress{MachineID: m.Ref.ID, Name: m.Name, Address: m.Address(), Private: m.Private},
 			})
@@ -95,7 +96,7 @@ func (r *recovery) rejoinLeft(ctx workflow.Context) error {
 
 // leaveToRepair makes the groups count nodes as not ready any more, instead of waiting for them to join. Their disks may have the only
 // data that is not in the backup, and a worker node that has rebooted does not answer until it has found a control plane.
-func (r *recovery) leaveToRepair(ctx workflow.Context, nodes []activities.UpgradeTarget) error {
+func (r *recovery) leaveToRepair(ctx workflow.Context, nodes []wire.UpgradeTarget) error {
 	down := map[string][]string{}
 	for _, t := range nodes {
 		r.left.lost, down[t.Group] = append(r.left.lost, t.Node), append(down[t.Group], t.Node.MachineID)
@@ -117,8 +118,8 @@ func (r *recovery) leaveToRepair(ctx workflow.Context, nodes []activities.Upgrad
 }
 
 // rejoin gives nodes their config and reboots those that need it. It returns those that do not answer.
-func (r *recovery) rejoin(ctx workflow.Context, nodes []activities.UpgradeTarget, seen activities.ObserveNodesResult) ([]activities.UpgradeTarget, error) {
-	var silent []activities.UpgradeTarget
+func (r *recovery) rejoin(ctx workflow.Context, nodes []wire.UpgradeTarget, seen activities.ObserveNodesResult) ([]wire.UpgradeTarget, error) {
+	var silent []wire.UpgradeTarget
 	var reboots []activities.RebootInput
 	for i, n := range seen.Nodes {
 		if n.Silent {
@@ -146,7 +147,7 @@ func (r *recovery) rejoin(ctx workflow.Context, nodes []activities.UpgradeTarget
 }
 
 // replaceLost is for runs from before changeKeepsSilent, which have the groups replace nodes that do not answer.
-func (r *recovery) replaceLost(ctx workflow.Context, nodes []activities.UpgradeTarget) error {
+func (r *recovery) replaceLost(ctx workflow.Context, nodes []wire.UpgradeTarget) error {
 	for _, t := range nodes {
 		if _, repairs := cluster.RepairAfter(r.backup.Record.RepairOf(t.Group)); !repairs {
 			r.left.lost = append(r.left.lost, t.Node)

@@ -7,7 +7,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -40,12 +41,12 @@ func (c *comparison) compareWithCloud(now time.Time) {
 	c.state.Inspected, c.state.Looked, c.comparing = now, now, true
 	workflow.GoNamed(c.tasks.untilNewRun, "inspect", func(ctx workflow.Context) {
 		defer func() { c.comparing, c.dirty = false, true }()
-		known := c.memberFacts(func(m *api.Member) activities.MemberFact {
-			return activities.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true}
+		known := c.memberFacts(func(m *api.Member) wire.MemberFact {
+			return wire.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true}
 		}, api.MemberReady)
 		members := slices.Clone(c.state.Members)
 		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup,
-			activities.InspectGroupInput{
+			watch.InspectGroupInput{
 				Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account, Models: c.template.models(),
 			})
 		if err == nil {
@@ -68,7 +69,7 @@ func (c *comparison) deletedSince(ctx workflow.Context, members []*api.Member, m
 // handleComparison replaces machines that were deleted outside of Ichor, deletes
 // duplicates, and lists machines that the group does not know. It deletes none of the
 // unknown ones.
-func (c *comparison) handleComparison(ctx workflow.Context, out activities.InspectGroupResult, looked time.Time) {
+func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGroupResult, looked time.Time) {
 	c.replacer.replaceMissing(workflow.Now(ctx), out.Missing, looked)
 	c.updateNotReady(ctx, out)
 	c.forgetSpared(looked)
@@ -100,7 +101,7 @@ func (c *comparison) handleComparison(ctx workflow.Context, out activities.Inspe
 
 // updateNotReady records which nodes are not ready and which machines were stopped. It
 // ignores members that are kept switched off, and those that are leased.
-func (c *comparison) updateNotReady(ctx workflow.Context, out activities.InspectGroupResult) {
+func (c *comparison) updateNotReady(ctx workflow.Context, out watch.InspectGroupResult) {
 	for _, m := range c.state.Members {
 		switch {
 		case m.Phase != api.MemberReady || m.Kept || c.isLeased(m, workflow.Now(ctx)):

@@ -3,7 +3,7 @@ package nodegroup
 import (
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -44,11 +44,11 @@ func (g *group) addressOf(m cloud.Machine) string {
 func (g *group) owner() cloud.Owner { return cloud.Owner{Cluster: g.in.Cluster, Group: g.in.Group} }
 
 // kubeTarget says how to reach the Kubernetes API that has the group's nodes.
-func (g *group) kubeTarget() activities.KubeTarget {
+func (g *group) kubeTarget() wire.KubeTarget {
 	if g.in.Standalone != nil {
 		return g.in.Standalone.Kube
 	}
-	return activities.KubeTarget{Ref: g.in.Cluster}
+	return wire.KubeTarget{Ref: g.in.Cluster}
 }
 
 // maxReplacements is how often the machine of one slot is replaced. It is 0 where nodes

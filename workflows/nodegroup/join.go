@@ -7,7 +7,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -32,9 +33,9 @@ type joinWatch struct {
 }
 
 // joiningMembers describes the members whose machine starts or whose node is not ready yet.
-func (w *joinWatch) joiningMembers(now time.Time) []activities.MemberFact {
-	return w.memberFacts(func(m *api.Member) activities.MemberFact {
-		return activities.MemberFact{
+func (w *joinWatch) joiningMembers(now time.Time) []wire.MemberFact {
+	return w.memberFacts(func(m *api.Member) wire.MemberFact {
+		return wire.MemberFact{
 			ID: m.ID, CloudID: m.CloudID, Name: m.Name, State: m.CloudState, Public: m.Address, Private: m.Private,
 			ProviderID: m.ProviderID, Fresh: w.createdRecently(m, now), Joined: m.Phase == api.MemberJoined,
 		}
@@ -49,7 +50,7 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 	opts.ScheduleToCloseTimeout = 3 * opts.StartToCloseTimeout
 	began := workflow.Now(ctx)
 	out, err := runbook.Call(ctx, &w.Caller, opts, runbook.AWatch.WatchGroup,
-		activities.WatchGroupInput{
+		watch.WatchGroupInput{
 			Cloud: w.in.Cloud, Owner: w.owner(), Known: known, Kube: w.kubeTarget(), Account: w.CloudContext.Account, Models: w.template.models(),
 		})
 	spent := workflow.Now(ctx).Sub(began)
@@ -61,7 +62,7 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 	}
 	w.joinWatchFailures, w.nodesUnreadable = 0, out.Unseen != ""
 	// A change in the cloud is returned before the nodes are read.
-	same := slices.EqualFunc(known, out.Members, func(a, b activities.MemberFact) bool { return a.State == b.State })
+	same := slices.EqualFunc(known, out.Members, func(a, b wire.MemberFact) bool { return a.State == b.State })
 	w.adopting = w.adopting && (len(out.Missing) > 0 || !same)
 	for _, f := range out.Members {
 		w.recordProgress(ctx, f, began, spent, opts.StartToCloseTimeout)
@@ -78,7 +79,7 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 }
 
 // recordProgress records what a watch has seen of a joining member. The watch took some time of its timeout.
-func (w *joinWatch) recordProgress(ctx workflow.Context, f activities.MemberFact, began time.Time, spent, timeout time.Duration) {
+func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, began time.Time, spent, timeout time.Duration) {
 	nodesRead := !w.nodesUnreadable
 	m := w.member(f.ID)
 	if m == nil || m.Phase != api.MemberBooting && m.Phase != api.MemberJoined {
@@ -130,7 +131,7 @@ func (g *group) beginJoining(now time.Time) {
 }
 
 // waitAfterWatchFailure notes the error at the members and waits before the next watch.
-func (w *joinWatch) waitAfterWatchFailure(ctx workflow.Context, known []activities.MemberFact, spent, timeout time.Duration, err error) {
+func (w *joinWatch) waitAfterWatchFailure(ctx workflow.Context, known []wire.MemberFact, spent, timeout time.Duration, err error) {
 	w.joinWatchFailures++
 	pause := w.retryDelay(w.joinWatchFailures)
 	for _, f := range known {
@@ -147,8 +148,8 @@ func (w *joinWatch) waitAfterWatchFailure(ctx workflow.Context, known []activiti
 
 // slowDownPolling waits longer between watches as long as nothing changes and all joining
 // members are adopted. Those have no deadline, and their nodes may never appear.
-func (w *joinWatch) slowDownPolling(ctx workflow.Context, known, now []activities.MemberFact) {
-	same := slices.EqualFunc(known, now, func(a, b activities.MemberFact) bool {
+func (w *joinWatch) slowDownPolling(ctx workflow.Context, known, now []wire.MemberFact) {
+	same := slices.EqualFunc(known, now, func(a, b wire.MemberFact) bool {
 		m := w.member(a.ID)
 		a.Detail, b.Detail = "", ""
 		return a == b && (m == nil || m.Adopted)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -247,13 +247,13 @@ func (l *memberList) readyNodeNames() []string {
 
 // memberFacts describes the members in some phases to an activity, sorted by id. Only fields that the
 // activity needs are worth their space in the history.
-func (l *memberList) memberFacts(fact func(*api.Member) activities.MemberFact, phases ...api.MemberPhase) []activities.MemberFact {
-	var out []activities.MemberFact
+func (l *memberList) memberFacts(fact func(*api.Member) wire.MemberFact, phases ...api.MemberPhase) []wire.MemberFact {
+	var out []wire.MemberFact
 	for _, m := range l.state.Members {
 		if slices.Contains(phases, m.Phase) {
 			out = append(out, fact(m))
 		}
 	}
-	slices.SortFunc(out, func(a, b activities.MemberFact) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b wire.MemberFact) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }

@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -24,7 +24,7 @@ type readiness struct {
 
 	watchingNodes bool
 	// nodeStatus is what the last watch saw; nil until the first in this run.
-	nodeStatus *activities.NodesSeen
+	nodeStatus *watch.NodesSeen
 	// nodeWatchFailures counts failures in a row.
 	nodeWatchFailures int
 }
@@ -49,7 +49,7 @@ func (w *readiness) watchReadyNodes() {
 		if len(nodes) == 0 {
 			return
 		}
-		in := activities.WatchNodesInput{
+		in := watch.WatchNodesInput{
 			Cluster: w.in.Cluster, Group: w.in.Group, Kube: w.kubeTarget(), Prefix: w.nodeNamePrefix(), Nodes: nodes,
 			Known: w.lastNodeStatus(nodes), Etcd: w.in.Role == cluster.RoleControlPlane && w.in.Standalone == nil,
 		}
@@ -66,7 +66,7 @@ func (w *readiness) watchReadyNodes() {
 			!watching.IsReady() {
 			return // the next watch begins with the current nodes
 		}
-		var out activities.NodesSeen
+		var out watch.NodesSeen
 		switch err := watching.Get(ctx, &out); {
 		case err == nil:
 			w.nodeWatchFailures = 0
@@ -95,9 +95,9 @@ func (w *readiness) readyNodesChanged(nodes []string) bool {
 
 // lastNodeStatus is the result of the last watch, limited to these nodes. The first one in
 // a run is derived from the members.
-func (w *readiness) lastNodeStatus(nodes []string) activities.NodesSeen {
+func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 	if w.nodeStatus == nil {
-		w.nodeStatus = &activities.NodesSeen{
+		w.nodeStatus = &watch.NodesSeen{
 			Silent: !w.state.Silent.IsZero(), Store: w.state.Store, Receivers: w.state.Receivers,
 			Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds,
 		}
@@ -116,7 +116,7 @@ func (w *readiness) lastNodeStatus(nodes []string) activities.NodesSeen {
 
 // handleNodeStatus records which nodes are ready. If a node is not ready or the Kubernetes
 // API cannot be read, it requests a comparison with the cloud.
-func (w *readiness) handleNodeStatus(ctx workflow.Context, in activities.WatchNodesInput, out activities.NodesSeen) {
+func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesInput, out watch.NodesSeen) {
 	now, log := workflow.Now(ctx), workflow.GetLogger(ctx)
 	w.nodeStatus, w.state.Etcd, w.state.Backups = &out, out.Etcd, out.Backups
 	w.noteStore(ctx, out)
@@ -150,7 +150,7 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in activities.WatchNo
 }
 
 // noteStore records whether the store can be read, and who is told if it cannot.
-func (w *readiness) noteStore(ctx workflow.Context, out activities.NodesSeen) {
+func (w *readiness) noteStore(ctx workflow.Context, out watch.NodesSeen) {
 	w.state.Store, w.state.Receivers = "", out.Receivers
 	if out.Store != "" && workflow.GetVersion(ctx, changeStoreNotices, workflow.DefaultVersion, 1) >= 1 {
 		w.state.Store = out.Store

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -123,8 +124,8 @@ func (n *nodeTemplate) adoptTemplate(t cluster.NodeTemplate) {
 }
 
 // models says which nodes are like the next one: not those of an alternative, adopted ones, or those from before a change.
-func (n *nodeTemplate) models() activities.Models {
-	out := activities.Models{Basis: n.state.Model.Basis, Flavor: n.in.Flavor}
+func (n *nodeTemplate) models() watch.Models {
+	out := watch.Models{Basis: n.state.Model.Basis, Flavor: n.in.Flavor}
 	for _, m := range n.state.Members {
 		if flavor, _ := n.flavorAndZone(m); flavor != n.in.Flavor || m.MadeOf != "" || m.Found || m.Begun.Before(n.state.Model.Since) {
 			out.Except = append(out.Except, m.ID)
@@ -135,7 +136,7 @@ func (n *nodeTemplate) models() activities.Models {
 
 // correctTemplate lowers the template to the resources that its models have, so that it
 // never promises more than the smallest of them.
-func (n *nodeTemplate) correctTemplate(real *activities.Observed) {
+func (n *nodeTemplate) correctTemplate(real *watch.Observed) {
 	switch t := n.state.Template; {
 	case real == nil || t == nil || real.Basis != t.Basis:
 	case t.Basis != "":
@@ -148,7 +149,7 @@ func (n *nodeTemplate) correctTemplate(real *activities.Observed) {
 
 // renewOldTemplate lets a template expire that a worker of an older release has made, once a newer one has answered. Any
 // node may have lowered it.
-func (n *nodeTemplate) renewOldTemplate(ctx workflow.Context, out activities.InspectGroupResult) {
+func (n *nodeTemplate) renewOldTemplate(ctx workflow.Context, out watch.InspectGroupResult) {
 	if t := n.state.Template; t != nil && t.Basis == "" && out.Flavor != "" && readsBasis(ctx) {
 		n.state.Learned = time.Time{}
 	}

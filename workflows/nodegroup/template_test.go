@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -25,8 +25,8 @@ func TestLearnFrom(t *testing.T) {
 	if n.state.Generation != 0 {
 		t.Error("nothing was learnt, but the generation grew")
 	}
-	n.correctTemplate(&activities.Observed{Capacity: cluster.NodeResources{MilliCPU: 4000, MemoryBytes: 7000, Pods: 200}})
-	n.correctTemplate(&activities.Observed{Capacity: cluster.NodeResources{MilliCPU: 4000, MemoryBytes: 7500}})
+	n.correctTemplate(&watch.Observed{Capacity: cluster.NodeResources{MilliCPU: 4000, MemoryBytes: 7000, Pods: 200}})
+	n.correctTemplate(&watch.Observed{Capacity: cluster.NodeResources{MilliCPU: 4000, MemoryBytes: 7500}})
 	want := cluster.NodeResources{MilliCPU: 4000, MemoryBytes: 7000, Pods: 110}
 	if got := n.state.Template; got.Capacity != want || !got.Observed || n.state.Generation != 1 {
 		t.Errorf("template %+v, generation %d", got, n.state.Generation)
@@ -53,15 +53,15 @@ func TestTemplateFollowsItsModels(t *testing.T) {
 	n.state.Template = &cluster.NodeTemplate{Allocatable: size(2000), Observed: true}
 	fetch("a", 2)
 	want("after an older worker has lowered it", 8000, false)
-	n.correctTemplate(&activities.Observed{Allocatable: size(2000)})
+	n.correctTemplate(&watch.Observed{Allocatable: size(2000)})
 	want("an older worker counts all nodes", 8000, false)
-	n.correctTemplate(&activities.Observed{Allocatable: size(7000), Basis: "a"})
+	n.correctTemplate(&watch.Observed{Allocatable: size(7000), Basis: "a"})
 	want("a model", 7000, true)
 	n.state.Template = nil
 	fetch("a", 3)
 	want("a change of something else", 7000, true)
 	fetch("b", 5)
-	n.correctTemplate(&activities.Observed{Allocatable: size(7000), Basis: "a"})
+	n.correctTemplate(&watch.Observed{Allocatable: size(7000), Basis: "a"})
 	want("another basis", 8000, false)
 
 	for id, m := range map[string]api.Member{
@@ -97,10 +97,10 @@ func TestCapacityOutlastsOtherSettings(t *testing.T) {
 		}
 	}
 	fetch("a", "same", 900, 50)
-	n.correctTemplate(&activities.Observed{Capacity: size(1100, 50), Allocatable: size(1000, 50), Basis: "a"})
+	n.correctTemplate(&watch.Observed{Capacity: size(1100, 50), Allocatable: size(1000, 50), Basis: "a"})
 	want("more pods", fetch("b", "same", 900, 110), 990, 110)
 	want("a larger reservation", fetch("c", "same", 500, 110), 550, 110)
-	n.correctTemplate(&activities.Observed{Capacity: size(1100, 110), Allocatable: size(600, 110), Basis: "c"})
+	n.correctTemplate(&watch.Observed{Capacity: size(1100, 110), Allocatable: size(600, 110), Basis: "c"})
 	want("a new node", n.state.Template.Real, 600, 110)
 	if got := fetch("d", "other", 500, 110); got != nil {
 		t.Errorf("other hardware: %+v", got)
@@ -127,7 +127,7 @@ func TestTemplateBasisNeedsItsVersion(t *testing.T) {
 			}
 			n.state.Template = &cluster.NodeTemplate{}
 			for _, flavor := range []string{"", "own"} { // of an older and a newer worker
-				n.renewOldTemplate(ctx, activities.InspectGroupResult{Flavor: flavor})
+				n.renewOldTemplate(ctx, watch.InspectGroupResult{Flavor: flavor})
 				if renewed := n.state.Learned.IsZero(); renewed != (version == 1 && flavor != "") {
 					t.Errorf("version %d, flavor %q: renewed is %t", version, flavor, renewed)
 				}

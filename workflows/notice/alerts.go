@@ -6,7 +6,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -36,7 +36,7 @@ func (s *sender) keepAlerts(ctx workflow.Context, r cluster.Receiver) {
 		in.Keeps = true
 		s.kept[alertKey(r, n)] = keptAlert{cancel, workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 			Summary: "resend the alert " + string(n.Type), StartToCloseTimeout: attemptTimeout, WaitForCancellation: true,
-			RetryPolicy: &temporal.RetryPolicy{InitialInterval: activities.AlertEvery, BackoffCoefficient: 1},
+			RetryPolicy: &temporal.RetryPolicy{InitialInterval: notify.AlertEvery, BackoffCoefficient: 1},
 		}), runbook.ANotices.SendNotice, in)}
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -111,10 +112,10 @@ func (s *sender) apply(u plan.NoticesUpdate) {
 }
 
 // findReceivers returns who gets the messages. Older workers have no answer while the store has none, and are asked again.
-func (s *sender) findReceivers(ctx workflow.Context) (activities.FindReceiversResult, error) {
+func (s *sender) findReceivers(ctx workflow.Context) (notify.FindReceiversResult, error) {
 	for {
 		out, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.ANotices.FindReceivers,
-			activities.FindReceiversInput{Cluster: s.in.Cluster, Anyway: true})
+			notify.FindReceiversInput{Cluster: s.in.Cluster, Anyway: true})
 		if err == nil || ctx.Err() != nil {
 			return out, ctx.Err()
 		}
@@ -166,9 +167,9 @@ func (s *sender) deliver(ctx workflow.Context, r cluster.Receiver, n plan.Standi
 	return runbook.Do(ctx, &s.Caller, opts, runbook.ANotices.SendNotice, s.message(r, n))
 }
 
-func (s *sender) message(r cluster.Receiver, n plan.StandingNotice) activities.SendNoticeInput {
-	return activities.SendNoticeInput{
-		Receiver: r, Message: activities.NoticeMessage{Cluster: s.in.Cluster, ID: fmt.Sprintf("%s/%d", s.state.Run, n.Number), StandingNotice: n},
+func (s *sender) message(r cluster.Receiver, n plan.StandingNotice) notify.SendNoticeInput {
+	return notify.SendNoticeInput{
+		Receiver: r, Message: wire.NoticeMessage{Cluster: s.in.Cluster, ID: fmt.Sprintf("%s/%d", s.state.Run, n.Number), StandingNotice: n},
 	}
 }
 
@@ -186,7 +187,7 @@ func (s *sender) takeLeave(ctx workflow.Context, to []cluster.Receiver) {
 }
 
 // awaitNews waits for an update, for the end of a message, or until another is due.
-func (s *sender) awaitNews(ctx workflow.Context, to activities.FindReceiversResult) error {
+func (s *sender) awaitNews(ctx workflow.Context, to notify.FindReceiversResult) error {
 	now := workflow.Now(ctx)
 	next := s.state.NextDue(to.Receivers, now, to.Lasting)
 	for _, r := range to.Receivers {

@@ -16,7 +16,8 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -39,11 +40,11 @@ type inbox struct {
 	subject string
 }
 
-func (b *inbox) find(context.Context, activities.FindReceiversInput) (activities.FindReceiversResult, error) {
-	return activities.FindReceiversResult{Receivers: b.receivers, Lasting: 5 * time.Minute, BackupsOff: b.off}, nil
+func (b *inbox) find(context.Context, notify.FindReceiversInput) (notify.FindReceiversResult, error) {
+	return notify.FindReceiversResult{Receivers: b.receivers, Lasting: 5 * time.Minute, BackupsOff: b.off}, nil
 }
 
-func (b *inbox) send(_ context.Context, in activities.SendNoticeInput) error {
+func (b *inbox) send(_ context.Context, in notify.SendNoticeInput) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	kind := in.Receiver.Kind
@@ -75,7 +76,7 @@ func (b *inbox) run(t *testing.T, in api.SendNoticesInput, updates map[time.Dura
 		var s testsuite.WorkflowTestSuite
 		env = s.NewTestWorkflowEnvironment()
 		env.SetTestTimeout(time.Minute)
-		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 		env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.NoticesID("demo"), TaskQueue: api.TaskQueue})
 		env.RegisterActivityWithOptions(b.find, activity.RegisterOptions{Name: "FindReceivers"})
 		env.RegisterActivityWithOptions(b.send, activity.RegisterOptions{Name: "SendNotice"})

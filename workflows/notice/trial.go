@@ -6,7 +6,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -21,7 +21,7 @@ const trialTimeout = 30 * time.Second
 func (s *sender) test(ctx workflow.Context) (api.SendNoticesResult, error) {
 	s.state.Run = workflow.GetInfo(ctx).WorkflowExecution.RunID
 	to, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.ANotices.FindReceivers,
-		activities.FindReceiversInput{Cluster: s.in.Cluster})
+		notify.FindReceiversInput{Cluster: s.in.Cluster})
 	if err != nil {
 		return api.SendNoticesResult{}, err
 	}

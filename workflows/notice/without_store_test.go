@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/notice"
@@ -40,11 +40,11 @@ func TestNoticesWithoutTheStore(t *testing.T) {
 				var s testsuite.WorkflowTestSuite
 				env := s.NewTestWorkflowEnvironment().SetTestTimeout(time.Minute).SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute})
 				back := env.Now().Add(tc.back)
-				env.RegisterActivityWithOptions(func(context.Context, activities.FindReceiversInput) (activities.FindReceiversResult, error) {
+				env.RegisterActivityWithOptions(func(context.Context, notify.FindReceiversInput) (notify.FindReceiversResult, error) {
 					if tc.back == 0 || env.Now().Before(back) {
-						return activities.FindReceiversResult{Receivers: tc.ofWorker, Unread: "the key has expired"}, nil
+						return notify.FindReceiversResult{Receivers: tc.ofWorker, Unread: "the key has expired"}, nil
 					}
-					return activities.FindReceiversResult{Receivers: receivers{pager}}, nil
+					return notify.FindReceiversResult{Receivers: receivers{pager}}, nil
 				}, activity.RegisterOptions{Name: "FindReceivers"})
 				env.RegisterActivityWithOptions(b.send, activity.RegisterOptions{Name: "SendNotice"})
 				for at, all := range map[time.Duration][]cluster.Notice{0: notices("blocked"), time.Hour: nil} {

@@ -9,6 +9,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -65,7 +67,7 @@ type nodeRepairs struct {
 
 // observe reads the nodes and decides. The message is set if there is nothing left to do.
 func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over string, err error) {
-	in := activities.FindUnreadyInput{Ref: r.in.Cluster}
+	in := watch.FindUnreadyInput{Ref: r.in.Cluster}
 	if w := r.state.Work; w != nil {
 		in.Group, in.Machine = w.Group, w.Node.ID
 	}
@@ -76,7 +78,7 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over 
 	case ctx.Err() != nil:
 		return step, "", ctx.Err()
 	case err != nil: // the store or Temporal cannot be read, so nothing is known
-		view = activities.FindUnreadyResult{RepairView: plan.RepairView{Unknown: runbook.MessageOf(err)}}
+		view = watch.FindUnreadyResult{RepairView: plan.RepairView{Unknown: runbook.MessageOf(err)}}
 	case view.Ended != "":
 		return step, view.Ended, nil
 	}
@@ -168,7 +170,7 @@ func (r *nodeRepairs) work(ctx workflow.Context, step plan.RepairStep) activitie
 	if step.Group == cluster.ControlPlaneGroup {
 		role = cluster.RoleControlPlane
 	}
-	return activities.NodeWorkInput{Ref: r.in.Cluster, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID, Target: activities.UpgradeTarget{
+	return activities.NodeWorkInput{Ref: r.in.Cluster, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID, Target: wire.UpgradeTarget{
 		Group: step.Group, Role: role,
 		Node: cluster.NodeAddress{MachineID: step.Node.ID, Name: step.Node.Name, Address: step.Node.Address, Private: step.Node.Private},
 	}}

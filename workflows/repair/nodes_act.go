@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -65,7 +66,7 @@ func (r *nodeRepairs) reboot(ctx workflow.Context, step plan.RepairStep) error {
 // readNode reads what the machine API of a node says.
 func (r *nodeRepairs) readNode(ctx workflow.Context, work activities.NodeWorkInput) (plan.UpgradeNode, error) {
 	out, err := runbook.Call(ctx, &r.Caller, r.request("ask the machine API of "+work.Target.Node.Name), runbook.ATalos.ObserveNodes,
-		activities.ObserveNodesInput{Ref: r.in.Cluster, Nodes: []activities.UpgradeTarget{work.Target}})
+		activities.ObserveNodesInput{Ref: r.in.Cluster, Nodes: []wire.UpgradeTarget{work.Target}})
 	if err == nil && len(out.Nodes) != 1 {
 		err = runbook.Fail(fault.Internal, "%d nodes were read instead of 1", len(out.Nodes))
 	}

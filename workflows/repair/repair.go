@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -108,12 +109,12 @@ func (r *repair) handleNode(ctx workflow.Context) {
 }
 
 // recordedStage is the recorded state, from which the config of a node is rendered.
-func (r *repair) recordedStage() activities.PinnedStage {
-	return activities.PinnedStage{Spec: r.record.Spec, SpecDigest: r.record.SpecDigest, Pinned: r.record.Pinned}
+func (r *repair) recordedStage() wire.PinnedStage {
+	return wire.PinnedStage{Spec: r.record.Spec, SpecDigest: r.record.SpecDigest, Pinned: r.record.Pinned}
 }
 
 // waitMachineAPI waits until Talos answers on a node.
-func (r *repair) waitMachineAPI(ctx workflow.Context, t activities.UpgradeTarget) error {
+func (r *repair) waitMachineAPI(ctx workflow.Context, t wire.UpgradeTarget) error {
 	return r.RetryWhenResumed(ctx, "machine API of "+t.Node.Name, func(ctx workflow.Context) error { return r.WaitMachineAPI(ctx, t) })
 }
 

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -167,8 +168,8 @@ func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 		}
 	}
 	nodes := p.controlPlanes().Targets()
-	if !slices.ContainsFunc(nodes, func(t activities.UpgradeTarget) bool { return t.Node.Name == p.old.Name }) {
-		nodes = append(nodes, activities.UpgradeTarget{Node: p.old, Group: p.group, Role: cluster.RoleControlPlane})
+	if !slices.ContainsFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.Name == p.old.Name }) {
+		nodes = append(nodes, wire.UpgradeTarget{Node: p.old, Group: p.group, Role: cluster.RoleControlPlane})
 	}
 	return p.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
 		return runbook.Do(ctx, &p.Caller, p.Waiting("remove "+p.old.Name+" from etcd", p.Timing().Bootstrap), runbook.AEtcd.RemoveEtcdMember,

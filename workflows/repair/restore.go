@@ -10,6 +10,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -106,7 +108,7 @@ func (s *restoration) withOldMachines(err error) error {
 // readSnapshot fails if the snapshot is damaged or of another cluster.
 func (s *restoration) readSnapshot(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &s.Caller, s.Transferring("read the snapshot", s.Timing().Image), runbook.ARestores.CheckSnapshot,
-		activities.CheckSnapshotInput{Ref: s.Ref(), Snapshot: s.in.Snapshot})
+		backup.CheckSnapshotInput{Ref: s.Ref(), Snapshot: s.in.Snapshot})
 	s.takenBy = out.TakenBy
 	return err
 }
@@ -162,7 +164,7 @@ func (s *restoration) proveGone(ctx workflow.Context) error {
 }
 
 // targets are the old machines, with the addresses that their group knows.
-func (s *restoration) targets() []activities.UpgradeTarget {
+func (s *restoration) targets() []wire.UpgradeTarget {
 	out := activities.ControlPlanes(s.old)
 	for i, n := range s.old {
 		if m, ok := s.FindMember(n.MachineID); ok && m.Address != "" {
@@ -254,12 +256,12 @@ func (s *restoration) waitMachineAPIs(ctx workflow.Context) error {
 // repetition uses the same.
 func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 	nodes := s.controlPlanes().Targets()
-	at := max(0, slices.IndexFunc(nodes, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == s.record.BootstrapMachine }))
+	at := max(0, slices.IndexFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == s.record.BootstrapMachine }))
 	target, peers := nodes[at], slices.Delete(slices.Clone(nodes), at, at+1)
 	s.SetDetail(ctx, stepRestore, "on %s", target.Node.Name)
 	return s.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
 		return runbook.Do(ctx, &s.Caller, s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap), runbook.ARestores.RestoreEtcd,
-			activities.RestoreEtcdInput{
+			backup.RestoreEtcdInput{
 				NodeWorkInput: activities.NodeWorkInput{Ref: s.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 				Snapshot:      s.in.Snapshot, Peers: peers, Replaces: s.record.BootstrapMachine,
 			})

@@ -3,7 +3,7 @@ package repair
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -15,7 +15,7 @@ func (s *restoration) acceptFormerKeys(ctx workflow.Context) error {
 		return nil
 	}
 	rec, err := runbook.Call(ctx, &s.Caller, s.Short("accept previous encryption keys"), runbook.ARotations.AcceptFormerKeys,
-		activities.RotationInput{Ref: s.Ref(), ID: workflow.GetInfo(ctx).OriginalRunID + "-restore"})
+		rotate.RotationInput{Ref: s.Ref(), ID: workflow.GetInfo(ctx).OriginalRunID + "-restore"})
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -14,7 +15,7 @@ const stepRejoin = "worker nodes that are newer than the snapshot"
 
 // rejoin reboots the worker nodes that joined after the snapshot. Nodes that do not answer are left to repairs.
 func (s *restoration) rejoin(ctx workflow.Context) error {
-	var workers []activities.UpgradeTarget
+	var workers []wire.UpgradeTarget
 	for _, group := range s.GroupNames() {
 		for _, m := range s.Group(group).Members {
 			if m.Role == cluster.RoleWorker && m.Address != "" && runbook.Ready(m) {

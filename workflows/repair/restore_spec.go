@@ -8,7 +8,10 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -48,21 +51,21 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		}
 	}
 	_, err := runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.ADrift.RestoreNodes,
-		activities.RestoreNodesInput{Ref: ref, AllTaints: true})
+		drift.RestoreNodesInput{Ref: ref, AllTaints: true})
 	failed("labels and taints", err)
 	if len(spec.Secrets) > 0 {
 		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.AManifests.SetKubeSecrets, activities.SetKubeSecretsInput{Ref: ref})
 		failed("Secrets", err)
 	}
 	if len(spec.Addons) > 0 { // manifests may need their kinds
-		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AAddons.InstallAddons, activities.InstallAddonsInput{Ref: ref, Behind: true})
+		out, err := runbook.Call(ctx, &s.Caller, within("addons"), runbook.AAddons.InstallAddons, addons.InstallAddonsInput{Ref: ref, Behind: true})
 		failed("addons", err)
 		for _, p := range out.Problems {
 			s.missing = append(s.missing, p.String())
 		}
 		for _, a := range spec.Addons {
 			if !slices.Contains(out.Applied, a.Name) {
-				due = append(due, activities.DueOf([]string{a.Name})...)
+				due = append(due, plan.DueOf([]string{a.Name})...)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -42,7 +43,7 @@ func RollbackNode(ctx workflow.Context, in api.RollbackInput) (api.RollbackResul
 type rollback struct {
 	repair
 	in     api.RollbackInput
-	target activities.UpgradeTarget
+	target wire.UpgradeTarget
 	result api.RollbackResult
 }
 
@@ -69,7 +70,7 @@ func (b *rollback) findNode(ctx workflow.Context) error {
 func (b *rollback) observe(ctx workflow.Context) (plan.UpgradeNode, error) {
 	stage := b.recordedStage()
 	out, err := runbook.Call(ctx, &b.Caller, b.Waiting("read the versions of "+b.target.Node.Name, b.Timing().Joined), runbook.ATalos.ObserveNodes,
-		activities.ObserveNodesInput{Ref: b.Ref(), Nodes: []activities.UpgradeTarget{b.target}, Stage: &stage})
+		activities.ObserveNodesInput{Ref: b.Ref(), Nodes: []wire.UpgradeTarget{b.target}, Stage: &stage})
 	switch {
 	case err != nil:
 		return plan.UpgradeNode{}, err

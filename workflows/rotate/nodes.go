@@ -8,6 +8,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -33,12 +35,12 @@ func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
 	if members, err = r.awaitBooting(ctx, s, members); err != nil {
 		return err
 	}
-	var planes, nodes []activities.UpgradeTarget
+	var planes, nodes []wire.UpgradeTarget
 	for _, m := range members {
 		if !hasNode(m) {
 			continue
 		}
-		t := activities.UpgradeTarget{
+		t := wire.UpgradeTarget{
 			Node: cluster.NodeAddress{MachineID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private}, Group: m.Group, Role: m.Role,
 		}
 		if m.Role == cluster.RoleControlPlane {
@@ -49,7 +51,7 @@ func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
 		}
 	}
 	done := 0
-	err = forNodes(ctx, s.Role, nodes, func(ctx workflow.Context, t activities.UpgradeTarget) error {
+	err = forNodes(ctx, s.Role, nodes, func(ctx workflow.Context, t wire.UpgradeTarget) error {
 		if err := r.node(ctx, s, planes, t); err != nil {
 			return runbook.Failed(t.Node.Name, err)
 		}
@@ -64,7 +66,7 @@ func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
 }
 
 // forNodes changes the nodes of a role. A fault shows on the first before another one has it, and most kubelets run at any time.
-func forNodes(ctx workflow.Context, role cluster.Role, nodes []activities.UpgradeTarget, f func(workflow.Context, activities.UpgradeTarget) error) error {
+func forNodes(ctx workflow.Context, role cluster.Role, nodes []wire.UpgradeTarget, f func(workflow.Context, wire.UpgradeTarget) error) error {
 	parallel := maxWorkers
 	if role == cluster.RoleControlPlane {
 		parallel = 1
@@ -161,7 +163,7 @@ func (r *rotation) awaitBooting(ctx workflow.Context, s plan.RotationStep, membe
 
 // node gives one node the recorded config unless it has it, and proves that it took effect. When the node does not answer, an operator decides,
 // unless its group removes the machine.
-func (r *rotation) node(ctx workflow.Context, s plan.RotationStep, planes []activities.UpgradeTarget, t activities.UpgradeTarget) error {
+func (r *rotation) node(ctx workflow.Context, s plan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
 	return r.RetryWhenResumed(ctx, t.Node.Name, func(ctx workflow.Context) error {
 		err := r.change(ctx, s, planes, t)
 		if err == nil || ctx.Err() != nil || t.Role == cluster.RoleControlPlane {
@@ -179,7 +181,7 @@ func (r *rotation) node(ctx workflow.Context, s plan.RotationStep, planes []acti
 	})
 }
 
-func (r *rotation) change(ctx workflow.Context, s plan.RotationStep, planes []activities.UpgradeTarget, t activities.UpgradeTarget) error {
+func (r *rotation) change(ctx workflow.Context, s plan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
 	stable := time.Duration(0)
 	if t.Role == cluster.RoleControlPlane {
 		stable = min(stableTime, 10*r.Timing().Poll)
@@ -198,5 +200,5 @@ func (r *rotation) change(ctx workflow.Context, s plan.RotationStep, planes []ac
 		return runbook.Fail(fault.NotYet, "it needs a reboot to apply the config; reboot the node")
 	}
 	return runbook.Do(ctx, &r.Caller, r.Waiting("verify that "+t.Node.Name+" has it", r.Timing().Joined), runbook.ARotations.ProveRotation,
-		activities.ProveRotationInput{RotationInput: r.id(), Target: t, Phase: s.Phase, Stable: stable})
+		rotate.ProveRotationInput{RotationInput: r.id(), Target: t, Phase: s.Phase, Stable: stable})
 }

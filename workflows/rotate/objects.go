@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -17,7 +18,7 @@ import (
 // objects changes the Kubernetes objects that depend on a secret, in one step of its replacement.
 type objects struct {
 	*runbook.Runbook
-	id     activities.RotationInput
+	id     rotate.RotationInput
 	secret cluster.SecretName
 	// step is the name of the step in the progress.
 	step string
@@ -65,14 +66,14 @@ func (o objects) restartClients(ctx workflow.Context) error {
 func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier) error {
 	limit := o.Timing().Joined
 	out, err := runbook.Call(ctx, &o.Caller, o.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
-		activities.RestartClientsInput{RotationInput: o.id, Tier: tier})
+		rotate.RestartClientsInput{RotationInput: o.id, Tier: tier})
 	if err != nil {
 		return err
 	}
 	o.result.Restarted = append(o.result.Restarted, out.Workloads...)
 	if tier == cluster.TierNetwork {
 		if err := o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("replace the CNI pods", limit), runbook.ARotations.EvictOldPods,
-			activities.EvictOldPodsInput{RotationInput: o.id, Workloads: out.Workloads})); err != nil {
+			rotate.EvictOldPodsInput{RotationInput: o.id, Workloads: out.Workloads})); err != nil {
 			return err
 		}
 	}

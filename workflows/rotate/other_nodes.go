@@ -6,7 +6,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -23,13 +23,13 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 	}
 	begun := r.record.Rotation != nil && slices.Equal(ofWorkers, []cluster.SecretName{r.record.Rotation.Secret})
 	goesOn := begun || r.in.LockOutOtherNodes
-	var out activities.FindOtherNodesResult
+	var out rotate.FindOtherNodesResult
 	err := r.RetryWhenResumed(ctx, "list the nodes", func(ctx workflow.Context) error {
 		members, err := r.members(ctx)
 		if err != nil {
 			return err
 		}
-		in := activities.FindOtherNodesInput{Ref: r.Ref()}
+		in := rotate.FindOtherNodesInput{Ref: r.Ref()}
 		for _, m := range members {
 			in.Members = append(in.Members, m.Name)
 		}

@@ -9,7 +9,9 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -140,7 +142,7 @@ func (r *rotation) begin(ctx workflow.Context) error {
 
 // plan decides what to replace. Everything that would be refused is refused here.
 func (r *rotation) plan(ctx workflow.Context) error {
-	in := activities.PlanRotationInput{Name: r.in.Cluster, Secrets: r.in.Secrets}
+	in := rotate.PlanRotationInput{Name: r.in.Cluster, Secrets: r.in.Secrets}
 	if s := r.in.State; s != nil {
 		in.Secrets, r.result = s.Left, s.Result
 	}
@@ -186,7 +188,7 @@ const snapshotAttempts = 5
 func (r *rotation) snapshot(ctx workflow.Context) error {
 	opts := r.Waiting("snapshot of etcd", r.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = snapshotAttempts
-	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.ASnapshots.StoreSnapshot, activities.StoreSnapshotInput{Ref: r.Ref(), At: workflow.Now(ctx)})
+	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.ASnapshots.StoreSnapshot, backup.StoreSnapshotInput{Ref: r.Ref(), At: workflow.Now(ctx)})
 	if err == nil {
 		r.result.Snapshots = append(r.result.Snapshots, out.Snapshot)
 	}
@@ -197,13 +199,13 @@ func (r *rotation) snapshot(ctx workflow.Context) error {
 func (r *rotation) backUp(ctx workflow.Context) error {
 	opts := r.Waiting("back up etcd", runbook.TransferLimit)
 	opts.RetryPolicy.MaximumAttempts = snapshotAttempts
-	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.ABackups.TakeBackup, activities.TakeBackupInput{Ref: r.Ref(), At: workflow.Now(ctx)})
+	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.ABackups.TakeBackup, backup.TakeBackupInput{Ref: r.Ref(), At: workflow.Now(ctx)})
 	if err != nil {
 		return err
 	}
-	r.result.Snapshots = append(r.result.Snapshots, activities.SnapshotResult{Key: out.Backup.Key, SHA256: out.Backup.SHA256, Bytes: out.Backup.Bytes})
+	r.result.Snapshots = append(r.result.Snapshots, wire.SnapshotResult{Key: out.Backup.Key, SHA256: out.Backup.SHA256, Bytes: out.Backup.Bytes})
 	opts.Summary = "verify the backup"
-	checked, err := runbook.Call(ctx, &r.Caller, opts, runbook.ABackups.CheckBackup, activities.CheckBackupInput{Ref: r.Ref(), Key: out.Backup.Key})
+	checked, err := runbook.Call(ctx, &r.Caller, opts, runbook.ABackups.CheckBackup, backup.CheckBackupInput{Ref: r.Ref(), Key: out.Backup.Key})
 	if err == nil && !checked.Backup.Proven() {
 		err = runbook.Fail(fault.Invalid, "the backup %s is damaged", out.Backup.Key)
 	}
@@ -230,14 +232,14 @@ func (r *rotation) update(rec cluster.Record, err error) error {
 }
 
 // id names the rotation in the record. That of an earlier run is continued under its own.
-func (r *rotation) id() activities.RotationInput {
-	return activities.RotationInput{Ref: r.Ref(), ID: r.record.Rotation.ID}
+func (r *rotation) id() rotate.RotationInput {
+	return rotate.RotationInput{Ref: r.Ref(), ID: r.record.Rotation.ID}
 }
 
 func (r *rotation) renew(ctx workflow.Context, name cluster.SecretName) error {
 	return r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("store a new "+string(name)), runbook.ARotations.BeginRotation,
-		activities.BeginRotationInput{
-			RotationInput: activities.RotationInput{Ref: r.Ref(), ID: workflow.GetInfo(ctx).OriginalRunID + "-" + string(name)},
+		rotate.BeginRotationInput{
+			RotationInput: rotate.RotationInput{Ref: r.Ref(), ID: workflow.GetInfo(ctx).OriginalRunID + "-" + string(name)},
 			Secret:        name, From: r.record.Pinned.Bundle,
 		}))
 }
@@ -245,7 +247,7 @@ func (r *rotation) renew(ctx workflow.Context, name cluster.SecretName) error {
 // advance records the phase, so that new machines get it.
 func (r *rotation) advance(ctx workflow.Context, s plan.RotationStep) error {
 	return r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("record: "+describe(s)), runbook.ARotations.AdvanceRotation,
-		activities.AdvanceRotationInput{RotationInput: r.id(), Step: s}))
+		rotate.AdvanceRotationInput{RotationInput: r.id(), Step: s}))
 }
 
 func (r *rotation) complete(ctx workflow.Context) error {

@@ -7,14 +7,14 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // ANotices names the activities that tell people about clusters.
-var ANotices *activities.Notices
+var ANotices *notify.Notices
 
 // operation is the subject of notices about the operation that changes a cluster. There is one at a time.
 const operation = "operation"

@@ -9,6 +9,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -86,11 +88,11 @@ func ReadAllGroups(ctx workflow.Context, d *Caller, rec cluster.Record) (Answere
 }
 
 // Targets names the members that have joined for activities that read their nodes.
-func (g AnsweredGroups) Targets(which func(AnsweredMember) bool) []activities.UpgradeTarget {
-	var out []activities.UpgradeTarget
+func (g AnsweredGroups) Targets(which func(AnsweredMember) bool) []wire.UpgradeTarget {
+	var out []wire.UpgradeTarget
 	for _, m := range g.Members {
 		if phase := api.MemberPhase(m.Phase); !m.Surge && !m.Kept && (phase == api.MemberReady || phase == api.MemberJoined) && which(m) {
-			out = append(out, activities.UpgradeTarget{
+			out = append(out, wire.UpgradeTarget{
 				Node: cluster.NodeAddress{MachineID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private}, Group: m.Group, Role: m.Role,
 			})
 		}
@@ -99,8 +101,8 @@ func (g AnsweredGroups) Targets(which func(AnsweredMember) bool) []activities.Up
 }
 
 // CompareInput is the input for a comparison of the groups with the cloud.
-func (g AnsweredGroups) CompareInput(rec cluster.Record) activities.CompareCloudInput {
-	in := activities.CompareCloudInput{Ref: rec.Ref, Groups: g.Names}
+func (g AnsweredGroups) CompareInput(rec cluster.Record) drift.CompareCloudInput {
+	in := drift.CompareCloudInput{Ref: rec.Ref, Groups: g.Names}
 	settings := map[string]string{}
 	for _, i := range (GroupInputs{Spec: rec.Spec}).All() {
 		settings[i.Group] = MachineSettings(i)

@@ -10,6 +10,14 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -20,22 +28,22 @@ import (
 var (
 	ARecords   *activities.Records
 	ACloud     *activities.Cloud
-	AWatch     *activities.Watch
+	AWatch     *watch.Watch
 	ATalos     *activities.Talos
 	AEtcd      *activities.Etcd
 	AKube      *activities.Kube
 	AVersions  *activities.Versions
-	APreflight *activities.Preflight
+	APreflight *preflight.Preflight
 	AGroups    *activities.Groups
-	ASweeps    *activities.Sweeps
+	ASweeps    *sweep.Sweeps
 	ALocks     *activities.Locks
-	ABackups   *activities.Backups
-	ARotations *activities.Rotations
+	ABackups   *backup.Backups
+	ARotations *rotate.Rotations
 	AManifests *activities.Manifests
-	AAddons    *activities.Addons
-	ADrift     *activities.Drift
-	ASnapshots *activities.Snapshots
-	ARestores  *activities.Restores
+	AAddons    *addons.Addons
+	ADrift     *drift.Drift
+	ASnapshots *backup.Snapshots
+	ARestores  *backup.Restores
 )
 
 // Caller calls activities for a workflow. It holds the pinned timeouts, and waits for an operator
@@ -66,9 +74,9 @@ type Caller struct {
 
 // Timing has the timeouts of the worker that started the workflow, and defaults for those that an older
 // worker did not pin.
-func (d *Caller) Timing() activities.Timing {
-	t, defaults := d.CloudContext.Timing, activities.DefaultTiming()
-	if t == (activities.Timing{}) {
+func (d *Caller) Timing() wire.Timing {
+	t, defaults := d.CloudContext.Timing, wire.DefaultTiming()
+	if t == (wire.Timing{}) {
 		return defaults
 	}
 	t.Provision, t.GroupBackoff = cmp.Or(t.Provision, defaults.Provision), cmp.Or(t.GroupBackoff, defaults.GroupBackoff)

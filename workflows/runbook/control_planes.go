@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -33,8 +34,8 @@ func (c ControlPlanes) Members() []api.MemberStatus {
 }
 
 // Targets names the members for activities.
-func (c ControlPlanes) Targets() []activities.UpgradeTarget {
-	var out []activities.UpgradeTarget
+func (c ControlPlanes) Targets() []wire.UpgradeTarget {
+	var out []wire.UpgradeTarget
 	for _, m := range c.Members() {
 		out = append(out, TargetOf(m))
 	}

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -145,7 +146,7 @@ func ResourceTry(d *Caller, c cluster.Cloud, req cloud.EnsureResourceRequest) Fi
 }
 
 // WaitMachineAPI waits until Talos answers on a node.
-func (l *Runbook) WaitMachineAPI(ctx workflow.Context, t activities.UpgradeTarget) error {
+func (l *Runbook) WaitMachineAPI(ctx workflow.Context, t wire.UpgradeTarget) error {
 	_, err := Call(ctx, &l.Caller, l.Waiting("machine API of "+t.Node.Name, l.Timing().Joined), ATalos.WaitMachineAPI,
 		activities.WaitMachineAPIInput{Ref: l.Ref(), Group: t.Group, Role: t.Role, Node: t.Node})
 	return err

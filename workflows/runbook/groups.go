@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -163,8 +164,8 @@ func Runs(m api.MemberStatus) bool {
 func Ready(m api.MemberStatus) bool { return m.Phase == api.MemberReady }
 
 // TargetOf names a machine for activities that work on its node.
-func TargetOf(m api.MemberStatus) activities.UpgradeTarget {
-	return activities.UpgradeTarget{Node: AddressOf(m), Group: m.Group, Role: m.Role}
+func TargetOf(m api.MemberStatus) wire.UpgradeTarget {
+	return wire.UpgradeTarget{Node: AddressOf(m), Group: m.Group, Role: m.Role}
 }
 
 // Owned lists all resources with the cluster's tags.

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -28,7 +29,7 @@ func (l *Runbook) Revive(ctx workflow.Context, pinned cluster.Pinned, groups []s
 			return err
 		}
 	}
-	return Do(ctx, &l.Caller, l.Short("schedule sweeps for orphaned machines"), ASweeps.EnsureSweep, activities.EnsureSweepInput{Ref: l.Ref()})
+	return Do(ctx, &l.Caller, l.Short("schedule sweeps for orphaned machines"), ASweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: l.Ref()})
 }
 
 // ExistingGroups returns the inputs of a cluster's groups, with the networks that the cloud has. The cloud account is open.

@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -18,7 +18,7 @@ func (l *Runbook) RevokeAgain(ctx workflow.Context, revoked cluster.Revoked) str
 	if revoked.IsZero() {
 		return ""
 	}
-	err := Do(ctx, &l.Caller, l.Waiting("revoke previous secrets", revokeWithin), ARotations.RevokeAgain, activities.RevokeAgainInput{Ref: l.Ref()})
+	err := Do(ctx, &l.Caller, l.Waiting("revoke previous secrets", revokeWithin), ARotations.RevokeAgain, rotate.RevokeAgainInput{Ref: l.Ref()})
 	if err == nil {
 		return ""
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -15,7 +15,7 @@ func TestRewrittenHistory(t *testing.T) {
 	w := newWorld(t, nil)
 	w.applied(file("a"))
 	w.push("d1", file("a", larger))
-	w.read = activities.SourceFiles{Refused: "the history was rewritten", Rewritten: true}
+	w.read = source.SourceFiles{Refused: "the history was rewritten", Rewritten: true}
 	if out := w.pass(); out.Commit != "c1" || !strings.Contains(out.Problem, "rewritten") {
 		t.Errorf("the pass ends with %+v", out)
 	}
@@ -29,7 +29,7 @@ func TestRewrittenHistory(t *testing.T) {
 		t.Error("a refused commit is read in every pass")
 	}
 	w.ask(cluster.SourceRequest{Commit: "d1"})
-	w.read = activities.SourceFiles{}
+	w.read = source.SourceFiles{}
 	w.pass()
 	if !slices.Equal(w.earlier, []string{"c1", "d1"}) || w.status().Refused != "" {
 		t.Errorf("earlier commits %v, status %+v", w.earlier, w.status())
@@ -42,7 +42,7 @@ func TestGitAway(t *testing.T) {
 	w.push("c1", file("a"), file("b"))
 	w.pass()
 	w.headErr = fault.New(fault.Unavailable, "read", "connection refused")
-	w.ends(file("a"), activities.RunOutcome{Message: "created"})
+	w.ends(file("a"), source.RunOutcome{Message: "created"})
 	w.running("b", "")
 	since := w.now
 	for range 2 {
@@ -120,7 +120,7 @@ func TestUnreadCommitsAreReadLessOften(t *testing.T) {
 
 func TestUnreadDocumentsAreReadLessOften(t *testing.T) {
 	w := newWorld(t, nil)
-	w.push("c1", file("a"), activities.SpecFile{Path: "clusters/b.yaml", Problem: "example.com answers 503"})
+	w.push("c1", file("a"), source.SpecFile{Path: "clusters/b.yaml", Problem: "example.com answers 503"})
 	w.read.Unread = true
 	w.wantReads("new commit", 0, 1)
 	w.wants("a", cluster.FollowApplying, "", "a")

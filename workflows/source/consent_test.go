@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -37,7 +37,7 @@ func TestApprovalsAreForOneSpec(t *testing.T) {
 	w.push("c2", file("a", withoutDB))
 	w.pass()
 	w.wants("a", cluster.FollowApproval, "")
-	w.runs["a"] = activities.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade, Running: true}
+	w.runs["a"] = source.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade, Running: true}
 	w.approve("a")
 	w.pass()
 	w.wants("a", cluster.FollowWaiting, "RollingUpgrade is changing the cluster")
@@ -45,7 +45,7 @@ func TestApprovalsAreForOneSpec(t *testing.T) {
 	w.push("c3", file("a"))
 	w.pass()
 	w.wants("a", cluster.FollowApplied, "")
-	w.runs["a"] = activities.ClusterRun{}
+	w.runs["a"] = source.ClusterRun{}
 	w.push("c4", file("a", withoutDB, larger))
 	w.pass()
 	w.wants("a", cluster.FollowApproval, "db")
@@ -95,7 +95,7 @@ func TestFewerControlPlanesWaitForApproval(t *testing.T) {
 	w.push("c2", file("a", planes(3)))
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
-	w.ends(file("a", planes(3)), activities.RunOutcome{})
+	w.ends(file("a", planes(3)), source.RunOutcome{})
 	w.pass()
 	w.push("c3", file("a", planes(1), withoutDB))
 	w.pass()
@@ -170,7 +170,7 @@ func TestWhatIsLeftWaitsForApproval(t *testing.T) {
 	if _, err := w.st.PutRecord(t.Context(), rec, rev); err != nil {
 		t.Fatal(err)
 	}
-	w.ends(file("a", small), activities.RunOutcome{Kind: fault.Unsafe, Stopped: true})
+	w.ends(file("a", small), source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
 	w.push("c3", file("a", small, func(s *cluster.Spec) { s.NodeGroups[1].Max = 9 }))
 	w.pass()
 	w.wants("a", cluster.FollowApproval, "cluster: general/max, addon/metrics; to approve that")

@@ -11,7 +11,8 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	sourceact "github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -20,7 +21,7 @@ import (
 
 // lastMoment is a store that never gets the run of ApplyCluster that a source has started.
 type lastMoment struct {
-	activities.SourceStore
+	sourceact.SourceStore
 	reached chan struct{}
 }
 
@@ -33,10 +34,10 @@ func (l lastMoment) PutSourceStatus(ctx context.Context, src cluster.GitSource, 
 	return ctx.Err()
 }
 
-func (w *world) startWorker(c client.Client, st activities.SourceStore) worker.Worker {
+func (w *world) startWorker(c client.Client, st sourceact.SourceStore) worker.Worker {
 	w.t.Helper()
 	out := worker.New(c, api.TaskQueue, worker.Options{
-		Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}, StickyScheduleToStartTimeout: time.Second,
+		Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}, StickyScheduleToStartTimeout: time.Second,
 		DeadlockDetectionTimeout: time.Minute,
 	})
 	out.RegisterWorkflowWithOptions(source.FollowSource, workflow.RegisterOptions{Name: api.TypeFollowSource})
@@ -44,7 +45,7 @@ func (w *world) startWorker(c client.Client, st activities.SourceStore) worker.W
 		workflow.GetSignalChannel(ctx, "go").Receive(ctx, nil)
 		return api.ApplyResult{}, nil
 	}, workflow.RegisterOptions{Name: api.TypeApplyCluster})
-	out.RegisterActivity(&activities.Sources{Store: st, Git: w, Runs: w, Secrets: w, Post: w.post, Now: time.Now})
+	out.RegisterActivity(&sourceact.Sources{Store: st, Git: w, Runs: w, Secrets: w, Post: w.post, Now: time.Now})
 	if err := out.Start(); err != nil {
 		w.t.Fatal(err)
 	}

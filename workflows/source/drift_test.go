@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -18,7 +19,7 @@ var closed = plan.Difference{Where: "listener demo-api", What: "does not admit 1
 // compares lets an hour pass, and a comparison of cluster a find some differences.
 func (w *world) compares(unknown []string, found ...plan.Difference) {
 	w.t.Helper()
-	w.drift = activities.DriftReport{Differences: found, Unknown: unknown}
+	w.drift = wire.DriftReport{Differences: found, Unknown: unknown}
 	w.now = w.now.Add(time.Hour)
 	w.pass()
 	if !slices.Equal(w.checked, []string{"a"}) || w.followed("a").Drift.Run == "" {
@@ -60,13 +61,13 @@ func TestDriftIsPutRightOnce(t *testing.T) {
 		t.Errorf("the run gets %+v", in)
 	}
 	run := w.followed("a").Drift.Correcting
-	w.runs["a"] = activities.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster, Running: true, Blocked: "the cloud refuses"}
+	w.runs["a"] = source.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster, Running: true, Blocked: "the cloud refuses"}
 	w.pass()
 	if d := w.followed("a").Drift; d.Failure != "the cloud refuses" || len(w.checked) > 0 {
 		t.Errorf("while it is put right: %+v", d)
 	}
-	w.runs["a"] = activities.ClusterRun{ID: run}
-	w.outcomes[run] = activities.RunOutcome{Kind: fault.Quota, Message: "no"}
+	w.runs["a"] = source.ClusterRun{ID: run}
+	w.outcomes[run] = source.RunOutcome{Kind: fault.Quota, Message: "no"}
 	w.pass()
 	for range 3 { // the same again: told, and not tried
 		w.compares(nil, closed)
@@ -96,7 +97,7 @@ func TestDriftByUpgradesIsOnlyTold(t *testing.T) {
 	}
 
 	// While a person changes the cluster, nothing is read, and the state stays.
-	w.runs["a"] = activities.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade, Running: true}
+	w.runs["a"] = source.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade, Running: true}
 	w.now = w.now.Add(2 * time.Hour)
 	w.pass()
 	w.wants("a", cluster.FollowApplied, "done")
@@ -126,12 +127,12 @@ func TestDriftIsPutRightOnEvidenceOnly(t *testing.T) {
 	w.wants("a", cluster.FollowApplied, "done")
 
 	for name, since := range map[string]func(*world){
-		"an operation": func(w *world) { w.runs["a"] = activities.ClusterRun{ID: "by-hand", Type: api.TypeRollbackNode} },
+		"an operation": func(w *world) { w.runs["a"] = source.ClusterRun{ID: "by-hand", Type: api.TypeRollbackNode} },
 		"another spec": func(w *world) { w.record(file("a", largest), cluster.PhaseReady) },
 		"a pause":      func(w *world) { w.ask(cluster.SourceRequest{Retry: true}) },
 	} {
 		w = correcting()
-		w.drift, w.now = activities.DriftReport{Differences: []plan.Difference{closed}}, w.now.Add(time.Hour)
+		w.drift, w.now = wire.DriftReport{Differences: []plan.Difference{closed}}, w.now.Add(time.Hour)
 		w.pass()
 		since(w)
 		if w.pass(); len(w.started) > 0 || len(w.checked) != 1 {

@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-var cancelled = activities.RunOutcome{Kind: fault.Unsafe, Message: "its run was cancelled", Stopped: true}
+var cancelled = source.RunOutcome{Kind: fault.Unsafe, Message: "its run was cancelled", Stopped: true}
 
 // changing is a world in which the source has begun to change cluster a.
 func changing(t *testing.T) *world {
@@ -27,7 +27,7 @@ func changing(t *testing.T) *world {
 func (w *world) fileFlickers() {
 	w.t.Helper()
 	files := w.files
-	w.push("broken", activities.SpecFile{Path: files[0].Path, Problem: "example.com answers 503"})
+	w.push("broken", source.SpecFile{Path: files[0].Path, Problem: "example.com answers 503"})
 	w.pass()
 	w.push("gone")
 	w.pass()
@@ -63,7 +63,7 @@ func TestACancelHoldsHoweverTheRunEnds(t *testing.T) {
 	for _, forgotten := range []bool{true, false} {
 		w := changing(t)
 		w.ask(cluster.SourceRequest{Cancelled: w.followed("a").RunID})
-		w.ends(file("a", larger), activities.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
+		w.ends(file("a", larger), source.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
 		if forgotten { // during a long pause
 			clear(w.outcomes)
 			clear(w.runs)
@@ -87,27 +87,27 @@ func TestResumeRightAfterACancel(t *testing.T) {
 
 func TestAFailureOutlastsABrokenFile(t *testing.T) {
 	w := changing(t)
-	w.ends(file("a", larger), activities.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
+	w.ends(file("a", larger), source.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
 	w.pass()
 	w.fileFlickers()
 	w.wants("a", cluster.FollowFailed, "too many machines")
 }
 
 func TestRetriesKeepFixesByHand(t *testing.T) {
-	repair := activities.ClusterRun{ID: "repair", Type: api.TypeReplaceNode, Upkeep: true}
+	repair := source.ClusterRun{ID: "repair", Type: api.TypeReplaceNode, Upkeep: true}
 	for name, tc := range map[string]struct {
-		latest  activities.ClusterRun
-		spec    activities.SpecFile
+		latest  source.ClusterRun
+		spec    source.SpecFile
 		state   cluster.FollowState
 		started []string
 	}{
-		"an operation by hand":   {latest: activities.ClusterRun{ID: "by-hand"}, spec: file("a"), state: cluster.FollowStopped},
+		"an operation by hand":   {latest: source.ClusterRun{ID: "by-hand"}, spec: file("a"), state: cluster.FollowStopped},
 		"a repair after the fix": {latest: repair, spec: file("a", largest), state: cluster.FollowStopped},
 		"only a repair":          {latest: repair, spec: file("a"), state: cluster.FollowApplying, started: []string{"a"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := changing(t)
-			w.ends(file("a", larger), activities.RunOutcome{Kind: fault.Capacity, Message: "sold out"})
+			w.ends(file("a", larger), source.RunOutcome{Kind: fault.Capacity, Message: "sold out"})
 			w.pass()
 			w.record(tc.spec, cluster.PhaseReady)
 			w.runs["a"], w.now = tc.latest, w.now.Add(time.Hour)
@@ -119,8 +119,8 @@ func TestRetriesKeepFixesByHand(t *testing.T) {
 
 func TestCommitsThatMayBeGoneAreNotApplied(t *testing.T) {
 	for name, newest := range map[string]func(*world){
-		"rewritten": func(w *world) { w.read = activities.SourceFiles{Refused: "rewritten", Rewritten: true} },
-		"refused":   func(w *world) { w.read = activities.SourceFiles{Refused: "too large"} },
+		"rewritten": func(w *world) { w.read = source.SourceFiles{Refused: "rewritten", Rewritten: true} },
+		"refused":   func(w *world) { w.read = source.SourceFiles{Refused: "too large"} },
 		"unread":    func(w *world) { w.readErr = fault.New(fault.Unavailable, "read", "the connection ended") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -133,10 +133,10 @@ func TestCommitsThatMayBeGoneAreNotApplied(t *testing.T) {
 			if w.pass(); len(w.cancelled) > 0 {
 				t.Error("a run was cancelled for it")
 			}
-			w.ends(file("a", larger), activities.RunOutcome{})
+			w.ends(file("a", larger), source.RunOutcome{})
 			w.pass()
 			w.wants("a", cluster.FollowWaiting, "the newest commit has not been synced")
-			w.read, w.readErr = activities.SourceFiles{}, nil
+			w.read, w.readErr = source.SourceFiles{}, nil
 			w.ask(cluster.SourceRequest{Commit: "d1"})
 			w.pass()
 			w.wants("a", cluster.FollowApplying, "", "a")
@@ -166,7 +166,7 @@ func TestPausedClusters(t *testing.T) {
 	w.pass()
 	w.wants("a", cluster.FollowWaiting, "paused; to go on: ichor source resume fleet --cluster a", "b")
 	w.running("b", "")
-	w.ends(file("a", larger), activities.RunOutcome{})
+	w.ends(file("a", larger), source.RunOutcome{})
 	w.ask(cluster.SourceRequest{Retry: true})
 	w.pass()
 	w.wants("a", cluster.FollowWaiting, "paused")
@@ -232,10 +232,10 @@ func TestResumingTheSourceKeepsFixesByHand(t *testing.T) {
 			func(w *world) { w.push("c3", known("a", largest)) },
 		} {
 			w := changing(t)
-			w.ends(file("a", larger), activities.RunOutcome{Kind: kind})
+			w.ends(file("a", larger), source.RunOutcome{Kind: kind})
 			w.pass()
 			w.record(file("a", withoutDB), cluster.PhaseReady)
-			w.runs["a"] = activities.ClusterRun{ID: "by-hand"}
+			w.runs["a"] = source.ClusterRun{ID: "by-hand"}
 			w.ask(cluster.SourceRequest{Retry: true})
 			w.pass()
 			w.wants("a", cluster.FollowStopped, "changed by hand")

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -15,8 +15,8 @@ func TestFailures(t *testing.T) {
 	w := newWorld(t, nil)
 	w.push("c1", file("a"), file("b"))
 	w.pass()
-	w.ends(file("a"), activities.RunOutcome{Kind: fault.Capacity, Message: "sold out"})
-	w.ends(file("b"), activities.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
+	w.ends(file("a"), source.RunOutcome{Kind: fault.Capacity, Message: "sold out"})
+	w.ends(file("b"), source.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
 	w.pass()
 	w.wants("a", cluster.FollowWaiting, "sold out")
 	w.wants("b", cluster.FollowFailed, "too many machines")
@@ -32,7 +32,7 @@ func TestFailures(t *testing.T) {
 	w.push("c2", file("a"), file("b", larger))
 	w.pass()
 	w.wants("b", cluster.FollowApplying, "", "b")
-	w.ends(file("b", larger), activities.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
+	w.ends(file("b", larger), source.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
 	w.ask(cluster.SourceRequest{Recheck: true})
 	w.pass()
 	w.ask(cluster.SourceRequest{Recheck: true})
@@ -49,7 +49,7 @@ func TestRecordIsNoProof(t *testing.T) {
 	w.applied(file("a"))
 	w.push("c2", file("a", larger))
 	w.pass()
-	w.ends(file("a", larger), activities.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
+	w.ends(file("a", larger), source.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
 	w.record(file("a", larger), cluster.PhaseReady)
 	w.pass()
 	w.now = w.now.Add(time.Minute)
@@ -57,7 +57,7 @@ func TestRecordIsNoProof(t *testing.T) {
 	w.wants("a", cluster.FollowApplying, "", "a")
 
 	// The same when the file returns to what was applied before.
-	w.ends(file("a", larger), activities.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
+	w.ends(file("a", larger), source.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
 	w.pass()
 	w.wants("a", cluster.FollowFailed, "too many machines")
 	w.push("c3", file("a"))
@@ -66,7 +66,7 @@ func TestRecordIsNoProof(t *testing.T) {
 
 	// And when Temporal has lost the run.
 	clear(w.outcomes)
-	w.runs["a"] = activities.ClusterRun{}
+	w.runs["a"] = source.ClusterRun{}
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
 }
@@ -83,14 +83,14 @@ func TestLostReport(t *testing.T) {
 	if err := w.st.PutSourceStatus(t.Context(), w.stored(), lost); err != nil {
 		t.Fatal(err)
 	}
-	w.runs["a"] = activities.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster, Running: true}
+	w.runs["a"] = source.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster, Running: true}
 	w.pass()
 	w.wants("a", cluster.FollowWaiting, "ApplyCluster is changing the cluster")
-	w.runs["a"] = activities.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster}
+	w.runs["a"] = source.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster}
 	w.recordFor("fleet", file("a"), cluster.PhaseReady)
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
-	w.ends(file("a"), activities.RunOutcome{Message: "nothing to do"})
+	w.ends(file("a"), source.RunOutcome{Message: "nothing to do"})
 	w.pass()
 	w.wants("a", cluster.FollowApplied, "nothing to do")
 }
@@ -104,7 +104,7 @@ func TestRetriesEnd(t *testing.T) {
 			t.Fatal("it is tried for ever")
 		}
 		if w.followed("a").State == cluster.FollowApplying {
-			w.ends(file("a"), activities.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
+			w.ends(file("a"), source.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
 		}
 		w.now = w.now.Add(time.Hour)
 	}
@@ -131,7 +131,7 @@ func TestNewerCommits(t *testing.T) {
 	if !slices.Equal(w.cancelled, []string{"a"}) {
 		t.Errorf("cancelled %v", w.cancelled)
 	}
-	w.ends(file("a", larger), activities.RunOutcome{Kind: fault.Unsafe, Stopped: true})
+	w.ends(file("a", larger), source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
 	if in := w.started[0]; in.Spec.NodeGroups[0].Max != 20 || in.Origin.Commit != "c3" {
@@ -142,7 +142,7 @@ func TestNewerCommits(t *testing.T) {
 	w.running("a", "")
 	w.push("c4", file("a"))
 	w.pass()
-	w.ends(file("a", largest), activities.RunOutcome{})
+	w.ends(file("a", largest), source.RunOutcome{})
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
 }
@@ -174,7 +174,7 @@ func TestBlockedRunsStayForRefusedSpecs(t *testing.T) {
 func TestOperationsByHand(t *testing.T) {
 	w := newWorld(t, nil)
 	w.applied(file("a"))
-	w.runs["a"] = activities.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade, Running: true}
+	w.runs["a"] = source.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade, Running: true}
 	w.push("c2", file("a", larger))
 	w.pass()
 	w.wants("a", cluster.FollowWaiting, "RollingUpgrade is changing the cluster")
@@ -182,7 +182,7 @@ func TestOperationsByHand(t *testing.T) {
 	// An operator has upgraded beyond the file: no downgrade, and no attempt in every pass.
 	newer := file("a", func(s *cluster.Spec) { s.Kubernetes.Version = "v1.36.4" })
 	w.record(newer, cluster.PhaseReady)
-	w.runs["a"] = activities.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade}
+	w.runs["a"] = source.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade}
 	w.pass()
 	w.wants("a", cluster.FollowRefused, "kubernetes.version")
 	w.pass()

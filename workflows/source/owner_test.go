@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // known is a file of a cluster that exists.
-func known(name string, change ...func(*cluster.Spec)) activities.SpecFile {
+func known(name string, change ...func(*cluster.Spec)) source.SpecFile {
 	f := file(name, change...)
 	f.New = false
 	return f
@@ -29,7 +29,7 @@ func TestAFileReservesNoName(t *testing.T) {
 			w := newWorld(t, nil)
 			w.push("c1", file("a"))
 			w.pass()
-			w.ends(file("a"), activities.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
+			w.ends(file("a"), source.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
 			if outcomeRead {
 				w.pass()
 			}
@@ -102,7 +102,7 @@ func TestClustersOfEarlierReleasesAreFollowed(t *testing.T) {
 	if _, err := w.st.PutRecord(t.Context(), rec, 0); err != nil {
 		t.Fatal(err)
 	}
-	w.ends(file("a"), activities.RunOutcome{})
+	w.ends(file("a"), source.RunOutcome{})
 	w.push("c2", known("a", larger))
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
@@ -114,7 +114,7 @@ func TestAFileReservesNoRecoveredCluster(t *testing.T) {
 	w := newWorld(t, nil)
 	w.push("c1", file("a"))
 	w.pass()
-	w.ends(file("a"), activities.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
+	w.ends(file("a"), source.RunOutcome{Kind: fault.Invalid, Message: "rolled back"})
 	w.pass()
 	w.recordFor("fleet", file("a"), cluster.PhaseReady)
 	w.edit(func(r *cluster.Record) { r.Owner.Recovered = true })

@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -17,7 +17,7 @@ import (
 )
 
 // aSources names activities; see runbook.ARecords.
-var aSources *activities.Sources
+var aSources *source.Sources
 
 const (
 	// readTimeout limits the time for a repository, with all attempts.
@@ -37,7 +37,7 @@ func FollowSource(ctx workflow.Context, in api.FollowSourceInput) (api.FollowSou
 			api.TypeFollowSource, want, got)
 	}
 	d := &runbook.Caller{}
-	found, err := runbook.Call(ctx, d, d.Waiting("read the branch", readTimeout), aSources.ReadSource, activities.SourceInput{Source: in.Source})
+	found, err := runbook.Call(ctx, d, d.Waiting("read the branch", readTimeout), aSources.ReadSource, source.SourceInput{Source: in.Source})
 	if err != nil {
 		return out, err
 	}
@@ -52,7 +52,7 @@ func FollowSource(ctx workflow.Context, in api.FollowSourceInput) (api.FollowSou
 	}
 	opts := d.Short("store and report the results")
 	opts.RetryPolicy.MaximumAttempts = reportAttempts
-	return out, runbook.Do(ctx, d, opts, aSources.ReportSource, activities.ReportSourceInput{Source: in.Source, Clusters: changed})
+	return out, runbook.Do(ctx, d, opts, aSources.ReportSource, source.ReportSourceInput{Source: in.Source, Clusters: changed})
 }
 
 // followAll follows all clusters at the same time, and returns those that it could read.
@@ -88,7 +88,7 @@ const followTimeout = 2 * time.Minute
 func follow(ctx workflow.Context, d *runbook.Caller, from, name string) (cluster.FollowedCluster, error) {
 	opts := d.Short("compare cluster " + name)
 	opts.ScheduleToCloseTimeout = followTimeout
-	out, err := runbook.Call(ctx, d, opts, aSources.FollowCluster, activities.FollowClusterInput{Source: from, Cluster: name})
+	out, err := runbook.Call(ctx, d, opts, aSources.FollowCluster, source.FollowClusterInput{Source: from, Cluster: name})
 	if err == nil && out.CheckDrift {
 		out.Cluster.Drift.Run, err = checkDrift(ctx, name)
 	}
@@ -113,7 +113,7 @@ func follow(ctx workflow.Context, d *runbook.Caller, from, name string) (cluster
 }
 
 // apply starts ApplyCluster, which outlives this workflow, and returns its run.
-func apply(ctx workflow.Context, source string, c cluster.FollowedCluster, change activities.SourceChange, corrects bool) (string, error) {
+func apply(ctx workflow.Context, source string, c cluster.FollowedCluster, change source.SourceChange, corrects bool) (string, error) {
 	origin := &api.SpecOrigin{Source: source, Repository: change.Repository, Path: c.File, Commit: change.Commit}
 	phase := cluster.PhaseCreating
 	if change.From != "" {

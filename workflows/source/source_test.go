@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -19,11 +19,11 @@ func TestClustersAppearAndChange(t *testing.T) {
 		t.Errorf("the run gets %+v", in)
 	}
 	w.running("a", "")
-	w.ends(file("b"), activities.RunOutcome{Message: "created"})
+	w.ends(file("b"), source.RunOutcome{Message: "created"})
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "")
 	w.wants("b", cluster.FollowApplied, "created")
-	w.ends(file("a"), activities.RunOutcome{})
+	w.ends(file("a"), source.RunOutcome{})
 	w.pass()
 	if out := w.pass(); len(out.Clusters) > 0 || out.Commit != "c1" {
 		t.Errorf("a pass with nothing to do has followed %v", out)
@@ -39,7 +39,7 @@ func TestClustersAppearAndChange(t *testing.T) {
 
 func TestOneBadFileStopsNoOther(t *testing.T) {
 	w := newWorld(t, nil)
-	bad := activities.SpecFile{Path: "clusters/bad.yaml", Problem: "spec.talos.version (line 7): is required"}
+	bad := source.SpecFile{Path: "clusters/bad.yaml", Problem: "spec.talos.version (line 7): is required"}
 	twice := file("c")
 	twice.Path = "clusters/copy.yaml"
 	w.push("c1", file("a"), bad, file("c"), twice)
@@ -49,9 +49,9 @@ func TestOneBadFileStopsNoOther(t *testing.T) {
 	w.wants("c", cluster.FollowInvalid, "clusters/c.yaml, clusters/copy.yaml", "a")
 
 	// A file that breaks later changes nothing either, and once it is right again nothing is left to do.
-	w.ends(file("a"), activities.RunOutcome{})
+	w.ends(file("a"), source.RunOutcome{})
 	w.pass()
-	w.push("c2", activities.SpecFile{Path: "clusters/a.yaml", Problem: "line 1: no YAML"})
+	w.push("c2", source.SpecFile{Path: "clusters/a.yaml", Problem: "line 1: no YAML"})
 	w.pass()
 	w.wants("a", cluster.FollowInvalid, "no YAML")
 	w.push("c3", file("a"))
@@ -90,7 +90,7 @@ func TestWhatVanishesDeletesNothing(t *testing.T) {
 	w.wants("b", cluster.FollowApplying, "", "b")
 
 	// The same if it is deleted while it has no file.
-	w.ends(file("b"), activities.RunOutcome{})
+	w.ends(file("b"), source.RunOutcome{})
 	w.pass()
 	w.push("c9")
 	w.pass()
@@ -103,7 +103,7 @@ func TestWhatVanishesDeletesNothing(t *testing.T) {
 
 // deletes ends an operation that has deleted the cluster, or what its creation has left.
 func (w *world) deletes(name, run string) {
-	w.runs[name] = activities.ClusterRun{ID: run, Current: run, Type: api.TypeDeleteCluster, Deletes: true}
+	w.runs[name] = source.ClusterRun{ID: run, Current: run, Type: api.TypeDeleteCluster, Deletes: true}
 }
 
 // An operator may delete a cluster before it was ever ready.
@@ -113,8 +113,8 @@ func TestDeletedCreationsStayDeleted(t *testing.T) {
 	w.push("c1", file("a"), file("b"))
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a", "b")
-	w.ends(file("a"), activities.RunOutcome{Kind: fault.Capacity, Message: "sold out"})
-	w.ends(file("b"), activities.RunOutcome{Kind: fault.Unsafe, Message: "its run was cancelled", Stopped: true})
+	w.ends(file("a"), source.RunOutcome{Kind: fault.Capacity, Message: "sold out"})
+	w.ends(file("b"), source.RunOutcome{Kind: fault.Unsafe, Message: "its run was cancelled", Stopped: true})
 	w.pass()
 	w.wants("a", cluster.FollowWaiting, "sold out")
 	w.wants("b", cluster.FollowStopped, "cancelled")

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -44,12 +44,12 @@ func withStatuses(s *cluster.GitSource) { s.StatusToken = "env:STATUS_TOKEN" }
 
 func TestCommitsGetChangesOnce(t *testing.T) {
 	w := newWorld(t, withStatuses)
-	bad := activities.SpecFile{Path: "clusters/bad.yaml", Problem: "line 7"}
+	bad := source.SpecFile{Path: "clusters/bad.yaml", Problem: "line 7"}
 	w.push("c1", file("a"), file("b"), bad)
 	w.pass()
 	w.commits.wants(t, "c1 ichor/a pending", "c1 ichor/b pending", "c1 ichor/clusters/bad.yaml failure")
-	w.ends(file("a"), activities.RunOutcome{Message: "created"})
-	w.ends(file("b"), activities.RunOutcome{Kind: fault.Invalid, Message: "no such flavor"})
+	w.ends(file("a"), source.RunOutcome{Message: "created"})
+	w.ends(file("b"), source.RunOutcome{Kind: fault.Invalid, Message: "no such flavor"})
 	for range 3 {
 		w.pass()
 	}
@@ -60,7 +60,7 @@ func TestCommitsGetChangesOnce(t *testing.T) {
 	w.pass()
 	w.commits.wants(t, "c2 ichor/a pending")
 	w.running("a", "")
-	w.push("c3", activities.SpecFile{Path: "clusters/a.yaml", Problem: "line 1"}, file("b"), bad)
+	w.push("c3", source.SpecFile{Path: "clusters/a.yaml", Problem: "line 1"}, file("b"), bad)
 	for range 2 {
 		w.pass()
 	}
@@ -117,7 +117,7 @@ func TestOneRefusedCommitStopsNoOther(t *testing.T) {
 // A file may go before its cluster was created. Its commit does not stay pending.
 func TestCommitsOfRemovedFilesEnd(t *testing.T) {
 	w := newWorld(t, withStatuses)
-	soldOut := activities.RunOutcome{Kind: fault.Capacity, Message: "sold out"}
+	soldOut := source.RunOutcome{Kind: fault.Capacity, Message: "sold out"}
 	w.push("c1", file("a"), file("b"))
 	w.pass()
 	w.ends(file("a"), soldOut)

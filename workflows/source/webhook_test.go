@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -14,13 +14,13 @@ import (
 func TestWebhookGetsChangesOnce(t *testing.T) {
 	w := newWorld(t, func(s *cluster.GitSource) { s.Webhook = "env:HOOK" })
 	w.postErr = fault.New(fault.Unavailable, "post", "no answer")
-	w.push("c1", file("a"), activities.SpecFile{Path: "clusters/bad.yaml", Problem: "line 7"})
+	w.push("c1", file("a"), source.SpecFile{Path: "clusters/bad.yaml", Problem: "line 7"})
 	w.pass()
 	if s := w.status(); !strings.Contains(s.Unreported, "no answer") {
 		t.Errorf("the status is %+v", s)
 	}
 	w.postErr = nil
-	w.ends(file("a"), activities.RunOutcome{Message: "created"})
+	w.ends(file("a"), source.RunOutcome{Message: "created"})
 	for range 3 {
 		w.pass()
 	}
@@ -53,17 +53,17 @@ func TestWebhookKnowsThatGitIsAway(t *testing.T) {
 func TestWebhookGetsEqualOutcomes(t *testing.T) {
 	w := newWorld(t, func(s *cluster.GitSource) { s.Webhook = "env:HOOK" })
 	w.applied(file("a"))
-	ends := func(out activities.RunOutcome) {
+	ends := func(out source.RunOutcome) {
 		w.pass()
 		w.ends(file("a", larger), out)
 		w.pass()
 	}
 	w.push("c2", known("a", larger))
-	ends(activities.RunOutcome{Message: "done"})
+	ends(source.RunOutcome{Message: "done"})
 	w.push("c3", known("a", largest))
-	ends(activities.RunOutcome{Kind: fault.Quota, Message: "no"})
+	ends(source.RunOutcome{Kind: fault.Quota, Message: "no"})
 	w.ask(cluster.SourceRequest{Retry: true})
-	ends(activities.RunOutcome{Kind: fault.Quota, Message: "no"})
+	ends(source.RunOutcome{Kind: fault.Quota, Message: "no"})
 	if want := []string{"a applied done", "a applied done", "a failed no", "a failed no"}; !slices.Equal(w.posted, want) {
 		t.Errorf("posted %q, want %q", w.posted, want)
 	}

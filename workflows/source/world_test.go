@@ -18,7 +18,9 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	sourceact "github.com/ichor-project/ichor/activities/source"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -34,22 +36,22 @@ type world struct {
 	st adapter.Store
 
 	head     string
-	files    []activities.SpecFile
+	files    []sourceact.SpecFile
 	paused   bool
 	headErr  error
 	readErr  error
-	read     activities.SourceFiles // all but the id and the files
+	read     sourceact.SourceFiles // all but the id and the files
 	reads    int
 	earlier  []string // as Read got them last
-	runs     map[string]activities.ClusterRun
+	runs     map[string]sourceact.ClusterRun
 	sizes    map[string]int // of node groups
 	sizeErr  error
-	outcomes map[string]activities.RunOutcome
+	outcomes map[string]sourceact.RunOutcome
 
 	now       time.Time
 	started   []api.ApplyInput // by the last pass
 	checked   []string         // clusters whose drift the last pass began to read
-	drift     activities.DriftReport
+	drift     wire.DriftReport
 	driftErr  error
 	cancelled []string
 	posted    []string
@@ -65,7 +67,7 @@ func newWorld(t *testing.T, change func(*cluster.GitSource)) *world {
 	}
 	t.Cleanup(func() { _ = st.Close() })
 	w := &world{
-		t: t, st: adapter.Store{Store: st}, runs: map[string]activities.ClusterRun{}, outcomes: map[string]activities.RunOutcome{},
+		t: t, st: adapter.Store{Store: st}, runs: map[string]sourceact.ClusterRun{}, outcomes: map[string]sourceact.RunOutcome{},
 		sizes: map[string]int{},
 		now:   time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 	}
@@ -102,7 +104,7 @@ func (w *world) ask(r cluster.SourceRequest) {
 
 func (w *world) Head(context.Context, cluster.GitSource) (string, error) { return w.head, w.headErr }
 
-func (w *world) Read(_ context.Context, _ cluster.GitSource, earlier []string) (activities.SourceFiles, error) {
+func (w *world) Read(_ context.Context, _ cluster.GitSource, earlier []string) (sourceact.SourceFiles, error) {
 	w.earlier = earlier
 	w.reads++
 	out := w.read
@@ -113,11 +115,11 @@ func (w *world) Read(_ context.Context, _ cluster.GitSource, earlier []string) (
 	return out, w.readErr
 }
 
-func (w *world) Latest(_ context.Context, name string) (activities.ClusterRun, error) {
+func (w *world) Latest(_ context.Context, name string) (sourceact.ClusterRun, error) {
 	return w.runs[name], nil
 }
 
-func (w *world) Outcome(_ context.Context, _, runID string) (activities.RunOutcome, error) {
+func (w *world) Outcome(_ context.Context, _, runID string) (sourceact.RunOutcome, error) {
 	out, ok := w.outcomes[runID]
 	if !ok {
 		return out, fault.New(fault.NotFound, "read the outcome", "there is none")
@@ -134,7 +136,7 @@ func (w *world) Cancel(_ context.Context, name, _ string) error {
 	return nil
 }
 
-func (w *world) Drift(context.Context, string, string) (activities.DriftReport, error) {
+func (w *world) Drift(context.Context, string, string) (wire.DriftReport, error) {
 	return w.drift, w.driftErr
 }
 
@@ -143,7 +145,7 @@ func (w *world) Resolve(context.Context, secrets.Ref) (secrets.Value, error) {
 }
 
 func (w *world) post(_ context.Context, _ string, _ map[string]string, body []byte) error {
-	var m activities.SourceMessage
+	var m sourceact.SourceMessage
 	if err := json.Unmarshal(body, &m); err != nil {
 		return err
 	}
@@ -171,9 +173,9 @@ func (w *world) follow() *testsuite.TestWorkflowEnvironment {
 	var s testsuite.WorkflowTestSuite
 	env := s.NewTestWorkflowEnvironment()
 	env.SetTestTimeout(time.Minute)
-	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&activities.Boundary{}}})
+	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.GitSourceID("fleet") + "-2026-01-02T03:04:05Z", TaskQueue: api.TaskQueue})
-	env.RegisterActivity(&activities.Sources{
+	env.RegisterActivity(&sourceact.Sources{
 		Store: w.st, Git: w, Runs: w, Secrets: w, Post: w.post, SetStatus: w.commits.set, Now: func() time.Time { return w.now },
 		Paused: func(context.Context, string) (bool, error) { return w.paused, nil },
 	})
@@ -235,28 +237,28 @@ func (w *world) wants(name string, state cluster.FollowState, message string, st
 // runs lets the operation of the source run on.
 func (w *world) running(name, blocked string) {
 	run := w.followed(name).RunID
-	w.runs[name] = activities.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster, Running: true, Blocked: blocked}
+	w.runs[name] = sourceact.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster, Running: true, Blocked: blocked}
 }
 
 // ends ends the operation of the source. After a success the cluster has the spec.
-func (w *world) ends(f activities.SpecFile, out activities.RunOutcome) {
+func (w *world) ends(f sourceact.SpecFile, out sourceact.RunOutcome) {
 	w.t.Helper()
 	name := f.Spec.Metadata.Name
 	run := w.followed(name).RunID
-	w.runs[name], w.outcomes[run] = activities.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster}, out
+	w.runs[name], w.outcomes[run] = sourceact.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster}, out
 	if out.Kind == "" {
 		w.recordFor("fleet", f, cluster.PhaseReady)
 	}
 }
 
 // record writes the record of a cluster. A new one is that of a person.
-func (w *world) record(f activities.SpecFile, phase cluster.Phase) {
+func (w *world) record(f sourceact.SpecFile, phase cluster.Phase) {
 	w.t.Helper()
 	w.recordFor("", f, phase)
 }
 
 // recordFor writes the record of a cluster. A new one belongs to the source.
-func (w *world) recordFor(source string, f activities.SpecFile, phase cluster.Phase) {
+func (w *world) recordFor(source string, f sourceact.SpecFile, phase cluster.Phase) {
 	w.t.Helper()
 	ctx, name := w.t.Context(), f.Spec.Metadata.Name
 	old, rev, err := w.st.Record(ctx, name)
@@ -287,7 +289,7 @@ func (w *world) edit(change func(*cluster.Record)) cluster.Record {
 }
 
 // file is a valid spec with some node groups.
-func file(name string, change ...func(*cluster.Spec)) activities.SpecFile {
+func file(name string, change ...func(*cluster.Spec)) sourceact.SpecFile {
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: name}, Spec: cluster.Spec{
 		Cloud: cluster.Cloud{Provider: "cloudscale", Zone: "lpg1", Credentials: "env:TOKEN"},
 		Talos: cluster.Talos{Version: "v1.13.5"}, Kubernetes: cluster.Kubernetes{Version: "v1.36.3"},
@@ -298,24 +300,24 @@ func file(name string, change ...func(*cluster.Spec)) activities.SpecFile {
 	for _, f := range change {
 		f(&c.Spec)
 	}
-	return activities.SpecFile{Path: "clusters/" + name + ".yaml", Spec: c, New: true}
+	return sourceact.SpecFile{Path: "clusters/" + name + ".yaml", Spec: c, New: true}
 }
 
 func larger(s *cluster.Spec)    { s.NodeGroups[0].Max = 9 }
 func largest(s *cluster.Spec)   { s.NodeGroups[0].Max = 20 }
 func withoutDB(s *cluster.Spec) { s.NodeGroups = s.NodeGroups[:1] }
 
-func (w *world) push(commit string, files ...activities.SpecFile) {
+func (w *world) push(commit string, files ...sourceact.SpecFile) {
 	w.head, w.files = commit, files
 }
 
 // applied lets a source create clusters.
-func (w *world) applied(files ...activities.SpecFile) {
+func (w *world) applied(files ...sourceact.SpecFile) {
 	w.t.Helper()
 	w.push("c1", files...)
 	w.pass()
 	for _, f := range files {
-		w.ends(f, activities.RunOutcome{Message: "done"})
+		w.ends(f, sourceact.RunOutcome{Message: "done"})
 	}
 	w.pass()
 	for _, f := range files {

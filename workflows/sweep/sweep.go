@@ -9,6 +9,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -37,7 +39,7 @@ func SweepOrphans(ctx workflow.Context, in api.SweepInput) (api.SweepResult, err
 		since[id] = now.Sub(before.Since[id])
 	}
 	found, err := runbook.Call(ctx, d, d.Short("find machines without a node group"), runbook.ASweeps.FindOrphans,
-		activities.FindOrphansInput{Ref: in.Cluster, Age: in.Settings.Age, Suspects: before.Unclaimed, Since: since})
+		sweep.FindOrphansInput{Ref: in.Cluster, Age: in.Settings.Age, Suspects: before.Unclaimed, Since: since})
 	if err != nil {
 		return api.SweepResult{}, err
 	}
@@ -66,7 +68,7 @@ func SweepOrphans(ctx workflow.Context, in api.SweepInput) (api.SweepResult, err
 	if mode == "" && workflow.GetVersion(ctx, changeSweeps, workflow.DefaultVersion, 1) < 1 {
 		mode = in.Settings.Mode
 	}
-	if mode != activities.SweepDelete || len(found.Orphans) == 0 {
+	if mode != wire.SweepDelete || len(found.Orphans) == 0 {
 		return out, nil
 	}
 	rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster.Name})

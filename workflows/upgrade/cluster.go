@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -21,7 +22,7 @@ type Cluster struct {
 	// Resolved has the record and the wanted spec.
 	Resolved activities.ResolveUpgradeResult
 	// Final is the state that every node has after the upgrade.
-	Final activities.PinnedStage
+	Final wire.PinnedStage
 	// Observed are the nodes as they were read for the plan.
 	Observed []plan.UpgradeNode
 	// Awaited are the machines for which the run has waited while they joined or left. No plan has them, but they can be skipped.
@@ -33,8 +34,8 @@ type Cluster struct {
 }
 
 // Targets are the machines that have joined, sorted by name within their groups.
-func (c *Cluster) Targets(which func(api.MemberStatus) bool) []activities.UpgradeTarget {
-	var out []activities.UpgradeTarget
+func (c *Cluster) Targets(which func(api.MemberStatus) bool) []wire.UpgradeTarget {
+	var out []wire.UpgradeTarget
 	for _, name := range c.Book.GroupNames() {
 		if !c.IsWanted(name) {
 			continue // the group is being removed
@@ -49,12 +50,12 @@ func (c *Cluster) Targets(which func(api.MemberStatus) bool) []activities.Upgrad
 }
 
 // ControlPlanes are the targets that are control planes.
-func (c *Cluster) ControlPlanes() []activities.UpgradeTarget {
+func (c *Cluster) ControlPlanes() []wire.UpgradeTarget {
 	return c.Targets(func(m api.MemberStatus) bool { return m.Role == cluster.RoleControlPlane })
 }
 
 // Observe reads what all targets run, and compares their configs with those of a stage unless that is nil.
-func (c *Cluster) Observe(ctx workflow.Context, stage *activities.PinnedStage) ([]plan.UpgradeNode, error) {
+func (c *Cluster) Observe(ctx workflow.Context, stage *wire.PinnedStage) ([]plan.UpgradeNode, error) {
 	out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("read the versions of every node", c.Book.Timing().Joined),
 		runbook.ATalos.ObserveNodes, activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: c.Targets(nil), Stage: stage})
 	former := map[string][]string{}

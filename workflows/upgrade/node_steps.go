@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -35,7 +36,7 @@ func (n *nodeSteps) observe(ctx workflow.Context) error {
 	defer func() { n.returnsLease = false }()
 	return n.withRetries(ctx, "machine API", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("read the versions of "+n.name(), n.Timing().Joined), runbook.ATalos.ObserveNodes,
-			activities.ObserveNodesInput{Ref: n.in.Ref, Nodes: []activities.UpgradeTarget{n.in.Target}, Stage: &n.in.Stage, Pods: true})
+			activities.ObserveNodesInput{Ref: n.in.Ref, Nodes: []wire.UpgradeTarget{n.in.Target}, Stage: &n.in.Stage, Pods: true})
 		if err != nil {
 			return err
 		}
@@ -152,7 +153,7 @@ func (n *nodeSteps) awaitDrain(ctx workflow.Context, opts cluster.DrainOptions, 
 }
 
 // DrainLimit is how long a drain may take before the upgrade waits for an operator.
-func DrainLimit(s plan.UpgradeStrategy, t activities.Timing) time.Duration {
+func DrainLimit(s plan.UpgradeStrategy, t wire.Timing) time.Duration {
 	return cmp.Or(max(time.Duration(s.DrainTimeout), 0), t.Drain)
 }
 

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -15,14 +16,14 @@ import (
 
 // pullAhead lets the nodes whose turn comes next pull their installer while others are in progress. Nothing waits for
 // these pulls, and each is tried once: in its turn a node pulls what it lacks, and reports a failure.
-func (r *rollout) pullAhead(ctx workflow.Context, want activities.PinnedStage, work api.NodeWork) {
+func (r *rollout) pullAhead(ctx workflow.Context, want wire.PinnedStage, work api.NodeWork) {
 	if work != api.WorkTalos || r.state.Paused || ctx.Err() != nil {
 		return
 	}
 	targets := r.cluster.Targets(nil)
 	for _, id := range plan.NextInLine(r.items(), *r.strategy) {
 		n := r.course.findNode(id)
-		at := slices.IndexFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == id })
+		at := slices.IndexFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if n.pulled || at < 0 || r.replaces(n.Group) || !installsApart(n.observed.Talos) {
 			continue
 		}

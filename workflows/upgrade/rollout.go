@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -45,7 +45,7 @@ type rollout struct {
 }
 
 // runRecorded is run for work whose result new machines get. It is recorded just before the first node starts.
-func (r *rollout) runRecorded(ctx workflow.Context, stage plan.Stage, want *activities.PinnedStage, work api.NodeWork,
+func (r *rollout) runRecorded(ctx workflow.Context, stage plan.Stage, want *wire.PinnedStage, work api.NodeWork,
 	record func(workflow.Context) error,
 ) error {
 	r.record = record
@@ -76,7 +76,7 @@ func once(ctx workflow.Context, f *func(workflow.Context) error) error {
 
 // run does one kind of work on every outdated node, as fast as the strategy allows. Afterwards it
 // searches for outdated nodes that have joined meanwhile.
-func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage, work api.NodeWork) error {
+func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage, work api.NodeWork) error {
 	for range maxRollouts {
 		if err := r.book.AskGroups(ctx, r.cluster.ReportingGroups()); err != nil {
 			return err
@@ -130,7 +130,7 @@ func needsWork(n plan.UpgradeNode, stage plan.Stage, work api.NodeWork) bool {
 }
 
 // rolloutNodes works on the nodes until all are done or skipped.
-func (r *rollout) rolloutNodes(ctx workflow.Context, want activities.PinnedStage, work api.NodeWork) error {
+func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work api.NodeWork) error {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	pulls, endPulls := workflow.WithCancel(ctx)
@@ -184,7 +184,7 @@ func (r *rollout) skipReplaced() {
 	}
 	targets := r.cluster.Targets(nil)
 	for _, n := range r.course.nodes {
-		if n.State == plan.RolloutPending && !slices.ContainsFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == n.Machine }) {
+		if n.State == plan.RolloutPending && !slices.ContainsFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == n.Machine }) {
 			n.State, n.Note = plan.RolloutSkipped, noteDeleted
 		}
 	}
@@ -231,7 +231,7 @@ func ignoreCancel(err error) error {
 }
 
 // beginNodes starts one workflow for each node.
-func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities.PinnedStage, work api.NodeWork) error {
+func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.PinnedStage, work api.NodeWork) error {
 	if r.course.running() == 0 && slices.ContainsFunc(r.course.nodes, func(n *rollingNode) bool { return n.State == plan.RolloutDone }) {
 		if err := once(ctx, &r.proven); err != nil {
 			return err
@@ -252,7 +252,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want activities
 		if r.record != nil {
 			return once(ctx, &r.record)
 		}
-		at := slices.IndexFunc(targets, func(t activities.UpgradeTarget) bool { return t.Node.MachineID == id })
+		at := slices.IndexFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if at < 0 {
 			n.State, n.Note = plan.RolloutSkipped, noteDeleted
 			r.course.changed = true

@@ -7,6 +7,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -29,7 +31,7 @@ type Stages struct {
 }
 
 // Prepare waits for the turn of a stage, renders its configs, and stores a snapshot of etcd if the stage needs one.
-func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want activities.PinnedStage, err error) {
+func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want wire.PinnedStage, err error) {
 	s.Course.nodes, s.Course.work = nil, "" // those of the stage before are done
 	if err := s.AwaitStart(ctx, stage); err != nil {
 		return want, err
@@ -45,7 +47,7 @@ func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want activitie
 }
 
 // Run brings the record and all nodes to a prepared stage.
-func (s *Stages) Run(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage) error {
+func (s *Stages) Run(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
 	s.State.Begun = true
 	switch stage.Kind {
 	case plan.StageTalos:
@@ -89,7 +91,7 @@ func (s *Stages) AwaitStart(ctx workflow.Context, stage plan.Stage) error {
 
 // talosStage changes the image of new machines first, so that nodes added by the autoscaler are up
 // to date.
-func (s *Stages) talosStage(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage) error {
+func (s *Stages) talosStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
 	if err := s.NewImage(ctx, want.Recorded()); err != nil {
 		return err
 	}
@@ -103,7 +105,7 @@ func (s *Stages) talosStage(ctx workflow.Context, stage plan.Stage, want activit
 // kubernetesStage upgrades one component after the other on all control planes, so that no
 // component is newer than an API server that it uses. The kubelets and the config of new machines
 // follow.
-func (s *Stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage) error {
+func (s *Stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
 	if err := s.pullImages(ctx, want.ForNodes()); err != nil {
 		return err
 	}
@@ -116,7 +118,7 @@ func (s *Stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want ac
 }
 
 // configStage records the configs for new machines first, and then changes the nodes.
-func (s *Stages) configStage(ctx workflow.Context, stage plan.Stage, want activities.PinnedStage, work api.NodeWork) error {
+func (s *Stages) configStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage, work api.NodeWork) error {
 	r := s.newRollout()
 	record := func(ctx workflow.Context) error { return s.CommitAndApply(ctx, want.Recorded()) }
 	if had := s.Book.Spec.Network.AdminCIDRs; work == api.WorkConfig && removesAdministrators(ctx, had, want.Spec) {
@@ -141,7 +143,7 @@ func removesAdministrators(ctx workflow.Context, had []string, want cluster.Spec
 }
 
 // CommitAndApply records a stage that installs no Talos, and applies its manifests.
-func (s *Stages) CommitAndApply(ctx workflow.Context, want *activities.PinnedStage) error {
+func (s *Stages) CommitAndApply(ctx workflow.Context, want *wire.PinnedStage) error {
 	for _, f := range s.Cluster.Resolved.Record.Pinned.Images() {
 		want.Pinned = want.Pinned.WithImageID(f.Image, f.ImageID)
 	}
@@ -171,7 +173,7 @@ func lacksGroupImage(ctx workflow.Context, pinned cluster.Pinned) bool {
 }
 
 // ResolveStage renders the configs of a stage.
-func (s *Stages) ResolveStage(ctx workflow.Context, stage plan.Stage) (activities.PinnedStage, error) {
+func (s *Stages) ResolveStage(ctx workflow.Context, stage plan.Stage) (wire.PinnedStage, error) {
 	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg,
 		activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record})
 	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil && NeverDown(ctx) {
@@ -211,12 +213,12 @@ func (s *Stages) SaveEtcd(ctx workflow.Context) error {
 	if len(planes) == 0 {
 		return runbook.Fail(fault.Unsafe, "no control plane has joined the cluster")
 	}
-	member := slices.IndexFunc(planes, func(t activities.UpgradeTarget) bool {
+	member := slices.IndexFunc(planes, func(t wire.UpgradeTarget) bool {
 		n := s.Cluster.FindObserved(t.Node.Name)
 		return n.Problem == "" && !n.LeftEtcd
 	})
 	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Refusable("snapshot of etcd", runbook.TransferLimit), runbook.ASnapshots.SnapshotEtcd,
-		activities.SnapshotInput{NodeWorkInput: s.nodeWork(planes[max(member, 0)]), Name: name})
+		backup.SnapshotInput{NodeWorkInput: s.nodeWork(planes[max(member, 0)]), Name: name})
 	if err != nil {
 		return err
 	}
@@ -224,13 +226,13 @@ func (s *Stages) SaveEtcd(ctx workflow.Context) error {
 	return nil
 }
 
-func (s *Stages) nodeWork(t activities.UpgradeTarget) activities.NodeWorkInput {
+func (s *Stages) nodeWork(t wire.UpgradeTarget) activities.NodeWorkInput {
 	return activities.NodeWorkInput{Ref: s.Book.Ref(), Target: t, Holder: cluster.NodeWorkID(s.Book.Ref().Name, t.Node.Name)}
 }
 
 // NewImage takes the image of a stage into use, under the lock of the image. The record names the
 // image first, so that a deletion of the cluster releases it.
-func (s *Stages) NewImage(ctx workflow.Context, want *activities.PinnedStage) error {
+func (s *Stages) NewImage(ctx workflow.Context, want *wire.PinnedStage) error {
 	for _, f := range want.Pinned.Images() {
 		had := func(o cluster.Pinned) bool { return o.Image == f.Image }
 		if !slices.ContainsFunc(s.Cluster.Resolved.Record.Pinned.Images(), had) {
@@ -250,7 +252,7 @@ func (s *Stages) NewImage(ctx workflow.Context, want *activities.PinnedStage) er
 }
 
 // commit records a stage and tells every group to create new machines from it.
-func (s *Stages) commit(ctx workflow.Context, want activities.PinnedStage) error {
+func (s *Stages) commit(ctx workflow.Context, want wire.PinnedStage) error {
 	unused, err := s.Cluster.unusedTalos(ctx, want.Pinned.TalosVersion)
 	if err != nil {
 		return err
@@ -320,11 +322,11 @@ func (s *Stages) ReleaseFormer(ctx workflow.Context) error {
 const maxParallelPulls = 10
 
 // pullImages lets every node that will run them pull its new images before anything changes.
-func (s *Stages) pullImages(ctx workflow.Context, want activities.PinnedStage) error {
-	nodes := slices.DeleteFunc(s.Cluster.Targets(nil), func(t activities.UpgradeTarget) bool {
+func (s *Stages) pullImages(ctx workflow.Context, want wire.PinnedStage) error {
+	nodes := slices.DeleteFunc(s.Cluster.Targets(nil), func(t wire.UpgradeTarget) bool {
 		return slices.Contains(s.State.Skipped, t.Node.MachineID) || s.Cluster.IsLeftOut(t.Node.MachineID)
 	})
-	return runbook.ForEach(ctx, "pull images", maxParallelPulls, nodes, func(ctx workflow.Context, t activities.UpgradeTarget) error {
+	return runbook.ForEach(ctx, "pull images", maxParallelPulls, nodes, func(ctx workflow.Context, t wire.UpgradeTarget) error {
 		return runbook.Failed(t.Node.Name,
 			runbook.Do(ctx, &s.Book.Caller, s.Book.Refusable("pull images on "+t.Node.Name, s.Book.Timing().Image),
 				runbook.ATalos.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want}))

@@ -3,7 +3,7 @@ package upgrade
 import (
 	"slices"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -31,7 +31,7 @@ func (r *rollout) relax(n *rollingNode, in *api.NodeUpgradeInput) {
 
 // HeldGates are the gates that held when the upgrade began.
 func HeldGates(all []plan.Gate, state *api.UpgradeState) []plan.Gate {
-	return slices.DeleteFunc(slices.Clone(all), func(g plan.Gate) bool { return slices.Contains(state.Unhealthy, activities.GateField(g)) })
+	return slices.DeleteFunc(slices.Clone(all), func(g plan.Gate) bool { return slices.Contains(state.Unhealthy, preflight.GateField(g)) })
 }
 
 // HasBrokenControlPlane reports whether this is a way back with a broken control plane.

@@ -14,7 +14,7 @@ import (
 
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -88,11 +88,11 @@ func TestRealAlertmanager(t *testing.T) {
 	for _, skew := range []time.Duration{0, 5 * time.Second, time.Hour, -time.Hour} {
 		t.Run(skew.String(), func(t *testing.T) {
 			now := func() time.Time { return time.Now().Add(skew) }
-			n := &activities.Notices{
+			n := &notify.Notices{
 				Secrets: resolve.New(resolve.Options{LookupEnv: func(string) (string, bool) { return string(a), true }}),
 				Post:    adapter.PostJSON, PostForTime: adapter.PostForTime, Now: now,
 			}
-			in := activities.SendNoticeInput{Receiver: cluster.Receiver{Kind: cluster.ReceiverAlertmanager, URL: "env:ALERTS"}}
+			in := notify.SendNoticeInput{Receiver: cluster.Receiver{Kind: cluster.ReceiverAlertmanager, URL: "env:ALERTS"}}
 			in.Message.Cluster, in.Message.ID = t.Name(), "run/1"
 			in.Message.Notice = cluster.Notice{Type: cluster.NoticeBackup, What: "backups fail", Since: now()}
 			post := func() []firingAlert {
@@ -115,7 +115,7 @@ func TestRealAlertmanager(t *testing.T) {
 				if len(all) != 1 {
 					t.Fatalf("after post %d these alerts fire: %v", i+1, all)
 				}
-				if life := all[0].EndsAt.Sub(all[0].UpdatedAt); life < 3*activities.AlertEvery || life > 20*time.Minute {
+				if life := all[0].EndsAt.Sub(all[0].UpdatedAt); life < 3*notify.AlertEvery || life > 20*time.Minute {
 					t.Errorf("without another post it fires for %s", life)
 				}
 				if i > 0 && !all[0].StartsAt.Equal(began) {

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
@@ -25,7 +25,7 @@ func TestRestoreRefusedWhileEtcdWorks(t *testing.T) {
 
 	// An upgrade stores a snapshot before it asks for the control plane.
 	s.BeginUpgrade(name, api.UpgradeInput{
-		UpgradeChange: activities.UpgradeChange{TalosVersion: e2e.NewTalos},
+		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos},
 		Strategy:      plan.UpgradeStrategy{Stable: e2e.Briefly, Approve: plan.ApproveNode, SingleControlPlane: true},
 	})
 	s.UntilAsked(name, cluster.ControlPlaneGroup)

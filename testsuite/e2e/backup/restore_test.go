@@ -8,7 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
@@ -35,7 +35,7 @@ func TestRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.Upgrade(name, api.UpgradeInput{
-		UpgradeChange: activities.UpgradeChange{TalosVersion: e2e.NewTalos}, Strategy: plan.UpgradeStrategy{Stable: e2e.Briefly},
+		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos}, Strategy: plan.UpgradeStrategy{Stable: e2e.Briefly},
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
@@ -35,11 +35,11 @@ type fleet struct {
 // chat is a webhook that keeps the messages.
 type chat struct {
 	mu       sync.Mutex
-	messages []activities.SourceMessage
+	messages []source.SourceMessage
 }
 
 func (c *chat) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var m activities.SourceMessage
+	var m source.SourceMessage
 	if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -55,7 +55,7 @@ func (f *fleet) gets(clusterName string, state cluster.FollowState) {
 	f.Until("a message that "+clusterName+" is "+string(state), func() bool {
 		f.chat.mu.Lock()
 		defer f.chat.mu.Unlock()
-		return slices.ContainsFunc(f.chat.messages, func(m activities.SourceMessage) bool { return m.Cluster == clusterName && m.State == state })
+		return slices.ContainsFunc(f.chat.messages, func(m source.SourceMessage) bool { return m.Cluster == clusterName && m.State == state })
 	})
 }
 

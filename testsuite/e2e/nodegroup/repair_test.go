@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
@@ -62,7 +62,7 @@ func replacePlane(s *e2e.System, how stack.Action) {
 // refused, because its former etcd cannot read the data of the upgraded members.
 func rollBack(s *e2e.System) {
 	_, err := s.Upgrade(repaired, api.UpgradeInput{
-		UpgradeChange: activities.UpgradeChange{TalosVersion: e2e.NewTalos}, Strategy: plan.UpgradeStrategy{Stable: e2e.Briefly},
+		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos}, Strategy: plan.UpgradeStrategy{Stable: e2e.Briefly},
 	})
 	if err != nil {
 		s.T.Fatal(err)

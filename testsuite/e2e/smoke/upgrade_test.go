@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
 	"github.com/ichor-project/ichor/testsuite/e2e"
@@ -28,7 +28,7 @@ func TestUpgrade(t *testing.T) {
 	}
 
 	out, err := s.Upgrade(name, api.UpgradeInput{
-		UpgradeChange: activities.UpgradeChange{
+		UpgradeChange: wire.UpgradeChange{
 			TalosVersion: e2e.NewTalos, KubernetesVersion: e2e.NewKubernetes, Extensions: []string{"siderolabs/qemu-guest-agent"},
 		},
 		Strategy: plan.UpgradeStrategy{MaxUnavailable: "2", Stable: e2e.Briefly},

@@ -9,7 +9,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
@@ -60,8 +60,8 @@ var rounds = [][]string{
 }
 
 // change is the n-th change of extensions.
-func change(n int) activities.UpgradeChange {
-	return activities.UpgradeChange{Extensions: rounds[n%len(rounds)]}
+func change(n int) wire.UpgradeChange {
+	return wire.UpgradeChange{Extensions: rounds[n%len(rounds)]}
 }
 
 // careful is a strategy with no waits other than those for nodes.

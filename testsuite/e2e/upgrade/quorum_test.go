@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/talos"
@@ -175,7 +175,7 @@ func approveAll(s *e2e.System, name string) {
 func twoMembers(s *e2e.System) {
 	planes, before := s.NodesOf(elder, cluster.ControlPlaneGroup), s.AllBoots(elder)
 	s.Talosctl(elder, planes[2], "etcd", "leave")
-	_, err := s.Upgrade(elder, api.UpgradeInput{UpgradeChange: activities.UpgradeChange{Extensions: []string{"siderolabs/zfs"}}})
+	_, err := s.Upgrade(elder, api.UpgradeInput{UpgradeChange: wire.UpgradeChange{Extensions: []string{"siderolabs/zfs"}}})
 	if err == nil {
 		s.T.Fatal("the upgrade began")
 	}

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"io"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -53,7 +53,7 @@ func readSnapshot(from io.Reader) (s cluster.EtcdSnapshot, err error) {
 }
 
 // Files returns what reads the snapshots of this world.
-func (*World) Files() activities.SnapshotFiles { return snapshotFiles{} }
+func (*World) Files() backup.SnapshotFiles { return snapshotFiles{} }
 
 type snapshotFiles struct{}
 

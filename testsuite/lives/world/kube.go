@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -14,7 +15,7 @@ import (
 // Kube opens the Kubernetes APIs of all clusters.
 type Kube interface {
 	activities.Kubernetes
-	activities.RotationObjects
+	rotate.RotationObjects
 }
 
 // Kube returns it.
@@ -27,7 +28,7 @@ func (k kubeClients) Open(_ context.Context, rec cluster.Record, bundle secrets.
 	return kubeAPI{k.w, rec.Ref, client, node, nil}, err
 }
 
-func (k kubeClients) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.RotationAPI, error) {
+func (k kubeClients) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (rotate.RotationAPI, error) {
 	client, err := k.w.configs.client(bundle)
 	return kubeAPI{k.w, rec.Ref, client, node, nil}, err
 }

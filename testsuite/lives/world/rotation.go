@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -36,7 +36,7 @@ func (a authorities) admit(peer authorities) bool {
 type trust struct{ talosCAs, kubeCAs authorities }
 
 // Rotating returns the product's way to replace secrets, with the nodes of this world.
-func (w *World) Rotating() activities.RotatingSecrets { return rotating{w: w} }
+func (w *World) Rotating() rotate.RotatingSecrets { return rotating{w: w} }
 
 type rotating struct {
 	adapter.Rotating

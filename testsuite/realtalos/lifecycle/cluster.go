@@ -16,6 +16,8 @@ import (
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/etcd"
@@ -75,15 +77,15 @@ type Cluster struct {
 	etcd      *activities.Etcd
 	records   *activities.Records
 	changes   *activities.Versions
-	snapshots *activities.Snapshots
-	restores  *activities.Restores
+	snapshots *backup.Snapshots
+	restores  *backup.Restores
 }
 
 // newCluster records a cluster as a provision does, up to its first machine.
 func newCluster(t *testing.T, env Environment) *Cluster {
 	t.Helper()
 	keep := createStore(t)
-	timing := activities.Timing{Poll: env.PollInterval()}
+	timing := wire.Timing{Poll: env.PollInterval()}
 	c := &Cluster{t: t, env: env, ref: cluster.Ref{Name: "real", UID: "u1"}, keep: keep}
 	clouds := provider{env: env}
 	c.cloud = &activities.Cloud{Clouds: clouds, Store: keep, Configs: adapter.Configs{}, Factory: images{}, Timing: timing}
@@ -91,8 +93,8 @@ func newCluster(t *testing.T, env Environment) *Cluster {
 	kube := &activities.KubeClients{Store: keep, Kube: noKube{}}
 	c.talos = &activities.Talos{Store: keep, Machines: machines, Configs: configs, Kube: kube, Clouds: clouds, Timing: timing}
 	c.etcd = &activities.Etcd{Store: keep, Machines: machines, Kube: kube, Clouds: clouds, Timing: timing, Now: time.Now}
-	c.snapshots = &activities.Snapshots{Store: keep, Machines: machines}
-	c.restores = &activities.Restores{Store: keep, Files: etcd.Files{}, Machines: machines, Etcd: c.etcd, Timing: timing, Now: time.Now}
+	c.snapshots = &backup.Snapshots{Store: keep, Machines: machines}
+	c.restores = &backup.Restores{Store: keep, Files: etcd.Files{}, Machines: machines, Etcd: c.etcd, Timing: timing, Now: time.Now}
 	c.records = &activities.Records{Store: keep, Configs: configs, Now: time.Now}
 	c.changes = &activities.Versions{Store: keep, Configs: configs, Factory: images{}, Machines: machines, Clouds: clouds, Timing: timing}
 
@@ -141,8 +143,8 @@ func createStore(t *testing.T) adapter.Store {
 }
 
 // target is the control plane with an id.
-func (c *Cluster) target(id string) activities.UpgradeTarget {
-	return activities.UpgradeTarget{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, Node: cluster.NodeAddress{
+func (c *Cluster) target(id string) wire.UpgradeTarget {
+	return wire.UpgradeTarget{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, Node: cluster.NodeAddress{
 		MachineID: id, Name: cluster.MachineName(c.ref.Name, cluster.ControlPlaneGroup, id), Address: c.env.Address(),
 	}}
 }

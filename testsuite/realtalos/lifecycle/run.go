@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -53,14 +55,14 @@ func Run(t *testing.T, env Environment) {
 			revision = c.readObject(objects)
 		})
 	}
-	var snapshot activities.SnapshotResult
+	var snapshot wire.SnapshotResult
 	step("a snapshot of etcd", func() {
-		if snapshot = do(c, c.snapshots.SnapshotEtcd, activities.SnapshotInput{NodeWorkInput: c.work("c1"), Name: "before"}); snapshot.Bytes == 0 {
+		if snapshot = do(c, c.snapshots.SnapshotEtcd, backup.SnapshotInput{NodeWorkInput: c.work("c1"), Name: "before"}); snapshot.Bytes == 0 {
 			t.Error("the snapshot is empty")
 		}
 	})
 	step("the snapshot is complete and of this cluster", func() {
-		if found := do(c, c.restores.CheckSnapshot, activities.CheckSnapshotInput{Ref: c.ref, Snapshot: snapshot}); found.Keys == 0 || len(found.Members) == 0 {
+		if found := do(c, c.restores.CheckSnapshot, backup.CheckSnapshotInput{Ref: c.ref, Snapshot: snapshot}); found.Keys == 0 || len(found.Members) == 0 {
 			t.Errorf("found %+v", found)
 		}
 	})
@@ -78,7 +80,7 @@ func Run(t *testing.T, env Environment) {
 	step("another machine in its place", func() { do(c, c.cloud.EnsureMachine, c.machine("c2")) })
 	step("its machine API answers", func() { c.waitAPI(second) })
 	step("etcd is restored from the snapshot", func() {
-		do(c, none(c.restores.RestoreEtcd), activities.RestoreEtcdInput{NodeWorkInput: c.work("c2"), Snapshot: snapshot, Replaces: "c1"})
+		do(c, none(c.restores.RestoreEtcd), backup.RestoreEtcdInput{NodeWorkInput: c.work("c2"), Snapshot: snapshot, Replaces: "c1"})
 	})
 	step("its member votes", func() {
 		c.WaitVoters("c2")
@@ -105,7 +107,7 @@ func (c *Cluster) readObject(objects Objects) uint64 {
 	return revision
 }
 
-func (c *Cluster) waitAPI(at activities.UpgradeTarget) {
+func (c *Cluster) waitAPI(at wire.UpgradeTarget) {
 	c.t.Helper()
 	p := do(c, c.talos.WaitMachineAPI, activities.WaitMachineAPIInput{Ref: c.ref, Group: cluster.ControlPlaneGroup, Role: at.Role, Node: at.Node})
 	if p.Version != TalosVersion {
@@ -137,7 +139,7 @@ func (c *Cluster) reboot() {
 	at := c.target("c1")
 	read := func() plan.UpgradeNode {
 		c.t.Helper()
-		return do(c, c.talos.ObserveNodes, activities.ObserveNodesInput{Ref: c.ref, Nodes: []activities.UpgradeTarget{at}}).Nodes[0]
+		return do(c, c.talos.ObserveNodes, activities.ObserveNodesInput{Ref: c.ref, Nodes: []wire.UpgradeTarget{at}}).Nodes[0]
 	}
 	before := read()
 	if before.BootID == "" || before.ConfigSHA256 != before.WantSHA256 {

@@ -8,7 +8,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -29,7 +29,7 @@ func (r *recorder) ahead(ctx context.Context) error {
 	c.Spec.NodeGroups = c.Spec.NodeGroups[:1]
 	to := func(talos, kubernetes, approve string) api.UpgradeInput {
 		return api.UpgradeInput{
-			UpgradeChange: activities.UpgradeChange{TalosVersion: talos, KubernetesVersion: kubernetes},
+			UpgradeChange: wire.UpgradeChange{TalosVersion: talos, KubernetesVersion: kubernetes},
 			Strategy:      plan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond), Approve: approve},
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -43,7 +43,7 @@ func (r *recorder) phases(ctx context.Context) error {
 	c.Spec.NodeGroups = c.Spec.NodeGroups[:1]
 	p := &phasing{recorder: r, group: "-" + c.Spec.NodeGroups[0].Name + "-"}
 	in := api.UpgradeInput{
-		UpgradeChange: activities.UpgradeChange{KubernetesVersion: "v1.36.3", Extensions: []string{"siderolabs/qemu-guest-agent"}},
+		UpgradeChange: wire.UpgradeChange{KubernetesVersion: "v1.36.3", Extensions: []string{"siderolabs/qemu-guest-agent"}},
 		Strategy: plan.UpgradeStrategy{
 			SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond), Approve: plan.ApproveStage, DrainTimeout: cluster.Duration(3 * time.Second),
 		},

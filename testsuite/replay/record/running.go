@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -46,7 +46,7 @@ func (r *recorder) running(ctx context.Context) error {
 		return err
 	}
 	strategy := plan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond)}
-	upgrade := func(change activities.UpgradeChange) api.UpgradeInput {
+	upgrade := func(change wire.UpgradeChange) api.UpgradeInput {
 		return api.UpgradeInput{UpgradeChange: change, Strategy: strategy}
 	}
 	group := cluster.GroupID(rolled, ng.Name)
@@ -55,9 +55,9 @@ func (r *recorder) running(ctx context.Context) error {
 		func(ctx context.Context) error { return r.provision(ctx, codeFailed, gone) },
 		r.ClearFaults,
 		func(ctx context.Context) error { return r.provision(ctx, codeOK, c) },
-		r.rolling("upgrade-before", upgrade(activities.UpgradeChange{Extensions: []string{"siderolabs/qemu-guest-agent"}}), ended),
+		r.rolling("upgrade-before", upgrade(wire.UpgradeChange{Extensions: []string{"siderolabs/qemu-guest-agent"}}), ended),
 		func(ctx context.Context) error { return r.breakInstaller(ctx, "-"+ng.Name+"-", 7) },
-		r.rolling("upgrade-parked", upgrade(activities.UpgradeChange{TalosVersion: "v1.14.1"}), nil,
+		r.rolling("upgrade-parked", upgrade(wire.UpgradeChange{TalosVersion: "v1.14.1"}), nil,
 			r.rollIs(func(s api.UpgradeStatus) bool { return s.Blocked != "" })),
 		func(ctx context.Context) error { return r.keepFailed(ctx, "upgrade-node-parked") },
 		func(ctx context.Context) error { return r.full(ctx, "-"+ng.Name+"-") },

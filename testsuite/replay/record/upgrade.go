@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -31,7 +31,7 @@ func (r *recorder) upgrade(ctx context.Context) error {
 	c.Spec.NodeGroups = c.Spec.NodeGroups[:1]
 	ng := &c.Spec.NodeGroups[0]
 	ng.Min, ng.Max, ng.Count = 0, 5, &two
-	change := activities.UpgradeChange{TalosVersion: "v1.14.1", KubernetesVersion: "v1.36.3"}
+	change := wire.UpgradeChange{TalosVersion: "v1.14.1", KubernetesVersion: "v1.36.3"}
 	single := plan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond)}
 	approve, surge := single, single
 	approve.Approve = plan.ApproveNode
@@ -40,7 +40,7 @@ func (r *recorder) upgrade(ctx context.Context) error {
 	return all(ctx,
 		func(ctx context.Context) error { return r.provision(ctx, codeOK, c) },
 		r.rolling("upgrade-plan", api.UpgradeInput{UpgradeChange: change, Strategy: single, PlanOnly: true}, ended),
-		r.rolling("upgrade-refused", api.UpgradeInput{UpgradeChange: activities.UpgradeChange{TalosVersion: "v1.11.1"}}, refused),
+		r.rolling("upgrade-refused", api.UpgradeInput{UpgradeChange: wire.UpgradeChange{TalosVersion: "v1.11.1"}}, refused),
 
 		// Cancelled while the first worker waits for an approval.
 		r.rolling("upgrade-cancelled", api.UpgradeInput{UpgradeChange: change, Strategy: approve}, nil,
@@ -60,7 +60,7 @@ func (r *recorder) upgrade(ctx context.Context) error {
 		func(ctx context.Context) error { return r.nodeRuns(ctx) },
 
 		r.rolling("upgrade-surge",
-			api.UpgradeInput{UpgradeChange: activities.UpgradeChange{Extensions: []string{"siderolabs/qemu-guest-agent"}}, Strategy: surge}, nil,
+			api.UpgradeInput{UpgradeChange: wire.UpgradeChange{Extensions: []string{"siderolabs/qemu-guest-agent"}}, Strategy: surge}, nil,
 			r.rollIs(func(s api.UpgradeStatus) bool {
 				for _, n := range s.Nodes {
 					if n.State == plan.RolloutRunning && n.Group == ng.Name {

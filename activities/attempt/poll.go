@@ -1,0 +1,111 @@
+package attempt
+
+import (
+	"context"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// Condition checks once whether a wait is over, and describes the state that it saw.
+// After a retryable error polling continues; any other error ends it.
+type Condition func(ctx context.Context) (done bool, saw string, err error)
+
+// Poll checks a condition at an interval until it is met, with heartbeats. It ends shortly
+// before the attempt's deadline, so that the error says what was missing instead of
+// "timeout": Unavailable if the last check got no answer, else NotYet. It also ends with
+// Unavailable when the worker stops, so that another one continues at once.
+func Poll(ctx context.Context, op string, every time.Duration, check Condition) error {
+	return PollAt(ctx, op, func(int) time.Duration { return every }, check)
+}
+
+// pauseOf returns the time until the next check, which leaves time for heartbeats.
+func pauseOf(pause time.Duration, err error, beat time.Duration) time.Duration {
+	if pause <= 0 {
+		pause = time.Second
+	}
+	pause = max(pause, fault.RetryAfter(err))
+	if beat > 0 {
+		pause = min(pause, beat/2)
+	}
+	return pause
+}
+
+// PollAt is poll with the pause after the nth check, from 1.
+func PollAt(ctx context.Context, op string, pauseAfter func(n int) time.Duration, check Condition) error {
+	stop := activity.GetWorkerStopChannel(ctx)
+	beat := activity.GetInfo(ctx).HeartbeatTimeout
+	until, bounded := ctx.Deadline()
+	// The end of the attempt is reserved for reporting the error.
+	reserve := min(time.Until(until)/10, 5*time.Second)
+	last, seen := lastSeen(ctx)
+	var before error // of the previous check
+	begun := time.Now()
+	for checks := 0; ; checks++ {
+		// One check may call several nodes that do not answer, and outlast a heartbeat.
+		checked := Heartbeat(ctx, last.Saw)
+		done, saw, err := once(ctx, check, bounded, until.Add(-reserve))
+		checked()
+		if (checks > 0 || seen) && bounded && fault.Is(err, fault.Unavailable, fault.NotYet) && !time.Now().Before(until.Add(-reserve)) {
+			done, saw, err = false, "", before // the deadline interrupted this check, so its error says nothing
+		}
+		before = err
+		if saw != "" {
+			last.Saw = saw
+		}
+		last.LastError = ""
+		if err != nil {
+			if !fault.Retryable(err) {
+				return err
+			}
+			last.LastError = err.Error()
+		}
+		if done && err == nil {
+			return nil
+		}
+		// The attempt's start counts as a heartbeat, so a short wait needs none.
+		if beat <= 0 || time.Since(begun) > beat/3 {
+			activity.RecordHeartbeat(ctx, last)
+		}
+		pause := pauseOf(pauseAfter(checks+1), err, beat)
+		if bounded && time.Until(until) < pause+reserve {
+			kind := fault.NotYet
+			if fault.Is(err, fault.Unavailable) {
+				kind = fault.Unavailable
+			}
+			return fault.New(kind, op, "still waiting: %s", last)
+		}
+		t := time.NewTimer(pause)
+		select {
+		case <-t.C:
+		case <-stop:
+			t.Stop()
+			return fault.New(fault.Unavailable, op, "the worker is stopping; last seen: %s", last)
+		case <-ctx.Done():
+			t.Stop()
+			return ctx.Err()
+		}
+	}
+}
+
+// lastSeen returns what the previous attempt has observed, and whether its last check got an answer. An attempt ends
+// shortly before the deadline of all, and the next one often has no time for a single check.
+func lastSeen(ctx context.Context) (last wire.Observation, answered bool) {
+	if !activity.HasHeartbeatDetails(ctx) || activity.GetHeartbeatDetails(ctx, &last) != nil {
+		return wire.Observation{}, false
+	}
+	return last, last.Saw != "" && last.LastError == ""
+}
+
+// once checks a condition within the time that is left.
+func once(ctx context.Context, check Condition, bounded bool, until time.Time) (bool, string, error) {
+	if !bounded {
+		return check(ctx)
+	}
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	return check(ctx)
+}

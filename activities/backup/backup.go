@@ -1,0 +1,23 @@
+package backup
+
+import (
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+)
+
+// Backups takes backups of etcd, checks them, and deletes old ones.
+type Backups struct {
+	Store    activities.Store
+	Stores   BackupStores
+	Files    SnapshotFiles
+	Machines activities.Machines
+	Settings BackupSettings
+	// Schedules are for Overdue.
+	Schedules BackupSchedules
+	// Now returns the time of checks.
+	Now func() time.Time
+
+	newest attempt.Gauges
+}

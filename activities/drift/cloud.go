@@ -1,0 +1,170 @@
+package drift
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// CompareCloudInput names a cluster, with the machines that its groups have.
+type CompareCloudInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Cloud replaces that of the record, whose credentials may have been exchanged.
+	Cloud cluster.Cloud `json:"cloud,omitzero"`
+	// Groups are those that have answered, Members their machines.
+	Groups  []string            `json:"groups,omitempty"`
+	Members []plan.GroupMachine `json:"members,omitempty"`
+	// ControlPlanes are those to which the endpoint forwards. It is not compared while there are none.
+	ControlPlanes []cloud.Member `json:"controlPlanes,omitempty"`
+}
+
+// CompareCloudResult says how the cloud differs from a cluster's record.
+type CompareCloudResult struct {
+	Differences []plan.Difference `json:"differences,omitempty"`
+	// Unknown says what could not be compared, and why.
+	Unknown []string `json:"unknown,omitempty"`
+	// Steps are those whose resources EnsureResource corrects; Have are the resources of the cluster.
+	Steps []cloud.Step     `json:"steps,omitempty"`
+	Have  []cloud.Resource `json:"have,omitempty"`
+	// Members says that SyncEndpoint would change the endpoint.
+	Members bool `json:"members,omitempty"`
+	// Gone are the machines of node groups that were deleted without Ichor.
+	Gone []plan.GroupMachine `json:"gone,omitempty"`
+}
+
+// CompareCloud compares the machines and resources of a cluster in the cloud with its record and its groups. It changes
+// nothing. Errors: Unauthorized when the account may be another one than the cluster's.
+func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (CompareCloudResult, error) {
+	defer attempt.Heartbeat(ctx, "comparing the cloud with the record")()
+	var out CompareCloudResult
+	rec, _, err := activities.OpenCluster(ctx, d.Store, in.Ref)
+	if err != nil {
+		return out, err
+	}
+	if in.Cloud != (cluster.Cloud{}) {
+		rec.Spec.Cloud = in.Cloud
+	}
+	p, account, err := d.Clouds.Open(ctx, rec.Spec.Cloud)
+	if err != nil {
+		return out, err
+	}
+	if err := (activities.Accounts{Store: d.Store}).Prove(ctx, rec.Ref, p, account); err != nil {
+		return out, err
+	}
+	machines, err := p.ListMachines(ctx, cloud.Owner{Cluster: rec.Ref})
+	if err != nil {
+		return out, err
+	}
+	listed := make([]plan.CloudMachine, len(machines))
+	for i, m := range machines {
+		listed[i] = plan.CloudMachine{ID: m.Ref.ID, Flavor: m.Flavor, Zone: m.Zone, Stopped: m.State == cloud.MachineStopped}
+	}
+	out.Differences = plan.MachineDrift(rec.Ref.Name, rec.Spec, in.Groups, in.Members, listed)
+	for _, m := range in.Members {
+		if m.Joined && m.Group != cluster.ControlPlaneGroup && !slices.ContainsFunc(listed, func(l plan.CloudMachine) bool { return l.ID == m.ID }) {
+			out.Gone = append(out.Gone, m)
+		}
+	}
+	infra, ok := p.(cloud.Infrastructure)
+	if !ok {
+		return out, nil
+	}
+	err = (&networkComparison{infra: infra, rec: rec, out: &out}).run(ctx, in.ControlPlanes)
+	return out, err
+}
+
+// networkComparison compares the resources of a cluster with those that its record needs.
+type networkComparison struct {
+	infra cloud.Infrastructure
+	rec   cluster.Record
+	out   *CompareCloudResult
+}
+
+func (n *networkComparison) owner() cloud.Owner { return cloud.Owner{Cluster: n.rec.Ref} }
+
+func (n *networkComparison) run(ctx context.Context, planes []cloud.Member) error {
+	spec := activities.InfrastructureSpec(n.rec.Ref, n.rec.Spec)
+	// Former administrators keep their access until an upgrade has ended.
+	spec.AllowedCIDRs = plan.SortedSet(slices.Concat(spec.AllowedCIDRs, n.rec.FormerAdmins))
+	steps, err := n.infra.PlanInfrastructure(spec)
+	if err != nil {
+		return err
+	}
+	if n.out.Have, err = n.infra.ListResources(cloud.WithReadsAtOnce(ctx), n.owner()); err != nil {
+		return err
+	}
+	comparer, compares := n.infra.(cloud.Comparer)
+	if !compares {
+		n.out.Unknown = append(n.out.Unknown, "the settings of the network: the provider of this cloud cannot compare them")
+	}
+	for _, s := range steps {
+		brought, err := n.addExisting(ctx, s)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(n.out.Have, func(r cloud.Resource) bool { return r.Kind == s.Kind && r.Key == s.Key })
+		switch {
+		case brought:
+		case i < 0:
+			n.missing(s, spec.LoadBalancer != nil)
+		case compares:
+			found, err := comparer.CompareResource(ctx, cloud.EnsureResourceRequest{Owner: n.owner(), Step: s, Have: n.out.Have}, n.out.Have[i])
+			if n.add(ctx, s.Title, found, err) {
+				n.out.Steps = append(n.out.Steps, s)
+			}
+		}
+	}
+	if compares && spec.LoadBalancer != nil && len(planes) > 0 {
+		found, err := comparer.CompareMembers(ctx, cloud.SyncMembersRequest{Owner: n.owner(), Have: n.out.Have, Members: planes})
+		n.out.Members = n.add(ctx, "load balancer", found, err)
+	}
+	return ctx.Err()
+}
+
+// addExisting looks for a resource that existed before the cluster, which no list shows.
+func (n *networkComparison) addExisting(ctx context.Context, s cloud.Step) (bool, error) {
+	if !n.rec.Spec.Network.Existing.Has(s.Name) {
+		return false, nil
+	}
+	found, err := n.infra.EnsureResource(ctx, cloud.EnsureResourceRequest{Owner: n.owner(), Step: s, Have: n.out.Have})
+	if fault.Is(err, fault.Invalid) {
+		n.out.Differences = append(n.out.Differences, plan.Difference{Where: s.Title, What: fault.MessageOf(err), Remedy: "its owner"})
+		return true, nil
+	}
+	if err == nil && found.Resource != nil {
+		n.out.Have = append(n.out.Have, *found.Resource)
+	}
+	return true, err
+}
+
+// missing adds a resource that was deleted. One that only needs others is made again; another load balancer would have
+// another address, and another network none of the machines.
+func (n *networkComparison) missing(s cloud.Step, balanced bool) {
+	d := plan.Difference{Where: s.Title, What: "was deleted", Remedy: "create a second cluster, and move there"}
+	if len(s.Needs) > 0 && (!balanced || n.infra.EndpointHost(n.out.Have) != "") {
+		d.Remedy, d.Correctable = plan.RemedyApply, true
+		n.out.Steps = append(n.out.Steps, s)
+	}
+	n.out.Differences = append(n.out.Differences, d)
+}
+
+// add adds what a comparison has found, and reports whether the provider can correct some of it.
+func (n *networkComparison) add(ctx context.Context, where string, found []cloud.Deviation, err error) (corrects bool) {
+	if err != nil && ctx.Err() == nil {
+		n.out.Unknown = append(n.out.Unknown, where+": "+err.Error())
+	}
+	for _, f := range found {
+		d := plan.Difference{Where: where, What: f.Text, Remedy: f.ByHand}
+		if f.ByHand == "" {
+			d.Remedy, d.Correctable, corrects = plan.RemedyApply, true, true
+		}
+		n.out.Differences = append(n.out.Differences, d)
+	}
+	return corrects
+}

@@ -1,0 +1,24 @@
+package activities
+
+// Most tests of this package are external, since their fixture imports it. These are the unexported names that they use.
+const (
+	LateTouches    = lateTouches
+	ShuttingDown   = shuttingDown
+	VolumesTimeout = volumesTimeout
+)
+
+var (
+	CompleteNode        = (*Completion).node
+	Lacks               = (*Cloud).lacks
+	FormerMachines      = formerMachines
+	GoAhead             = goAhead
+	IDOf                = idOf
+	NoteFormer          = noteFormer
+	ResolveVersions     = resolveVersions
+	SameImages          = sameImages
+	SamePinned          = samePinned
+	SmallerAlternatives = smallerAlternatives
+	TagOf               = tagOf
+	UnknownFlavors      = unknownFlavors
+	WayBack             = wayBack
+)

@@ -1,0 +1,84 @@
+package preflight
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// kubernetes checks what the Kubernetes API reports: removed APIs, disruption budgets, the
+// autoscaler and health gates.
+func (c *findings) kubernetes(ctx context.Context) {
+	api, _, err := c.Kube.API(ctx, c.in.Ref)
+	if err != nil {
+		c.unhealthy("kubernetes", "cannot be reached: %v; check that a control plane runs and that the worker reaches the cluster's endpoint", err)
+		return
+	}
+	c.removedAPIs(ctx, api)
+	c.budgets(ctx, api)
+	c.autoscaler(ctx, api)
+	for _, g := range c.in.Strategy.Gates {
+		if err := activities.GateHolds(ctx, api, g); err != nil {
+			c.unhealthy(GateField(g), "is failing: %v; the upgrade would stop at its first node, so fix what the gate checks, or change the gate",
+				err)
+		}
+	}
+}
+
+// removedAPIs checks each Kubernetes minor on the way.
+func (c *findings) removedAPIs(ctx context.Context, api activities.KubeAPI) {
+	for _, s := range c.in.Stages {
+		if s.Kind != plan.StageKubernetes || cluster.MinorOf(s.From.Kubernetes) == cluster.MinorOf(s.To.Kubernetes) {
+			continue
+		}
+		found, err := api.RemovedAPIs(ctx, s.From.Kubernetes, s.To.Kubernetes)
+		if err != nil {
+			c.unhealthy("kubernetes", "the uses of APIs that %s has removed cannot be listed: %v; try again", s.To.Kubernetes, err)
+		}
+		c.out.Problems = append(c.out.Problems, found...)
+	}
+}
+
+// budgets reports disruption budgets that allow no eviction: as problems if they certainly hold a node
+// that the upgrade drains, else as warnings.
+func (c *findings) budgets(ctx context.Context, api activities.KubeAPI) {
+	found, err := api.StuckBudgets(ctx)
+	if err != nil {
+		c.unhealthy("kubernetes", "the disruption budgets cannot be read: %v; try again", err)
+		return
+	}
+	drains := func(node string) bool {
+		if c.in.Drained == nil {
+			return slices.ContainsFunc(c.in.Stages, plan.Stage.Drains)
+		}
+		return slices.Contains(c.in.Drained, node)
+	}
+	for _, b := range found {
+		if slices.ContainsFunc(b.Nodes, drains) {
+			c.out.Problems = append(c.out.Problems, b.Refusal)
+		} else {
+			c.out.Warnings = append(c.out.Warnings, b.Refusal)
+		}
+	}
+}
+
+// autoscaler checks that the Cluster Autoscaler has the minor version of the cluster: it simulates the
+// scheduler of the Kubernetes version that it was built from.
+func (c *findings) autoscaler(ctx context.Context, api activities.KubeAPI) {
+	version, err := api.AutoscalerVersion(ctx)
+	if err != nil {
+		c.warning("autoscaler", "its version cannot be read: %v; check that it is made for the new Kubernetes", err)
+		return
+	}
+	target := c.in.Last.Pinned.KubernetesVersion
+	if version != "" && cluster.MinorOf(version) != cluster.MinorOf(target) {
+		c.warning("autoscaler", "runs %s and is made for Kubernetes %s; upgrade it to a %s after the cluster", version, cluster.MinorOf(version),
+			cluster.MinorOf(target))
+	}
+}
+
+// GateField is the field of the refusal for a health gate.
+func GateField(g plan.Gate) string { return "gate " + g.Name }

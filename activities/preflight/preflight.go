@@ -1,0 +1,242 @@
+package preflight
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// Preflight checks before an upgrade whether it can succeed.
+type Preflight struct {
+	Store    activities.Store
+	Configs  activities.MachineConfigs
+	Machines activities.Machines
+	Kube     *activities.KubeClients
+	Factory  activities.Factory
+	Releases activities.Releases
+	Inspect  activities.Inspector
+	Now      func() time.Time
+}
+
+// findings is the state of a running pre-flight.
+type findings struct {
+	*Preflight
+	in     CheckUpgradeInput
+	rec    cluster.Record
+	bundle secrets.Value
+	out    CheckUpgradeResult
+	// installers are those that nodes pull during the upgrade, with their sizes.
+	installers []installer
+}
+
+func (c *findings) problem(field, format string, args ...any) {
+	c.out.Problems = append(c.out.Problems, plan.Refusal{Field: field, Reason: fmt.Sprintf(format, args...)})
+}
+
+// unhealthy is a problem of the cluster's present health, which may pass, or be cured by the change.
+func (c *findings) unhealthy(field, format string, args ...any) {
+	c.out.Problems = append(c.out.Problems, plan.Refusal{Field: field, Reason: fmt.Sprintf(format, args...), Kind: plan.RefusedUnhealthy})
+}
+
+func (c *findings) warning(field, format string, args ...any) {
+	c.out.Warnings = append(c.out.Warnings, plan.Refusal{Field: field, Reason: fmt.Sprintf(format, args...)})
+}
+
+// CheckUpgradeInput is the plan of an upgrade.
+type CheckUpgradeInput struct {
+	Ref      cluster.Ref          `json:"ref"`
+	Nodes    []wire.UpgradeTarget `json:"nodes"`
+	Stages   []plan.Stage         `json:"legs"`
+	Last     wire.PinnedStage     `json:"last"` // the last of Stages
+	Strategy plan.UpgradeStrategy `json:"strategy"`
+	// Drained are the names of the nodes that the stages drain. Older releases send nil, which means all.
+	Drained []string `json:"drained,omitzero"`
+	// Grows means that the upgrade first adds control planes, so that there are at least three.
+	Grows bool `json:"grows,omitempty"`
+	// Leaving names the failed control planes that the upgrade first takes out of etcd.
+	Leaving []string `json:"leaving,omitempty"`
+	// Groups are problems of node groups that the caller found.
+	Groups []plan.Refusal `json:"groups,omitempty"`
+}
+
+// CheckUpgradeResult lists all problems and warnings. Problems prevent the upgrade, warnings do not.
+type CheckUpgradeResult struct {
+	Problems []plan.Refusal `json:"problems,omitempty"`
+	Warnings []plan.Refusal `json:"warnings,omitempty"`
+}
+
+// CheckUpgrade is the pre-flight of an upgrade. It lists all problems at once; a check that fails
+// itself is a problem, too. It changes nothing but one test object in the store.
+func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (CheckUpgradeResult, error) {
+	report, stop := attempt.Progress(ctx, "checking before the upgrade")
+	defer stop()
+	rec, bundle, err := activities.OpenCluster(ctx, p.Store, in.Ref)
+	if err != nil {
+		return CheckUpgradeResult{}, err
+	}
+	c := &findings{Preflight: p, in: in, rec: rec, bundle: bundle}
+	c.out.Problems = append(c.out.Problems, in.Groups...)
+	if r := rec.Rotation; r != nil && plan.WorkersAhead(*r) && (in.Drained == nil || len(in.Drained) > 0) {
+		c.problem(string(r.Secret), "its replacement is not finished, so %s; first run: ichor rotate %s %s", plan.WorkersAheadHarm, in.Ref.Name, r.Secret)
+	}
+	for _, step := range []struct {
+		name  string
+		check func(context.Context)
+	}{
+		{"images", c.images},
+		{"nodes", c.nodes},
+		{"etcd", c.etcd},
+		{"store", c.store},
+		{"authorities", c.authorities},
+		{"flags", c.flags},
+		{"Kubernetes", c.kubernetes},
+	} {
+		report(step.name)
+		step.check(ctx)
+		if err := ctx.Err(); err != nil {
+			return CheckUpgradeResult{}, err
+		}
+	}
+	return c.out, nil
+}
+
+// nodes checks that every node is reachable and ready, runs a known version, renews its certificates
+// and has disk space for images.
+func (c *findings) nodes(ctx context.Context) {
+	rules, rulesErr := c.Releases.Rules(ctx)
+	if rulesErr != nil {
+		c.problem("versions", "the list of releases cannot be read: %v; check that the worker reaches the image factory", rulesErr)
+	}
+	objects, unseen := c.Kube.NodeObjects(ctx, c.in.Ref)
+	read := make([]nodeCheck, len(c.in.Nodes))
+	_ = attempt.Each(c.in.Nodes, func(i int, t wire.UpgradeTarget) error { // errors are in the results
+		read[i] = c.readNode(ctx, t)
+		return nil
+	})
+	for i, t := range c.in.Nodes {
+		name, f := t.Node.Name, read[i].facts
+		switch {
+		case read[i].err != nil:
+			c.unhealthy(name, "cannot be reached: %v; repair it, or replace it with: ichor replace %s %s", read[i].err, c.in.Ref.Name, name)
+			continue
+		case f.Stage == activities.StageMaintenance:
+			c.problem(name, "is in maintenance mode, waiting for a config, so it is not a node of the cluster; replace it with: "+
+				"ichor replace %s %s", c.in.Ref.Name, name)
+			continue
+		case f.Version == "":
+			c.unhealthy(name, "does not report its version; check whether it is still booting (talosctl -n %s dmesg), and reboot it if not",
+				t.Node.Address)
+			continue
+		}
+		if _, known := rules.UpgradeableFrom(f.Version, f.Version); rulesErr == nil && !known {
+			c.problem(name, "runs Talos %s, which this Ichor does not support; use a newer Ichor", f.Version)
+		}
+		if f.Stage != "running" || !f.Ready {
+			report := c.warning
+			if t.Role == cluster.RoleControlPlane {
+				report = c.unhealthy
+			}
+			report(name, "is not ready: stage %s, missing %s; wait until it is, or find the cause (talosctl -n %s services)", f.Stage, wire.Listed(f.Unmet),
+				t.Node.Address)
+		}
+		if images := c.unsigned(t, f); len(images) > 0 {
+			c.problem(name, "boots only signed images (Secure Boot), and the installers of this upgrade are not signed; upgrade it yourself first: "+
+				"talosctl -n %s upgrade --image %s",
+				t.Node.Address, strings.Join(images, ", then --image "))
+		}
+		c.inspected(t, read[i])
+		o, found := objects[name]
+		switch {
+		case unseen != "":
+		case !found:
+			c.unhealthy(name, "has no Node object: its kubelet has not joined, or the object was deleted; restart the kubelet "+
+				"(talosctl -n %s service kubelet restart)", t.Node.Address)
+		case o.Cordoned && !o.HolderCordoned && !o.RemovalCordoned: // Ichor ends its own cordons
+			c.warning(name, "is cordoned and will stay cordoned; nothing is scheduled there after the upgrade, unless you run: kubectl uncordon %s", name)
+		case !o.Ready:
+			c.warning(name, "its node is not Ready: %s; see: kubectl describe node %s", o.Reason, name)
+		}
+	}
+	if unseen != "" {
+		c.unhealthy("kubernetes", "the nodes cannot be listed: %s; check that a control plane runs and that the worker reaches the cluster's endpoint",
+			unseen)
+	}
+}
+
+// etcd checks that all control planes are healthy voters, and that there are no other members.
+func (c *findings) etcd(ctx context.Context) {
+	var nodes []wire.UpgradeTarget
+	for _, t := range c.in.Nodes {
+		if t.Role == cluster.RoleControlPlane {
+			nodes = append(nodes, t)
+		}
+	}
+	if len(nodes) == 0 {
+		return
+	}
+	v, err := activities.ReadEtcd(ctx, c.Machines, c.bundle, nodes)
+	if err != nil {
+		c.problem("etcd", "cannot be checked: %v; check that the worker's store has this cluster's secrets", err)
+		return
+	}
+	for _, name := range plan.SortedKeys(v.Silent) {
+		c.unhealthy("etcd", "%s: %s; repair its etcd (talosctl service etcd), or replace it with: ichor replace %s %s", name, v.Silent[name],
+			c.in.Ref.Name, name)
+	}
+	if len(v.Seen) == 0 {
+		return
+	}
+	v.Voters, v.Learners = plan.Except(v.Voters, c.in.Leaving), plan.Except(v.Learners, c.in.Leaving)
+	var unknown, absent []string
+	if len(v.Voters)+len(v.Learners) > 0 { // without a leader the members are not known
+		unknown, absent = v.Compare(activities.NodeNames(nodes))
+	}
+	for _, name := range unknown {
+		c.problem("etcd", "member %s is not a control plane of this cluster; remove it (talosctl etcd remove-member), or bring its machine back", name)
+	}
+	for _, name := range absent {
+		c.problem("etcd", "%s is not a member; replace it with: ichor replace %s %s", name, c.in.Ref.Name, name)
+	}
+	for _, name := range v.Learners {
+		c.unhealthy("etcd",
+			"%s does not vote yet. A learner normally catches up within ten minutes; after that it stops trying, even if restarted, so replace it with: "+
+				"ichor replace %s %s", name, c.in.Ref.Name, name)
+	}
+	for _, alarm := range v.Alarms {
+		c.unhealthy("etcd", "%s; resolve its cause, then clear the alarm (for NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)", alarm)
+	}
+	for _, name := range v.Broken("") {
+		c.unhealthy("etcd", "%s; replace that control plane with: ichor replace %s %s", v.Errors(name), c.in.Ref.Name, name)
+	}
+	if v.Split != "" {
+		c.unhealthy("etcd", "%s; check that the control planes can reach each other, and wait until they agree", v.Split)
+	}
+	if v.Leader == "" {
+		c.unhealthy("etcd", "the members do not agree on a leader; check that the control planes can reach each other, and wait for an election")
+	}
+	switch {
+	case c.in.Grows:
+	case len(v.Voters) == 1:
+		if !c.in.Strategy.SingleControlPlane {
+			c.problem("strategy.singleControlPlane",
+				"the cluster has one control plane, so the Kubernetes API will be down while it is changed; allow this with --single-control-plane")
+		}
+	case len(v.Voters) == 2:
+		_, why := plan.QuorumAllows(2, 2, 0, 1)
+		c.problem("etcd", "%s", why)
+	}
+}
+
+func (c *findings) store(ctx context.Context) {
+	if err := c.Store.Probe(ctx, c.in.Ref); err != nil {
+		c.problem("store", "snapshots of etcd could not be stored: %v; check the worker's store settings", err)
+	}
+}

@@ -1,0 +1,2 @@
+// Package rotate has the activities that replace the CAs, keys and tokens of a running cluster.
+package rotate

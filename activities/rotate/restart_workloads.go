@@ -1,0 +1,80 @@
+package rotate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// RestartClientsInput names the workloads to restart. Without a tier, these are all.
+type RestartClientsInput struct {
+	RotationInput
+	Tier cluster.ClientTier `json:"tier,omitempty"`
+}
+
+// RestartClientsResult names workloads whose rollout has to be awaited.
+type RestartClientsResult struct {
+	Workloads []cluster.WorkloadRef `json:"workloads,omitempty"`
+}
+
+// RestartClients waits until pods of all namespaces are given the new authority of Kubernetes, and then restarts the workloads whose service
+// account has permissions, since programs often read the authority only when they start. Safe to repeat: none restarts twice.
+func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) (RestartClientsResult, error) {
+	var out RestartClientsResult
+	r, api, err := a.objects(ctx, in.RotationInput)
+	if err != nil {
+		return out, err
+	}
+	authority, err := a.Secrets.Authority(r.versions.New, cluster.KubernetesCA)
+	if err != nil {
+		return out, err
+	}
+	err = attempt.Poll(ctx, "publish the new CA", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		call, cancel := attempt.Within(ctx, objectsTimeout)
+		defer cancel()
+		if err := api.RootPublished(call, authority); err != nil {
+			return false, fault.MessageOf(err), err
+		}
+		out.Workloads, err = api.RestartClients(call, r.Since, in.Tier)
+		return err == nil, "restarting clients", err
+	})
+	return out, err
+}
+
+// EvictOldPodsInput names DaemonSets that RestartClients has restarted.
+type EvictOldPodsInput struct {
+	RotationInput
+	Workloads []cluster.WorkloadRef `json:"workloads,omitempty"`
+}
+
+// EvictOldPods speeds up the rollout of restarted DaemonSets, and returns when no old pod is left to evict. Safe to repeat. Errors: NotYet when
+// the time is over.
+func (a *Rotations) EvictOldPods(ctx context.Context, in EvictOldPodsInput) error {
+	r, api, err := a.objects(ctx, in.RotationInput)
+	if err != nil {
+		return err
+	}
+	return attempt.Poll(ctx, "replace the CNI pods", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		left := 0
+		for _, w := range in.Workloads {
+			call, cancel := attempt.Within(ctx, objectsTimeout)
+			n, err := api.EvictOldPods(call, w, r.Since)
+			cancel()
+			if err != nil {
+				return false, activities.APISilent, err
+			}
+			left += n
+		}
+		if left > 0 && slices.Contains(in.Workloads, activities.KubeProxy) { // new agents of the CNI may need the rules that WaitRollout brings back so
+			if all, _, err := a.Kube.API(ctx, in.Ref); err == nil {
+				_ = activities.TouchAPIEndpoints(ctx, all) // WaitRollout follows, and reports a refusal
+			}
+		}
+		return left == 0, fmt.Sprintf("%d old pods are left", left), nil
+	})
+}

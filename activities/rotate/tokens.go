@@ -1,0 +1,59 @@
+package rotate
+
+import (
+	"context"
+	"time"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// RenewTokensResult says how long the former key is needed.
+type RenewTokensResult struct {
+	// Until is when no running pod uses a token of the former key any more.
+	Until time.Time `json:"until"`
+	// Secrets are those whose token was replaced, by namespace and name. A long list is cut, and ends with the number of the others.
+	Secrets []string `json:"secrets,omitempty"`
+}
+
+// RenewTokens has the tokens in Secrets replaced that the new service account key has not signed, and returns when pods have replaced theirs. It is
+// called when all API servers sign with the new key, and records the time of its first call. Safe to repeat.
+func (a *Rotations) RenewTokens(ctx context.Context, in RotationInput) (RenewTokensResult, error) {
+	defer attempt.Heartbeat(ctx, "renewing tokens")()
+	var out RenewTokensResult
+	r, api, err := a.objects(ctx, in)
+	if err != nil {
+		return out, err
+	}
+	current, err := a.Secrets.TokenKey(r.versions.New)
+	if err != nil {
+		return out, err
+	}
+	renewed, err := api.RenewTokens(ctx, current)
+	if err != nil {
+		return out, err
+	}
+	out.Secrets = wire.FirstOf(renewed, wire.MostNames)
+	life, err := api.TokenLife(ctx)
+	if err != nil {
+		return out, err
+	}
+	rec, err := a.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
+		if rec.Rotation == nil || rec.Rotation.ID != in.ID {
+			return false, fault.New(fault.Conflict, "note the time of a rotation", "the record has another rotation, or none")
+		}
+		now := *rec.Rotation
+		if !now.Settled.IsZero() {
+			return false, nil
+		}
+		now.Settled = a.Now().UTC()
+		rec.Rotation = &now
+		return true, nil
+	})
+	if err == nil {
+		out.Until = rec.Rotation.Settled.Add(life)
+	}
+	return out, err
+}

@@ -1,0 +1,107 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+const (
+	// headTimeout limits the question for the newest commit, and fetchTimeout the time to read it. Both are shorter than
+	// the activity, so that the status says that the server does not answer.
+	headTimeout  = time.Minute
+	fetchTimeout = 5 * time.Minute
+	// maxWarnings keeps the status of a source small.
+	maxWarnings = 20
+)
+
+// readBranch reads the newest commit. With again it also reads one that it knows, since the settings may have changed.
+func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, again bool) error {
+	head, err := s.head(ctx, src)
+	if ctx.Err() != nil {
+		return ctx.Err() // this worker stops, which says nothing about the repository
+	}
+	if err != nil {
+		status.Retry.After = time.Time{} // once the server answers again, the commit is read at once
+		s.unreachable(status, err)
+		return nil
+	}
+	switch {
+	case again:
+		status.Retry = cluster.CommitRetry{}
+	case head == status.Retry.Commit:
+		if s.Now().Before(status.Retry.After) {
+			return nil
+		}
+	case head == status.Head:
+		status.Unreachable, status.Since, status.Retry = "", time.Time{}, cluster.CommitRetry{}
+		return nil
+	}
+	found, err := s.fetch(ctx, src, status)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil {
+		s.readLater(status, head)
+		s.unreachable(status, err)
+		return nil
+	}
+	status.Unreachable, status.Since = "", time.Time{}
+	status.Head, status.Refused, status.Rewritten = cmp.Or(found.Commit.ID, head), found.Refused, found.Rewritten
+	if found.Unread {
+		s.readLater(status, found.Commit.ID)
+	} else {
+		status.Retry = cluster.CommitRetry{}
+	}
+	if found.Refused != "" {
+		return nil
+	}
+	status.Commit, status.Accepted = found.Commit, ""
+	status.Warnings = found.Warnings
+	if more := len(found.Warnings) - maxWarnings; more > 0 {
+		status.Warnings = append(found.Warnings[:maxWarnings], fmt.Sprintf("and %d more", more))
+	}
+	return s.compareFiles(ctx, src, status, found.Files)
+}
+
+func (s *Sources) head(ctx context.Context, src cluster.GitSource) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, headTimeout)
+	defer cancel()
+	return s.Git.Head(ctx, src)
+}
+
+// fetch reads the newest commit, which has to follow the last one or the one that an operator has accepted.
+func (s *Sources) fetch(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus) (SourceFiles, error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	var earlier []string
+	for _, id := range []string{status.Commit.ID, status.Accepted} {
+		if id != "" {
+			earlier = append(earlier, id)
+		}
+	}
+	return s.Git.Read(ctx, src, earlier)
+}
+
+func (s *Sources) unreachable(status *cluster.SourceStatus, err error) {
+	if status.Since.IsZero() {
+		status.Since = s.Now().UTC()
+	}
+	status.Unreachable = err.Error()
+}
+
+// readLater lets a commit be read again: first by the next run, then after a minute, and after twice as long each time.
+func (s *Sources) readLater(status *cluster.SourceStatus, commit string) {
+	if status.Retry.Commit != commit {
+		status.Retry = cluster.CommitRetry{Commit: commit}
+	}
+	r := &status.Retry
+	r.After = s.Now().UTC()
+	if r.Failures > 0 {
+		r.After = r.After.Add(retryPause(r.Failures - 1))
+	}
+	r.Failures++
+}

@@ -1,0 +1,146 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// compareFiles brings the clusters of a status up to the files of its commit. Clusters whose specs have changed wait
+// to be applied. A file that is gone or wrong changes no cluster.
+func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile) error {
+	paths := map[string][]string{} // by cluster
+	for _, f := range files {
+		paths[f.Spec.Metadata.Name] = append(paths[f.Spec.Metadata.Name], f.Path)
+	}
+	// Files without a readable name come last: the cluster that such a file had may have another one now.
+	files = slices.SortedStableFunc(slices.Values(files), func(a, b SpecFile) int {
+		return strings.Compare(b.Spec.Metadata.Name, a.Spec.Metadata.Name)
+	})
+	present := map[string]bool{}
+	for _, f := range files {
+		name := f.Spec.Metadata.Name
+		if present[name] {
+			continue
+		}
+		if all := paths[name]; name != "" && len(all) > 1 {
+			f.Problem = fmt.Sprintf("cluster %q has several files, so none of them is applied: %s", name, strings.Join(all, ", "))
+		}
+		c := followed(status, f, present)
+		present[nameOrFile(*c)] = true
+		if err := s.compareFile(ctx, src, status.Commit.ID, c, f); err != nil {
+			return err
+		}
+	}
+	var kept []cluster.FollowedCluster
+	for _, c := range status.Clusters {
+		if !present[nameOrFile(c)] {
+			owns, err := s.ownsCluster(ctx, src, c)
+			if err != nil {
+				return err
+			}
+			if !owns && c.RunID == "" {
+				endStatus(status, c)
+				continue // nothing else is left of it
+			}
+			if c.State != cluster.FollowMissing || c.Changed == "" {
+				c.Changed = status.Commit.ID
+			}
+			withoutSpec(&c, cluster.FollowMissing, "its file is gone, and the cluster stays; to delete it: ichor delete "+c.Name)
+		}
+		kept = append(kept, c)
+	}
+	slices.SortFunc(kept, func(a, b cluster.FollowedCluster) int { return strings.Compare(nameOrFile(a), nameOrFile(b)) })
+	status.Clusters = kept
+	return nil
+}
+
+// nameOrFile identifies a cluster in a status. Names have no slash at their beginning.
+func nameOrFile(c cluster.FollowedCluster) string {
+	if c.Name == "" {
+		return "/" + c.File
+	}
+	return c.Name
+}
+
+// followed returns the cluster of a file in a status, which it adds if there is none. A file without a readable name
+// is that of the cluster that it had before, unless that is present in another file.
+func followed(status *cluster.SourceStatus, f SpecFile, present map[string]bool) *cluster.FollowedCluster {
+	name := f.Spec.Metadata.Name
+	i := slices.IndexFunc(status.Clusters, func(c cluster.FollowedCluster) bool {
+		if name != "" {
+			return c.Name == name || c.Name == "" && c.File == f.Path
+		}
+		return c.File == f.Path && !present[nameOrFile(c)]
+	})
+	if i < 0 {
+		status.Clusters = append(status.Clusters, cluster.FollowedCluster{File: f.Path})
+		i = len(status.Clusters) - 1
+	}
+	if name != "" {
+		status.Clusters[i].Name = name
+	}
+	return &status.Clusters[i]
+}
+
+func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit string, c *cluster.FollowedCluster, f SpecFile) error {
+	c.File = f.Path
+	if f.Problem != "" {
+		if c.State != cluster.FollowInvalid || c.Message != f.Problem || c.Changed == "" {
+			c.Changed = commit
+		}
+		withoutSpec(c, cluster.FollowInvalid, f.Problem)
+		return nil
+	}
+	digest := f.Spec.Digest()
+	if c.State == cluster.FollowMissing && f.New && c.RunID == "" {
+		*c = cluster.FollowedCluster{Name: c.Name, File: c.File} // it was deleted while there was no file
+	}
+	if digest == c.Digest && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
+		return nil
+	}
+	if err := s.Store.PutSourceSpec(ctx, src, f.Spec); err != nil {
+		return err
+	}
+	if digest != c.Digest {
+		c.Commit, c.Digest, c.Failures, c.Retry = commit, digest, 0, time.Time{}
+		c.Removes, c.Approved = nil, nil // an approval is for one spec
+		c.Held, c.Reported, c.LastRun = cluster.HeldState{}, "", ""
+	}
+	c.Changed = commit
+	c.New = c.New || f.New && c.UID == ""
+	c.State, c.Message = cluster.FollowWaiting, ""
+	// Nothing has changed since this source applied the same spec. What people have changed by hand stays.
+	if digest == c.Applied && c.RunID == "" {
+		c.State = cluster.FollowApplied
+	}
+	if c.Held.State != "" {
+		c.State, c.Message, c.Held = c.Held.State, c.Held.Message, cluster.HeldState{}
+	}
+	return nil
+}
+
+// withoutSpec sets the state of a cluster whose file is invalid or missing. That tries nothing again which has failed or was stopped.
+func withoutSpec(c *cluster.FollowedCluster, state cluster.FollowState, message string) {
+	if c.State == cluster.FollowFailed || c.State == cluster.FollowStopped {
+		c.Held = cluster.HeldState{State: c.State, Message: c.Message}
+	}
+	c.State, c.Message = state, message
+}
+
+// ownsCluster reports whether there is a cluster of this name, and it belongs to the source.
+func (s *Sources) ownsCluster(ctx context.Context, src cluster.GitSource, c cluster.FollowedCluster) (bool, error) {
+	if c.Name == "" {
+		return false, nil
+	}
+	rec, _, err := s.Store.Record(ctx, c.Name)
+	if fault.Is(err, fault.NotFound) {
+		return false, nil
+	}
+	return err == nil && rec.Phase != cluster.PhaseDeleted && src.Owns(rec, c), err
+}

@@ -1,0 +1,81 @@
+package source
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// resume is the command that lets the source go on with the cluster. Cluster objects say their own.
+func (f *follower) resume() string {
+	if _, object := (cluster.Owner{Source: f.src.Name}).Object(); object {
+		return ""
+	}
+	return fmt.Sprintf("; to go on: ichor source resume %s --cluster %s", f.src.Name, f.c.Name)
+}
+
+// onHold reports whether the source begins and cancels nothing for the cluster now, and sets the state that says why.
+func (f *follower) onHold() bool {
+	switch {
+	case f.src.Pauses(f.c.Name):
+		f.set(cluster.FollowWaiting, "the cluster is paused%s", f.resume())
+	case f.behind:
+		f.set(cluster.FollowWaiting, "the newest commit has not been synced, and may have reverted this change")
+	default:
+		return false
+	}
+	return true
+}
+
+// wait is called while an operation has the cluster's lock.
+func (f *follower) wait(ctx context.Context, run ClusterRun) error {
+	own, ready := run.ID == f.c.RunID, f.rec.Phase == cluster.PhaseReady
+	switch {
+	case own && f.c.Applying == f.c.Digest:
+		f.set(cluster.FollowApplying, "%s", run.Blocked)
+	case f.onHold():
+	case run.ID == f.c.Drift.Correcting && run.Idle() && ready:
+		f.set(cluster.FollowWaiting, "the run that corrects drift %s, and ends at its next safe point", idleText(run))
+		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
+	case !own:
+		f.set(cluster.FollowWaiting, "%s is changing the cluster", run.Type)
+	case run.Idle() && ready:
+		return f.supersede(ctx, run)
+	case run.Replaces:
+		f.set(cluster.FollowWaiting, "the run for an earlier commit replaces a node first; see: ichor status %s", f.c.Name)
+	case run.Blocked != "": // its cancellation may delete the cluster, which nothing in a file does
+		f.set(cluster.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: ichor cancel %s",
+			run.Blocked, f.c.Name)
+	default:
+		f.set(cluster.FollowWaiting, "an earlier commit is being applied")
+	}
+	return nil
+}
+
+func idleText(run ClusterRun) string {
+	if run.Blocked != "" {
+		return "is blocked"
+	}
+	return "waits"
+}
+
+// supersede lets an idle run for an earlier commit end, if the wanted spec may follow it.
+func (f *follower) supersede(ctx context.Context, run ClusterRun) error {
+	earlier := "the run for an earlier commit " + idleText(run)
+	ok, err := f.claim(ctx)
+	if ok {
+		_, ok, err = f.permitted(ctx)
+	}
+	switch {
+	case err != nil:
+		return err
+	case ok:
+		f.c.Again = true
+		f.set(cluster.FollowWaiting, "%s, and ends at its next safe point", earlier)
+		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
+	case f.c.State == cluster.FollowRefused:
+		f.set(cluster.FollowWaiting, "%s, and the newer one cannot be applied: %s", earlier, f.c.Message)
+	}
+	return nil
+}

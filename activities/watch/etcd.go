@@ -1,0 +1,40 @@
+package watch
+
+import (
+	"context"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// nodesPerEtcd is how many reads of the nodes there are for each read of etcd, which needs a connection to every control plane, and
+// of its backups.
+const nodesPerEtcd = 5
+
+// seeEtcd returns the problems of etcd on which its members agree. It returns the known ones while they do not answer, have no
+// leader or differ: that proves nothing.
+func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []cluster.EtcdProblem {
+	if !in.Etcd || activity.GetInfo(ctx).Attempt%nodesPerEtcd != 1 {
+		return in.Known.Etcd
+	}
+	rec, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, in.Cluster)
+	if err != nil {
+		return in.Known.Etcd
+	}
+	nodes := activities.ControlPlanes(rec.ControlPlanes)
+	v, err := activities.ReadEtcd(ctx, w.Kube.Machines, bundle, nodes)
+	if err != nil || v.Leader == "" || v.Split != "" {
+		return in.Known.Etcd
+	}
+	var out []cluster.EtcdProblem
+	_, absent := v.Compare(activities.NodeNames(nodes))
+	for _, name := range absent {
+		out = append(out, cluster.EtcdProblem{Node: name})
+	}
+	for _, alarm := range v.Alarms {
+		out = append(out, cluster.EtcdProblem{Alarm: alarm})
+	}
+	return out
+}

@@ -1,0 +1,54 @@
+package watch
+
+import (
+	"context"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/fixture"
+)
+
+// Only what members of etcd agree on is a problem.
+func TestWatchNodesReadsEtcd(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(s *fixture.Cluster)
+		known  []cluster.EtcdProblem
+		want   []cluster.EtcdProblem
+	}{
+		"healthy": {func(*fixture.Cluster) {}, nil, nil},
+		"a member has left": {func(s *fixture.Cluster) {
+			for _, n := range s.Nodes {
+				n.Etcd.Members = n.Etcd.Members[:min(2, len(n.Etcd.Members))]
+			}
+		}, nil, []cluster.EtcdProblem{{Node: "demo-cp-3"}}},
+		"an alarm": {func(s *fixture.Cluster) {
+			for _, n := range s.Nodes {
+				n.Etcd.Alarms = []string{"NOSPACE on member 1 (demo-cp-1)"}
+			}
+		}, nil, []cluster.EtcdProblem{{Alarm: "NOSPACE on member 1 (demo-cp-1)"}}},
+		"no leader proves nothing": {func(s *fixture.Cluster) {
+			s.Lead(0)
+		}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := fixture.New()
+			for _, p := range fixture.Planes {
+				s.Rec.ControlPlanes = append(s.Rec.ControlPlanes, p.Node)
+			}
+			tc.change(s)
+			w := &Watch{Kube: s.Activities().Kube.Clients, Timing: fixture.Quick}
+			got, err := fixture.Act(t, func(ctx context.Context, in WatchNodesInput) ([]cluster.EtcdProblem, error) {
+				return w.seeEtcd(ctx, in), nil
+			},
+				WatchNodesInput{Cluster: s.Rec.Ref, Etcd: true, Known: NodesSeen{Etcd: tc.known}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if diff := cmp.Diff(tc.want, got); diff != "" {
+				t.Error(diff)
+			}
+		})
+	}
+}

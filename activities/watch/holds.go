@@ -1,0 +1,39 @@
+package watch
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// mostHolds limits the holds in the history and the status of a group.
+const mostHolds = 20
+
+// seeHolds returns the watched nodes that ended workflows have left held, or cordoned for a deletion. Without an answer of
+// Temporal the known ones stay. It ends the holds for local volumes that are gone.
+func (w *Watch) seeHolds(ctx context.Context, in WatchNodesInput, all []cluster.KubeNode) []cluster.LeftHold {
+	var out []cluster.LeftHold
+	var forVolumes []string
+	defer func() { w.Kube.ReleaseEmptied(ctx, in.Kube, forVolumes) }()
+	for _, n := range all {
+		if n.Holder == "" && !n.Deleting || len(out) == mostHolds ||
+			!slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == n.Name }) {
+			continue
+		}
+		if n.Holder == cluster.VolumesHolder {
+			forVolumes = append(forVolumes, n.Name)
+		}
+		if n.Deleting {
+			out = append(out, cluster.LeftHold{Node: n.Name, Cordoned: true, Removal: n.Removal})
+			continue
+		}
+		switch left, err := w.Kube.HoldIsLeft(ctx, n, all); {
+		case err != nil:
+			return in.Known.Holds
+		case left:
+			out = append(out, cluster.LeftHold{Node: n.Name, Holder: n.Holder, Cordoned: n.Cordoned && n.HolderCordoned})
+		}
+	}
+	return out
+}

@@ -1,0 +1,168 @@
+package watch
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// InspectGroupInput has the state of a node group as its workflow knows it.
+type InspectGroupInput struct {
+	Cloud cluster.Cloud   `json:"cloud"`
+	Owner cloud.Owner     `json:"owner"`
+	Kube  wire.KubeTarget `json:"kube"`
+	// Known are the members with a machine, sorted by id. Only ID, CloudID, Name and
+	// NodeReady are used.
+	Known []wire.MemberFact `json:"known"`
+	// Account is the first account of an owner without a record, if known.
+	Account string `json:"account,omitempty"`
+	Models  Models `json:"models,omitzero"`
+}
+
+// InspectGroupResult lists the differences from the known state.
+type InspectGroupResult struct {
+	// Missing are ids of members whose machine is proven absent: it is not in a complete list,
+	// and reading it returns NotFound.
+	Missing []string `json:"missing,omitempty"`
+	// Stopped are ids of members whose machine is not running.
+	Stopped []string `json:"stopped,omitempty"`
+	// NotReady are ids of members that were ready and whose node is not ready or absent.
+	NotReady []string `json:"notReady,omitempty"`
+	// Unseen is the reason why the nodes could not be read; NotReady is empty then.
+	Unseen string `json:"unseen,omitempty"`
+	// Duplicates are machines with a member's id that are not its machine. EnsureMachine
+	// without Create deletes them; DeleteMachine with the member's id would delete its own
+	// machine, too.
+	Duplicates []cloud.MachineRef `json:"duplicates,omitempty"`
+	// Unknown are machines with the group's tags and an id that no known member has.
+	Unknown []cloud.Machine `json:"unknown,omitempty"`
+	// Observed are the smallest resources of the group's ready nodes.
+	Observed *Observed `json:"observed,omitempty"`
+	// Flavor is that of the Models. Workers of older releases leave it empty.
+	Flavor string `json:"flavor,omitempty"`
+}
+
+// InspectGroup compares the known members of a node group with the cloud and with Kubernetes,
+// once. It changes nothing. When the Kubernetes API cannot be read, the result has the reason
+// and the differences from the cloud. Errors: those of the cloud; Unauthorized when machines are
+// missing and the account may be another one than the cluster's.
+func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (InspectGroupResult, error) {
+	defer attempt.Heartbeat(ctx, "comparing the group with the cloud")()
+	out := InspectGroupResult{Flavor: in.Models.Flavor}
+	p, account, err := w.Clouds.Open(ctx, in.Cloud)
+	if err != nil {
+		return out, err
+	}
+	machines, err := p.ListMachines(cloud.ForComparison(ctx), in.Owner)
+	if err != nil {
+		return out, err
+	}
+	running := make([]wire.MemberFact, 0, len(in.Known))
+	for _, f := range in.Known {
+		at := slices.IndexFunc(machines, func(m cloud.Machine) bool { return m.Ref.ID == f.ID && m.Ref.Cloud == f.CloudID })
+		if at < 0 {
+			gone, err := absent(ctx, p, in.Owner, f)
+			if err != nil {
+				return InspectGroupResult{}, err
+			}
+			if gone {
+				out.Missing = append(out.Missing, f.ID)
+			}
+			continue
+		}
+		switch machines[at].State {
+		case cloud.MachineStopped, cloud.MachineFailed, cloud.MachineDeleting:
+			out.Stopped = append(out.Stopped, f.ID)
+		case cloud.MachineRunning:
+			f.ProviderID = machines[at].ProviderID
+			running = append(running, f)
+		case cloud.MachineCreating, cloud.MachineUnknown: // the next comparison decides
+		}
+	}
+	if len(out.Missing) > 0 {
+		if err := (activities.Accounts{Store: w.Kube.Store, Known: in.Account}).Prove(ctx, in.Owner.Cluster, p, account); err != nil {
+			return InspectGroupResult{}, err
+		}
+	}
+	out.Duplicates, out.Unknown = unmatched(machines, in.Known, out.Missing)
+	if out.NotReady, out.Observed, err = w.checkNodes(ctx, in.Kube, running, in.Models); err != nil {
+		out.Unseen = err.Error()
+	}
+	return out, nil
+}
+
+// unmatched returns the machines of the group that are no known member's machine. A machine with
+// the id of a member whose own machine is gone is no duplicate, since it may be the remaining one.
+func unmatched(machines []cloud.Machine, known []wire.MemberFact, missing []string) (duplicates []cloud.MachineRef, unknown []cloud.Machine) {
+	for _, m := range machines {
+		at := slices.IndexFunc(known, func(f wire.MemberFact) bool { return f.ID == m.Ref.ID })
+		switch {
+		case at < 0:
+			unknown = append(unknown, m)
+		case known[at].CloudID == m.Ref.Cloud, slices.Contains(missing, m.Ref.ID):
+		default:
+			duplicates = append(duplicates, m.Ref)
+		}
+	}
+	slices.SortFunc(duplicates, func(a, b cloud.MachineRef) int { return strings.Compare(a.ID+a.Cloud, b.ID+b.Cloud) })
+	return duplicates, unknown
+}
+
+// checkNodes returns which members were ready and are not, and the smallest resources of the nodes
+// that are.
+func (w *Watch) checkNodes(
+	ctx context.Context, target wire.KubeTarget, facts []wire.MemberFact, models Models,
+) (notReady []string, observed *Observed, err error) {
+	if target.None || len(facts) == 0 {
+		return nil, nil, nil
+	}
+	api, err := w.Kube.Open(ctx, target)
+	if err != nil {
+		return nil, nil, err
+	}
+	nodes, err := w.Kube.List(ctx, target, api)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, f := range facts {
+		ready := false
+		at := slices.IndexFunc(nodes, func(n cluster.KubeNode) bool { return n.Name == f.Name })
+		if at >= 0 {
+			ready, _ = joined(nodes[at], f.ProviderID)
+		}
+		if ready {
+			observed = models.least(observed, f.ID, nodes[at])
+		} else if f.NodeReady {
+			notReady = append(notReady, f.ID)
+		}
+	}
+	return notReady, observed, nil
+}
+
+// least returns the smaller of o and the resources of a member's node, for each resource. A node that is no model,
+// or has not reported its resources, is ignored. GPUs are left out, since their device plugin reports them
+// late.
+func (m Models) least(o *Observed, member string, n cluster.KubeNode) *Observed {
+	flavor := n.Labels[activities.FlavorLabel] // the group does not know that of an adopted or resized machine
+	other := slices.Contains(m.Except, member) || m.Flavor != "" && flavor != "" && flavor != m.Flavor
+	if other || n.Capacity.MemoryBytes == 0 || n.Allocatable.MemoryBytes == 0 {
+		return o
+	}
+	if o == nil {
+		o = &Observed{Capacity: n.Capacity, Allocatable: n.Allocatable}
+	}
+	return &Observed{Capacity: leastOf(o.Capacity, n.Capacity), Allocatable: leastOf(o.Allocatable, n.Allocatable), Basis: m.Basis}
+}
+
+func leastOf(a, b cluster.NodeResources) cluster.NodeResources {
+	return cluster.NodeResources{
+		MilliCPU: min(a.MilliCPU, b.MilliCPU), MemoryBytes: min(a.MemoryBytes, b.MemoryBytes),
+		StorageBytes: min(a.StorageBytes, b.StorageBytes), Pods: min(a.Pods, b.Pods),
+	}
+}

@@ -1,0 +1,154 @@
+package watch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/notify"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// WatchNodesInput names nodes that have been ready.
+type WatchNodesInput struct {
+	Cluster cluster.Ref     `json:"cluster"`
+	Group   string          `json:"group"`
+	Kube    wire.KubeTarget `json:"kube"`
+	// Nodes are sorted names without their common Prefix.
+	Prefix string   `json:"prefix,omitempty"`
+	Nodes  []string `json:"nodes"`
+	// Spot has the cloud's ids of the machines of Nodes, in their order, in a group of spot machines. Cloud has them.
+	Spot  []string      `json:"spot,omitempty"`
+	Cloud cluster.Cloud `json:"cloud,omitzero"`
+	// Known is the previous result.
+	Known NodesSeen `json:"known,omitzero"`
+	// Etcd says that they are control planes, whose etcd and its backups are read now and then, too.
+	Etcd bool `json:"etcd,omitempty"`
+}
+
+// NodesSeen is the state of nodes.
+type NodesSeen struct {
+	// Down are the nodes that are not ready or absent, sorted.
+	Down []string `json:"down,omitempty"`
+	// Silent means that the Kubernetes API cannot be read; Down is the last known state then. Store is the error of the store, if the
+	// API could not be asked for lack of its address and credentials.
+	Silent bool   `json:"silent,omitempty"`
+	Store  string `json:"store,omitempty"`
+	// Receivers are those of the cluster's spec, for control planes. Their group keeps them for times without the store.
+	Receivers []cluster.Receiver `json:"receivers,omitempty"`
+	// Etcd are the problems of etcd, as far as it was read.
+	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
+	// Backups says that etcd is not backed up any more.
+	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
+	// Ending are the nodes whose spot machine the cloud is about to end, sorted.
+	Ending []string `json:"ending,omitempty"`
+	// Holds are the first of the nodes that ended workflows have left held, sorted.
+	Holds []cluster.LeftHold `json:"holds,omitempty"`
+}
+
+func (s NodesSeen) same(o NodesSeen) bool {
+	return s.Silent == o.Silent && (s.Store == "") == (o.Store == "") && slices.Equal(s.Receivers, o.Receivers) &&
+		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() &&
+		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds))
+}
+
+// WatchNodes returns the state of nodes when it differs from the known one. Until then each attempt
+// ends with NotYet and is repeated after a while: attempts add nothing to the history, and no
+// worker is occupied between them. It reads Kubernetes, the etcd of control planes, the age of its
+// backups, and which spot machines the cloud is about to end.
+func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
+	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
+	const op = "watch nodes"
+	if ending := w.endingNodes(ctx, in); len(ending) > len(in.Known.Ending) {
+		out := in.Known // there is no time to read the nodes, too
+		out.Ending = ending
+		return out, nil
+	}
+	seen, err := w.seeNodes(ctx, in)
+	if err != nil {
+		return NodesSeen{}, err
+	}
+	if seen.same(in.Known) {
+		return NodesSeen{}, fault.New(fault.NotYet, op, "%d of %d are ready, as before", len(in.Nodes)-len(seen.Down), len(in.Nodes))
+	}
+	// A node is not ready for a moment while its kubelet restarts, and the API does not answer
+	// while its server does.
+	select {
+	case <-time.After(min(w.Timing.Nodes/3, 10*time.Second)):
+	case <-activity.GetWorkerStopChannel(ctx):
+		return NodesSeen{}, fault.New(fault.NotYet, op, "the worker is stopping")
+	case <-ctx.Done():
+		return NodesSeen{}, ctx.Err()
+	}
+	again, err := w.seeNodes(ctx, in)
+	if err == nil && !again.same(seen) {
+		err = fault.New(fault.NotYet, op, "their state is changing")
+	}
+	return again, err
+}
+
+// openNodes returns a client of the Kubernetes API, and the receivers for NodesSeen.
+func (w *Watch) openNodes(ctx context.Context, in WatchNodesInput) (activities.KubeAPI, []cluster.Receiver, error) {
+	reading, cancel := attempt.Within(ctx, attempt.FactsTimeout) // an attempt that times out reports nothing
+	defer cancel()
+	if in.Kube.Kubeconfig != "" {
+		api, err := w.Kube.Open(reading, in.Kube)
+		return api, nil, err
+	}
+	api, rec, err := w.Kube.API(reading, in.Kube.Ref)
+	if err != nil || !in.Etcd || w.Notices == nil {
+		return api, nil, err
+	}
+	notify.Remember(ctx, w.Notices, rec.Spec.Notify)
+	return api, rec.Spec.Notify, nil
+}
+
+func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
+	unread := in.Known
+	unread.Silent, unread.Store = true, ""
+	api, receivers, err := w.openNodes(ctx, in)
+	switch {
+	case err == nil:
+	case ctx.Err() != nil, fault.Is(err, fault.NotYet), fault.ReasonOf(err) == fault.OtherCluster:
+		return NodesSeen{}, err
+	case in.Kube.Kubeconfig == "":
+		unread.Store = err.Error()
+		return unread, nil
+	case fault.Retryable(err): // Temporal would repeat it for a day, and the nodes would seem ready
+		return unread, nil
+	default:
+		return NodesSeen{}, err
+	}
+	nodes, err := w.Kube.List(ctx, in.Kube, api)
+	switch {
+	case fault.Is(err, fault.Unauthorized, fault.Invalid):
+		return NodesSeen{}, err
+	case ctx.Err() != nil:
+		return NodesSeen{}, ctx.Err()
+	case err != nil:
+		unread.Receivers, unread.Backups = receivers, w.seeBackups(ctx, in)
+		return unread, nil //nolint:nilerr // Silent reports it
+	}
+	ready := map[string]bool{}
+	for _, n := range nodes {
+		ready[n.Name] = n.Ready
+	}
+	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes), Receivers: receivers}
+	for _, name := range in.Nodes {
+		if !ready[in.Prefix+name] {
+			out.Down = append(out.Down, name)
+		}
+	}
+	tags := map[string]string{"cluster": in.Cluster.Name, "group": in.Group}
+	w.notReady.Report(activity.GetMetricsHandler(ctx), MetricNodesNotReady, tags, float64(len(out.Down)), 4*w.Timing.Nodes)
+	return out, nil
+}
+
+// MetricNodesNotReady is the gauge of nodes that were ready and are not, by cluster and group.
+const MetricNodesNotReady = "ichor_nodes_not_ready"

@@ -1,0 +1,172 @@
+package watch
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// FindUnreadyInput names a cluster and, if one is under way, the replacement of a node.
+type FindUnreadyInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Group and Machine are those of the member that is being replaced.
+	Group   string `json:"group,omitempty"`
+	Machine string `json:"machine,omitempty"`
+}
+
+// FindUnreadyResult has the nodes that are not ready.
+type FindUnreadyResult struct {
+	plan.RepairView
+	// Ended says why no node is repaired any more: the cluster is being deleted, or another one has its name.
+	Ended string `json:"ended,omitempty"`
+}
+
+// FindUnreadyNodes returns the nodes of a cluster that have been ready and are not, with everything that speaks against
+// their repair. It reads only. Errors: Unavailable when the record or Temporal cannot be read.
+func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (FindUnreadyResult, error) {
+	defer attempt.Heartbeat(ctx, "reading the state of the nodes")()
+	out := FindUnreadyResult{RepairView: plan.RepairView{Cluster: in.Ref.Name}}
+	rec, _, err := activities.ReadRecord(ctx, w.Kube.Store, in.Ref)
+	switch {
+	case fault.Is(err, fault.NotFound, fault.Conflict):
+		out.Ended = err.Error()
+		return out, nil
+	case err != nil:
+		return out, err
+	case rec.Phase != cluster.PhaseReady:
+		out.Ended = "the cluster is " + string(rec.Phase)
+		return out, nil
+	}
+	if _, out.Busy, err = w.Runs.Holder(ctx, cluster.LifecycleID(rec.Ref.Name)); err != nil {
+		return out, err
+	}
+	w.askHolder(ctx, &out.RepairView)
+	if in.Machine != "" { // read before the groups, which do not have it any more once it is gone
+		out.Replacement = w.replacement(ctx, in)
+	}
+	states := make([]*activities.GroupState, len(rec.GroupWorkflows))
+	err = attempt.Each(rec.GroupWorkflows, func(i int, id string) error {
+		s, err := w.States.GroupState(ctx, rec.Ref, groupNameOf(id))
+		if err == nil {
+			states[i] = &s
+		}
+		return ctx.Err() // nothing happens to the nodes of a group without an answer
+	})
+	if err != nil {
+		return out, err
+	}
+	nodes, unseen := w.Kube.NodeObjects(ctx, rec.Ref)
+	if unseen == "" && len(nodes) == 0 {
+		unseen = "the Kubernetes API lists no nodes"
+	}
+	if out.Unknown = unseen; unseen != "" {
+		return out, ctx.Err()
+	}
+	for i, id := range rec.GroupWorkflows {
+		if states[i] == nil {
+			out.Silent = append(out.Silent, groupNameOf(id))
+			continue
+		}
+		out.Groups = append(out.Groups, w.repairGroup(rec, groupNameOf(id), *states[i], nodes))
+	}
+	if err := w.findVolumes(ctx, rec, out.Groups); err != nil {
+		out.Groups, out.Silent, out.Unknown = nil, nil, err.Error()
+	}
+	return out, ctx.Err()
+}
+
+// findVolumes adds the local volumes of the nodes that are not ready, except in groups that may lose them.
+func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []plan.RepairGroup) error {
+	var names []string
+	for _, g := range groups {
+		for _, n := range g.NotReady {
+			if !rec.DrainOf(g.Name).DeleteLocalVolumes {
+				names = append(names, n.Name)
+			}
+		}
+	}
+	claims, err := w.Kube.LocalVolumes(ctx, wire.KubeTarget{Ref: rec.Ref}, names)
+	for _, g := range groups {
+		for i, n := range g.NotReady {
+			g.NotReady[i].Volumes = cmp.Or(plan.DescribeClaims(claims[n.Name]), n.Volumes)
+		}
+	}
+	return err
+}
+
+// askHolder finds out whether the operation that holds the lock only waits.
+func (w *Watch) askHolder(ctx context.Context, v *plan.RepairView) {
+	if v.Busy == "" || w.OnlyWaits == nil {
+		return
+	}
+	if waits, replaces, spared := w.OnlyWaits(ctx, cluster.LifecycleID(v.Cluster)); waits {
+		v.Busy, v.Waiting, v.Replaces, v.Changed = "", v.Busy, replaces, spared
+	}
+}
+
+// groupNameOf returns the group of a workflow id.
+func groupNameOf(id string) string { return id[strings.LastIndex(id, "/")+1:] }
+
+// replacement returns how far a replacement is; nil if that is not known.
+func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *plan.RepairProgress {
+	p, err := w.Replacements.Progress(ctx, activities.ReplaceInput{Ref: in.Ref, Group: in.Group, Machine: in.Machine})
+	if err != nil {
+		return nil
+	}
+	return &plan.RepairProgress{Gone: p.Done, Draining: p.Draining, Failed: p.Failed}
+}
+
+// repairGroup compares the members of a group that have been ready with the Node objects.
+func (w *Watch) repairGroup(rec cluster.Record, name string, state activities.GroupState, nodes map[string]cluster.KubeNode) plan.RepairGroup {
+	after, on := cluster.RepairAfter(rec.RepairOf(name))
+	g := plan.RepairGroup{Name: name, ControlPlanes: name == cluster.ControlPlaneGroup, After: cmp.Or(after, w.Timing.Repair), Manual: !on}
+	switch {
+	case state.Paused != "":
+		g.Held = "is paused"
+	case state.Blocked != "":
+		g.Held = "is blocked"
+	}
+	for _, m := range state.Members {
+		if m.Phase != phaseReady || m.Surge || m.Kept {
+			continue
+		}
+		g.Size++
+		n, exists := nodes[m.Name]
+		if exists && n.Ready {
+			continue
+		}
+		down := plan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped}
+		if m.Survivor && !rec.DrainOf(name).DeleteLocalVolumes {
+			down.Volumes = activities.UnlistedClaims
+		}
+		switch {
+		case m.Leased != "" && m.Leased != cluster.RepairID(rec.Ref.Name):
+			down.Held = m.Leased + " is changing it"
+		case hasTaint(n, cluster.AutoscalerTaint):
+			down.Held = "the Cluster Autoscaler is removing it"
+		case n.Cordoned:
+			down.Held = "it is cordoned, so it may be under manual maintenance"
+		}
+		g.NotReady = append(g.NotReady, down)
+	}
+	return g
+}
+
+// phaseReady is api.MemberReady.
+const phaseReady = "ready"
+
+func hasTaint(n cluster.KubeNode, key string) bool {
+	for _, t := range n.Taints {
+		if t.Key == key {
+			return true
+		}
+	}
+	return false
+}

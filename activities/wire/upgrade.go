@@ -1,0 +1,45 @@
+package wire
+
+import (
+	"cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// UpgradeChange is a change by the operator. Empty fields change nothing. Single fields replace
+// those of Spec.
+type UpgradeChange struct {
+	// Spec is a published spec of the same cluster.
+	Spec              *cluster.Spec `json:"spec,omitempty"`
+	TalosVersion      string        `json:"talosVersion,omitempty"`
+	KubernetesVersion string        `json:"kubernetesVersion,omitempty"`
+	Schematic         string        `json:"schematic,omitempty"`
+	// Extensions replaces the list of system extensions unless it is nil.
+	Extensions []string `json:"extensions,omitzero"`
+	// Addons are the recorded ones, checked for KubernetesVersion.
+	Addons []cluster.Addon `json:"addons,omitempty"`
+	// RemoveGroups are node groups that Spec lacks and whose deletion the operator has confirmed.
+	// Unknown names are ignored.
+	RemoveGroups []string `json:"removeGroups,omitempty"`
+	// From is the digest of the recorded spec for which the change was reviewed. Another recorded spec is a
+	// Conflict.
+	From string `json:"from,omitempty"`
+}
+
+// PinnedStage has the contents of the record after a stage.
+type PinnedStage struct {
+	Spec       cluster.Spec   `json:"spec"`
+	SpecDigest string         `json:"specDigest"`
+	Pinned     cluster.Pinned `json:"frozen"`
+	// Record has these contents instead, if the fields above are only for nodes that lag behind.
+	Record *PinnedStage `json:"record,omitempty"`
+}
+
+// Recorded returns the part of a stage that is recorded.
+func (s *PinnedStage) Recorded() *PinnedStage { return cmp.Or(s.Record, s) }
+
+// ForNodes returns the part of a stage that nodes get.
+func (s PinnedStage) ForNodes() PinnedStage {
+	s.Record = nil
+	return s
+}
