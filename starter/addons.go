@@ -69,7 +69,8 @@ func newAddonsRender(a *app) *cobra.Command {
 		Long: `render prints the Kubernetes objects of spec.addons in installation order. It stores and
 applies nothing.
 
-It contacts no cluster, so lookup finds nothing and generated passwords are new.
+It contacts no cluster, so Helm's lookup function finds nothing and charts generate new
+passwords.
 
 An unchanged addon that an older Ichor installed is printed as that version rendered it.
 

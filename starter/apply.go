@@ -19,12 +19,12 @@ func newApply(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Create a cluster, or update it to match its spec",
-		Long: `apply creates the cluster of a spec, or updates it node by node. It shows the plan and asks
+		Long: `apply creates a cluster from a spec, or updates it node by node. It shows the plan and asks
 for confirmation first. Running it again finishes an interrupted change and corrects drift.
 
-Exit codes: 1 if the cluster does not match the spec afterwards, 3 if the account lacks
-something or a field cannot be changed, 4 if another operation is running, the reviewed plan
-is stale or the pre-flight checks fail.
+Exit codes: 1 if the cluster does not match the spec afterwards; 3 if the cloud account
+fails a check or an immutable field changed; 4 if another operation is running, --plan is
+stale or pre-flight checks fail.
 
 If a change from another spec is blocked or waiting, apply cancels it after the
 confirmation, unless a Git source started it. If the plan has grown by then, apply asks
@@ -46,7 +46,7 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 	var u upgradeFlags
 	c.Flags().BoolVar(&u.detach, "detach", false, "start the operation and return")
 	c.Flags().BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
-	planFile := c.Flags().String("plan", "", "apply this reviewed output of ichor plan -o json without asking; fails if it is stale")
+	planFile := c.Flags().String("plan", "", "file from ichor plan -o json to apply without confirmation; a stale plan fails")
 	c.Flags().BoolVar(&u.restore, "reapply", false, "apply all manifests, addons and Secrets again, overwriting changes in the cluster")
 	olderFlag(c, "restore", "reapply")
 	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")

@@ -25,9 +25,11 @@ func newBackup(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup NAME",
 		Short: "Back up a cluster's etcd now",
-		Long: `backup stores an encrypted backup of etcd and verifies it. It also works during an upgrade.
+		Long: `backup stores an encrypted backup of etcd and verifies it.
 
-Workers also back up every cluster hourly, unless spec.backup says otherwise.
+It also works during an upgrade.
+
+Ichor workers also back up every cluster hourly, unless spec.backup says otherwise.
 
 A manual backup is kept as long as the cluster exists, and then for spec.backup.afterDelete.`,
 		Example: `  ichor backup demo`,
@@ -92,7 +94,7 @@ The text output also names the latest snapshot taken by an upgrade.`,
 		Example: `  ichor backups demo`,
 		Args:    cobra.ExactArgs(1),
 	}
-	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost or names another")
+	from := c.Flags().String("from", "", "URL of the backup store (default: from the cluster's record)")
 	c.RunE = func(cmd *cobra.Command, args []string) error { return a.listBackups(cmd.Context(), args[0], *from) }
 	return c
 }

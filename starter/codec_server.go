@@ -17,17 +17,17 @@ func newCodecServer(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "codec-server",
 		Short: "Decrypt payloads for the Temporal UI and the temporal CLI",
-		Long: `codec-server decrypts payloads for the Temporal UI and CLI with the keys of --codec-keys.
+		Long: `codec-server uses --codec-keys to decrypt payloads for the Temporal UI and CLI.
 
-Without --token or --issuer it only decrypts. Listening on a non-loopback address requires
-TLS and one of those two flags.`,
+With --token or --issuer it also encrypts. Listening on a non-loopback address requires TLS
+and one of those two flags.`,
 		Args: cobra.NoArgs,
 	}
 	var o codec.ServerOptions
 	c.Flags().StringVar(&o.Listen, "listen", codec.DefaultListen, "address to listen on")
 	c.Flags().StringSliceVar(&o.Origins, "origin", codec.DefaultOrigins(), "allowed CORS origins")
-	c.Flags().StringVar(&o.TLSCert, "tls-cert", "", "certificate, PEM file")
-	c.Flags().StringVar(&o.TLSKey, "tls-key", "", "key of the certificate, PEM file")
+	c.Flags().StringVar(&o.TLSCert, "tls-cert", "", "PEM certificate file")
+	c.Flags().StringVar(&o.TLSKey, "tls-key", "", "PEM private key file")
 	c.Flags().StringVar(&o.Login.Issuer, "issuer", "", "URL of the OpenID Connect issuer that authenticates callers")
 	c.Flags().StringSliceVar(&o.Login.Audiences, "audience", nil, "accepted token audiences, such as the UI's client id; required with --issuer")
 	token := c.Flags().String("token", "", "reference to the bearer token that callers must send")

@@ -21,10 +21,9 @@ func newCompare(a *app) *cobra.Command {
 		Aliases: []string{"diff-clouds"},
 		Short:   "Compare two specs, for example for two clouds",
 		Long: `compare renders the machine configs of two specs offline and classifies each difference:
-required by the clouds, specified by the files, or unexplained (a bug in Ichor).
+cloud-specific, set in the specs, or unexplained (a bug in Ichor).
 
-Exit codes: 0 if the clouds require all differences, 1 if there are others, 3 if a file is
-invalid.
+Exit codes: 1 if any difference is not cloud-specific, 3 if a file is invalid.
 
 One file may be - for standard input. Node groups and manifests are matched by name; cluster
 names are ignored. Values that only a running cluster has, such as the PKI, are replaced by

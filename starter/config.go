@@ -52,12 +52,12 @@ func (c *config) settings() []setting {
 	return []setting{
 		{name: "store", value: &c.Store, usage: "URL of the encrypted store (default: in the user's data folder)"},
 		{name: "store-key", value: &c.StoreKey, usage: "URL of the store's key (default: a key file beside a file store)"},
-		{name: "task-queue", value: &c.TaskQueue, usage: "task queue of the workers"},
-		{name: "codec-keys", value: &c.CodecKeys, usage: "references of payload encryption keys, comma-separated, the first encrypts"},
+		{name: "task-queue", value: &c.TaskQueue, usage: "the Ichor workers' task queue"},
+		{name: "codec-keys", value: &c.CodecKeys, usage: "comma-separated references to payload encryption keys; the first key encrypts"},
 		{name: "output", short: "o", value: &c.Output, usage: "text or json; for ichor plan also markdown"},
-		{name: "address", value: &c.Address, usage: "host:port of Temporal [TEMPORAL_ADDRESS]", envless: true},
-		{name: "namespace", value: &c.Namespace, usage: "namespace of Temporal [TEMPORAL_NAMESPACE]", envless: true},
-		{name: "profile", value: &c.Profile, usage: "profile of Temporal's configuration file [TEMPORAL_PROFILE]", envless: true},
+		{name: "address", value: &c.Address, usage: "Temporal host:port [TEMPORAL_ADDRESS]", envless: true},
+		{name: "namespace", value: &c.Namespace, usage: "Temporal namespace [TEMPORAL_NAMESPACE]", envless: true},
+		{name: "profile", value: &c.Profile, usage: "profile in Temporal's configuration file [TEMPORAL_PROFILE]", envless: true},
 	}
 }
 

@@ -24,8 +24,11 @@ func newDelete(a *app) *cobra.Command {
 and verifies that none is left. It is safe to repeat, and also works after a failed creation
 or the loss of Temporal's database.
 
-Load balancers created by the cluster's controllers are deleted too. Volumes are kept unless
-you pass --delete-volumes, which also works later. Backups are kept for 30 days by default.
+Volumes are kept unless you pass --delete-volumes, which also works after the cluster is
+deleted.
+
+Load balancers created by the cluster's controllers are deleted too. Backups are kept for 30
+days by default.
 
 The request includes the cluster's uid, so it cannot delete a later cluster with the same
 name. If the store is unreadable, delete says so and uses only the name.`,

@@ -49,10 +49,10 @@ func newDoctor(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "doctor [-f FILE]",
 		Short: "Check Temporal, workers, store, credentials and clocks",
-		Long: `doctor checks Temporal, the workers, the store, the clocks and the cloud credentials of all
-clusters. With -f it also checks that the account has what the spec needs.
+		Long: `doctor checks Temporal, Ichor workers, the store, clocks and every cluster's cloud
+credentials. With -f it also checks the cloud account against the spec.
 
-It prints a remedy for each problem and exits with 1 if there is any.
+If it finds problems, it prints remedies and exits with 1.
 
 JSON: a list of name, state (ok, problem or unknown), detail and remedy.`,
 		Args: cobra.NoArgs,

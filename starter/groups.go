@@ -36,8 +36,8 @@ func newGroups(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "groups [CLUSTER]",
 		Short: "List node groups with their sizes and problems",
-		Long: `groups lists the node groups of one cluster or of all clusters. If no worker is running, it
-shows their last saved state, marked "not current".`,
+		Long: `groups lists the node groups of one or all clusters. If no Ichor worker is running, it shows
+their last saved state, marked "not current".`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, only := cmd.Context(), ""

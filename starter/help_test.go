@@ -141,7 +141,7 @@ func commandSection(c *cobra.Command, shared []string) string {
 	text := fmt.Sprintf("\n### `%s %s`\n", c.Parent().CommandPath(), c.Use)
 	paragraphs := strings.Split(cmp.Or(c.Long, c.Short+"."), "\n\n")
 	for i, p := range paragraphs[:min(len(paragraphs), 2)] {
-		if i > 0 && strings.HasSuffix(p, ":") { // it introduces what is left out
+		if i > 0 && strings.HasSuffix(p, ":") || strings.HasPrefix(p, "JSON:") { // it introduces what is left out, or only --help has it
 			break
 		}
 		if strings.HasPrefix(p, " ") {

@@ -22,13 +22,14 @@ func newInit(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "init NAME",
 		Short: "Write the spec of a new cluster to NAME.yaml",
-		Long: `init asks a few questions and writes a validated spec to NAME.yaml. It creates nothing in the
-cloud and never overwrites a file. A worker lists the zones, flavors and versions that your
-account offers, so run ichor up first. On AWS it also shows the list prices of machines.
+		Long: `init asks a few questions and writes a validated spec to NAME.yaml. It creates nothing in
+the cloud and never overwrites a file. Run ichor up first, because init needs an Ichor
+worker to list your account's zones, flavors and versions.
 
-Every question has a flag. Without a terminal, or with --yes, the other questions take their
-defaults; only --cloud and, on AWS, the region have none. Unless you give --admin-cidrs, init
-requests this machine's public address from --ip-service.`,
+Every question has a flag. With --yes or without a terminal, omitted flags take their
+defaults. You must still specify --cloud and, on AWS, a region.
+
+On AWS, init also shows the list prices of machines.`,
 		Example: `  ichor init shop
   ichor init shop --yes --cloud aws --zone eu-central-1a --control-planes 3 --nodes 2 --admin-cidrs 203.0.113.7`,
 		Args: cobra.ExactArgs(1),
@@ -63,17 +64,17 @@ requests this machine's public address from --ip-service.`,
 
 func addInitFlags(f *pflag.FlagSet) {
 	f.String("cloud", "", "cloud provider: aws or cloudscale")
-	f.String("credentials", "", "reference to the cloud credentials, which the worker resolves (default: env:CLOUDSCALE_API_TOKEN, or chain: on AWS)")
+	f.String("credentials", "", "reference to the cloud credentials (default: env:CLOUDSCALE_API_TOKEN; on AWS, \"chain:\")")
 	f.String("region", "", "region on AWS (default: that of --zone, AWS_REGION or AWS_DEFAULT_REGION)")
-	f.String("zone", "", "zone of the machines (default: the first)")
+	f.String("zone", "", "zone of the machines (default: the account's first zone)")
 	f.String("control-planes", "", "number of control planes: 1, 3 or 5 (default: 1)")
 	f.String("control-plane-flavor", "", "flavor of the control planes (default: the smallest suitable one)")
 	f.String("nodes", "", "number of worker nodes (default: 1)")
 	f.String("node-flavor", "", "flavor of the worker nodes (default: that of the control planes)")
 	f.String("talos", "", "Talos version (default: the newest supported one)")
-	f.String("kubernetes", "", "Kubernetes version (default: the newest that this Talos supports)")
+	f.String("kubernetes", "", "Kubernetes version (default: the newest that the chosen Talos supports)")
 	f.StringSlice("admin-cidrs", nil, "addresses or ranges that may reach the Talos and Kubernetes APIs (default: this machine's public address)")
-	f.String("ip-service", defaultIPService, "URL that returns the caller's public IPv4 address as text")
+	f.String("ip-service", defaultIPService, "URL that returns this machine's public IPv4 address as text; queried unless you pass --admin-cidrs")
 	f.StringSlice("addons", nil, "presets to install, see ichor addons list (default: none)")
 	f.BoolP("yes", "y", false, "ask nothing, and take the defaults")
 }

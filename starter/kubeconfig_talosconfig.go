@@ -49,8 +49,8 @@ func accessCommand(a *app, use, short string, authority cluster.SecretName, mint
 	c := &cobra.Command{
 		Use:   use,
 		Short: short,
-		Long: short + ".\n\nIt is signed with the cluster's CA in the store, so neither Temporal nor a node is needed.\n" +
-			"Anyone who has it is an administrator until it expires.",
+		Long: short + ".\n\nThe credentials are signed with the stored CA, without contacting Temporal or nodes.\n" +
+			"Anyone who has them is an administrator until they expire.",
 		Args: cobra.ExactArgs(1),
 	}
 	ttl := c.Flags().Duration("ttl", defaultTTL, "how long the credentials are valid")

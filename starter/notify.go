@@ -18,10 +18,10 @@ func newNotify(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "notify NAME",
 		Short: "Send a test notification to a cluster's receivers",
-		Long: `notify sends a test notification to the receivers in spec.notify, or else to those in the
-workers' --notify setting. Test alerts are resolved immediately.
+		Long: `notify sends a test notification to the receivers in spec.notify. If there are none, it uses
+the Ichor workers' --notify setting. Test alerts are resolved immediately.
 
-Exit codes: 1 if a receiver rejects it, 5 if there are no receivers.`,
+Exit codes: 1 if a receiver rejects the notification, 5 if there are no receivers.`,
 		Example: `  ichor notify demo`,
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.testReceivers(cmd.Context(), args[0]) },

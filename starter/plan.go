@@ -88,17 +88,18 @@ func newPlan(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "plan -f FILE",
 		Short: "Show what a spec would create or change",
-		Long: `plan shows what apply would do, and takes no lock. For a new cluster it lists the resources
-and checks the account's quotas, flavors, images and credentials. For an existing cluster it
-lists each changed field with its effect, changed machine configs and Kubernetes objects,
-drift, and the pre-flight results. Pass the same strategy flags as to apply.
+		Long: `plan shows what ichor apply would do, without locking the cluster. For a new cluster it
+lists the resources and checks the account's quotas, flavors, images and credentials. For an
+existing cluster it lists the changes, their effects, drift and pre-flight results. Pass the
+strategy flags that you will pass to ichor apply.
 
-Exit codes: 3 if the account lacks something or a field cannot be changed, 4 if the
+Exit codes: 3 if the cloud account fails a check or an immutable field changed; 4 if
 pre-flight checks fail. Drift does not affect the exit code.
 
-Anything that could not be checked, for example without a worker, is listed as unknown. For
-the pre-flight checks, the spec's documents are written to the store, where they have no
-effect. Values of Kubernetes objects are hidden, except images, replicas and resources.
+The changes cover spec fields, machine configs and Kubernetes objects. Anything that could
+not be checked, for example without a worker, is listed as unknown. For the pre-flight
+checks, the spec's documents are written to the store, where they have no effect. Values of
+Kubernetes objects are hidden, except images, replicas and resources.
 
 The effects, with their names in JSON:
 

@@ -20,9 +20,9 @@ func newRecover(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "recover NAME",
 		Short: "Recreate a lost or deleted cluster from a backup",
-		Long: `recover recreates a cluster that was deleted or has lost all its machines, even if Temporal
-is lost too. It uses the recorded spec and keys, and restores etcd from a backup. All
-Kubernetes changes since the backup are lost.
+		Long: `recover recreates a cluster that was deleted or has lost all its machines, even if
+Temporal's data is lost. It uses the recorded spec and keys, and restores etcd from a
+backup. All later Kubernetes changes are lost.
 
 Exit codes: 4 if a control plane machine still exists (use ichor restore), 5 if there is no
 backup.
@@ -36,10 +36,10 @@ stop. --take-over makes only that switch, for a running cluster.`,
   ichor recover demo --from s3://backups?region=eu-central-1`,
 		Args: cobra.ExactArgs(1),
 	}
-	key := c.Flags().String("backup", newestSnapshot, "key of a backup, or latest for the newest verified one")
-	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost or names another")
+	key := c.Flags().String("backup", newestSnapshot, "key of a backup, or \"latest\" for the newest verified one")
+	from := c.Flags().String("from", "", "URL of the backup store (default: from the cluster's record)")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
-	takeOver := c.Flags().Bool("take-over", false, "only transfer a running cluster to this Temporal namespace")
+	takeOver := c.Flags().Bool("take-over", false, "transfer a running cluster to this Temporal namespace; restore nothing")
 	c.MarkFlagsMutuallyExclusive("take-over", "backup")
 	c.MarkFlagsMutuallyExclusive("take-over", "from")
 	c.RunE = func(cmd *cobra.Command, args []string) error {

@@ -12,10 +12,10 @@ func newReplace(a *app) *cobra.Command {
 		Short: "Replace the machine of a lost or broken node",
 		Long: `replace creates a new machine for a node and deletes the old one, with its local volumes. A
 worker node is drained once its replacement is ready. A control plane is removed from etcd
-first, and only if the other members have quorum.
+before its replacement is created, and only if the other members have quorum.
 
-Exit codes: 4 if etcd would lose quorum, 3 if the node has no machine and its group is at
-its max.
+Exit codes: 4 if etcd would lose quorum, 3 if the node's machine is gone and its group is at
+maximum size.
 
 NODE may be the name of a machine that is already deleted. After a failure, run replace
 again; after success, that changes nothing. It fails if the autoscaler or a user removes the

@@ -21,8 +21,7 @@ func newRestore(a *app) *cobra.Command {
 		Use:   "restore NAME",
 		Short: "Restore etcd from a backup after quorum is lost",
 		Long: `restore is for a cluster that has permanently lost etcd quorum. It replaces all control
-planes and restores etcd from a backup or snapshot. All Kubernetes changes since then are
-lost.
+planes and restores etcd from a backup or snapshot. All later Kubernetes changes are lost.
 
 Exit codes: 4 if etcd may still be working, 5 if there is no snapshot.
 
@@ -36,7 +35,7 @@ a failure, run restore again.`,
   ichor restore demo --snapshot backups/demo/8cfcea34f534/etcd/scheduled-20261224T080000.000Z`,
 		Args: cobra.ExactArgs(1),
 	}
-	snapshot := c.Flags().String("snapshot", "", "key of a backup or snapshot, or latest (required)")
+	snapshot := c.Flags().String("snapshot", "", "key of a backup or snapshot, or \"latest\" (required)")
 	unreachable := c.Flags().Bool("unreachable-is-lost", false, "treat running but unreachable control planes as lost")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	detach := c.Flags().Bool("detach", false, "start the operation and return")

@@ -18,11 +18,11 @@ func newRollback(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rollback NAME NODE",
 		Short: "Boot a node into its previous Talos version",
-		Long: `rollback drains a node and boots it from its other slot, which holds the system from before
-its last upgrade. Running it twice returns to the first system.
+		Long: `rollback drains a node and boots it from its other boot slot, which holds the previous Talos
+installation. A second rollback undoes the first.
 
-It exits with 4 if that slot is empty, does not boot, or has an etcd version that cannot
-read the current data.
+It exits with 4 if the other slot is empty, does not boot, or has an etcd version that
+cannot read the current data.
 
 etcd keeps its quorum. The cluster's record does not change, so ichor upgrade returns the
 node to the recorded version.`,

@@ -19,9 +19,9 @@ func newRotate(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rotate NAME [SECRET...]",
 		Short: "Rotate a cluster's CAs and keys",
-		Long: `rotate replaces secrets of a running cluster without reboots, which revokes leaked
-credentials. By default it rotates all secrets that the Talos version and machine configs
-allow; naming another one exits with 3. The secrets, in rotation order:
+		Long: `rotate revokes leaked credentials by replacing a cluster's secrets, without reboots. By
+default it rotates all secrets that the Talos version and machine configs allow. If a named
+secret cannot be rotated, it exits with 3. The secrets, in rotation order:
 
   talos-ca             signs talosconfigs and machine API certificates
   kubernetes-ca        signs kubeconfigs and Kubernetes certificates
@@ -47,8 +47,8 @@ prints the command that continues it.`,
 	}
 	old := c.Flags().Duration("old-tokens", 0, "how long old service account tokens stay valid (default: until no pod uses one)")
 	pause := c.Flags().Bool("pause-before-signing", false, "wait for ichor resume before signing with the new service-account-key")
-	lockOut := c.Flags().Bool("lock-out-other-nodes", false, "continue even though nodes outside of node groups will be locked out")
-	first := c.Flags().Bool("control-planes-first", false, "continue a stopped machine-token rotation although worker nodes are unreachable")
+	lockOut := c.Flags().Bool("lock-out-other-nodes", false, "rotate even if that locks out nodes in no node group")
+	first := c.Flags().Bool("control-planes-first", false, "continue an interrupted machine-token rotation even if worker nodes are unreachable")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {

@@ -59,9 +59,9 @@ type requestFlags struct {
 }
 
 func (f *requestFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&f.reason, "reason", "", "reason, shown with the request")
+	c.Flags().StringVar(&f.reason, "reason", "", "reason to record with the request")
 	c.Flags().StringVar(&f.id, "request-id", "", "idempotency key: requests with the same id are applied once")
-	c.Flags().DurationVar(&f.timeout, "timeout", requestTimeout, "how long to wait for the answer")
+	c.Flags().DurationVar(&f.timeout, "timeout", requestTimeout, "how long to wait for a response")
 }
 
 func (f *requestFlags) complete() error {

@@ -22,11 +22,13 @@ func newScale(a *app) *cobra.Command {
 		Use:   "scale CLUSTER/GROUP",
 		Short: "Change the size of a node group",
 		Long: `scale resizes a node group or deletes specific nodes. Pass exactly one of --to, --by and
---delete. Nodes are drained first, respecting PodDisruptionBudgets. --to keeps nodes with
-local volumes; --delete and --force delete them with their data.
+--delete. Scaling down skips nodes with local volumes, but --delete and --force delete such
+nodes and their data.
 
-Exit codes: 3 for a size outside min and max or an unknown node, 4 if the group is paused or
-being deleted, 1 if machines fail during --wait.
+Exit codes: 1 if machines fail during --wait; 3 for an unknown node or a size outside min
+and max; 4 if the group is paused or being deleted.
+
+Nodes are drained before they are deleted, respecting PodDisruptionBudgets.
 
 A request that gets no answer (exit code 7) may still be applied. Repeat it with the same
 --request-id, which is applied only once.
@@ -107,10 +109,12 @@ func newPause(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause NAME | CLUSTER/GROUP",
 		Short: "Pause an upgrade or a node group",
-		Long: `pause NAME pauses a cluster's upgrade after the nodes in progress, until ichor resume.
+		Long: `pause NAME pauses a cluster's upgrade once the nodes in progress finish.
 
-pause CLUSTER/GROUP stops a node group from creating, replacing and deleting machines. It
-then refuses scaling requests, including the Cluster Autoscaler's.`,
+pause CLUSTER/GROUP stops a node group from creating, replacing and deleting machines.
+
+A paused group refuses scaling requests, including the Cluster Autoscaler's. To continue,
+run ichor resume.`,
 		Args: cobra.ExactArgs(1),
 	}
 	var flags requestFlags

@@ -57,7 +57,7 @@ func newSourceAdd(a sourceCommands) *cobra.Command {
 		Long: `add starts syncing from a Git branch. For an existing source, it changes only the given
 settings.
 
-Pass secrets as references, which the workers resolve: env:NAME, file:/path,
+Pass secrets as references, which Ichor workers resolve: env:NAME, file:/path,
 kube:namespace/name#key or store:secrets/name.`,
 		Example: `  ichor source add fleet --repository https://github.com/example/fleet --folder clusters \
     --login env:FLEET_TOKEN --allow env:CLOUDSCALE_API_TOKEN
@@ -66,20 +66,20 @@ kube:namespace/name#key or store:secrets/name.`,
 	}
 	var f sourceFlags
 	flags := c.Flags()
-	flags.StringVar(&f.Repository, "repository", "", "URL of the repository, with https or ssh")
+	flags.StringVar(&f.Repository, "repository", "", "HTTPS or SSH URL of the repository")
 	flags.StringVar(&f.Branch, "branch", "main", "branch to sync from")
 	flags.StringVar(&f.Folder, "folder", "", "folder with the specs, searched recursively (default: the whole repository)")
 	flags.StringVar(&f.Login, "login", "", "reference to a token or private SSH key")
 	flags.StringVar(&f.knownHosts, "known-hosts", "", "file with the SSH server's keys, from ssh-keyscan")
 	flags.StringVar(&f.signers, "signers", "", "file with OpenPGP or SSH public keys; only commits signed by them are synced")
-	flags.StringSliceVar(&f.References, "allow", nil, "secret references that specs may use; a trailing slash allows a prefix")
+	flags.StringSliceVar(&f.References, "allow", nil, "secret references that specs may use; an entry ending in / is a prefix")
 	flags.StringSliceVar(&f.URLs, "allow-url", nil, "URL prefixes that specs may use for documents and health gates")
 	flags.StringSliceVar(&f.Adopt, "adopt", nil, "existing clusters that the source may take over")
 	flags.BoolVar(&f.Removals, "allow-removals", false, "delete removed node groups, machines and objects without approval")
-	flags.StringVar(&f.Drift, "drift", cluster.DriftTell, "tell: report drift; correct: also fix drift that needs no approval")
+	flags.StringVar(&f.Drift, "drift", cluster.DriftTell, "\"tell\" reports drift; \"correct\" also corrects drift that needs no approval")
 	flags.StringVar(&f.Webhook, "webhook", "", "reference to a URL to which changes are posted as JSON")
 	flags.StringVar(&f.StatusToken, "status-token", "", "reference to a token for writing commit statuses")
-	flags.StringVar(&f.StatusAPI, "status-api", "", "URL of the commit status API of a self-hosted server")
+	flags.StringVar(&f.StatusAPI, "status-api", "", "commit status API URL of a self-hosted Git server")
 	flags.DurationVar(&f.every, "every", followEvery, "polling interval")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		f.Name = args[0]

@@ -83,13 +83,11 @@ func newSourceResume(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume NAME",
 		Short: "Resume syncing and retry failed changes",
-		Long: `resume syncs now and retries failed or refused changes. Clusters that were paused or
-canceled individually need --cluster. After a force push, syncing stops until you accept the
-new history with --commit.`,
+		Long: `resume syncs now and retries failed or refused changes.`,
 		Args: cobra.ExactArgs(1),
 	}
-	commit := c.Flags().String("commit", "", "accept the rewritten history that contains this commit")
-	only := c.Flags().String("cluster", "", "resume only this cluster, also after ichor cancel")
+	commit := c.Flags().String("commit", "", "resume after a force push, accepting the history that contains this commit")
+	only := c.Flags().String("cluster", "", "resume only this cluster; required if it was paused or canceled individually")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if cmd.Flags().Changed("cluster") {

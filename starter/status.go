@@ -84,11 +84,14 @@ func newStatus(a *app) *cobra.Command {
 		Use:   "status NAME",
 		Short: "Show a cluster's problems, operation and nodes",
 		Long: `status shows a cluster's problems with their remedies, its running operation and its nodes.
-Without Temporal it shows the stored record and lists what is unknown. Scripts should check
-the JSON field health (ok, problem or unknown); phase is only the recorded value.
+If Temporal is unreachable, it shows the last recorded state and lists what is unknown.
+
+Scripts should check the JSON field "health" (ok, problem or unknown), because "phase" is
+only the last recorded phase.
 
 --drift compares machines, network, versions, machine configs, labels, taints, manifests and
-Secrets with the record. It exits with 1 if something differs or is unreachable.
+Secrets with the record. It exits with 1 if something differs or is unreachable. Drift in
+Secrets, manifests and addons does not affect the exit code.
 
 Workers read the nodes every --node-interval (a setting of ichor-worker), and each group
 shows the age of its last read. Nodes are unknown if they cannot be read, or if the last
@@ -104,7 +107,7 @@ JSON with --drift: cluster, want, nodes (each with differs), drifted, difference
 what, remedy, correctable), unknown and running.`,
 		Args: cobra.ExactArgs(1),
 	}
-	drift := c.Flags().Bool("drift", false, "compare the cluster with its record")
+	drift := c.Flags().Bool("drift", false, "compare the cluster with what Ichor last applied")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *drift {
 			return upgradeCommands{a}.drift(cmd.Context(), args[0])

@@ -36,13 +36,14 @@ func newUp(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Start Temporal, a worker and the store on this machine",
-		Long: `up starts a Temporal server and a worker in the background. They listen on loopback and
-keep their state in your data folder. Other commands find them without any setting.
+		Long: `up starts a Temporal server and an Ichor worker in the background. They listen on loopback
+and keep their state in your data folder. Other commands find them automatically.
 
-It uses the temporal CLI in PATH, or downloads a release and verifies its checksum. The
-ICHOR_*, AWS_* and CLOUDSCALE_* variables of your shell are saved for the worker.
+Your shell's ICHOR_*, AWS_* and CLOUDSCALE_* variables are saved for the worker.
 
-Run it again after a reboot or an update of Ichor. It restarts only what has changed, and
+up uses the temporal CLI in PATH, or downloads a release and verifies its checksum.
+
+Run up again after a reboot or an update of Ichor. It restarts only what has changed, and
 operations in progress continue. Once clusters exist, only --env replaces a saved variable.`,
 		Example: `  ichor up
   ichor up --service`,
@@ -51,13 +52,13 @@ operations in progress continue. Once clusters exist, only --env replaces a save
 	f := c.Flags()
 	u := &upCommand{app: a, changed: f.Changed}
 	f.BoolVar(&u.service, "service", false, "run as a systemd user service that starts at boot; --service=false removes it")
-	f.BoolVar(&u.foreground, "foreground", false, "run until interrupted, for another service manager")
-	f.BoolVar(&u.adoptStore, "adopt-store", false, "use a store with clusters, or switch stores; stop its other workers first")
-	f.IntVar(&u.port, "port", 0, fmt.Sprintf("port of Temporal; its UI uses this plus 1000 (default: the first free one from %d)", local.DefaultPort))
+	f.BoolVar(&u.foreground, "foreground", false, "stay in the foreground, for service managers")
+	f.BoolVar(&u.adoptStore, "adopt-store", false, "switch stores, or take over another installation's store; stop that installation's workers first")
+	f.IntVar(&u.port, "port", 0, fmt.Sprintf("Temporal port (default: first free port from %d); the UI's port is 1000 higher", local.DefaultPort))
 	f.StringVar(&u.worker, "worker", "", "path of ichor-worker (default: next to ichor, or in PATH)")
 	f.StringSliceVar(&u.env, "env", nil, "names of environment variables to save or replace for the worker")
 	f.StringSliceVar(&u.unset, "unset", nil, "names of saved environment variables to remove")
-	f.StringVar(&u.source.Mirror, "temporal-mirror", "", "URL that replaces "+local.TemporalReleases)
+	f.StringVar(&u.source.Mirror, "temporal-mirror", "", "download the temporal CLI from this URL instead of "+local.TemporalReleases)
 	f.StringVar(&u.source.SHA256, "temporal-sha256", "", "SHA-256 of the mirror's archive, if it is not the official build")
 	f.BoolVar(&u.supervise, "supervise", false, "run the saved configuration; the background process and the systemd unit use this")
 	f.Lookup("supervise").Hidden = true
@@ -251,8 +252,8 @@ func newDown(a *app) *cobra.Command {
 		Use:   "down",
 		Short: "Stop what ichor up has started",
 		Long: `down stops the local Temporal server and worker, and keeps all state. Clusters keep running,
-but backups, node repair, scaling, Git sync and notifications stop until the next ichor up.
-Operations in progress continue then. A systemd service stays disabled until then.`,
+but backups, node repair, scaling, Git sync and notifications stop. The next ichor up
+resumes interrupted operations and re-enables any systemd service.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f, err := localFolder()

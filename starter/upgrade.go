@@ -28,9 +28,10 @@ func newUpgrade(a *app) *cobra.Command {
 		Short: "Upgrade Talos, Kubernetes or extensions, node by node",
 		Long: `upgrade changes the Talos version, system extensions or Kubernetes version node by node,
 after pre-flight checks of every node. Without flags it finishes an interrupted upgrade.
-Control it with ichor pause, resume, approve, skip-node and cancel.
 
 Exit codes, also with --dry-run: 3 if the request is invalid, 4 if the upgrade is refused.
+
+Control a running upgrade with ichor pause, resume, approve, skip-node and cancel.
 
 With -f it applies a whole spec, and asks before it deletes node groups, replaces machines
 for a patch, or locks out this host with new adminCIDRs. Unlike ichor apply, it keeps

@@ -40,9 +40,9 @@ func newSkipNode(a *app) *cobra.Command {
 		Use:   "skip-node NAME NODE",
 		Short: "Skip a node in a running upgrade",
 		Long: `skip-node skips a pending, failed or blocked node in a running upgrade. A blocked node is
-returned to a safe state and uncordoned. The next upgrade updates it.
+returned to a safe state and uncordoned. The next upgrade updates skipped nodes.
 
-It also ends the wait for a machine that is joining or leaving.`,
+If the upgrade is waiting for a machine to join or leave, you can skip that machine too.`,
 		Args: cobra.ExactArgs(2),
 	}
 	return upgradeRequestCommand(a, c, api.SignalSkipNode)
@@ -162,10 +162,10 @@ func newCancel(a *app) *cobra.Command {
 		Use:   "cancel NAME",
 		Short: "Stop a cluster's running operation at a safe point",
 		Long: `cancel stops a cluster's running operation at its next safe point and reports what was done.
-Run the original command again to continue.
+To continue, repeat the original command.
 
-An upgrade finishes nodes that have already rebooted and uncordons the others. A creation is
-rolled back or kept, according to spec.onFailure.
+A canceled upgrade finishes nodes that have started installing or rebooting, and uncordons
+the others. A partly created cluster is deleted or kept, according to spec.onFailure.
 
 A run that no worker has started is terminated.`,
 		Args: cobra.ExactArgs(1),

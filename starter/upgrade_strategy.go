@@ -29,7 +29,7 @@ func (s *strategyFlags) add(c *cobra.Command) {
 	f.StringVar(&s.strategyFile, "strategy", "", "YAML or JSON file with the rollout strategy; - for standard input")
 	f.StringVar(&s.unavailable, "max-unavailable", "", "number or percentage of a group's nodes to update at once (default 1)")
 	f.BoolVar(&s.canary, "canary", false, "update one worker node first")
-	f.DurationVar(&s.soak, "soak", 0, "how long the canary must be healthy before other nodes follow")
+	f.DurationVar(&s.soak, "soak", 0, "how long the canary node must stay healthy before the rollout continues")
 	f.StringVar(&s.approve, "approve", "", "require approval before each \"stage\" or each \"node\"")
 	f.BoolVar(&s.single, "single-control-plane", false, "allow Kubernetes API downtime on a cluster with one control plane")
 	f.IntVar(&s.budget, "failure-budget", 0, "number of failed nodes to tolerate before the rollout stops")

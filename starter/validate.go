@@ -12,9 +12,9 @@ func newValidate(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "validate -f FILE",
 		Short: "Check a spec offline",
-		Long: `validate checks a spec and its documents without Temporal or a cloud, and lists every
-problem with its line and field. Settings that the existing cluster already has only cause
-warnings.`,
+		Long: `validate checks a spec, including its patches and manifests, without Temporal or a cloud. It
+lists every problem with its line and field. If the cluster already uses a rejected setting,
+validate only warns.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
@@ -49,8 +49,8 @@ func newSpecPublish(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "publish -f FILE",
 		Short: "Store a spec's documents and print the workflow input",
-		Long: `publish stores a spec's documents encrypted, and prints the spec as JSON with references to
-them.
+		Long: `publish uploads a spec's documents, such as patches, to the encrypted store. It prints the
+spec as JSON with references to them.
 
 Use the output to start a workflow with another tool, such as the temporal CLI:
 

@@ -19,8 +19,8 @@ func newWatch(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch NAME | CLUSTER/GROUP",
 		Short: "Show the progress of an operation or a node group",
-		Long: `watch shows a cluster's running operation until it ends, or the status if there is none. For
-a node group it waits and exits like ichor scale --wait.`,
+		Long: `watch shows a cluster's running operation until it ends. If none is running, it prints the
+cluster's status. For a node group it behaves like ichor scale --wait.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, name := cmd.Context(), args[0]
