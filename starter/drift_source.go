@@ -3,9 +3,11 @@ package starter
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // printFollowedDrift prints how a cluster differs from what its source has applied.
@@ -15,6 +17,7 @@ func printFollowedDrift(out io.Writer, name string, d cluster.FollowedDrift) {
 	}
 	fmt.Fprintf(out, "\n%s, drift on %s:\n", name, d.Read.Local().Format(time.DateTime))
 	for _, text := range d.Found {
+		text = strings.ReplaceAll(text, plan.RemedyRestore, remedyText(plan.Difference{Remedy: plan.RemedyRestore}))
 		fmt.Fprintf(out, "  %s\n", printable(text))
 	}
 	for _, text := range d.Unknown {
