@@ -27,7 +27,7 @@ func Cloudscale() Cloud {
 			Secrets:     []string{"kube-system/cloudscale"},
 			Fields: []SpecificField{{
 				"NetworkRuleConfig[ichor-kubernetes-api].ingress", ValueEndpoint,
-				"a load balancer with a fixed IP may connect from that IP; one with a DNS name connects from the node network",
+				"the rule admits the load balancer's fixed IP; a load balancer without one connects from the node network",
 			}},
 		},
 	}

@@ -28,7 +28,7 @@ const (
 var databases = []int64{200, 2000}
 
 // backupSteps are measured in this order.
-var backupSteps = []string{"Backup and check", "Backup, check and weekly test", "Restore"}
+var backupSteps = []string{"Backup and verification", "Backup, verification and restore test", "Restore"}
 
 // database is what each of backupSteps takes with one size.
 type database struct {
@@ -57,18 +57,20 @@ func backups(ctx context.Context, s settings) (string, error) {
 		}
 		all = append(all, d)
 	}
-	t := newTable(all, func(d database) string { return fmt.Sprintf("%d MB", d.megabytes) })
+	t := newTable(all, func(d database) string { return fmt.Sprintf("%d MB database", d.megabytes) })
 	for i, name := range backupSteps {
 		t.row(name, func(d database) string { return seconds(d.steps[i].took) })
-		t.row("… processor time of the worker", func(d database) string { return seconds(d.steps[i].processor) })
-		t.row("… of that in the kernel", func(d database) string { return seconds(d.steps[i].kernel) })
-		t.row("… most memory of the worker", func(d database) string { return mebibytes(d.steps[i].memory) })
+		t.row("… worker CPU time", func(d database) string { return seconds(d.steps[i].processor) })
+		t.row("… worker CPU time in the kernel", func(d database) string { return seconds(d.steps[i].kernel) })
+		t.row("… worker peak memory", func(d database) string { return mebibytes(d.steps[i].memory) })
 	}
-	t.row("Most memory of the weekly test's etcd", func(d database) string { return mebibytes(d.steps[1].etcd) })
+	t.row("Peak memory of etcd in the restore test", func(d database) string { return mebibytes(d.steps[1].etcd) })
 	return introduction("Backup and restore", "-only backup", host(),
 		"`ichor backup` and `ichor restore` run against one simulated control plane, with a folder as the store. Times include the snapshot's\n"+
 			"transfer. Most objects in etcd are 3 KiB, and some are 250 KiB. The weekly restore test runs a real etcd beside the Ichor worker.\n"+
-			"That etcd's memory figure excludes reclaimable file pages. The first row is the median of three runs.") + t.String(), nil
+			"The first row is the median of three runs. The last row excludes reclaimable file pages.\n"+
+			fmt.Sprintf("The cloud and Ichor's waits run %d times faster than real time. Ichor's own work runs at normal speed.", backupSpeed)) +
+		t.String(), nil
 }
 
 func (s settings) measureBackups(ctx context.Context, megabytes int64) (out database, err error) {

@@ -215,7 +215,7 @@ func clustersText(s settings, on cloudModel, host string, all []series) string {
 	for _, one := range all {
 		shapes = append(shapes, one.shape.String())
 	}
-	notes := "In real time."
+	notes := "The cloud runs in real time."
 	if s.speed != 1 {
 		notes = fmt.Sprintf("The cloud and Ichor's waits run %g times faster than real time; computing does not.", s.speed)
 	}

@@ -110,14 +110,14 @@ func (o idleness) perHour(n float64) float64 {
 func idleText(s settings, host string, o idleness) string {
 	t := newTable([]idleness{o}, func(o idleness) string { return fmt.Sprintf("%d groups", o.groups) })
 	t.row("Resident memory of the worker", func(o idleness) string { return mebibytes(o.memory) })
-	t.row("– before there were groups", func(o idleness) string { return mebibytes(o.memoryBefore) })
-	t.row("Processor time of the worker, of one processor", func(o idleness) string {
+	t.row("– with no groups", func(o idleness) string { return mebibytes(o.memoryBefore) })
+	t.row("Worker CPU usage (100% is one core)", func(o idleness) string {
 		return fmt.Sprintf("%.2f%%", 100*o.perHour(o.processor.Seconds())/time.Hour.Seconds())
 	})
-	t.row("Temporal actions per group and hour", func(o idleness) string {
+	t.row("Temporal actions per group per hour", func(o idleness) string {
 		return fmt.Sprintf("%.1f", o.perHour(float64(o.actions))/float64(o.groups))
 	})
-	t.row("API calls per group and hour", func(o idleness) string {
+	t.row("API calls per group per hour", func(o idleness) string {
 		return fmt.Sprintf("%.1f", o.perHour(float64(o.cloudCalls))/float64(o.groups))
 	})
 	return introduction("Idle node groups", fmt.Sprintf("-only idle -idle %d -idle-every %s -idle-rounds %d", s.idle, s.idleEvery, s.idleRounds), host,

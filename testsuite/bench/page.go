@@ -59,8 +59,8 @@ Each step lasts as long as the cloud, Talos or Kubernetes took in that run. The 
   controller manager.
 - The machines and the load balancer are deleted at the same time. On AWS, the network must be deleted after them.
 
-Temporal actions are what Temporal Cloud [bills](https://docs.temporal.io/cloud/actions). They are counted from all workflow histories,
-which excludes queries by ` + "`ichor watch`" + ` and ` + "`ichor-grpcprovider`" + `. API calls are Ichor's calls to the cloud.
+Temporal actions are what Temporal Cloud [bills](https://docs.temporal.io/cloud/actions). They are counted from workflow histories,
+so the counts exclude queries by ` + "`ichor watch`" + ` and ` + "`ichor-grpcprovider`" + `. API calls are Ichor's calls to the cloud.
 `
 
 func opening(name string) string { return "<!-- begin " + name + " -->\n" }

@@ -115,9 +115,9 @@ func TestTexts(t *testing.T) {
 				size: size{2, 10}, reads: latency{time.Millisecond}, quiet: latency{sec}, noCloud: refreshed{upTo(1000), 7}, loop: 11 * sec, memory: 50 << 20,
 			}}),
 			[]string{
-				"-only provider -sizes 2x10 -calls 100 -out", "| Reads, the slowest kind | 1.00 ms |",
-				"| – the cloud's API does not answer | 0.99 s, 7 of 1000 refused |",
-				"| One loop of the autoscaler, median | 11.00 s |", "| Resident memory of the provider | 50 MiB |",
+				"-only provider -sizes 2x10 -calls 100 -out", "| Slowest read method | 1.00 ms |",
+				"| – cloud API unresponsive | 0.99 s, 7 of 1000 refused |",
+				"| Autoscaler loop, median | 11.00 s |", "| Resident memory of the provider | 50 MiB |",
 			},
 		},
 		// The ratio is the median of those of the rounds, not that of the medians.
@@ -126,7 +126,7 @@ func TestTexts(t *testing.T) {
 				contender{took: []time.Duration{2 * sec, 10 * sec, 4 * sec}, processor: 12 * sec}),
 			[]string{
 				"-only loop -loops 3 -out", "5083 calls", "| **One loop**, median | 3.00 s | 4.00 s | **0.50** |",
-				"| Processor time of the provider in one loop | 1.00 s | 4.00 s | 0.25 |",
+				"| Provider CPU time per loop | 1.00 s | 4.00 s | 0.25 |",
 			},
 		},
 		"scale-up": {
@@ -134,8 +134,8 @@ func TestTexts(t *testing.T) {
 				[]variant{{title: "Spread", runs: []burst{run(9 * sec), run(4 * sec), run(5 * sec)}}, {title: "Not spread", runs: []burst{run(2 * sec)}}}),
 			[]string{
 				"-only scale-up -burst 10 -runs 1 -out", "| **Last create call sent after** | 5.00 s | 2.00 s |",
-				"| Time for as many calls at the request rate | 2.00 s | 2.00 s |",
-				"| All machines run after | 35.00 s | 32.00 s |", "| Temporal actions per machine | 2.3 | 2.3 |", "| API calls per machine | 2.5 | 2.5 |",
+				"| API calls until then, divided by the rate limit | 2.00 s | 2.00 s |",
+				"| All machines running after | 35.00 s | 32.00 s |", "| Temporal actions per machine | 2.3 | 2.3 |", "| API calls per machine | 2.5 | 2.5 |",
 			},
 		},
 		// 100 groups that compared themselves three times do so four times an hour by default.
@@ -143,8 +143,8 @@ func TestTexts(t *testing.T) {
 			idleText(s, "a machine",
 				idleness{groups: 100, memoryBefore: 50 << 20, memory: 60 << 20, processor: 9 * sec, attempts: 300, actions: 600, cloudCalls: 300}),
 			[]string{
-				"-only idle -idle 100 -idle-every 1m0s -idle-rounds 3 -out", "every 15m", "| Processor time of the worker, of one processor | 0.33% |",
-				"| Temporal actions per group and hour | 8.0 |", "| API calls per group and hour | 4.0 |",
+				"-only idle -idle 100 -idle-every 1m0s -idle-rounds 3 -out", "every 15m", "| Worker CPU usage (100% is one core) | 0.33% |",
+				"| Temporal actions per group per hour | 8.0 |", "| API calls per group per hour | 4.0 |",
 			},
 		},
 		"size": {
@@ -154,19 +154,19 @@ func TestTexts(t *testing.T) {
 				deleted: effort{took: 12 * sec, spent: spending{requests: calls(10)}, events: 200},
 			}}),
 			[]string{
-				"-only size -large 2x5 -out", "| What | 10 workers in 2 groups |", "| **API calls per worker**, to create them | **60.0** |",
-				"| – to delete them | **1.0** |", "| Time for so many calls at the request rate, to create them | 1m |",
-				"| Measured time, to create them | 1m30s |",
-				"| Temporal actions per worker, to create them | 1.5 |", "| Largest history of a workflow | 200 events, 1.5 MB |",
-				"| Most memory of Ichor's worker | 70 MiB |",
+				"-only size -large 2x5 -out", "| What | 10 workers in 2 groups |", "| **API calls per node**: creation | **60.0** |",
+				"| – deletion | **1.0** |", "| Total API calls divided by the rate limit: creation | 1m |",
+				"| Elapsed time: creation | 1m30s |",
+				"| Temporal actions per node: creation | 1.5 |", "| Largest workflow history | 200 events, 1.5 MB |",
+				"| Ichor worker peak memory | 70 MiB |",
 			},
 		},
 		"upgrade": {
 			upgradeText(s, "a machine", []rollout{someRollout(), someRollout()}),
 			[]string{
-				"-only upgrade -rolls 3 -window 2 -pod-stop 10s -roll-speed 4 -out", "| First worker begun to last worker done | 13.00 s | 13.00 s |",
-				"| Waits for the machines | 12.00 s | 12.00 s |",
-				"| **Ratio** | **1.08** | **1.08** |", "| One worker, median | 6.00 s | 6.00 s |", "| Temporal actions per node | 7.5 | 7.5 |",
+				"-only upgrade -rolls 3 -window 2 -pod-stop 10s -roll-speed 4 -out", "| Time to upgrade all worker nodes | 13.00 s | 13.00 s |",
+				"| Baseline | 12.00 s | 12.00 s |",
+				"| **Ratio** | **1.08** | **1.08** |", "| Time per node, median | 6.00 s | 6.00 s |", "| Temporal actions per node | 7.5 | 7.5 |",
 			},
 		},
 	} {

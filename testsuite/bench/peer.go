@@ -347,7 +347,7 @@ func (c comparison) figure(tool, phase string, of func(lap) time.Duration) time.
 	return median(took)
 }
 
-const peersNotes = `%s. Ichor takes turns with %s.
+const peersNotes = `%s. Runs alternate between Ichor and %s.
 Each tool creates the same cluster in an empty account, from a prebuilt image. Times are medians, measured
 from the start of a command. To reproduce them, run ` + "`make bench-peers`" + `.
 
@@ -360,7 +360,7 @@ const tunedNote = " Tuned, it runs everything at once (`%s`) and does not wait."
 
 // peersText is the section of the page.
 func peersText(s settings, host string, c comparison) string {
-	speed := "In real time"
+	speed := "The cloud runs in real time"
 	if s.speed != 1 {
 		speed = fmt.Sprintf("The cloud and Ichor's waits run %g times faster than real time, OpenTofu's waits do not", s.speed)
 	}
@@ -398,7 +398,7 @@ func peersText(s settings, host string, c comparison) string {
 		{phaseDestroy, "Everything is deleted"},
 	} {
 		row(p.name, p.phase, func(l lap) time.Duration { return l.Reached })
-		row("– the command has ended", p.phase, func(l lap) time.Duration { return l.Ended })
+		row("– the command exits", p.phase, func(l lap) time.Duration { return l.Ended })
 		if p.phase == s.peer.until {
 			break
 		}

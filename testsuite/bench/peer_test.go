@@ -152,11 +152,11 @@ func TestPeersText(t *testing.T) {
 	}
 	text := peersText(s, "a machine", c)
 	for _, want := range []string{
-		"-only peers -runs 3 -speed 1 -out", "In real time. Ichor takes turns with OpenTofu 1.",
+		"-only peers -runs 3 -speed 1 -out", "The cloud runs in real time. Runs alternate between Ichor and OpenTofu 1.",
 		"| What | Ichor | OpenTofu | Ratio | OpenTofu, tuned | Ratio |",
 		"| 3 control planes and 10 workers are ready | 80.00 s | 100.00 s | **0.80** | 80.00 s | **1.00** |",
 		"| 10 more workers are ready | 40.00 s | 50.00 s | **0.80** |", "| Everything is deleted | 8.00 s | 16.00 s | **0.50** | 4.00 s | **2.00** |",
-		"| – the command has ended | 4.00 s | 8.00 s | **0.50** |", "| Runs | 3 | 3 |  | 1 |  |",
+		"| – the command exits | 4.00 s | 8.00 s | **0.50** |", "| Runs | 3 | 3 |  | 1 |  |",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("lacks %q:\n%s", want, text)

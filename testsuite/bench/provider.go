@@ -325,15 +325,15 @@ func providerText(s settings, host string, all []served) string {
 	row := func(name string, f func(served) latency) {
 		t.row(name, func(o served) string { return short(f(o).p99()) })
 	}
-	row("Reads, the slowest kind", func(o served) latency { return o.reads })
+	row("Slowest read method", func(o served) latency { return o.reads })
 	row("`Refresh`, no group has changed", func(o served) latency { return o.quiet })
 	for _, r := range []struct {
 		name string
 		of   func(served) refreshed
 	}{
 		{"`Refresh`, all groups have changed", func(o served) refreshed { return o.changed }},
-		{"– the cloud's API does not answer", func(o served) refreshed { return o.noCloud }},
-		{"– no worker runs", func(o served) refreshed { return o.noWorker }},
+		{"– cloud API unresponsive", func(o served) refreshed { return o.noCloud }},
+		{"– Ichor worker also down", func(o served) refreshed { return o.noWorker }},
 	} {
 		t.row(r.name, func(o served) string {
 			if n := r.of(o).refused; n > 0 {
@@ -342,12 +342,12 @@ func providerText(s settings, host string, all []served) string {
 			return short(r.of(o).p99())
 		})
 	}
-	row("`IncreaseSize`, the cloud's API does not answer", func(o served) latency { return o.increase })
-	row("– no worker runs", func(o served) latency { return o.increaseNoWorker })
-	t.row("One loop of the autoscaler, median", func(o served) string { return short(o.loop) })
+	row("`IncreaseSize`, cloud API unresponsive", func(o served) latency { return o.increase })
+	row("– Ichor worker also down", func(o served) latency { return o.increaseNoWorker })
+	t.row("Autoscaler loop, median", func(o served) string { return short(o.loop) })
 	t.row("Resident memory of the provider", func(o served) string { return mebibytes(o.memory) })
 	return introduction("Answers to the Cluster Autoscaler", fmt.Sprintf("-only provider -sizes %s -calls %d", strings.Join(sizes, ","), s.calls), host,
-		"Times are 99th percentiles of calls to `ichor-grpcprovider` over mutual TLS. \"Worker\" means the Ichor worker.") + t.String()
+		"Times are 99th percentiles of calls to `ichor-grpcprovider` over mutual TLS.") + t.String()
 }
 
 // latency is how long calls of one kind took, sorted.

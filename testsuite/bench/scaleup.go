@@ -144,11 +144,13 @@ func scaleUpText(s settings, host string, all []variant) string {
 		t.row(name, func(v variant) string { return fmt.Sprintf("%.1f", float64(f(v.middle().spent))/float64(s.burst)) })
 	}
 	row("**Last create call sent after**", func(b burst) time.Duration { return b.lastCreate })
-	row("Time for as many calls at the request rate", func(b burst) time.Duration { return time.Duration(b.callsBefore) * time.Second / requestRate })
-	row("All machines run after", func(b burst) time.Duration { return b.running })
+	row("API calls until then, divided by the rate limit", func(b burst) time.Duration {
+		return time.Duration(b.callsBefore) * time.Second / requestRate
+	})
+	row("All machines running after", func(b burst) time.Duration { return b.running })
 	perMachine("Temporal actions per machine", func(u spending) int { return u.actions })
 	perMachine("API calls per machine", func(u spending) int { return len(u.requests) })
 	return introduction(fmt.Sprintf("Scale-up by %d machines", s.burst), fmt.Sprintf("-only scale-up -burst %d -runs %d", s.burst, s.runs), host,
-		fmt.Sprintf("One `IncreaseSize` call scales up an empty group in real time, at the default request rate of %d API calls per second.\n"+
-			`"As many calls" means all API calls up to the last create call.`, requestRate)) + t.String()
+		fmt.Sprintf("One `IncreaseSize` call scales up an empty group in real time, at the default rate limit of %d API calls per second.", requestRate)) +
+		t.String()
 }

@@ -31,27 +31,27 @@ func sizesText(host string, all []large) string {
 	}
 	t := newTable(all, func(l large) string { return fmt.Sprintf("%d workers in %d groups", l.nodes(), l.groups) })
 	row := func(name string, f func(l large, e effort) string) {
-		t.row(name+", to create them", func(l large) string { return f(l, l.created) })
-		t.row("– to delete them", func(l large) string { return f(l, l.deleted) })
+		t.row(name+": creation", func(l large) string { return f(l, l.created) })
+		t.row("– deletion", func(l large) string { return f(l, l.deleted) })
 	}
-	row("**API calls per worker**", func(l large, e effort) string {
+	row("**API calls per node**", func(l large, e effort) string {
 		return fmt.Sprintf("**%.1f**", float64(len(e.spent.requests))/float64(l.nodes()))
 	})
-	row("Time for so many calls at the request rate", func(_ large, e effort) string {
+	row("Total API calls divided by the rate limit", func(_ large, e effort) string {
 		return interval(time.Duration(len(e.spent.requests)) * time.Second / requestRate)
 	})
-	row("Measured time", func(_ large, e effort) string { return interval(e.took * largeSpeed) })
-	row("Temporal actions per worker", func(l large, e effort) string {
+	row("Elapsed time", func(_ large, e effort) string { return interval(e.took * largeSpeed) })
+	row("Temporal actions per node", func(l large, e effort) string {
 		return fmt.Sprintf("%.1f", float64(e.spent.actions)/float64(l.nodes()))
 	})
-	row("Processor time of Ichor's worker", func(_ large, e effort) string { return seconds(e.processor) })
-	t.row("Largest history of a workflow", func(l large) string {
+	row("Ichor worker CPU time", func(_ large, e effort) string { return seconds(e.processor) })
+	t.row("Largest workflow history", func(l large) string {
 		return fmt.Sprintf("%d events, %.1f MB", max(l.created.events, l.deleted.events), float64(max(l.created.bytes, l.deleted.bytes))/1e6)
 	})
-	t.row("Most memory of Ichor's worker", func(l large) string { return mebibytes(l.memory) })
+	t.row("Ichor worker peak memory", func(l large) string { return mebibytes(l.memory) })
 	return introduction("Size", "-only size -large "+strings.Join(shapes, ","), host,
 		fmt.Sprintf(`One cluster's worker nodes are created and deleted on cloudscale.ch. Kubernetes does not run, so a running machine counts as ready.
-The cloud and Ichor's waits run %d times faster than real time. Results are converted to real time.
+The cloud and Ichor's waits run %d times faster than real time. Elapsed times are converted to real time.
 [How large an installation can be](../explanation/sizing.md) explains the figures.`, largeSpeed)) +
 		t.String()
 }

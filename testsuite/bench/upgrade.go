@@ -319,17 +319,17 @@ func upgradeText(s settings, host string, all []rollout) string {
 		counts = append(counts, strconv.Itoa(n))
 	}
 	t := newTable(all, rollout.title)
-	t.row("First worker begun to last worker done", func(r rollout) string { return seconds(r.wall()) })
-	t.row("Waits for the machines", func(r rollout) string { return seconds(r.leastWait()) })
+	t.row("Time to upgrade all worker nodes", func(r rollout) string { return seconds(r.wall()) })
+	t.row("Baseline", func(r rollout) string { return seconds(r.leastWait()) })
 	t.row("**Ratio**", func(r rollout) string { return fmt.Sprintf("**%.2f**", r.wall().Seconds()/r.leastWait().Seconds()) })
-	t.row("Share of the pulls in these waits", func(r rollout) string { return fmt.Sprintf("%.2f", r.pullShare()) })
-	t.row("Most workers in progress at once", func(r rollout) string { return strconv.Itoa(r.most()) })
-	t.row("One worker, median", func(r rollout) string { return seconds(of(r.nodes, upgraded.took)) })
-	t.row("The whole upgrade, with checks and control plane", func(r rollout) string { return seconds(r.whole) })
+	t.row("Fraction of the baseline spent pulling images", func(r rollout) string { return fmt.Sprintf("%.2f", r.pullShare()) })
+	t.row("Peak concurrent node upgrades", func(r rollout) string { return strconv.Itoa(r.most()) })
+	t.row("Time per node, median", func(r rollout) string { return seconds(of(r.nodes, upgraded.took)) })
+	t.row("Total time, including checks and control plane", func(r rollout) string { return seconds(r.whole) })
 	t.row("Temporal actions per node", func(r rollout) string { return fmt.Sprintf("%.1f", float64(r.spent.actions)/float64(r.workers+1)) })
 	return introduction("Rolling upgrade",
 		fmt.Sprintf("-only upgrade -rolls %s -window %d -pod-stop %s -roll-speed %g", strings.Join(counts, ","), s.window, s.podStop, s.rollSpeed), host,
-		fmt.Sprintf(`Worker nodes get a new Talos image, %d at a time. "Waits for the machines" is the baseline: each node's image pull, installation, drain,
+		fmt.Sprintf(`Worker nodes get a new Talos image, %d at a time. In the baseline, each node's image pull, installation, drain,
 reboot and health checks run in sequence, with %d nodes always in progress. Ichor is faster because it pulls the image before a node's turn
 and installs it while evicted pods terminate. "With pods" means one pod per node, which takes %s to terminate. Without pods, only the early pull saves time.
 The cloud and Ichor's waits run %g times faster than real time. Ichor's own work runs at normal speed.`, s.window, s.window, s.podStop, s.rollSpeed)) +

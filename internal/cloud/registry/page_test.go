@@ -265,7 +265,7 @@ func cloudFields(clouds []catalog.Cloud) []row {
 				if i < 0 {
 					return "not cloud-specific"
 				}
-				return "the " + string(c.limits.Specifics.AllFields()[i].Holds)
+				return "contains the " + string(c.limits.Specifics.AllFields()[i].Holds)
 			}})
 		}
 	}

@@ -44,7 +44,7 @@ var sections = []section{{"In the spec", []row{
 		}
 		return words(c.limits.Zones)
 	}},
-	{"ZonalNetworks", "Machines of one cluster", "limited by the private network's scope", func(_ *testing.T, c column) string {
+	{"ZonalNetworks", "Machines of one cluster", "a private network cannot span a larger area", func(_ *testing.T, c column) string {
 		if c.limits.ZonalNetworks {
 			return "in one zone"
 		}
@@ -91,7 +91,7 @@ var sections = []section{{"In the spec", []row{
 		}
 		return kib(c.caps.UserDataMax)
 	}},
-	{"UserDataFirst", "… reaches the machine", "[configurable](worker.md) on some clouds", func(_ *testing.T, c column) string {
+	{"UserDataFirst", "… reaches the machine", "some clouds have a [worker flag](worker.md) for this", func(_ *testing.T, c column) string {
 		if c.caps.UserDataFirst {
 			return "first document as user data, the others through the machine API"
 		}
@@ -99,7 +99,7 @@ var sections = []section{{"In the spec", []row{
 	}},
 	{"NeedsController", "Cloud controller manager", "without it nodes stay tainted", func(_ *testing.T, c column) string {
 		if c.limits.NeedsController {
-			return "required, built in"
+			return "required; Ichor includes it"
 		}
 		return "not required"
 	}},
@@ -139,7 +139,7 @@ var sections = []section{{"In the spec", []row{
 	},
 	{"", "Cloud controller of the examples", "", func(_ *testing.T, c column) string { return "`" + cmp.Or(c.controller, "none") + "`" }},
 	{
-		"Controllers", "Images of the vendor's controllers", "substrings of image names",
+		"Controllers", "Images of the vendor's controllers", "`ichor compare` searches manifests for these substrings",
 		func(_ *testing.T, c column) string { return words(c.limits.Specifics.Controllers) },
 	},
 	{"Secrets", "Secrets of these controllers", "as namespace/name", func(_ *testing.T, c column) string { return words(c.limits.Specifics.Secrets) }},
@@ -152,7 +152,7 @@ var sections = []section{{"In the spec", []row{
 	{"SizeOf", "Flavor names encode the size", "lets `ichor validate` compare fallback flavors", func(_ *testing.T, c column) string {
 		return yes(c.limits.SizeOf != nil)
 	}},
-	{"VolumeZoneLabel", "Labels by zone", "in the autoscaler's node template for empty groups", func(_ *testing.T, c column) string {
+	{"VolumeZoneLabel", "Labels by zone", "added to the autoscaler's node template for empty groups", func(_ *testing.T, c column) string {
 		labels, ok := c.provider.(cloud.NodeLabels)
 		if !ok {
 			return "none"
@@ -199,7 +199,7 @@ var sections = []section{{"In the spec", []row{
 		if c.limits.Specifics.NamedEndpoint {
 			return "a DNS name"
 		}
-		return "an address"
+		return "an IP address"
 	}},
 	{"PrivateNodes", "Private nodes and endpoint", "[without public addresses](../guides/private.md)", func(_ *testing.T, c column) string {
 		return yes(c.limits.PrivateNodes)
@@ -217,12 +217,12 @@ var sections = []section{{"In the spec", []row{
 }}, {"Waits", []row{
 	{"Settle", "`--settle`", "how long an unanswered create request may still take effect", func(_ *testing.T, c column) string { return span(c.caps.Settle) }},
 	{
-		"AbsenceWindow", "`--absence-window`", "minimum time between two reads that confirm a create request had no effect",
+		"AbsenceWindow", "`--absence-window`", "how long lookups must find nothing before an unanswered create request counts as failed",
 		func(_ *testing.T, c column) string { return span(c.caps.AbsenceWindow) },
 	},
 	{"CreateTimeout", "`--create-timeout`", "timeout of one create request", func(_ *testing.T, c column) string { return span(c.caps.CreateTimeout) }},
 	{
-		"PostWindow", "`--post-window`", "deadline for sending a create request, from the attempt's start",
+		"PostWindow", "`--post-window`", "maximum time between starting an attempt and sending its create request",
 		func(_ *testing.T, c column) string { return span(c.caps.PostWindow) },
 	},
 	{"Poll", "`--cloud-poll`", "polling interval for cloud resources", func(_ *testing.T, c column) string { return span(c.caps.Poll) }},
