@@ -19,7 +19,7 @@ import (
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
-// backupStores implements activities.BackupStores.
+// backupStores implements backup.BackupStores.
 type backupStores struct {
 	own *store.Store
 	key string // of the worker's store, which encrypts backups everywhere
@@ -41,12 +41,12 @@ func newBackupStores(c config, st *store.Store) *backupStores {
 	return p
 }
 
-// Open implements activities.BackupStores.
+// Open implements backup.BackupStores.
 func (p *backupStores) Open(ctx context.Context, where string) (backup.BackupStore, error) {
 	return p.opened(ctx, where, store.Create)
 }
 
-// OpenFormer implements activities.BackupStores.
+// OpenFormer implements backup.BackupStores.
 func (p *backupStores) OpenFormer(ctx context.Context, where string) (backup.BackupStore, error) {
 	return p.opened(ctx, where, store.Open)
 }
@@ -91,17 +91,17 @@ func (p *backupStores) allows(where string) bool {
 	return slices.ContainsFunc(p.allowed, func(start string) bool { return where == start || strings.HasPrefix(where, start) })
 }
 
-// End implements activities.BackupStores.
+// End implements backup.BackupStores.
 func (p *backupStores) End(ctx context.Context, e activities.EndedBackups) error {
 	return p.own.Backups().End(ctx, store.EndedBackups(e))
 }
 
-// Prolong implements activities.BackupStores.
+// Prolong implements backup.BackupStores.
 func (p *backupStores) Prolong(ctx context.Context, ref cluster.Ref, until time.Time) error {
 	return p.own.Backups().Prolong(ctx, ref, until)
 }
 
-// Ended implements activities.BackupStores.
+// Ended implements backup.BackupStores.
 func (p *backupStores) Ended(ctx context.Context) ([]activities.EndedBackups, error) {
 	all, err := p.own.Backups().Ended(ctx)
 	out := make([]activities.EndedBackups, len(all))
@@ -111,12 +111,12 @@ func (p *backupStores) Ended(ctx context.Context) ([]activities.EndedBackups, er
 	return out, err
 }
 
-// ForgetEnded implements activities.BackupStores.
+// ForgetEnded implements backup.BackupStores.
 func (p *backupStores) ForgetEnded(ctx context.Context, ref cluster.Ref) error {
 	return p.own.Backups().ForgetEnded(ctx, ref)
 }
 
-// PutBack implements activities.BackupStores. The keys come from a store that may be another one, so those outside the
+// PutBack implements backup.BackupStores. The keys come from a store that may be another one, so those outside the
 // cluster's folder are refused.
 func (p *backupStores) PutBack(ctx context.Context, ref cluster.Ref, objects map[string]secrets.Value) error {
 	for key, body := range objects {

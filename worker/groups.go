@@ -188,7 +188,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 	return out
 }
 
-// Claims implements activities.Owners.
+// Claims implements sweep.Owners.
 func (g groups) Claims(ctx context.Context, workflows []string) ([]string, error) {
 	var out []string
 	for _, id := range workflows {

@@ -51,7 +51,7 @@ func open(rec cluster.Record, bundle secrets.Value, node string) (helm.Releases,
 	return helm.Releases{API: c, Kubeconfig: kubeconfig, Node: node}, err
 }
 
-// OpenRotation implements activities.RotationObjects.
+// OpenRotation implements rotate.RotationObjects.
 func (kubeAdapter) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (rotate.RotationAPI, error) {
 	releases, err := open(rec, bundle, node)
 	if err != nil {

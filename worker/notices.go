@@ -25,7 +25,7 @@ type notifySettings struct {
 	// Texts are the receivers as they were written, and Receivers what they mean.
 	Texts     []string
 	Receivers []cluster.Receiver
-	// Lasting is activities.Notices.Lasting.
+	// Lasting is notify.Notices.Lasting.
 	Lasting time.Duration
 }
 
@@ -72,13 +72,13 @@ func newNotices(c config, st *store.Store, sys Systems, temporal client.Client) 
 	}
 }
 
-// noticeQueue implements activities.NoticeQueue.
+// noticeQueue implements notify.NoticeQueue.
 type noticeQueue struct {
 	temporal client.Client
 	queue    string
 }
 
-// Publish implements activities.NoticeQueue. Without notices the workflow only matters if it runs: something may be over.
+// Publish implements notify.NoticeQueue. Without notices the workflow only matters if it runs: something may be over.
 func (q noticeQueue) Publish(ctx context.Context, u plan.NoticesUpdate) error {
 	const op = "publish notifications"
 	id := cluster.NoticesID(u.Cluster)

@@ -28,17 +28,17 @@ type schedules struct {
 	queue    string
 }
 
-// EnsureSchedule implements activities.Schedules.
+// EnsureSchedule implements sweep.Schedules.
 func (s schedules) EnsureSchedule(ctx context.Context, ref cluster.Ref, settings wire.SweepSettings) error {
 	return s.ensure(ctx, s.sweep(ref, settings))
 }
 
-// RenewSchedule implements activities.Schedules.
+// RenewSchedule implements sweep.Schedules.
 func (s schedules) RenewSchedule(ctx context.Context, ref cluster.Ref, settings wire.SweepSettings) error {
 	return s.update(ctx, s.sweep(ref, settings))
 }
 
-// DeleteSchedule implements activities.Schedules.
+// DeleteSchedule implements sweep.Schedules.
 func (s schedules) DeleteSchedule(ctx context.Context, ref cluster.Ref) error {
 	return s.delete(ctx, cluster.SweepID(ref.Name))
 }
@@ -110,7 +110,7 @@ func unlessAbsent(op string, err error) error {
 // deleted clusters.
 type backups struct{ schedules }
 
-// EnsureBackups implements activities.BackupSchedules. The schedule has the id of the snapshots that older releases
+// EnsureBackups implements backup.BackupSchedules. The schedule has the id of the snapshots that older releases
 // stored.
 func (s backups) EnsureBackups(ctx context.Context, ref cluster.Ref, every time.Duration) error {
 	if err := s.ensureExpiry(ctx); err != nil {
@@ -148,12 +148,12 @@ func (s backups) catchUp(ctx context.Context, ref cluster.Ref, every time.Durati
 	return connect.Worker.Fault("start "+api.TypeBackupCluster, err)
 }
 
-// DeleteBackups implements activities.BackupSchedules.
+// DeleteBackups implements backup.BackupSchedules.
 func (s backups) DeleteBackups(ctx context.Context, ref cluster.Ref) error {
 	return s.delete(ctx, cluster.SnapshotID(ref.Name))
 }
 
-// BackupSchedule implements activities.BackupSchedules.
+// BackupSchedule implements backup.BackupSchedules.
 func (s backups) BackupSchedule(ctx context.Context, ref cluster.Ref) (backup.BackupSchedule, error) {
 	const op = "read the schedule of backups"
 	d, err := s.temporal.ScheduleClient().GetHandle(ctx, cluster.SnapshotID(ref.Name)).Describe(ctx)

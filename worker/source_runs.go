@@ -25,10 +25,10 @@ import (
 // group has.
 const progressTimeout = 5 * time.Second
 
-// lifecycleRuns implements activities.LifecycleRuns.
+// lifecycleRuns implements source.LifecycleRuns.
 type lifecycleRuns struct{ temporal client.Client }
 
-// Latest implements activities.LifecycleRuns.
+// Latest implements source.LifecycleRuns.
 func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (source.ClusterRun, error) {
 	id := cluster.LifecycleID(clusterName)
 	info, err := runs(r).info(ctx, id)
@@ -56,7 +56,7 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (source.C
 	return out, nil
 }
 
-// paused is activities.Sources.Paused. It asks the schedule, so that a pause in the Temporal UI counts, too.
+// paused is source.Sources.Paused. It asks the schedule, so that a pause in the Temporal UI counts, too.
 func (r lifecycleRuns) paused(ctx context.Context, source string) (bool, error) {
 	if strings.HasPrefix(source, cluster.ObjectSourcePrefix) {
 		return false, nil
@@ -89,7 +89,7 @@ func (r runResult) outcome() source.RunOutcome {
 	return out
 }
 
-// Outcome implements activities.LifecycleRuns.
+// Outcome implements source.LifecycleRuns.
 func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (source.RunOutcome, error) {
 	const op = "read how an operation has ended"
 	var result runResult
@@ -121,7 +121,7 @@ func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (
 	return source.RunOutcome{}, connect.Worker.Fault(op, err)
 }
 
-// Size implements activities.LifecycleRuns.
+// Size implements source.LifecycleRuns.
 func (r lifecycleRuns) Size(ctx context.Context, of cluster.Ref, group string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
@@ -138,12 +138,12 @@ func (r lifecycleRuns) Size(ctx context.Context, of cluster.Ref, group string) (
 	return n, err
 }
 
-// Cancel implements activities.LifecycleRuns. A run that has ended is success.
+// Cancel implements source.LifecycleRuns. A run that has ended is success.
 func (r lifecycleRuns) Cancel(ctx context.Context, clusterName, runID string) error {
 	return unlessAbsent("cancel an operation", r.temporal.CancelWorkflow(ctx, cluster.LifecycleID(clusterName), runID))
 }
 
-// Drift implements activities.LifecycleRuns.
+// Drift implements source.LifecycleRuns.
 func (r lifecycleRuns) Drift(ctx context.Context, clusterName, runID string) (wire.DriftReport, error) {
 	const op = "read the drift"
 	var out wire.DriftReport

@@ -399,7 +399,7 @@ func (w *fakeWorld) Holder(_ context.Context, id string) (string, string, error)
 	return "run-7", api.TypeProvisionCluster, nil
 }
 
-// Publish implements activities.NoticeQueue.
+// Publish implements notify.NoticeQueue.
 func (w *fakeWorld) Publish(_ context.Context, u plan.NoticesUpdate) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

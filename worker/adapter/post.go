@@ -17,13 +17,13 @@ import (
 // maxRetryAfter limits the pause that a receiver of messages can ask for.
 const maxRetryAfter = 10 * time.Minute
 
-// PostJSON implements activities.Post.
+// PostJSON implements notify.Post.
 func PostJSON(ctx context.Context, address string, headers map[string]string, body []byte) error {
 	_, err := PostForTime(ctx, address, headers, body)
 	return err
 }
 
-// PostForTime implements activities.PostForTime. It follows no redirect, since the document may have a key.
+// PostForTime implements notify.PostForTime. It follows no redirect, since the document may have a key.
 func PostForTime(ctx context.Context, address string, headers map[string]string, body []byte) (time.Time, error) {
 	const op = "post to the webhook"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))

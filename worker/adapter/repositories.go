@@ -22,7 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/specfile"
 )
 
-// Repositories implements activities.Repositories: it reads specs with Git and stores their documents.
+// Repositories implements source.Repositories: it reads specs with Git and stores their documents.
 type Repositories struct {
 	Store   *store.Store
 	Secrets secrets.Resolver
@@ -40,7 +40,7 @@ func (r Repositories) branch(ctx context.Context, src cluster.GitSource) (gitsou
 	return b, err
 }
 
-// Head implements activities.Repositories.
+// Head implements source.Repositories.
 func (r Repositories) Head(ctx context.Context, src cluster.GitSource) (string, error) {
 	b, err := r.branch(ctx, src)
 	if err != nil {
@@ -49,7 +49,7 @@ func (r Repositories) Head(ctx context.Context, src cluster.GitSource) (string, 
 	return b.Head(ctx)
 }
 
-// Read implements activities.Repositories.
+// Read implements source.Repositories.
 func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier []string) (source.SourceFiles, error) {
 	var out source.SourceFiles
 	b, err := r.branch(ctx, src)

@@ -6,32 +6,32 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// Source implements activities.SourceStore.
+// Source implements source.SourceStore.
 func (s Store) Source(ctx context.Context, name string) (cluster.GitSource, error) {
 	return s.Sources().Get(ctx, name)
 }
 
-// SourceStatus implements activities.SourceStore.
+// SourceStatus implements source.SourceStore.
 func (s Store) SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
 	return s.Sources().Status(ctx, src)
 }
 
-// PutSourceStatus implements activities.SourceStore.
+// PutSourceStatus implements source.SourceStore.
 func (s Store) PutSourceStatus(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus) error {
 	return s.Sources().PutStatus(ctx, src, status)
 }
 
-// SourceRequests implements activities.SourceStore.
+// SourceRequests implements source.SourceStore.
 func (s Store) SourceRequests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
 	return s.Sources().Requests(ctx, src)
 }
 
-// SourceSpec implements activities.SourceStore.
+// SourceSpec implements source.SourceStore.
 func (s Store) SourceSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error) {
 	return s.Sources().Spec(ctx, src, clusterName)
 }
 
-// PutSourceSpec implements activities.SourceStore.
+// PutSourceSpec implements source.SourceStore.
 func (s Store) PutSourceSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
 	return s.Sources().PutSpec(ctx, src, spec)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
-// Store implements activities.Store and activities.SourceStore.
+// Store implements activities.Store and source.SourceStore.
 type Store struct{ *store.Store }
 
 // Record implements activities.Store.

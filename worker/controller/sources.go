@@ -43,7 +43,7 @@ type objectAPI interface {
 }
 
 // sources has the sources of both kinds: Git repositories, and Cluster objects, each of which is a source with one
-// spec. It implements activities.SourceStore and activities.Repositories, so that the same activities decide about
+// spec. It implements source.SourceStore and source.Repositories, so that the same activities decide about
 // both.
 type Sources struct {
 	adapter.Store
@@ -63,7 +63,7 @@ func (s Sources) object(ctx context.Context, name string) (*kube.ClusterObject, 
 	return s.api.Get(ctx, name)
 }
 
-// Source implements activities.SourceStore. An object that is being deleted is none: nothing begins for it any more.
+// Source implements source.SourceStore. An object that is being deleted is none: nothing begins for it any more.
 func (s Sources) Source(ctx context.Context, name string) (cluster.GitSource, error) {
 	if !isObject(name) {
 		return s.Store.Source(ctx, name)
@@ -78,7 +78,7 @@ func (s Sources) Source(ctx context.Context, name string) (cluster.GitSource, er
 	return s.sourceOf(o), nil
 }
 
-// SourceStatus implements activities.SourceStore. The status of an object outlives it: a new object of the same name
+// SourceStatus implements source.SourceStore. The status of an object outlives it: a new object of the same name
 // goes on with its cluster, unless that has been deleted.
 func (s Sources) SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
 	status, err := s.Store.SourceStatus(ctx, src)
@@ -111,7 +111,7 @@ func (s Sources) exists(ctx context.Context, name string) (bool, error) {
 	return err == nil && rec.Phase != cluster.PhaseDeleted, err
 }
 
-// SourceRequests implements activities.SourceStore. Only a new value of the annotation is a request to try again: Flux removes
+// SourceRequests implements source.SourceStore. Only a new value of the annotation is a request to try again: Flux removes
 // annotations by itself.
 func (s Sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
 	if !isObject(src.Name) {
@@ -136,7 +136,7 @@ func (s Sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map
 	return out, nil
 }
 
-// DeleteObject implements activities.SourceStore. The requests of Cluster objects are not stored.
+// DeleteObject implements source.SourceStore. The requests of Cluster objects are not stored.
 func (s Sources) DeleteObject(ctx context.Context, key string) error {
 	if isObject(key) {
 		return nil
@@ -169,7 +169,7 @@ func digestOf(v any) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(body))
 }
 
-// Head implements activities.Repositories.
+// Head implements source.Repositories.
 func (s Sources) Head(ctx context.Context, src cluster.GitSource) (string, error) {
 	if !isObject(src.Name) {
 		return s.git.Head(ctx, src)
@@ -181,7 +181,7 @@ func (s Sources) Head(ctx context.Context, src cluster.GitSource) (string, error
 	return s.head(o), nil
 }
 
-// Read implements activities.Repositories.
+// Read implements source.Repositories.
 func (s Sources) Read(ctx context.Context, src cluster.GitSource, earlier []string) (source.SourceFiles, error) {
 	var out source.SourceFiles
 	if !isObject(src.Name) {

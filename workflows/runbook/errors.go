@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// KindOf returns the kind that activities.Boundary gave to an error. An activity without an answer
+// KindOf returns the kind that attempt.Boundary gave to an error. An activity without an answer
 // is Ambiguous; a cancellation has no kind.
 func KindOf(err error) fault.Kind {
 	if err == nil || temporal.IsCanceledError(err) {
