@@ -167,8 +167,8 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 	}
 	for _, m := range machines {
 		if m.Role == cluster.RoleControlPlane && m.State != cloud.MachineDeleting {
-			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists. Start its groups again with: ichor apply -f FILE; "+
-				"it starts them even if it then fails without etcd. Then restore etcd with: ichor restore %s --snapshot latest", m.Name, r.in.Cluster)
+			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists. Start its groups again with: ichor provision -f FILE; "+
+				"then restore etcd with: ichor restore %s --snapshot latest", m.Name, r.in.Cluster)
 		}
 	}
 	r.left.find(machines)
