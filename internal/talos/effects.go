@@ -51,9 +51,9 @@ var pathRules = []PathRule{
 		cluster.extraManifestHeaders cluster.extraManifests cluster.inlineManifests cluster.network.cni cluster.proxy cluster.scheduler
 
 		BGPInstanceConfig BlackholeRouteConfig BondConfig BridgeConfig DHCPv4Config DHCPv6Config DummyLinkConfig EthernetConfig
-		HCloudVIPConfig HTTPMachines.Config HostnameConfig KubeSpanConfig KubeSpanEndpoints KubeSpanEndpointsConfig Layer2VIPConfig
+		HCloudVIPConfig HTTPProbeConfig HostnameConfig KubeSpanConfig KubeSpanEndpoints KubeSpanEndpointsConfig Layer2VIPConfig
 		LinkAliasConfig LinkConfig NetworkDefaultActionConfig NetworkRuleConfig ResolverConfig RoutingRuleConfig StaticHostConfig
-		TCPMachines.Config TimeSyncConfig VLANConfig VRFConfig VethConfig WireguardConfig
+		TCPProbeConfig TimeSyncConfig VLANConfig VRFConfig VethConfig WireguardConfig
 
 		CRIBaseRuntimeSpecConfig CRICustomizationConfig ContainerConfig DiscoveryServiceConfig EtcFileConfig EventSinkConfig
 		ExtensionServiceConfig FilesystemScrubConfig FilesystemTrimConfig ImageCacheConfig ImageVerificationConfig KernelModuleConfig
