@@ -144,7 +144,7 @@ func (n *inspection) labels() {
 	}
 	node, err := ReadNode(secrets.NewValue(raw))
 	if fault.Is(err, fault.Invalid) {
-		n.flaw("%s, so the kubelet would not start", messageOf(err))
+		n.flaw("%s, so the kubelet would not start", fault.MessageOf(err))
 	}
 	labels := map[string]string{}
 	for _, l := range node.Labels {

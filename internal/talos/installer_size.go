@@ -124,29 +124,36 @@ func (f Factory) manifest(ctx context.Context, op, name, reference string) (out 
 // withToken repeats a refused request with the token that a registry wants of anonymous readers, too. The token goes only to
 // the host that has refused, and nothing that is secret is sent.
 func (f Factory) withToken(ctx context.Context, op string, refused *http.Response) (*http.Response, error) {
-	denied := fault.New(fault.Unauthorized, op, "the registry of the image factory requires authentication")
 	if scheme, _, _ := strings.Cut(refused.Header.Get("WWW-Authenticate"), " "); !strings.EqualFold(scheme, "bearer") {
-		return nil, denied
+		return nil, fault.New(fault.Unauthorized, op, "the registry of the image factory requires authentication")
 	}
 	req := refused.Request.Clone(ctx)
 	req.Header.Del("Authorization") // a URL with a user sets it, and oras would fetch no token
 	h := f.withoutTimeout()
 	h.Transport = httpsTokens{manifest: req.URL.String(), next: cmp.Or(h.Transport, http.DefaultTransport)}
+	h.CheckRedirect = func(_ *http.Request, via []*http.Request) error { // oras replaces Go's own limit
+		if len(via) >= 10 {
+			return errors.New("stopped after 10 redirects")
+		}
+		return nil
+	}
 	resp, err := (&auth.Client{Client: h}).Do(req)
 	var status *errcode.ErrorResponse
 	var syntax *json.SyntaxError
+	var mismatch *json.UnmarshalTypeError
 	var network net.Error
 	switch {
 	case err == nil:
 		return resp, nil
 	case errors.As(err, &status):
 		return nil, registryError(op, status.URL.Host, status.StatusCode)
-	case errors.As(err, &syntax):
+	case errors.As(err, &syntax), errors.As(err, &mismatch), errors.Is(err, io.EOF) && !errors.As(err, &network):
 		return nil, fault.New(fault.Internal, op, "the token of %s is not JSON", req.URL.Host)
-	case errors.As(err, &network) && !errors.Is(err, errPlainToken):
+	case errors.As(err, &network) && !errors.Is(err, errPlainToken), errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, factoryError(op, err)
 	}
-	return nil, denied
+	// For example, oras refuses a token service at a private IP address that is not the registry's.
+	return nil, fault.New(fault.Unauthorized, op, "the registry of the image factory requires a token, which could not be obtained: %v", err)
 }
 
 var errPlainToken = errors.New("the token service does not use HTTPS")

@@ -75,7 +75,7 @@ func refusedField(field string, err error) (cluster.Review, error) {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Field != "" {
 		field = f.Field
 	}
-	return cluster.Review{Problems: cluster.Problems{{Field: field, Reason: strings.TrimPrefix(messageOf(err), field+": ")}}}, nil
+	return cluster.Review{Problems: cluster.Problems{{Field: field, Reason: strings.TrimPrefix(fault.MessageOf(err), field+": ")}}}, nil
 }
 
 // tryRender renders one kind of node. It goes on without each patch that is refused, so that all of them are named.
@@ -119,15 +119,6 @@ func wrongField(op, field, format string, args ...any) error {
 	f := fault.New(fault.Invalid, op, "%s: %s", field, fmt.Sprintf(format, args...))
 	f.Field = field
 	return f
-}
-
-// messageOf returns the message of a fault without its operation.
-func messageOf(err error) string {
-	var f *fault.Error
-	if errors.As(err, &f) && f.Message != "" {
-		return f.Message
-	}
-	return err.Error()
 }
 
 // assemble applies patches and identity in order and validates the whole. A
