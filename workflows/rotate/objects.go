@@ -6,10 +6,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -46,48 +44,6 @@ func (o objects) renew(ctx workflow.Context) error {
 		return o.encrypt(ctx)
 	}
 	return nil // Talos renews its certificates by itself
-}
-
-// restartClients restarts what may still trust only the old authority, one tier after the other.
-func (o objects) restartClients(ctx workflow.Context) error {
-	tiers := []cluster.ClientTier{""}
-	if workflow.GetVersion(ctx, changeTiers, workflow.DefaultVersion, 1) >= 1 {
-		tiers = []cluster.ClientTier{cluster.TierNetwork, cluster.TierDNS, cluster.TierOthers}
-	}
-	o.result.Restarted = nil
-	for _, tier := range tiers {
-		if err := o.restartTier(ctx, tier); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier) error {
-	limit := o.Timing().Joined
-	out, err := runbook.Call(ctx, &o.Caller, o.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
-		rotate.RestartClientsInput{RotationInput: o.id, Tier: tier})
-	if err != nil {
-		return err
-	}
-	o.result.Restarted = append(o.result.Restarted, out.Workloads...)
-	if tier == cluster.TierNetwork {
-		if err := o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("replace the CNI pods", limit), runbook.ARotations.EvictOldPods,
-			rotate.EvictOldPodsInput{RotationInput: o.id, Workloads: out.Workloads})); err != nil {
-			return err
-		}
-	}
-	return o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("rollout of the restarted workloads", limit), runbook.AManifests.WaitRollout,
-		activities.WaitRolloutInput{Ref: o.Ref(), Workloads: out.Workloads}))
-}
-
-// noteLate only notes a rollout that has not ended in time. Its workload had problems before, and the later ones cannot use the API while they wait.
-func (o objects) noteLate(ctx workflow.Context, err error) error {
-	if kind := runbook.KindOf(err); kind == fault.NotYet || kind == fault.Ambiguous || kind == fault.Unavailable {
-		o.Note(ctx, "restarted workloads are not rolled out: %s", runbook.MessageOf(err))
-		return ctx.Err()
-	}
-	return err
 }
 
 // renewTokens waits until no pod needs the old key: pods get new tokens from their kubelets.
