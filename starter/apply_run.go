@@ -103,7 +103,7 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 	}
 	var out []problem
 	for _, d := range plan.Unmet(r.Differences) {
-		out = append(out, problem{"after the last apply: " + d.String(), remedyText(d)})
+		out = append(out, problem{"after the last apply: " + d.String(), plan.CurrentAdvice(d.Remedy)})
 	}
 	for _, u := range r.Unknown {
 		out = append(out, problem{"not verified after the last apply: " + u, "compare again: ichor status " + name + " --drift"})

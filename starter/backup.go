@@ -94,7 +94,7 @@ The text output also names the latest snapshot taken by an upgrade.`,
 		Example: `  ichor backups demo`,
 		Args:    cobra.ExactArgs(1),
 	}
-	from := c.Flags().String("from", "", "URL of the backup store (default: from the cluster's record)")
+	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost")
 	c.RunE = func(cmd *cobra.Command, args []string) error { return a.listBackups(cmd.Context(), args[0], *from) }
 	return c
 }

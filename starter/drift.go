@@ -213,7 +213,7 @@ func (d drift) printDifferences(out io.Writer) error {
 		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 		fmt.Fprintln(w, "WHERE\tDIFFERENCE\tREMEDY")
 		for _, x := range d.Differences {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", printable(x.Where), printable(x.What), printable(remedyText(x)))
+			fmt.Fprintf(w, "%s\t%s\t%s\n", printable(x.Where), printable(x.What), printable(plan.CurrentAdvice(x.Remedy)))
 		}
 		if err := w.Flush(); err != nil {
 			return err

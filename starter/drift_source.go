@@ -3,7 +3,6 @@ package starter
 import (
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -17,8 +16,7 @@ func printFollowedDrift(out io.Writer, name string, d cluster.FollowedDrift) {
 	}
 	fmt.Fprintf(out, "\n%s, drift on %s:\n", name, d.Read.Local().Format(time.DateTime))
 	for _, text := range d.Found {
-		text = strings.ReplaceAll(text, plan.RemedyRestore, remedyText(plan.Difference{Remedy: plan.RemedyRestore}))
-		fmt.Fprintf(out, "  %s\n", printable(text))
+		fmt.Fprintf(out, "  %s\n", printable(plan.CurrentAdvice(text)))
 	}
 	for _, text := range d.Unknown {
 		fmt.Fprintf(out, "  unknown: %s\n", printable(text))

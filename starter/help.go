@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // commandGroup is a task and the names of its commands.
@@ -73,12 +71,4 @@ func olderFlag(c *cobra.Command, name, successor string) {
 	f := *c.Flags().Lookup(successor)
 	f.Name, f.Shorthand, f.Hidden, f.Annotations = name, "", true, map[string][]string{newerName: {successor}}
 	c.Flags().AddFlag(&f)
-}
-
-// remedyText is the remedy of a difference with today's flag. The stored one keeps its name, since programs of all releases compare it.
-func remedyText(d plan.Difference) string {
-	if d.Remedy == plan.RemedyRestore {
-		return plan.RemedyApply + " --reapply"
-	}
-	return d.Remedy
 }

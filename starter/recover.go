@@ -37,7 +37,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		Args: cobra.ExactArgs(1),
 	}
 	key := c.Flags().String("backup", newestSnapshot, "key of a backup, or \"latest\" for the newest verified one")
-	from := c.Flags().String("from", "", "URL of the backup store (default: from the cluster's record)")
+	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	takeOver := c.Flags().Bool("take-over", false, "transfer a running cluster to this Temporal namespace; restore nothing")
 	c.MarkFlagsMutuallyExclusive("take-over", "backup")

@@ -83,8 +83,8 @@ func newSourceResume(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume NAME",
 		Short: "Resume syncing and retry failed changes",
-		Long: `resume syncs now and retries failed or refused changes.`,
-		Args: cobra.ExactArgs(1),
+		Long:  `resume syncs now and retries failed or refused changes.`,
+		Args:  cobra.ExactArgs(1),
 	}
 	commit := c.Flags().String("commit", "", "resume after a force push, accepting the history that contains this commit")
 	only := c.Flags().String("cluster", "", "resume only this cluster; required if it was paused or canceled individually")

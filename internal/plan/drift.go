@@ -252,3 +252,8 @@ func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Di
 	}
 	return []Difference{d}
 }
+
+// CurrentAdvice returns a text with the current flag in place of RemedyRestore. That is stored, and programs of all releases compare it.
+func CurrentAdvice(text string) string {
+	return strings.ReplaceAll(text, RemedyRestore, RemedyApply+" --reapply")
+}
