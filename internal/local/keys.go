@@ -18,17 +18,20 @@ func (c *Config) CheckKeys(previous *Config, storeErr error, replace []string) e
 		return nil
 	}
 	if storeErr != nil && c.StoreKey != previous.StoreKey { // neither is shown, since the URL may contain the key
-		return fault.New(fault.Conflict, op, "the saved store key cannot be replaced by one that does not open the store (%v). "+
-			"To keep it, omit --store-key and run: unset ICHOR_STORE_KEY; ichor up", storeErr)
+		return fault.New(fault.Conflict, op, "the saved store key is not replaced, since the store could not be read with the new one (%v). "+
+			"If the new key is right, try again with access to the store. Otherwise remove store-key from your flags and your configuration file, "+
+			"and run: unset ICHOR_STORE_KEY; ichor up", storeErr)
 	}
 	saved, wanted := keyReferences(previous.CodecKeys), keyReferences(c.CodecKeys)
-	removed := slices.DeleteFunc(saved, func(ref string) bool { return slices.Contains(wanted, ref) })
+	removed := slices.DeleteFunc(slices.Clone(saved), func(ref string) bool { return slices.Contains(wanted, ref) })
 	if len(removed) == 0 || slices.Contains(replace, CodecKeysVariable) {
 		return nil
 	}
+	// The saved order stays, since the first key encrypts.
+	added := slices.DeleteFunc(wanted, func(ref string) bool { return slices.Contains(saved, ref) })
 	return fault.New(fault.Conflict, op, "your codec keys lack %s, which the workflow histories of your clusters may need. "+
-		"Set %[2]s=%[3]s and run ichor up again. If no history needs it, run: ichor up --env %[2]s",
-		strings.Join(removed, ","), CodecKeysVariable, strings.Join(slices.Concat(removed, wanted), ","))
+		"Set %[2]s=%[3]s (or --codec-keys) and run ichor up again. If no history needs it, run: ichor up --env %[2]s",
+		strings.Join(removed, ","), CodecKeysVariable, strings.Join(slices.Concat(saved, added), ","))
 }
 
 func keyReferences(list string) []string {
