@@ -72,22 +72,24 @@ func (f Folder) revert(ctx context.Context, failed, previous *Config, wasRunning
 		_, err := f.apply(ctx, failed, previous, false)
 		return err
 	}
-	err := errors.Join(f.stopAll(ctx), ignoreMissing(f.save(previous)))
+	err := f.stopAll(ctx)
 	if failed.Service && (previous == nil || !previous.Service) {
 		err = errors.Join(err, service{f}.remove())
 	}
-	return err
+	return errors.Join(err, ignoreMissing(f.save(previous)))
 }
 
 // apply makes c the configuration of the running processes.
 func (f Folder) apply(ctx context.Context, previous, c *Config, foreground bool) (done <-chan error, err error) {
-	if c.Service {
-		err = service{f}.install(ctx, c)
-	} else if previous != nil && previous.Service {
+	// The unit exists only while the saved configuration has Service. Otherwise a kill could leave one that no command disables or removes.
+	if !c.Service && previous != nil && previous.Service {
 		err = service{f}.remove()
 	}
 	if err == nil {
 		err = f.save(c)
+	}
+	if err == nil && c.Service {
+		err = service{f}.install(ctx, c)
 	}
 	if err == nil && !f.State(Supervisor).matches(c, Supervisor) {
 		err = f.stop(ctx, Supervisor)
