@@ -81,8 +81,8 @@ func (f Folder) FindTemporal(ctx context.Context, previous string, from Source, 
 	if found, err := exec.LookPath("temporal"); err == nil {
 		if newEnough(ctx, found) {
 			kept, err := f.keep(ctx, found)
-			if err == nil {
-				return kept, nil
+			if err == nil || ctx.Err() != nil {
+				return kept, fault.Wrap(fault.Unavailable, "copy "+found, err)
 			}
 			fmt.Fprintf(progress, "Warning: cannot keep a copy of %s: %v. Do not upgrade it, since Temporal does not migrate its database.\n", found, err)
 			return filepath.Abs(found)
@@ -142,6 +142,9 @@ func (f Folder) keep(ctx context.Context, program string) (string, error) {
 		}
 	}
 	if !newEnough(ctx, kept) {
+		if err := ctx.Err(); err != nil { // an interrupted check says nothing about the copy
+			return "", err
+		}
 		return "", errors.Join(errors.New("it does not run from another folder"), os.Remove(kept))
 	}
 	return kept, nil
