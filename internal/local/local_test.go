@@ -147,7 +147,9 @@ func TestUnitQuotesPaths(t *testing.T) {
 	}
 }
 
-func TestFindTemporal(t *testing.T) {
+// temporalArchive returns a release in which the content of each file is its name.
+func temporalArchive(t *testing.T) []byte {
+	t.Helper()
 	var archive bytes.Buffer
 	zipped := gzip.NewWriter(&archive)
 	files := tar.NewWriter(zipped)
@@ -157,15 +159,20 @@ func TestFindTemporal(t *testing.T) {
 		must(t, err)
 	}
 	must(t, errors.Join(files.Close(), zipped.Close()))
+	return archive.Bytes()
+}
+
+func TestFindTemporal(t *testing.T) {
+	archive := temporalArchive(t)
 	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body := archive.Bytes()
+		body := archive
 		if strings.HasPrefix(r.URL.Path, "/cut/") {
 			body = body[:len(body)-4]
 		}
 		_, _ = w.Write(body)
 	}))
 	defer mirror.Close()
-	own := Source{Mirror: mirror.URL, SHA256: fmt.Sprintf("%x", sha256.Sum256(archive.Bytes()))}
+	own := Source{Mirror: mirror.URL, SHA256: fmt.Sprintf("%x", sha256.Sum256(archive))}
 	f, path := Folder(t.TempDir()), t.TempDir()
 	t.Setenv("PATH", path)
 	inPath := func(server string) {
