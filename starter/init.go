@@ -179,7 +179,7 @@ func (s *setup) review(ctx context.Context, l loaded, specs specfile.Reader) ini
 	}
 	if s.offer.NoRole {
 		warn("", "nodes will not become ready without an instance profile for the cloud controller manager, and the worker has none that exists. "+
-			"Create one as docs/guides/aws.md describes, then run: ICHOR_AWS_INSTANCE_PROFILE=NAME ichor up")
+			"Create one as docs/guides/aws.md describes, then run: ICHOR_AWS_INSTANCE_PROFILE=NAME ichor up --env ICHOR_AWS_INSTANCE_PROFILE")
 	}
 	answer, err := s.worker(ctx, api.CheckAccountInput{Name: s.name, Spec: l.WithDigests().Spec})
 	if err != nil {

@@ -392,7 +392,8 @@ func TestInitWarnsOfWhatApplyWouldLack(t *testing.T) {
 	}
 	result.print(&r.screen)
 	screen := r.screen.String()
-	wantText(t, screen, "Prices are unavailable: access denied", "a cluster with this name exists", "ICHOR_AWS_INSTANCE_PROFILE",
+	wantText(t, screen, "Prices are unavailable: access denied", "a cluster with this name exists",
+		"ICHOR_AWS_INSTANCE_PROFILE=NAME ichor up --env ICHOR_AWS_INSTANCE_PROFILE",
 		"spec.controlPlane: 5 vCPUs are left; request more", "ichor apply -f shop.yaml")
 	if text := writtenSpec(t); strings.Contains(screen, "a month") || strings.Contains(text, "zones:") {
 		t.Errorf("a part of the price is shown, or control planes are spread over two zones:\n%s%s", screen, text)
