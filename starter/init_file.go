@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -117,7 +118,8 @@ func yamlList(values []string) string {
 
 // writeNewFile creates a file with all of its content or not at all, and never replaces one. Errors: Conflict if it exists.
 func writeNewFile(name string, content []byte) error {
-	temp := name + "." + rand.Text() + ".tmp"
+	id := rand.Text()
+	temp := name + "." + id + ".tmp"
 	create := func(name string) (*os.File, error) {
 		return os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // a spec has no secrets
 	}
@@ -131,6 +133,13 @@ func writeNewFile(name string, content []byte) error {
 		// The name is taken, or the file system has no hard links. An empty file finds out which, and reserves the name.
 		if f, err = create(name); err == nil {
 			err = errors.Join(f.Close(), os.Rename(temp, name))
+		}
+	}
+	if err == nil {
+		// The other temporary files are those of killed runs, or of concurrent ones that can no longer get the name.
+		others, _ := filepath.Glob(name + "." + strings.Repeat("[A-Z2-7]", len(id)) + ".tmp") // a cluster's name has no special characters
+		for _, other := range others {
+			_ = os.Remove(other) // the spec is written in any case
 		}
 	}
 	if errors.Is(err, fs.ErrExist) {

@@ -3,6 +3,7 @@ package starter
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net/http"
@@ -463,6 +464,21 @@ func TestInitReplacesNoFile(t *testing.T) {
 	wantText(t, stderr, "shop.yaml: the file exists")
 	ichor(t, exitUsage, "init", "../shop")
 	wantFolder(t, "link.yaml", "shop.yaml")
+}
+
+func TestInitRemovesWhatKilledRunsHaveLeft(t *testing.T) {
+	var r initTrial
+	r.prepare(t, "shop", nil, "--cloud cloudscale")
+	otherCluster, usersOwn := "blog.yaml."+rand.Text()+".tmp", "shop.yaml.old.tmp"
+	for _, name := range []string{"shop.yaml." + rand.Text() + ".tmp", "shop.yaml." + rand.Text() + ".tmp", otherCluster, usersOwn} {
+		if err := os.WriteFile(name, []byte("apiVers"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := r.run(t.Context(), r.specs); err != nil {
+		t.Fatal(err)
+	}
+	wantFolder(t, otherCluster, "shop.yaml", usersOwn)
 }
 
 func TestInitSaysHowToGetAWorker(t *testing.T) {
