@@ -152,8 +152,8 @@ func testPolicy(t *testing.T) {
 		})
 	}
 	c.useRoles(t)
-	if _, err := p.Prices(t.Context(), []string{"t3.medium"}); err != nil {
-		t.Error(err)
+	if got, err := p.Prices(t.Context(), []string{"t3.medium"}); err != nil || got["t3.medium"] != (cloud.Price{Hourly: 0.04, Currency: "USD"}) {
+		t.Errorf("prices %v, %v", got, err)
 	}
 	if _, err := p.Interrupted(t.Context()); err != nil {
 		t.Error(err)

@@ -35,18 +35,14 @@ func newPricingClient(cfg sdk.Config, configured *string, client *http.Client) *
 	return c
 }
 
-// Prices implements cloud.Priced, with one call for each flavor.
+// Prices implements cloud.Priced, with one list for each flavor.
 func (l *priceList) Prices(ctx context.Context, flavors []string) (map[string]cloud.Price, error) {
 	out := map[string]cloud.Price{}
 	if l.pricing == nil {
 		return out, nil
 	}
 	for _, flavor := range flavors {
-		var products []string
-		err := l.calls.Call(ctx, httpcall.Request{Op: "read the price list", Action: "GetProducts"}, func(ctx context.Context) (err error) {
-			products, err = l.products(ctx, flavor)
-			return err
-		})
+		products, err := l.products(ctx, flavor)
 		if err != nil {
 			return out, err
 		}
@@ -57,11 +53,19 @@ func (l *priceList) Prices(ctx context.Context, flavors []string) (map[string]cl
 	return out, nil
 }
 
+// productQuery is the input of GetProducts.
+type productQuery struct {
+	ServiceCode string
+	Filters     []productFilter
+	NextToken   string `json:",omitempty"`
+}
+
+type productFilter struct{ Type, Field, Value string }
+
 // products returns the entries for on-demand Linux instances of a type, each a JSON document. The filters are those of Karpenter's
 // provider for AWS.
 func (l *priceList) products(ctx context.Context, flavor string) ([]string, error) {
-	type term struct{ Type, Field, Value string }
-	var filters []term
+	query := productQuery{ServiceCode: "AmazonEC2"}
 	for _, f := range [][2]string{
 		{"regionCode", l.region},
 		{"instanceType", flavor},
@@ -71,19 +75,41 @@ func (l *priceList) products(ctx context.Context, flavor string) ([]string, erro
 		{"capacitystatus", "Used"},
 		{"marketoption", "OnDemand"},
 	} {
-		filters = append(filters, term{"TERM_MATCH", f[0], f[1]})
+		query.Filters = append(query.Filters, productFilter{"TERM_MATCH", f[0], f[1]})
 	}
-	body, err := json.Marshal(map[string]any{"ServiceCode": "AmazonEC2", "Filters": filters})
+	var all []string
+	for {
+		var page []string
+		var next string
+		err := l.calls.Call(ctx, httpcall.Request{Op: "read the price list", Action: "GetProducts"}, func(ctx context.Context) (err error) {
+			page, next, err = l.page(ctx, query)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page...)
+		if next == "" {
+			return all, nil
+		}
+		query.NextToken = next
+	}
+}
+
+// page sends one request. next is empty on the last page.
+func (l *priceList) page(ctx context.Context, query productQuery) (products []string, next string, err error) {
+	body, err := json.Marshal(query)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	header := http.Header{"Content-Type": {"application/x-amz-json-1.1"}, "X-Amz-Target": {"AWSPriceListService.GetProducts"}}
 	resp, answer, err := l.pricing.post(ctx, "GetProducts", header, string(body))
 	if resp == nil {
-		return nil, err
+		return nil, "", err
 	}
 	var got struct {
 		PriceList []string
+		NextToken string
 		Type      string `json:"__type"`
 		Message   string
 	}
@@ -91,12 +117,12 @@ func (l *priceList) products(ctx context.Context, flavor string) ([]string, erro
 		err = json.Unmarshal(answer, &got)
 	}
 	if err == nil && resp.StatusCode == http.StatusOK {
-		return got.PriceList, nil
+		return got.PriceList, got.NextToken, nil
 	}
 	if err == nil { // the type of an error may begin with a namespace
 		err = &smithy.GenericAPIError{Code: got.Type[strings.LastIndexByte(got.Type, '#')+1:], Message: got.Message}
 	}
-	return nil, resp.wrap(resp.Header.Get("X-Amzn-Requestid"), err)
+	return nil, "", resp.wrap(resp.Header.Get("X-Amzn-Requestid"), err)
 }
 
 // hourlyPrice returns the on-demand price in products. It is false if they have none, or several.
