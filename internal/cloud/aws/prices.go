@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -19,15 +20,24 @@ var _ cloud.Priced = (*Provider)(nil)
 // priceList reads the Price List Query API.
 type priceList struct{ *account }
 
+// pricingRegion finds the region in the URL of a price list or of its interface endpoint. Few regions have a price list, and each
+// refuses a signature for another region.
+var pricingRegion = regexp.MustCompile(`\bapi\.pricing\.([a-z]+(?:-[a-z]+)+-\d+)\.`)
+
 // newPricingClient returns a client for the configured URL, or else for the price list of the region's partition, which has the prices of
-// all its regions. It is nil for GovCloud, which has none.
+// all its regions. It is nil for GovCloud, which has none, and for the isolated partitions.
 func newPricingClient(cfg sdk.Config, configured *string, client *http.Client) *queryClient {
 	c := &queryClient{service: "pricing", http: client, credentials: cfg.Credentials, url: sdk.ToString(configured), region: cfg.Region}
 	switch {
 	case c.url != "":
+		if m := pricingRegion.FindStringSubmatch(c.url); m != nil {
+			c.region = m[1]
+		}
 	case strings.HasPrefix(cfg.Region, "cn-"):
 		c.url, c.region = "https://api.pricing.cn-northwest-1.amazonaws.com.cn/", "cn-northwest-1"
-	case strings.HasPrefix(cfg.Region, "us-gov-"):
+	case strings.HasPrefix(cfg.Region, "eusc-"):
+		c.url, c.region = "https://api.pricing.eusc-de-east-1.amazonaws.eu/", "eusc-de-east-1"
+	case strings.HasPrefix(cfg.Region, "us-gov-"), strings.Contains(cfg.Region, "-iso"):
 		return nil
 	default:
 		c.url, c.region = "https://api.pricing.us-east-1.amazonaws.com/", "us-east-1"

@@ -38,9 +38,12 @@ func TestOnlyAnUnambiguousPriceCounts(t *testing.T) {
 
 func TestPriceListOfEachPartition(t *testing.T) {
 	for region, want := range map[string]string{
-		"eu-central-1":  "https://api.pricing.us-east-1.amazonaws.com/ us-east-1",
-		"cn-north-1":    "https://api.pricing.cn-northwest-1.amazonaws.com.cn/ cn-northwest-1",
-		"us-gov-west-1": "",
+		"eu-central-1":   "https://api.pricing.us-east-1.amazonaws.com/ us-east-1",
+		"cn-north-1":     "https://api.pricing.cn-northwest-1.amazonaws.com.cn/ cn-northwest-1",
+		"eusc-de-east-1": "https://api.pricing.eusc-de-east-1.amazonaws.eu/ eusc-de-east-1",
+		"us-gov-west-1":  "",
+		"us-isob-east-1": "",
+		"eu-isoe-west-1": "",
 	} {
 		got := ""
 		if c := newPricingClient(sdk.Config{Region: region}, nil, nil); c != nil {
@@ -48,6 +51,18 @@ func TestPriceListOfEachPartition(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s: %q, want %q", region, got, want)
+		}
+	}
+}
+
+func TestConfiguredPriceListIsSignedForItsRegion(t *testing.T) {
+	for url, want := range map[string]string{
+		"https://api.pricing.eu-central-1.amazonaws.com":             "eu-central-1",
+		"https://vpce-1-a.api.pricing.us-east-1.vpce.amazonaws.com/": "us-east-1",
+		"http://127.0.0.1:1/pricing/":                                "eu-west-1",
+	} {
+		if got := newPricingClient(sdk.Config{Region: "eu-west-1"}, &url, nil).region; got != want {
+			t.Errorf("%s: signed for %s, want %s", url, got, want)
 		}
 	}
 }
