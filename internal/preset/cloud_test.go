@@ -24,7 +24,8 @@ func TestControllerFitsKubernetes(t *testing.T) {
 	}
 }
 
-// A cluster that has the manifest of the examples moves to the built-in one in place.
+// A cluster that has the manifest of the examples moves to the built-in one in place. So the DaemonSet for cloudscale.ch keeps the
+// immutable selector of the example, app.kubernetes.io/name, although the vendor's DaemonSet of the same name selects by k8s-app.
 func TestControllersHaveTheObjectsOfTheExamples(t *testing.T) {
 	tag := regexp.MustCompile(`(image: \S+):\S+`)
 	content := func(body []byte) string {
