@@ -51,7 +51,7 @@ var pathRules = []PathRule{
 		cluster.extraManifestHeaders cluster.extraManifests cluster.inlineManifests cluster.network.cni cluster.proxy cluster.scheduler
 
 		BGPInstanceConfig BlackholeRouteConfig BondConfig BridgeConfig DHCPv4Config DHCPv6Config DummyLinkConfig EthernetConfig
-		HCloudVIPConfig HTTPProbeConfig HostnameConfig KubeSpanConfig KubeSpanEndpoints KubeSpanEndpointsConfig Layer2VIPConfig
+		HCloudVIPConfig HTTPProbeConfig HostnameConfig KubeSpanConfig KubeSpanEndpointsConfig Layer2VIPConfig
 		LinkAliasConfig LinkConfig NetworkDefaultActionConfig NetworkRuleConfig ResolverConfig RoutingRuleConfig StaticHostConfig
 		TCPProbeConfig TimeSyncConfig VLANConfig VRFConfig VethConfig WireguardConfig
 
