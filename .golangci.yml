@@ -347,6 +347,12 @@ linters:
             - github.com/ichor-project/ichor/internal/plan$
             - github.com/ichor-project/ichor/internal/preset$
             - github.com/ichor-project/ichor/internal/secrets$
+        activities-wire:
+          list-mode: lax
+          files: ["${config-path}/activities/wire/**", "!$test"]
+          deny:
+            - {pkg: github.com/ichor-project/ichor/activities, desc: "commands read these types, and link no activity"}
+            - {pkg: go.temporal.io, desc: "these types know nothing of Temporal"}
 
         # Level 3: decide and wait.
         workflows:

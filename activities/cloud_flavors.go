@@ -8,24 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
-
-// ProblemList is a list of problems with fields of a spec, as one error.
-type ProblemList []cluster.Problem
-
-func (p ProblemList) Error() string {
-	all := make([]string, len(p))
-	for i, x := range p {
-		all[i] = x.String()
-	}
-	return strings.Join(all, "; ")
-}
-
-// Add adds a problem of a field.
-func (p *ProblemList) Add(field, format string, args ...any) {
-	(*cluster.Problems)(p).Add(field, format, args...)
-}
 
 // unknownFlavors lists every flavor that the account does not offer in the zone for which
 // the spec names it, and groups whose image does not suit their flavor.
@@ -124,6 +107,3 @@ func lacksDriver(i int, g cluster.NodeGroup, spec cluster.Spec, flavors []cloud.
 		"list siderolabs/nvidia-open-gpu-kernel-modules-lts and siderolabs/nvidia-container-toolkit-lts, or another pair of them",
 		g.Flavor, flavors[f].GPUName)}}
 }
-
-// RefOf returns the reference from which a Secret of a spec gets its value.
-func RefOf(s cluster.KubeSecret) secrets.Ref { return secrets.Ref(s.From) }

@@ -9,8 +9,8 @@
 //   - Manifests: the manifests and Secrets of a spec, and the manifests that Talos renders
 //   - Groups and Locks: other workflows, through Temporal
 //
-// Files are named after these. interfaces.go has the interfaces of the clients, which package worker implements with those in
-// internal. Each feature has its activities in a package below this one, and uses the exported functions here.
+// Files are named after the system that they call. interfaces.go has the interfaces of the clients, which package worker implements with
+// those in internal. Each feature has its activities in a package below this one, and uses the exported functions here.
 //
 // Temporal knows an activity by the name of its method alone, so a method may move to another struct or package but keeps its name.
 // The order of steps is decided in workflows; rules about versions and quorum are in internal/plan.

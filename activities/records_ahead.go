@@ -31,11 +31,3 @@ func dropAhead(rec *cluster.Record, restored time.Time) {
 		rec.Ahead, rec.AheadSince = cluster.Components{}, time.Time{}
 	}
 }
-
-// TakenBy returns the latest time of the data in a backup. That of its name is when it was asked for, and attempts may have failed first.
-func TakenBy(b cluster.StoredBackup) time.Time {
-	if b.At.IsZero() {
-		return b.At
-	}
-	return b.At.Add(time.Hour)
-}

@@ -23,18 +23,18 @@ type WaitAddonsResult struct {
 
 // WaitAddons returns when all objects of the addons are healthy. It is no error when the time is over; the result names the
 // objects that are not. Errors: those of the record and of the Kubernetes API.
-func (k *Addons) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddonsResult, error) {
+func (ad *Addons) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddonsResult, error) {
 	var out WaitAddonsResult
 	manifests := map[string][]byte{}
-	err := attempt.Poll(ctx, "wait for addons", 2*k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, rec, err := k.Kube.API(ctx, in.Ref)
+	err := attempt.Poll(ctx, "wait for addons", 2*ad.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		api, rec, err := ad.Kube.API(ctx, in.Ref)
 		if err != nil {
 			return false, activities.APISilent, err
 		}
 		var found []wire.AddonProblem
 		for _, name := range in.Names {
 			if a, _ := rec.Spec.Addon(name); manifests[name] == nil {
-				if manifests[name], err = k.releaseManifest(ctx, api, rec, a); err != nil {
+				if manifests[name], err = ad.releaseManifest(ctx, api, rec, a); err != nil {
 					return false, activities.APISilent, err
 				}
 			}
@@ -58,8 +58,8 @@ func (k *Addons) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddons
 	return out, err
 }
 
-func (k *Addons) releaseManifest(ctx context.Context, api activities.KubeAPI, rec cluster.Record, a cluster.Addon) ([]byte, error) {
-	r, err := ReadRelease(ctx, k.Store, rec, rec.Spec, a)
+func (ad *Addons) releaseManifest(ctx context.Context, api activities.KubeAPI, rec cluster.Record, a cluster.Addon) ([]byte, error) {
+	r, err := ReadRelease(ctx, ad.Store, rec, rec.Spec, a)
 	if err != nil {
 		return nil, err
 	}

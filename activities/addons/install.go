@@ -60,15 +60,15 @@ type InstallAddonsResult struct {
 // InstallAddons installs and upgrades the Helm releases of addons in their order, and gives the machines the rights that they need. One that
 // waits or fails does not stop the others. It is no error when the time is over; the result and the record say what is missing. Safe to repeat
 // and to run twice at once. Errors: those of the record and of the Kubernetes API.
-func (k *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (InstallAddonsResult, error) {
-	api, rec, err := k.Kube.API(ctx, in.Ref)
+func (ad *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (InstallAddonsResult, error) {
+	api, rec, err := ad.Kube.API(ctx, in.Ref)
 	if err == nil && in.Node != "" {
-		api, err = k.Kube.FirstAPI(ctx, in.Ref, in.Node, api, k.Timing)
+		api, err = ad.Kube.FirstAPI(ctx, in.Ref, in.Node, api, ad.Timing)
 	}
 	if err != nil {
 		return InstallAddonsResult{}, err
 	}
-	run := &installation{Addons: k, api: api, rec: rec, in: in, rights: map[string]error{}, waits: map[string]string{}, running: map[string]*helmCall{}}
+	run := &installation{Addons: ad, api: api, rec: rec, in: in, rights: map[string]error{}, waits: map[string]string{}, running: map[string]*helmCall{}}
 	run.left = slices.DeleteFunc(slices.Clone(rec.Spec.Addons), func(a cluster.Addon) bool { return in.Names != nil && !slices.Contains(in.Names, a.Name) })
 	if run.prepare(ctx); in.NoHooks {
 		return InstallAddonsResult{}, ctx.Err()
@@ -79,7 +79,7 @@ func (k *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (Inst
 	for _, a := range run.left {
 		run.out.Problems = append(run.out.Problems, wire.FailedAddon(a.Name, "it has not finished: "+run.waits[a.Name]))
 	}
-	_, err = activities.SwapRecord(ctx, k.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	_, err = activities.SwapRecord(ctx, ad.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		was := rec.AddonProblems
 		rec.AddonProblems = map[string]string{}
 		for name, why := range was {

@@ -24,10 +24,10 @@ type PruneAddonsInput struct {
 // PruneAddons uninstalls former addons, the last one first, and detaches the policies that were attached for them. Objects that hold data
 // stay, as do those that manifests of the spec have, with their policies. One that fails does not stop the others; the result and the
 // record name it. Safe to repeat. Errors: those of the store, and Unavailable.
-func (k *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.PruneManifestsResult, error) {
+func (ad *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.PruneManifestsResult, error) {
 	defer attempt.Heartbeat(ctx, "uninstalling removed addons")()
 	var out wire.PruneManifestsResult
-	api, rec, err := k.Kube.API(ctx, in.Ref)
+	api, rec, err := ad.Kube.API(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -37,20 +37,20 @@ func (k *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.Pru
 	gone, moved, failed := map[string]bool{}, []string{}, map[string]string{}
 	for n, f := range slices.Backward(former) {
 		name := cluster.AddonOf(f.Manifest)
-		r, err := FormerRelease(ctx, k.Store, rec, rec.Spec, f)
+		r, err := FormerRelease(ctx, ad.Store, rec, rec.Spec, f)
 		if err != nil {
 			return out, err
 		}
 		had, err := api.ReleaseManifest(ctx, r)
 		if isMoved(api, had, r.Others) { // noted first, since the release is the evidence
 			moved = append(moved, name)
-			stay, err := Policies{k.Clouds, k.Store}.leave(ctx, rec, []string{name})
+			stay, err := Policies{ad.Clouds, ad.Store}.leave(ctx, rec, []string{name})
 			if out.Kept = append(out.Kept, stay...); err != nil {
 				return out, err
 			}
 		}
 		if err == nil {
-			err = k.uninstall(ctx, api, rec, f, r, n+1, &out)
+			err = ad.uninstall(ctx, api, rec, f, r, n+1, &out)
 		}
 		switch {
 		case ctx.Err() != nil || fault.Is(err, fault.Unavailable, fault.RateLimited):
@@ -63,7 +63,7 @@ func (k *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.Pru
 		}
 	}
 	out.Deleted, out.Kept = wire.FirstOf(out.Deleted, wire.MostNames), wire.FirstOf(out.Kept, wire.MostNames)
-	if _, err := activities.SwapRecord(ctx, k.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	if _, err := activities.SwapRecord(ctx, ad.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		for i, f := range rec.FormerAddons {
 			if why := failed[f.ID()]; why != "" {
 				rec.FormerAddons[i].Problem = why
@@ -73,7 +73,7 @@ func (k *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.Pru
 	}); err != nil {
 		return out, err
 	}
-	kept, err := Policies{k.Clouds, k.Store}.detach(ctx, rec, func(addon string) bool {
+	kept, err := Policies{ad.Clouds, ad.Store}.detach(ctx, rec, func(addon string) bool {
 		name, taken := strings.CutPrefix(addon, ofManifests)
 		left := func(f cluster.FormerAddon) bool {
 			return cluster.AddonOf(f.Manifest) == name && !slices.Contains(out.Done, f.ID())
@@ -95,7 +95,7 @@ func FormerRelease(ctx context.Context, store activities.Store, rec cluster.Reco
 }
 
 // uninstall removes a former addon within its share of the time that is left for some.
-func (k *Addons) uninstall(
+func (ad *Addons) uninstall(
 	ctx context.Context, api activities.KubeAPI, rec cluster.Record, f cluster.FormerAddon, r cluster.Release, shares int, out *wire.PruneManifestsResult,
 ) error {
 	var changes []cluster.ObjectChange
@@ -106,7 +106,7 @@ func (k *Addons) uninstall(
 			defer cancel()
 		}
 		waits := "Helm is running"
-		err := attempt.Poll(ctx, "uninstall it", 4*k.Timing.Poll, func(ctx context.Context) (done bool, saw string, err error) {
+		err := attempt.Poll(ctx, "uninstall it", 4*ad.Timing.Poll, func(ctx context.Context) (done bool, saw string, err error) {
 			changes, err = api.UninstallRelease(ctx, r, cluster.ReleaseOptions{}, func(hook string) { waits = hook })
 			if ctx.Err() != nil {
 				return false, waits, fault.New(fault.NotYet, "", "timed out")
@@ -118,7 +118,7 @@ func (k *Addons) uninstall(
 		}
 	}
 	if f.Ref != "" { // what no release has taken over: hooks, or all objects
-		pruned, err := activities.PruneObjects(ctx, k.Store, api, rec, []cluster.Manifest{f.Manifest})
+		pruned, err := activities.PruneObjects(ctx, ad.Store, api, rec, []cluster.Manifest{f.Manifest})
 		if f.StaysIn(rec.Spec) || len(changes) > 0 {
 			pruned = slices.DeleteFunc(pruned, func(c cluster.ObjectChange) bool { return c.Why != "" })
 		}

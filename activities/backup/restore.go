@@ -43,13 +43,13 @@ type RestoreEtcdInput struct {
 // is off. If the node runs etcd already, that is success. Errors: Unsafe when another control
 // plane runs etcd, when the record names another node, and when the node failed while it read
 // the snapshot; NotYet or Unavailable, which are final, when it has made no progress for Timing.Bootstrap.
-func (e *Restores) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
+func (rs *Restores) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
 	const op = "restore etcd"
 	report, stop := attempt.Progress(ctx, "restoring etcd from "+in.Snapshot.Key)
 	defer stop()
 	machine := in.Target.Node.MachineID
 	before := false // whether an earlier attempt may have sent the snapshot
-	rec, err := activities.SwapRecord(ctx, e.Store, e.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	rec, err := activities.SwapRecord(ctx, rs.Store, rs.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		switch rec.BootstrapMachine {
 		case machine:
 			before = true
@@ -64,15 +64,15 @@ func (e *Restores) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
 	if err != nil {
 		return err
 	}
-	_, bundle, err := activities.OpenCluster(ctx, e.Store, in.Ref)
+	_, bundle, err := activities.OpenCluster(ctx, rs.Store, in.Ref)
 	if err != nil {
 		return err
 	}
-	r := restore{etcd: e, in: in, rec: rec, bundle: bundle, report: report, moved: time.Now()}
+	r := restore{restores: rs, in: in, rec: rec, bundle: bundle, report: report, moved: time.Now()}
 	if before {
 		r.sent = time.Now()
 	}
-	if err := attempt.Poll(ctx, op, e.Timing.Poll, r.checkWhileMoving); err != nil || r.stalled == nil {
+	if err := attempt.Poll(ctx, op, rs.Timing.Poll, r.checkWhileMoving); err != nil || r.stalled == nil {
 		return err
 	}
 	return attempt.Final(r.stalled) // another attempt would wait as long again
@@ -80,11 +80,11 @@ func (e *Restores) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
 
 // restore is the state of a running RestoreEtcd.
 type restore struct {
-	etcd   *Restores
-	in     RestoreEtcdInput
-	rec    cluster.Record
-	bundle secrets.Value
-	report func(string)
+	restores *Restores
+	in       RestoreEtcdInput
+	rec      cluster.Record
+	bundle   secrets.Value
+	report   func(string)
 	// sent is when the snapshot was, or may have been, sent; accepted means that the node
 	// confirmed it.
 	sent     time.Time
@@ -99,7 +99,7 @@ type restore struct {
 // checkWhileMoving is check with a limit of time that begins anew whenever an upload gets further than those before.
 func (r *restore) checkWhileMoving(ctx context.Context) (bool, string, error) {
 	done, saw, err := r.check(ctx)
-	limit := cmp.Or(r.etcd.Timing.Bootstrap, wire.DefaultTiming().Bootstrap) + r.reading()
+	limit := cmp.Or(r.restores.Timing.Bootstrap, wire.DefaultTiming().Bootstrap) + r.reading()
 	if done || err != nil && !fault.Retryable(err) || time.Since(r.moved) < limit {
 		return done, saw, err
 	}
@@ -114,7 +114,7 @@ func (r *restore) checkWhileMoving(ctx context.Context) (bool, string, error) {
 // reading is the longest time that a node needs to check and unpack the snapshot. At the default
 // timing it is a minute, and a second for every 10 MiB.
 func (r *restore) reading() time.Duration {
-	return time.Duration(3+max(r.size, r.in.Snapshot.Bytes)/(200<<20)) * r.etcd.Timing.Settle()
+	return time.Duration(3+max(r.size, r.in.Snapshot.Bytes)/(200<<20)) * r.restores.Timing.Settle()
 }
 
 // check sends the snapshot unless the node has it. A node confirms a snapshot before it reads it,
@@ -122,8 +122,8 @@ func (r *restore) reading() time.Duration {
 // failed, or when for a while there has been no sign that an earlier attempt sent it.
 func (r *restore) check(ctx context.Context) (bool, string, error) {
 	const op = "restore etcd"
-	e, node := r.etcd, r.in.Target.Node
-	own, err := activities.MemberHealth(ctx, e.Machines, r.bundle, r.in.Target)
+	rs, node := r.restores, r.in.Target.Node
+	own, err := activities.MemberHealth(ctx, rs.Machines, r.bundle, r.in.Target)
 	switch {
 	case err != nil:
 		return false, "asking " + node.Name, err
@@ -134,7 +134,7 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 	case !r.sent.IsZero() && own.Service != activities.EtcdFailed && time.Since(r.sent) < r.reading():
 		return false, "checking whether the node already has the snapshot", nil
 	}
-	if err := activities.ProveNoEtcd(ctx, e.Etcd, op, r.rec, r.bundle, r.in.Peers); err != nil {
+	if err := activities.ProveNoEtcd(ctx, rs.Etcd, op, r.rec, r.bundle, r.in.Peers); err != nil {
 		return false, "", err
 	}
 	err = r.send(ctx)
@@ -157,13 +157,13 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 
 // send sends the stored snapshot to the node, as SnapshotFiles.Raise prepares it.
 func (r *restore) send(ctx context.Context) error {
-	e := r.etcd
+	rs := r.restores
 	read := func(w io.Writer) error {
-		return e.readSnapshot(ctx, r.in.Ref, r.in.Snapshot, &countingWriter{w: w, report: r.report})
+		return rs.readSnapshot(ctx, r.in.Ref, r.in.Snapshot, &countingWriter{w: w, report: r.report})
 	}
 	sent := &countingWriter{w: io.Discard, report: func(amount string) { r.report("sent " + amount) }}
-	err := e.Files.Raise(ctx, read, func(from io.Reader) error {
-		return e.Machines.Recover(ctx, r.bundle, r.in.Target.Node.Address, io.TeeReader(from, sent))
+	err := rs.Files.Raise(ctx, read, func(from io.Reader) error {
+		return rs.Machines.Recover(ctx, r.bundle, r.in.Target.Node.Address, io.TeeReader(from, sent))
 	})
 	if sent.n > r.size {
 		r.size, r.moved = sent.n, time.Now()

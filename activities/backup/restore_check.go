@@ -21,18 +21,18 @@ func backupPrefix(ref cluster.Ref) string { return "backups/" + ref.Name + "/" +
 
 // readSnapshot writes a snapshot of a cluster to w: a backup, or one that an upgrade or an older release has
 // stored. Errors: Unsafe for one of another cluster; Invalid when it is damaged, or not the one that is meant.
-func (e *Restores) readSnapshot(ctx context.Context, ref cluster.Ref, s wire.SnapshotResult, w io.Writer) error {
+func (rs *Restores) readSnapshot(ctx context.Context, ref cluster.Ref, s wire.SnapshotResult, w io.Writer) error {
 	if !strings.HasPrefix(s.Key, "backups/") {
-		return e.Store.ReadStream(ctx, ref, s, w)
+		return rs.Store.ReadStream(ctx, ref, s, w)
 	}
 	if !strings.HasPrefix(s.Key, backupPrefix(ref)) {
 		return fault.New(fault.Unsafe, "read a backup", "%s does not belong to cluster %q (uid %s)", s.Key, ref.Name, ref.UID)
 	}
-	rec, _, err := activities.ReadRecord(ctx, e.Store, ref)
+	rec, _, err := activities.ReadRecord(ctx, rs.Store, ref)
 	if err != nil {
 		return err
 	}
-	backups, b, err := e.storedBackup(ctx, rec, s.Key)
+	backups, b, err := rs.storedBackup(ctx, rec, s.Key)
 	if err != nil {
 		return err
 	}
@@ -44,8 +44,8 @@ func (e *Restores) readSnapshot(ctx context.Context, ref cluster.Ref, s wire.Sna
 
 // storedBackup finds a backup by its key, and the store that has it: the present one, or one that the spec has named before. Errors:
 // NotFound when all of them answer.
-func (e *Restores) storedBackup(ctx context.Context, rec cluster.Record, key string) (BackupStore, cluster.StoredBackup, error) {
-	backups, err := e.Stores.Open(ctx, rec.RestoresFrom())
+func (rs *Restores) storedBackup(ctx context.Context, rec cluster.Record, key string) (BackupStore, cluster.StoredBackup, error) {
+	backups, err := rs.Stores.Open(ctx, rec.RestoresFrom())
 	if err != nil {
 		return nil, cluster.StoredBackup{}, err
 	}
@@ -54,7 +54,7 @@ func (e *Restores) storedBackup(ctx context.Context, rec cluster.Record, key str
 		return backups, b, missing
 	}
 	for _, where := range slices.Backward(rec.FormerBackups) {
-		former, b, err := e.formerBackup(ctx, where, key)
+		former, b, err := rs.formerBackup(ctx, where, key)
 		if err == nil {
 			return former, b, nil
 		}
@@ -65,10 +65,10 @@ func (e *Restores) storedBackup(ctx context.Context, rec cluster.Record, key str
 	return nil, cluster.StoredBackup{}, missing
 }
 
-func (e *Restores) formerBackup(ctx context.Context, where, key string) (BackupStore, cluster.StoredBackup, error) {
+func (rs *Restores) formerBackup(ctx context.Context, where, key string) (BackupStore, cluster.StoredBackup, error) {
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout) // another store may have it
 	defer cancel()
-	former, err := e.Stores.OpenFormer(ctx, where)
+	former, err := rs.Stores.OpenFormer(ctx, where)
 	if err != nil {
 		return nil, cluster.StoredBackup{}, err
 	}
@@ -91,60 +91,60 @@ type CheckSnapshotResult struct {
 
 // CheckSnapshot reads a whole snapshot before a restore changes anything, and describes it. Errors: NotFound;
 // Unauthorized when the key does not open it; Invalid, naming the damage or the other cluster that it is of.
-func (e *Restores) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (CheckSnapshotResult, error) {
+func (rs *Restores) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (CheckSnapshotResult, error) {
 	report, stop := attempt.Progress(ctx, "reading "+in.Snapshot.Key)
 	defer stop()
-	rec, _, err := activities.ReadRecord(ctx, e.Store, in.Ref)
+	rec, _, err := activities.ReadRecord(ctx, rs.Store, in.Ref)
 	if err != nil {
 		return CheckSnapshotResult{}, err
 	}
-	if err := e.refuseOutdated(ctx, rec, in.Snapshot.Key); err != nil {
+	if err := rs.refuseOutdated(ctx, rec, in.Snapshot.Key); err != nil {
 		return CheckSnapshotResult{}, err
 	}
-	out, err := e.Files.Check(ctx, func(w io.Writer) error {
-		return e.readSnapshot(ctx, in.Ref, in.Snapshot, &countingWriter{w: w, report: report})
+	out, err := rs.Files.Check(ctx, func(w io.Writer) error {
+		return rs.readSnapshot(ctx, in.Ref, in.Snapshot, &countingWriter{w: w, report: report})
 	})
 	if err == nil {
 		err = ofCluster(rec, out.Members)
 	}
 	if err != nil || rec.AheadSince.IsZero() {
-		return CheckSnapshotResult{EtcdSnapshot: out}, e.markDamaged(ctx, rec, in.Snapshot, err)
+		return CheckSnapshotResult{EtcdSnapshot: out}, rs.markDamaged(ctx, rec, in.Snapshot, err)
 	}
-	at, err := e.takenBy(ctx, rec, in.Snapshot.Key)
+	at, err := rs.takenBy(ctx, rec, in.Snapshot.Key)
 	return CheckSnapshotResult{EtcdSnapshot: out, TakenBy: at}, err
 }
 
 // refuseOutdated keeps a backup from being restored with keys that were replaced before it was made.
-func (e *Restores) refuseOutdated(ctx context.Context, rec cluster.Record, key string) error {
+func (rs *Restores) refuseOutdated(ctx context.Context, rec cluster.Record, key string) error {
 	if !strings.HasPrefix(key, backupPrefix(rec.Ref)) {
 		return nil
 	}
-	backups, _, err := e.storedBackup(ctx, rec, key)
+	backups, _, err := rs.storedBackup(ctx, rec, key)
 	if err != nil {
 		return nil //nolint:nilerr // reading the backup reports it
 	}
-	return recordCopies{e.Store, e.Stores, backups}.refuseOutdated(ctx, rec.Ref, fault.Unsafe)
+	return recordCopies{rs.Store, rs.Stores, backups}.refuseOutdated(ctx, rec.Ref, fault.Unsafe)
 }
 
 // takenBy returns the latest time of the data in a snapshot; zero if that is not known.
-func (e *Restores) takenBy(ctx context.Context, rec cluster.Record, key string) (time.Time, error) {
+func (rs *Restores) takenBy(ctx context.Context, rec cluster.Record, key string) (time.Time, error) {
 	if !strings.HasPrefix(key, backupPrefix(rec.Ref)) {
-		return e.Store.StreamTime(ctx, rec.Ref, key)
+		return rs.Store.StreamTime(ctx, rec.Ref, key)
 	}
-	_, b, err := e.storedBackup(ctx, rec, key)
-	return activities.TakenBy(b), err
+	_, b, err := rs.storedBackup(ctx, rec, key)
+	return b.TakenBy(), err
 }
 
 // markDamaged is markDamaged for a snapshot that is a backup, unless another one was meant.
-func (e *Restores) markDamaged(ctx context.Context, rec cluster.Record, s wire.SnapshotResult, err error) error {
+func (rs *Restores) markDamaged(ctx context.Context, rec cluster.Record, s wire.SnapshotResult, err error) error {
 	if !fault.Is(err, fault.Invalid) || !strings.HasPrefix(s.Key, backupPrefix(rec.Ref)) {
 		return err
 	}
-	backups, b, failed := e.storedBackup(ctx, rec, s.Key)
+	backups, b, failed := rs.storedBackup(ctx, rec, s.Key)
 	if failed != nil || s.SHA256 != "" && s.SHA256 != b.SHA256 {
 		return err
 	}
-	return markDamaged(ctx, backups, s.Key, e.Now(), err)
+	return markDamaged(ctx, backups, s.Key, rs.Now(), err)
 }
 
 // markDamaged stores beside a backup why it cannot be restored, so that the next restore from the newest one takes another. It

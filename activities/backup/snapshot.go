@@ -51,11 +51,11 @@ type StoreSnapshotInput struct {
 // other snapshot is deleted for it. The cluster is not changed. Safe to repeat: a snapshot that
 // is stored already is returned without asking a control plane. Errors: Unavailable when no
 // control plane gives one.
-func (e *Snapshots) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (wire.StoreSnapshotResult, error) {
+func (s *Snapshots) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (wire.StoreSnapshotResult, error) {
 	var out wire.StoreSnapshotResult
 	report, stop := attempt.Progress(ctx, "storing a snapshot of etcd")
 	defer stop()
-	if in.Scheduled && e.Settings.Interval <= 0 {
+	if in.Scheduled && s.Settings.Interval <= 0 {
 		out.Skipped = "scheduled snapshots are disabled by --backup-every"
 		return out, nil
 	}
@@ -65,26 +65,26 @@ func (e *Snapshots) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (w
 	}
 	name += in.At.UTC().Format(wire.SnapshotTime)
 	// An earlier attempt may have stored it after the cluster's secrets were deleted.
-	if over, err := e.dropIfDeleted(ctx, in.Ref, name); over || err != nil {
+	if over, err := s.dropIfDeleted(ctx, in.Ref, name); over || err != nil {
 		return wire.StoreSnapshotResult{Skipped: clusterEnds}, err
 	}
-	rec, bundle, err := activities.OpenCluster(ctx, e.Store, in.Ref)
+	rec, bundle, err := activities.OpenCluster(ctx, s.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
-	from := snapshotSources{machines: e.Machines, bundle: bundle, planes: activities.ControlPlanes(rec.ControlPlanes), report: report}
+	from := snapshotSources{machines: s.Machines, bundle: bundle, planes: activities.ControlPlanes(rec.ControlPlanes), report: report}
 	out.Node, out.Leaderless, err = from.take(ctx, "store a snapshot of etcd", name, func(name string, write func(io.Writer) error) (err error) {
-		out.Snapshot, err = e.Store.EnsureStream(ctx, in.Ref, name, write)
+		out.Snapshot, err = s.Store.EnsureStream(ctx, in.Ref, name, write)
 		return err
 	})
 	if err != nil {
 		return wire.StoreSnapshotResult{}, err
 	}
-	if over, err := e.dropIfDeleted(ctx, in.Ref, name); over || err != nil {
+	if over, err := s.dropIfDeleted(ctx, in.Ref, name); over || err != nil {
 		return wire.StoreSnapshotResult{Skipped: clusterEnds}, err
 	}
 	if in.Scheduled && !out.Leaderless {
-		out.Removed, err = e.makeRoom(ctx, in.Ref, name)
+		out.Removed, err = s.makeRoom(ctx, in.Ref, name)
 	}
 	return out, err
 }
@@ -93,14 +93,14 @@ const clusterEnds = "the cluster is being deleted"
 
 // dropIfDeleted deletes a snapshot, complete or not, if the cluster is being deleted: its stored
 // data may have been deleted before the snapshot was complete.
-func (e *Snapshots) dropIfDeleted(ctx context.Context, ref cluster.Ref, name string) (bool, error) {
-	rec, _, err := e.Store.Record(ctx, ref.Name)
+func (s *Snapshots) dropIfDeleted(ctx context.Context, ref cluster.Ref, name string) (bool, error) {
+	rec, _, err := s.Store.Record(ctx, ref.Name)
 	if err != nil || rec.Ref == ref && rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted {
 		return false, err
 	}
-	err = e.Store.ForgetStream(ctx, ref, name)
+	err = s.Store.ForgetStream(ctx, ref, name)
 	if err == nil {
-		err = e.Store.ForgetStream(ctx, ref, name+wire.Leaderless)
+		err = s.Store.ForgetStream(ctx, ref, name+wire.Leaderless)
 	}
 	return true, err
 }
@@ -110,14 +110,14 @@ func (e *Snapshots) dropIfDeleted(ctx context.Context, ref cluster.Ref, name str
 // all that are kept are newer. The choice depends on the names only, so that concurrent or
 // delayed calls keep the same ones. A call never deletes its own snapshot, even if a clock is
 // wrong.
-func (e *Snapshots) makeRoom(ctx context.Context, ref cluster.Ref, own string) (int, error) {
-	names, err := e.Store.Streams(ctx, ref, wire.ScheduledSnapshot)
+func (s *Snapshots) makeRoom(ctx context.Context, ref cluster.Ref, own string) (int, error) {
+	names, err := s.Store.Streams(ctx, ref, wire.ScheduledSnapshot)
 	if err != nil {
 		return 0, err
 	}
 	slices.Sort(names) // by time
 	led := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.HasSuffix(name, wire.Leaderless) })
-	removed, keep := 0, max(1, e.Settings.Keep)
+	removed, keep := 0, max(1, s.Settings.Keep)
 	if len(led) <= keep {
 		return 0, nil
 	}
@@ -125,7 +125,7 @@ func (e *Snapshots) makeRoom(ctx context.Context, ref cluster.Ref, own string) (
 		if name == own {
 			continue
 		}
-		if err := e.Store.ForgetStream(ctx, ref, name); err != nil {
+		if err := s.Store.ForgetStream(ctx, ref, name); err != nil {
 			return removed, fmt.Errorf("remove an old snapshot: %w", err)
 		}
 		removed++
@@ -135,15 +135,14 @@ func (e *Snapshots) makeRoom(ctx context.Context, ref cluster.Ref, own string) (
 
 // SnapshotEtcd stores an encrypted snapshot of etcd under a name. If there is one, it returns that.
 // The snapshot is streamed, and becomes visible when it is complete.
-func (e *Snapshots) SnapshotEtcd(ctx context.Context, in SnapshotInput) (wire.SnapshotResult, error) {
+func (s *Snapshots) SnapshotEtcd(ctx context.Context, in SnapshotInput) (wire.SnapshotResult, error) {
 	report, stop := attempt.Progress(ctx, "storing a snapshot of etcd")
 	defer stop()
-	_, bundle, err := activities.OpenCluster(ctx, e.Store, in.Ref)
+	_, bundle, err := activities.OpenCluster(ctx, s.Store, in.Ref)
 	if err != nil {
 		return wire.SnapshotResult{}, err
 	}
-	s, err := e.Store.EnsureStream(ctx, in.Ref, "etcd/"+in.Name, func(w io.Writer) error {
-		return e.Machines.Snapshot(ctx, bundle, in.Target.Node.Address, &countingWriter{w: w, report: report})
+	return s.Store.EnsureStream(ctx, in.Ref, "etcd/"+in.Name, func(w io.Writer) error {
+		return s.Machines.Snapshot(ctx, bundle, in.Target.Node.Address, &countingWriter{w: w, report: report})
 	})
-	return s, err
 }

@@ -249,3 +249,11 @@ func (r Record) RestoresFrom() string {
 	}
 	return r.Spec.Backup.Store()
 }
+
+// TakenBy returns the latest time of the data in a backup. That of its name is when it was asked for, and attempts may have failed first.
+func (b StoredBackup) TakenBy() time.Time {
+	if b.At.IsZero() {
+		return b.At
+	}
+	return b.At.Add(time.Hour)
+}

@@ -128,7 +128,7 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 	opts := r.Short("prepare the record")
 	opts.RetryPolicy.NonRetryableErrorTypes = []string{string(fault.Conflict)} // it says what to type
 	rec, err := runbook.Call(ctx, &r.Caller, opts, runbook.ARecords.ReopenRecord,
-		activities.ReopenRecordInput{Ref: rec.Ref, TakenBy: activities.TakenBy(r.backup.Backup), Recovery: cluster.Recovery{
+		activities.ReopenRecordInput{Ref: rec.Ref, TakenBy: r.backup.Backup.TakenBy(), Recovery: cluster.Recovery{
 			ID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Key: r.in.Key, Where: r.in.Where,
 		}})
 	if err != nil {
