@@ -66,8 +66,7 @@ func newAddonsRender(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "render -f FILE",
 		Short: "Print the Kubernetes objects of a spec's addons",
-		Long: `render prints the Kubernetes objects of spec.addons in installation order. It stores and
-applies nothing.
+		Long: `render prints the Kubernetes objects of spec.addons in installation order.
 
 It contacts no cluster, so Helm's lookup function finds nothing and charts generate new
 passwords.

@@ -46,7 +46,7 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 	var u upgradeFlags
 	c.Flags().BoolVar(&u.detach, "detach", false, "start the operation and return")
 	c.Flags().BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
-	planFile := c.Flags().String("plan", "", "file from ichor plan -o json to apply without confirmation; a stale plan fails")
+	planFile := c.Flags().String("plan", "", "apply a plan saved from ichor plan -o json, without confirmation")
 	c.Flags().BoolVar(&u.restore, "reapply", false, "apply all manifests, addons and Secrets again, overwriting changes in the cluster")
 	olderFlag(c, "restore", "reapply")
 	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")

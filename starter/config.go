@@ -54,7 +54,7 @@ func (c *config) settings() []setting {
 		{name: "store-key", value: &c.StoreKey, usage: "URL of the store's key (default: a key file beside a file store)"},
 		{name: "task-queue", value: &c.TaskQueue, usage: "the Ichor workers' task queue"},
 		{name: "codec-keys", value: &c.CodecKeys, usage: "comma-separated references to payload encryption keys; the first key encrypts"},
-		{name: "output", short: "o", value: &c.Output, usage: "text or json; for ichor plan also markdown"},
+		{name: "output", short: "o", value: &c.Output, usage: "text, json or (for ichor plan) markdown"},
 		{name: "address", value: &c.Address, usage: "Temporal host:port [TEMPORAL_ADDRESS]", envless: true},
 		{name: "namespace", value: &c.Namespace, usage: "Temporal namespace [TEMPORAL_NAMESPACE]", envless: true},
 		{name: "profile", value: &c.Profile, usage: "profile in Temporal's configuration file [TEMPORAL_PROFILE]", envless: true},

@@ -22,7 +22,7 @@ func newRecover(a *app) *cobra.Command {
 		Short: "Recreate a lost or deleted cluster from a backup",
 		Long: `recover recreates a cluster that was deleted or has lost all its machines, even if
 Temporal's data is lost. It uses the recorded spec and keys, and restores etcd from a
-backup. All later Kubernetes changes are lost.
+backup. Kubernetes changes since that backup are lost.
 
 Exit codes: 4 if a control plane machine still exists (use ichor restore), 5 if there is no
 backup.

@@ -21,7 +21,8 @@ func newRestore(a *app) *cobra.Command {
 		Use:   "restore NAME",
 		Short: "Restore etcd from a backup after quorum is lost",
 		Long: `restore is for a cluster that has permanently lost etcd quorum. It replaces all control
-planes and restores etcd from a backup or snapshot. All later Kubernetes changes are lost.
+planes and restores etcd from a backup or snapshot. Kubernetes changes since that snapshot
+are lost.
 
 Exit codes: 4 if etcd may still be working, 5 if there is no snapshot.
 

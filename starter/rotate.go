@@ -20,8 +20,8 @@ func newRotate(a *app) *cobra.Command {
 		Use:   "rotate NAME [SECRET...]",
 		Short: "Rotate a cluster's CAs and keys",
 		Long: `rotate revokes leaked credentials by replacing a cluster's secrets, without reboots. By
-default it rotates all secrets that the Talos version and machine configs allow. If a named
-secret cannot be rotated, it exits with 3. The secrets, in rotation order:
+default it rotates all secrets that the Talos version and machine configs allow. If you name
+a secret that cannot be rotated, rotate exits with 3. The secrets, in rotation order:
 
   talos-ca             signs talosconfigs and machine API certificates
   kubernetes-ca        signs kubeconfigs and Kubernetes certificates
@@ -47,7 +47,7 @@ prints the command that continues it.`,
 	}
 	old := c.Flags().Duration("old-tokens", 0, "how long old service account tokens stay valid (default: until no pod uses one)")
 	pause := c.Flags().Bool("pause-before-signing", false, "wait for ichor resume before signing with the new service-account-key")
-	lockOut := c.Flags().Bool("lock-out-other-nodes", false, "rotate even if that locks out nodes in no node group")
+	lockOut := c.Flags().Bool("lock-out-other-nodes", false, "rotate even if this locks out nodes that belong to no node group")
 	first := c.Flags().Bool("control-planes-first", false, "continue an interrupted machine-token rotation even if worker nodes are unreachable")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	detach := c.Flags().Bool("detach", false, "start the operation and return")

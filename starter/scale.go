@@ -22,8 +22,8 @@ func newScale(a *app) *cobra.Command {
 		Use:   "scale CLUSTER/GROUP",
 		Short: "Change the size of a node group",
 		Long: `scale resizes a node group or deletes specific nodes. Pass exactly one of --to, --by and
---delete. Scaling down skips nodes with local volumes, but --delete and --force delete such
-nodes and their data.
+--delete. Scaling down skips nodes with local volumes. With --delete or --force, Ichor
+deletes even those nodes and their data.
 
 Exit codes: 1 if machines fail during --wait; 3 for an unknown node or a size outside min
 and max; 4 if the group is paused or being deleted.

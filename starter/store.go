@@ -22,8 +22,8 @@ func newStore(a *app) *cobra.Command {
 	c.AddCommand(&cobra.Command{
 		Use:   "create",
 		Short: "Create a new store, with a key file if it is a directory",
-		Long: `create creates the store that --store names, unless it exists. Unlike ichor apply, it does
-so even if Ichor already uses another store.`,
+		Long: `create creates the store that --store names, unless it exists. The command works even if
+Ichor already uses another store.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o := store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey}

@@ -53,7 +53,7 @@ operations in progress continue. Once clusters exist, only --env replaces a save
 	u := &upCommand{app: a, changed: f.Changed}
 	f.BoolVar(&u.service, "service", false, "run as a systemd user service that starts at boot; --service=false removes it")
 	f.BoolVar(&u.foreground, "foreground", false, "stay in the foreground, for service managers")
-	f.BoolVar(&u.adoptStore, "adopt-store", false, "switch stores, or take over another installation's store; stop that installation's workers first")
+	f.BoolVar(&u.adoptStore, "adopt-store", false, "switch stores, or take over the store of another installation whose workers you have stopped")
 	f.IntVar(&u.port, "port", 0, fmt.Sprintf("Temporal port (default: first free port from %d); the UI's port is 1000 higher", local.DefaultPort))
 	f.StringVar(&u.worker, "worker", "", "path of ichor-worker (default: next to ichor, or in PATH)")
 	f.StringSliceVar(&u.env, "env", nil, "names of environment variables to save or replace for the worker")

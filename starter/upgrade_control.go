@@ -19,9 +19,9 @@ func newApprove(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "approve NAME [NODE]",
 		Short: "Approve an upgrade step, or deletions from Git",
-		Long: `approve continues an upgrade that is waiting for approval. With NODE it approves only that
-node's step. If no upgrade is running, it approves the deletions that a Git source is
-waiting for.`,
+		Long: `approve continues an upgrade that is waiting for approval. With NODE, the upgrade must be
+waiting for that node. If no upgrade is running, approve allows the deletions that a Git
+source is waiting for.`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	commit := c.Flags().String("commit", "", "approve only the deletions of this commit, even during an upgrade")
@@ -164,8 +164,9 @@ func newCancel(a *app) *cobra.Command {
 		Long: `cancel stops a cluster's running operation at its next safe point and reports what was done.
 To continue, repeat the original command.
 
-A canceled upgrade finishes nodes that have started installing or rebooting, and uncordons
-the others. A partly created cluster is deleted or kept, according to spec.onFailure.
+If you cancel an upgrade, nodes that have started installing or rebooting finish upgrading.
+The other nodes are uncordoned. A partly created cluster is deleted or kept, according to
+spec.onFailure.
 
 A run that no worker has started is terminated.`,
 		Args: cobra.ExactArgs(1),

@@ -13,8 +13,8 @@ func newValidate(a *app) *cobra.Command {
 		Use:   "validate -f FILE",
 		Short: "Check a spec offline",
 		Long: `validate checks a spec, including its patches and manifests, without Temporal or a cloud. It
-lists every problem with its line and field. If the cluster already uses a rejected setting,
-validate only warns.`,
+lists every problem with its line and field. An invalid setting that the cluster already
+uses causes only a warning.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
@@ -50,7 +50,7 @@ func newSpecPublish(a *app) *cobra.Command {
 		Use:   "publish -f FILE",
 		Short: "Store a spec's documents and print the workflow input",
 		Long: `publish uploads a spec's documents, such as patches, to the encrypted store. It prints the
-spec as JSON with references to them.
+spec as JSON, with references to the uploaded documents.
 
 Use the output to start a workflow with another tool, such as the temporal CLI:
 
