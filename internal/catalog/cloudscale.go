@@ -27,7 +27,7 @@ func Cloudscale() Cloud {
 			Secrets:     []string{"kube-system/cloudscale"},
 			Fields: []SpecificField{{
 				"NetworkRuleConfig[ichor-kubernetes-api].ingress", ValueEndpoint,
-				"the rule admits the load balancer's fixed IP; a load balancer without one connects from the node network",
+				"if the load balancer has a fixed IP, the rule admits that IP; otherwise, traffic comes from the node network",
 			}},
 		},
 	}

@@ -68,7 +68,7 @@ func backups(ctx context.Context, s settings) (string, error) {
 	return introduction("Backup and restore", "-only backup", host(),
 		"`ichor backup` and `ichor restore` run against one simulated control plane, with a folder as the store. Times include the snapshot's\n"+
 			"transfer. Most objects in etcd are 3 KiB, and some are 250 KiB. The weekly restore test runs a real etcd beside the Ichor worker.\n"+
-			"The first row is the median of three runs. The last row excludes reclaimable file pages.\n"+
+			"The first row is the median of three runs. The peak memory of etcd excludes the page cache.\n"+
 			fmt.Sprintf("The cloud and Ichor's waits run %d times faster than real time. Ichor's own work runs at normal speed.", backupSpeed)) +
 		t.String(), nil
 }

@@ -23,7 +23,7 @@ func watchHost() func() string {
 }
 
 // usualHost is named once at the top of the page. Only sections that were measured elsewhere name their host.
-const usualHost = "2 processors (AMD EPYC) with 24 GiB of memory, go1.26.8"
+const usualHost = "2 processors (AMD EPYC), 24 GiB of memory and Go 1.26.8"
 
 // hostText is the first line of a section's notes.
 func hostText(host string, busy float64) string {
@@ -31,7 +31,7 @@ func hostText(host string, busy float64) string {
 	if host == usualHost {
 		return text
 	}
-	return "Measured on " + host + ". " + text
+	return "Measured with " + host + ". " + text
 }
 
 // processorTime is all and idle processor time since boot; idle includes waiting for disks.
@@ -71,10 +71,10 @@ func machine() string {
 	if data, err := os.ReadFile("/proc/meminfo"); err == nil {
 		var kib int
 		if _, err := fmt.Sscanf(string(data), "MemTotal: %d kB", &kib); err == nil {
-			memory = fmt.Sprintf(" with %d GiB of memory", (kib+1<<19)>>20)
+			memory = fmt.Sprintf(", %d GiB of memory", (kib+1<<19)>>20)
 		}
 	}
-	return fmt.Sprintf("%d processors (%s)%s, %s", runtime.NumCPU(), model, memory, runtime.Version())
+	return fmt.Sprintf("%d processors (%s)%s and Go %s", runtime.NumCPU(), model, memory, strings.TrimPrefix(runtime.Version(), "go"))
 }
 
 // memoryOf is the resident memory of a process in bytes.

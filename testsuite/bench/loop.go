@@ -124,11 +124,11 @@ func loopText(host string, current, released contender) string {
 		ratios[i] = float64(current.took[i]) / float64(released.took[i])
 	}
 	return introduction("One loop of the Cluster Autoscaler", fmt.Sprintf("-only loop -loops %d", rounds), host, fmt.Sprintf(
-		"For %d nodes in %d groups, one loop makes %d calls in sequence over mutual TLS. The current and the released\n"+
-			"`ichor-grpcprovider` take turns serving the same groups. The first ratio is the median of the per-round ratios.",
+		"For %d nodes in %d groups, one loop makes %d calls in sequence over mutual TLS. Each round runs this loop against the current and the released\n"+
+			"`ichor-grpcprovider`. The bold ratio is the median of the per-round ratios.",
 		loopSize.nodes(), loopSize.groups, calls)) +
 		fmt.Sprintf("| What | Current | Release `%s` | Ratio |\n|---|---|---|---|\n", baseline) +
 		fmt.Sprintf("| **One loop**, median | %s | %s | **%.2f** |\n", short(median(current.took)), short(median(released.took)), median(ratios)) +
-		fmt.Sprintf("| Provider CPU time per loop | %s | %s | %.2f |\n\n", short(current.processor/time.Duration(rounds)),
+		fmt.Sprintf("| `ichor-grpcprovider` CPU time per loop | %s | %s | %.2f |\n\n", short(current.processor/time.Duration(rounds)),
 			short(released.processor/time.Duration(rounds)), float64(current.processor)/float64(released.processor))
 }

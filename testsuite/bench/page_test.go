@@ -50,7 +50,7 @@ idle 1
 }
 
 func TestHostText(t *testing.T) {
-	for host, want := range map[string]string{usualHost: "CPU utilisation was 17%.", "a machine": "Measured on a machine. CPU utilisation was 17%."} {
+	for host, want := range map[string]string{usualHost: "CPU utilisation was 17%.", "a machine": "Measured with a machine. CPU utilisation was 17%."} {
 		if got := hostText(host, 0.17); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
@@ -117,7 +117,7 @@ func TestTexts(t *testing.T) {
 			[]string{
 				"-only provider -sizes 2x10 -calls 100 -out", "| Slowest read method | 1.00 ms |",
 				"| – cloud API unresponsive | 0.99 s, 7 of 1000 refused |",
-				"| Autoscaler loop, median | 11.00 s |", "| Resident memory of the provider | 50 MiB |",
+				"| Autoscaler loop, median | 11.00 s |", "| Resident memory of `ichor-grpcprovider` | 50 MiB |",
 			},
 		},
 		// The ratio is the median of those of the rounds, not that of the medians.
@@ -126,16 +126,16 @@ func TestTexts(t *testing.T) {
 				contender{took: []time.Duration{2 * sec, 10 * sec, 4 * sec}, processor: 12 * sec}),
 			[]string{
 				"-only loop -loops 3 -out", "5083 calls", "| **One loop**, median | 3.00 s | 4.00 s | **0.50** |",
-				"| Provider CPU time per loop | 1.00 s | 4.00 s | 0.25 |",
+				"| `ichor-grpcprovider` CPU time per loop | 1.00 s | 4.00 s | 0.25 |",
 			},
 		},
 		"scale-up": {
 			scaleUpText(s, "a machine",
 				[]variant{{title: "Spread", runs: []burst{run(9 * sec), run(4 * sec), run(5 * sec)}}, {title: "Not spread", runs: []burst{run(2 * sec)}}}),
 			[]string{
-				"-only scale-up -burst 10 -runs 1 -out", "| **Last create call sent after** | 5.00 s | 2.00 s |",
-				"| API calls until then, divided by the rate limit | 2.00 s | 2.00 s |",
-				"| All machines running after | 35.00 s | 32.00 s |", "| Temporal actions per machine | 2.3 | 2.3 |", "| API calls per machine | 2.5 | 2.5 |",
+				"-only scale-up -burst 10 -runs 1 -out", "| **Time until the last create call** | 5.00 s | 2.00 s |",
+				"| API calls up to the last create call, divided by the rate limit | 2.00 s | 2.00 s |",
+				"| Time until all machines run | 35.00 s | 32.00 s |", "| Temporal actions per machine | 2.3 | 2.3 |", "| API calls per machine | 2.5 | 2.5 |",
 			},
 		},
 		// 100 groups that compared themselves three times do so four times an hour by default.

@@ -353,7 +353,7 @@ from the start of a command. To reproduce them, run ` + "`make bench-peers`" + `
 
 OpenTofu uses a [typical configuration](../../testsuite/bench/peer/cluster.tf): at most ten operations run at once, and
 ` + "`talos_cluster_health`" + ` waits for the nodes.%s
-A node counts as ready once it is Ready and the cloud controller manager has initialised it. Unlike OpenTofu, Ichor also sets up node
+A node counts as ready once its Ready condition is true and the cloud controller manager has initialised it. Unlike OpenTofu, Ichor also sets up node
 firewalls, admits only the cluster and its administrators to the API, and checks for leftover resources after deletion.`
 
 const tunedNote = " Tuned, it runs everything at once (`%s`) and does not wait."

@@ -70,12 +70,12 @@ func TestTofuVersions(t *testing.T) {
 		{
 			`{"terraform_version": "1.12.6", "provider_selections": {"registry.opentofu.org/siderolabs/talos": "0.10.1",
 			  "registry.opentofu.org/cloudscale-ch/cloudscale": "5.0.2"}}`, nil,
-			"OpenTofu 1.12.6, provider cloudscale 5.0.2, provider talos 0.10.1",
+			"OpenTofu 1.12.6 (providers: cloudscale 5.0.2, talos 0.10.1)",
 		},
 		{
 			`{"terraform_version": "1.12.6", "provider_selections": {}}`,
 			[]string{"/opt/terraform-provider-cloudscale_v5.0.2", "/opt/terraform-provider-talos"},
-			"OpenTofu 1.12.6, provider cloudscale 5.0.2, provider talos of unknown version",
+			"OpenTofu 1.12.6 (providers: cloudscale 5.0.2, talos of unknown version)",
 		},
 	} {
 		if got, err := tofuVersions(c.output, c.files); err != nil || got != c.want {

@@ -345,7 +345,7 @@ func providerText(s settings, host string, all []served) string {
 	row("`IncreaseSize`, cloud API unresponsive", func(o served) latency { return o.increase })
 	row("– Ichor worker also down", func(o served) latency { return o.increaseNoWorker })
 	t.row("Autoscaler loop, median", func(o served) string { return short(o.loop) })
-	t.row("Resident memory of the provider", func(o served) string { return mebibytes(o.memory) })
+	t.row("Resident memory of `ichor-grpcprovider`", func(o served) string { return mebibytes(o.memory) })
 	return introduction("Answers to the Cluster Autoscaler", fmt.Sprintf("-only provider -sizes %s -calls %d", strings.Join(sizes, ","), s.calls), host,
 		"Times are 99th percentiles of calls to `ichor-grpcprovider` over mutual TLS.") + t.String()
 }

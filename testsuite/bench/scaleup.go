@@ -143,11 +143,11 @@ func scaleUpText(s settings, host string, all []variant) string {
 	perMachine := func(name string, f func(spending) int) {
 		t.row(name, func(v variant) string { return fmt.Sprintf("%.1f", float64(f(v.middle().spent))/float64(s.burst)) })
 	}
-	row("**Last create call sent after**", func(b burst) time.Duration { return b.lastCreate })
-	row("API calls until then, divided by the rate limit", func(b burst) time.Duration {
+	row("**Time until the last create call**", func(b burst) time.Duration { return b.lastCreate })
+	row("API calls up to the last create call, divided by the rate limit", func(b burst) time.Duration {
 		return time.Duration(b.callsBefore) * time.Second / requestRate
 	})
-	row("All machines running after", func(b burst) time.Duration { return b.running })
+	row("Time until all machines run", func(b burst) time.Duration { return b.running })
 	perMachine("Temporal actions per machine", func(u spending) int { return u.actions })
 	perMachine("API calls per machine", func(u spending) int { return len(u.requests) })
 	return introduction(fmt.Sprintf("Scale-up by %d machines", s.burst), fmt.Sprintf("-only scale-up -burst %d -runs %d", s.burst, s.runs), host,

@@ -52,6 +52,6 @@ func sizesText(host string, all []large) string {
 	return introduction("Size", "-only size -large "+strings.Join(shapes, ","), host,
 		fmt.Sprintf(`One cluster's worker nodes are created and deleted on cloudscale.ch. Kubernetes does not run, so a running machine counts as ready.
 The cloud and Ichor's waits run %d times faster than real time. Elapsed times are converted to real time.
-[How large an installation can be](../explanation/sizing.md) explains the figures.`, largeSpeed)) +
+To interpret the figures, see [Size an installation](../explanation/sizing.md).`, largeSpeed)) +
 		t.String()
 }

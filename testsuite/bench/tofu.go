@@ -97,11 +97,11 @@ func tofuVersions(output string, files []string) (string, error) {
 			found[name] = version
 		}
 	}
-	text := "OpenTofu " + v.Version
+	var providers []string
 	for _, name := range slices.Sorted(maps.Keys(found)) {
-		text += fmt.Sprintf(", provider %s %s", name, cmp.Or(found[name], "of unknown version"))
+		providers = append(providers, name+" "+cmp.Or(found[name], "of unknown version"))
 	}
-	return text, nil
+	return fmt.Sprintf("OpenTofu %s (providers: %s)", v.Version, cmp.Or(strings.Join(providers, ", "), "unknown")), nil
 }
 
 // tofuConfig is the configuration file of the command line. Providers in a folder are used as they are.

@@ -325,7 +325,7 @@ func upgradeText(s settings, host string, all []rollout) string {
 	t.row("Fraction of the baseline spent pulling images", func(r rollout) string { return fmt.Sprintf("%.2f", r.pullShare()) })
 	t.row("Peak concurrent node upgrades", func(r rollout) string { return strconv.Itoa(r.most()) })
 	t.row("Time per node, median", func(r rollout) string { return seconds(of(r.nodes, upgraded.took)) })
-	t.row("Total time, including checks and control plane", func(r rollout) string { return seconds(r.whole) })
+	t.row("Total time, including checks and the control plane upgrade", func(r rollout) string { return seconds(r.whole) })
 	t.row("Temporal actions per node", func(r rollout) string { return fmt.Sprintf("%.1f", float64(r.spent.actions)/float64(r.workers+1)) })
 	return introduction("Rolling upgrade",
 		fmt.Sprintf("-only upgrade -rolls %s -window %d -pod-stop %s -roll-speed %g", strings.Join(counts, ","), s.window, s.podStop, s.rollSpeed), host,

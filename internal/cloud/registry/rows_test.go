@@ -33,7 +33,7 @@ type section struct {
 var modes = map[cloud.IdempotencyMode]string{
 	cloud.NativeToken: "a client token",
 	cloud.UniqueName:  "unique names",
-	cloud.TagScan:     "search by tags",
+	cloud.TagScan:     "a tag search",
 }
 
 var sections = []section{{"In the spec", []row{
@@ -44,7 +44,7 @@ var sections = []section{{"In the spec", []row{
 		}
 		return words(c.limits.Zones)
 	}},
-	{"ZonalNetworks", "Machines of one cluster", "a private network cannot span a larger area", func(_ *testing.T, c column) string {
+	{"ZonalNetworks", "Machines of one cluster", "a private network is limited to these zones", func(_ *testing.T, c column) string {
 		if c.limits.ZonalNetworks {
 			return "in one zone"
 		}
@@ -63,7 +63,7 @@ var sections = []section{{"In the spec", []row{
 		}
 		return fmt.Sprintf("%d addresses", c.limits.NetworkTaken)
 	}},
-	{"ZoneBits ZoneTaken", "… is divided into subnets", "", func(_ *testing.T, c column) string {
+	{"ZoneBits ZoneTaken", "… number of subnets", "", func(_ *testing.T, c column) string {
 		if c.limits.ZoneBits == 0 {
 			return "one"
 		}
@@ -91,13 +91,13 @@ var sections = []section{{"In the spec", []row{
 		}
 		return kib(c.caps.UserDataMax)
 	}},
-	{"UserDataFirst", "… reaches the machine", "some clouds have a [worker flag](worker.md) for this", func(_ *testing.T, c column) string {
+	{"UserDataFirst", "… is delivered", "on some clouds, a [worker flag](worker.md) changes the method", func(_ *testing.T, c column) string {
 		if c.caps.UserDataFirst {
 			return "first document as user data, the others through the machine API"
 		}
 		return "as user data"
 	}},
-	{"NeedsController", "Cloud controller manager", "without it nodes stay tainted", func(_ *testing.T, c column) string {
+	{"NeedsController", "Cloud controller manager", "without it, nodes stay tainted", func(_ *testing.T, c column) string {
 		if c.limits.NeedsController {
 			return "required; Ichor includes it"
 		}
@@ -105,17 +105,17 @@ var sections = []section{{"In the spec", []row{
 	}},
 }}, {"Machines", []row{
 	{
-		"Idempotency", "Repeated creates are recognised by", "see [never twice](../explanation/never-twice.md)",
+		"Idempotency", "Duplicate machines are prevented by", "see [never twice](../explanation/never-twice.md)",
 		func(_ *testing.T, c column) string { return modes[c.caps.Idempotency] },
 	},
-	{"", "After a create without an answer", "", func(_ *testing.T, c column) string {
+	{"", "After an unanswered create request", "", func(_ *testing.T, c column) string {
 		if c.caps.Idempotency == cloud.NativeToken {
 			return "the same request is sent again"
 		}
 		return "if no machine appears within " + span(c.caps.Settle+c.caps.AbsenceWindow) + ", a new request is sent"
 	}},
 	{"SpreadLimit", "Spread over hosts", "for groups with `antiAffinity`", func(t *testing.T, c column) string { return c.placement(t) }},
-	{"SpreadAtOnce", "… whose machines are created", "", func(_ *testing.T, c column) string {
+	{"SpreadAtOnce", "Machines in these groups are created", "", func(_ *testing.T, c column) string {
 		if c.caps.SpreadAtOnce {
 			return "at the same time"
 		}
@@ -137,7 +137,7 @@ var sections = []section{{"In the spec", []row{
 			return "its name"
 		},
 	},
-	{"", "Cloud controller of the examples", "", func(_ *testing.T, c column) string { return "`" + cmp.Or(c.controller, "none") + "`" }},
+	{"", "Cloud controller image in the examples", "", func(_ *testing.T, c column) string { return "`" + cmp.Or(c.controller, "none") + "`" }},
 	{
 		"Controllers", "Images of the vendor's controllers", "`ichor compare` searches manifests for these substrings",
 		func(_ *testing.T, c column) string { return words(c.limits.Specifics.Controllers) },
@@ -147,7 +147,7 @@ var sections = []section{{"In the spec", []row{
 		if c.caps.Firewall {
 			return "the cloud"
 		}
-		return "the nodes: Talos ingress rules"
+		return "Talos ingress rules on each node"
 	}},
 	{"SizeOf", "Flavor names encode the size", "lets `ichor validate` compare fallback flavors", func(_ *testing.T, c column) string {
 		return yes(c.limits.SizeOf != nil)
@@ -166,7 +166,7 @@ var sections = []section{{"In the spec", []row{
 	{"Adopts", "Existing machines can be adopted", "for [clusters built by other means](../guides/standalone.md)", func(_ *testing.T, c column) string {
 		return yes(c.limits.Adopts)
 	}},
-	{"Params", "`params` of their groups", "machine parameters for standalone groups", func(_ *testing.T, c column) string {
+	{"Params", "`params` of standalone groups", "cloud-specific machine settings", func(_ *testing.T, c column) string {
 		return words(c.limits.Params)
 	}},
 }}, {"Images", []row{
@@ -177,14 +177,14 @@ var sections = []section{{"In the spec", []row{
 		_, ok := c.provider.(cloud.Images)
 		return yes(ok)
 	}},
-	{"ImageExtensions", "Extensions in published images", "clusters with exactly these extensions skip the import", func(_ *testing.T, c column) string {
+	{"ImageExtensions", "Extensions in official Talos images", "clusters with exactly these extensions skip the import", func(_ *testing.T, c column) string {
 		if len(c.limits.ImageExtensions) == 0 {
 			return "not applicable"
 		}
 		return words(c.limits.ImageExtensions)
 	}},
 }}, {"Network and endpoint", []row{
-	{"", "Created for a cluster, in this order", "", func(t *testing.T, c column) string {
+	{"", "A cluster's resources, in creation order", "", func(t *testing.T, c column) string {
 		return c.kinds(t, func(*cloud.InfrastructureSpec) {})
 	}},
 	{"", "… in an existing network", "existing resources are checked and never deleted", func(t *testing.T, c column) string {
@@ -210,10 +210,12 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "`spec.network.adminCIDRs` and the nodes"
 	}},
-	{"Resources", "Repeated creates are recognised by", "", func(_ *testing.T, c column) string { return modes[cmp.Or(c.caps.Resources, c.caps.Idempotency)] }},
+	{"Resources", "Duplicate resources are prevented by", "", func(_ *testing.T, c column) string {
+		return modes[cmp.Or(c.caps.Resources, c.caps.Idempotency)]
+	}},
 }}, {"Requests", []row{
 	{"", "To list the machines of a cluster", "plus one request per additional page", func(t *testing.T, c column) string { return c.listing(t) }},
-	{"", "To read several machines at the same time", "for example, during a scale-up", func(t *testing.T, c column) string { return c.together(t) }},
+	{"", "To read several machines at the same time", "", func(t *testing.T, c column) string { return c.together(t) }},
 }}, {"Waits", []row{
 	{"Settle", "`--settle`", "how long an unanswered create request may still take effect", func(_ *testing.T, c column) string { return span(c.caps.Settle) }},
 	{
