@@ -65,7 +65,7 @@ func TestProveEtcdLost(t *testing.T) {
 				for _, p := range fixture.Planes {
 					s.Silent(p)
 				}
-				s.Machines[0].State, s.ApiReady = cloud.MachineRunning, true
+				s.Machines[0].State, s.APIReady = cloud.MachineRunning, true
 			},
 			want: fault.Unsafe, words: []string{
 				"the Kubernetes API at https://192.0.2.100:6443", "Etcd works",
@@ -74,7 +74,7 @@ func TestProveEtcdLost(t *testing.T) {
 		},
 		{name: "what was restored answers", set: func(s *fixture.Cluster) {
 			s.Stopped(fixture.Planes...)
-			s.ApiReady, s.Rec.BootstrapMachine = true, "n1"
+			s.APIReady, s.Rec.BootstrapMachine = true, "n1"
 			s.Machines = append(s.Machines, cloud.Machine{Ref: cloud.MachineRef{ID: "n1"}, State: cloud.MachineRunning})
 		}},
 		{name: "what was restored has the address of an old one", set: func(s *fixture.Cluster) {
@@ -100,7 +100,7 @@ func TestProveEtcdLost(t *testing.T) {
 		{
 			name: "the machine of the bootstrap was replaced long ago", set: func(s *fixture.Cluster) {
 				s.Stopped(fixture.Planes...)
-				s.ApiReady, s.Rec.BootstrapMachine = true, "c0"
+				s.APIReady, s.Rec.BootstrapMachine = true, "c0"
 			}, want: fault.Unsafe, words: []string{"Etcd works"},
 		},
 		{

@@ -146,7 +146,8 @@ func TestApplyRevivesGroups(t *testing.T) {
 func TestApplyContinuesAsNew(t *testing.T) {
 	f := newFleet(1, 6, v13, v14)
 	_, err := f.apply(t, api.ApplyInput{
-		RemoveGroups: []string{"old"}, Removals: api.Removals{Shrink: true, Prune: true}, From: "from", Origin: &api.SpecOrigin{Commit: "1234567", Author: "Ada <ada@example.com>"},
+		RemoveGroups: []string{"old"}, Removals: api.Removals{Shrink: true, Prune: true}, From: "from",
+		Origin:   &api.SpecOrigin{Commit: "1234567", Author: "Ada <ada@example.com>"},
 		Strategy: plan.UpgradeStrategy{SingleControlPlane: true, Approve: plan.ApproveStage},
 	}, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {

@@ -100,12 +100,13 @@ func TestUpgradeKeepsFormerManifestsUntilTheyArePruned(t *testing.T) {
 		}
 		return nil
 	}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-		if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "delete objects of previous manifests: the API does not answer") {
-			t.Errorf("blocked: %q", s.Blocked)
-		}
-		env.CancelWorkflow()
-	}})
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}},
+		map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "delete objects of previous manifests: the API does not answer") {
+				t.Errorf("blocked: %q", s.Blocked)
+			}
+			env.CancelWorkflow()
+		}})
 	if _, ok := errors.AsType[*temporal.CanceledError](err); !ok || len(f.record.FormerManifests) != 1 {
 		t.Fatalf("%v, the record has %v", err, f.record.FormerManifests)
 	}

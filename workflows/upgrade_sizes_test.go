@@ -53,7 +53,8 @@ func TestUpgradeReducesOnlyNamedGroups(t *testing.T) {
 		group string
 		nodes int
 	}{{"other", 7}, {"worker", 5}} {
-		if _, err := f.apply(t, api.ApplyInput{Removals: api.Removals{Shrink: true, ShrinkGroups: []string{tc.group}}}, nil); err != nil || len(f.nodes) != tc.nodes {
+		if _, err := f.apply(t, api.ApplyInput{Removals: api.Removals{Shrink: true, ShrinkGroups: []string{tc.group}}}, nil); err != nil ||
+			len(f.nodes) != tc.nodes {
 			t.Errorf("%s: %v, %d nodes, want %d", tc.group, err, len(f.nodes), tc.nodes)
 		}
 	}
@@ -112,12 +113,13 @@ func TestUpgradeWaitsForReducedGroups(t *testing.T) {
 		}
 		return nil
 	}
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-		if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "reduce group worker: demo-worker-02 is draining: pdb web") {
-			t.Errorf("blocked: %q, %v", s.Blocked, f.log)
-		}
-		env.SignalWorkflow(api.SignalResume, nil)
-	}})
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}},
+		map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "reduce group worker: demo-worker-02 is draining: pdb web") {
+				t.Errorf("blocked: %q, %v", s.Blocked, f.log)
+			}
+			env.SignalWorkflow(api.SignalResume, nil)
+		}})
 	if err != nil || !strings.Contains(out.Message, "from 4 to 2 machines") || f.counts["size worker"] != 2 || f.counts["gone worker02"] != 2 {
 		t.Errorf("%q, %v, %v", out.Message, err, f.counts)
 	}
@@ -131,12 +133,13 @@ func TestUpgradeNamesGroupsThatKeepTheirSize(t *testing.T) {
 			r.Paused = "sale in the shop"
 		}
 	}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}}, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-		if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "is paused (sale in the shop); resume it first: ichor resume demo/worker") {
-			t.Errorf("blocked: %q", s.Blocked)
-		}
-		env.CancelWorkflow()
-	}})
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Shrink: true}},
+		map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "is paused (sale in the shop); resume it first: ichor resume demo/worker") {
+				t.Errorf("blocked: %q", s.Blocked)
+			}
+			env.CancelWorkflow()
+		}})
 	var report string
 	canceled, ok := errors.AsType[*temporal.CanceledError](err)
 	if !ok || canceled.Details(&report) != nil || !strings.Contains(report, "more machines than their max: worker (4 machines, max 2)") {

@@ -98,7 +98,7 @@ func TestCompareCloud(t *testing.T) {
 		d := &driftedCloud{Group: &fixture.Group{Machines: s.Machines}, have: whole}
 		tc.change(d)
 		u := activitiesOf(s)
-		u.Drift.Clouds = d
+		u.Clouds = d
 		out, err := fixture.Act(t, u.CompareCloud, in)
 		if err != nil || len(out.Steps) != tc.steps || len(out.Unknown) != tc.unknown || out.Members != (name == "deviations") {
 			t.Errorf("%s: %+v, %v", name, out, err)

@@ -73,7 +73,7 @@ func rotationsOf(s *fixture.Cluster, accepts ...plan.SecretVersion) *Rotations {
 	u := s.Activities()
 	made := fixtureSecrets{Cluster: s, accepts: accepts}
 	return &Rotations{
-		Store: u.Records.Store, Configs: u.Records.Configs, Secrets: made, Machines: rotatingMachines{secrets: made}, Kube: u.Kube.Clients,
+		Store: u.Records.Store, Configs: u.Records.Configs, Secrets: made, Machines: rotatingMachines{secrets: made}, Kube: u.Clients,
 		Timing: fixture.Quick,
 		Now:    u.Records.Now,
 	}

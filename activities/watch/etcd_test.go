@@ -38,7 +38,7 @@ func TestWatchNodesReadsEtcd(t *testing.T) {
 				s.Rec.ControlPlanes = append(s.Rec.ControlPlanes, p.Node)
 			}
 			tc.change(s)
-			w := &Watch{Kube: s.Activities().Kube.Clients, Timing: fixture.Quick}
+			w := &Watch{Kube: s.Activities().Clients, Timing: fixture.Quick}
 			got, err := fixture.Act(t, func(ctx context.Context, in WatchNodesInput) ([]cluster.EtcdProblem, error) {
 				return w.seeEtcd(ctx, in), nil
 			},

@@ -161,7 +161,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			s, f := fixture.New(), unreadyGroups()
 			s.Rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker")}
 			c.change(s, &f, s.ObjectsOf["demo-worker-1"])
-			w := &Watch{Kube: s.Activities().Kube.Clients, States: f, Replacements: f, Runs: f, Timing: wire.Timing{Repair: wait}}
+			w := &Watch{Kube: s.Activities().Clients, States: f, Replacements: f, Runs: f, Timing: wire.Timing{Repair: wait}}
 			w.OnlyWaits = func(context.Context, string) (bool, bool, []string) { return f.waits, f.waits, nil }
 			got, err := fixture.Act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: fixture.Ref})
 			fixture.WantType(t, err, "")
@@ -181,7 +181,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 
 func TestFindUnreadyNodesFollowsAReplacement(t *testing.T) {
 	s, f := fixture.New(), unreadyGroups()
-	w := &Watch{Kube: s.Activities().Kube.Clients, States: f, Replacements: f, Runs: f}
+	w := &Watch{Kube: s.Activities().Clients, States: f, Replacements: f, Runs: f}
 	got, err := fixture.Act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: fixture.Ref, Group: "worker", Machine: "w1"})
 	fixture.WantType(t, err, "")
 	if diff := cmp.Diff(&plan.RepairProgress{Draining: true}, got.Replacement); diff != "" {

@@ -42,7 +42,7 @@ type objectAPI interface {
 	Emit(ctx context.Context, of *kube.ClusterObject, key string, warning bool, reason, message string) error
 }
 
-// sources has the sources of both kinds: Git repositories, and Cluster objects, each of which is a source with one
+// Sources has the sources of both kinds: Git repositories, and Cluster objects, each of which is a source with one
 // spec. It implements source.SourceStore and source.Repositories, so that the same activities decide about
 // both.
 type Sources struct {
