@@ -129,7 +129,7 @@ var (
 // TestExamplesAreWellFormed parses JSON examples, and checks that commands and make
 // targets exist.
 func TestExamplesAreWellFormed(t *testing.T) {
-	commands := []string{"spec"}
+	commands := []string{"spec", "completion"} // cobra adds the second
 	for _, use := range fields(parse(t, "starter"), "Use") {
 		name, _, _ := strings.Cut(use, " ")
 		commands = append(commands, name)

@@ -129,7 +129,7 @@ func methods(files []*ast.File) []string {
 	for _, f := range files {
 		for _, d := range f.Decls {
 			fn, ok := d.(*ast.FuncDecl)
-			if !ok || fn.Recv == nil || !fn.Name.IsExported() || len(fn.Type.Params.List) != 2 {
+			if !ok || fn.Recv == nil || !fn.Name.IsExported() || len(fn.Type.Params.List) != 2 || fn.Type.Results.NumFields() > 2 {
 				continue
 			}
 			if sel, ok := fn.Type.Params.List[0].Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Context" &&
