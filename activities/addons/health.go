@@ -43,7 +43,7 @@ func (ad *Addons) WaitAddons(ctx context.Context, in WaitAddonsInput) (WaitAddon
 				return false, activities.APISilent, err
 			}
 			for _, o := range objects {
-				o.Problem = wire.Cut(o.Problem)
+				o.Problem = wire.Clip(o.Problem)
 				found = append(found, wire.AddonProblem{Addon: name, ObjectProblem: o})
 			}
 		}

@@ -176,7 +176,7 @@ func (i *installation) await(ctx context.Context) error {
 		// Those that are tried again end the call by themselves.
 		if i.in.Patience > 0 && time.Since(moved) >= i.in.Patience && len(i.running) == 0 && !i.ends(true, true) {
 			if i.out.Stuck = after; err != nil {
-				i.out.Stuck = wire.Cut(err.Error())
+				i.out.Stuck = wire.Clip(err.Error())
 			}
 			return true, after, nil
 		}
@@ -205,12 +205,12 @@ func (i *installation) pass(ctx context.Context, start func(cluster.Addon) *helm
 		}
 		switch err := cmp.Or(c.err, lacks); {
 		case fault.Is(c.err, fault.Unavailable, fault.RateLimited) || ctx.Err() != nil && err != nil: // the others would get no answer, either
-			i.waits[a.Name] = wire.Cut(err.Error())
+			i.waits[a.Name] = wire.Clip(err.Error())
 			return err
 		case err == nil:
 			i.out.Applied, i.out.Kept = append(i.out.Applied, a.Name), wire.FirstOf(append(i.out.Kept, wire.KeptOf(c.changes)...), wire.MostNames)
 		case fault.Retryable(err):
-			i.waits[a.Name] = wire.Cut(err.Error())
+			i.waits[a.Name] = wire.Clip(err.Error())
 			continue
 		default: // its end is what a person has to do, so it is cut late
 			i.out.Problems = append(i.out.Problems, wire.FailedAddon(a.Name, fmt.Sprintf("%.1500s", err)))

@@ -84,13 +84,13 @@ func (c *objectComparison) add(found ...plan.Difference) {
 			}
 			continue
 		}
-		d.What = wire.Cut(d.What)
+		d.What = wire.Clip(d.What)
 		c.out.Differences = append(c.out.Differences, d)
 	}
 }
 
 func (c *objectComparison) unknown(what string, err error) {
-	c.out.Unknown = append(c.out.Unknown, wire.Cut(what+": "+err.Error()))
+	c.out.Unknown = append(c.out.Unknown, wire.Clip(what+": "+err.Error()))
 }
 
 // manifest compares the objects of a manifest. People and controllers may have changed them for good reasons, so they

@@ -106,7 +106,7 @@ func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsIn
 	}
 	manifest, node, facts, err := p.firstRendering(ctx, bundle, in.Nodes)
 	if fault.KindOf(err) != "" { // the rest of the comparison is useful without it
-		out.Notes = append(out.Notes, wire.Cut("the manifests of Talos are not compared, since no control plane returned them: "+err.Error()))
+		out.Notes = append(out.Notes, wire.Clip("the manifests of Talos are not compared, since no control plane returned them: "+err.Error()))
 		return nil
 	}
 	config, _, err := r.Config(ctx, node.Role, node.Group, node.Node.Name, cluster.Components{})

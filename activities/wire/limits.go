@@ -32,13 +32,13 @@ const (
 func boundedTexts(list []string) []string {
 	list = slices.Clone(FirstOf(list, MostFields))
 	for i := range list {
-		list[i] = Cut(list[i])
+		list[i] = Clip(list[i])
 	}
 	return list
 }
 
-// Cut limits the length of a text from outside.
-func Cut(s string) string { return fault.ClipRunes(s, MostRunes) }
+// Clip limits the length of a text from outside.
+func Clip(s string) string { return fault.ClipRunes(s, MostRunes) }
 
 // Listed joins names for a message.
 func Listed(names []string) string {

@@ -37,7 +37,7 @@ func (r *DiffUpgradeManifestsResult) Note(err error, what string) error {
 	if err == nil || fault.Retryable(err) && !fault.Is(err, fault.NotYet) {
 		return err
 	}
-	r.Notes = append(r.Notes, Cut(what+": "+err.Error()))
+	r.Notes = append(r.Notes, Clip(what+": "+err.Error()))
 	return nil
 }
 
@@ -141,9 +141,9 @@ func KeptOf(changes []cluster.ObjectChange) []string {
 		switch {
 		case c.Why == "":
 		case c.Kind == "CustomResourceDefinition":
-			definitions = append(definitions, Cut(c.String()+": "+c.Why))
+			definitions = append(definitions, Clip(c.String()+": "+c.Why))
 		default:
-			out = append(out, Cut(c.String()+": "+c.Why))
+			out = append(out, Clip(c.String()+": "+c.Why))
 		}
 	}
 	return append(out, FirstOf(definitions, ShownFields)...)
