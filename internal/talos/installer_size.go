@@ -129,6 +129,7 @@ func (f Factory) withToken(ctx context.Context, op string, refused *http.Respons
 	}
 	req := refused.Request.Clone(ctx)
 	req.Header.Del("Authorization") // a URL with a user sets it, and oras would fetch no token
+	req.URL.User = nil              // oras quotes the URL in its errors
 	h := f.withoutTimeout()
 	h.Transport = httpsTokens{manifest: req.URL.String(), next: cmp.Or(h.Transport, http.DefaultTransport)}
 	h.CheckRedirect = func(_ *http.Request, via []*http.Request) error { // oras replaces Go's own limit

@@ -77,7 +77,7 @@ func TestInstallerBytesOfARegistry(t *testing.T) {
 		})
 	}
 	t.Run("no anonymous readers", func(t *testing.T) {
-		for _, challenge := range []string{"", `Basic realm="x"`, `Bearer realm="http://HOST/token"`} {
+		for _, challenge := range []string{"", `Basic realm="x"`, `Bearer realm="http://HOST/token"`, `Bearer realm="ftp://HOST/token"`} {
 			front := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 				if r.URL.Path == "/token" {
 					t.Error("a token is asked for without TLS")
@@ -86,9 +86,9 @@ func TestInstallerBytesOfARegistry(t *testing.T) {
 				answerText(t, rw, 401, "")
 			}))
 			t.Cleanup(front.Close)
-			f := talos.Factory{URL: front.URL}
+			f := talos.Factory{URL: strings.Replace(front.URL, "//", "//user:CANARY@", 1)}
 			_, err := f.InstallerBytes(t.Context(), f.InstallerImage(plainSchematic, "v1.14.1", "openstack"))
-			if fault.KindOf(err) != fault.Unauthorized {
+			if fault.KindOf(err) != fault.Unauthorized || strings.Contains(err.Error(), "CANARY") {
 				t.Errorf("%q: %v", challenge, err)
 			}
 		}
