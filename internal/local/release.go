@@ -87,6 +87,9 @@ func (f Folder) FindTemporal(ctx context.Context, previous string, from Source, 
 			fmt.Fprintf(progress, "Warning: cannot keep a copy of %s: %v. Do not upgrade it, since Temporal does not migrate its database.\n", found, err)
 			return filepath.Abs(found)
 		}
+		if err := ctx.Err(); err != nil { // an interrupted check says nothing about the program
+			return "", fault.Wrap(fault.Unavailable, "check "+found, err)
+		}
 		fmt.Fprintf(progress, "Not using %s: Ichor needs Temporal server %s or later.\n", found, oldestServer)
 	}
 	const op = "download Temporal"
@@ -132,7 +135,9 @@ func (f Folder) keep(ctx context.Context, program string) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(kept), 0o700); err != nil {
 		return "", err
 	}
-	if err = os.Link(program, kept); err != nil && !errors.Is(err, os.ErrExist) {
+	err = os.Link(program, kept)
+	earlier := errors.Is(err, os.ErrExist)
+	if err != nil && !earlier {
 		err = replaceFile(kept, 0o700, func(w *os.File) error {
 			_, err := io.Copy(w, source)
 			return err
@@ -142,10 +147,11 @@ func (f Folder) keep(ctx context.Context, program string) (string, error) {
 		}
 	}
 	if !newEnough(ctx, kept) {
-		if err := ctx.Err(); err != nil { // an interrupted check says nothing about the copy
-			return "", err
+		err := cmp.Or(ctx.Err(), errors.New("it does not run from another folder"))
+		if !earlier {
+			err = errors.Join(err, os.Remove(kept))
 		}
-		return "", errors.Join(errors.New("it does not run from another folder"), os.Remove(kept))
+		return "", err
 	}
 	return kept, nil
 }

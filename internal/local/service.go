@@ -86,8 +86,11 @@ func (s service) install(ctx context.Context, c *Config) error {
 
 // remove disables and deletes the unit of the folder. It needs no systemd, so that it also works where the session is gone.
 func (s service) remove() error {
+	if !s.ownsUnit() {
+		return nil
+	}
 	name, err := unitFile()
-	if err != nil || !s.ownsUnit() {
+	if err != nil {
 		return err
 	}
 	if err := ignoreMissing(os.Remove(filepath.Join(filepath.Dir(name), "default.target.wants", Unit))); err != nil {
