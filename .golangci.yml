@@ -4,7 +4,7 @@
 version: "2"
 
 run:
-  timeout: 30m
+  # No timeout: CI runs the linters at the lowest priority, beside the suites.
   relative-path-mode: cfg
   allow-parallel-runners: true
 
