@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/ichor-project/ichor/testsuite/cputime"
 )
 
 // DefaultGrace is how long a process may take to end after SIGTERM before it
@@ -101,6 +103,7 @@ func Start(spec Spec) (*Process, error) {
 		if err := errors.Join(cmd.Wait(), closeErr); err != nil {
 			p.exit = fmt.Errorf("%s (pid %d): %w", p.name, p.pid, err)
 		}
+		cputime.Note(cmd.Path, cmd.ProcessState)
 		close(p.done)
 	}()
 	if err := <-started; err != nil {
@@ -116,7 +119,9 @@ func Run(cmd *exec.Cmd) error {
 	}
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	defer stay()()
-	return cmd.Run()
+	err := cmd.Run()
+	cputime.Note(cmd.Path, cmd.ProcessState)
+	return err
 }
 
 // stay keeps the thread of a goroutine until the returned function is called: the

@@ -1,4 +1,5 @@
-// Command runner runs go test, shows its progress, and prints the wall and processor time of each package:
+// Command runner runs go test, shows its progress, and prints the wall and processor time of each package, and the
+// processor time of each program that the tests start:
 //
 //	runner [-name NAME] [-v] [-reruns FOLDER -systems 'PACKAGE…'] -- [FLAG OF GO TEST…] PACKAGE…
 //	runner -reruns FOLDER
@@ -20,9 +21,12 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/ichor-project/ichor/testsuite/cputime"
 )
 
 func main() {
@@ -85,14 +89,20 @@ func (t tests) run(ctx context.Context) result {
 	if err != nil {
 		return result{faults: []error{err}}
 	}
+	times, err := os.CreateTemp("", "ichor-times")
+	if err != nil {
+		return result{faults: []error{err}}
+	}
+	defer func() { _, _ = times.Close(), os.Remove(times.Name()) }() // nothing depends on it
 	cmd := command(ctx, "go", "test", "-json", "-count=1", "-exec", fmt.Sprintf("'%s' -timed -pause %s --", self, t.pause))
 	cmd.Args = append(append(cmd.Args, t.Flags...), t.Packages...)
 	events, out := io.Pipe()
-	cmd.Env, cmd.Stdout = t.Env, out
+	cmd.Env, cmd.Stdout = append(slices.Clip(t.Env), cputime.Variable+"="+times.Name()), out
 	go func() { _ = out.CloseWithError(cmd.Run()) }() // always nil
 	r := newReport(os.Stdout, t.Name, t.verbose)
 	err = r.read(events)
-	res := r.end()
+	notes, _ := io.ReadAll(times) // without them, one line is missing
+	res := r.end(string(notes))
 	// Exit code 1 is what go test says about failed tests, too.
 	var exit *exec.ExitError
 	if testsFailed := errors.As(err, &exit) && exit.ExitCode() == 1 && len(res.failures) > 0 && ctx.Err() == nil; err != nil && !testsFailed {

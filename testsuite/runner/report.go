@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/testsuite/cputime"
 	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
@@ -157,8 +158,11 @@ func (r *report) say(format string, args ...any) {
 	fmt.Fprintf(r.out, "%s %2d:%02d  %s\n", r.name, took/60, took%60, fmt.Sprintf(format, args...))
 }
 
-// end prints the totals.
-func (r *report) end() result {
+// end prints the totals. notes are those of package cputime.
+func (r *report) end(notes string) result {
+	if shares := cputime.Shares(r.processor, notes); shares != nil {
+		r.say("processor time by program: %s", strings.Join(shares, ", "))
+	}
 	r.say("done; the tests took %.0f s of processor time, without compiling", r.processor)
 	fmt.Fprintf(r.out, "%s: %d passed, %d failed, %d skipped\n", r.name, r.passed, r.failed, r.skipped)
 	if r.err() == nil && r.passed == 0 {

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/ichor-project/ichor/testsuite/cputime"
 )
 
 // timesFormat is the last line of a package's output.
@@ -34,7 +36,7 @@ func runTimed(ctx context.Context, pause time.Duration, args []string) error {
 	}
 	err := cmd.Wait()
 	if s := cmd.ProcessState; s != nil {
-		fmt.Printf(timesFormat, time.Since(began).Seconds(), (s.UserTime() + s.SystemTime()).Seconds(), s.ExitCode())
+		fmt.Printf(timesFormat, time.Since(began).Seconds(), cputime.Seconds(s), s.ExitCode())
 	}
 	return err
 }
