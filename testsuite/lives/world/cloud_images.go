@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
+	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -17,34 +19,57 @@ type image struct {
 	system system
 }
 
-func (a account) image(is func(*image) bool) *image {
-	if i := slices.IndexFunc(a.w.images, is); i >= 0 {
-		return a.w.images[i]
-	}
-	return nil
+func (a account) image(is func(*image) bool) *image { return firstOf(a.w.images, is) }
+
+func noImage(op string) error {
+	return &fault.Error{Kind: fault.Invalid, Op: op, Message: "there is no such image", Reason: fault.ImageMissing}
 }
 
-func imageName(s cloud.ImageSpec) string { return s.Name + "-" + s.Zone }
-
-func (a account) EnsureImage(ctx context.Context, req cloud.EnsureImageRequest) (out cloud.ImageResult, err error) {
-	err = a.write(ctx, func() error {
-		found := a.image(func(i *image) bool { return i.Name == imageName(req.Spec) })
-		if found == nil && !req.Create {
-			return nil
+// EnsureImage does not adopt a failed import.
+func (a account) EnsureImage(ctx context.Context, req cloud.EnsureImageRequest) (cloud.ImageResult, error) {
+	uid := req.User.Cluster.UID
+	var found *image
+	var seen cloud.Image
+	err := a.read(ctx, func() error {
+		if found = a.image(func(i *image) bool { return i.Name == req.Spec.Name && i.State != cloud.ImageFailed }); found != nil {
+			seen = found.Image
 		}
-		if out.Created = found == nil; out.Created {
-			found = &image{
-				Image:  cloud.Image{ID: fmt.Sprintf("image-%d", a.w.next()), Name: imageName(req.Spec), State: cloud.ImageImporting},
-				system: system{version: req.Spec.Version, schematic: req.Spec.Schematic},
-			}
-			a.w.images = append(a.w.images, found)
-			a.w.after(importTime, func() { found.State = cloud.ImageReady })
-		}
-		found.Users = slices.Compact(slices.Sorted(slices.Values(append([]string{req.User.Cluster.UID}, found.Users...))))
-		out.Image = new(found.Image)
 		return nil
 	})
-	return out, err
+	switch {
+	case err != nil || found == nil && !req.Create:
+		return cloud.ImageResult{}, err
+	case found == nil:
+		err = a.send(ctx, request{"import image " + req.Spec.Name, httpcall.Create, cloudtest.CreateImage}, func(cloudtest.Effect) error {
+			seen = a.w.startImport(req.Spec, uid)
+			return nil
+		})
+	case !slices.Contains(seen.Users, uid):
+		err = a.write(ctx, func() error {
+			found.Users = slices.Compact(slices.Sorted(slices.Values(append([]string{uid}, found.Users...))))
+			seen = found.Image
+			return nil
+		})
+	}
+	if err != nil {
+		return cloud.ImageResult{}, err
+	}
+	return cloud.ImageResult{Image: &seen, Created: found == nil}, nil
+}
+
+// startImport imports what the Image Factory has at the URL of a spec.
+func (w *World) startImport(spec cloud.ImageSpec, user string) cloud.Image {
+	i := &image{Image: cloud.Image{ID: fmt.Sprintf("image-%d", w.next()), Name: spec.Name, State: cloud.ImageImporting, Users: []string{user}}}
+	w.images = append(w.images, i)
+	w.after(w.scaled(importTime), func() {
+		content, ok := w.factory.Describe(spec.URL)
+		if !ok {
+			i.State, i.Message = cloud.ImageFailed, "the download has failed"
+			return
+		}
+		i.State, i.system = cloud.ImageReady, system{version: content.TalosVersion, schematic: content.Schematic}
+	})
+	return i.Image
 }
 
 func (a account) GetImage(ctx context.Context, id string) (out cloud.Image, err error) {
@@ -61,10 +86,12 @@ func (a account) GetImage(ctx context.Context, id string) (out cloud.Image, err 
 
 func (a account) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user cloud.Owner) (bool, error) {
 	err := a.write(ctx, func() error {
-		if found := a.image(func(i *image) bool { return i.Name == imageName(spec) }); found != nil {
-			found.Users = slices.DeleteFunc(slices.Clone(found.Users), func(uid string) bool { return uid == user.Cluster.UID })
+		for _, i := range a.w.images {
+			if i.Name == spec.Name {
+				i.Users = slices.DeleteFunc(slices.Clone(i.Users), func(uid string) bool { return uid == user.Cluster.UID })
+			}
 		}
-		a.w.images = slices.DeleteFunc(a.w.images, func(i *image) bool { return len(i.Users) == 0 })
+		a.w.images = slices.DeleteFunc(a.w.images, func(i *image) bool { return i.Name == spec.Name && len(i.Users) == 0 })
 		return nil
 	})
 	return err == nil, err

@@ -3,26 +3,38 @@ package world
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cloud/cloudscale"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
+	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/cloud/inventory"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// planner plans the resources of cloudscale.ch, which takes no request.
-var planner cloudscale.Provider
+// Kinds of resources of cloudscale.ch.
+const (
+	kindNetwork  = "network"
+	kindPool     = "pool"
+	kindListener = "listener"
+)
 
-// endpointKey is the key of the load balancer in its plans.
-const endpointKey = "lb"
+type item = inventory.Item[struct{}]
 
 type resource struct {
-	cloud.Resource
-	// members are the ids of the machines to which a load balancer forwards.
-	members []string
+	item
+	Kind string
+	// members are the ids of the machines to which a load balancer forwards, and allowed the ranges that a listener admits.
+	members, allowed []string
 }
+
+// existingSubnet is there before all clusters, for specs with an existing network.
+var existingSubnet = &resource{Kind: cloud.KindSubnet, item: item{
+	ID: "sub", Name: "sub", Parent: "net", Ready: true, Attributes: []cluster.Tag{{Key: inventory.AttrCIDR, Value: "10.0.0.0/24"}},
+}}
 
 func (account) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.Step, error) {
 	return planner.PlanInfrastructure(spec)
@@ -32,99 +44,61 @@ func (account) PlacementStep(owner cloud.Owner, zone string, shard int) (cloud.S
 	return planner.PlacementStep(owner, zone, shard)
 }
 
-func (account) EndpointHost(have []cloud.Resource) string { return planner.EndpointHost(have) }
+// newInventory returns the product's handling of resources, with the kinds of cloudscale.ch and requests to this cloud.
+func (a account) newInventory() *inventory.Inventory[struct{}] {
+	out := &inventory.Inventory[struct{}]{
+		Cloud: planner.Cloud, Tags: planner.Tags, PlausibleID: planner.PlausibleID, Fits: planner.Fits, SendBy: time.Now,
+		Log: slog.New(slog.DiscardHandler),
+	}
+	for _, like := range planner.Kinds {
+		requests := resourceKind{a, like.Name, like.Within}
+		k := inventory.Kind[struct{}]{
+			Name: like.Name, Within: like.Within, Deletion: like.Deletion,
+			List: requests.list, Get: requests.get, Create: requests.create, Remove: requests.remove,
+		}
+		if k.Name == kindListener {
+			k.Reconcile, k.Compare = a.reconcileAllowed, a.compareAllowed
+		}
+		out.Kinds = append(out.Kinds, k)
+	}
+	return out
+}
 
+// resource returns the resource of a cluster with a key, or nil.
 func (w *World) resource(uid, key string) *resource {
-	if i := slices.IndexFunc(w.resources, func(r *resource) bool { return r.Cluster == uid && r.Key == key }); i >= 0 {
-		return w.resources[i]
+	return firstOf(w.resources, func(r *resource) bool { return r.Tags[cluster.TagCluster] == uid && r.Tags[cluster.TagKey] == key })
+}
+
+// resourceByID returns a resource, or nil.
+func (w *World) resourceByID(id string) *resource {
+	if id == existingSubnet.ID {
+		return existingSubnet
 	}
-	return nil
+	return firstOf(w.resources, func(r *resource) bool { return r.ID == id })
 }
 
-func (a account) EnsureResource(ctx context.Context, req cloud.EnsureResourceRequest) (out cloud.ResourceResult, err error) {
-	err = a.write(ctx, func() error {
-		s, uid := req.Step, req.Owner.Cluster.UID
-		if id := s.Param(inventory.ParamExisting); id != "" {
-			out.Resource = &cloud.Resource{Kind: s.Kind, Key: s.Key, Name: s.Name, ID: id, Cluster: uid, Ready: true, Foreign: true}
-			return nil
+// removeParts deletes the resources whose parents are gone. Parents are older than their parts.
+func (w *World) removeParts() {
+	for i := 0; i < len(w.resources); {
+		if parent := w.resources[i].Parent; parent != "" && w.resourceByID(parent) == nil {
+			w.resources = slices.Delete(w.resources, i, i+1)
+			continue
 		}
-		r := a.w.resource(uid, s.Key)
-		if r == nil && !req.Create {
-			return nil
-		}
-		if out.Created = r == nil; out.Created {
-			n := a.w.next()
-			r = &resource{Resource: cloud.Resource{Kind: s.Kind, Key: s.Key, Name: s.Name, ID: fmt.Sprintf("resource-%d", n), Cluster: uid, Ready: true}}
-			if s.Key == endpointKey {
-				r.Attributes = []cluster.Tag{{Key: inventory.AttrAddress, Value: fmt.Sprintf("198.51.100.%d", 1+n%254)}}
-			}
-			a.w.resources = append(a.w.resources, r)
-		}
-		out.Resource = new(r.Resource)
-		return nil
-	})
-	return out, err
-}
-
-func (a account) GetResource(ctx context.Context, r cloud.Resource) (cloud.Resource, error) {
-	return r, a.read(ctx, func() error {
-		if have := a.w.resource(r.Cluster, r.Key); have == nil || have.ID != r.ID {
-			return fault.New(fault.NotFound, "read "+r.Kind+" "+r.Name, "there is none")
-		}
-		return nil
-	})
-}
-
-func memberIDs(req cloud.SyncMembersRequest) (ids []string) {
-	for _, m := range req.Members {
-		ids = append(ids, m.MachineID)
+		i++
 	}
-	slices.Sort(ids)
-	return ids
 }
 
-func (a account) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest) (out cloud.MembersStatus, err error) {
-	err = a.write(ctx, func() error {
-		lb := a.w.resource(req.Owner.Cluster.UID, endpointKey)
-		if lb == nil && len(req.Members) > 0 {
-			return fault.New(fault.NotFound, "sync the members of the endpoint", "there is no load balancer")
-		}
-		if lb != nil {
-			lb.members = memberIDs(req)
-			out = cloud.MembersStatus{Total: len(lb.members), Healthy: len(a.w.behindEndpoint(req.Owner.Cluster))}
-		}
-		return nil
-	})
-	return out, err
+// resourceKind has the requests for one kind of resources. within is the kind of their parents.
+type resourceKind struct {
+	a            account
+	name, within string
 }
 
-// behindEndpoint returns the control planes that serve the endpoint of a cluster.
-func (w *World) behindEndpoint(of cluster.Ref) []*machine {
-	lb := w.resource(of.UID, endpointKey)
-	return slices.DeleteFunc(w.apiServers(of), func(m *machine) bool { return lb != nil && !slices.Contains(lb.members, m.Ref.ID) })
-}
-
-// CompareResource finds nothing, since resources have no settings here.
-func (a account) CompareResource(ctx context.Context, _ cloud.EnsureResourceRequest, r cloud.Resource) ([]cloud.Deviation, error) {
-	_, err := a.GetResource(ctx, r)
-	return nil, err
-}
-
-func (a account) CompareMembers(ctx context.Context, req cloud.SyncMembersRequest) (out []cloud.Deviation, err error) {
-	err = a.read(ctx, func() error {
-		if lb := a.w.resource(req.Owner.Cluster.UID, endpointKey); lb != nil && !slices.Equal(lb.members, memberIDs(req)) {
-			out = []cloud.Deviation{{Text: fmt.Sprintf("forwards to %v instead of %v", lb.members, memberIDs(req))}}
-		}
-		return nil
-	})
-	return out, err
-}
-
-func (a account) ListResources(ctx context.Context, owner cloud.Owner) (out []cloud.Resource, err error) {
-	err = a.read(ctx, func() error {
-		for _, r := range slices.Backward(a.w.resources) {
-			if r.Cluster == owner.Cluster.UID {
-				out = append(out, r.Resource)
+func (k resourceKind) list(ctx context.Context, owner cloud.Owner) (out []item, err error) {
+	err = k.a.read(ctx, func() error {
+		for _, r := range k.a.w.resources {
+			if r.Kind == k.name && r.Tags[cluster.TagCluster] == owner.Cluster.UID {
+				out = append(out, r.item)
 			}
 		}
 		return nil
@@ -132,13 +106,63 @@ func (a account) ListResources(ctx context.Context, owner cloud.Owner) (out []cl
 	return out, err
 }
 
-func (a account) DeleteResource(ctx context.Context, r cloud.Resource) (bool, error) {
-	err := a.write(ctx, func() error {
-		if r.Kind == cloud.KindSubnet && a.w.hasBalancer(r.Cluster) {
-			return fault.New(fault.Conflict, "delete "+r.Kind, "a load balancer uses it")
+// with calls f with a resource that exists, by account.read or account.write.
+func (k resourceKind) with(ctx context.Context, by func(context.Context, func() error) error, id string, f func(*resource)) error {
+	return by(ctx, func() error {
+		r := k.a.w.resourceByID(id)
+		if r == nil || r.Kind != k.name {
+			return fault.New(fault.NotFound, "find "+k.name+" "+id, "there is none")
 		}
-		a.w.resources = slices.DeleteFunc(a.w.resources, func(o *resource) bool { return o.ID == r.ID })
+		f(r)
 		return nil
 	})
-	return err == nil, err
+}
+
+func (k resourceKind) get(ctx context.Context, id string) (out item, err error) {
+	err = k.with(ctx, k.a.read, id, func(r *resource) { out = r.item })
+	return out, err
+}
+
+func (k resourceKind) create(ctx context.Context, req cloud.EnsureResourceRequest, tags map[string]string, _ time.Time) (out item, err error) {
+	s, w := req.Step, k.a.w
+	op := "create " + s.Title
+	out = item{Name: s.Name, Zone: s.Param(inventory.ParamZone), Tags: tags, CreatedAt: time.Now(), Ready: true}
+	if k.within != "" {
+		if out.Parent, err = req.Need(k.within); err != nil {
+			return out, err
+		}
+	}
+	err = k.a.send(ctx, request{op, httpcall.Create, cloudtest.CreateResource}, func(cloudtest.Effect) error {
+		if out.Parent != "" && w.resourceByID(out.Parent) == nil {
+			return fault.New(fault.Invalid, op, "there is no %s %s", k.within, out.Parent)
+		}
+		n := w.next()
+		out.ID = fmt.Sprintf("resource-%d", n)
+		switch {
+		case s.Key == endpointKey:
+			out.Attributes = []cluster.Tag{{Key: inventory.AttrAddress, Value: fmt.Sprintf("198.51.100.%d", 1+n%254)}}
+		case k.name == cloud.KindSubnet:
+			out.Attributes = []cluster.Tag{{Key: inventory.AttrCIDR, Value: s.Param(inventory.ParamCIDR)}}
+		}
+		w.resources = append(w.resources, &resource{item: out, Kind: k.name, allowed: ranges(s, paramAllowed)})
+		return nil
+	})
+	return out, err
+}
+
+// remove keeps a network while a machine whose deletion has not begun, or the load balancer of a Service, uses it.
+func (k resourceKind) remove(ctx context.Context, i *item) error {
+	w, uid := k.a.w, i.Tags[cluster.TagCluster]
+	return k.a.write(ctx, func() error {
+		stays := func(m *machine) bool { return m.cluster().UID == uid && m.State != cloud.MachineDeleting }
+		switch {
+		case k.name != kindNetwork && k.name != cloud.KindSubnet:
+		case w.hasBalancer(uid):
+			return fault.New(fault.Conflict, "delete "+k.name, "a load balancer uses it")
+		case slices.ContainsFunc(w.existing(), stays):
+			return fault.New(fault.Conflict, "delete "+k.name, "a machine uses it")
+		}
+		w.resources = slices.DeleteFunc(w.resources, func(r *resource) bool { return r.ID == i.ID })
+		return nil
+	})
 }

@@ -4,6 +4,7 @@
 //
 // The store, the clients of the Image Factory and of Git, and all work on machine configs are the product's own. Cloud, nodes
 // and Kubernetes are simulators behind the interfaces of package activities; testsuite/devcloud has those behind the protocols.
+// The cloud passes internal/cloud/cloudtest, as the providers do.
 //
 // A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these
 // have broken (promises.go).

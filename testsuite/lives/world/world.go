@@ -21,6 +21,7 @@ type World struct {
 	mu           sync.Mutex
 	faults       map[Fault]bool
 	serial       int
+	cloud        cloudState
 	machines     []*machine // oldest first, with those that are gone
 	resources    []*resource
 	made         []made
@@ -38,12 +39,20 @@ type World struct {
 // New returns an empty world. It must be called in the bubble.
 func New(t testing.TB) *World {
 	t.Helper()
+	w := newCloud(t)
+	w.openStores()
+	w.serveGit()
+	return w
+}
+
+// newCloud returns a world without store and Git, of which a process can have several.
+func newCloud(t testing.TB) *World {
+	t.Helper()
 	w := &World{t: t, configs: &configs{}, faults: map[Fault]bool{}, repositories: map[string]*Repository{}}
+	w.cloud.speed = 1
 	var err error
 	w.factory, err = factory.New(nil)
 	w.must(err)
-	w.openStores()
-	w.serveGit()
 	return w
 }
 
@@ -60,11 +69,12 @@ func (w *World) next() int {
 	return w.serial
 }
 
-// change changes the world, and lets nodes, etcd and Kubernetes react.
+// change changes the world, and lets the cloud, nodes, etcd and Kubernetes react.
 func (w *World) change(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
+	w.removeParts()
 	for _, m := range w.machines {
 		w.runTrustd(m)
 		w.runEtcd(m)
@@ -92,14 +102,19 @@ const answerTime = 300 * time.Millisecond
 
 // write answers a call that changes something.
 func (w *World) write(ctx context.Context, f func() error) error {
+	if err := w.process(ctx, f); err != nil {
+		return err
+	}
+	return fault.Wrap(fault.Ambiguous, "call", sleep(ctx, answerTime))
+}
+
+// process makes the change of a call, unless its caller is gone.
+func (w *World) process(ctx context.Context, f func() error) error {
 	err := fault.Wrap(fault.Unavailable, "call", ctx.Err())
 	if err == nil {
 		w.change(func() { err = f() })
 	}
-	if err != nil {
-		return err
-	}
-	return fault.Wrap(fault.Ambiguous, "call", sleep(ctx, answerTime))
+	return err
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

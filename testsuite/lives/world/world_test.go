@@ -55,7 +55,9 @@ func newFixture(t *testing.T) *fixture {
 	f.bundle = must(f.Configs().NewBundle(f.rec.Pinned.Contract))
 	must(f.Store().PutRecord(ctx, f.rec, 0))
 	f.provider, _, _ = f.Clouds().Open(ctx, f.rec.Spec.Cloud)
-	image, err := f.provider.(cloud.Images).EnsureImage(ctx, cloud.EnsureImageRequest{Spec: cloud.ImageSpec{Version: "v1.13.5"}, Create: true})
+	image, err := f.provider.(cloud.Images).EnsureImage(ctx, cloud.EnsureImageRequest{
+		Spec: cloud.ImageSpec{Name: f.rec.Pinned.Image, URL: f.rec.Pinned.ImageURL}, User: cloud.Owner{Cluster: f.rec.Ref}, Create: true,
+	})
 	f.ok(err)
 	f.rec.Pinned.ImageID = image.Image.ID
 	for _, name := range []string{"cp0", "cp1", "cp2", "w0"} {

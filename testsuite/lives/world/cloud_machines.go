@@ -1,0 +1,264 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
+	"github.com/ichor-project/ichor/internal/cloud/httpcall"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// Times of machines.
+const (
+	createTime = 2 * time.Second
+	// lateCreateTime is that of a create without an answer. It is less than the provider's Settle.
+	lateCreateTime = 20 * time.Second
+	startTime      = 10 * time.Second
+	deleteTime     = 6 * time.Second
+)
+
+// noConfig is that of a machine whose user data is no machine config. The cloud starts it, and Talos never answers.
+var noConfig = &config{}
+
+// listed is a machine as a read has shown it.
+type listed struct {
+	cloud.Machine
+	misplaced bool
+}
+
+// list returns the machines of an owner, oldest first.
+func (a account) list(ctx context.Context, owner cloud.Owner) (out []listed, err error) {
+	const op = "list machines"
+	if owner.Cluster.UID == "" {
+		return nil, fault.New(fault.Internal, op, "the owner has no cluster uid")
+	}
+	err = a.send(ctx, request{op: op, call: cloudtest.ListMachines}, func(e cloudtest.Effect) error {
+		for _, m := range a.w.existing() {
+			hidden := e == cloudtest.Hidden || e == cloudtest.Stale && time.Since(m.CreatedAt) < a.Capabilities().Settle
+			if m.of(owner) && !hidden {
+				out = append(out, listed{m.Machine, slices.Contains(a.w.cloud.misplaced, m)})
+			}
+		}
+		return nil
+	})
+	return out, err
+}
+
+// find lists the machines with an identity, oldest first.
+func (a account) find(ctx context.Context, ref cloud.MachineRef) ([]listed, error) {
+	if ref.ID == "" {
+		return nil, fault.New(fault.Internal, "find a machine", "it has no id")
+	}
+	all, err := a.list(ctx, ref.Owner)
+	return slices.DeleteFunc(all, func(m listed) bool { return m.Ref.ID != ref.ID }), err
+}
+
+// get reads a machine by the cloud's id.
+func (a account) get(ctx context.Context, ref cloud.MachineRef) (out cloud.Machine, err error) {
+	op := "read machine " + ref.ID
+	err = a.send(ctx, request{op: op, call: cloudtest.ReadMachine}, func(cloudtest.Effect) error {
+		m := a.w.byCloudID(ref.Cloud)
+		if m == nil {
+			return fault.New(fault.NotFound, op, "there is none")
+		}
+		if m.Ref.ID != ref.ID || !m.of(ref.Owner) {
+			return fault.New(fault.Conflict, op, "%s has the tags of another one", ref.Cloud)
+		}
+		out = m.Machine
+		return nil
+	})
+	return out, err
+}
+
+func (a account) GetMachine(ctx context.Context, ref cloud.MachineRef) (cloud.Machine, error) {
+	if ref.Cloud != "" {
+		return a.get(ctx, ref)
+	}
+	found, err := a.find(ctx, ref)
+	if err != nil {
+		return cloud.Machine{}, err
+	}
+	if len(found) == 0 {
+		return cloud.Machine{}, fault.New(fault.NotFound, "read machine "+ref.ID, "there is none")
+	}
+	return found[0].Machine, nil
+}
+
+func (a account) ListMachines(ctx context.Context, owner cloud.Owner) (out []cloud.Machine, err error) {
+	all, err := a.list(ctx, owner)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range all {
+		out = append(out, m.Machine)
+	}
+	slices.SortFunc(out, cloud.CompareMachines)
+	return out, nil
+}
+
+// EnsureMachine searches and then creates, as a provider does.
+func (a account) EnsureMachine(ctx context.Context, req cloud.EnsureMachineRequest) (out cloud.MachineResult, err error) {
+	op := "create machine " + req.Spec.Name
+	if req.Create {
+		if err := req.Valid(op, a.Capabilities()); err != nil {
+			return out, err
+		}
+	}
+	found, err := a.find(ctx, cloud.MachineRef{Owner: req.Spec.Owner, ID: req.Spec.ID})
+	switch {
+	case err != nil || len(found) == 0 && !req.Create:
+		return out, err
+	case len(found) == 0:
+		return a.create(ctx, op, req)
+	}
+	keep := slices.IndexFunc(found, func(m listed) bool { return !m.misplaced })
+	for i, m := range found {
+		if i == keep || m.State == cloud.MachineDeleting {
+			continue
+		}
+		if err := a.remove(ctx, m.Machine); err != nil {
+			return out, err
+		}
+		out.Removed++
+	}
+	if keep < 0 {
+		return out, fault.New(fault.Conflict, op, "it is in another zone, and is being deleted")
+	}
+	out.Machine = &found[keep].Machine
+	return out, nil
+}
+
+// create sends a create. It takes effect later, also if its caller is gone by then.
+func (a account) create(ctx context.Context, op string, req cloud.EnsureMachineRequest) (cloud.MachineResult, error) {
+	var made cloud.Machine
+	err := a.send(ctx, request{op, httpcall.Create, cloudtest.CreateMachine}, func(e cloudtest.Effect) error {
+		m, err := a.build(op, req)
+		if err != nil {
+			return err
+		}
+		takes, by := createTime/2, callerOf(ctx)
+		switch e {
+		case cloudtest.Late:
+			takes = lateCreateTime
+		case cloudtest.WrongZone:
+			m.Zone, a.w.cloud.misplaced = "elsewhere", append(a.w.cloud.misplaced, m)
+		}
+		made = m.Machine
+		a.w.after(a.w.scaled(takes), func() { a.w.add(by, m) })
+		return nil
+	})
+	if err != nil {
+		return cloud.MachineResult{}, err
+	}
+	if made.Zone != req.Spec.Zone {
+		_ = a.remove(ctx, made) // or else the next search does
+		return cloud.MachineResult{}, fault.New(fault.Internal, op, "the cloud has created it in the zone %s", made.Zone)
+	}
+	return cloud.MachineResult{Machine: &made, Created: true}, nil
+}
+
+// build returns the machine of a request.
+func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, error) {
+	s := req.Spec
+	image := a.image(func(i *image) bool { return i.ID == s.ImageID && i.State == cloud.ImageReady })
+	if image == nil {
+		return nil, noImage(op)
+	}
+	first, err := a.w.configs.parse(req.UserData)
+	if err != nil {
+		first = noConfig
+	}
+	n := a.w.next()
+	id := fmt.Sprintf("00000000-0000-4000-8000-%012d", n)
+	public := fmt.Sprintf("192.0.2.%d", 1+n%254)
+	if s.Private {
+		public = ""
+	}
+	return &machine{
+		Machine: cloud.Machine{
+			Ref: cloud.MachineRef{Owner: s.Owner, ID: s.ID, Cloud: id}, Name: s.Name, ProviderID: a.Capabilities().ProviderIDPrefix + id,
+			Role: s.Role, Zone: s.Zone, Flavor: s.Flavor, ImageID: s.ImageID, State: cloud.MachineCreating, CreatedAt: time.Now(),
+			Public: public, Private: fmt.Sprintf("10.0.0.%d", 1+n%254),
+		},
+		node: node{system: image.system, first: first, booted: first, active: first, saved: first, pulled: map[string]bool{}},
+	}, nil
+}
+
+func (w *World) add(by Caller, m *machine) {
+	w.machines = append(w.machines, m)
+	w.note(by, Created, m)
+	w.onlyMachine(m)
+	w.later(m, w.scaled(startTime), func() {
+		m.State = cloud.MachineRunning
+		if m.first != noConfig {
+			w.restart(m)
+		}
+	})
+}
+
+// DeleteMachine deletes all machines with the identity. A list may be outdated, so it also reads the one with the cloud's id.
+func (a account) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (bool, error) {
+	found, err := a.find(ctx, ref)
+	if err != nil {
+		return false, err
+	}
+	if ref.Cloud != "" && !slices.ContainsFunc(found, func(m listed) bool { return m.Ref.Cloud == ref.Cloud }) {
+		switch m, err := a.get(ctx, ref); {
+		case err == nil:
+			found = append(found, listed{Machine: m})
+		case !fault.Is(err, fault.NotFound):
+			return false, err
+		}
+	}
+	for _, m := range found {
+		if m.State == cloud.MachineDeleting {
+			continue
+		}
+		if err := a.remove(ctx, m.Machine); err != nil {
+			return false, err
+		}
+	}
+	return len(found) == 0, nil
+}
+
+// remove requests the deletion of a machine.
+func (a account) remove(ctx context.Context, which cloud.Machine) error {
+	return a.send(ctx, request{"delete machine " + which.Name, httpcall.Remove, cloudtest.DeleteMachine}, func(cloudtest.Effect) error {
+		m := a.w.byCloudID(which.Ref.Cloud)
+		if m == nil || m.State == cloud.MachineDeleting {
+			return nil
+		}
+		a.w.stops(ctx, Deleted, m)
+		a.w.keepsData(ctx, m)
+		a.w.halt(m)
+		m.State = cloud.MachineDeleting
+		a.w.after(a.w.scaled(deleteTime), func() { m.gone = true })
+		return nil
+	})
+}
+
+// reaches reports whether the worker's connections to an address arrive at a machine.
+func (w *World) reaches(m *machine, address string) bool {
+	return address != "" && (address == m.Public || address == m.Private && !w.faults[NoRoute])
+}
+
+func (w *World) existing() []*machine {
+	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.gone })
+}
+
+// byCloudID returns a machine that exists, or nil.
+func (w *World) byCloudID(id string) *machine {
+	return firstOf(w.machines, func(m *machine) bool { return !m.gone && m.Ref.Cloud == id })
+}
+
+// firstOf returns the first of all for which a condition holds, or nil.
+func firstOf[T any](all []*T, is func(*T) bool) *T {
+	if i := slices.IndexFunc(all, is); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
