@@ -1,7 +1,6 @@
 package temporal
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -28,6 +27,7 @@ type activity struct {
 	scheduled       time.Time
 	cancelRequested int64 // the event, if any
 	details         *commonpb.Payloads
+	lastHeartbeat   *timestamppb.Timestamp
 	lastFailure     *failurepb.Failure
 	failed          *timestamppb.Timestamp // when that attempt ended
 
@@ -145,7 +145,7 @@ func (c *connection) heartbeat(_ context.Context, in *api.RecordActivityTaskHear
 	if !ok {
 		return nil, errNoActivity
 	}
-	a.details, a.beaten = in.GetDetails(), time.Now()
+	a.details, a.beaten, a.lastHeartbeat = in.GetDetails(), time.Now(), timestamppb.Now()
 	a.watch()
 	return &api.RecordActivityTaskHeartbeatResponse{CancelRequested: a.cancelRequested != 0}, nil
 }
@@ -179,7 +179,9 @@ func (c *connection) failActivity(_ context.Context, in *api.RespondActivityTask
 	if !ok {
 		return nil, errNoActivity
 	}
-	a.details = cmp.Or(in.GetLastHeartbeatDetails(), a.details)
+	if details := in.GetLastHeartbeatDetails(); details != nil {
+		a.details, a.lastHeartbeat = details, timestamppb.Now()
+	}
 	if state := a.retry(in.GetFailure()); state != enumspb.RETRY_STATE_IN_PROGRESS {
 		a.finish(&historypb.ActivityTaskFailedEventAttributes{Failure: in.GetFailure(), RetryState: state})
 	}

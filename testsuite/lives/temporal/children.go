@@ -33,7 +33,7 @@ func (c *completion) startChild(a *commandpb.StartChildWorkflowExecutionCommandA
 		ch.first = c.begin(fill(&beginning{
 			ParentWorkflowExecution: parent.execution(), ParentInitiatedEventId: ch.initiated,
 			RootWorkflowExecution: cmp.Or(parent.began.GetRootWorkflowExecution(), parent.execution()),
-		}, a), func(last *run) { parent.childEnded(ch, last) })
+		}, a), nil, func(last *run) { parent.childEnded(ch, last) })
 		parent.children = append(parent.children, ch)
 		parent.deliver(func() {
 			ch.started = parent.record(&historypb.ChildWorkflowExecutionStartedEventAttributes{
@@ -44,6 +44,9 @@ func (c *completion) startChild(a *commandpb.StartChildWorkflowExecutionCommandA
 }
 
 func (r *run) childEnded(ch *child, last *run) {
+	if !r.open() {
+		return // its description keeps the child
+	}
 	r.children = slices.DeleteFunc(r.children, func(other *child) bool { return other == ch })
 	var outcome proto.Message
 	switch e := last.lastEvent().GetAttributes().(type) {
@@ -91,7 +94,7 @@ func (c *completion) signalOther(a *commandpb.SignalExternalWorkflowExecutionCom
 			}, done, c.origin)
 			return
 		}
-		other.tell(&historypb.WorkflowExecutionSignaledEventAttributes{ExternalWorkflowExecution: c.execution()}, a)
+		other.signal(fill(&signaled{ExternalWorkflowExecution: c.execution()}, a))
 		c.tell(done)
 	})
 }

@@ -1,11 +1,14 @@
 package temporal
 
 import (
+	"time"
+
 	commandpb "go.temporal.io/api/command/v1"
 	enumspb "go.temporal.io/api/enums/v1"
 	historypb "go.temporal.io/api/history/v1"
 	api "go.temporal.io/api/workflowservice/v1"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // completion is the answer of a worker to a workflow task, while its commands are recorded.
@@ -120,7 +123,8 @@ func (c *completion) close(command *commandpb.Command) {
 			WorkflowId: c.id, ContinuedExecutionRunId: c.runID, FirstExecutionRunId: b.GetFirstExecutionRunId(),
 			WorkflowExecutionTimeout: b.GetWorkflowExecutionTimeout(), WorkflowExecutionExpirationTime: b.GetWorkflowExecutionExpirationTime(),
 			ParentWorkflowExecution: b.GetParentWorkflowExecution(), RootWorkflowExecution: b.GetRootWorkflowExecution(),
-		}, a.ContinueAsNewWorkflowExecutionCommandAttributes), c.report)
+			FirstWorkflowTaskBackoff: durationpb.New(max(0, minRunInterval-time.Since(c.due()))),
+		}, a.ContinueAsNewWorkflowExecutionCommandAttributes), nil, c.report)
 		c.end(enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW, &historypb.WorkflowExecutionContinuedAsNewEventAttributes{NewExecutionRunId: next.runID},
 			a.ContinueAsNewWorkflowExecutionCommandAttributes, c.origin)
 	}

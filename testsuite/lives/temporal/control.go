@@ -1,12 +1,15 @@
 package temporal
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
+	commonpb "go.temporal.io/api/common/v1"
 	enumspb "go.temporal.io/api/enums/v1"
-	historypb "go.temporal.io/api/history/v1"
 	"go.temporal.io/api/serviceerror"
 	api "go.temporal.io/api/workflowservice/v1"
+	"google.golang.org/protobuf/proto"
 )
 
 // checkReuse refuses the policies for the ids of closed workflows other than the default.
@@ -17,45 +20,60 @@ func (s *Server) checkReuse(p enumspb.WorkflowIdReusePolicy) error {
 	return nil
 }
 
+func checkSize(input *commonpb.Payloads) error {
+	if proto.Size(input) > maxPayload {
+		return serviceerror.NewInvalidArgument("Blob data size exceeds limit.")
+	}
+	return nil
+}
+
 func (c *connection) startWorkflow(_ context.Context, in *api.StartWorkflowExecutionRequest) (*api.StartWorkflowExecutionResponse, error) {
-	if err := c.checkReuse(in.GetWorkflowIdReusePolicy()); err != nil {
+	return c.start(in, nil)
+}
+
+// start starts a run, or finds the open one. The signal, if any, is for that run.
+func (c *connection) start(in *api.StartWorkflowExecutionRequest, signal *signaled) (*api.StartWorkflowExecutionResponse, error) {
+	if err := cmp.Or(c.checkReuse(in.GetWorkflowIdReusePolicy()), checkSize(in.GetInput()), checkSize(signal.GetInput())); err != nil {
 		return nil, err
 	}
 	switch r, conflict := c.current[in.GetWorkflowId()], in.GetWorkflowIdConflictPolicy(); {
 	case conflict == enumspb.WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING || in.GetWorkflowStartDelay().AsDuration() > 0:
 		return nil, c.unsupported("a start that terminates or is delayed, as of %s", in.GetWorkflowId())
 	case !r.open():
-		r = c.begin(fill(&beginning{}, in), nil)
+		r = c.begin(fill(&beginning{}, in), signal, nil)
 		r.events[0].UserMetadata = in.GetUserMetadata()
 		return &api.StartWorkflowExecutionResponse{RunId: r.runID, Started: true}, nil
 	case conflict == enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING:
+		if signal != nil {
+			r.tell(signal)
+		}
 		return &api.StartWorkflowExecutionResponse{RunId: r.runID}, nil
 	default:
-		return nil, serviceerror.NewWorkflowExecutionAlreadyStarted("Workflow execution is already running. WorkflowId: "+r.id, "", r.runID)
+		text := fmt.Sprintf("Workflow execution is already running. WorkflowId: %s, RunId: %s.", r.id, r.runID)
+		return nil, serviceerror.NewWorkflowExecutionAlreadyStarted(text, "", r.runID)
 	}
 }
 
-func (c *connection) signalWithStart(ctx context.Context, in *api.SignalWithStartWorkflowExecutionRequest,
+func (c *connection) signalWithStart(_ context.Context, in *api.SignalWithStartWorkflowExecutionRequest,
 ) (*api.SignalWithStartWorkflowExecutionResponse, error) {
 	if in.GetWorkflowIdConflictPolicy() == enumspb.WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED {
 		in.WorkflowIdConflictPolicy = enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING
 	}
-	out, err := c.startWorkflow(ctx, fill(&api.StartWorkflowExecutionRequest{}, in))
+	out, err := c.start(fill(&api.StartWorkflowExecutionRequest{}, in), &signaled{
+		SignalName: in.GetSignalName(), Input: in.GetSignalInput(), Identity: in.GetIdentity(), Header: in.GetHeader(),
+	})
 	if err != nil {
 		return nil, err
 	}
-	c.retained[out.GetRunId()].tell(&historypb.WorkflowExecutionSignaledEventAttributes{
-		SignalName: in.GetSignalName(), Input: in.GetSignalInput(), Identity: in.GetIdentity(), Header: in.GetHeader(),
-	})
 	return fill(&api.SignalWithStartWorkflowExecutionResponse{}, out), nil
 }
 
 func (c *connection) signalWorkflow(_ context.Context, in *api.SignalWorkflowExecutionRequest) (*api.SignalWorkflowExecutionResponse, error) {
 	r, err := c.findOpen(in.GetWorkflowExecution())
-	if err != nil {
+	if err := cmp.Or(checkSize(in.GetInput()), err); err != nil {
 		return nil, err
 	}
-	r.tell(&historypb.WorkflowExecutionSignaledEventAttributes{}, in)
+	r.signal(fill(&signaled{}, in))
 	return &api.SignalWorkflowExecutionResponse{}, nil
 }
 

@@ -12,10 +12,10 @@ import (
 )
 
 func (r *run) info() *workflowpb.WorkflowExecutionInfo {
-	began := r.events[0].GetEventTime()
 	return &workflowpb.WorkflowExecutionInfo{
 		Execution: r.execution(), Type: r.began.GetWorkflowType(), TaskQueue: r.began.GetTaskQueue().GetName(), Status: r.status,
-		StartTime: began, ExecutionTime: began, CloseTime: r.closed, HistoryLength: int64(len(r.events)), HistorySizeBytes: r.bytes,
+		StartTime: r.events[0].GetEventTime(), ExecutionTime: timestamppb.New(r.due()), CloseTime: r.closed,
+		HistoryLength: int64(len(r.events)), HistorySizeBytes: r.bytes,
 		FirstRunId: r.began.GetFirstExecutionRunId(), ParentExecution: r.began.GetParentWorkflowExecution(),
 		Memo: &commonpb.Memo{Fields: r.memo}, SearchAttributes: &commonpb.SearchAttributes{IndexedFields: r.attributes},
 	}
@@ -28,11 +28,18 @@ func (c *connection) describeWorkflow(_ context.Context, in *api.DescribeWorkflo
 	}
 	out := &api.DescribeWorkflowExecutionResponse{
 		WorkflowExecutionInfo: r.info(),
-		ExecutionConfig:       fill(&workflowpb.WorkflowExecutionConfig{UserMetadata: r.events[0].GetUserMetadata()}, r.began),
-		WorkflowExtendedInfo:  &workflowpb.WorkflowExecutionExtendedInfo{CancelRequested: !r.cancelRequested.IsZero()},
+		ExecutionConfig: fill(&workflowpb.WorkflowExecutionConfig{
+			UserMetadata: r.events[0].GetUserMetadata(), DefaultWorkflowTaskTimeout: r.began.GetWorkflowTaskTimeout(),
+		}, r.began),
+		WorkflowExtendedInfo: &workflowpb.WorkflowExecutionExtendedInfo{CancelRequested: !r.cancelRequested.IsZero()},
 	}
 	if r.task != nil {
-		out.PendingWorkflowTask = &workflowpb.PendingWorkflowTaskInfo{Attempt: 1, ScheduledTime: r.events[r.task.scheduled-1].GetEventTime()}
+		out.PendingWorkflowTask = &workflowpb.PendingWorkflowTaskInfo{
+			State: enumspb.PENDING_WORKFLOW_TASK_STATE_SCHEDULED, Attempt: 1, ScheduledTime: r.events[r.task.scheduled-1].GetEventTime(),
+		}
+		if r.task.started != 0 {
+			out.PendingWorkflowTask.State = enumspb.PENDING_WORKFLOW_TASK_STATE_STARTED
+		}
 	}
 	for _, a := range r.activities {
 		out.PendingActivities = append(out.PendingActivities, a.info())
@@ -49,8 +56,12 @@ func (c *connection) describeWorkflow(_ context.Context, in *api.DescribeWorkflo
 func (a *activity) info() *workflowpb.PendingActivityInfo {
 	out := fill(&workflowpb.PendingActivityInfo{
 		State: enumspb.PENDING_ACTIVITY_STATE_SCHEDULED, Attempt: a.attempt, ScheduledTime: timestamppb.New(a.due),
-		HeartbeatDetails: a.details, LastFailure: a.lastFailure, LastAttemptCompleteTime: a.failed, LastWorkerIdentity: a.worker,
+		HeartbeatDetails: a.details, LastHeartbeatTime: a.lastHeartbeat,
+		LastFailure: a.lastFailure, LastAttemptCompleteTime: a.failed, LastWorkerIdentity: a.worker,
 	}, a.options, a.options.GetRetryPolicy())
+	if all := a.options.GetScheduleToCloseTimeout().AsDuration(); all > 0 {
+		out.ExpirationTime = timestamppb.New(a.scheduled.Add(all))
+	}
 	if a.token != "" {
 		out.State, out.LastStartedTime = enumspb.PENDING_ACTIVITY_STATE_STARTED, timestamppb.New(a.started)
 	}

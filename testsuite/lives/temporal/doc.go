@@ -13,9 +13,12 @@
 // It has the calls, commands and options that Ichor uses. Any other fails the test, as does a workflow that panics or is not
 // deterministic. All workers of a process share one cache of workflows, so two bubbles with workers must not run at the same time.
 //
-// It differs from the server in these ways:
+// Its tests run the same cases against it and against a real server. New behaviour gets a case there. It differs in these ways:
 //   - A poll waits for a task without a limit, so that an idle worker costs nothing.
 //   - The workflow tasks of a worker that is gone go to another at once, unless they have started.
 //   - Histories have all workflow tasks, also repeated ones and those that only reject an update.
 //   - Lists are never out of date, and a command has its effect on other workflows at once.
+//   - Timers are exact. The server lets none fire in less than about a second.
+//   - A history is one page: a limit on its size cuts it off.
+//   - Events and descriptions lack some fields that Ichor does not read, such as build ids and the root workflow.
 package temporal

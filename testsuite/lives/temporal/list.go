@@ -1,6 +1,7 @@
 package temporal
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"regexp"
@@ -9,6 +10,9 @@ import (
 	"strings"
 	"time"
 
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/serviceerror"
+	workflowpb "go.temporal.io/api/workflow/v1"
 	api "go.temporal.io/api/workflowservice/v1"
 )
 
@@ -21,6 +25,9 @@ func (c *connection) listWorkflows(_ context.Context, in *api.ListWorkflowExecut
 	}
 	if p.failed || len(p.words) > 0 {
 		return nil, c.unsupported("the query %s", in.GetQuery())
+	}
+	if p.invalid != nil {
+		return nil, serviceerror.NewInvalidArgument("invalid query: " + p.invalid.Error())
 	}
 	var open, closed []*run
 	for _, r := range slices.Backward(c.runs) {
@@ -41,13 +48,25 @@ func (c *connection) listWorkflows(_ context.Context, in *api.ListWorkflowExecut
 			break
 		}
 		if i >= first {
-			out.Executions = append(out.Executions, r.info())
+			out.Executions = append(out.Executions, r.listed())
 		}
 	}
 	return out, nil
 }
 
-// attribute returns a search attribute as text, empty if the run lacks it. Times in this format sort as texts do.
+// listed returns what a list says of a run, which is less than its description.
+func (r *run) listed() *workflowpb.WorkflowExecutionInfo {
+	out := r.info()
+	if out.FirstRunId = ""; r.open() {
+		out.HistoryLength, out.HistorySizeBytes = 0, 0
+	}
+	return out
+}
+
+// sortable is a format in which times sort as texts do.
+const sortable = "2006-01-02T15:04:05.000000000Z"
+
+// attribute returns a search attribute as text, empty if the run lacks it.
 func (r *run) attribute(name string) (text string) {
 	switch name {
 	case "WorkflowId":
@@ -60,9 +79,9 @@ func (r *run) attribute(name string) (text string) {
 		return r.status.String()
 	case "CloseTime":
 		if r.open() {
-			return ""
+			return "9999" // a server with an SQL database counts it as later than any other
 		}
-		return r.closed.AsTime().Format(time.RFC3339)
+		return r.closed.AsTime().Format(sortable)
 	}
 	_ = json.Unmarshal(r.attributes[name].GetData(), &text) // Ichor's are all keywords
 	return text
@@ -77,8 +96,9 @@ type filter = func(*run) bool
 
 // parser reads a query of comparisons, AND, OR and parentheses.
 type parser struct {
-	words  []string
-	failed bool
+	words   []string
+	failed  bool  // the simulator does not understand the query
+	invalid error // the server refuses it
 }
 
 func (p *parser) next() (word string) {
@@ -120,11 +140,14 @@ func (p *parser) term() filter {
 	}
 	name, operator, values := p.next(), p.next(), p.values()
 	p.expect(names.MatchString(name))
+	for i, v := range values {
+		values[i] = p.normalize(name, v)
+	}
 	switch operator {
 	case "=", "IN":
 		return func(r *run) bool { return slices.Contains(values, r.attribute(name)) }
 	case "!=", "NOT IN":
-		return func(r *run) bool { return !slices.Contains(values, r.attribute(name)) }
+		return func(r *run) bool { return r.attribute(name) != "" && !slices.Contains(values, r.attribute(name)) }
 	case ">":
 		return func(r *run) bool { return r.attribute(name) > values[0] }
 	case "STARTS_WITH":
@@ -132,6 +155,19 @@ func (p *parser) term() filter {
 	}
 	p.failed = true
 	return nil
+}
+
+// normalize checks a value of an attribute, and returns it as the method attribute would.
+func (p *parser) normalize(name, value string) string {
+	switch name {
+	case "CloseTime":
+		at, err := time.Parse(time.RFC3339, value)
+		value, p.invalid = at.UTC().Format(sortable), cmp.Or(p.invalid, err)
+	case "ExecutionStatus":
+		status, err := enumspb.WorkflowExecutionStatusFromString(value)
+		value, p.invalid = status.String(), cmp.Or(p.invalid, err)
+	}
+	return value
 }
 
 // values reads a quoted text, or a list of them.

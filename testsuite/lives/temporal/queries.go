@@ -28,7 +28,7 @@ func (c *connection) queryWorkflow(ctx context.Context, in *api.QueryWorkflowReq
 		return &api.QueryWorkflowResponse{QueryRejected: &querypb.QueryRejected{Status: r.status}}, nil
 	}
 	known := int64(len(r.events))
-	if err := c.await(ctx, func() bool { return r.task == nil || r.previousTask > known }); err != nil {
+	if err := c.await(ctx, func() bool { return r.task == nil && !r.delayed() || r.previousTask > known }); err != nil {
 		return nil, err
 	}
 	if r.previousTask == 0 {

@@ -49,10 +49,11 @@ func (a *activity) timeOut(kind enumspb.TimeoutType) {
 	if state == enumspb.RETRY_STATE_IN_PROGRESS {
 		return
 	}
-	if state == enumspb.RETRY_STATE_TIMEOUT {
-		kind = enumspb.TIMEOUT_TYPE_SCHEDULE_TO_CLOSE
-	}
 	f := timeoutFailure(kind)
+	if state == enumspb.RETRY_STATE_TIMEOUT {
+		f = timeoutFailure(enumspb.TIMEOUT_TYPE_SCHEDULE_TO_CLOSE)
+		f.Message = "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying"
+	}
 	f.Cause, f.GetTimeoutFailureInfo().LastHeartbeatDetails = a.lastFailure, a.details
 	a.finish(&historypb.ActivityTaskTimedOutEventAttributes{Failure: f, RetryState: state})
 }

@@ -22,6 +22,9 @@ var errCompleted = serviceerror.NewNotFound("workflow execution already complete
 // beginning is the first event of a run.
 type beginning = historypb.WorkflowExecutionStartedEventAttributes
 
+// signaled is the event of a signal.
+type signaled = historypb.WorkflowExecutionSignaledEventAttributes
+
 // run is one run of a workflow.
 type run struct {
 	*Server
@@ -48,8 +51,8 @@ type run struct {
 	updates    []*update
 }
 
-// begin starts a run. No other run of the workflow may be open.
-func (s *Server) begin(b *beginning, report func(*run)) *run {
+// begin starts a run, with a signal or without. No other run of the workflow may be open.
+func (s *Server) begin(b *beginning, signal *signaled, report func(*run)) *run {
 	r := &run{
 		Server: s, id: b.GetWorkflowId(), runID: uuid.NewSHA1(uuid.Nil, fmt.Append(nil, len(s.runs))).String(), began: b, report: report,
 		status: enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING, timers: map[string]int64{},
@@ -60,21 +63,51 @@ func (s *Server) begin(b *beginning, report func(*run)) *run {
 	}
 	b.Attempt, b.OriginalExecutionRunId, b.FirstExecutionRunId = 1, r.runID, cmp.Or(b.GetFirstExecutionRunId(), r.runID)
 	b.WorkflowTaskTimeout = durationpb.New(cmp.Or(b.GetWorkflowTaskTimeout().AsDuration(), workflowTaskTimeout))
-	limit := b.GetWorkflowRunTimeout().AsDuration()
+	limit, delay := b.GetWorkflowRunTimeout().AsDuration(), b.GetFirstWorkflowTaskBackoff().AsDuration()
+	if limit > 0 {
+		limit += delay
+	}
 	if all := b.GetWorkflowExecutionTimeout().AsDuration(); all > 0 {
 		b.WorkflowExecutionExpirationTime = cmp.Or(b.GetWorkflowExecutionExpirationTime(), timestamppb.New(time.Now().Add(all)))
-		b.WorkflowRunTimeout = durationpb.New(shortest(limit, all))
+		b.WorkflowRunTimeout = durationpb.New(shortest(b.GetWorkflowRunTimeout().AsDuration(), all))
 		limit = shortest(limit, max(1, time.Until(b.GetWorkflowExecutionExpirationTime().AsTime())))
 	}
 	if limit > 0 {
 		s.after(limit, func() {
-			r.end(enumspb.WORKFLOW_EXECUTION_STATUS_TIMED_OUT, &historypb.WorkflowExecutionTimedOutEventAttributes{RetryState: enumspb.RETRY_STATE_TIMEOUT})
+			r.end(enumspb.WORKFLOW_EXECUTION_STATUS_TIMED_OUT, &historypb.WorkflowExecutionTimedOutEventAttributes{RetryState: r.whyNoRetry()})
 		})
 	}
 	s.runs, s.retained[r.runID], s.current[r.id] = append(s.runs, r), r, r
 	r.record(b)
-	r.scheduleTask()
+	if signal != nil {
+		r.record(signal)
+	}
+	if delay == 0 {
+		r.scheduleTask()
+		return r
+	}
+	s.after(delay, func() {
+		if r.delayed() {
+			r.scheduleTask()
+		}
+	})
 	return r
+}
+
+// whyNoRetry tells the timeout of the whole workflow from that of one run.
+func (r *run) whyNoRetry() enumspb.RetryState {
+	if end := r.began.GetWorkflowExecutionExpirationTime(); end != nil && !time.Now().Before(end.AsTime()) {
+		return enumspb.RETRY_STATE_TIMEOUT
+	}
+	return enumspb.RETRY_STATE_RETRY_POLICY_NOT_SET
+}
+
+// delayed reports whether the run waits for the time of its first workflow task.
+func (r *run) delayed() bool { return r.open() && r.task == nil && r.previousTask == 0 }
+
+// due is the end of that delay.
+func (r *run) due() time.Time {
+	return r.events[0].GetEventTime().AsTime().Add(r.began.GetFirstWorkflowTaskBackoff().AsDuration())
 }
 
 // shortest returns the shorter of two limits, of which zero means none.
@@ -135,6 +168,15 @@ func (r *run) tell(attributes proto.Message, from ...proto.Message) {
 	r.deliver(func() { r.record(attributes, from...) })
 }
 
+// signal delivers a signal which, unlike other news, does not end a delay.
+func (r *run) signal(e *signaled) {
+	if r.delayed() {
+		r.record(e)
+	} else {
+		r.tell(e)
+	}
+}
+
 func (r *run) requestCancel(from proto.Message) {
 	if r.open() && r.cancelRequested.IsZero() {
 		r.cancelRequested = time.Now()
@@ -157,9 +199,11 @@ func (r *run) end(status enumspb.WorkflowExecutionStatus, attributes proto.Messa
 	r.record(attributes, from...)
 	r.status, r.closed, r.task, r.buffered, r.sticky = status, timestamppb.Now(), nil, nil, nil
 	r.workflowTasks = slices.DeleteFunc(r.workflowTasks, func(other *run) bool { return other == r })
-	for _, a := range slices.Clone(r.activities) {
+	pending := slices.Clone(r.activities)
+	for _, a := range pending {
 		a.drop()
 	}
+	r.activities = pending // for the description
 	r.closeChildren()
 	if r.report != nil && status != enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW {
 		r.report(r)

@@ -74,7 +74,7 @@ func (s *schedule) start() {
 		SearchAttributes: &commonpb.SearchAttributes{
 			IndexedFields: upsert(action.GetSearchAttributes().GetIndexedFields(), map[string]*commonpb.Payload{"TemporalScheduledById": by}),
 		},
-	}, action), s.runEnded)
+	}, action), nil, s.runEnded)
 	s.info.ActionCount++
 	recent := s.info.GetRecentActions()
 	s.info.RecentActions = append(recent[max(0, len(recent)+1-recentActions):],

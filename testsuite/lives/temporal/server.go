@@ -14,6 +14,7 @@ import (
 // Defaults of the server, and the retention that Ichor's manual gives to a namespace.
 const (
 	workflowTaskTimeout = 10 * time.Second
+	minRunInterval      = time.Second
 	longPoll            = 20 * time.Second
 	pollerMemory        = 5 * time.Minute
 	retention           = 72 * time.Hour
