@@ -145,7 +145,10 @@ func retriesEnd(s *stage) {
 }
 
 func activitiesTimeOut(s *stage) {
-	const noTime = "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying"
+	noTime := "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying"
+	if s.olderServer() {
+		noTime = "activity ScheduleToClose timeout"
+	}
 	once, late := &sdk.RetryPolicy{MaximumAttempts: 1}, &sdk.RetryPolicy{InitialInterval: 2 * time.Hour}
 	for _, c := range []struct {
 		job     job
@@ -158,10 +161,10 @@ func activitiesTimeOut(s *stage) {
 		{job{All: 2 * s.unit}, enumspb.TIMEOUT_TYPE_SCHEDULE_TO_CLOSE, noTime},
 	} {
 		c.job.Silent = true
-		s.undisturbed(func() bool { // a worker that gets the task too late reports that as a failure
+		s.undisturbed(func() bool { // a worker that gets the task too late reports that as a failure, or never starts it
 			began := time.Now()
 			err := s.start("a", call, c.job).Get(s.ctx, nil)
-			if !sdk.IsTimeoutError(err) {
+			if !sdk.IsTimeoutError(err) || as[*sdk.TimeoutError](s, err).TimeoutType() == enumspb.TIMEOUT_TYPE_SCHEDULE_TO_START {
 				return false
 			}
 			timeout := as[*sdk.TimeoutError](s, err)

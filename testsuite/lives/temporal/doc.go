@@ -19,6 +19,7 @@
 //   - Histories have all workflow tasks, also repeated ones and those that only reject an update.
 //   - Lists are never out of date, and a command has its effect on other workflows at once.
 //   - Timers are exact. The server lets none fire in less than about a second.
-//   - A history is one page: a limit on its size cuts it off.
+//   - A history is one page: a limit on its size cuts it off, unless it is read backwards.
+//   - An activity that never starts within its ScheduleToClose timeout fails with that type. The server says ScheduleToStart.
 //   - Events and descriptions lack some fields that Ichor does not read, such as build ids and the root workflow.
 package temporal

@@ -209,8 +209,9 @@ func aLongHistorySuggestsANewRun(s *stage) {
 func payloadsHaveALimit(s *stage) {
 	d, err := s.WorkflowService().DescribeNamespace(s.ctx, &api.DescribeNamespaceRequest{Namespace: client.DefaultNamespace})
 	require.NoError(s, err)
-	limits := d.GetNamespaceInfo().GetLimits()
-	require.Equal(s, []int64{2 << 20, 2 << 20}, []int64{limits.GetBlobSizeLimitError(), limits.GetMemoSizeLimitError()})
+	if limits := d.GetNamespaceInfo().GetLimits(); !s.olderServer() { // which has the limits, but does not publish them
+		require.Equal(s, []int64{2 << 20, 2 << 20}, []int64{limits.GetBlobSizeLimitError(), limits.GetMemoSizeLimitError()})
+	}
 
 	large := make([]byte, 2<<20)
 	_, err = s.ExecuteWorkflow(s.ctx, s.unserved("a"), "any", large)

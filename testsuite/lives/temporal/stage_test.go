@@ -144,6 +144,14 @@ func (s *stage) until(what string, reached func() bool) {
 	}
 }
 
+// olderServer reports whether the server is the one that tools/temporal compiles. The simulator follows 1.31, which conda-forge has.
+func (s *stage) olderServer() bool {
+	s.Helper()
+	info, err := s.WorkflowService().GetSystemInfo(s.ctx, &api.GetSystemInfoRequest{})
+	require.NoError(s, err)
+	return strings.HasPrefix(info.GetServerVersion(), "1.29.")
+}
+
 // undisturbed runs a step that a stall of the machine can spoil, and that reports whether it went as planned. Only the server gets
 // further tries.
 func (s *stage) undisturbed(step func() bool) {
