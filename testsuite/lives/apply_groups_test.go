@@ -1,0 +1,180 @@
+package lives
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// TestApplyBesideUpgradeAndProvision gives edited files to each command that takes one.
+func TestApplyBesideUpgradeAndProvision(t *testing.T) {
+	tellApplyStory(t, file{planes: 1, max: 3}, "provision -f -", func(s *applyStory) {
+		s.refusesAnotherNetwork()
+		s.asksBeforeAnOutageOnly()
+		s.raisesMaxByUpgrade()
+		s.addsAndRemovesGroupByUpgrade()
+		s.lowersMaxBelowSize()
+	})
+}
+
+func (s *applyStory) refusesAnotherNetwork() {
+	network, machines, resources := s.spec.Spec.Network, s.world.Machines(), s.world.Resources()
+	for _, field := range []struct {
+		name  string
+		value *string
+	}{{"spec.network.podCIDR", &s.spec.Spec.Network.PodCIDR}, {"spec.network.cidr", &s.spec.Spec.Network.CIDR}} {
+		*field.value = "10.245.0.0/16"
+		s.command(exitInvalid, "apply -f - --yes", field.name, "refused", "create a second cluster", "1 refused field; nothing was changed")
+		s.spec.Spec.Network = network
+	}
+	if !slices.Equal(s.world.Machines(), machines) || !slices.Equal(s.world.Resources(), resources) {
+		s.t.Error("a refused file has changed the cloud")
+	}
+	s.wantNothingToDo()
+}
+
+// asksBeforeAnOutageOnly plans labels. With those of the worker nodes alone, the API of the only control plane remains available.
+func (s *applyStory) asksBeforeAnOutageOnly() {
+	spec, labels := &s.spec.Spec, map[string]string{"example.com/a": "b"}
+	spec.NodeGroups[0].Labels = labels
+	a := s.command(0, "upgrade demo -f - --plan", "example.com/a=b", "Run without --dry-run to start the upgrade")
+	if strings.Contains(a.out+a.errOut, "single-control-plane") {
+		s.t.Errorf("it asks for consent to an outage:\n%s%s", a.out, a.errOut)
+	}
+	spec.ControlPlane.Labels = labels
+	s.command(exitConflict, "upgrade demo -f - --plan", "allow this with --single-control-plane")
+	spec.NodeGroups[0].Labels, spec.ControlPlane.Labels = nil, nil
+}
+
+func (s *applyStory) raisesMaxByUpgrade() {
+	const bounds = "spec.nodeGroups[worker].max is 5, it was 3"
+	s.spec.Spec.NodeGroups[0].Max = 5
+	path := filepath.Join(s.t.TempDir(), "cluster.json")
+	s.must(os.WriteFile(path, []byte(s.text()), 0o600))
+	a := s.run("provision", "-f", path)
+	s.wantAnswer(a, exitConflict, "`ichor apply -f "+path+"` changes it")
+	if strings.Contains(a.errOut, "delete") {
+		s.t.Errorf("the advice for a living cluster is to delete it: %s", a.errOut)
+	}
+	s.command(0, "upgrade demo -f - --plan", bounds, "nothing was changed")
+	s.command(0, "upgrade demo -f - --yes", bounds)
+}
+
+func (s *applyStory) addsAndRemovesGroupByUpgrade() {
+	s.addGroup("db")
+	s.spec.Spec.NodeGroups[1].Labels = map[string]string{"example.com/db": "yes"}
+	s.wantEffects(effects{}, func() { s.command(0, "upgrade demo -f - --plan", "spec.nodeGroups[db] is new") })
+	s.command(0, "upgrade demo -f - --yes", "spec.nodeGroups[db] is new")
+	s.wantGroups(map[string]int{planes: 1, workers: 1, "db": 1})
+	s.command(0, "upgrade demo -f - --yes", "nothing was changed")
+	s.command(0, "provision -f -", "nothing was changed")
+	s.scaleTo("db", 2)
+
+	s.removeGroup("db")
+	s.wantEffects(effects{}, func() { s.command(0, "upgrade demo -f - --plan", "spec.nodeGroups[db] is removed") })
+	s.command(0, "upgrade demo -f - --yes", "spec.nodeGroups[db] is removed")
+	s.wantGroups(map[string]int{planes: 1, workers: 1})
+	s.command(0, "upgrade demo -f - --yes", "nothing was changed")
+}
+
+// lowersMaxBelowSize does so first with ichor upgrade, which keeps the machines.
+func (s *applyStory) lowersMaxBelowSize() {
+	const field, drains = "spec.nodeGroups[worker].max is 2", "drains and deletes 2 machines"
+	s.scaleTo(workers, 4)
+	s.spec.Spec.NodeGroups[0].Max = 2
+	s.command(0, "plan -f -", field+", it was", drains)
+	s.command(0, "upgrade demo -f - --yes")
+	s.wantGroups(map[string]int{planes: 1, workers: 4})
+	s.command(0, "apply -f - --yes", field+" ", drains, "was reduced from 4 to 2 machines")
+	s.wantGroups(map[string]int{planes: 1, workers: 2})
+	s.command(0, "apply -f - --yes", "nothing was changed")
+	s.spec.Spec.NodeGroups[0].Max = 5
+	s.command(0, "apply -f - --yes")
+	s.scaleTo(workers, 1)
+}
+
+// TestApplyGroupsAndVersions changes groups during an upgrade, after it, and in one edit with the versions.
+func TestApplyGroupsAndVersions(t *testing.T) {
+	tellApplyStory(t, file{planes: 1, max: 3, talos: 1}, "apply -f - --yes", func(s *applyStory) {
+		s.isRefusedDuringAnUpgrade()
+		s.addsGroupsByReviewedPlan()
+		s.changesAllInOneEdit()
+	})
+}
+
+// isRefusedDuringAnUpgrade applies a file with two more groups while a person upgrades Talos by flags. A plan of the file works.
+func (s *applyStory) isRefusedDuringAnUpgrade() {
+	talos := talosVersions[2]
+	run := s.background("upgrade demo --single-control-plane --approve stage --talos " + talos)
+	s.await("it asks", func() bool {
+		var status api.UpgradeStatus
+		v, err := s.client.QueryWorkflow(s.t.Context(), cluster.LifecycleID(demo), "", api.QueryUpgrade)
+		return err == nil && v.Get(&status) == nil && strings.Contains(status.Asks, talos)
+	})
+	s.spec.Spec.Talos.Version = talos
+	s.addGroup("db")
+	s.addGroup("web")
+	s.command(exitConflict, "apply -f - --yes", "RollingUpgrade, running since", "holds the lock")
+	s.command(0, "plan -f -", "spec.nodeGroups[db] is new", "creates 1 machine", "RollingUpgrade has been running since")
+	s.command(0, "approve demo")
+	s.wantAnswer(<-run, 0, "2 nodes were upgraded")
+	s.wantVersions()
+	s.wantGroups(map[string]int{planes: 1, workers: 1})
+}
+
+// addsGroupsByReviewedPlan makes only the machines of the new groups, with the versions that the cluster runs by now.
+func (s *applyStory) addsGroupsByReviewedPlan() {
+	reviewed := filepath.Join(s.t.TempDir(), "plan.json")
+	s.must(os.WriteFile(reviewed, []byte(s.command(0, "plan -f - -o json").out), 0o600))
+	s.wantEffects(effects{Created: 2}, func() {
+		s.wantAnswer(s.runWith(s.text(), "apply", "-f", "-", "--plan", reviewed), 0, "spec.nodeGroups[db] is new", "spec.nodeGroups[web] is new")
+	})
+	s.wantGroups(map[string]int{planes: 1, workers: 1, "db": 1, "web": 1})
+	s.wantVersions()
+	s.wantNothingToDo()
+}
+
+// changesAllInOneEdit raises Kubernetes, adds an extension, and adds, changes and removes groups. No node is disturbed twice.
+func (s *applyStory) changesAllInOneEdit() {
+	s.scaleTo(workers, 3)
+	spec, old, before := &s.spec.Spec, s.machines(workers), len(s.world.Events())
+	spec.Kubernetes.Version, spec.Talos.Extensions = kubernetesVersions[1], []string{"siderolabs/qemu-guest-agent"}
+	spec.NodeGroups[0].Flavor = flavors[1]
+	s.removeGroup("web")
+	s.addGroup("cache")
+	s.command(0, "apply -f - --yes --single-control-plane --max-unavailable 3")
+	s.wantSteps("Kubernetes "+kubernetesVersions[0]+" to "+kubernetesVersions[1], "create new groups", "machines with other settings", "apply the settings")
+	s.wantGroups(map[string]int{planes: 1, workers: 3, "db": 1, "cache": 1})
+	s.wantReplaced(old, flavors[1])
+	s.wantVersions()
+	cordons := map[string]int{}
+	for _, e := range s.world.Events()[before:] {
+		if cordons[e.Machine] += when(e.Kind == world.Cordoned, 1); cordons[e.Machine] > 1 {
+			s.t.Fatalf("a node is cordoned twice: %s", e)
+		}
+	}
+	s.wantNothingToDo()
+}
+
+// wantSteps wants that the last run had steps with these texts in this order.
+func (s *applyStory) wantSteps(texts ...string) {
+	s.t.Helper()
+	var p api.Progress
+	v, err := s.client.QueryWorkflow(s.t.Context(), cluster.LifecycleID(demo), "", api.QueryProgress)
+	s.must(err)
+	s.must(v.Get(&p))
+	for _, step := range p.Steps {
+		if len(texts) > 0 && strings.Contains(step.Name, texts[0]) {
+			texts = texts[1:]
+		}
+	}
+	if len(texts) > 0 {
+		s.t.Errorf("the steps %+v lack %q in this order", p.Steps, texts)
+	}
+}
