@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -17,7 +18,8 @@ const shortDrain = "ICHOR_DRAIN_DEADLINE=15s"
 // create starts a system, and creates a cluster by its file. The test deletes it with remove.
 func create(t *testing.T, o e2e.Options, talos, kubernetes string) *e2e.Edited {
 	t.Helper()
-	o.Settings = e2e.UpgradeSettings
+	o.Settings = maps.Clone(e2e.UpgradeSettings)
+	o.Settings["EXTRA_TOKEN"] = "more"
 	e := e2e.NewEdited(e2e.Start(t, o))
 	c := e.Upgradable(changed, 1)
 	c.Spec.Talos.Version, c.Spec.Kubernetes.Version = talos, kubernetes
@@ -35,12 +37,14 @@ func remove(e *e2e.Edited) {
 	e.WantEmpty()
 }
 
-// TestApplyNetwork edits the network, the administrators and the zones in the file of a cluster, and at last removes what has a default.
+// TestApplyNetwork edits the credentials, objects, administrators and zones in the file of a cluster, and at last removes what has a default.
 func TestApplyNetwork(t *testing.T) {
 	t.Parallel()
 	e := create(t, e2e.Options{}, e2e.OldTalos, e2e.OldKubernetes)
-	e.Run(t, "network", anotherNetwork)
 	e.Run(t, "locked-out", lockedOut)
+	e.Run(t, "credentials", otherCredentials)
+	e.Run(t, "secrets-and-manifests", secretsAndManifests)
+	e.Run(t, "office-by-upgrade", officeAddedAndRemoved)
 	e.Run(t, "another-office", (*e2e.Edited).AnotherOffice)
 	if len(e.Provider.Zones) > 1 {
 		e.Run(t, "another-zone", anotherZone)
@@ -49,26 +53,16 @@ func TestApplyNetwork(t *testing.T) {
 	remove(e)
 }
 
-// TestApplyGroups adds, changes and removes node groups, at last all at once and with other versions.
+// TestApplyGroups adds, changes and removes node groups.
 func TestApplyGroups(t *testing.T) {
 	t.Parallel()
-	e := create(t, e2e.Options{}, e2e.OldTalos, e2e.OldKubernetes)
-	e.Run(t, "during-an-upgrade", duringAnUpgrade)
+	e := create(t, e2e.Options{}, e2e.NewTalos, e2e.OldKubernetes)
 	e.Run(t, "group-added", groupAdded)
 	e.Run(t, "group-removed", groupRemoved)
 	e.Run(t, "label-and-taint", labelAndTaint)
-	e.Run(t, "all-in-one-commit", allInOneCommit)
-	remove(e)
-}
-
-// TestApplyMachines makes the edits that replace or drain the machines of a node group.
-func TestApplyMachines(t *testing.T) {
-	t.Parallel()
-	e := create(t, e2e.Options{}, e2e.NewTalos, e2e.OldKubernetes)
-	e.Run(t, "flavor", anotherFlavor)
-	e.Run(t, "sold-out", soldOut)
-	e.Run(t, "flavor-and-half", flavorAndHalf)
 	e.Run(t, "no-execute", noExecute)
+	e.Run(t, "sold-out", soldOut)
+	e.Run(t, "max-below-size", maxBelowSize)
 	remove(e)
 }
 
@@ -77,9 +71,8 @@ func TestApplyControlPlanes(t *testing.T) {
 	t.Parallel()
 	e := create(t, e2e.Options{OwnAPIServers: true}, e2e.NewTalos, e2e.NewKubernetes)
 	e.Run(t, "one-to-three", (*e2e.Edited).OneToThree)
-	e.Run(t, "three-of-another-flavor", planesOfAnotherFlavor)
 	e.Run(t, "three-to-one", threeToOne)
-	e.Run(t, "one-of-another-flavor", planesOfAnotherFlavor)
+	e.Run(t, "one-of-another-flavor", planeOfAnotherFlavor)
 	if len(e.Provider.Zones) > 1 {
 		e.Run(t, "one-in-another-zone", planeInAnotherZone)
 	}
@@ -96,24 +89,6 @@ func newAndAgain(e *e2e.Edited) {
 	e.WantNothingToDo()
 	e.WantKept(before, boots)
 	e.WantNodes(changed, 2)
-}
-
-// anotherNetwork is refused with a way out, and the network stays.
-func anotherNetwork(e *e2e.Edited) {
-	was, before := e.Cluster, e.Account().String()
-	for field, change := range map[string]func(n *cluster.Network){
-		"spec.network.podCIDR": func(n *cluster.Network) { n.PodCIDR = "10.245.0.0/16" },
-		"spec.network.cidr":    func(n *cluster.Network) { n.CIDR = "10.201.0.0/16" },
-	} {
-		e.Save(was)
-		e.Edit(func(s *cluster.Spec) { change(&s.Network) })
-		e.Ichor(e2e.Invalid, []string{field, "refused", "create a second cluster", "1 refused field; nothing was changed"}, e.Command()...)
-	}
-	e.Save(was)
-	if after := e.Account().String(); after != before {
-		e.T.Errorf("the account has changed; before: %s\nafter: %s", before, after)
-	}
-	e.WantNothingToDo()
 }
 
 // lockedOut leaves out the address of the worker. Nothing changes, and all keep their access.

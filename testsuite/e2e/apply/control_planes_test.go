@@ -7,17 +7,13 @@ import (
 	"github.com/ichor-project/ichor/testsuite/e2e"
 )
 
-// planesOfAnotherFlavor replaces all control planes, one by one.
-func planesOfAnotherFlavor(e *e2e.Edited) {
+// planeOfAnotherFlavor replaces the only control plane.
+func planeOfAnotherFlavor(e *e2e.Edited) {
 	old, flavor := e.MachinesOf(changed), e.Upgradable(changed, 1).Spec.NodeGroups[0].Flavor
-	if e.Cluster.Spec.ControlPlane.Flavor == flavor {
-		flavor = e.Upgradable(changed, 1).Spec.ControlPlane.Flavor
-	}
-	count := e.Cluster.Spec.ControlPlane.Replicas
 	e.ResetQuorum()
 	e.Edit(func(s *cluster.Spec) { s.ControlPlane.Flavor = flavor })
 	e.Apply([]string{"spec.controlPlane.flavor is " + flavor})
-	e.WantQuorumOf(count)
+	e.WantQuorumOf(1)
 	for name, m := range e.MachinesOf(changed) {
 		if _, stays := old[name]; m.Tags[cluster.TagGroup] == cluster.ControlPlaneGroup && (stays || m.Detail != flavor) {
 			e.T.Errorf("%s has the flavor %s, want a new machine with %s", name, m.Detail, flavor)

@@ -5,13 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 )
 
 // otherCredentials gives a cluster another reference for credentials, creates a machine with them, and takes them back.
-func otherCredentials(s *e2e.System, spec cluster.Cluster) {
-	s.T.Helper()
+func otherCredentials(e *e2e.Edited) {
+	s, spec := e.System, e.Cluster
 	reference, settings := s.Provider.Credentials(func(string) string { return "renewed-for-" + changed })
 	if err := s.Provider.Accept(s.T.Context(), s.Stack, settings); err != nil {
 		s.T.Fatal(err)

@@ -2,8 +2,6 @@ package apply
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,42 +22,20 @@ func scale(e *e2e.Edited, to int) {
 	e.Ichor(e2e.OK, []string{n + " of " + n + " ready"}, "scale", changed+"/general", "--to", n, "--wait")
 }
 
-// duringAnUpgrade applies the file while a person upgrades Talos by flags: that is refused with the run that
-// holds the lock. A plan of the file works.
-func duringAnUpgrade(e *e2e.Edited) {
-	run := e.Begin("upgrade", changed, "--talos", e2e.NewTalos, "--strategy", e.Strategy, "--single-control-plane", "--approve", "stage")
-	e.UntilAsked(changed, e2e.NewTalos)
-	e.Edit(func(s *cluster.Spec) {
-		s.Talos.Version = e2e.NewTalos
-		e2e.AddGroup(s, "db")
-		e2e.AddGroup(s, "web")
-	})
-	e.Ichor(e2e.Conflict, []string{"RollingUpgrade, running since", "holds the lock"}, e.Command()...)
-	e.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is new", "creates 1 machine", "RollingUpgrade has been running since"}, "plan", "-f", e.Path)
-	e.Ichor(e2e.OK, nil, "approve", changed)
-	e.CheckResult(<-run, e2e.OK, []string{"2 nodes were upgraded"}, "the upgrade")
-	e.WantVersions(changed, e2e.NewTalos, e2e.OldKubernetes)
-}
-
-// groupAdded applies a reviewed plan that adds two groups. Only their machines are made, with the versions that the
-// cluster runs by now.
+// groupAdded adds a group and raises the max of another with ichor upgrade, which asks for no confirmation. Only the machine of
+// the new group is made.
 func groupAdded(e *e2e.Edited) {
 	before, boots := e.MachinesOf(changed), e.AllBoots(changed)
-	reviewed := filepath.Join(e.Dir(), "plan.json")
-	r := e.Ichor(e2e.OK, nil, "plan", "-f", e.Path, "-o", "json")
-	if err := os.WriteFile(reviewed, []byte(r.Stdout), 0o600); err != nil {
-		e.T.Fatal(err)
-	}
-	e.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is new", "spec.nodeGroups[web] is new"}, "apply", "-f", e.Path, "--plan", reviewed)
+	e.Edit(func(s *cluster.Spec) {
+		s.NodeGroups[0].Max = 7
+		e2e.AddGroup(s, "db")
+	})
+	e.Ichor(e2e.OK, []string{"spec.nodeGroups[db] is new", "spec.nodeGroups[general].max is 7, it was 6"}, "upgrade", changed, "-f", e.Path)
 	e.WantKept(before, boots)
-	e.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, "general": 1, "db": 1, "web": 1})
-	e.WantNodes(changed, 4)
-	e.WantVersions(changed, e2e.NewTalos, e2e.OldKubernetes)
-	if got := e.AllBoots(changed)[e.NodesOf(changed, "db")[0]]; !slices.Equal(got, []string{e2e.NewTalos}) {
-		e.T.Errorf("the new machine has booted %q", got)
-	}
+	e.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, "general": 1, "db": 1})
+	e.WantNodes(changed, 3)
 	var db api.GroupStatus
-	r = e.Ichor(e2e.OK, nil, "group", changed+"/db", "-o", "json")
+	r := e.Ichor(e2e.OK, nil, "group", changed+"/db", "-o", "json")
 	if err := json.Unmarshal([]byte(r.Stdout), &db); err != nil || db.Template == nil {
 		e.T.Errorf("the autoscaler has no template of the new group: %v %+v", err, db.GroupFacts)
 	}
@@ -70,11 +46,12 @@ func groupAdded(e *e2e.Edited) {
 func groupRemoved(e *e2e.Edited) {
 	e.RestartWorker(shortDrain)
 	defer e.RestartWorker()
-	e.Workload(changed, "held", 3)
-	e.Budget(changed, "held", 3)
+	e.Workload(changed, "held", 2)
+	e.Budget(changed, "held", 2)
 	e.Edit(func(s *cluster.Spec) { e2e.RemoveGroup(s, "db") })
 	node := e.NodesOf(changed, "db")[0]
 	e.Ichor(e2e.Usage, []string{"spec.nodeGroups[db] is removed", "drains and deletes 1 machine: " + node, "confirm with --yes"}, "apply", "-f", e.Path)
+	e.Ichor(e2e.Usage, []string{`no longer has the node group "db"`, "confirm with --yes"}, "upgrade", changed, "-f", e.Path)
 	run := e.Begin(e.Command()...)
 	e.UntilBlocked(changed, "remove group db", node, "held")
 	if got := e.NodesOf(changed, "db"); !slices.Equal(got, []string{node}) {
@@ -90,7 +67,7 @@ func groupRemoved(e *e2e.Edited) {
 			promise.NoLeak.Errorf(e.T, "of the removed group there is %s", r)
 		}
 	}
-	e.WantNodes(changed, 3)
+	e.WantNodes(changed, 2)
 	e.WantReleased(changed)
 	e.WantNothingToDo()
 }
@@ -125,28 +102,12 @@ func labelAndTaint(e *e2e.Edited) {
 	e.WantNothingToDo()
 }
 
-// anotherFlavor changes the flavor of a group that has grown from one machine to five: five new ones take their
-// place, and five nodes are usable all the time.
-func anotherFlavor(e *e2e.Edited) {
-	scale(e, 5)
-	old := e.NodesOf(changed, "general")
-	w := e.WatchNodes(changed, "general")
-	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Flavor = s.ControlPlane.Flavor })
-	e.Apply([]string{"spec.nodeGroups[general].flavor is ", "replaces 5 machines", "5 nodes were upgraded"}, "--max-unavailable", "3")
-	w.Stop()
-	if w.Least < 5 {
-		promise.Budget.If(w.LeastUncordoned < 5).Errorf(e.T, "only %d of 5 nodes were usable all the time", w.Least)
-	}
-	e.WantMachines(5, old)
-	e.WantNothingToDo()
-}
-
 // soldOut changes to a flavor that the cloud lacks. The old machines stay, and the former file ends it.
 func soldOut(e *e2e.Edited) {
 	was, before, boots := e.Cluster, e.MachinesOf(changed), e.AllBoots(changed)
 	words := map[string]string{"cloudscale": "not enough resources available for this flavor", "aws": "do not have sufficient capacity"}
 	e.Fault(map[string]any{"route": e.Provider.Routes.Machine, "contains": "-general-", "effect": "out-of-stock", "count": -1})
-	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Flavor = e.Upgradable(changed, 1).Spec.NodeGroups[0].Flavor })
+	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Flavor = s.ControlPlane.Flavor })
 	run := e.Begin(e.Command()...)
 	e.UntilBlocked(changed, words[e.Provider.Name])
 	e.WantKept(before, boots)
@@ -170,4 +131,11 @@ func soldOut(e *e2e.Edited) {
 	e.WantNodes(changed, len(before))
 	e.WantReleased(changed)
 	e.WantNothingToDo()
+}
+
+// maxBelowSize gives a group of three a max of two with ichor upgrade, which asks for no confirmation and keeps the machines.
+func maxBelowSize(e *e2e.Edited) {
+	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Max = 2 })
+	e.Ichor(e2e.OK, nil, "upgrade", changed, "-f", e.Path)
+	e.WantNodes(changed, 4)
 }

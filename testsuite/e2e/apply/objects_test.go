@@ -13,8 +13,8 @@ import (
 )
 
 // secretsAndManifests adds a Secret and a manifest to a cluster, and removes them again.
-func secretsAndManifests(s *e2e.System, spec cluster.Cluster) {
-	s.T.Helper()
+func secretsAndManifests(e *e2e.Edited) {
+	s, spec := e.System, e.Cluster
 	more := e2e.Copied(spec)
 	more.Spec.Secrets = append(slices.Clone(spec.Spec.Secrets), cluster.KubeSecret{Namespace: "default", Name: "extra", Key: "token", From: "env:EXTRA_TOKEN"})
 	more.Spec.Manifests = append(slices.Clone(spec.Spec.Manifests), cluster.Manifest{
