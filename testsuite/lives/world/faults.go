@@ -61,6 +61,24 @@ func (w *World) Vanish(name string) {
 	})
 }
 
+// FallBack makes the next system that is installed on a machine fail to start, so that its boot loader starts the former one.
+func (w *World) FallBack(name string) {
+	w.change(func() {
+		for _, m := range w.existing() {
+			m.fallsBack = m.fallsBack || m.Name == name
+		}
+	})
+}
+
+// SetTalos makes all machines run a version of Talos, as if they had been made with it.
+func (w *World) SetTalos(version string) {
+	w.change(func() {
+		for _, m := range w.existing() {
+			m.system.version = version
+		}
+	})
+}
+
 func (w *World) strike(name string, f func(*machine)) {
 	w.change(func() {
 		for _, m := range w.existing() {

@@ -186,6 +186,17 @@ func (k kubeAPI) SystemPods(ctx context.Context, node string) (out []cluster.Sys
 	return out, unlessAbsent(err)
 }
 
+// EmptyNode taints and drains a node, as the autoscaler does before it asks for its deletion.
+func (w *World) EmptyNode(name string) {
+	w.change(func() {
+		for _, m := range w.existing() {
+			if n := w.nodeObject(m); n != nil && m.Name == name {
+				n.pod, n.emptied = false, true
+			}
+		}
+	})
+}
+
 // PinVolume gives a claim a volume on the disk of a node.
 func (w *World) PinVolume(node, claim string) {
 	w.change(func() {

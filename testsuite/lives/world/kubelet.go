@@ -32,6 +32,8 @@ type nodeObject struct {
 	started time.Time
 	// pod says that it runs a pod of the workload. Each worker that is ready and not cordoned gets one.
 	pod bool
+	// emptied says that the autoscaler has evicted that pod, and keeps others away.
+	emptied bool
 }
 
 func (s *kubeState) clone() *kubeState {
@@ -121,7 +123,7 @@ func (n *nodeObject) report(m *machine) {
 	if !n.Ready {
 		n.Reason = "KubeletNotReady: its config breaks it"
 	}
-	n.pod = n.pod || n.Ready && !n.Cordoned && !m.controlPlane()
+	n.pod = n.pod || n.Ready && !n.Cordoned && !n.emptied && !m.controlPlane()
 	if n.config == m.services && n.BootID == m.bootID() {
 		return
 	}

@@ -35,6 +35,8 @@ type node struct {
 	// switches says that the next boot is that of the other slot, and installing that an installer runs.
 	switches, installing bool
 	pulled               map[string]bool
+	// fallsBack says that the next system that is installed does not start.
+	fallsBack bool
 
 	// first is the user data, booted the config of this boot's start, and saved that of the next boot. services is the one with
 	// which kubelet and static pods run; nil until they do.
@@ -94,6 +96,9 @@ func (w *World) halt(m *machine) {
 func (w *World) restart(m *machine) {
 	w.halt(m)
 	w.later(m, bootTime, func() {
+		if m.switches && m.fallsBack {
+			m.switches, m.fallsBack = false, false
+		}
 		if m.switches {
 			m.system, m.other, m.switches = m.other, m.system, false
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Talos is the machine API of all nodes, as of Talos 1.13 and 1.14.
+// Talos is the machine API of all nodes, as of Talos 1.13 and 1.14. Of older versions it has only the upgrade.
 type Talos interface {
 	activities.Machines
 	activities.Completer

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -37,11 +38,11 @@ func (a machineAPI) Install(
 	ctx context.Context, bundle secrets.Value, address, image, bootID string, _ func(string),
 ) (out cluster.Installation, err error) {
 	const op = "install"
-	var to system
-	to.schematic, to.version, _ = strings.Cut(path.Base(image), ":")
-	done := false
+	to, done := systemOf(image), false
 	err = a.write(ctx, bundle, address, func(m *machine) error {
 		switch {
+		case m.upgradesWhole():
+			return fault.New(fault.Invalid, op, "Talos %s has no such call", m.system.version)
 		case m.installing:
 			return fault.New(fault.Conflict, op, "an installer runs")
 		case m.switches && m.other.version != m.system.version:
@@ -70,8 +71,28 @@ func (a machineAPI) Install(
 	return out, nil
 }
 
-func (machineAPI) UpgradeWhole(context.Context, secrets.Value, string, string) error {
-	return fault.New(fault.Invalid, "upgrade", "Talos before 1.13 is not simulated")
+func systemOf(installer string) (s system) {
+	s.schematic, s.version, _ = strings.Cut(path.Base(installer), ":")
+	return s
+}
+
+// upgradesWhole reports whether one call installs and reboots, as before Talos 1.13.
+func (m *machine) upgradesWhole() bool { return plan.Newer("v1.13.0", m.system.version) }
+
+// UpgradeWhole neither checks etcd nor drains the node, although Talos does, so that the promises depend on Ichor alone.
+func (a machineAPI) UpgradeWhole(ctx context.Context, bundle secrets.Value, address, image string) error {
+	return a.write(ctx, bundle, address, func(m *machine) error {
+		if !m.upgradesWhole() {
+			return fault.New(fault.Invalid, "upgrade", "this call is simulated only for Talos before 1.13")
+		}
+		to := systemOf(image)
+		a.w.note(callerOf(ctx), Installed, m)
+		a.w.notDown(m, "Talos", m.system.version, to.version)
+		a.w.stops(ctx, Rebooted, m)
+		m.other, m.switches = to, true
+		a.w.restart(m)
+		return nil
+	})
 }
 
 func (a machineAPI) Reboot(ctx context.Context, bundle secrets.Value, address string, _ cluster.RebootMode) error {

@@ -1,0 +1,200 @@
+package lives
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	historypb "go.temporal.io/api/history/v1"
+	"go.temporal.io/api/workflowservice/v1"
+	"google.golang.org/grpc"
+
+	"github.com/ichor-project/ichor/grpcprovider/server"
+	"github.com/ichor-project/ichor/grpcprovider/snapshot"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	pb "github.com/ichor-project/ichor/internal/externalgrpc"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// upgradedGroup is the group of the worker nodes, as commands and the autoscaler name it.
+const upgradedGroup = demo + "/" + workers
+
+// A cluster is upgraded while the autoscaler changes its nodes, and while it has objects of others.
+func TestUpgradeBesideOthers(t *testing.T) {
+	tellOfUpgrades(t, upgradeSpec(1, kubernetesVersions[0]),
+		(*upgradeStory).newNodesAreNotOutdated,
+		(*upgradeStory).objectsStay,
+		(*upgradeStory).surgeBesideAutoscaler,
+	)
+}
+
+func (u *upgradeStory) group() (g api.GroupStatus) {
+	u.query(cluster.GroupID(demo, workers), api.QueryGroup, &g)
+	return g
+}
+
+// newNodesAreNotOutdated has the autoscaler request a node during the first stage and during the last one. Both are created
+// with the new image, and the second with its final config.
+func (u *upgradeStory) newNodesAreNotOutdated() {
+	increase := func(id string) {
+		u.must(u.client.SignalWorkflow(u.t.Context(), cluster.GroupID(demo, workers), "", api.SignalIncreaseSize,
+			map[string]any{"requestID": id, "origin": "autoscaler", "delta": 1}))
+	}
+	in := api.UpgradeInput{Strategy: plan.UpgradeStrategy{SingleControlPlane: true, Approve: plan.ApproveNode}}
+	in.TalosVersion, in.KubernetesVersion = talosVersions[2], kubernetesVersions[1]
+	u.start(in)
+	u.approveUntil(func(s api.UpgradeStatus) bool { return s.Stage == 1 && strings.Contains(s.Asks, u.first) })
+	increase("in-the-first-stage")
+	u.approveUntil(func(s api.UpgradeStatus) bool {
+		return s.Stage == len(s.Plan.Stages) && strings.Contains(s.Asks, u.first)
+	})
+	increase("in-the-last-stage")
+	u.approveAll()
+	u.await("four worker nodes are ready", func() bool {
+		members := u.group().Members
+		return len(members) == 4 && !slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.Phase != api.MemberReady })
+	})
+	u.wantVersions(talosVersions[2], kubernetesVersions[1])
+	u.wantBoots(append(u.names(workers), u.plane)...)
+	if last := u.machines(workers)[3].Name; u.happened(0, last, world.Applied, world.Staged, world.Tried) {
+		u.t.Fatalf("%s was created in the last stage with the config of an earlier one", last)
+	}
+	u.command("", 0, "scale "+upgradedGroup+" --to 2 --wait", "2 of 2 ready")
+}
+
+// objectsStay removes a manifest from the spec, adds another and changes machine configs. Objects that the spec does not have
+// remain, no node reboots, and every node gets the config of its role.
+func (u *upgradeStory) objectsStay() {
+	rec := u.record()
+	bundle, err := u.world.Observed().GetObject(u.t.Context(), rec.Pinned.Bundle)
+	u.must(err)
+	kube, err := u.world.Kube().Open(u.t.Context(), rec, bundle, "")
+	u.must(err)
+	u.must(kube.Apply(u.t.Context(), "of others", []byte("{apiVersion: v1, kind: ConfigMap, metadata: {name: foreign, namespace: default}}")))
+
+	u.file = file{planes: 1, max: 4, talos: 2, kubernetes: 1, sysctl: 1}
+	u.command(strings.ReplaceAll(u.file.String(), "name: settings", "name: late"), 0, "upgrade demo -f - --single-control-plane")
+	for _, name := range []string{"settings", "late", "foreign"} {
+		if u.world.Objects(demo)["ConfigMap default/"+name] == nil {
+			u.t.Fatalf("there is no ConfigMap %s", name)
+		}
+	}
+	if how := u.differs(); how != "" {
+		u.t.Fatal(how)
+	}
+	u.wantBoots()
+	u.ichor("status", demo, "--drift")
+}
+
+// surgeBesideAutoscaler replaces worker nodes by new machines. The provider always shows the same number of machines, so that
+// the autoscaler has no reason to delete one. If it deletes the machine that is being replaced, the new one is deleted as well.
+func (u *upgradeStory) surgeBesideAutoscaler() {
+	ctx, provider := u.t.Context(), u.provider()
+	shown := func() (ids []string) {
+		_, err := provider.Refresh(ctx, &pb.RefreshRequest{})
+		u.must(err)
+		r, err := provider.NodeGroupNodes(ctx, &pb.NodeGroupNodesRequest{Id: upgradedGroup})
+		u.must(err)
+		for _, i := range r.GetInstances() {
+			ids = append(ids, i.GetId())
+		}
+		return ids
+	}
+	remove := func(m api.GroupMember) error {
+		_, err := provider.NodeGroupDeleteNodes(ctx, &pb.NodeGroupDeleteNodesRequest{
+			Id: upgradedGroup, Nodes: []*pb.ExternalGrpcNode{{Name: m.Name, ProviderID: m.ProviderID}},
+		})
+		return err
+	}
+
+	surge, _ := u.startSurge("intel-ucode")
+	if ids := shown(); len(ids) != 2 || slices.Contains(ids, surge.ProviderID) {
+		u.t.Fatalf("the provider shows %v, want the two former machines", ids)
+	}
+	if size, err := provider.NodeGroupTargetSize(ctx, &pb.NodeGroupTargetSizeRequest{Id: upgradedGroup}); err != nil || size.GetTargetSize() != 2 {
+		u.t.Fatalf("the provider's target is %d, %v", size.GetTargetSize(), err)
+	}
+	if remove(surge) == nil {
+		u.t.Fatalf("the autoscaler could delete %s, which it was never shown", surge.Name)
+	}
+	u.done()
+	u.wantNewMachines(2)
+
+	u.look()
+	u.await("the provider shows the new machines", func() bool {
+		ids := shown()
+		return !slices.ContainsFunc(u.group().Members, func(m api.GroupMember) bool { return !slices.Contains(ids, m.ProviderID) })
+	})
+	_, replaced := u.startSurge("iscsi-tools")
+	u.world.EmptyNode(replaced.Name)
+	u.must(remove(replaced))
+	u.done()
+	u.command("", 0, "watch "+upgradedGroup, "1 of 1 ready")
+	u.wantNewMachines(1)
+	u.command("", 0, "scale "+upgradedGroup+" --to 2 --wait", "2 of 2 ready")
+}
+
+// startSurge starts an upgrade that replaces the worker nodes, and returns while the first new machine boots.
+func (u *upgradeStory) startSurge(extension string) (surge, replaced api.GroupMember) {
+	in := upgradeTo(extension)
+	in.Strategy.Groups = []plan.GroupStrategy{{Group: workers, Surge: 1}}
+	u.start(in)
+	var members []api.GroupMember
+	isSurge := func(m api.GroupMember) bool { return m.Surge && m.ProviderID != "" }
+	u.awaitThirdWorker()
+	u.soon("the group knows the new machine", func() bool {
+		members = u.group().Members
+		return slices.ContainsFunc(members, isSurge)
+	})
+	surge = members[slices.IndexFunc(members, isSurge)]
+	return surge, members[slices.IndexFunc(members, func(m api.GroupMember) bool { return m.ID == surge.For })]
+}
+
+// wantNewMachines wants so many worker nodes, all created by the upgrade, and a control plane that has rebooted once.
+func (u *upgradeStory) wantNewMachines(count int) {
+	u.t.Helper()
+	u.await("the former machines are gone", func() bool { return len(u.names(workers)) == count && !u.exists(u.first) && !u.exists(u.second) })
+	if got := u.group().Target; got != count {
+		u.t.Fatalf("the target is %d, want %d", got, count)
+	}
+	u.wantBoots(append(u.names(workers), u.plane)...)
+	u.wantVersions(talosVersions[2], kubernetesVersions[1])
+}
+
+// provider returns the product's server for the autoscaler, without its gRPC.
+func (u *upgradeStory) provider() *server.Server {
+	options := u.options
+	options.ConnectionOptions.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(u.reverseHistory)}
+	source, err := snapshot.Open(u.t.Context(), snapshot.Config{
+		Temporal: u.temporal.Dial(options), Converter: options.DataConverter, Cluster: demo,
+		Cloud: func(ctx context.Context, account cluster.Cloud, clusters []cluster.Ref) ([]cloud.Machine, error) {
+			p, _, err := u.world.Clouds().Open(ctx, account)
+			if err != nil {
+				return nil, err
+			}
+			return p.ListMachines(ctx, cloud.Owner{Cluster: clusters[0]})
+		},
+	})
+	u.must(err)
+	u.t.Cleanup(source.Close)
+	return server.New(server.Options{Source: source, Logger: slog.New(slog.DiscardHandler)})
+}
+
+// reverseHistory answers the one call of the provider that the simulator for Temporal lacks.
+func (u *upgradeStory) reverseHistory(
+	ctx context.Context, method string, in, out any, conn *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
+	request, ok := in.(*workflowservice.GetWorkflowExecutionHistoryReverseRequest)
+	if !ok {
+		return next(ctx, method, in, out, conn, opts...)
+	}
+	events := u.temporal.History(request.GetExecution().GetRunId())
+	slices.Reverse(events)
+	out.(*workflowservice.GetWorkflowExecutionHistoryReverseResponse).History = &historypb.History{Events: events}
+	return nil
+}
