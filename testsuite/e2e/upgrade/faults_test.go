@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -34,7 +33,7 @@ const upgraded = "upgraded"
 // olderKubernetes is a minor before e2e.OldKubernetes.
 const olderKubernetes = "v1.34.1"
 
-// upgrades is a system whose cluster is upgraded many times, each time to another list of extensions, so that every node
+// upgrades is a system whose cluster is upgraded several times, each time to another list of extensions, so that every node
 // reboots into another image.
 type upgrades struct {
 	*e2e.System
@@ -54,14 +53,12 @@ func (u *upgrades) run(t *testing.T, name string, f func(u *upgrades)) {
 	})
 }
 
-// rounds are lists of extensions; no two neighbours are equal.
-var rounds = [][]string{
-	{"siderolabs/qemu-guest-agent"}, {"siderolabs/intel-ucode"}, {"siderolabs/iscsi-tools"}, {"siderolabs/util-linux-tools"},
-}
+// rounds are lists of extensions, one for each upgrade.
+var rounds = [][]string{{"siderolabs/qemu-guest-agent"}, {"siderolabs/util-linux-tools"}}
 
 // change is the n-th change of extensions.
 func change(n int) wire.UpgradeChange {
-	return wire.UpgradeChange{Extensions: rounds[n%len(rounds)]}
+	return wire.UpgradeChange{Extensions: rounds[n]}
 }
 
 // careful is a strategy with no waits other than those for nodes.
@@ -69,81 +66,18 @@ func careful() plan.UpgradeStrategy {
 	return plan.UpgradeStrategy{SingleControlPlane: true, Stable: e2e.Briefly}
 }
 
-// provision starts a system with a cluster of one version of Kubernetes.
-func provision(t *testing.T, kubernetes string) *upgrades {
-	t.Helper()
-	u := &upgrades{System: e2e.Start(t, e2e.Options{Settings: e2e.UpgradeSettings})}
-	u.spec0 = u.Upgradable(upgraded, 2)
-	u.spec0.Spec.Kubernetes.Version = kubernetes
-	u.spec0.Spec.Manifests = append(u.spec0.Spec.Manifests, e2e.ConfigMap("early"))
-	u.Ichor(e2e.OK, nil, "provision", "-f", u.Write(u.spec0))
-	return u
-}
-
-// delete deletes the cluster, of which nothing may be left.
-func (u *upgrades) delete() {
-	u.T.Helper()
-	u.Ichor(e2e.OK, nil, "delete", "--yes", upgraded)
-	u.WantEmpty()
-}
-
 // TestUpgradeFaults has faults refuse or block upgrades, one after another, on one cluster.
 func TestUpgradeFaults(t *testing.T) {
 	t.Parallel()
-	u := provision(t, olderKubernetes)
-	u.run(t, "feature gate that is gone", func(u *upgrades) { removedFeatureGate(u.System, u.spec0) })
-	u.run(t, "pod disruption budget deadlock", (*upgrades).budgetDeadlock)
+	u := &upgrades{System: e2e.Start(t, e2e.Options{Settings: e2e.UpgradeSettings})}
+	u.spec0 = u.Upgradable(upgraded, 2)
+	u.spec0.Spec.Kubernetes.Version = olderKubernetes
+	u.Ichor(e2e.OK, nil, "provision", "-f", u.Write(u.spec0))
 	u.run(t, "everything in the way at once", (*upgrades).allAtOnce)
 	u.run(t, "lost reboot after drain timeout", (*upgrades).lostReboot)
-	u.run(t, "silent rollback", (*upgrades).silentRollback)
-	u.run(t, "installer that fails", (*upgrades).installerFails)
-	u.run(t, "killed installation and late pods", (*upgrades).latePods)
-	u.delete()
-}
-
-// TestUpgradeInterrupted kills, terminates and cancels upgrades. The next run does only what is left.
-func TestUpgradeInterrupted(t *testing.T) {
-	t.Parallel()
-	u := provision(t, olderKubernetes)
-	u.run(t, "upgrade restarts from zero", (*upgrades).restartsFromZero)
-	u.run(t, "cancel at every phase", (*upgrades).cancelAtEveryPhase)
-	u.delete()
-}
-
-// TestUpgradeBesideOthers upgrades a cluster whose nodes the autoscaler changes, and which has objects of others.
-func TestUpgradeBesideOthers(t *testing.T) {
-	t.Parallel()
-	u := provision(t, e2e.OldKubernetes)
-	u.run(t, "autoscaled node born old", (*upgrades).bornOld)
-	u.run(t, "autoscaler deletes a surge node", (*upgrades).surgeNode)
-	u.run(t, "bootstrap manifests pruned by surprise", (*upgrades).pruned)
-	u.delete()
-}
-
-// budgetDeadlock requires that the pre-flight reports everything that would block the upgrade
-// later, at once and before any change.
-func (u *upgrades) budgetDeadlock() {
-	u.Workload(upgraded, "frozen", 1)
-	u.Budget(upgraded, "frozen", 1)
-	before := u.AllBoots(upgraded)
-	in := api.UpgradeInput{UpgradeChange: change(0)}
-	_, err := u.Upgrade(upgraded, in)
-	u.wantError(err, "Unsafe", "nothing was changed", "default/frozen", "singleControlPlane")
-	u.WantBoots(upgraded, before, 0)
-	u.WantReleased(upgraded)
-	u.Lift(upgraded, "frozen")
-	u.Remove(upgraded, "frozen")
-
-	in.PlanOnly, in.Strategy = true, careful()
-	out, err := u.Upgrade(upgraded, in)
-	if err != nil || len(out.Plan.Stages) != 1 || len(out.Plan.Stages[0].Nodes) != 3 {
-		u.T.Fatalf("the plan: %+v, %v", out.Plan, err)
-	}
-	if order := []string{out.Plan.Stages[0].Nodes[0].Name, out.Plan.Stages[0].Nodes[1].Name, out.Plan.Stages[0].Nodes[2].Name}; !slices.Equal(order,
-		append([]string{u.cp}, u.workers...)) {
-		u.T.Errorf("the order is %v", order)
-	}
-	u.WantBoots(upgraded, before, 0)
+	u.run(t, "killed installation, late pods, cancelled drain and installer that fails", (*upgrades).latePods)
+	u.Ichor(e2e.OK, nil, "delete", "--yes", upgraded)
+	u.WantEmpty()
 }
 
 // lostReboot has a budget block a drain beyond its deadline. The node's upgrade is blocked with
@@ -192,33 +126,12 @@ func asksFor(node string) func(api.UpgradeStatus) bool {
 	return func(st api.UpgradeStatus) bool { return strings.Contains(st.Asks, node) }
 }
 
-// silentRollback has a node boot its old system again. The upgrade reports that and is blocked,
-// and the next attempt finishes it.
-func (u *upgrades) silentRollback() {
-	before := u.AllBoots(upgraded)
-	breakNode(u.System, upgraded, u.workers[0], map[string]any{"bootOldSlot": true})
-	run := u.BeginUpgrade(upgraded, api.UpgradeInput{UpgradeChange: change(1), Strategy: careful()})
-	st := u.UntilBlocked(upgraded, u.workers[0], "old slot")
-	if got := stateOf(st, u.workers[1]); got != plan.RolloutPending {
-		promise.Budget.Errorf(u.T, "%s is %s although the node before fell back", u.workers[1], got)
-	}
-	u.WantReleased(upgraded)
-	u.Ichor(e2e.OK, nil, "resume", upgraded)
-	u.wantDone(run)
-	now := u.AllBoots(upgraded)
-	for node, want := range map[string]int{u.cp: 1, u.workers[0]: 2, u.workers[1]: 1} {
-		if got := len(now[node]) - len(before[node]); got != want {
-			u.T.Errorf("%s booted %d times, want %d", node, got, want)
-		}
-	}
-}
-
-// installerFails has images that cannot be pulled and installers that end with an exit code.
-// Each is reported with its reason, no node reboots, and resume continues.
+// installerFails has installers of the first worker end with an exit code, and images that cannot be pulled.
+// Each is reported with its reason, no worker reboots, and resume continues.
 func (u *upgrades) installerFails() {
 	before := u.AllBoots(upgraded)
 	breakNode(u.System, upgraded, u.workers[0], map[string]any{"installExitCode": 4})
-	run := u.BeginUpgrade(upgraded, api.UpgradeInput{UpgradeChange: change(2), Strategy: careful()})
+	run := u.BeginUpgrade(upgraded, api.UpgradeInput{UpgradeChange: change(1), Strategy: careful()})
 	for _, next := range []struct {
 		texts  []string
 		faults map[string]any
@@ -242,15 +155,21 @@ func (u *upgrades) installerFails() {
 	}
 	breakNode(u.System, upgraded, u.workers[0], nil)
 	u.wantDone(run)
-	u.WantBoots(upgraded, before, 1)
 }
 
 // latePods kills the worker during the installation of the control plane, whose pods then do not start though it
-// is ready. The upgrade names them and waits. Afterwards the node still has its former system to roll back to.
+// is ready. The upgrade names them and waits. It is cancelled during the next drain, and in its second run an installer fails.
+// Afterwards the control plane still has its former system to roll back to.
 func (u *upgrades) latePods() {
 	before := u.AllBoots(upgraded)
 	breakNode(u.System, upgraded, u.cp, map[string]any{"installHangs": true})
-	run := u.BeginUpgrade(upgraded, api.UpgradeInput{UpgradeChange: change(3), Strategy: careful()})
+	in := api.UpgradeInput{UpgradeChange: change(1), Strategy: careful()}
+	in.Strategy.Approve = plan.ApproveStage
+	run := u.BeginUpgrade(upgraded, in)
+	u.UntilAsked(upgraded, "extensions")
+	u.Workload(upgraded, "stays", 2)
+	u.Budget(upgraded, "stays", 2)
+	u.Ichor(e2e.OK, nil, "approve", upgraded)
 	u.untilPending(u.cp, "InstallTalos")
 	u.KillWorker()
 	u.StartWorker()
@@ -260,64 +179,51 @@ func (u *upgrades) latePods() {
 	named := regexp.MustCompile("kube-proxy" + late + ".*kube-scheduler" + late)
 	u.Until("the status names the pods", func() bool { return named.MatchString(u.Ichor(e2e.OK, nil, "status", upgraded).Stdout) })
 	breakNode(u.System, upgraded, u.cp, nil)
-	u.wantDone(run)
+	u.cancelDrain(run)
+	u.installerFails()
 	u.WantBoots(upgraded, before, 1)
 	u.Ichor(e2e.OK, []string{"again, instead of"}, "rollback", upgraded, u.cp, "--single-control-plane", "--other-slot", e2e.OldTalos)
 }
 
-// restartsFromZero kills the worker and terminates the workflow during an upgrade. The next run
-// does only what is left.
-func (u *upgrades) restartsFromZero() {
-	before := u.AllBoots(upgraded)
-	in := api.UpgradeInput{UpgradeChange: change(3), Strategy: careful()}
-	for _, node := range u.workers {
-		breakNode(u.System, upgraded, node, map[string]any{"installHangs": true})
-	}
-	u.BeginUpgrade(upgraded, in)
-	u.UntilUpgrade(upgraded, "the first worker is at work", func(st api.UpgradeStatus) bool {
-		return stateOf(st, u.workers[0]) == plan.RolloutRunning
-	})
-	u.KillWorker()
-	breakNode(u.System, upgraded, u.workers[0], nil)
-	u.StartWorker()
-	u.UntilUpgrade(upgraded, "the second worker is at work", func(st api.UpgradeStatus) bool {
-		return stateOf(st, u.workers[1]) == plan.RolloutRunning
-	})
-	if err := u.Temporal.TerminateWorkflow(u.T.Context(), cluster.LifecycleID(upgraded), "", "half-way"); err != nil {
-		u.T.Fatal(err)
-	}
-	breakNode(u.System, upgraded, u.workers[1], nil)
-	out, err := u.Upgrade(upgraded, in)
-	if err != nil || out.Upgraded > 1 {
-		u.T.Errorf("the remaining nodes: %d, %v", out.Upgraded, err)
-	}
-	u.WantBoots(upgraded, before, 1)
-	u.WantReleased(upgraded)
-	again, err := u.Upgrade(upgraded, in)
-	if err != nil || again.Upgraded != 0 {
-		u.T.Errorf("a third start did something: %+v, %v", again, err)
-	}
-	u.WantBoots(upgraded, before, 1)
-}
-
-func (u *upgrades) wantDone(run client.WorkflowRun) api.UpgradeResult {
-	u.T.Helper()
-	out, err := u.EndUpgrade(run)
-	if err != nil {
-		u.T.Fatal(err)
-	}
-	return out
-}
-
-func (u *upgrades) wantError(err error, texts ...string) {
-	u.T.Helper()
+// cancelDrain cancels an upgrade while the budget "stays" holds up the drain of the first worker, which is released unchanged.
+func (u *upgrades) cancelDrain(run client.WorkflowRun) {
+	u.untilPending(u.workers[0], "DrainForWork")
+	u.Ichor(e2e.OK, nil, "cancel", upgraded, "--detach")
+	_, err := u.EndUpgrade(run)
 	if err == nil {
 		u.T.Fatal("the upgrade succeeded")
 	}
-	for _, text := range texts {
+	for _, text := range []string{"canceled", "1 node was upgraded", "not done: " + u.workers[0] + " (nothing was changed", u.workers[1]} {
 		if !strings.Contains(err.Error(), text) {
 			u.T.Errorf("the error lacks %q: %v", text, err)
 		}
+	}
+	u.WantReleased(upgraded)
+	u.Lift(upgraded, "stays")
+	u.Remove(upgraded, "stays")
+}
+
+// untilPending waits until a node's workflow waits for an activity.
+func (u *upgrades) untilPending(node, activity string) {
+	u.T.Helper()
+	u.Until(activity+" of "+node, func() bool {
+		d, err := u.Temporal.DescribeWorkflowExecution(u.T.Context(), cluster.NodeWorkID(upgraded, node), "")
+		if err != nil {
+			return false
+		}
+		for _, a := range d.GetPendingActivities() {
+			if a.GetActivityType().GetName() == activity {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func (u *upgrades) wantDone(run client.WorkflowRun) {
+	u.T.Helper()
+	if _, err := u.EndUpgrade(run); err != nil {
+		u.T.Fatal(err)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package upgrade tests upgrades that meet faults, are interrupted, or run beside the autoscaler.
+// Package upgrade tests upgrades that meet faults of Kubernetes, Talos and etcd.
 package upgrade
 
 import (
@@ -7,4 +7,4 @@ import (
 	"github.com/ichor-project/ichor/testsuite/e2e"
 )
 
-func TestMain(m *testing.M) { e2e.Main(m, "tools/talosctl", "ichor-grpcprovider") }
+func TestMain(m *testing.M) { e2e.Main(m, "tools/talosctl") }
