@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -56,6 +57,9 @@ func (u *upgradeStory) planeGoesDownMidway() {
 	u.ichor("approve", demo)
 	u.blocked(waiting, "etcd", down)
 	u.wantBoots(upgraded)
+	if u.happened(0, waiting, world.Cordoned) {
+		u.t.Fatalf("%s is drained although etcd cannot do without it", waiting)
+	}
 
 	u.bringBack(down)
 	u.ichor("resume", demo)
