@@ -1,4 +1,4 @@
-// Package nodegroup tests how node groups scale, observe their nodes and replace machines.
+// Package nodegroup tests how node groups scale and replace machines, and how nodes are repaired.
 package nodegroup
 
 import (

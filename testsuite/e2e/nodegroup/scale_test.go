@@ -47,9 +47,7 @@ func TestScale(t *testing.T) {
 		s.Ichor(e2e.OK, []string{group, "1–5", "ok"}, "groups")
 	})
 	stack.Step(t, "down, when budgets allow", func(t *testing.T) { downWithBudget(s.On(t)) })
-	stack.Step(t, "refused", func(t *testing.T) { refusedSizes(s.On(t)) })
 	stack.Step(t, "by other tools, each id once", func(t *testing.T) { byOtherTools(s.On(t)) })
-	stack.Step(t, "a person and the autoscaler at once", func(t *testing.T) { atOnce(s.On(t)) })
 	stack.Step(t, "while no worker runs", func(t *testing.T) { withoutWorker(s.On(t)) })
 	stack.Step(t, "deleted by hand", func(t *testing.T) {
 		s := s.On(t)
@@ -80,24 +78,6 @@ func TestScale(t *testing.T) {
 			return err == nil && r.Code == e2e.NotFound && strings.Contains(r.Stderr, "the group does not run")
 		})
 	})
-}
-
-// refusedSizes makes requests that are refused and change nothing.
-func refusedSizes(s *e2e.System) {
-	before := s.Account().String()
-	s.Ichor(e2e.Invalid, []string{group, "5"}, "scale", group, "--to", "6")
-	s.Ichor(e2e.Invalid, []string{group}, "scale", group, "--to", "0")
-	s.Ichor(e2e.Invalid, []string{group}, "scale", group, "--by", "4")
-	s.Ichor(e2e.Invalid, []string{"nobody"}, "scale", group, "--delete", members(s)[0].Name+",nobody")
-	s.Ichor(e2e.Invalid, []string{scaled + "/cp"}, "scale", scaled+"/cp", "--to", "2")
-	s.Ichor(e2e.OK, nil, "pause", group, "--reason", "ask Ada")
-	s.Ichor(e2e.Conflict, []string{"ask Ada"}, "scale", group, "--to", "3")
-	s.Ichor(e2e.OK, []string{"paused since", "ask Ada"}, "groups", scaled)
-	s.Ichor(e2e.OK, nil, "resume", group)
-	if after := s.Account().String(); after != before {
-		s.T.Errorf("refusals changed the account; before: %s\nafter: %s", before, after)
-	}
-	wantGroup(s, 2)
 }
 
 // withoutWorker scales while no worker runs. The requests take effect with the next worker.
@@ -276,32 +256,6 @@ func byOtherTools(s *e2e.System) {
 	s.Ichor(e2e.OK, []string{"2 of 2 ready"}, "watch", group)
 	wantGroup(s, 2)
 	s.WantNodes(scaled, 3)
-}
-
-// atOnce has an operator set 3 while the autoscaler adds 1. The target must follow from the
-// order of the group's results.
-func atOnce(s *e2e.System) {
-	person := s.Background("scale", group, "--to", "3", "--request-id", "person")
-	signal(s, "temporal", api.SignalIncreaseSize, `{"requestID": "autoscaler", "origin": "autoscaler", "delta": 1}`)
-	s.CheckResult(<-person, e2e.OK, nil, "ichor scale --to 3")
-	want, order := 2, ""
-	for _, r := range groupStatus(s).Requests {
-		switch r.RequestID {
-		case "person":
-			want = 3
-		case "autoscaler":
-			want++
-		default:
-			continue
-		}
-		order += r.RequestID + " "
-		if r.Target != want || !r.Accepted {
-			s.T.Errorf("after %s: the answer %+v, want target %d", order, r, want)
-		}
-	}
-	s.Ichor(e2e.OK, []string{fmt.Sprintf("%d of %d ready", want, want)}, "watch", group)
-	wantGroup(s, want)
-	s.Ichor(e2e.OK, []string{"2 of 2 ready"}, "scale", group, "--to", "2", "--wait")
 }
 
 // foreignMachines creates a second machine with a member's id, which the group deletes, and

@@ -79,6 +79,19 @@ func (w *World) Objects(name string) map[string]map[string]string {
 	return nil
 }
 
+// NodeObjects returns those of a cluster by name. It is empty without quorum.
+func (w *World) NodeObjects(name string) map[string]cluster.KubeNode {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	out := map[string]cluster.KubeNode{}
+	if e := w.led(name); e != nil {
+		for node, n := range e.state.nodes {
+			out[node] = n.KubeNode
+		}
+	}
+	return out
+}
+
 func (w *World) led(name string) *etcd {
 	for _, m := range w.machines {
 		if m.cluster().Name == name && m.etcd != nil && m.etcd.leader() != nil {
