@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"encoding/json"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // TestRecoverAfterRotation recovers a cluster from a backup that is older than its key for Secrets. They can be read, also when a
@@ -37,4 +39,14 @@ func TestRecoverAfterRotation(t *testing.T) {
 	}
 	s.Ichor(e2e.OK, nil, "delete", name, "--yes")
 	s.WantEmpty()
+}
+
+// backUp backs up a cluster.
+func backUp(s *e2e.System, name string) cluster.StoredBackup {
+	s.T.Helper()
+	var out struct{ Result api.BackupResult }
+	if err := json.Unmarshal([]byte(s.Ichor(e2e.OK, nil, "backup", name, "-o", "json").Stdout), &out); err != nil {
+		s.T.Fatal(err)
+	}
+	return out.Result.Backup
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/cluster"
+	etcdfiles "github.com/ichor-project/ichor/internal/etcd"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -57,12 +58,16 @@ func (*World) Files() backup.SnapshotFiles { return snapshotFiles{} }
 
 type snapshotFiles struct{}
 
-func (f snapshotFiles) Check(ctx context.Context, write func(io.Writer) error) (out cluster.EtcdSnapshot, err error) {
-	err = f.Raise(ctx, write, func(r io.Reader) (err error) {
-		out, err = readSnapshot(r)
-		return err
-	})
-	return out, err
+// Check leaves all that is not a description of this world to the product's reader of etcd's snapshots.
+func (snapshotFiles) Check(ctx context.Context, write func(io.Writer) error) (cluster.EtcdSnapshot, error) {
+	var b bytes.Buffer
+	if err := write(&b); err != nil {
+		return cluster.EtcdSnapshot{}, err
+	}
+	if !json.Valid(b.Bytes()) {
+		return etcdfiles.Files{}.Check(ctx, write)
+	}
+	return readSnapshot(&b)
 }
 
 func (snapshotFiles) Raise(_ context.Context, write func(io.Writer) error, use func(io.Reader) error) error {

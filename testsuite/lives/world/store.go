@@ -74,3 +74,11 @@ func (w *World) StoreKeys() []string {
 	defer o.mu.Unlock()
 	return slices.Sorted(maps.Keys(o.all))
 }
+
+// Damage changes the bytes of an object in the store, as a bad disk does.
+func (w *World) Damage(key string, change func([]byte) []byte) {
+	o := w.stores.objects
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.all[key] = stored{change(slices.Clone(o.all[key].body)), o.all[key].at}
+}
