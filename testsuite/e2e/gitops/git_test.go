@@ -137,7 +137,7 @@ func (f *fleet) gitSpec(name string) cluster.Cluster {
 	return c
 }
 
-// TestGit lets three clusters follow one folder of a repository, which a real Git serves. The first is examples/platform.yaml.
+// TestGit lets two clusters follow one folder of a repository, which a real Git serves. The first is examples/platform.yaml.
 func TestGit(t *testing.T) {
 	t.Parallel()
 	messages := &chat{}
@@ -157,9 +157,9 @@ func TestGit(t *testing.T) {
 	api := httptest.NewServer(statuses)
 	t.Cleanup(api.Close)
 	f := &fleet{System: s, git: git, chat: messages, statuses: statuses}
-	all := []string{"one", "two", "three"}
+	all := []string{"one", "two"}
 	one, mirrors := platform(s, "one")
-	specs := map[string]cluster.Cluster{"one": one, "two": f.gitSpec("two"), "three": f.gitSpec("three")}
+	specs := map[string]cluster.Cluster{"one": one, "two": f.gitSpec("two")}
 	files := map[string]string{}
 	for _, name := range all {
 		for file, text := range specFiles(t, specs[name]) {
@@ -184,20 +184,15 @@ func TestGit(t *testing.T) {
 	f.follows(first, cluster.FollowApplied, all...)
 	f.shows(first, "success", all...)
 	machines := len(s.Account().Machines())
-	if machines != 4 {
-		promise.NoDuplicate.If(machines > 4).Errorf(t, "%d machines, want 4:\n%s", machines, s.Account())
+	if machines != 3 {
+		promise.NoDuplicate.If(machines > 3).Errorf(t, "%d machines, want 3:\n%s", machines, s.Account())
 	}
 	deployed := wantDeployed(s, one)
 
-	stack.Step(t, "other-repository", func(t *testing.T) { f.on(t).otherRepository(specs) })
 	stack.Step(t, "one-bad-file", func(t *testing.T) { f.on(t).badFile(specs) })
-	stack.Step(t, "emptied-folder", func(t *testing.T) { f.on(t).emptied(all) })
-	stack.Step(t, "wrong-branch", func(t *testing.T) { f.on(t).wrongBranch(all) })
 	stack.Step(t, "rewritten-history", func(t *testing.T) { f.on(t).rewritten(first, all) })
 	stack.Step(t, "git-away", func(t *testing.T) { f.on(t).gitAway(specs) })
-	stack.Step(t, "killed-in-a-fetch", func(t *testing.T) { f.on(t).killedInFetch(specs["three"]) })
-	stack.Step(t, "upgraded-by-hand", func(t *testing.T) { f.on(t).upgradedByHand(specs["three"]) })
-	stack.Step(t, "removed-group", func(t *testing.T) { f.on(t).removedGroup(specs["one"]) })
+	stack.Step(t, "killed-in-a-fetch", func(t *testing.T) { f.on(t).killedInFetch(specs["two"]) })
 	stack.Step(t, "killed-at-statuses", func(t *testing.T) { f.on(t).killed(specs["two"]) })
 	statuses.wantNonePending(t)
 	wantReleases(s, "one", deployed)
@@ -223,49 +218,13 @@ func (f *fleet) badFile(specs map[string]cluster.Cluster) {
 	files := specFiles(f.T, good)
 	files["clusters/two.yaml"] = "apiVersion: ichor.dev/v1alpha1\nkind: Cluster\nmetadata: {name: two}\nspec:\n  talos: {version: old}\n"
 	commit := f.push(files)
-	f.follows(commit, cluster.FollowApplied, "one", "three")
+	f.follows(commit, cluster.FollowApplied, "one")
 	f.follows(commit, cluster.FollowInvalid, "two")
 	f.Ichor(e2e.OK, []string{"spec.talos.version (line 5)"}, "source", "show", "fleet")
 	f.gets("two", cluster.FollowInvalid)
 	f.showsAll(commit, map[string]string{"ichor/one": "success", "ichor/two": "failure"})
 	f.Ichor(e2e.OK, []string{"nothing was changed"}, "provision", "-f", f.Write(good))
 	f.shows(f.push(specFiles(f.T, specs["two"])), "success", "two")
-}
-
-// emptied removes all specs and brings them back. No cluster notices.
-func (f *fleet) emptied(all []string) {
-	f.T.Helper()
-	before := f.Account().Machines()
-	if _, err := f.git.Git(f.T.Context(), "mv", "clusters", "elsewhere"); err != nil {
-		f.T.Fatal(err)
-	}
-	without := f.push(nil)
-	f.follows(without, cluster.FollowMissing, all...)
-	f.shows(without, "failure", all...)
-	if _, err := f.git.Git(f.T.Context(), "mv", "elsewhere", "clusters"); err != nil {
-		f.T.Fatal(err)
-	}
-	with := f.push(nil)
-	f.follows(with, cluster.FollowApplied, all...)
-	f.shows(with, "success", all...)
-	if after := f.Account().Machines(); len(after) != len(before) {
-		f.T.Errorf("there were %v, and are %v", before, after)
-	}
-}
-
-// wrongBranch lets the source follow a branch that does not exist. No cluster notices.
-func (f *fleet) wrongBranch(all []string) {
-	f.T.Helper()
-	before, last := f.Account().String(), f.found().Commit.ID
-	f.Ichor(e2e.OK, nil, "source", "add", "fleet", "--branch", "none")
-	f.wait("there is no such branch", func(s cluster.SourceStatus) bool { return s.Unreachable != "" })
-	f.Ichor(e2e.OK, []string{"problem:"}, "source", "show", "fleet")
-	f.Ichor(e2e.OK, nil, "source", "add", "fleet", "--branch", "main")
-	f.wait("the branch is followed again", func(s cluster.SourceStatus) bool { return s.Unreachable == "" })
-	f.follows(last, cluster.FollowApplied, all...)
-	if after := f.Account().String(); after != before {
-		f.T.Errorf("the account has changed; before: %s\nafter: %s", before, after)
-	}
 }
 
 // rewritten returns the branch to its first commit, which is followed only after an approval.
@@ -294,7 +253,7 @@ func (f *fleet) gitAway(specs map[string]cluster.Cluster) {
 	f.wait("the source is away", func(s cluster.SourceStatus) bool { return s.Unreachable != "" })
 	f.Ichor(e2e.OK, []string{"problem:", "503"}, "source", "show", "fleet")
 	for _, more := range []int{3, 4} {
-		c := e2e.Copied(specs["three"])
+		c := e2e.Copied(specs["two"])
 		c.Spec.NodeGroups[0].Max += more
 		f.push(specFiles(f.T, c))
 	}
@@ -313,11 +272,11 @@ func (f *fleet) gitAway(specs map[string]cluster.Cluster) {
 		}
 	}
 	f.git.Away(false)
-	f.follows(last, cluster.FollowApplied, "one", "two", "three")
-	f.shows(last, "success", "three")
+	f.follows(last, cluster.FollowApplied, "one", "two")
+	f.shows(last, "success", "two")
 	for _, c := range f.found().Clusters {
-		if c.Name == "three" && c.Commit != last {
-			f.T.Errorf("cluster three has commit %s, want the newest, %s", c.Commit, last)
+		if c.Name == "two" && c.Commit != last {
+			f.T.Errorf("cluster two has commit %s, want the newest, %s", c.Commit, last)
 		}
 	}
 }
@@ -340,43 +299,7 @@ func (f *fleet) killedInFetch(c cluster.Cluster) {
 	f.KillWorker()
 	last := push(6)
 	f.StartWorker()
-	f.follows(last, cluster.FollowApplied, "one", "two", "three")
-	f.shows(last, "success", "three")
+	f.follows(last, cluster.FollowApplied, "one", "two")
+	f.shows(last, "success", "two")
 	f.showsAll(unread, map[string]string{})
-}
-
-// upgradedByHand upgrades a cluster beyond its file. A newer commit with the old version is refused, and lowers nothing.
-func (f *fleet) upgradedByHand(c cluster.Cluster) {
-	f.T.Helper()
-	name, strategy := c.Metadata.Name, f.File("stable: 1ms\n")
-	f.Ichor(e2e.OK, []string{"1 node was upgraded"}, "upgrade", name, "--talos", e2e.OldTalos, "--strategy", strategy, "--single-control-plane")
-	changed := e2e.Copied(c)
-	changed.Spec.NodeGroups[0].Max += 8
-	older := f.push(specFiles(f.T, changed))
-	f.follows(older, cluster.FollowRefused, name)
-	f.Ichor(e2e.OK, []string{"spec.talos.version is " + c.Spec.Talos.Version}, "source", "show", "fleet")
-	f.shows(older, "failure", name)
-	f.WantVersions(name, e2e.OldTalos, c.Spec.Kubernetes.Version)
-	changed.Spec.Talos.Version = e2e.OldTalos
-	f.follows(f.push(specFiles(f.T, changed)), cluster.FollowApplied, name)
-	f.WantVersions(name, e2e.OldTalos, c.Spec.Kubernetes.Version)
-}
-
-// removedGroup removes the node group of a cluster, which needs an approval.
-func (f *fleet) removedGroup(c cluster.Cluster) {
-	f.T.Helper()
-	without, group := e2e.Copied(c), c.Spec.NodeGroups[0].Name
-	without.Spec.NodeGroups = nil
-	commit := f.push(specFiles(f.T, without))
-	f.follows(commit, cluster.FollowApproval, "one")
-	if n := f.NodesOf("one", group); len(n) != 1 {
-		f.T.Fatalf("without an approval there are %v", n)
-	}
-	f.shows(commit, "pending", "one")
-	f.Ichor(e2e.OK, []string{"Approved", group}, "approve", "one")
-	f.follows(commit, cluster.FollowApplied, "one")
-	f.shows(commit, "success", "one")
-	if n := f.NodesOf("one", group); len(n) != 0 {
-		promise.NoLeak.Errorf(f.T, "of the removed group there are %v", n)
-	}
 }

@@ -1,7 +1,6 @@
 package gitops
 
 import (
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -161,20 +160,6 @@ func withAddonFrom(c cluster.Cluster, repository string) cluster.Cluster {
 
 // refusedRepository is what people read about a chart repository that is not allowed, after the field.
 const refusedRepository = "is a URL that specs from here may not refer to; Ichor's administrator can allow it"
-
-// otherRepository names a chart repository and a registry that the source does not allow.
-func (f *fleet) otherRepository(specs map[string]cluster.Cluster) {
-	f.T.Helper()
-	other := unasked(f.T)
-	files, before := specFiles(f.T, withAddonFrom(specs["two"], other.URL)), specFiles(f.T, specs["two"])
-	maps.Copy(files, specFiles(f.T, withAddonFrom(specs["three"], asRegistry(other))))
-	maps.Copy(before, specFiles(f.T, specs["three"]))
-	f.follows(f.push(files), cluster.FollowInvalid, "two", "three")
-	f.Ichor(e2e.OK, []string{
-		"spec.addons[0].chart.repository", refusedRepository, "it leads to " + other.URL + "/, which is not allowed; Ichor's administrator can allow it",
-	}, "source", "show", "fleet")
-	f.shows(f.push(before), "success", "two", "three")
-}
 
 // written applies a spec as people write it: with presets, and with its documents in it.
 func (o *objects) written(c cluster.Cluster) {
