@@ -227,7 +227,7 @@ func TestUpgradeChangesGroups(t *testing.T) {
 }
 
 // New groups do not wait for machines that cannot be replaced. The test environment cannot signal a workflow that it has
-// started, so the run gets no further; the tests of testsuite/e2e/apply continue.
+// started, so the run gets no further; the stories of testsuite/lives continue.
 func TestUpgradeCreatesGroupsBeforeItReplacesMachines(t *testing.T) {
 	for name, first := range map[string]bool{"now": true, "in a run of an older release": false} {
 		t.Run(name, func(t *testing.T) {

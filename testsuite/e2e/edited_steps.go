@@ -17,7 +17,7 @@ const OldOffice = "127.0.0.8"
 // AnotherOffice exchanges one range of administrators for another in one edit.
 func (e *Edited) AnotherOffice() {
 	e.WantAccess(EditedName, OldOffice, true)
-	w := e.WatchNodes(EditedName, "")
+	w := e.WatchNodes(EditedName)
 	e.Edit(func(s *cluster.Spec) { s.Network.AdminCIDRs = []string{"127.0.0.1/32", NewOffice + "/32"} })
 	e.Apply([]string{"spec.network.adminCIDRs is 127.0.0.1/32, " + NewOffice + "/32", "changes 2 nodes"}, "--single-control-plane")
 	w.Stop()

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,36 +12,28 @@ import (
 
 // NodeWatch follows the nodes of a cluster while something changes them.
 type NodeWatch struct {
-	prefix string // of the names of the nodes that count
-	Stop   func()
+	Stop func()
 
 	mu sync.Mutex
 	// usable says of each node whether it is ready and not cordoned.
 	usable map[string]bool
-	// Least is how many were usable at the same time, and Cordons how often each was cordoned.
-	Least   int
-	begun   bool
-	Cordons map[string]int
-	// LeastUncordoned is like Least, but counts nodes that are not ready, too. A slow machine cannot lower it.
-	LeastUncordoned int
-	uncordoned      map[string]bool
+	// Least is how many were usable at the same time.
+	Least int
+	begun bool
 }
 
-// WatchNodes begins to follow the nodes of a group, or of all groups for an empty name.
-func (s *System) WatchNodes(name, group string) *NodeWatch {
+// WatchNodes begins to follow the nodes of a cluster.
+func (s *System) WatchNodes(name string) *NodeWatch {
 	s.T.Helper()
 	ctx, cancel := context.WithCancel(s.T.Context())
 	var over sync.WaitGroup
-	w := &NodeWatch{
-		prefix: name + "-" + group, usable: map[string]bool{}, uncordoned: map[string]bool{}, Cordons: map[string]int{},
-		Stop: func() { cancel(); over.Wait() },
-	}
+	w := &NodeWatch{usable: map[string]bool{}, Stop: func() { cancel(); over.Wait() }}
 	_, controller := cache.NewInformerWithOptions(cache.InformerOptions{
 		ListerWatcher: cache.NewListWatchFromClient(s.Kube(name).CoreV1().RESTClient(), "nodes", "", fields.Everything()),
 		ObjectType:    &corev1.Node{},
 		Handler: cache.ResourceEventHandlerFuncs{
-			AddFunc:    func(now any) { w.see(nil, now) },
-			UpdateFunc: w.see,
+			AddFunc:    w.see,
+			UpdateFunc: func(_, now any) { w.see(now) },
 			DeleteFunc: w.gone,
 		},
 	})
@@ -51,25 +42,21 @@ func (s *System) WatchNodes(name, group string) *NodeWatch {
 	s.Until("the nodes are listed", controller.HasSynced)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.Least, w.LeastUncordoned, w.begun = countTrue(w.usable), countTrue(w.uncordoned), true
+	w.Least, w.begun = countTrue(w.usable), true
 	return w
 }
 
-// see records the former and the new state of a node.
-func (w *NodeWatch) see(was, now any) {
+// see records the state of a node.
+func (w *NodeWatch) see(now any) {
 	n, ok := now.(*corev1.Node)
-	if !ok || !strings.HasPrefix(n.Name, w.prefix) {
+	if !ok {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.uncordoned[n.Name] = !n.Spec.Unschedulable
 	w.usable[n.Name] = !n.Spec.Unschedulable && slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	})
-	if old, ok := was.(*corev1.Node); ok && !old.Spec.Unschedulable && n.Spec.Unschedulable {
-		w.Cordons[n.Name]++
-	}
 	w.observe()
 }
 
@@ -81,14 +68,12 @@ func (w *NodeWatch) gone(was any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.usable, name)
-	delete(w.uncordoned, name)
 	w.observe()
 }
 
 func (w *NodeWatch) observe() {
 	if w.begun {
 		w.Least = min(w.Least, countTrue(w.usable))
-		w.LeastUncordoned = min(w.LeastUncordoned, countTrue(w.uncordoned))
 	}
 }
 

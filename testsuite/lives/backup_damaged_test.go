@@ -2,7 +2,6 @@ package lives
 
 import (
 	"bytes"
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -14,13 +13,10 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"go.temporal.io/sdk/client"
-	sdk "go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/etcdsim"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
-	"github.com/ichor-project/ichor/worker"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -28,7 +24,6 @@ import (
 // key, are refused by name, and nothing changes. If the newest backup has been damaged since it was made, the second attempt uses the one before.
 func TestDamagedBackups(t *testing.T) {
 	byHand(t, file{planes: 1, max: 3}, func(l *life) {
-		l.startBackupWorker()
 		l.await("the cluster has its first backup", func() bool {
 			var all []cluster.StoredBackup
 			l.must(json.Unmarshal([]byte(l.run("backups", demo, "-o", "json").out), &all))
@@ -53,21 +48,6 @@ func TestDamagedBackups(t *testing.T) {
 		cli.with("", exitInvalid, "restore demo --yes --snapshot latest", key, "now selects an older backup")
 		cli.with("", 0, "restore demo --yes --snapshot latest", "is restored")
 		l.delete()
-	})
-}
-
-// startBackupWorker replaces the worker by one with the store's key in its settings, with which it opens the store of --from.
-func (l *life) startBackupWorker() {
-	w, store := l.world, l.world.StoreOptions()
-	systems := worker.Systems{
-		Clouds: w.Clouds(), Machines: w.Talos(), Kube: w.Kube(), Factory: w.Factory(), Inspect: w.Inspector(), Files: w.Files(),
-		Configs: w.Configs(), Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(),
-	}
-	l.worker.Stop()
-	l.worker = l.temporal.StartWorker(l.options, func(c client.Client, life context.Context) sdk.Worker {
-		out, err := worker.New(life, []string{"--poll", "5s", "--store", store.URL, "--store-key", store.Key}, w.Store(), systems, c)
-		l.must(err)
-		return out
 	})
 }
 

@@ -100,13 +100,13 @@ func (l *life) must(err error) {
 }
 
 func (l *life) startWorker() {
-	w := l.world
+	w, store := l.world, l.world.StoreOptions()
 	systems := worker.Systems{
 		Clouds: w.Clouds(), Machines: w.Talos(), Kube: w.Kube(), Factory: w.Factory(), Inspect: w.Inspector(), Files: w.Files(),
 		Configs: w.Configs(), Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(),
 	}
 	l.worker = l.temporal.StartWorker(l.options, func(c client.Client, life context.Context) sdk.Worker {
-		out, err := worker.New(life, []string{"--poll", "5s", "--sweep", "delete"}, w.Store(), systems, c)
+		out, err := worker.New(life, []string{"--poll", "5s", "--sweep", "delete", "--store", store.URL, "--store-key", store.Key}, w.Store(), systems, c)
 		l.must(err)
 		return out
 	})
