@@ -67,19 +67,12 @@ func (u *upgradeStory) newNodesAreNotOutdated() {
 	u.command("", 0, "scale "+upgradedGroup+" --to 2 --wait", "2 of 2 ready")
 }
 
-// objectsStay removes a manifest from the spec, adds another and changes machine configs. Objects that the spec does not have
-// remain, no node reboots, and every node gets the config of its role.
+// objectsStay removes a manifest from the spec, adds another and changes machine configs. The object of the removed manifest
+// remains, no node reboots, and every node gets the config of its role.
 func (u *upgradeStory) objectsStay() {
-	rec := u.record()
-	bundle, err := u.world.Observed().GetObject(u.t.Context(), rec.Pinned.Bundle)
-	u.must(err)
-	kube, err := u.world.Kube().Open(u.t.Context(), rec, bundle, "")
-	u.must(err)
-	u.must(kube.Apply(u.t.Context(), "of others", []byte("{apiVersion: v1, kind: ConfigMap, metadata: {name: foreign, namespace: default}}")))
-
 	u.file = file{planes: 1, max: 4, talos: 2, kubernetes: 1, sysctl: 1}
 	u.command(strings.ReplaceAll(u.file.String(), "name: settings", "name: late"), 0, "upgrade demo -f - --single-control-plane")
-	for _, name := range []string{"settings", "late", "foreign"} {
+	for _, name := range []string{"settings", "late"} {
 		if u.world.Objects(demo)["ConfigMap default/"+name] == nil {
 			u.t.Fatalf("there is no ConfigMap %s", name)
 		}

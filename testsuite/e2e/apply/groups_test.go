@@ -137,5 +137,9 @@ func soldOut(e *e2e.Edited) {
 func maxBelowSize(e *e2e.Edited) {
 	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Max = 2 })
 	e.Ichor(e2e.OK, nil, "upgrade", changed, "-f", e.Path)
+	groups := e.Groups(changed)
+	if general := groups[slices.IndexFunc(groups, func(g api.GroupStatus) bool { return g.Group == "general" })]; general.Max != 2 {
+		e.T.Errorf("the group has the max %d, want 2", general.Max)
+	}
 	e.WantNodes(changed, 4)
 }

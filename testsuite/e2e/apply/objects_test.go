@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
-// secretsAndManifests adds a Secret and a manifest to a cluster, and removes them again.
+// secretsAndManifests adds a Secret and a manifest to a cluster, and removes them again. An object that a person has made stays.
 func secretsAndManifests(e *e2e.Edited) {
 	s, spec := e.System, e.Cluster
 	more := e2e.Copied(spec)
@@ -34,6 +35,11 @@ func secretsAndManifests(e *e2e.Edited) {
 		return err == nil
 	}
 
+	foreign, err := api.ConfigMaps("default").Create(s.T.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "foreign"}}, metav1.CreateOptions{})
+	if err != nil {
+		s.T.Fatal(err)
+	}
+
 	file := s.Write(spec)
 	r := s.Ichor(e2e.OK, []string{"which ichor apply --prune deletes", "  ConfigMap default/extra\n", "removed from the spec stay"}, "plan", "-f", file)
 	if strings.Contains(r.Stdout, "Secret default/extra") {
@@ -49,6 +55,9 @@ func secretsAndManifests(e *e2e.Edited) {
 	}
 	if _, err := api.Secrets("default").Get(s.T.Context(), "extra", metav1.GetOptions{}); err != nil {
 		s.T.Errorf("the Secret: %v", err)
+	}
+	if _, err := api.ConfigMaps("default").Get(s.T.Context(), foreign.Name, metav1.GetOptions{}); err != nil {
+		s.T.Errorf("the object that was in no manifest: %v", err)
 	}
 	s.Ichor(e2e.OK, []string{"nothing was changed"}, "apply", "-f", file, "--yes", "--prune")
 }

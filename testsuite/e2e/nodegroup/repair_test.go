@@ -18,7 +18,7 @@ import (
 const repaired = "repair"
 
 // TestRepair repairs nodes of a cluster with three control planes as an operator would: a
-// machine that is off, and one that must return to its former system.
+// deleted machine, and one that must return to its former system.
 func TestRepair(t *testing.T) {
 	t.Parallel()
 	s := e2e.Start(t, e2e.Options{Settings: e2e.UpgradeSettings, OwnAPIServers: true})
@@ -26,7 +26,7 @@ func TestRepair(t *testing.T) {
 	spec.Spec.ControlPlane.Replicas = 3
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
 	stack.Step(t, "no other slot", func(t *testing.T) { noOtherSlot(s.On(t)) })
-	stack.Step(t, "control plane off", func(t *testing.T) { replacePlane(s.On(t)) })
+	stack.Step(t, "control plane deleted", func(t *testing.T) { replacePlane(s.On(t)) })
 	stack.Step(t, "roll back", func(t *testing.T) { rollBack(s.On(t)) })
 	stack.Step(t, "no quorum", func(t *testing.T) { withoutQuorum(s.On(t)) })
 	s.Ichor(e2e.OK, nil, "delete", "--yes", repaired)
@@ -41,12 +41,12 @@ func noOtherSlot(s *e2e.System) {
 	s.WantReleased(repaired)
 }
 
-// replacePlane turns a control plane off and replaces its machine. The same command again
+// replacePlane deletes the machine of a control plane and replaces it. The same command again
 // changes nothing.
 func replacePlane(s *e2e.System) {
 	before := s.NodesOf(repaired, cluster.ControlPlaneGroup)
 	old := before[0]
-	s.ByHand(repaired, old, stack.PowerOff)
+	s.ByHand(repaired, old, stack.Delete)
 	s.Ichor(e2e.OK, []string{"replaces " + old}, "replace", repaired, old)
 	after := s.NodesOf(repaired, cluster.ControlPlaneGroup)
 	if len(after) != 3 || slices.Contains(after, old) {

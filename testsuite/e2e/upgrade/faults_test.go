@@ -131,7 +131,8 @@ func asksFor(node string) func(api.UpgradeStatus) bool {
 func (u *upgrades) installerFails() {
 	before := u.AllBoots(upgraded)
 	breakNode(u.System, upgraded, u.workers[0], map[string]any{"installExitCode": 4})
-	run := u.BeginUpgrade(upgraded, api.UpgradeInput{UpgradeChange: change(1), Strategy: careful()})
+	in := api.UpgradeInput{UpgradeChange: change(1), Strategy: careful()}
+	u.BeginUpgrade(upgraded, in)
 	for _, next := range []struct {
 		texts  []string
 		faults map[string]any
@@ -153,13 +154,32 @@ func (u *upgrades) installerFails() {
 			u.T.Errorf("%s was rebooted without a new system: %q", node, now[node])
 		}
 	}
+	breakNode(u.System, upgraded, u.workers[1], map[string]any{"installHangs": true})
 	breakNode(u.System, upgraded, u.workers[0], nil)
-	u.wantDone(run)
+	u.terminateAtTheLastNode(in)
+}
+
+// terminateAtTheLastNode terminates an upgrade whose last installation hangs. The same request again does only what is left.
+func (u *upgrades) terminateAtTheLastNode(in api.UpgradeInput) {
+	u.untilPending(u.workers[1], "InstallTalos")
+	if err := u.Temporal.TerminateWorkflow(u.T.Context(), cluster.LifecycleID(upgraded), "", "half-way"); err != nil {
+		u.T.Fatal(err)
+	}
+	breakNode(u.System, upgraded, u.workers[1], nil)
+	if out, err := u.Upgrade(upgraded, in); err != nil || out.Upgraded > 1 {
+		u.T.Errorf("the remaining nodes: %d, %v", out.Upgraded, err)
+	}
+	// The work on the node outlives the termination. The second run does not wait for it if the node has its new system by then.
+	u.Until("the work on the node has ended", func() bool {
+		d, err := u.Temporal.DescribeWorkflowExecution(u.T.Context(), cluster.NodeWorkID(upgraded, u.workers[1]), "")
+		return err == nil && !api.Running(d.GetWorkflowExecutionInfo().GetStatus())
+	})
+	u.WantReleased(upgraded)
 }
 
 // latePods kills the worker during the installation of the control plane, whose pods then do not start though it
-// is ready. The upgrade names them and waits. It is cancelled during the next drain, and in its second run an installer fails.
-// Afterwards the control plane still has its former system to roll back to.
+// is ready. The upgrade names them and waits. It is cancelled during the next drain. In its second run an installer fails,
+// and that run is terminated. Afterwards the control plane still has its former system to roll back to.
 func (u *upgrades) latePods() {
 	before := u.AllBoots(upgraded)
 	breakNode(u.System, upgraded, u.cp, map[string]any{"installHangs": true})
