@@ -4,7 +4,8 @@
 version: "2"
 
 run:
-  # No timeout: CI runs the linters at the lowest priority, beside the suites.
+  # This only ends a hang: with empty caches the linters compile every dependency.
+  timeout: 30m
   relative-path-mode: cfg
   allow-parallel-runners: true
 

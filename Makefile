@@ -38,7 +38,7 @@ endef
 SYSTEM   := $(addprefix $(BIN)/,ichor ichor-worker devcloud ichor-demo)
 COMMANDS := $(SYSTEM) $(BIN)/ichor-grpcprovider
 
-.PHONY: build test lint fmt generate ci later-programs clean help FORCE
+.PHONY: build test lint fmt generate ci clean help FORCE
 build: $(COMMANDS) ## Build the commands into bin
 FORCE:
 
@@ -64,7 +64,8 @@ sources := $(filter-out bin/,$(wildcard */))
 lint: $(RUNNER) $(LINT_TOOLS) ## Layers, determinism, format, vet and the usual mistakes
 	$(TOOLBIN)/golangci-lint run ./...
 	cd deploy/image && GOWORK=off $(CURDIR)/$(TOOLBIN)/golangci-lint run --config $(CURDIR)/.golangci.yml ./...
-	$(TOOLBIN)/workflowcheck ./workflows/...
+	timeout --foreground 30m $(TOOLBIN)/workflowcheck ./workflows/...
+	$(TOOLBIN)/actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 	$(call suite,./testsuite/layers)
 	$(call protoc,-check)
 	@bad=$$($(TOOLBIN)/gofumpt -l $(sources)); if [[ -n $$bad ]]; then printf 'run make fmt:\n%s\n' "$$bad"; exit 1; fi
@@ -78,11 +79,8 @@ generate: $(PROTO_TOOLS) ## Generate the Go code of the .proto files
 fmt: $(TOOLBIN)/gofumpt ## Format the Go code
 	$(TOOLBIN)/gofumpt -l -w $(sources)
 
-ci: ## What continuous integration runs
+ci: ## The gate of continuous integration; .ci/full runs its other suites
 	.ci/run
-
-# For .ci/run: what its later suites need besides make tools.
-later-programs: $(REAL_TALOS) $(ETCDS) $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 
 clean: ## Remove everything that was built
 	rm -rf $(BIN) .demo

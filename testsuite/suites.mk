@@ -9,14 +9,15 @@ RUNNER := $(BIN)/runner
 $(RUNNER): FORCE
 	$(call build-command,./testsuite/runner)
 
-# suite ARGUMENTS [ENVIRONMENT] runs go test on packages; make lint does the vetting. RUN=pattern selects tests, V=1 shows their output.
+# suite ARGUMENTS [ENVIRONMENT] runs go test on packages; make lint does the vetting. RUN=pattern selects tests, SKIP=pattern leaves
+# some out, and V=1 shows their output.
 # The pool of testsuite/stack bounds the load, so go test may start many tests. TIMEOUT is that of each package, and includes
 # its waits for the pool.
 TIMEOUT ?= 60m
-suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) $(runner_flags) -- -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(1)
+suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) $(runner_flags) -- -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') $(1)
 below = $(addprefix ./testsuite/,$(1))
 
-# .ci/run names a folder in which failed tests of whole systems are noted, and runs them once more.
+# CI names a folder in which failed tests of whole systems are noted, and runs them once more.
 runner_flags = $(if $(ICHOR_RERUNS),-reruns '$(ICHOR_RERUNS)' -systems '$(call below,$(SYSTEMS) e2e/smoke chaos/matrix autoscaler deploy realtalos)')
 
 # Property tests draw the same cases in every run, and leave no file that changes the next one. make soak has new seeds.
@@ -64,9 +65,9 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 
 ## ---------------------------------------------------------------- whole systems
 
-# The packages below testsuite that CI runs in one pool. Those that cannot keep two cores busy begin early, and
+# The packages below testsuite that can share one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
-E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud addons gitops backup lifecycle alerts buttons)
+E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud addons gitops backup lifecycle repair alerts buttons)
 SYSTEMS := peers-aws install peers $(E2E) e2e/released peers-talos standalone provider devcloud/machines
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
@@ -89,14 +90,17 @@ export ICHOR_SCALE_SEED = $(SEED)
 export ICHOR_SCALE_OPERATIONS = $(OPERATIONS)
 
 # The released commits, the newest last. RELEASES=c9df9038 tests one alone.
-RELEASES := f8892d5 7cfed41 c9df9038 7630e8e9
+RELEASES := f8892d5 885e331 7cfed41 c9df9038 7630e8e9 31e08832
 export ICHOR_TEST_RELEASES = $(RELEASES)
+newest_release := $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 
-soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS))
+soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release))
 
+SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
-systems: $(BIN)/released/$(lastword $(RELEASES))/ichor-worker ## All suites of the pool, with the newest release; CLOUD=aws
-	$(call suite,$(call below,$(SYSTEMS)))
+systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
+systems: ## All suites of the pool, with the newest release, or some as SUITES='e2e/apply peers'; CLOUD=aws
+	$(call suite,$(call below,$(SUITES)))
 
 systems-aws: ICHOR_TEST_CLOUD = aws
 systems-aws: ## The suites that depend most on the cloud, on the simulated AWS
@@ -135,7 +139,7 @@ never-lost: ## Kill provider, worker and Temporal while a group is scaled; OPERA
 # The autoscaler decides by time, so fewer systems run at once, and no other suite should.
 autoscaler: export ICHOR_TEST_SYSTEMS ?= 3
 autoscaler: $(AUTOSCALERS) ## The real Cluster Autoscaler drives the provider
-	$(call suite,-skip '^TestTemplates$$' ./testsuite/autoscaler)
+	$(call suite,-skip '^TestTemplates$$$(if $(SKIP),|$(SKIP))' ./testsuite/autoscaler)
 
 autoscaler-templates: $(AUTOSCALERS) ## Templates equal their nodes, and the real autoscaler decides by them; on both clouds
 	$(call suite,-run '^TestTemplates$$' ./testsuite/autoscaler,ICHOR_TEST_CLOUD=cloudscale)
@@ -190,7 +194,7 @@ test-drain: ## The same pods and budgets, drained by Ichor and by kubectl with t
 test-tctl: ## The documented commands for tctl work
 	$(call suite,-tags tctl -run Tctl ./starter)
 
-test-install: ## Clusters made by the commands as people install them
+test-install: $(newest_release) ## Clusters made by the commands as people install and update them
 	$(call suite,./testsuite/install)
 
 ## ---------------------------------------------------------------- recordings and measurements

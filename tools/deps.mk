@@ -1,7 +1,7 @@
-# What make test and .ci/run download, with the targets that need it. The Makefile includes this file; paths are relative
-# to the root. tools/download explains the lines, and testsuite/deps compares them with the recipes.
+# What make test and CI download, with the targets that need it. The Makefile includes this file; paths are relative
+# to the root. tools/download explains the lines, and testsuite/ci compares them with the recipes.
 
-system_targets := test-tctl autoscaler systems systems-aws matrix-short
+system_targets := test-tctl autoscaler systems systems-aws matrix-short test-install test-released
 server_targets := demo test charts test-releases $(system_targets)
 
 # Where conda-forge does not deliver a server, it is compiled, so that its modules are needed instead.
@@ -19,6 +19,7 @@ $(system_targets) charts: modules tools/cluster-autoscaler -tags externalgrpc ./
 autoscaler: modules tools/cluster-autoscaler -tags civo ./newwire
 lint: modules tools/golangci-lint tool
 lint: modules tools/workflowcheck tool
+lint: modules tools/actionlint tool
 lint: modules tools/gofumpt tool
 lint: modules tools/protoc tool .
 $(system_targets) charts test-releases: modules tools/helm helm.sh/helm/v4/cmd/helm
@@ -29,12 +30,12 @@ real-talos: modules tools/etcd .
 real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
-systems: release $(lastword $(RELEASES))
-systems: package awscli-and-alertmanager .ci/packages
+systems test-install test-released: release $(lastword $(RELEASES))
+systems test-install: package awscli-and-alertmanager .ci/packages
 endef
 
 .PHONY: deps
-deps: $(if $(filter conda,$(SERVERS)),$(conda_packages)) ## Download all that make test and .ci/run need, and list what cannot be had
+deps: $(if $(filter conda,$(SERVERS)),$(conda_packages)) ## Download all that make test and CI need, and list what cannot be had
 	@printf '%s\n' '$(subst $(newline),' ',$(deps))' | GO='$(GO)' tools/download
 
 define newline

@@ -114,6 +114,9 @@ $(TOOLBIN)/golangci-lint: tools/golangci-lint/go.mod
 $(TOOLBIN)/workflowcheck: tools/workflowcheck/go.mod
 	$(call build-tool,workflowcheck,go.temporal.io/sdk/contrib/tools/workflowcheck)
 
+$(TOOLBIN)/actionlint: tools/actionlint/go.mod
+	$(call build-tool,actionlint,github.com/rhysd/actionlint/cmd/actionlint)
+
 $(TOOLBIN)/gofumpt: tools/gofumpt/go.mod
 	$(call build-tool,gofumpt,mvdan.cc/gofumpt)
 
@@ -173,7 +176,7 @@ DEMO_TOOLS   := $(addprefix $(TOOLBIN)/,temporal kine) $(KUBE)
 AWS_TOOLS    := $(TOOLBIN)/aws-cloud-controller-manager
 TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl helm)
 PROTO_TOOLS  := $(addprefix $(TOOLBIN)/,protoc protoc-gen-go protoc-gen-go-grpc)
-LINT_TOOLS   := $(addprefix $(TOOLBIN)/,golangci-lint workflowcheck gofumpt) $(PROTO_TOOLS)
+LINT_TOOLS   := $(addprefix $(TOOLBIN)/,golangci-lint workflowcheck actionlint gofumpt) $(PROTO_TOOLS)
 DEPLOY_TOOLS := $(addprefix $(TOOLBIN)/,helm ichor-image kine kube-apiserver temporal cluster-autoscaler)
 TOOLS        := $(sort $(TEST_TOOLS) $(LINT_TOOLS) $(AUTOSCALERS) $(DEPLOY_TOOLS))
 

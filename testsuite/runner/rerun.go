@@ -16,7 +16,7 @@ import (
 const (
 	// mostReruns is how many tests of one run of CI may fail once.
 	mostReruns = 2
-	// flakyReport is the file in the folder of reruns that .ci/run prints at its end.
+	// flakyReport is the file in the folder of reruns that CI prints at its end.
 	flakyReport = "FLAKY"
 )
 

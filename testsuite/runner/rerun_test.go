@@ -55,7 +55,7 @@ func TestBreaks(t *testing.T) {
 }
 `
 
-// ci runs suites and reruns as .ci/run does.
+// ci runs suites and reruns as .ci/suites.sh does.
 type ci struct {
 	*checkout
 	reruns, cache string

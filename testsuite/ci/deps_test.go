@@ -1,5 +1,4 @@
-// Package deps tests make deps: tools/deps.mk and tools/download.
-package deps
+package ci
 
 import (
 	"archive/zip"
@@ -16,9 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-const root = "../.."
-
-// TestEveryToolIsDownloaded compares the tools that the targets of .ci/run build with the lines of make deps.
+// TestEveryToolIsDownloaded compares the tools that the targets of CI build with the lines of make deps.
 func TestEveryToolIsDownloaded(t *testing.T) {
 	t.Parallel()
 	listed := map[string][]string{}
@@ -27,21 +24,10 @@ func TestEveryToolIsDownloaded(t *testing.T) {
 			listed[target] = append(listed[target], line[2])
 		}
 	}
-	script, err := os.ReadFile(root + "/.ci/run")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var targets []string
-	for _, line := range regexp.MustCompile(`(?m)^(?:make|suites|nice -n 19 make)(?: -j\d)?((?: [a-z-]+)+)`).FindAllSubmatch(script, -1) {
-		targets = append(targets, strings.Fields(string(line[1]))...)
-	}
-	if len(targets) < 3 || targets[0] != "deps" {
-		t.Fatalf(".ci/run makes %v, want deps and then the suites", targets)
-	}
-	// These two build for the others.
-	listed["tools"] = slices.Concat(slices.Collect(maps.Values(listed))...)
-	listed["later-programs"] = listed["tools"]
-	for _, target := range targets[1:] {
+	listed["tools"] = slices.Concat(slices.Collect(maps.Values(listed))...) // it builds for the others
+	all := targets(slices.Concat(slices.Concat(makes(t, "run"), makes(t, "full"))...))
+	slices.Sort(all)
+	for _, target := range slices.Compact(all) {
 		for _, module := range built(t, target) {
 			if !slices.Contains(listed[target], module) {
 				t.Errorf("make %s builds from %s, but tools/deps.mk does not say so", target, module)
@@ -67,24 +53,11 @@ func built(t *testing.T, target string) []string {
 		target = "every-tool"
 	}
 	var modules []string
-	for _, m := range regexp.MustCompile(` (?:build|run) -C (\S+)`).FindAllStringSubmatch(dryRun(t, target), -1) {
+	for _, m := range regexp.MustCompile(` (?:build|run) -C (\S+)`).FindAllStringSubmatch(dryRun(t, target, "units="), -1) {
 		modules = append(modules, m[1])
 	}
 	slices.Sort(modules)
 	return slices.Compact(modules)
-}
-
-func dryRun(t *testing.T, target string) string {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "make", "-C", root, "--dry-run", "-f", "Makefile", "-f", "-", "BIN="+t.TempDir(), "SERVERS=source",
-		"KUBERNETES_URL=", "CLOUD=cloudscale", "MAKE=true", "units=", target)
-	// make demo itself runs a program even in a dry run.
-	cmd.Stdin = strings.NewReader("programs-of-demo: $(demo_first) $(demo_rest)\n")
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("make %s: %v\n%s", target, err, out)
-	}
-	return string(out)
 }
 
 // TestMissingAreNamed downloads from a module proxy in a folder. The module that it lacks hides another one.
@@ -102,13 +75,7 @@ func TestMissingAreNamed(t *testing.T) {
 		"proxy/example.com/served/@v/v1.0.0.mod":  "module example.com/served\n",
 		"proxy/example.com/served/@v/v1.0.0.zip":  archive(t, "example.com/served@v1.0.0/served.go", "package served\n"),
 	} {
-		file := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		write(t, filepath.Join(dir, name), text)
 	}
 	script, err := filepath.Abs(root + "/tools/download")
 	if err != nil {

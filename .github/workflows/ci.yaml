@@ -1,0 +1,31 @@
+# The gate for pull requests; on main, the gate and each part of the full run. CONTRIBUTING.md says what they contain.
+name: CI
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+
+permissions:
+  contents: read
+
+# A newer commit of a pull request cancels its run. Every commit on main gets a result.
+concurrency:
+  group: ${{ github.event.pull_request.number || github.sha }}
+  cancel-in-progress: true
+
+jobs:
+  gate:
+    uses: ./.github/workflows/suites.yaml
+    with:
+      command: .ci/run
+
+  full:
+    if: github.event_name == 'push'
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [autoscaler, changes, clouds, packaging, released]
+    uses: ./.github/workflows/suites.yaml
+    with:
+      command: .ci/full ${{ matrix.part }}
