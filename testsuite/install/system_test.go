@@ -176,6 +176,11 @@ func (u *user) ichor(code int, text string, args ...string) string {
 	return out
 }
 
+// workerFile is a file in /proc of the running worker.
+func (u *user) workerFile(name string) string {
+	return fmt.Sprintf("/proc/%d/%s", u.folder.State(local.Worker).PID, name)
+}
+
 // kill ends processes without warning, and leaves their lock files as a power failure does.
 func (u *user) kill(processes ...local.Process) {
 	u.t.Helper()

@@ -68,7 +68,7 @@ func TestUpAndDown(t *testing.T) {
 		}
 	}
 	workerHas := func(variable string) bool {
-		return slices.Contains(strings.Split(read(t, fmt.Sprintf("/proc/%d/environ", u.folder.State(local.Worker).PID)), "\x00"), variable)
+		return slices.Contains(strings.Split(read(t, u.workerFile("environ")), "\x00"), variable)
 	}
 
 	var outputs [2]string

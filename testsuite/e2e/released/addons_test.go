@@ -24,6 +24,9 @@ const (
 	equipped = "equipped"
 )
 
+// withoutAddons are the released commits before rendersAddons. Those after it install Helm releases.
+var withoutAddons = []string{"f8892d5", "885e331", "7cfed41", "c9df9038"}
+
 // shop is a chart whose password, key and pods are others at each rendering. With the value old it has one more field and one more object.
 var shop = charts.New("shop", "1.0.0", map[string]string{
 	"templates/objects.yaml": `apiVersion: v1
@@ -253,4 +256,20 @@ func adoptAddons(t *testing.T, e *e2e.Edited, a *addons, was map[string]string) 
 			e.T.Errorf("the objects (-want +got):\n%s", diff)
 		}
 	})
+}
+
+// releaseGoesOn upgrades the Helm release that the released programs have installed with the objects was. Its password and its key stay.
+func releaseGoesOn(e *e2e.Edited, was map[string]string) {
+	check := func(revision string) {
+		e.T.Helper()
+		wantReleases(e.System, changed, map[string]string{"till/till": "deployed " + revision + " till-1.0.0"})
+		if diff := cmp.Diff(was, objectsOf(e.System, changed, "till")); diff != "" {
+			e.T.Errorf("the objects of revision %s (-want +got):\n%s", revision, diff)
+		}
+	}
+	check("2") // the next minor version of Kubernetes has upgraded it
+	e.Edit(func(s *cluster.Spec) { s.Addons[0].Values = nil })
+	e.Apply([]string{"ConfigMap till/old: deleted"})
+	withoutOld(was, "till")
+	check("3")
 }

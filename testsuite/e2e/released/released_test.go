@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,8 @@ import (
 const changed = e2e.EditedName
 
 // TestReleased creates a cluster with the programs of a released commit, and lets them begin an upgrade. The current worker
-// then takes over all running workflows, ends the upgrade, and changes the cluster by ichor apply. Addons become Helm releases.
+// then takes over all running workflows, ends the upgrade, and changes the cluster by ichor apply. Addons become Helm releases,
+// or keep theirs.
 func TestReleased(t *testing.T) {
 	t.Parallel()
 	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
@@ -29,12 +31,17 @@ func TestReleased(t *testing.T) {
 			t.Parallel()
 			e := createdBy(t, commit)
 			began := firstRuns(e)
-			if commit == rendersAddons {
+			switch {
+			case slices.Contains(withoutAddons, commit):
+				takeOver(e)
+			case commit == rendersAddons:
 				a, was := equip(e.System), objectsOf(e.System, changed, "till")
 				takeOver(e)
 				adoptAddons(t, e, a, was)
-			} else {
+			default:
+				was := objectsOf(e.System, changed, "till")
 				takeOver(e)
+				e.Run(t, "release-goes-on", func(e *e2e.Edited) { releaseGoesOn(e, was) })
 			}
 			e.Run(t, "same-file", sameFile)
 			e.Run(t, "another-office", (*e2e.Edited).AnotherOffice)
@@ -67,7 +74,7 @@ func createdBy(t *testing.T, commit string) *e2e.Edited {
 	e.StartWorker()
 	spec := e.Upgradable(changed, 1)
 	spec.Spec.Network.AdminCIDRs = []string{"127.0.0.1/32", e2e.OldOffice + "/32"}
-	if commit == rendersAddons {
+	if !slices.Contains(withoutAddons, commit) {
 		spec.Spec.Addons = []cluster.Addon{addonOf(e.System, till)}
 	}
 	e.Save(spec)

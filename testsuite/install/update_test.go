@@ -1,0 +1,29 @@
+package install
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestUpdate creates a cluster with ichor up of the newest release. The current ichor up then continues in that folder, with its
+// credentials, store and Temporal database.
+func TestUpdate(t *testing.T) {
+	t.Parallel()
+	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
+	if len(releases) == 0 {
+		t.Fatal("no released commit is named; the Makefile lists them and builds their programs: make test-install")
+	}
+	s := firstCluster(t, filepath.Join(bin, "released", releases[len(releases)-1]), cloud)
+	s.program = filepath.Join(bin, "ichor")
+	s.ichor(0, "restarted", "up")
+	worker, err := os.Readlink(s.workerFile("exe"))
+	if want, _ := filepath.EvalSymlinks(filepath.Join(bin, "ichor-worker")); err != nil || worker != want {
+		t.Fatalf("the worker is %s, %v; want %s", worker, err, want)
+	}
+	s.ichor(0, "nothing was changed", "apply", "-f", "shop.yaml")
+	s.ichor(0, "", "scale", "shop/general", "--to", "1", "--wait") // only a running group answers
+	s.wantReadyNodes()
+	s.delete()
+}
