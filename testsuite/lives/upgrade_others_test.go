@@ -7,10 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	historypb "go.temporal.io/api/history/v1"
-	"go.temporal.io/api/workflowservice/v1"
-	"google.golang.org/grpc"
-
 	"github.com/ichor-project/ichor/grpcprovider/server"
 	"github.com/ichor-project/ichor/grpcprovider/snapshot"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -161,10 +157,8 @@ func (u *upgradeStory) wantNewMachines(count int) {
 
 // provider returns the product's server for the autoscaler, without its gRPC.
 func (u *upgradeStory) provider() *server.Server {
-	options := u.options
-	options.ConnectionOptions.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(u.reverseHistory)}
 	source, err := snapshot.Open(u.t.Context(), snapshot.Config{
-		Temporal: u.temporal.Dial(options), Converter: options.DataConverter, Cluster: demo,
+		Temporal: u.temporal.Dial(u.options), Converter: u.options.DataConverter, Cluster: demo,
 		Cloud: func(ctx context.Context, account cluster.Cloud, clusters []cluster.Ref) ([]cloud.Machine, error) {
 			p, _, err := u.world.Clouds().Open(ctx, account)
 			if err != nil {
@@ -176,18 +170,4 @@ func (u *upgradeStory) provider() *server.Server {
 	u.must(err)
 	u.t.Cleanup(source.Close)
 	return server.New(server.Options{Source: source, Logger: slog.New(slog.DiscardHandler)})
-}
-
-// reverseHistory answers the one call of the provider that the simulator for Temporal lacks.
-func (u *upgradeStory) reverseHistory(
-	ctx context.Context, method string, in, out any, conn *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption,
-) error {
-	request, ok := in.(*workflowservice.GetWorkflowExecutionHistoryReverseRequest)
-	if !ok {
-		return next(ctx, method, in, out, conn, opts...)
-	}
-	events := u.temporal.History(request.GetExecution().GetRunId())
-	slices.Reverse(events)
-	out.(*workflowservice.GetWorkflowExecutionHistoryReverseResponse).History = &historypb.History{Events: events}
-	return nil
 }

@@ -2,6 +2,7 @@ package temporal
 
 import (
 	"context"
+	"slices"
 
 	commonpb "go.temporal.io/api/common/v1"
 	enumspb "go.temporal.io/api/enums/v1"
@@ -98,4 +99,17 @@ func (c *connection) history(ctx context.Context, in *api.GetWorkflowExecutionHi
 		out.History.Events = []*historypb.HistoryEvent{r.lastEvent()}
 	}
 	return out, err
+}
+
+// historyReverse returns all events, the newest first. The server's pages, too, may be longer than the caller has asked for.
+func (c *connection) historyReverse(
+	_ context.Context, in *api.GetWorkflowExecutionHistoryReverseRequest,
+) (*api.GetWorkflowExecutionHistoryReverseResponse, error) {
+	r, err := c.find(in.GetExecution())
+	if err != nil {
+		return nil, err
+	}
+	events := slices.Clone(r.events)
+	slices.Reverse(events)
+	return &api.GetWorkflowExecutionHistoryReverseResponse{History: &historypb.History{Events: events}}, nil
 }

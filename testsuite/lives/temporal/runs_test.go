@@ -99,6 +99,24 @@ func oneRunOfAWorkflowIsOpen(s *stage) {
 	fails[*serviceerror.NotFound](s, s.SignalWorkflow(s.ctx, o.ID, first, "order", "end"))
 }
 
+func historiesAreReadBackwards(s *stage) {
+	require.NoError(s, s.start("closed", relay, 1, time.Duration(0)).Get(s.ctx, nil))
+	read := func(name string) (*api.GetWorkflowExecutionHistoryReverseResponse, error) {
+		return s.WorkflowService().GetWorkflowExecutionHistoryReverse(s.ctx, &api.GetWorkflowExecutionHistoryReverseRequest{
+			Namespace: client.DefaultNamespace, Execution: &commonpb.WorkflowExecution{WorkflowId: s.id(name)}, MaximumPageSize: 100,
+		})
+	}
+	page, err := read("closed")
+	require.NoError(s, err)
+	forwards, backwards := s.history("closed", ""), page.GetHistory().GetEvents()
+	require.Len(s, backwards, len(forwards))
+	for i, e := range forwards {
+		require.Equal(s, e.GetEventId(), backwards[len(backwards)-1-i].GetEventId())
+	}
+	_, err = read("absent")
+	require.ErrorAs(s, err, new(*serviceerror.NotFound))
+}
+
 func absentAndClosedRuns(s *stage) {
 	require.NoError(s, s.start("closed", relay, 1, time.Duration(0)).Get(s.ctx, nil))
 	for name, c := range map[string]struct {

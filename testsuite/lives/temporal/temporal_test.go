@@ -26,6 +26,7 @@ var cases = map[string]func(*stage){
 	"WorkersAreKilledAtAnyMoment":       workersAreKilledAtAnyMoment,
 	"OneRunOfAWorkflowIsOpen":           oneRunOfAWorkflowIsOpen,
 	"AbsentAndClosedRuns":               absentAndClosedRuns,
+	"HistoriesAreReadBackwards":         historiesAreReadBackwards,
 	"RunsAreDescribed":                  runsAreDescribed,
 	"AStartedTaskIsDescribed":           aStartedTaskIsDescribed,
 	"RunsTimeOut":                       runsTimeOut,
