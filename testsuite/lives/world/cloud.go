@@ -39,13 +39,15 @@ func (w *World) scaled(d time.Duration) time.Duration { return d / w.cloud.speed
 // Clouds returns one account of a cloud with the properties of cloudscale.ch, whatever the credentials. Each call returns the
 // provider of another process.
 func (w *World) Clouds() activities.Clouds {
-	a := account{w: w}
+	a := account{w: w, accepted: &inventory.Accepted{}}
 	a.Inventory = a.newInventory()
 	return a
 }
 
 type account struct {
 	w *World
+	// accepted are the machines whose deletion the cloud has accepted from this process.
+	accepted *inventory.Accepted
 	*inventory.Inventory[struct{}]
 }
 

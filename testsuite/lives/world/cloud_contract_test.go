@@ -2,7 +2,6 @@ package world
 
 import (
 	"cmp"
-	"slices"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -102,7 +101,7 @@ func (c *testCloud) ResourceCounts(uid string) map[string]int {
 	out := map[string]int{}
 	c.w.change(func() {
 		out["machine"] = count(c.w.existing(), func(m *machine) bool { return m.cluster().UID == uid })
-		out["image"] = count(c.w.images, func(i *image) bool { return slices.Contains(i.Users, uid) })
+		out["image"] = count(c.w.images, func(i *image) bool { return i.usedBy(uid) })
 		for _, r := range c.w.resources {
 			if r.Tags[cluster.TagCluster] == uid {
 				out[r.Kind]++

@@ -38,21 +38,32 @@ func (a account) withBalancer(ctx context.Context, by func(context.Context, func
 	return resourceKind{a: a, name: kindPool}.with(ctx, by, pool, func(r *resource) { f(a.w.resourceByID(r.Parent)) })
 }
 
+// SyncMembers adds members first. It keeps former ones while only these are healthy.
 func (a account) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest) (out cloud.MembersStatus, err error) {
+	const op = "sync the members of the endpoint"
 	pool, want := cloud.IDOf(req.Have, kindPool), memberIDs(req)
 	if pool == "" && len(want) > 0 {
-		return out, fault.New(fault.Internal, "sync the members of the endpoint", "the cluster has no pool")
+		return out, fault.New(fault.Internal, op, "the cluster has no pool")
 	}
-	same := false
+	var have []string
+	healthy := 0
 	read := func(lb *resource) {
-		same = slices.Equal(lb.members, want)
-		out = cloud.MembersStatus{Total: len(lb.members), Healthy: len(a.w.behindEndpoint(req.Owner.Cluster))}
+		up := a.w.behindEndpoint(req.Owner.Cluster)
+		have, healthy = lb.members, len(up)
+		out = cloud.MembersStatus{Total: len(want), Healthy: count(up, func(m *machine) bool { return slices.Contains(want, m.Ref.ID) })}
 	}
-	if err = a.withBalancer(ctx, a.read, pool, read); err == nil && !same {
+	if err = a.withBalancer(ctx, a.read, pool, read); err == nil && len(missingFrom(have, want)) > 0 {
 		err = a.withBalancer(ctx, a.write, pool, func(lb *resource) {
-			lb.members = want
+			lb.members = slices.Sorted(slices.Values(append(missingFrom(lb.members, want), lb.members...)))
 			read(lb)
 		})
+	}
+	switch former := missingFrom(want, have); {
+	case err != nil || len(former) == 0:
+	case len(want) > 0 && out.Healthy == 0 && healthy > 0:
+		err = fault.New(fault.NotYet, op, "no new member is healthy yet, so the previous members are kept")
+	default:
+		err = a.withBalancer(ctx, a.write, pool, func(lb *resource) { lb.members = missingFrom(former, lb.members) })
 	}
 	if fault.Is(err, fault.NotFound) && len(want) == 0 {
 		return cloud.MembersStatus{}, nil
@@ -71,7 +82,8 @@ func (a account) CompareMembers(ctx context.Context, req cloud.SyncMembersReques
 	return out, err
 }
 
-// reconcileAllowed makes a listener admit the ranges of its step, and not those of an earlier spec.
+// reconcileAllowed makes a listener admit the ranges of its step, and not those of an earlier spec. A listener without ranges
+// admits every address, and stays so.
 func (a account) reconcileAllowed(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
 	listeners := resourceKind{a: a, name: kindListener}
 	var have []string
@@ -81,7 +93,7 @@ func (a account) reconcileAllowed(ctx context.Context, req cloud.EnsureResourceR
 	allowed := ranges(req.Step, paramAllowed)
 	former := missingFrom(allowed, ranges(req.Step, paramFormer))
 	want := append(missingFrom(former, have), missingFrom(have, allowed)...)
-	if slices.Equal(want, have) {
+	if len(have) == 0 || len(allowed) == 0 || slices.Equal(want, have) {
 		return nil
 	}
 	return listeners.with(ctx, a.write, i.ID, func(r *resource) { r.allowed = want })
@@ -89,7 +101,11 @@ func (a account) reconcileAllowed(ctx context.Context, req cloud.EnsureResourceR
 
 func (a account) compareAllowed(ctx context.Context, req cloud.EnsureResourceRequest, i *item) (out []cloud.Deviation, err error) {
 	err = resourceKind{a: a, name: kindListener}.with(ctx, a.read, i.ID, func(r *resource) {
-		out = deviations("does not admit ", missingFrom(r.allowed, ranges(req.Step, paramAllowed)))
+		allowed := ranges(req.Step, paramAllowed)
+		out = deviations("does not admit ", missingFrom(r.allowed, allowed))
+		if len(r.allowed) == 0 && len(allowed) > 0 {
+			out = []cloud.Deviation{{Text: "admits every address", ByHand: "set the ranges of the listener in the cloud's control panel"}}
+		}
 	})
 	return out, err
 }

@@ -25,7 +25,7 @@ func noImage(op string) error {
 	return &fault.Error{Kind: fault.Invalid, Op: op, Message: "there is no such image", Reason: fault.ImageMissing}
 }
 
-// EnsureImage does not adopt a failed import.
+// EnsureImage does not adopt a failed import, and adds no user to a running one.
 func (a account) EnsureImage(ctx context.Context, req cloud.EnsureImageRequest) (cloud.ImageResult, error) {
 	uid := req.User.Cluster.UID
 	var found *image
@@ -44,7 +44,10 @@ func (a account) EnsureImage(ctx context.Context, req cloud.EnsureImageRequest) 
 			seen = a.w.startImport(req.Spec, uid)
 			return nil
 		})
-	case !slices.Contains(seen.Users, uid):
+	case slices.Contains(seen.Users, uid):
+	case seen.State == cloud.ImageImporting:
+		err = fault.New(fault.NotYet, "mark image "+seen.Name, "its import has not ended yet")
+	default:
 		err = a.write(ctx, func() error {
 			found.Users = slices.Compact(slices.Sorted(slices.Values(append([]string{uid}, found.Users...))))
 			seen = found.Image
@@ -84,23 +87,35 @@ func (a account) GetImage(ctx context.Context, id string) (out cloud.Image, err 
 	return out, err
 }
 
+// usedBy reports whether a cluster has to release an image. A failed import needs no deletion.
+func (i *image) usedBy(uid string) bool {
+	return i.State != cloud.ImageFailed && slices.Contains(i.Users, uid)
+}
+
+// ReleaseImage waits for a running import. It reports a deletion at the next call.
 func (a account) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user cloud.Owner) (bool, error) {
+	released := true
 	err := a.write(ctx, func() error {
-		for _, i := range a.w.images {
-			if i.Name == spec.Name {
-				i.Users = slices.DeleteFunc(slices.Clone(i.Users), func(uid string) bool { return uid == user.Cluster.UID })
+		for _, i := range slices.Clone(a.w.images) {
+			switch {
+			case i.Name != spec.Name || !i.usedBy(user.Cluster.UID):
+			case i.State == cloud.ImageImporting:
+				released = false
+			case len(i.Users) > 1:
+				i.Users = missingFrom([]string{user.Cluster.UID}, i.Users)
+			default:
+				a.w.images, released = slices.DeleteFunc(a.w.images, func(o *image) bool { return o == i }), false
 			}
 		}
-		a.w.images = slices.DeleteFunc(a.w.images, func(i *image) bool { return i.Name == spec.Name && len(i.Users) == 0 })
 		return nil
 	})
-	return err == nil, err
+	return released && err == nil, err
 }
 
 func (a account) ListImages(ctx context.Context, user cloud.Owner) (out []cloud.Image, err error) {
 	err = a.read(ctx, func() error {
 		for _, i := range a.w.images {
-			if slices.Contains(i.Users, user.Cluster.UID) {
+			if i.usedBy(user.Cluster.UID) {
 				out = append(out, i.Image)
 			}
 		}

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -30,6 +31,15 @@ type listed struct {
 	misplaced bool
 }
 
+// shown returns a machine as a read shows it. cloudscale.ch has one status for machines that are created and that are deleted.
+func (m *machine) shown() cloud.Machine {
+	out := m.Machine
+	if out.State == cloud.MachineDeleting {
+		out.State = cloud.MachineCreating
+	}
+	return out
+}
+
 // list returns the machines of an owner, oldest first.
 func (a account) list(ctx context.Context, owner cloud.Owner) (out []listed, err error) {
 	const op = "list machines"
@@ -40,7 +50,7 @@ func (a account) list(ctx context.Context, owner cloud.Owner) (out []listed, err
 		for _, m := range a.w.existing() {
 			hidden := e == cloudtest.Hidden || e == cloudtest.Stale && time.Since(m.CreatedAt) < a.Capabilities().Settle
 			if m.of(owner) && !hidden {
-				out = append(out, listed{m.Machine, slices.Contains(a.w.cloud.misplaced, m)})
+				out = append(out, listed{m.shown(), slices.Contains(a.w.cloud.misplaced, m)})
 			}
 		}
 		return nil
@@ -68,7 +78,7 @@ func (a account) get(ctx context.Context, ref cloud.MachineRef) (out cloud.Machi
 		if m.Ref.ID != ref.ID || !m.of(ref.Owner) {
 			return fault.New(fault.Conflict, op, "%s has the tags of another one", ref.Cloud)
 		}
-		out = m.Machine
+		out = m.shown()
 		return nil
 	})
 	return out, err
@@ -88,12 +98,16 @@ func (a account) GetMachine(ctx context.Context, ref cloud.MachineRef) (cloud.Ma
 	return found[0].Machine, nil
 }
 
+// ListMachines shows a deletion only to the process that has requested it.
 func (a account) ListMachines(ctx context.Context, owner cloud.Owner) (out []cloud.Machine, err error) {
 	all, err := a.list(ctx, owner)
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range all {
+		if a.accepted.Has(m.Ref.Cloud) {
+			m.State = cloud.MachineDeleting
+		}
 		out = append(out, m.Machine)
 	}
 	slices.SortFunc(out, cloud.CompareMachines)
@@ -117,7 +131,7 @@ func (a account) EnsureMachine(ctx context.Context, req cloud.EnsureMachineReque
 	}
 	keep := slices.IndexFunc(found, func(m listed) bool { return !m.misplaced })
 	for i, m := range found {
-		if i == keep || m.State == cloud.MachineDeleting {
+		if i == keep {
 			continue
 		}
 		if err := a.remove(ctx, m.Machine); err != nil {
@@ -206,7 +220,7 @@ func (a account) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (bool,
 	if err != nil {
 		return false, err
 	}
-	if ref.Cloud != "" && !slices.ContainsFunc(found, func(m listed) bool { return m.Ref.Cloud == ref.Cloud }) {
+	if ref.Cloud != "" && !a.accepted.Has(ref.Cloud) && !slices.ContainsFunc(found, func(m listed) bool { return m.Ref.Cloud == ref.Cloud }) {
 		switch m, err := a.get(ctx, ref); {
 		case err == nil:
 			found = append(found, listed{Machine: m})
@@ -214,23 +228,30 @@ func (a account) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (bool,
 			return false, err
 		}
 	}
+	var first error
 	for _, m := range found {
-		if m.State == cloud.MachineDeleting {
+		if a.accepted.Has(m.Ref.Cloud) {
 			continue
 		}
 		if err := a.remove(ctx, m.Machine); err != nil {
-			return false, err
+			first = cmp.Or(first, err)
+			continue
 		}
+		a.accepted.Add(m.Ref.Cloud)
 	}
-	return len(found) == 0, nil
+	return len(found) == 0, first
 }
 
-// remove requests the deletion of a machine.
+// remove requests the deletion of a machine. The cloud refuses while the machine is being created or deleted.
 func (a account) remove(ctx context.Context, which cloud.Machine) error {
-	return a.send(ctx, request{"delete machine " + which.Name, httpcall.Remove, cloudtest.DeleteMachine}, func(cloudtest.Effect) error {
+	r := request{"delete machine " + which.Name, httpcall.Remove, cloudtest.DeleteMachine}
+	return a.send(ctx, r, func(cloudtest.Effect) error {
 		m := a.w.byCloudID(which.Ref.Cloud)
-		if m == nil || m.State == cloud.MachineDeleting {
+		if m == nil {
 			return nil
+		}
+		if m.shown().State == cloud.MachineCreating {
+			return a.w.refusal(r, cloudtest.Busy)
 		}
 		a.w.stops(ctx, Deleted, m)
 		a.w.keepsData(ctx, m)

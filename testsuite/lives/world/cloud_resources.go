@@ -150,14 +150,14 @@ func (k resourceKind) create(ctx context.Context, req cloud.EnsureResourceReques
 	return out, err
 }
 
-// remove keeps a network while a machine whose deletion has not begun, or the load balancer of a Service, uses it.
+// remove keeps a network while a machine whose deletion has not begun, or a load balancer, uses it.
 func (k resourceKind) remove(ctx context.Context, i *item) error {
 	w, uid := k.a.w, i.Tags[cluster.TagCluster]
 	return k.a.write(ctx, func() error {
 		stays := func(m *machine) bool { return m.cluster().UID == uid && m.State != cloud.MachineDeleting }
 		switch {
 		case k.name != kindNetwork && k.name != cloud.KindSubnet:
-		case w.hasBalancer(uid):
+		case w.hasBalancer(uid) || w.resource(uid, endpointKey) != nil:
 			return fault.New(fault.Conflict, "delete "+k.name, "a load balancer uses it")
 		case slices.ContainsFunc(w.existing(), stays):
 			return fault.New(fault.Conflict, "delete "+k.name, "a machine uses it")

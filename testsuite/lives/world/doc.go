@@ -6,6 +6,17 @@
 // and Kubernetes are simulators behind the interfaces of package activities; testsuite/devcloud has those behind the protocols.
 // The cloud passes internal/cloud/cloudtest, as the providers do.
 //
+// The cloud is kinder than cloudscale.ch, so only the suites with devcloud can find what depends on these differences:
+//   - Any flavor, zone and disk size is accepted, and there is no quota or rate limit.
+//   - A machine needs no network or placement group that exists. Placement groups have no limit, and subnets never run out of
+//     addresses.
+//   - Resources, also a load balancer, are ready at once and gone at once. Reads are never outdated.
+//   - A member of a load balancer is healthy as soon as its API server works. Members are known by machine, not by address, and
+//     one request adds or removes several.
+//   - The ranges of a listener block nobody, and the addresses of nodes are not added to them.
+//   - Kubernetes answers at its endpoint even if the load balancer is gone.
+//   - The URL of an image may have any format, duplicate images are not removed, and two users never overwrite each other's tags.
+//
 // A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these
 // have broken (promises.go).
 package world
