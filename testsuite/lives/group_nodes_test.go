@@ -13,11 +13,11 @@ import (
 	"go.temporal.io/sdk/log"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// TestGroupObservesItsNodes has two machines fail within one interval of the comparison with the cloud. So a group has to notice
-// at least one of them by its nodes.
+// TestGroupObservesItsNodes has a worker and a control plane fail. Their groups notice it by the nodes alone.
 func TestGroupObservesItsNodes(t *testing.T) {
 	byHand(t, file{planes: 3, max: 3}, func(l *life) {
 		cli, logged := volumes{life: l}, l.logOfGroups()
@@ -80,9 +80,12 @@ func (l *life) statusOfGroup(group string) (s api.GroupStatus) {
 	return s
 }
 
-// groupNotices wants that a node, and no other of its group, soon does not count as ready.
+// groupNotices wants that a node, and no other of its group, soon does not count as ready. The cloud is away meanwhile, so that
+// no comparison with it can tell the group.
 func (l *life) groupNotices(node string) {
 	l.t.Helper()
+	l.world.Set(world.CloudAway, true)
+	defer l.world.Set(world.CloudAway, false)
 	var down []api.GroupMember
 	if !l.within(3*time.Minute, func() bool {
 		down = slices.DeleteFunc(l.statusOfGroup(groupOf(node)).Members, func(m api.GroupMember) bool { return m.Ready() })
