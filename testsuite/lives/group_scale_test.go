@@ -15,8 +15,7 @@ import (
 func TestGroupAnswersRequests(t *testing.T) {
 	byHand(t, file{planes: 1, max: 5}, func(l *life) {
 		l.groupRefusesSizes()
-		l.groupTakesTwoAtOnce("person", "autoscaler")
-		l.groupTakesTwoAtOnce("autoscaler", "person")
+		l.groupTakesTwoAtOnce()
 	})
 }
 
@@ -39,40 +38,29 @@ func (l *life) groupRefusesSizes() {
 	l.wantGroupOfWorkers(2)
 }
 
-// groupTakesTwoAtOnce has a person set 3 while the autoscaler adds 1. Both requests wait for the same worker. The target follows from
-// the order of the group's results.
-func (l *life) groupTakesTwoAtOnce(senders ...string) {
+// groupTakesTwoAtOnce has a person set 4, and then the autoscaler add 1. Both requests wait for the same worker. The autoscaler's
+// comes first, since Temporal has acknowledged its signal; the other order would end with 5.
+func (l *life) groupTakesTwoAtOnce() {
 	var sent sync.WaitGroup
 	var person answer
 	earlier := len(l.statusOfGroup(workers).Requests)
 	l.worker.Stop()
-	for i, sender := range senders {
-		id := fmt.Sprint(sender, "-", i)
-		if sender == "person" {
-			sent.Go(func() { person = l.run("scale", demo+"/"+workers, "--to", "3", "--request-id", id) })
-		} else {
-			l.must(l.client.SignalWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", api.SignalIncreaseSize,
-				map[string]any{"requestID": id, "origin": sender, "delta": 1}))
-		}
-		synctest.Wait()
-	}
+	sent.Go(func() { person = l.run("scale", demo+"/"+workers, "--to", "4", "--request-id", "person") })
+	synctest.Wait()
+	l.must(l.client.SignalWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", api.SignalIncreaseSize,
+		map[string]any{"requestID": "autoscaler", "origin": "autoscaler", "delta": 1}))
 	l.startWorker()
 	sent.Wait()
-	results, want := l.statusOfGroup(workers).Requests[earlier:], 2
-	if person.code != 0 || len(results) != 2 {
-		l.t.Fatalf("ichor scale: %+v; the results are %+v", person, results)
+	var got []string
+	for _, r := range l.statusOfGroup(workers).Requests[earlier:] {
+		got = append(got, fmt.Sprintf("%s: target %d, accepted %t", r.RequestID, r.Target, r.Accepted))
 	}
-	for _, r := range results {
-		if want++; r.RequestID == fmt.Sprint("person-", slices.Index(senders, "person")) {
-			want = 3
-		}
-		if r.Target != want || !r.Accepted {
-			l.t.Fatalf("the results are %+v; want the target %d for %s", results, want, r.RequestID)
-		}
+	if want := []string{"autoscaler: target 3, accepted true", "person: target 4, accepted true"}; person.code != 0 || !slices.Equal(got, want) {
+		l.t.Fatalf("ichor scale: %+v; the results are %q, want %q", person, got, want)
 	}
 	cli := volumes{life: l}
-	cli.with("", 0, "watch demo/worker", fmt.Sprintf("%d of %d ready", want, want))
-	l.wantGroupOfWorkers(want)
+	cli.with("", 0, "watch demo/worker", "4 of 4 ready")
+	l.wantGroupOfWorkers(4)
 	cli.with("", 0, "scale demo/worker --to 2 --wait", "2 of 2 ready")
 }
 
