@@ -64,7 +64,7 @@ func (a *app) followApply(ctx context.Context, t client.Client, name string, run
 	}
 	if _, failed := errors.AsType[*runError](err); failed && !a.isJSON() {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil { // it changed a cluster
-			printRefusals(a.err, "Problems", s.Plan.Refusals)
+			printSeveralProblems(a.err, s.Plan.Refusals)
 		}
 	}
 	return err

@@ -55,7 +55,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 
 	t.Run("an existing cluster changes", func(t *testing.T) {
 		edit(t, file, "max: 6", "max: 8")
-		s.ichor(t, "apply", "-f", file).wants(t, exitUsage, "max is 8, it was 6", `This changes cluster "demo".`, "confirm with --yes")
+		s.ichor(t, "apply", "-f", file).wants(t, exitUsage, "max: 6 -> 8", `This changes cluster "demo".`, "confirm with --yes")
 		if l, err := describe(t.Context(), s.client, "demo"); err != nil || l != nil {
 			t.Fatalf("without consent there is a run: %+v, %v", l, err)
 		}
@@ -104,7 +104,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		}
 		edit(t, file, "max: 7", "max: 8")
 		s.ichor(t, "apply", "-f", file, "--plan", reviewed).wants(t, exitConflict, "the reviewed plan is stale",
-			"only reviewed: spec.nodeGroups[general].max is 7, it was 6", "not reviewed: spec.nodeGroups[general].max is 8, it was 6")
+			"only reviewed: spec.nodeGroups[general].max: 6 -> 7", "not reviewed: spec.nodeGroups[general].max: 6 -> 8")
 		edit(t, file, "max: 8", "max: 7")
 		c = s.ichor(t, "apply", "-f", file, "--plan", reviewed)
 		c.says(t, "stage 1: doing")
@@ -125,7 +125,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		}, api.TypeProvisionCluster, api.ProvisionInput{}); err != nil {
 			t.Fatal(err)
 		}
-		s.ichor(t, "apply", "-f", file).wants(t, exitUsage, "spec.nodeGroups[general].max is 6 ", "drains and deletes 2 machines: the group has 8",
+		s.ichor(t, "apply", "-f", file).wants(t, exitUsage, "spec.nodeGroups[general].max is 6\n", "drains and deletes 2 machines: the group has 8",
 			`This changes cluster "demo".`, "confirm with --yes")
 		c := s.ichor(t, "apply", "-f", file, "--yes")
 		c.says(t, "stage 1: doing")

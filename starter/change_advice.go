@@ -2,13 +2,19 @@ package starter
 
 import (
 	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // changeAdvice names the command that changes an existing cluster to the wanted spec in a file, and lists the
-// fields that no command can change.
+// fields that no command can change. file is as typed after -f.
 func changeAdvice(rec cluster.Record, want cluster.Spec, file string) (advice string, cannot []string) {
 	name := rec.Ref.Name
 	switch rec.Phase {
@@ -31,4 +37,51 @@ func changeAdvice(rec cluster.Record, want cluster.Spec, file string) (advice st
 		return command + " changes it", nil
 	}
 	return command + " changes the other fields once you revert these; a new cluster needs another name", cannot
+}
+
+// typedStrategy returns the strategy flags of a command as words to type after another command, each after a space.
+func typedStrategy(c *cobra.Command) string {
+	var known cobra.Command
+	new(strategyFlags).add(&known)
+	var words strings.Builder
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if known.Flags().Lookup(f.Name) == nil {
+			return
+		}
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, v := range values {
+			words.WriteString(" --" + f.Name)
+			if f.NoOptDefVal == "" || v != f.NoOptDefVal {
+				words.WriteString("=" + shellWord(v))
+			}
+		}
+	})
+	return words.String()
+}
+
+// outdatedSpecAdvice names the edits after which a spec has what the flags of an upgrade ask for; empty if it needs none.
+func outdatedSpecAdvice(spec cluster.Spec, in api.UpgradeInput) string {
+	if in.Spec != nil {
+		spec = *in.Spec
+	}
+	var edits []string
+	for _, f := range []struct{ field, has, wanted string }{
+		{"talos.version", spec.Talos.Version, in.TalosVersion},
+		{"talos.schematic", spec.Talos.Schematic, in.Schematic},
+		{"kubernetes.version", spec.Kubernetes.Version, in.KubernetesVersion},
+	} {
+		if f.wanted != "" && f.wanted != f.has {
+			edits = append(edits, "spec."+f.field+" to "+f.wanted)
+		}
+	}
+	if in.Extensions != nil && !slices.Equal(slices.Sorted(slices.Values(in.Extensions)), slices.Sorted(slices.Values(spec.Talos.Extensions))) {
+		edits = append(edits, "spec.talos.extensions to ["+strings.Join(in.Extensions, ", ")+"]")
+	}
+	if len(edits) == 0 {
+		return ""
+	}
+	return "Before the next ichor apply, update the cluster's file: set " + strings.Join(edits, ", and ") + "."
 }

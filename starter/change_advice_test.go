@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // The advice for a ready cluster is ichor apply, and never a deletion. Other phases have advice of their own.
@@ -41,6 +42,55 @@ func TestAdviceForAnotherSpec(t *testing.T) {
 		}
 		if tc.phase == cluster.PhaseReady && strings.Contains(advice, "delete") {
 			t.Errorf("%s: %q", name, advice)
+		}
+	}
+}
+
+// The command that a plan advises has the flags without which apply would do something else, or refuse.
+func TestAdviceKeepsTheStrategyFlags(t *testing.T) {
+	file := specWithManifest(t, manifestText)
+	recorded(t, file)
+	edit(t, file, "max: 6", "max: 8")
+	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline", "--single-control-plane", "--canary=false", "--max-unavailable", "20%",
+		"--window", "sat 22:00 6h", "--window", "02:00 1h")
+	wantText(t, out, "`ichor apply -f "+file+" --canary=false --max-unavailable=20% --single-control-plane --window='sat 22:00 6h' --window='02:00 1h'`")
+	if strings.Contains(out, "on failure") {
+		t.Errorf("a change is never rolled back:\n%s", out)
+	}
+}
+
+// After an upgrade by flags, the file has the older version. The remedy is one line in it.
+func TestAdviceForAnOutdatedSpec(t *testing.T) {
+	file := specWithManifest(t, manifestText)
+	recorded(t, file)
+	changeRecord(t, func(rec *cluster.Record) { rec.Spec.Talos.Version = "v1.14.1" })
+	out, _ := ichor(t, exitInvalid, "plan", "-f", file, "--offline")
+	if wantText(t, out, "set spec.talos.version to v1.14.1", "Apply would refuse"); strings.Contains(out, "changes it") {
+		t.Errorf("advises a command that is refused:\n%s", out)
+	}
+	edit(t, file, "v1.13.5", "v1.14.1")
+	ichor(t, exitOK, "plan", "-f", file, "--offline")
+}
+
+func TestUpgradeNamesTheFieldsThatItOutdates(t *testing.T) {
+	var recorded, given cluster.Spec
+	recorded.Talos.Version, recorded.Talos.Extensions, given.Talos.Version = "v1.13.5", []string{"a", "b"}, "v1.14.1"
+	for name, tc := range map[string]struct {
+		change func(*api.UpgradeInput)
+		want   string
+	}{
+		"the recorded versions": {func(in *api.UpgradeInput) { in.TalosVersion, in.Extensions = "v1.13.5", []string{"b", "a"} }, ""},
+		"those of the file":     {func(in *api.UpgradeInput) { in.TalosVersion, in.Spec = "v1.14.1", &given }, ""},
+		"no extensions":         {func(in *api.UpgradeInput) { in.Extensions = []string{} }, "spec.talos.extensions to []."},
+		"both versions": {
+			func(in *api.UpgradeInput) { in.TalosVersion, in.KubernetesVersion = "v1.14.1", "v1.36.4" },
+			"spec.talos.version to v1.14.1, and spec.kubernetes.version to v1.36.4.",
+		},
+	} {
+		var in api.UpgradeInput
+		tc.change(&in)
+		if _, got, _ := strings.Cut(outdatedSpecAdvice(recorded, in), ": set "); got != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}
 	}
 }

@@ -25,6 +25,8 @@ type console struct {
 	specFile string
 	// isStrategy is true if the file is the strategy of an upgrade and no spec.
 	isStrategy bool
+	// strategyWords are the strategy flags that advice repeats; see typedStrategy.
+	strategyWords string
 }
 
 func (ui *console) isJSON() bool { return *ui.format == outputJSON }

@@ -142,7 +142,7 @@ func (u *fakeUpgrade) run(ctx workflow.Context) (api.UpgradeResult, error) {
 	switch {
 	case u.Cluster.Name == "refused":
 		u.Plan.Refusals = refusals
-		return r, temporal.NewNonRetryableApplicationError("that cannot be", string(fault.Unsafe), nil)
+		return r, temporal.NewNonRetryableApplicationError(refusals[0].Field+": "+refusals[0].Reason+"; that cannot be", string(fault.Unsafe), nil)
 	case u.in.PlanOnly && u.Cluster.Name == "silent":
 		r.Plan, r.To = plan.UpgradePlan{Refusals: refusals}, oldVersions
 		r.Nodes[1].Problem, r.Nodes[2].WantSHA256 = "it does not answer", "another"

@@ -127,7 +127,7 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 		if err != nil {
 			return err
 		}
-		a.specFile, a.isStrategy = *file, false
+		a.specFile, a.isStrategy, a.strategyWords = *file, false, typedStrategy(cmd)
 		via := planTemporal{offline: *offline}
 		answer, err := a.planSpec(ctx, l, via)
 		if err != nil {
@@ -177,7 +177,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 				return p, err
 			}
 		}
-		advice, p.Unchangeable = changeAdvice(rec, l.Cluster.Spec, a.specFile)
+		advice, p.Unchangeable = changeAdvice(rec, l.Cluster.Spec, shellWord(a.specFile)+a.strategyWords)
 	}
 	p.wanted = l.WithDigests()
 	p.Digest = p.wanted.Digest()
@@ -194,6 +194,9 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	}
 	if p.refusal() != nil {
 		p.Supersedes = ""
+		if len(p.Unchangeable) == 0 { // otherwise the advice says what to revert
+			p.Verdict = "apply would refuse this spec"
+		}
 	}
 	p.PlanDigest = p.contentDigest(rec)
 	p.Changes = append(p.Changes, replacements(p.Configs)...) // they depend on which nodes answer, so the digest has only their patches
@@ -319,8 +322,8 @@ func (p planAnswer) print(out io.Writer) error {
 // printContent prints everything but the verdict. What is added here belongs in printMarkdown, too.
 func (p planAnswer) printContent(out io.Writer) error {
 	p.printHead(out)
-	err := cmp.Or(p.printUnready(out), printFieldChanges(out, p.Changes), printConfigs(out, p.Configs, p.wanted.Spec.Updates), printLacks(out, p.Lacks))
-	if err != nil {
+	printFieldChanges(out, p.Changes)
+	if err := cmp.Or(p.printUnready(out), printConfigs(out, p.Configs, p.wanted.Spec.Updates), printLacks(out, p.Lacks)); err != nil {
 		return err
 	}
 	printStageNodes(out, p.Stages)
@@ -340,7 +343,11 @@ func (p planAnswer) printHead(out io.Writer) {
 	s := p.wanted.Spec
 	fmt.Fprintf(out, "Cluster %s on %s, zone %s: Talos %s (config contract %s), Kubernetes %s\n",
 		p.Cluster, s.Cloud.Provider, s.Cloud.Zone, s.Talos.Version, s.Talos.Contract, s.Kubernetes.Version)
-	fmt.Fprintf(out, "Spec digest %s, on failure: %s\n", p.Digest[:12], s.OnFailure)
+	onFailure := ""
+	if len(p.Create) > 0 { // a change is never rolled back
+		onFailure = ", on failure: " + string(s.OnFailure)
+	}
+	fmt.Fprintf(out, "Spec digest %s%s\n", p.Digest[:12], onFailure)
 }
 
 // printUnready lists what is created of a cluster that is not ready, and how its record differs.

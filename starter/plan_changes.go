@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -223,7 +222,7 @@ func (p planAnswer) refuseStale(reviewed planAnswer) error {
 	}{{"only reviewed", reviewed.Changes, p.Changes}, {"not reviewed", p.Changes, reviewed.Changes}} {
 		for _, c := range side.has {
 			if !slices.ContainsFunc(side.less, func(o plan.FieldChange) bool { return o.SettingChange == c.SettingChange && o.Effect == c.Effect }) {
-				text += "\n  " + side.title + ": " + printable(c.String()+": "+effectText(c))
+				text += "\n  " + side.title + ": " + printable(changeText(c.SettingChange)+": "+effectText(c))
 			}
 		}
 	}
@@ -231,17 +230,21 @@ func (p planAnswer) refuseStale(reviewed planAnswer) error {
 }
 
 // printFieldChanges lists changed fields with their effects.
-func printFieldChanges(out io.Writer, changes []plan.FieldChange) error {
-	if len(changes) == 0 {
-		return nil
+func printFieldChanges(out io.Writer, changes []plan.FieldChange) {
+	if len(changes) > 0 {
+		fmt.Fprintln(out, "\nChanges:")
 	}
-	fmt.Fprintln(out)
-	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "CHANGE\tEFFECT")
 	for _, c := range changes {
-		fmt.Fprintf(w, "%s\t%s\n", printable(c.String()), printable(effectText(c)))
+		fmt.Fprintf(out, "  %s\n    %s\n", printable(changeText(c.SettingChange)), printable(effectText(c)))
 	}
-	return w.Flush()
+}
+
+// changeText is a changed setting in a plan.
+func changeText(c plan.SettingChange) string {
+	if c.From == "" || c.To == "" || c.From == c.To {
+		return c.String()
+	}
+	return c.Field + ": " + c.From + " -> " + c.To
 }
 
 // effectText says what a changed field does to the cluster.
@@ -263,6 +266,9 @@ func effectText(c plan.FieldChange) string {
 	}
 	if c.Note != "" {
 		text += ": " + c.Note
+	}
+	if replaces(c) {
+		text += "; " + plan.DataIsLost
 	}
 	return text
 }

@@ -21,7 +21,7 @@ func TestPlanOfAReadyCluster(t *testing.T) {
 	edit(t, file, "max: 6", "max: 8\n      labels: {example.com/a: b}", "replicas: 3", "replicas: 5", "cidr: 10.200.0.0/24", "cidr: 10.201.0.0/24")
 	out, errOut := ichor(t, exitInvalid, "plan", "-f", file, "--offline")
 	wantText(t, errOut, `cluster "demo" cannot be changed in this way: 1 refused field`)
-	wantText(t, out, "CHANGE", "EFFECT", "spec.controlPlane.replicas is 5, it was 3", "creates 2 machines",
+	wantText(t, out, "Changes:", "spec.controlPlane.replicas: 3 -> 5", "creates 2 machines",
 		"refused: the network is set when the cluster is created",
 		"spec.nodeGroups[general].labels is new: example.com/a=b", "changes nodes", "The numbers of machines are not known: --offline")
 	out, _ = ichor(t, exitInvalid, "plan", "-f", file, "--offline", "-o", "json")
@@ -37,7 +37,7 @@ func TestSizeAtCreation(t *testing.T) {
 	recorded(t, file)
 	edit(t, file, "max: 6", "max: 6\n      count: 2")
 	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline")
-	wantText(t, out, "spec.nodeGroups[general].count is 2, it was 1", "none: it is the size at creation; scale the group instead")
+	wantText(t, out, "spec.nodeGroups[general].count: 1 -> 2", "none: it is the size at creation; scale the group instead")
 	_, errOut := ichor(t, exitUnavailable, "upgrade", "demo", "-f", file)
 	wantText(t, errOut, "spec.nodeGroups[general].count has no effect: it is the size at creation", "reach Temporal")
 }
@@ -62,7 +62,7 @@ func TestPlanDuringAnOperation(t *testing.T) {
 	}
 	until(t, "the plan counts the machines that an earlier change has left", func() bool {
 		c := s.ichor(t, "plan", "-f", file)
-		return c.wait(t) == exitOK && strings.Contains(c.out.String(), ", it was flex-4-1, 50 GiB  replaces 1 machine: an earlier change was stopped")
+		return c.wait(t) == exitOK && strings.Contains(c.out.String(), ": flex-4-1, 50 GiB -> flex-8-4, 50 GiB\n    replaces 1 machine: an earlier change was stopped")
 	})
 	edit(t, file, "name: general", "name: other")
 	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "drains and deletes 2 machines: demo-general-aaaa0, demo-general-aaaa1",

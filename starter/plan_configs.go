@@ -50,7 +50,6 @@ func replacements(groups []cluster.GroupConfig) []plan.FieldChange {
 		} else {
 			c.Note = strings.TrimPrefix(c.Note+", unless they already have it", ", ")
 		}
-		c.Note += "; " + plan.DataIsLost
 		out = append(out, c)
 	}
 	return out
@@ -59,9 +58,12 @@ func replacements(groups []cluster.GroupConfig) []plan.FieldChange {
 // replacesMachines reports whether a plan replaces machines, for a changed field or since an earlier change has left them.
 func (p planAnswer) replacesMachines() bool {
 	lacks := func(d plan.Difference) bool { return d.Replaces }
-	return slices.ContainsFunc(p.Drift, lacks) || slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool {
-		return c.Effect == plan.EffectReplace && (c.Machines == nil || *c.Machines > 0)
-	})
+	return slices.ContainsFunc(p.Drift, lacks) || slices.ContainsFunc(p.Changes, replaces)
+}
+
+// replaces reports whether a change replaces machines, or may.
+func replaces(c plan.FieldChange) bool {
+	return c.Effect == plan.EffectReplace && (c.Machines == nil || *c.Machines > 0)
 }
 
 // existingCluster implements compare.Existing. documents are those of a spec that is not published.
@@ -122,7 +124,7 @@ func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.
 		title, _ := configTitle(g, updates)
 		fmt.Fprintf(w, "\n%s\n", title)
 		for _, c := range g.Changes {
-			text := plan.SettingChange{Field: c.Path, From: c.From, To: c.To}.String()
+			text := changeText(plan.SettingChange{Field: c.Path, From: c.From, To: c.To})
 			if c.From == c.To {
 				text = c.Path + " changes " + c.To
 			}

@@ -31,7 +31,7 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 		part := cmp.Or(map[plan.Effect]*commentPart{
 			plan.EffectRefused: refused, plan.EffectDelete: disrupts, plan.EffectReplace: disrupts, plan.EffectReboot: disrupts,
 		}[c.Effect], changes)
-		part.line("%s", c.String())
+		part.line("%s", changeText(c.SettingChange))
 		part.line("  → %s", effectText(c))
 	}
 	for _, r := range cluster.RefusedConfigs(p.Configs) {

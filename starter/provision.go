@@ -106,7 +106,7 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 	if more := len(changed) - most; more > 0 {
 		changed = append(changed[:most], fmt.Sprintf("and %d more", more))
 	}
-	advice, cannot := changeAdvice(rec, l.Cluster.Spec, a.specFile)
+	advice, cannot := changeAdvice(rec, l.Cluster.Spec, shellWord(a.specFile))
 	return fault.New(fault.Conflict, "provision cluster "+name,
 		"it exists (uid %s, phase %s) with another spec, and provisioning never changes a cluster; %s\n  %s",
 		rec.Ref.UID, rec.Phase, advice, strings.Join(append(changed, cannot...), "\n  "))

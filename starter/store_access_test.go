@@ -126,7 +126,7 @@ func TestAnotherSpecIsRefusedFieldByField(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, _ := ichor(t, exitOK, "plan", "-f", changed)
-	wantText(t, out, "spec.nodeGroups[a].max is 5, it was 2", "spec.manifests[ccm] is ", "The cluster exists with another spec")
+	wantText(t, out, "spec.nodeGroups[a].max: 2 -> 5", "spec.manifests[ccm]: ", "The cluster exists with another spec")
 	_, errOut := ichor(t, exitConflict, "provision", "-f", changed)
 	wantText(t, errOut, "exists (uid 0123456789ab, phase ready) with another spec", "spec.nodeGroups[0].max is 5, was 2")
 	if strings.Contains(errOut, "body") && strings.Contains(errOut, "canary") {

@@ -130,7 +130,7 @@ func TestPatchesAfterAnUpgrade(t *testing.T) {
 	recorded(t, file)
 	edit(t, file, "version: v1.13.5", "version: v1.14.1")
 	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline")
-	wantText(t, out, "spec.talos.version is v1.14.1, it was v1.13.5")
+	wantText(t, out, "spec.talos.version: v1.13.5 -> v1.14.1")
 }
 
 // TestPatchesOfWorkersThatSendOneDocument: with --cloudscale-user-data=first-document, new clusters have the

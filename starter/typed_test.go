@@ -50,7 +50,7 @@ func TestDocumentsAreComparedByMeaning(t *testing.T) {
 				}
 			}
 			out, _ := ichor(t, exitOK, "plan", "-f", specWithManifest(t, manifestText+"data: {a: b}\n"))
-			wantText(t, out, "spec.manifests[ccm] is ", "`ichor apply -f ")
+			wantText(t, out, "spec.manifests[ccm]: ", "`ichor apply -f ")
 		})
 	}
 }
@@ -65,8 +65,8 @@ func TestPatchesAreComparedByMeaning(t *testing.T) {
 	wantText(t, out, "No changes")
 	edit(t, file, "a: '1'", "a: '3'")
 	out, _ = ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "spec.nodeGroups[general].patches is ", "Machine config of node group general: no reboot",
-		"at once  machine.sysctls.a is 3, it was 1")
+	wantText(t, out, "spec.nodeGroups[general].patches: ", "Machine config of node group general: no reboot",
+		"at once  machine.sysctls.a: 1 -> 3")
 }
 
 // TestFileAfterAnUpgradeOfTalos: the cluster keeps its config contract. A file that does not name it still has the
@@ -144,17 +144,17 @@ func TestAdviceForAClusterInUse(t *testing.T) {
 	}{
 		{
 			"bounds", "min: 1\n      max: 6", "min: 2\n      max: 8", exitOK,
-			[]string{"spec.nodeGroups[general].max is 8, it was 6", "at once", "changes it"},
+			[]string{"spec.nodeGroups[general].max: 6 -> 8", "at once", "changes it"},
 			[]string{"max is 8, was 6", "changes it"},
 		},
 		{
 			"flavor", "flex-8-4", "flex-16-4", exitOK,
-			[]string{"spec.nodeGroups[general].flavor is flex-16-4, it was flex-8-4", "replaces machines", "changes it"},
+			[]string{"spec.nodeGroups[general].flavor: flex-8-4 -> flex-16-4", "replaces machines", "changes it"},
 			[]string{"flavor is flex-16-4, was flex-8-4", "changes it"},
 		},
 		{
 			"network", "cidr: 10.200.0.0/24", "cidr: 10.201.0.0/24", exitInvalid,
-			[]string{"spec.network.cidr is 10.201.0.0/24, it was 10.200.0.0/24", "refused: the network is set", "once you revert these"},
+			[]string{"spec.network.cidr: 10.200.0.0/24 -> 10.201.0.0/24", "refused: the network is set", "once you revert these"},
 			[]string{"once you revert these", "spec.network.cidr: cannot be changed by an upgrade; the network is set"},
 		},
 		{

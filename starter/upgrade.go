@@ -121,9 +121,14 @@ func (u *upgradeFlags) start(ctx context.Context, a *app, t client.Client, st *s
 		return err
 	}
 	if u.detach {
-		return a.started(in.Cluster, run.GetRunID())
+		err = a.started(in.Cluster, run.GetRunID())
+	} else {
+		err = upgradeCommands{a}.followUpgrade(ctx, t, in.Cluster, run)
 	}
-	return upgradeCommands{a}.followUpgrade(ctx, t, in.Cluster, run)
+	if advice := outdatedSpecAdvice(rec.Spec, in); err == nil && advice != "" && !a.isJSON() {
+		fmt.Fprintf(a.out, "\n%s\n", printable(advice))
+	}
+	return err
 }
 
 // upgradeFlags are the flags of ichor upgrade.
@@ -361,7 +366,7 @@ func (a upgradeCommands) followUpgrade(ctx context.Context, t client.Client, nam
 	}
 	if _, failed := errors.AsType[*runError](err); failed && !a.isJSON() {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil {
-			printRefusals(a.err, "Problems", s.Plan.Refusals)
+			printSeveralProblems(a.err, s.Plan.Refusals)
 		}
 	}
 	return err

@@ -93,6 +93,13 @@ func printRefusals(out io.Writer, title string, all []plan.Refusal) {
 	}
 }
 
+// printSeveralProblems lists the problems of a refused run, whose error has them all on one line.
+func printSeveralProblems(out io.Writer, all []plan.Refusal) {
+	if len(all) > 1 {
+		printRefusals(out, "Problems", all)
+	}
+}
+
 // printUpgrade prints a running upgrade. Its questions to the operator are among the problems of the cluster.
 func printUpgrade(out io.Writer, s api.UpgradeStatus, now time.Time) error {
 	fmt.Fprintf(out, "\nUpgrade: %s\n", upgradeLine(s))

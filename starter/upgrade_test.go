@@ -43,7 +43,10 @@ func TestUpgrading(t *testing.T) {
 	t.Run("a plan that is refused has its own exit code and everything that is known", func(t *testing.T) {
 		s.ichor(t, "upgrade", "refused", "--plan").wants(t, exitConflict,
 			"2      Kubernetes v1.36.3", "Problems:", "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed (Unsafe)")
-		s.ichor(t, "upgrade", "refused").wants(t, exitConflict, "Problems:", "refused-a-aaaa1: nothing is known of it", "that cannot be (Unsafe)")
+		c := s.ichor(t, "upgrade", "refused")
+		if c.wants(t, exitConflict, "refused-a-aaaa1: nothing is known of it", "(Unsafe)"); strings.Contains(c.err.String(), "Problems:") {
+			t.Errorf("the only problem is in the error, and is listed again:\n%s", c.err.String())
+		}
 		s.ichor(t, "upgrade", "silent", "--plan", "-o", "json").wants(t, exitConflict, `"reason": "nothing is known of it`, `"kind":"Unsafe"`)
 	})
 

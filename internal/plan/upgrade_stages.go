@@ -31,9 +31,11 @@ type Stage struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// NeverDowngraded is why an older version is refused, and what to do instead.
-const NeverDowngraded = "never downgraded automatically; ichor rollback NAME NODE boots the other slot of a node, and once no node runs the newer version, " +
-	"ichor upgrade NAME --talos VERSION records the older one"
+// talosStays is why an older Talos than a cluster has is refused, and what to do instead. Most often the spec is only out of date.
+func talosStays(has string) string {
+	return "never downgraded automatically; set spec.talos.version to " + has + ". To go back instead, ichor rollback NAME NODE boots the other slot " +
+		"of a node, and once no node runs the newer version, ichor upgrade NAME --talos VERSION records the older one"
+}
 
 // kubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
 func kubernetesStays(has string) string {
@@ -133,7 +135,7 @@ func talosRefusals(from, to Versions, rules VersionRules) []Refusal {
 	case !okFrom:
 		return refuse(RefusedUnknown, "the running version of Talos is not known (%q)", from.Talos)
 	case b.LT(a):
-		return refuse(RefusedDowngrade, "Talos %s runs and %s is older: %s", from.Talos, to.Talos, NeverDowngraded)
+		return refuse(RefusedDowngrade, "Talos %s runs and %s is older: %s", from.Talos, to.Talos, talosStays(from.Talos))
 	}
 	var out []Refusal
 	for _, v := range []string{from.Talos, to.Talos} {

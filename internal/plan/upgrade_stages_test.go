@@ -196,7 +196,7 @@ func TestPlanStagesRefusals(t *testing.T) {
 			Versions{Talos: "v1.14.1", Kubernetes: "v1.36.3"},
 			Versions{Talos: "v1.13.9"},
 			rulesNow(),
-			[]string{"talos downgrade never downgraded automatically; ichor rollback NAME NODE"},
+			[]string{"talos downgrade never downgraded automatically; set spec.talos.version to v1.14.1. To go back instead, ichor rollback"},
 		},
 		{
 			"older Kubernetes",

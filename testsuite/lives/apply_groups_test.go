@@ -85,13 +85,13 @@ func (s *applyStory) addsAndRemovesGroupByUpgrade() {
 
 // lowersMaxBelowSize does so first with ichor upgrade, which keeps the machines.
 func (s *applyStory) lowersMaxBelowSize() {
-	const field, drains = "spec.nodeGroups[worker].max is 2", "drains and deletes 2 machines"
+	const field, drains = "spec.nodeGroups[worker].max", "drains and deletes 2 machines"
 	s.scaleTo(workers, 4)
 	s.spec.Spec.NodeGroups[0].Max = 2
-	s.command(0, "plan -f -", field+", it was", drains)
+	s.command(0, "plan -f -", field+": 5 -> 2", drains)
 	s.command(0, "upgrade demo -f - --yes")
 	s.wantGroups(map[string]int{planes: 1, workers: 4})
-	s.command(0, "apply -f - --yes", field+" ", drains, "was reduced from 4 to 2 machines")
+	s.command(0, "apply -f - --yes", field+" is 2\n", drains, "was reduced from 4 to 2 machines")
 	s.wantGroups(map[string]int{planes: 1, workers: 2})
 	s.command(0, "apply -f - --yes", "nothing was changed")
 	s.spec.Spec.NodeGroups[0].Max = 5

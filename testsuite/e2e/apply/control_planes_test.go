@@ -12,7 +12,7 @@ func planeOfAnotherFlavor(e *e2e.Edited) {
 	old, flavor := e.MachinesOf(changed), e.Upgradable(changed, 1).Spec.NodeGroups[0].Flavor
 	e.ResetQuorum()
 	e.Edit(func(s *cluster.Spec) { s.ControlPlane.Flavor = flavor })
-	e.Apply([]string{"spec.controlPlane.flavor is " + flavor})
+	e.Apply([]string{"spec.controlPlane.flavor: ", " -> " + flavor})
 	e.WantQuorumOf(1)
 	for name, m := range e.MachinesOf(changed) {
 		if _, stays := old[name]; m.Tags[cluster.TagGroup] == cluster.ControlPlaneGroup && (stays || m.Detail != flavor) {

@@ -21,7 +21,7 @@ func secretsAndManifests(e *e2e.Edited) {
 	more.Spec.Manifests = append(slices.Clone(spec.Spec.Manifests), cluster.Manifest{
 		Name: "extra", Source: cluster.Source{Inline: "{apiVersion: v1, kind: ConfigMap, metadata: {name: extra, namespace: default}, data: {a: b}}"},
 	})
-	s.Ichor(e2e.OK, []string{"spec.manifests[extra] is new", "spec.secrets is"}, "apply", "-f", s.Write(more), "--yes")
+	s.Ichor(e2e.OK, []string{"spec.manifests[extra] is new", "spec.secrets"}, "apply", "-f", s.Write(more), "--yes")
 	api := s.Kube(changed).CoreV1()
 	secret, err := api.Secrets("default").Get(s.T.Context(), "extra", metav1.GetOptions{})
 	if err != nil || string(secret.Data["token"]) != "more" {

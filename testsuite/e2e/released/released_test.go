@@ -162,7 +162,7 @@ func groupBesideReleased(e *e2e.Edited) {
 func releasedGroupOfAnotherFlavor(e *e2e.Edited) {
 	old := e.NodesOf(changed, "general")
 	e.Edit(func(s *cluster.Spec) { s.NodeGroups[0].Flavor = s.ControlPlane.Flavor })
-	e.Apply([]string{"spec.nodeGroups[general].flavor is ", "replaces 1 machine"})
+	e.Apply([]string{"spec.nodeGroups[general].flavor: ", "replaces 1 machine"})
 	e.WantMachines(1, old)
 	e.WantNothingToDo()
 }
@@ -170,7 +170,7 @@ func releasedGroupOfAnotherFlavor(e *e2e.Edited) {
 func newerTalos(e *e2e.Edited) {
 	before := e.MachinesOf(changed)
 	e.Edit(func(s *cluster.Spec) { s.Talos.Version = e2e.NewTalos })
-	e.Apply([]string{"spec.talos.version is " + e2e.NewTalos})
+	e.Apply([]string{"spec.talos.version: ", " -> " + e2e.NewTalos})
 	e.WantVersions(changed, e2e.NewTalos, e2e.NewKubernetes)
 	for name, m := range e.MachinesOf(changed) {
 		if before[name].ID != m.ID {
