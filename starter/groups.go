@@ -30,6 +30,8 @@ type groupView struct {
 	Counts counts `json:"counts"`
 	// Stale is why the group did not answer. Its latest requests are missing then.
 	Stale string `json:"stale,omitempty"`
+	// Lost says that the cluster has this group, but its workflow does not run. Only the name is known then.
+	Lost bool `json:"lost,omitempty"`
 }
 
 func newGroups(a *app) *cobra.Command {
@@ -37,7 +39,7 @@ func newGroups(a *app) *cobra.Command {
 		Use:   "groups [CLUSTER]",
 		Short: "List node groups with their sizes and problems",
 		Long: `groups lists the node groups of one or all clusters. If no Ichor worker is running, it shows
-their last saved state, marked "not current".`,
+their last saved state, marked "not current". A group whose workflow has ended is listed first.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, only := cmd.Context(), ""
@@ -57,6 +59,7 @@ their last saved state, marked "not current".`,
 			}
 			names = groupCommands{a}.withMisplaced(ctx, t, only, names)
 			views := groupCommands{a}.queryGroups(ctx, t, names)
+			views = append(groupCommands{a}.unlisted(ctx, t, only, views), views...)
 			if a.isJSON() {
 				return a.printJSON(views)
 			}
@@ -139,6 +142,26 @@ func (a groupCommands) withMisplaced(ctx context.Context, t client.Client, only 
 	return names
 }
 
+// unlisted returns the groups that the records of ready clusters have and views lack. While an operation runs, it may be starting or
+// removing them. If the store cannot be read there are none, since this command also serves installations without one.
+func (a groupCommands) unlisted(ctx context.Context, t client.Client, only string, views []groupView) []groupView {
+	var out []groupView
+	for _, rec := range a.store.readyRecords(ctx, only) {
+		for _, g := range groupsOf(rec.Ref.Name, rec) {
+			if slices.ContainsFunc(views, func(v groupView) bool { return v.Name == g.String() }) {
+				continue
+			}
+			v, err := a.queryGroup(ctx, t, g)
+			if err == nil { // Temporal has not indexed it yet
+				out = append(out, v)
+			} else if l, lerr := describe(ctx, t, g.cluster); fault.Is(err, fault.NotFound) && lerr == nil && (l == nil || !l.Running) {
+				out = append(out, groupView{Name: g.String(), Lost: true})
+			}
+		}
+	}
+	return out
+}
+
 // queriesAtOnce limits concurrent queries. Each takes about 2 ms of a worker.
 const queriesAtOnce = 16
 
@@ -188,7 +211,7 @@ func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupN
 		return v, nil
 	}
 	if ended(err) {
-		return v, fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; ichor groups lists the running ones")
+		return v, fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; ichor groups lists the groups and their problems")
 	}
 	if errors.Is(err, context.Canceled) {
 		return v, err

@@ -86,9 +86,12 @@ func groupConditions(s api.GroupStatus, now time.Time) []string {
 	if s.Blocked != "" {
 		out = append(out, "blocked: "+s.Blocked)
 	}
-	if !s.Silent.IsZero() {
+	switch {
+	case s.PausedWatch != "":
+		out = append(out, "its activity "+api.ActivityWatchNodes+" is paused in Temporal, so the state of its nodes is unknown and none is repaired")
+	case !s.Silent.IsZero():
 		out = append(out, nodesUnreadable(s).What)
-	} else if readTooOld(s, now) {
+	case readTooOld(s, now):
 		out = append(out, "its nodes have not been read since "+s.Read.Local().Format(time.DateTime)+", so their state is unknown")
 	}
 	var failed, sick []string
@@ -155,8 +158,17 @@ func lastRequest(s api.GroupStatus, now time.Time) string {
 // first.
 func printGroups(out io.Writer, views []groupView, now time.Time) error {
 	var silent []problem
+	var lost []string
+	for _, v := range views {
+		if v.Lost {
+			lost = append(lost, v.Name)
+		}
+	}
+	if len(lost) > 0 {
+		silent = append(silent, withoutWorkflows(lost))
+	}
 	urgent := func(v groupView) int { return min(len(groupProblems(v.GroupStatus, now)), 1) }
-	views = slices.Clone(views)
+	views = slices.DeleteFunc(slices.Clone(views), func(v groupView) bool { return v.Lost })
 	slices.SortStableFunc(views, func(a, b groupView) int { return cmp.Compare(urgent(b), urgent(a)) })
 	for _, v := range views {
 		if t := (problem{What: v.Stale}); v.Stale != "" && !slices.Contains(silent, t) {
@@ -166,6 +178,9 @@ func printGroups(out io.Writer, views []groupView, now time.Time) error {
 	printProblems(out, silent)
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "GROUP\tMIN–MAX\tTARGET\tREADY\tCREATING\tFAILED\tDELETING\tLAST REQUEST\tSTATE")
+	for _, name := range lost {
+		fmt.Fprintf(w, "%s\t?\t?\t?\t?\t?\t?\t\tits workflow does not run\n", name)
+	}
 	for _, v := range views {
 		state := groupConditions(v.GroupStatus, now)
 		if v.Stale != "" {

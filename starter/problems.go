@@ -65,7 +65,7 @@ func (s state) problems(now time.Time) []problem {
 	case s.Progress != nil && s.Progress.Blocked != "" && (s.Lifecycle == nil || s.Lifecycle.Running):
 		out = append(out, problem{"Blocked: " + s.Progress.Blocked, "resume it with: ichor resume " + name})
 	}
-	out = slices.Concat(out, s.unmet, s.lostGroups(), s.leftWork(), s.cutOff, s.backupProblem(now))
+	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), s.leftWork(), s.cutOff, s.backupProblem(now))
 	silent := false // for all groups alike
 	if s.lacksControlPlanes() {
 		return out // no group can work
@@ -116,10 +116,15 @@ func (s state) lostGroups() []problem {
 	if len(s.lost) == 0 || s.Phase != cluster.PhaseReady || s.Lifecycle != nil && s.Lifecycle.Running {
 		return nil
 	}
-	return []problem{{
-		"Temporal does not have the workflows of these node groups, so Ichor neither scales nor repairs them: " + strings.Join(s.lost, ", "),
+	return []problem{withoutWorkflows(s.lost)}
+}
+
+// withoutWorkflows is the problem of node groups whose workflows do not run.
+func withoutWorkflows(groups []string) problem {
+	return problem{
+		"Temporal does not have the workflows of these node groups, so Ichor neither scales nor repairs them: " + strings.Join(groups, ", "),
 		"start them with the cluster's file: ichor apply -f FILE",
-	}}
+	}
 }
 
 // nodesUnreadable says why, and since when, the state of a group's nodes is unknown.
@@ -187,6 +192,8 @@ func groupProblems(s api.GroupStatus, now time.Time) []problem {
 	if rest := groupConditions(s, now); len(rest) > 0 {
 		do := "show its machines with: ichor group " + g.String()
 		switch {
+		case s.PausedWatch != "":
+			do = unpauseAdvice(g.workflowID(), s.PausedWatch)
 		case s.Paused != nil || s.Blocked != "":
 			do = "resume it with: ichor resume " + g.String()
 		case s.Backoff != nil && !s.Ending:

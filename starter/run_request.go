@@ -108,7 +108,7 @@ func (a groupCommands) request(ctx context.Context, t client.Client, g groupName
 			if isRunning(ctx, t, g) {
 				return nil
 			}
-			return fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; ichor groups lists the running ones")
+			return fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; ichor groups lists the groups and their problems")
 		},
 	}, wait)
 	if err == nil && !res.Accepted {

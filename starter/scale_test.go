@@ -106,7 +106,7 @@ func (s *server) refusesToScale(t *testing.T) {
 	s.ichor(t, "scale", "demo/worker", "--to", "9", "-o", "json").wants(t, exitInvalid, `"kind":"Invalid"`)
 	s.ichor(t, "scale", "demo/worker", "--delete", "unheard-of").wants(t, exitInvalid, "no member unheard-of")
 	s.ichor(t, "scale", "demo/worker", "--by", "4").wants(t, exitConflict, "increase-size: the target is 4 (Conflict)")
-	s.ichor(t, "scale", "demo/unheard-of", "--to", "1").wants(t, exitNotFound, "the group does not run; ichor groups lists the running ones")
+	s.ichor(t, "scale", "demo/unheard-of", "--to", "1").wants(t, exitNotFound, "the group does not run; ichor groups lists the groups and their problems")
 	s.ichor(t, "group", "demo/unheard-of").wants(t, exitNotFound, "the group does not run")
 	s.ichor(t, "pause", "demo/worker", "--reason", "kernel trouble").wants(t, exitOK, "demo/worker: pause")
 	s.ichor(t, "scale", "demo/worker", "--to", "3").wants(t, exitConflict, "paused: kernel trouble (Conflict)")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -13,20 +14,35 @@ import (
 )
 
 // addLastRead asks Temporal when a group's watch has last found its nodes unchanged. Without an answer the group's own time stays,
-// which is older.
+// which is older. It also learns whether the watch is paused.
 func addLastRead(ctx context.Context, t client.Client, id string, g *api.GroupStatus) {
-	if g.Read.IsZero() || !g.Silent.IsZero() {
+	if g.Read.IsZero() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	d, _ := t.DescribeWorkflowExecution(ctx, id, "")
 	for _, p := range d.GetPendingActivities() {
-		unchanged := p.GetLastFailure().GetApplicationFailureInfo().GetType() == string(fault.NotYet)
-		if at := p.GetLastAttemptCompleteTime().AsTime(); p.GetActivityType().GetName() == api.ActivityWatchNodes && unchanged && at.After(g.Read) {
+		if p.GetActivityType().GetName() != api.ActivityWatchNodes {
+			continue
+		}
+		if at := p.GetLastAttemptCompleteTime().AsTime(); g.Silent.IsZero() && endedNotYet(p) && at.After(g.Read) {
 			g.Read = at
 		}
+		if p.GetPaused() {
+			g.PausedWatch = p.GetActivityId()
+		}
 	}
+}
+
+// endedNotYet reports whether the last attempt of an activity has ended without a fault, because what it waits for has not happened.
+func endedNotYet(p *workflowpb.PendingActivityInfo) bool {
+	return p.GetLastFailure().GetApplicationFailureInfo().GetType() == string(fault.NotYet)
+}
+
+// unpauseAdvice is the remedy for an activity that is paused in Temporal.
+func unpauseAdvice(workflowID, activityID string) string {
+	return "unpause it in the Temporal UI, or with: temporal activity unpause --workflow-id " + shellWord(workflowID) + " --activity-id " + shellWord(activityID)
 }
 
 // readTooOld reports whether the nodes of a group should have been read again long ago.
@@ -36,7 +52,7 @@ func readTooOld(g api.GroupStatus, now time.Time) bool {
 
 // nodesUnknown reports whether nodes that were ready may not be so any more, without the group knowing it.
 func nodesUnknown(g api.GroupStatus, now time.Time) bool {
-	return !g.Silent.IsZero() || readTooOld(g, now)
+	return !g.Silent.IsZero() || g.PausedWatch != "" || readTooOld(g, now)
 }
 
 // asKnown returns a group for display: its nodes are ready only while that is known.

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	commonpb "go.temporal.io/api/common/v1"
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
@@ -35,6 +37,10 @@ func TestUnknownIsNeverReady(t *testing.T) {
 			[]string{"1 of 1 ready, read 1h0m0s ago"},
 		},
 		"the API is silent": {func(_ *state, g *api.GroupStatus) { g.Silent = t0 }, stateUnknown, []string{unknown, "the Kubernetes API has not answered"}},
+		"the watch is paused": {
+			func(_ *state, g *api.GroupStatus) { g.PausedWatch = "7" }, stateUnknown,
+			[]string{unknown, "WatchNodes is paused in Temporal", "temporal activity unpause --workflow-id cluster/demo/group/worker --activity-id 7"},
+		},
 		"the workers lack the store": {
 			func(_ *state, g *api.GroupStatus) { g.Silent, g.Store = t0, "the key has expired" }, stateUnknown,
 			[]string{unknown, "the workers cannot read the store (the key has expired)"},
@@ -100,6 +106,18 @@ func TestLastReadComesFromTemporal(t *testing.T) {
 		g := api.GroupStatus{Read: time.Unix(1, 0)}
 		if addLastRead(t.Context(), s.client, id, &g); (g.Read.Unix() > 1) != read {
 			t.Errorf("after %s the last read is of %s", kind, g.Read)
+		}
+		if doing, err := (workReader{t: s.client}).activities(t.Context(), id, work{}); len(doing) > 0 || err != nil || g.PausedWatch != "" {
+			t.Errorf("the watch counts as work or as paused: %v, %v, %q", doing, err, g.PausedWatch)
+		}
+		if _, err := s.client.WorkflowService().PauseActivity(t.Context(), &workflowservice.PauseActivityRequest{
+			Namespace: client.DefaultNamespace, Execution: &commonpb.WorkflowExecution{WorkflowId: id},
+			Activity: &workflowservice.PauseActivityRequest_Type{Type: api.ActivityWatchNodes},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if addLastRead(t.Context(), s.client, id, &g); g.PausedWatch == "" {
+			t.Errorf("after %s the pause is not seen", kind)
 		}
 	}
 }

@@ -38,6 +38,8 @@ type work struct {
 	Seen  time.Time `json:"seen,omitzero"`
 	// Retried is why the last attempt of an activity has failed.
 	Retried string `json:"retried,omitempty"`
+	// Paused says that a person has paused the activity in Temporal.
+	Paused bool `json:"paused,omitempty"`
 	// Do is what a person can do if the wait does not end by itself.
 	Do string `json:"do,omitempty"`
 }
@@ -103,7 +105,9 @@ func (r workReader) activities(ctx context.Context, id string, of work) ([]work,
 	if err != nil || !api.Running(d.GetWorkflowExecutionInfo().GetStatus()) {
 		return nil, err
 	}
-	pending := d.GetPendingActivities()
+	pending := slices.DeleteFunc(d.GetPendingActivities(), func(p *workflowpb.PendingActivityInfo) bool {
+		return p.GetActivityType().GetName() == api.ActivityWatchNodes // it is always pending; addLastRead reads it
+	})
 	scheduled := map[string]*historypb.HistoryEvent{}
 	history := r.t.GetWorkflowHistory(ctx, id, d.GetWorkflowExecutionInfo().GetExecution().GetRunId(), false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
 	for err == nil && len(scheduled) < len(pending) && history.HasNext() {
@@ -116,7 +120,11 @@ func (r workReader) activities(ctx context.Context, id string, of work) ([]work,
 	}
 	var out []work
 	for _, p := range pending {
-		out = append(out, r.describe(of, p, scheduled[p.GetActivityId()]))
+		w := r.describe(of, p, scheduled[p.GetActivityId()])
+		if w.Paused = p.GetPaused(); w.Paused {
+			w.Do = unpauseAdvice(id, p.GetActivityId())
+		}
+		out = append(out, w)
 	}
 	slices.SortFunc(out, func(a, b work) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.What, b.What)) })
 	return out, err
@@ -132,7 +140,7 @@ func (r workReader) describe(w work, p *workflowpb.PendingActivityInfo, schedule
 	if summary := scheduled.GetUserMetadata().GetSummary(); summary != nil {
 		_ = r.payloads.FromPayload(summary, &w.What)
 	}
-	if until := p.GetExpirationTime().AsTime(); until.After(p.GetScheduledTime().AsTime()) {
+	if until := p.GetExpirationTime().AsTime(); until.After(p.GetScheduledTime().AsTime()) && p.GetActivityType().GetName() != api.ActivityWatchGroup {
 		w.Until = until
 	}
 	var last api.Observation
@@ -144,8 +152,22 @@ func (r workReader) describe(w work, p *workflowpb.PendingActivityInfo, schedule
 		if app, ok := errors.AsType[*temporal.ApplicationError](codec.FailureConverter(r.payloads, false).FailureToError(failure)); ok {
 			w.Retried = app.Message()
 		}
+		if endedNotYet(p) {
+			w.Waits, w.Retried = cmp.Or(w.Waits, w.Retried), ""
+		}
 	}
 	return w
+}
+
+// pausedWork returns the activities that go on only when a person unpauses them.
+func pausedWork(all []work) []problem {
+	var out []problem
+	for _, w := range all {
+		if w.Paused {
+			out = append(out, problem{"an activity is paused in Temporal: " + w.What, w.Do})
+		}
+	}
+	return out
 }
 
 const freePods = "if a disruption budget blocks an eviction, give it more ready replicas or relax the budget: kubectl get pdb -A"

@@ -74,6 +74,26 @@ func (a storeAccess) groupWorkflows(ctx context.Context, name string) func() []s
 	}
 }
 
+// readyRecords returns the records of the ready clusters, or of the one with a name, as far as the store can be read.
+func (a storeAccess) readyRecords(ctx context.Context, only string) []cluster.Record {
+	st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	listed := []store.Summary{{Ref: cluster.Ref{Name: only}}}
+	if only == "" {
+		listed, _ = st.Records(ctx) // it is empty after an error
+	}
+	var out []cluster.Record
+	for _, l := range listed {
+		if rec, _, err := st.Record(ctx, l.Ref.Name); err == nil && rec.Phase == cluster.PhaseReady {
+			out = append(out, rec)
+		}
+	}
+	return out
+}
+
 // meant returns the record of the cluster that a request means. It is empty if there is none, and if the store cannot be read,
 // which is printed.
 func (a storeAccess) meant(ctx context.Context, name string) cluster.Record {

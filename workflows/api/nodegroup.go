@@ -205,6 +205,8 @@ type GroupStatus struct {
 	ReadLife time.Duration `json:"readLife,omitempty"`
 	// Watched is when the last watch of the nodes began. The times of earlier attempts are lost then, so it has ReadLife for a read.
 	Watched time.Time `json:"watched,omitzero"`
+	// PausedWatch is the id of that activity while a person has paused it in Temporal. The workflow cannot know that; commands add it.
+	PausedWatch string `json:"pausedWatch,omitempty"`
 	// Backups says that the cluster is not backed up any more; only in the group of the control planes.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Etcd are the problems of etcd; only in the group of the control planes.
@@ -216,6 +218,9 @@ type GroupStatus struct {
 
 // ActivityWatchNodes is the activity by which a group reads its ready nodes. An attempt that finds no change ends with NotYet.
 const ActivityWatchNodes = "WatchNodes"
+
+// ActivityWatchGroup is the activity by which a group follows its new machines. The group starts it again until they are ready or have failed.
+const ActivityWatchGroup = "WatchGroup"
 
 // LacksMachines reports whether the group has fewer machines than it should. One whose node is not ready any more is not missing.
 func (s GroupStatus) LacksMachines() bool {

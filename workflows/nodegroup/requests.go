@@ -294,7 +294,7 @@ func (q *requests) deleteNodes(now time.Time, req api.ScaleRequest) string {
 			m.Unchecked = nil // a person has named it
 		}
 	}
-	s := fmt.Sprintf("%d deleted, %d in all", deleted, q.targetSize())
+	s := fmt.Sprintf("deleting %d; the target is %d", deleted, q.targetSize())
 	if before > 0 {
 		s += fmt.Sprintf("; %d were already deleted", before)
 	}
