@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -21,7 +22,7 @@ const (
 )
 
 // beginAddons applies the addons as far as that is possible without nodes, which may need one of them. It fails only when it is
-// cancelled: finishAddons tries the others again.
+// cancelled: finishAddons tries the others again. Until then, the progress says why they are missing.
 func (c *controlPlane) beginAddons(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &c.Caller, c.Waiting("apply addons", c.Timing().Bootstrap+c.Timing().Joined), runbook.AAddons.InstallAddons,
 		addons.InstallAddonsInput{Ref: c.Ref(), Node: c.bootstrapped, Begin: true, Behind: true})
@@ -30,7 +31,30 @@ func (c *controlPlane) beginAddons(ctx workflow.Context) error {
 	}
 	c.appliedAddons = out.Applied
 	c.SetDetail(ctx, stepAddons, "%d of %d applied", len(out.Applied), len(c.Spec.Addons))
+	if err != nil {
+		out.Problems = append(out.Problems, wire.FailedAddon(strings.Join(c.addonsWithout(nil), ", "), runbook.MessageOf(err)))
+	}
+	for _, problem := range out.Problems {
+		c.missingAddons = append(c.missingAddons, problem.String())
+		c.Note(ctx, "%s", problem)
+	}
 	return nil
+}
+
+// missingAddons say why addons are not installed, before the nodes are ready. Without a network plugin, none becomes ready.
+type missingAddons []string
+
+// explain adds them to the error of a creation, in place of their notes.
+func (m missingAddons) explain(p *api.Progress, err error) error {
+	if len(m) == 0 || temporal.IsCanceledError(err) {
+		return err
+	}
+	m.removeNotes(p)
+	return runbook.FailFor(runbook.KindOf(err), runbook.ReasonOf(err), "%s; before that, %s", runbook.MessageOf(err), strings.Join(m, "; "))
+}
+
+func (m missingAddons) removeNotes(p *api.Progress) {
+	p.Notes = slices.DeleteFunc(p.Notes, func(note string) bool { return slices.Contains(m, note) })
 }
 
 // finishAddons applies the addons that are left and waits until all are healthy, once the cluster is ready. What is missing is in
@@ -39,6 +63,7 @@ func (p *provision) finishAddons(ctx workflow.Context) {
 	if p.result.Unchanged || len(p.Spec.Addons) == 0 {
 		return
 	}
+	p.missingAddons.removeNotes(&p.Progress)
 	left := p.addonsWithout(p.appliedAddons)
 	err := p.Step(ctx, stepHealthy, func(ctx workflow.Context) error {
 		if len(left) > 0 {

@@ -53,7 +53,7 @@ func ProvisionCluster(ctx workflow.Context, in api.ProvisionInput) (api.Provisio
 	}
 	for _, line := range p.steps() {
 		if err := p.Parallel(ctx, line); err != nil {
-			return api.ProvisionResult{}, p.recover(ctx, err)
+			return api.ProvisionResult{}, p.recover(ctx, p.missingAddons.explain(&p.Progress, err))
 		}
 		if p.result.Unchanged {
 			break
@@ -112,6 +112,7 @@ type provision struct {
 	groups []string
 	// appliedAddons are the names of those that this run has applied.
 	appliedAddons []string
+	missingAddons missingAddons
 	// recorded says that this run has opened a record, which a rollback closes.
 	recorded bool
 	undo     []undo
