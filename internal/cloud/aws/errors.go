@@ -243,7 +243,7 @@ func kindOfCode(code string, v httpcall.Verb, message string) (fault.Kind, bool)
 	}
 	switch {
 	case strings.HasPrefix(code, badImage):
-		if v == httpcall.Read && code == codeNoImage {
+		if v == httpcall.Read && (code == codeNoImage || code == codeImageNotReady) { // reads return pending images, so it is deregistered
 			return fault.NotFound, true
 		}
 		return fault.Invalid, true

@@ -43,7 +43,7 @@ func TestKinds(t *testing.T) {
 		{"InvalidGroup.NotFound", 400, fault.NotFound, fault.NotYet, fault.NotFound},
 		{"TargetGroupNotFound", 400, fault.NotFound, fault.NotYet, fault.NotFound},
 		{"InvalidAMIID.NotFound", 400, fault.NotFound, fault.NotYet, fault.Invalid},
-		{"InvalidAMIID.Unavailable", 400, fault.Invalid, same, same},
+		{"InvalidAMIID.Unavailable", 400, fault.NotFound, fault.NotYet, fault.Invalid},
 		{"InvalidParameterValue", 400, fault.Invalid, same, same},
 		{"InvalidInstanceID.Malformed", 400, fault.Invalid, same, same},
 		{"IdempotentParameterMismatch", 400, fault.Invalid, fault.Ambiguous, same},

@@ -183,6 +183,10 @@ func (i *images) describeImages(ctx context.Context, op string, in *ec2.Describe
 	return pages(ctx, i.calls, op, i.ec2.DescribeImages, in, &in.NextToken, func(page *ec2.DescribeImagesOutput) ([]ami, *string) {
 		var out []ami
 		for n := range page.Images {
+			if page.Images[n].State == types.ImageStateDeregistered { // it is still returned for a while (SDK, DescribeImages)
+				i.existence.Deleted(sdk.ToString(page.Images[n].ImageId))
+				continue
+			}
 			a := amiOf(&page.Images[n])
 			at, err := time.Parse(time.RFC3339, a.created)
 			if err != nil {
@@ -326,7 +330,8 @@ func (i *images) usedByOthers(ctx context.Context, op, key, image, snapshot stri
 func (i *images) removeImage(ctx context.Context, a *ami) error {
 	_, err := send(ctx, i.calls, httpcall.Request{Op: "delete image " + a.Name, Verb: httpcall.Remove}, i.ec2.DeregisterImage,
 		&ec2.DeregisterImageInput{ImageId: sdk.String(a.ID)})
-	if err != nil && codeOf(err) != codeNoImage {
+	// A list may still show an image that is deregistered, and a second request for it gets either code.
+	if code := codeOf(err); err != nil && code != codeNoImage && code != codeImageNotReady {
 		return err
 	}
 	i.existence.Deleted(a.ID)
