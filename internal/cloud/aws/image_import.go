@@ -47,7 +47,11 @@ type snapshot struct {
 }
 
 func (s *snapshot) image() cloud.Image {
-	return cloud.Image{ID: s.id, Name: s.tags[cluster.TagImage], State: cloud.ImageImporting, Users: cloud.ImageUsers(s.tags)}
+	im := cloud.Image{ID: s.id, Name: s.tags[cluster.TagImage], State: cloud.ImageImporting, Users: cloud.ImageUsers(s.tags)}
+	if s.state == types.SnapshotStateError {
+		im.State, im.Message = cloud.ImageFailed, s.message
+	}
+	return im
 }
 
 func (i *images) describeSnapshots(ctx context.Context, op string, in *ec2.DescribeSnapshotsInput) ([]snapshot, error) {
@@ -144,7 +148,6 @@ func (i *images) continueImport(ctx context.Context, id string) (cloud.Image, er
 	case s.tags[cluster.TagImage] == "" || s.tags[tagSource] == "":
 		return im, fault.New(fault.Conflict, op, "snapshot %s is not an import", id)
 	case s.state == types.SnapshotStateError:
-		im.State, im.Message = cloud.ImageFailed, s.message
 		return im, nil
 	case s.state == types.SnapshotStateCompleted:
 		i.uploads.stop(id)

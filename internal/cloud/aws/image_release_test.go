@@ -87,3 +87,26 @@ func TestReleaseOfAnImageThatStaysListed(t *testing.T) {
 		t.Errorf("after its release: %+v, %v", im, err)
 	}
 }
+
+func TestFailedImportLeavesNothing(t *testing.T) {
+	for name, failed := range map[string]oneImport{"AMI": {image: "failed", snapshot: "completed"}, "snapshot": {snapshot: "error"}} {
+		t.Run(name+" is reported and released", func(t *testing.T) {
+			a := failed
+			p := a.open(t)
+			if im, err := p.GetImage(t.Context(), "snap-1"); err != nil || im.State != cloud.ImageFailed || im.Message != "no luck" {
+				t.Errorf("the import: %+v, %v", im, err)
+			}
+			if list, err := p.ListImages(t.Context(), sample().Owner); err != nil || len(list) != 1 || list[0].State != cloud.ImageFailed {
+				t.Errorf("the list: %+v, %v", list, err)
+			}
+			a.wantReleased(t, p)
+		})
+		t.Run(name+" makes way for the next import", func(t *testing.T) {
+			a := failed
+			result, err := a.open(t).EnsureImage(t.Context(), cloud.EnsureImageRequest{Spec: importedSpec, User: sample().Owner})
+			if err != nil || result.Image != nil || a.registered() || a.snapshot != "" {
+				t.Errorf("found %+v, %v; the account has %+v", result.Image, err, a)
+			}
+		})
+	}
+}

@@ -99,6 +99,9 @@ func (i *images) published(ctx context.Context, op string, s cloud.ImageSpec) (c
 func (i *images) findImage(ctx context.Context, req cloud.EnsureImageRequest) (cloud.ImageResult, error) {
 	var result cloud.ImageResult
 	images, snapshots, err := i.imported(ctx, "find image "+req.Spec.Name, filter("tag:"+cluster.TagImage, req.Spec.Name))
+	if err == nil {
+		images, snapshots, err = i.removeFailed(ctx, images, snapshots)
+	}
 	if err != nil {
 		return result, err
 	}
@@ -129,13 +132,32 @@ func (i *images) findImage(ctx context.Context, req cloud.EnsureImageRequest) (c
 	return result, nil
 }
 
+// removeFailed removes what failed imports have left, and returns the rest. A failed image has the name that the next one needs.
+func (i *images) removeFailed(ctx context.Context, images []ami, snapshots []snapshot) (good []ami, usable []snapshot, err error) {
+	for _, a := range images {
+		if a.State != cloud.ImageFailed {
+			good = append(good, a)
+		} else if err := i.removeImage(ctx, &a); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, s := range snapshots {
+		if s.state != types.SnapshotStateError {
+			usable = append(usable, s)
+		} else if err := i.deleteSnapshot(ctx, s.id); err != nil {
+			return nil, nil, err
+		}
+	}
+	return good, usable, nil
+}
+
 // compareImages orders images by age and id.
 func compareImages(a, b ami) int {
 	return cmp.Or(strings.Compare(a.created, b.created), strings.Compare(a.ID, b.ID))
 }
 
 // imported lists images of the account, and snapshots that belong to none of them, both with the
-// one to keep first. Failed ones are left out.
+// one to keep first. Failed ones are included.
 func (i *images) imported(ctx context.Context, op string, f types.Filter) ([]ami, []snapshot, error) {
 	snapshots, err := i.describeSnapshots(ctx, op, &ec2.DescribeSnapshotsInput{OwnerIds: []string{selfOwned}, Filters: []types.Filter{f}})
 	if err != nil {
@@ -145,10 +167,9 @@ func (i *images) imported(ctx context.Context, op string, f types.Filter) ([]ami
 	if err != nil {
 		return nil, nil, err
 	}
-	images = slices.DeleteFunc(images, func(a ami) bool { return a.State == cloud.ImageFailed })
 	slices.SortFunc(images, compareImages)
 	snapshots = slices.DeleteFunc(snapshots, func(s snapshot) bool {
-		return s.state == types.SnapshotStateError || slices.ContainsFunc(images, func(a ami) bool { return a.snapshot == s.id })
+		return slices.ContainsFunc(images, func(a ami) bool { return a.snapshot == s.id })
 	})
 	slices.SortFunc(snapshots, func(a, b snapshot) int { return cmp.Or(a.started.Compare(b.started), strings.Compare(a.id, b.id)) })
 	return images, snapshots, nil
