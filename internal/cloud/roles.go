@@ -35,7 +35,7 @@ func MissingRole() AccountProblem {
 	return AccountProblem{
 		Field: "spec.cloudControllerManager",
 		Problem: "nodes will not become ready: the built-in cloud controller manager needs an instance profile with a role, and " +
-			"the worker's settings name none, or one that does not exist",
+			"the worker's settings name none, or one that does not exist or has no role",
 		Remedy: "create one as docs/guides/aws.md describes, then run: ICHOR_AWS_INSTANCE_PROFILE=NAME ichor up --env ICHOR_AWS_INSTANCE_PROFILE; " +
 			"or start ichor-worker with --aws-instance-profile=NAME",
 	}

@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -86,8 +87,9 @@ const codeDryRunPassed = "DryRunOperation"
 type dryRun struct {
 	action, creates string
 	send            func(context.Context) error
-	// machines is the group of a launch.
+	// machines is the group of a launch, and profile its instance profile.
 	machines cloud.MachineNeeds
+	profile  string
 }
 
 func dryRunOf[In, Out, Opt any](c *httpcall.Caller, creates string, f operation[In, Out, Opt], in *In) dryRun {
@@ -122,20 +124,23 @@ func (c *accountCheck) dryRuns(n cloud.Needs, images map[string]string) []dryRun
 		TagSpecifications: tagged(types.ResourceTypePlacementGroup),
 	})}
 	for _, group := range n.Machines {
-		m := cloud.MachineSpec{ID: "check", Name: "check", Owner: owner, Flavor: group.Flavor, ImageID: images[group.Flavor]}
+		m := cloud.MachineSpec{ID: "check", Name: "check", Owner: owner, Role: group.Role, Flavor: group.Flavor, ImageID: images[group.Flavor]}
 		if m.ImageID == "" {
 			continue
 		}
 		if existing != nil {
 			m.Subnets, m.Private = []string{nodeSubnets(existing)[0].id}, n.Infrastructure.PrivateNodes
 		}
-		if profile := c.profiles[paramProfile]; profile != "" {
-			m.Params = []tag{{Key: paramProfile, Value: profile}}
+		for param, profile := range c.profiles {
+			m.Params = append(m.Params, tag{Key: param, Value: profile})
 		}
 		in := launchRequest(m, nil)
 		in.DryRun = sdk.Bool(true)
 		launch := dryRunOf(c.calls, "a machine", c.ec2.RunInstances, in)
 		launch.machines = group
+		if p := in.IamInstanceProfile; p != nil {
+			launch.profile = sdk.ToString(cmp.Or(p.Name, p.Arn))
+		}
 		out = append(out, launch)
 	}
 	return out
@@ -171,7 +176,7 @@ func (c *accountCheck) checkRights(ctx context.Context, n cloud.Needs, flavors [
 	}
 	var out []cloud.AccountProblem
 	for _, d := range c.dryRuns(n, images) {
-		found, err := c.problemOf(d, d.send(ctx))
+		found, err := problemOf(d, d.send(ctx))
 		if err != nil {
 			return nil, err
 		}
@@ -186,15 +191,19 @@ func (c *accountCheck) checkRights(ctx context.Context, n cloud.Needs, flavors [
 }
 
 // problemOf interprets the answer to a dry run. The problem is zero if there is none.
-func (c *accountCheck) problemOf(d dryRun, answer error) (p cloud.AccountProblem, err error) {
+func problemOf(d dryRun, answer error) (p cloud.AccountProblem, err error) {
 	switch code := codeOf(answer); {
 	case code == codeDryRunPassed:
 	case code == "VPCIdNotSpecified", code == "MissingInput": // a launch without a subnet needs a default VPC, which Ichor does not
 	case fault.Is(answer, fault.Unauthorized):
 		p.Problem = "the credentials lack permission to create " + d.creates + " (ec2:" + d.action + ")"
 		p.Remedy = "attach the policy in docs/reference/aws-iam-policy.json to their user or role"
-	case fault.Is(answer, fault.NotYet) && d.action == "RunInstances" && c.profiles[paramProfile] != "" && code == "InvalidParameterValue":
-		p.Problem = "the instance profile " + c.profiles[paramProfile] + ", which is configured for machines, does not exist"
+		if d.profile != "" && !strings.HasPrefix(lastPart(d.profile), "ichor-") {
+			p.Remedy += "; it allows iam:PassRole only for roles named ichor-*, so add the role of the instance profile " + d.profile
+		}
+		p.Remedy += "; AWS answered: " + answer.Error() // an organization's policy or a blocked account has the same effect
+	case fault.Is(answer, fault.NotYet) && d.profile != "" && code == "InvalidParameterValue":
+		p.Problem = "the instance profile " + d.profile + ", which is configured for machines, does not exist or has no role"
 		p.Remedy = "aws iam list-instance-profiles --query InstanceProfiles[].InstanceProfileName"
 	case excludedByFreePlan(answer):
 		p.Field, p.Problem, p.Remedy = d.machines.Field+".flavor", "the account is on the Free plan, which excludes "+d.machines.Flavor, remedyFreePlan

@@ -46,6 +46,9 @@ func (r *machineRoles) MachineRoles(ctx context.Context) ([]string, error) {
 				"ICHOR_AWS_CONTROL_PLANE_PROFILE")
 		case err != nil:
 			return nil, err
+		case len(got.Roles) == 0: // EC2 launches no machine with it
+			return nil, fault.New(fault.Invalid, op,
+				"it has no role; run: aws iam add-role-to-instance-profile --instance-profile-name %s --role-name ROLE", name)
 		}
 		out = append(out, got.Roles...)
 	}
