@@ -50,7 +50,7 @@ func (c *accountCheck) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud
 		},
 		func() ([]cloud.AccountProblem, error) { return c.checkNetwork(ctx, n) },
 		func() ([]cloud.AccountProblem, error) { return c.checkMachines(ctx, n.Machines, flavors) },
-		func() ([]cloud.AccountProblem, error) { return c.checkQuotas(ctx, n.Machines, flavors) },
+		func() ([]cloud.AccountProblem, error) { return c.checkQuotas(ctx, n, flavors) },
 	} {
 		problems, err := check()
 		if err != nil {

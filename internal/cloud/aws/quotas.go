@@ -85,12 +85,12 @@ func demands(machines []cloud.MachineNeeds, flavors []cloud.Flavor) []demand {
 }
 
 // checkQuotas compares the demand of the groups with the free part of the quotas.
-func (c *accountCheck) checkQuotas(ctx context.Context, machines []cloud.MachineNeeds, flavors []cloud.Flavor) ([]cloud.AccountProblem, error) {
-	wanted := demands(machines, flavors)
+func (c *accountCheck) checkQuotas(ctx context.Context, n cloud.Needs, flavors []cloud.Flavor) ([]cloud.AccountProblem, error) {
+	wanted := demands(n.Machines, flavors)
 	if len(wanted) == 0 {
 		return nil, nil
 	}
-	used, err := c.vcpusInUse(ctx, flavors)
+	used, err := c.vcpusInUse(ctx, n, flavors)
 	if err != nil {
 		return nil, err
 	}
@@ -135,8 +135,8 @@ func (c *accountCheck) limit(ctx context.Context, code string) (vcpus int, known
 }
 
 // vcpusInUse adds up the vCPUs of all running instances of the account in the region, by the code
-// of their quota.
-func (c *accountCheck) vcpusInUse(ctx context.Context, flavors []cloud.Flavor) (map[string]int, error) {
+// of their quota. If the needs are those of a whole cluster, they include the instances that it has already, so these are left out.
+func (c *accountCheck) vcpusInUse(ctx context.Context, needs cloud.Needs, flavors []cloud.Flavor) (map[string]int, error) {
 	in := &ec2.DescribeInstancesInput{Filters: []types.Filter{filter("instance-state-name", "pending", "running")}, MaxResults: sdk.Int32(pageSize)}
 	running, err := pages(ctx, c.calls, "list instances of the account", c.ec2.DescribeInstances, in, &in.NextToken,
 		func(page *ec2.DescribeInstancesOutput) ([]types.Instance, *string) {
@@ -150,7 +150,9 @@ func (c *accountCheck) vcpusInUse(ctx context.Context, flavors []cloud.Flavor) (
 	for n := range running {
 		i := &running[n]
 		q, known := quotaOf(string(i.InstanceType), i.InstanceLifecycle == types.InstanceLifecycleTypeSpot)
-		if !known {
+		tags := tagMap(i.Tags)
+		own := tags[tagCluster] != "" && tags[clusterTag(needs.Infrastructure.Owner.Cluster.Name)] != "" // a spec has no uid
+		if !known || own && !needs.Exists {
 			continue
 		}
 		if f := slices.IndexFunc(flavors, func(f cloud.Flavor) bool { return f.Name == string(i.InstanceType) }); f >= 0 {
