@@ -73,6 +73,9 @@ func useImage(t *testing.T, w Cloud, spec cloud.ImageSpec, user cloud.Owner) clo
 		if err == nil {
 			*im = now
 		}
+		if now.State == cloud.ImageFailed {
+			t.Fatalf("the import of %s failed: %s", spec.Name, now.Message)
+		}
 		return now.State == cloud.ImageReady, err
 	})
 	return *im
@@ -101,29 +104,37 @@ func testImages(t *testing.T, w Cloud) {
 
 	machine := w.Machine(owner("u1"), "m1")
 	machine.ImageID = first.ID
-	if m := create(t, w, machine); m.ImageID != first.ID {
+	m := create(t, w, machine)
+	if m.ImageID != first.ID {
 		t.Errorf("machine of image %q, want %q", m.ImageID, first.ID)
 	}
+	runs(t, w.Open(t), m.Ref) // it outlives its image, as nodes do after an upgrade
 	release := func(spec cloud.ImageSpec, o cloud.Owner) {
 		t.Helper()
 		until(t, "release of "+spec.Name, func() (bool, error) { return p.ReleaseImage(t.Context(), spec, o) })
-		list, err := p.ListImages(t.Context(), o)
-		if err != nil || slices.ContainsFunc(list, func(i cloud.Image) bool { return i.Name == spec.Name }) {
-			t.Errorf("after its release: %+v, %v", list, err)
-		}
+		until(t, spec.Name+" is not listed after its release", func() (bool, error) { // reads may lag behind writes
+			list, err := p.ListImages(t.Context(), o)
+			return !slices.ContainsFunc(list, func(i cloud.Image) bool { return i.Name == spec.Name }), err
+		})
 	}
 	release(spec, one)
 	release(spec, one) // again
 	wantCount(t, w, "u2", "image", 1)
-	if now, err := p.GetImage(t.Context(), first.ID); err != nil || !slices.Equal(now.Users, []string{two.Cluster.UID}) {
-		t.Errorf("the image of the other cluster: %+v, %v", now, err)
-	}
+	until(t, "the image has only the other cluster as a user", func() (bool, error) {
+		now, err := p.GetImage(t.Context(), first.ID)
+		return slices.Equal(now.Users, []string{two.Cluster.UID}), err
+	})
 	release(w.Image("talos-b"), one)
 	wantCount(t, w, "u1", "image", 0)
 	release(spec, two)
 	wantCount(t, w, "u2", "image", 0)
-	_, err = p.GetImage(t.Context(), first.ID)
-	wantKind(t, err, fault.NotFound)
+	until(t, "the image is gone", func() (bool, error) {
+		_, err := p.GetImage(t.Context(), first.ID)
+		if fault.Is(err, fault.NotFound) {
+			return true, nil
+		}
+		return false, err
+	})
 }
 
 func testImageLost(t *testing.T, w Cloud) {

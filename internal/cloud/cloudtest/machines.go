@@ -357,12 +357,19 @@ func testUserData(t *testing.T, w Cloud) {
 	if n := w.WriteRequests(); n != 0 {
 		t.Errorf("%d writes for invalid user data", n)
 	}
-	data := secrets.NewValue([]byte(strings.Repeat("a", p.Capabilities().UserDataMax)))
-	create(t, w, w.Machine(owner("u1"), "m0")) // after this the resources that machines need are visible
-	if _, err := p.EnsureMachine(t.Context(), cloud.EnsureMachineRequest{Spec: spec, UserData: data, Create: true}); err != nil {
-		t.Errorf("the largest user data: %v", err)
-	}
+	// A cloud may parse user data, so the largest is the usual one with a comment.
+	data := w.UserData().RevealString() + "\n#"
+	data += strings.Repeat("a", p.Capabilities().UserDataMax-len(data))
+	create(t, withUserData{w, secrets.NewValue([]byte(data))}, spec)
 }
+
+// withUserData is a Cloud whose machines get other user data.
+type withUserData struct {
+	Cloud
+	data secrets.Value
+}
+
+func (c withUserData) UserData() secrets.Value { return c.data }
 
 func testReservedTags(t *testing.T, w Cloud) {
 	spec := w.Machine(owner("u1"), "m1")
