@@ -89,11 +89,13 @@ func (a *Talos) RestartSilentMachine(ctx context.Context, in RestartSilentMachin
 		if !ok {
 			return false, "", fault.New(fault.Invalid, op, "the cloud %s cannot restart machines", in.Cloud.Provider)
 		}
+		// The machine is asked last, since it may boot while the others are asked.
+		inEtcd := a.checkOutsideEtcd(ctx, in)
 		if out.Booted, err = a.hasBooted(ctx, in); err != nil || out.Booted {
 			return out.Booted, "", err
 		}
-		if err := a.checkOutsideEtcd(ctx, in); err != nil {
-			return false, "", err
+		if inEtcd != nil {
+			return false, "", inEtcd
 		}
 		if err = restarter.RestartMachine(ctx, in.Machine); fault.Is(err, fault.NotYet, fault.Ambiguous) {
 			err = nil // it may have taken effect
@@ -123,8 +125,8 @@ func (a *Talos) hasBooted(ctx context.Context, in RestartSilentMachineInput) (bo
 	return a.answers(ctx, bundle, in.Node.Address)
 }
 
-// checkOutsideEtcd fails if the peers know a control plane as a member, which they may need for quorum. If they are all silent, too,
-// the fault is likely in the worker's network.
+// checkOutsideEtcd fails if the peers know a control plane as a member, which they may need for quorum. Only a peer with a leader lists
+// the members. If there is none, all peers must answer: then etcd has no quorum that a restart could cost.
 func (a *Talos) checkOutsideEtcd(ctx context.Context, in RestartSilentMachineInput) error {
 	if len(in.Peers) == 0 {
 		return nil
@@ -133,15 +135,16 @@ func (a *Talos) checkOutsideEtcd(ctx context.Context, in RestartSilentMachineInp
 	if err != nil {
 		return err
 	}
-	v, err := ReadEtcd(ctx, a.Machines, bundle, append(slices.Clone(in.Peers), wire.UpgradeTarget{Node: in.Node, Role: in.Role}))
+	v, err := ReadEtcd(ctx, a.Machines, bundle, in.Peers)
 	if err != nil {
 		return err
 	}
 	op := "ask etcd about " + in.Node.Name
-	if len(v.Seen)+len(v.down) == 0 {
-		return fault.New(fault.Unavailable, op, "no other control plane answers either: %v", v.unanswered)
+	if len(v.Voters) == 0 && v.unanswered != nil {
+		return fault.New(fault.Unavailable, op, "no control plane lists the members, and another one does not answer either: %v", v.unanswered)
 	}
 	for _, h := range v.Seen {
+		nameMembers(h.Members, []wire.UpgradeTarget{{Node: in.Node}})
 		if slices.ContainsFunc(h.Members, func(m cluster.EtcdMember) bool { return m.Name == in.Node.Name }) {
 			return fault.New(fault.Unsafe, op, "it is a member, which etcd may need for quorum")
 		}
