@@ -66,7 +66,7 @@ type RestartSilentMachineInput struct {
 	Machine cloud.MachineRef    `json:"machine"`
 	Role    cluster.Role        `json:"role"`
 	Node    cluster.NodeAddress `json:"node"`
-	// Peers are, for a control plane, the others that have joined.
+	// Peers are, for a control plane, the others that have answered or joined.
 	Peers []wire.UpgradeTarget `json:"peers,omitempty"`
 }
 

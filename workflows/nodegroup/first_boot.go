@@ -131,10 +131,10 @@ func (b *firstBoot) askMachines(ctx workflow.Context, nodes []cluster.NodeAddres
 	}
 }
 
-// etcdPeers are the control planes of the group that have joined and stay.
+// etcdPeers are the control planes of the group that have answered or joined, and stay. In a creation, etcd runs before any has a Node.
 func (b *firstBoot) etcdPeers() (out []wire.UpgradeTarget) {
 	for _, m := range b.state.Members {
-		if m.Role == cluster.RoleControlPlane && m.Node && m.Address != "" && !m.Kept && !m.Leaving() {
+		if m.Role == cluster.RoleControlPlane && (m.Node || m.Boot.Answered) && m.Address != "" && !m.Kept && !m.Leaving() {
 			out = append(out, runbook.TargetOf(m.MemberStatus))
 		}
 	}
@@ -146,6 +146,7 @@ func (b *firstBoot) restartMachine(ctx workflow.Context, m *api.Member) error {
 	why := fmt.Sprintf("Talos did not answer on %s:50000 within %s", m.Address, b.Timing().Boot)
 	opts := b.Waiting("restart "+m.Name+": "+why, restartTimeout)
 	opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}
+	opts.ScheduleToCloseTimeout = 0 // runbook.Call repeats an activity after this timeout, even one that has begun
 	out, err := runbook.Call(ctx, &runbook.Caller{CloudContext: b.CloudContext}, opts, runbook.ATalos.RestartSilentMachine,
 		activities.RestartSilentMachineInput{
 			Cloud: b.in.Cloud, Machine: cloud.MachineRef{Owner: b.owner(), ID: m.ID, Cloud: m.CloudID}, Role: m.Role, Node: runbook.AddressOf(m.MemberStatus),
