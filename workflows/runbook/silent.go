@@ -1,6 +1,8 @@
 package runbook
 
 import (
+	"slices"
+
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
@@ -59,12 +61,10 @@ func (c ControlPlanes) waitUnlessSilent(
 }
 
 // ReplaceSilent replaces a control plane that has never answered, and returns the new one when it runs. One that is only
-// unreachable joins etcd by itself, so its member is removed first if the cluster may have an etcd.
+// unreachable joins etcd by itself, so its member is removed before and after its deletion if the cluster may have an etcd.
 func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, hasEtcd bool) (api.MemberStatus, error) {
 	if hasEtcd {
-		err := Do(ctx, &c.Caller, c.Waiting("keep "+m.Name+" out of etcd", c.Timing().Bootstrap), AEtcd.RemoveEtcdMember,
-			activities.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: m.Name, New: true})
-		if err != nil {
+		if err := c.keepOutOfEtcd(ctx, m); err != nil {
 			return m, err
 		}
 	}
@@ -84,7 +84,24 @@ func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, h
 	if err := c.DeleteMachines(ctx, []cloud.Machine{{Ref: old}}, false); err != nil {
 		return m, err
 	}
+	if hasEtcd {
+		c.Without = append(slices.Clone(c.Without), m.ID) // another machine may have its address by now
+		if err := c.keepOutOfEtcd(ctx, m); err != nil {
+			return m, err
+		}
+	}
 	return c.Await(ctx, out.By, Runs)
+}
+
+// keepOutOfEtcd removes the member of a silent control plane, if it has one.
+func (c ControlPlanes) keepOutOfEtcd(ctx workflow.Context, m api.MemberStatus) error {
+	err := Do(ctx, &c.Caller, c.Waiting("keep "+m.Name+" out of etcd", c.Timing().Bootstrap), AEtcd.RemoveEtcdMember,
+		activities.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: m.Name, New: true})
+	if KindOf(err) == fault.Unsafe {
+		return FailFor(fault.Unsafe, ReasonOf(err), "%s has joined etcd, but does not answer on %s:50000 (check spec.network.adminCIDRs, "+
+			"and the route to private nodes). While it is unreachable it counts as unhealthy: %s", m.Name, m.Address, MessageOf(err))
+	}
+	return err
 }
 
 // Publish makes the endpoint and the record name the members.
