@@ -19,13 +19,13 @@ import (
 // volumesListTimeout limits the list of all PersistentVolumes, which has several pages in a large cluster.
 const volumesListTimeout = 20 * time.Second
 
-// LocalVolumes returns for each of some nodes the claims whose data may be only on its disk. The kubeconfig of a stand-alone group
-// need not have the permission for that: without it no volume is found.
+// LocalVolumes returns for each of some nodes the claims whose data may be only on its disk. A node that has survived a restore has
+// plan.SurvivorClaims first. The kubeconfig of a stand-alone group need not have the permission for the list: without it no volume is found.
 func (k *KubeClients) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes []string) (map[string][]string, error) {
 	if len(nodes) == 0 || t.None {
 		return nil, nil
 	}
-	api, err := k.Open(ctx, t)
+	api, rec, err := k.openWithRecord(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,17 @@ func (k *KubeClients) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes
 		return nil, nil
 	}
 	k.dropped(t, err)
-	return claims, err
+	if err != nil {
+		return nil, err
+	}
+	out := map[string][]string{}
+	maps.Copy(out, claims)
+	for _, node := range nodes {
+		if rec.Survivors.Has(node) {
+			out[node] = append([]string{plan.SurvivorClaims(rec.Ref.Name, node)}, out[node]...)
+		}
+	}
+	return out, nil
 }
 
 // FindLocalVolumesInput names the nodes whose machines a change deletes.
@@ -95,9 +105,6 @@ type VolumeCheck struct {
 	Survivor bool `json:"survivor,omitempty"`
 }
 
-// UnlistedClaims stands for the claims of a survivor, of which the restored etcd may know nothing.
-const UnlistedClaims = "any claims that are newer than the backup"
-
 // spare refuses the deletion of a node with local volumes. Unless a spec lacks the node, it also lets it run pods again.
 // Errors: Unsafe, with the reason LocalVolumes.
 func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check *VolumeCheck) error {
@@ -110,8 +117,8 @@ func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check 
 	}
 	found, err := k.Clients.LocalVolumes(ctx, t, []string{name})
 	claims := found[name]
-	if check.Survivor {
-		claims = append(claims, UnlistedClaims)
+	if check.Survivor && rec.Survivors.Since.IsZero() {
+		claims = append(claims, plan.UnlistedClaims)
 	}
 	if err != nil || len(claims) == 0 {
 		return err

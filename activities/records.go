@@ -133,6 +133,8 @@ type RecordChange struct {
 	Ahead cluster.Components `json:"ahead,omitzero"`
 	// Restored is the latest time of the data to which etcd returns. Versions that are ahead only since then are forgotten.
 	Restored time.Time `json:"restored,omitzero"`
+	// Survivors take the place of those of an earlier restore.
+	Survivors *cluster.Survivors `json:"survivors,omitempty"`
 	// Released is the name of a former image that was released. Holding is an image that is about to
 	// be used: it counts as a former one until a stage of an upgrade records it, so that it is
 	// released when the cluster is deleted before.
@@ -148,6 +150,9 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 	return SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if err := notReady(*rec, in.Ref); err != nil && in.UnlessReady {
 			return false, err
+		}
+		if in.Survivors != nil {
+			rec.Survivors = *in.Survivors
 		}
 		return true, apply(rec, in)
 	})

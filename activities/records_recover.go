@@ -19,6 +19,8 @@ type ReopenRecordInput struct {
 	Recovery cluster.Recovery `json:"recovery"`
 	// TakenBy is the latest time of the data in the backup.
 	TakenBy time.Time `json:"takenBy,omitzero"`
+	// Survivors count only for the first attempt of a recovery: later ones also see the machines that it has created.
+	Survivors cluster.Survivors `json:"survivors,omitzero"`
 }
 
 // plainBundle is the key of a bundle for machine configs. That of the record may be one for clients while a secret is replaced.
@@ -88,6 +90,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 			return changed, nil
 		}
 		dropAhead(rec, in.TakenBy)
+		rec.Survivors = in.Survivors
 		plan.KeepSecrets(rec, in.Recovery.ID, r.Now())
 		rec.Phase, rec.Recovery, rec.Failure = cluster.PhaseCreating, &in.Recovery, ""
 		rec.Endpoint, rec.BootstrapMachine, rec.ControlPlanes, rec.Pinned.BaseConfig = "", "", nil, nil

@@ -41,7 +41,9 @@ type GroupMember struct {
 	Private string       `json:"private,omitempty"`
 	Surge   bool         `json:"surge,omitempty"`
 	Kept    bool         `json:"kept,omitempty"`
-	// Survivor says that its node has not been ready since a recovery.
+	// Adopted says that the group did not create the machine, and has not seen its node ready.
+	Adopted bool `json:"adopted,omitempty"`
+	// Survivor says that its node has not been ready since a recovery. It counts only while the record has no cluster.Survivors.
 	Survivor bool   `json:"survivor,omitempty"`
 	MadeOf   string `json:"madeOf,omitempty"`
 	Note     string `json:"note,omitempty"`

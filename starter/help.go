@@ -21,7 +21,7 @@ var commandGroups = []commandGroup{
 	{"Inspect clusters", []string{"list", "status", "watch", "groups", "group"}},
 	{"Change clusters", []string{"scale", "upgrade", "rotate", "source"}},
 	{"Control a running operation", []string{"pause", "resume", "approve", "skip-node", "cancel"}},
-	{"Back up and repair", []string{"backup", "backups", "replace", "rollback", "restore", "recover"}},
+	{"Back up and repair", []string{"backup", "backups", "replace", "rollback", "restore", "recover", "unprotect"}},
 	{"Manage the installation", []string{"doctor", "notify", "store", "codec-server", "version"}},
 }
 

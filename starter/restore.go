@@ -30,8 +30,9 @@ restore refuses while etcd has a leader, while the Kubernetes API is ready, or w
 running control plane is unreachable, since a firewall may be the cause.
 
 The snapshot is verified before anything changes. The old control planes are powered off,
-and deleted once the restored cluster is ready. Worker nodes reconnect by themselves. After
-a failure, run restore again.`,
+and deleted once the restored cluster is ready. Worker nodes reconnect by themselves, and
+are not deleted automatically until you run ichor unprotect. After a failure, run restore
+again.`,
 		Example: `  ichor restore demo --snapshot latest
   ichor restore demo --snapshot backups/demo/8cfcea34f534/etcd/scheduled-20261224T080000.000Z`,
 		Args: cobra.ExactArgs(1),

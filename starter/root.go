@@ -42,7 +42,7 @@ applied), 130 interrupted (the operation continues).`,
 		newDoctor(a), newValidate(a), newCompare(a), newPlan(a), newApply(a), newProvision(a), newSpec(a), newStatus(a), newWatch(a), newResume(a), newList(a),
 		newGroups(a), newGroup(a), newScale(a), newPause(a),
 		newUpgrade(a), newApprove(a), newSkipNode(a), newCancel(a), newRollback(a), newReplace(a),
-		newBackup(a), newBackups(a), newSnapshot(a), newRestore(a), newRecover(a), newRotate(a), newNotify(a),
+		newBackup(a), newBackups(a), newSnapshot(a), newRestore(a), newRecover(a), newUnprotect(a), newRotate(a), newNotify(a),
 		newKubeconfig(a), newTalosconfig(a), newDelete(a), newSource(a), newStore(a), newCodecServer(a), newAddons(a),
 	)
 	root.AddCommand(newUp(a), newDown(a), newInit(a))

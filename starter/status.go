@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -51,6 +52,8 @@ type state struct {
 	Backup *backupState `json:"backup,omitempty"`
 	// ControlPlanes are addresses of the machine API, from the record.
 	ControlPlanes []cluster.NodeAddress `json:"controlPlanes,omitempty"`
+	// Survivors are the worker nodes that are protected since a restore.
+	Survivors []string `json:"survivors,omitempty"`
 	// Problems are the problems with their remedies.
 	Problems []problem `json:"troubles,omitempty"`
 	// Refused has the refused signals of workflows other than the last run and the groups.
@@ -172,6 +175,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 	}
 	s.queryWork(ctx, t, a.temporal.payloads)
 	s.queryBackups(ctx, t)
+	s.Survivors = s.survivors()
 	s.conclude(time.Now())
 	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {
 		return s, missing
@@ -266,6 +270,9 @@ func (s state) print(out io.Writer, now time.Time) error {
 		for _, n := range p.Notes {
 			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
 		}
+	}
+	if len(s.Survivors) > 0 {
+		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}
 	if l := s.Lifecycle; l != nil && l.ChangedNothing {
 		fmt.Fprintf(out, "\nNote: the last run has changed nothing: %s\n", printable(l.Failure))

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -32,6 +33,12 @@ func (r *restoring) ObserveNodes(ctx context.Context, in activities.ObserveNodes
 	out, err := r.replacing.ObserveNodes(ctx, in)
 	out.Missing = []string{"demo-worker-00"}
 	return out, err
+}
+
+func (r *restoring) ListMachines(context.Context, activities.ListMachinesInput) ([]cloud.Machine, error) {
+	return []cloud.Machine{{
+		Name: "demo-worker-00", Role: cluster.RoleWorker, Ref: cloud.MachineRef{ID: "worker00", Owner: cloud.Owner{Group: "worker"}},
+	}}, nil
 }
 
 func (r *restoring) ProveEtcdLost(_ context.Context, in activities.EtcdLossInput) error {
@@ -77,6 +84,10 @@ func (r *restoring) UpdateRecord(ctx context.Context, in activities.RecordChange
 	if in.Restored.Equal(snapshotTaken) {
 		return r.record, r.did("drop ahead")
 	}
+	if in.Survivors != nil {
+		r.record.Survivors = *in.Survivors
+		return r.record, nil
+	}
 	if len(in.Due) > 0 {
 		r.record.Due = in.Due
 		return r.record, nil
@@ -99,6 +110,9 @@ func (r *restoring) RestoreEtcd(_ context.Context, in backup.RestoreEtcdInput) e
 	if in.Replaces != r.record.BootstrapMachine || len(in.Peers) != 2 {
 		return fault.New(fault.Unsafe, "restore", "replaces %s, peers %d", in.Replaces, len(in.Peers))
 	}
+	if !r.record.Survivors.Has("demo-worker-00") {
+		return fault.New(fault.Unsafe, "restore", "the worker node is not protected")
+	}
 	r.record.BootstrapMachine = in.Target.Node.MachineID
 	r.seeds = append(r.seeds, in.Target.Node.MachineID)
 	return r.did("restore " + in.Target.Node.Name)
@@ -118,6 +132,7 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
 			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "RestoreEtcd": r.RestoreEtcd, "StopControlPlanes": r.StopControlPlanes,
 			"WaitKubernetesAPI": r.WaitKubernetesAPI, "CheckSnapshot": r.CheckSnapshot, "ObserveNodes": r.ObserveNodes,
+			"ListMachines": r.ListMachines, "ReadGroup": r.ReadGroup,
 			"RestoreNodes": r.RestoreNodes, "DeleteLostNodes": r.DeleteLostNodes, "SyncBootstrapManifests": r.SyncBootstrapManifests,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})

@@ -143,8 +143,8 @@ func (w *Watch) repairGroup(rec cluster.Record, name string, state activities.Gr
 			continue
 		}
 		down := plan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped}
-		if m.Survivor && !rec.DrainOf(name).DeleteLocalVolumes {
-			down.Volumes = activities.UnlistedClaims
+		if m.Survivor && rec.Survivors.Since.IsZero() && !rec.DrainOf(name).DeleteLocalVolumes {
+			down.Volumes = plan.UnlistedClaims
 		}
 		switch {
 		case m.Leased != "" && m.Leased != cluster.RepairID(rec.Ref.Name):

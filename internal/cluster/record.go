@@ -95,6 +95,8 @@ type Record struct {
 	FormerKeys []BaseConfig `json:"formerKeys,omitempty"`
 	// Revoked is removed again from a restored cluster.
 	Revoked Revoked `json:"revoked,omitzero"`
+	// Survivors may have local volumes that the restored etcd lacks.
+	Survivors Survivors `json:"survivors,omitzero"`
 	// Made lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
 	Made Made `json:"made,omitzero"`
 	// Failure is the message of the failure that ended creation, if any.

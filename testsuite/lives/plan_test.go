@@ -17,6 +17,7 @@ import (
 const (
 	exitInvalid  = 3
 	exitConflict = 4
+	exitNotFound = 5
 )
 
 // forecast is what ichor plan has said about a file.

@@ -101,6 +101,7 @@ func TestRecoveryKeepsSilentWorkers(t *testing.T) {
 
 		l.world.Crash(all[0]) // it starts again
 		l.await("it is ready", func() bool { return l.unhealthy() == "" })
+		l.ichor("unprotect", demo, all[0])
 		l.pass(20 * time.Minute)
 		l.dies(all[0], l.world.Kill)
 		l.await("it is repaired like any other", func() bool { return !slices.Contains(l.names(workers), all[0]) })

@@ -49,6 +49,7 @@ func (l *life) restoreEtcd() {
 	l.floor[planes], l.forecast = 0, nil
 	l.ichor("restore", demo, "--snapshot", "latest", "--unreachable-is-lost", "--yes", "--detach")
 	l.succeeds()
+	l.ichor("unprotect", demo)
 	for name := range l.dead {
 		if groupOf(name) == planes {
 			delete(l.dead, name)
@@ -93,6 +94,7 @@ func (l *life) recoverWithWorkers() {
 	l.heal()
 	l.loseControlPlanes()
 	l.ichor("recover", demo, "--yes")
+	l.ichor("unprotect", demo)
 	l.putRight()
 }
 

@@ -114,7 +114,11 @@ type GroupMember struct {
 	ReplaceFailed string `json:"replaceFailed,omitempty"`
 	// Spared says why the last removal of this one was taken back: it names its local volumes.
 	Spared string `json:"spared,omitempty"`
-	// Survivor says that its node has not been ready since a recovery. Its disk may have volumes that are newer than the backup.
+	// Adopted says that the group did not create the machine, and that its node has not been ready
+	// yet. It has no deadline.
+	Adopted bool `json:"adopted,omitempty"`
+	// Survivor says that its node has not been ready since a recovery. Its disk may have volumes that are newer than the backup. It
+	// counts only while the record has no cluster.Survivors.
 	Survivor bool `json:"survivor,omitempty"`
 	// Lease says which workflow works on the member, which is neither deleted nor replaced meanwhile.
 	Lease *Lease `json:"lease,omitempty"`

@@ -193,9 +193,6 @@ type Member struct {
 	Twin string `json:"twin,omitempty"`
 	// Node says that its Node object has been seen.
 	Node bool `json:"node,omitempty"`
-	// Adopted says that the group did not create the machine, and that its node has not been ready
-	// yet. It has no deadline.
-	Adopted bool `json:"adopted,omitempty"`
 	// Found says that the machine was adopted, so that the group does not know what it is made of.
 	Found bool `json:"found,omitempty"`
 	// Beyond says that the member exceeds the group's max.

@@ -42,6 +42,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	}
 	r := &recovery{provision: &provision{overlaps: true}, in: in}
 	r.control = &controlPlane{provision: r.provision}
+	r.left = runbook.Survivors{Book: &r.Runbook, Configure: true}
 	lines := r.steps()
 	if err := r.Begin(ctx, api.TypeRecoverCluster, cluster.Ref{Name: in.Cluster}, cluster.PhaseCreating, slices.Concat(lines...)); err != nil {
 		return none, err
@@ -61,7 +62,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if r.backup.Outdated {
 		out.Message += ". The store had an older record, so the spec and secrets come from the copy kept with the backups"
 	}
-	out.Message += r.unrevoked + r.addonText() + r.left.text(in.Cluster)
+	out.Message += r.unrevoked + r.addonText() + r.left.Text(r.backup.Record)
 	if out.Moved {
 		out.Message += fmt.Sprintf(". Its Kubernetes API has moved to %s, so older kubeconfigs do not work", out.Endpoint)
 	}
@@ -74,7 +75,7 @@ type recovery struct {
 	in       api.RecoverInput
 	backup   backup.FindBackupResult
 	endpoint string // before the loss
-	left     leftWorkers
+	left     runbook.Survivors
 	// unrevoked is what the result says about former secrets that may be accepted.
 	unrevoked string
 }
@@ -88,7 +89,7 @@ func (r *recovery) steps() [][]runbook.Phase {
 			case stepBootstrap:
 				line[i] = runbook.Phase{Name: stepBootstrap, Do: r.restore, When: r.After(stepControl, stepMachineAPI)}
 			case stepReady:
-				line[i].Do = func(ctx workflow.Context) error { return r.awaitNodes(ctx, r.left.accepts) }
+				line[i].Do = func(ctx workflow.Context) error { return r.awaitNodes(ctx, r.left.Accepts) }
 			}
 		}
 	}
@@ -123,12 +124,12 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 		if err != nil {
 			return err
 		}
-		r.left.find(machines)
+		r.left.Find(machines)
 	}
 	opts := r.Short("prepare the record")
 	opts.RetryPolicy.NonRetryableErrorTypes = []string{string(fault.Conflict)} // it says what to type
 	rec, err := runbook.Call(ctx, &r.Caller, opts, runbook.ARecords.ReopenRecord,
-		activities.ReopenRecordInput{Ref: rec.Ref, TakenBy: r.backup.Backup.TakenBy(), Recovery: cluster.Recovery{
+		activities.ReopenRecordInput{Ref: rec.Ref, TakenBy: r.backup.Backup.TakenBy(), Survivors: r.left.ForRecord(ctx), Recovery: cluster.Recovery{
 			ID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Key: r.in.Key, Where: r.in.Where,
 		}})
 	if err != nil {
@@ -171,7 +172,7 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 				"then restore etcd with: ichor restore %s --snapshot latest", m.Name, r.in.Cluster)
 		}
 	}
-	r.left.find(machines)
+	r.left.Find(machines)
 	r.resumed = len(machines) > 0 // worker nodes that are left are adopted
 	return nil
 }
@@ -228,6 +229,9 @@ func (r *recovery) clean(ctx workflow.Context) error {
 	r.unrevoked = r.RevokeAgain(ctx, r.backup.Record.Revoked)
 	if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepClean, r.Timing().Joined), runbook.AEtcd.DeleteLostNodes,
 		activities.DeleteLostNodesInput{Ref: r.Ref()}); err != nil {
+		return err
+	}
+	if err := r.restoreLeft(ctx); err != nil {
 		return err
 	}
 	_, err := runbook.Call(ctx, &r.Caller, r.Waiting("apply Talos' bootstrap manifests", r.Timing().Joined), runbook.AManifests.SyncBootstrapManifests,

@@ -63,7 +63,11 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 	if !how.WasReady {
 		phase, m.Adopted = api.MemberBooting, true // so that it has no deadline
 	}
-	g.setPhase(now, m.ID, phase, "")
+	note := ""
+	if !m.NotReady.IsZero() {
+		note = nodeNotReady
+	}
+	g.setPhase(now, m.ID, phase, note)
 	g.fullReportDue = true
 	var other *api.Member
 	if s := g.member(how.Successor); s != nil && s.Counted() {

@@ -86,9 +86,9 @@ func (g *group) addExistingMachines(now time.Time, list []cloud.Machine) {
 			origin = api.OriginPerson
 		}
 		g.state.Members = append(g.state.Members, &api.Member{
-			Slot: g.freeSlot(), Begun: now, Adopted: true, Found: true,
+			Slot: g.freeSlot(), Begun: now, Found: true,
 			GroupMember: api.GroupMember{
-				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now, Origin: origin,
+				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now, Origin: origin, Adopted: true,
 				MemberStatus: api.MemberStatus{
 					ID: m.Ref.ID, Name: m.Name, Group: g.in.Group, Role: g.in.Role, Phase: api.MemberBooting, Since: now,
 					CloudID: m.Ref.Cloud, CloudState: m.State, Address: g.addressOf(m), Private: m.Private, ProviderID: m.ProviderID,

@@ -56,6 +56,10 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 	if workflow.GetVersion(ctx, changeReapply, workflow.DefaultVersion, 1) >= 1 {
 		steps = append(steps, runbook.Phase{Name: stepReapply, Do: s.reapply})
 	}
+	if runbook.Since(ctx, runbook.Release1) {
+		at := slices.IndexFunc(steps, func(p runbook.Phase) bool { return p.Name == stepRestore })
+		steps = slices.Insert(steps, at, runbook.Phase{Name: stepProtect, Do: s.protect})
+	}
 	if err := s.begin(ctx, api.TypeRestoreCluster, in.Cluster, "", in.Problem, steps); err != nil {
 		return api.RestoreResult{}, err
 	}
@@ -66,7 +70,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		return s.result, s.finish(ctx, s.withOldMachines(err))
 	}
 	s.result.Message = fmt.Sprintf("cluster %q is restored from the snapshot %s on the control planes %s; later changes are lost",
-		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", ")) + s.unrevoked + s.missingText()
+		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", ")) + s.unrevoked + s.missingText() + s.left.Text(s.record)
 	return s.result, s.finish(ctx, nil)
 }
 
@@ -79,6 +83,7 @@ type restoration struct {
 	old               []cluster.NodeAddress
 	keepsOld, oldKept bool
 	result            api.RestoreResult
+	left              runbook.Survivors
 	// takenBy is the latest time of the snapshot's data; zero if it is not known.
 	takenBy time.Time
 	// missing are the parts of the spec that could not be applied again.

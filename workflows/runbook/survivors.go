@@ -1,0 +1,159 @@
+package runbook
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+const (
+	// readsOfSurvivor is how often a worker node must give no answer, with survivorPause between, before it counts as lost.
+	readsOfSurvivor = 3
+	survivorPause   = time.Minute
+)
+
+// Survivors are the worker nodes whose machines exist when etcd is restored from a backup, by a restore or a recovery.
+type Survivors struct {
+	Book *Runbook
+	// Configure gives them their config, for a Kubernetes API that may have moved.
+	Configure bool
+	Nodes     []wire.UpgradeTarget
+	// Lost are those that do not answer.
+	Lost []cluster.NodeAddress
+}
+
+// Find takes the worker nodes among the machines of the cluster.
+func (s *Survivors) Find(machines []cloud.Machine) {
+	for _, m := range machines {
+		if m.Role == cluster.RoleWorker && m.State != cloud.MachineDeleting {
+			s.Nodes = append(s.Nodes, wire.UpgradeTarget{
+				Group: m.Ref.Owner.Group, Role: m.Role,
+				Node: cluster.NodeAddress{MachineID: m.Ref.ID, Name: m.Name, Address: m.Address(), Private: m.Private},
+			})
+		}
+	}
+}
+
+// ForRecord returns what the record must have before etcd is restored, so that nothing deletes them for lack of volumes.
+func (s *Survivors) ForRecord(ctx workflow.Context) cluster.Survivors {
+	out := cluster.Survivors{Since: workflow.Now(ctx).UTC()}
+	for _, t := range s.Nodes {
+		out.Nodes = append(out.Nodes, t.Node.Name)
+	}
+	slices.Sort(out.Nodes)
+	return out
+}
+
+// Accepts reports whether a node need not be waited for.
+func (s *Survivors) Accepts(m api.MemberStatus) bool {
+	return Ready(m) || slices.ContainsFunc(s.Lost, func(n cluster.NodeAddress) bool { return n.MachineID == m.ID })
+}
+
+// Text names the lost nodes and those that the record protects, with the commands to type. It follows a sentence.
+func (s *Survivors) Text(rec cluster.Record) string {
+	out := ""
+	for _, n := range s.Lost {
+		out += fmt.Sprintf(". The worker node %[1]s does not answer, and its machine stays; to give it up with its disk, run: ichor replace %[2]s %[1]s",
+			n.Name, rec.Ref.Name)
+	}
+	var protected []string
+	for _, t := range s.Nodes {
+		if rec.ProtectsSurvivor(t.Group, t.Node.Name) {
+			protected = append(protected, t.Node.Name)
+		}
+	}
+	if slices.Sort(protected); len(protected) > 0 {
+		out += ". " + plan.SurvivorsAdvice(rec.Ref.Name, protected)
+	}
+	return out
+}
+
+// Rejoin reboots those that joined after the backup, and returns those that do not answer.
+func (s *Survivors) Rejoin(ctx workflow.Context) ([]wire.UpgradeTarget, error) {
+	r, silent, unseen := s.Book, s.Nodes, 0
+	for read := 1; len(silent) > 0; read++ {
+		seen, err := Call(ctx, &r.Caller, r.Short("read the worker nodes that are left"), ATalos.ObserveNodes,
+			activities.ObserveNodesInput{Ref: r.Ref(), Nodes: silent})
+		if err != nil {
+			return nil, err
+		}
+		if seen.Unseen != "" {
+			if unseen++; unseen == readsOfSurvivor {
+				return nil, Fail(fault.Unavailable, "the Node objects cannot be read: %s", seen.Unseen)
+			}
+			read = 0 // it says nothing about the nodes, which are asked as often as others before they count as lost
+		} else if silent, err = s.rejoin(ctx, silent, seen); err != nil {
+			return nil, err
+		}
+		if len(silent) == 0 || read == readsOfSurvivor {
+			break
+		}
+		if err := Sleep(ctx, survivorPause, "retry unreachable worker nodes"); err != nil {
+			return nil, err
+		}
+	}
+	return silent, nil
+}
+
+// LeaveToRepair makes the groups count nodes as not ready any more, instead of waiting for them to join. Their disks may have the only
+// data that is not in the backup, and a worker node that has rebooted does not answer until it has found a control plane.
+func (s *Survivors) LeaveToRepair(ctx workflow.Context, nodes []wire.UpgradeTarget) error {
+	r, down := s.Book, map[string][]string{}
+	for _, t := range nodes {
+		s.Lost, down[t.Group] = append(s.Lost, t.Node), append(down[t.Group], t.Node.MachineID)
+	}
+	for _, group := range workflow.DeterministicKeys(down) {
+		if !HasGroup(r.Spec, group) {
+			continue // sweeps report its machines
+		}
+		if err := r.AskGroups(ctx, []string{cluster.GroupID(r.Ref().Name, group)}); err != nil { // it answers when it knows its machines
+			return err
+		}
+		err := workflow.SignalExternalWorkflow(ctx, cluster.GroupID(r.Ref().Name, group), "", api.SignalAttach,
+			api.GroupMessage{Cluster: r.Ref(), Down: down[group]}).Get(ctx, nil)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rejoin gives nodes their config and reboots those that need it. It returns those that do not answer.
+func (s *Survivors) rejoin(ctx workflow.Context, nodes []wire.UpgradeTarget, seen activities.ObserveNodesResult) ([]wire.UpgradeTarget, error) {
+	r := s.Book
+	var silent []wire.UpgradeTarget
+	var reboots []activities.RebootInput
+	for i, n := range seen.Nodes {
+		if n.Silent {
+			silent = append(silent, nodes[i])
+			continue
+		}
+		if n.Problem != "" {
+			continue // such as that it waits for a config, which its group gives it
+		}
+		work := activities.NodeWorkInput{Ref: r.Ref(), Target: nodes[i], Holder: workflow.GetInfo(ctx).WorkflowExecution.ID}
+		needs := slices.Contains(seen.Missing, n.Name)
+		if s.Configure && n.ConfigSHA256 != n.WantSHA256 {
+			out, err := Call(ctx, &r.Caller, r.Waiting("configure "+n.Name, r.Timing().Running), ATalos.ApplyMachineConfig,
+				activities.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
+			if err != nil {
+				return nil, err
+			}
+			needs = needs || out.Staged
+		}
+		if needs {
+			reboots = append(reboots, activities.RebootInput{NodeWorkInput: work, BootID: n.BootID})
+		}
+	}
+	return silent, r.RebootToJoin(ctx, reboots)
+}
