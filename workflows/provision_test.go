@@ -301,8 +301,9 @@ func TestResumedRollbackWaitsForAGroupThatReportedEarly(t *testing.T) {
 	provisionDemo(t, w, nil)
 	w.change(func() {
 		w.record.Phase, w.record.Ref.UID = cluster.PhaseCreating, "earlier"
-		w.inject = func(op string, _ int) (error, error) {
-			if op == "flavors" {
+		next := w.calls["flavors"] + 1 // the rollback can open the account
+		w.inject = func(op string, n int) (error, error) {
+			if op == "flavors" && n == next {
 				return fault.New(fault.Invalid, op, "flavor withdrawn"), nil
 			}
 			return nil, nil

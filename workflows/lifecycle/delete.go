@@ -28,24 +28,10 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Name), api.TypeDeleteCluster); err != nil {
 		return api.DeleteResult{}, err
 	}
-	d := &deletion{uid: in.UID, atOnce: runbook.DeletesAtOnce(ctx), made: madeDeletion{volumes: in.DeleteVolumes}}
+	d := &deletion{Runbook: &runbook.Runbook{}, uid: in.UID, atOnce: runbook.DeletesAtOnce(ctx), made: madeDeletion{volumes: in.DeleteVolumes}}
 	d.BlocksOnRefusal = true
 	find := []runbook.Phase{{Name: "find the cluster", Do: d.find}}
-	var list []runbook.Phase
-	remove := []runbook.Phase{
-		{Name: "end node groups", Do: d.endGroups},
-		{Name: "delete remaining machines", Do: d.machines},
-		{Name: stepResources, Do: d.resources},
-		{Name: "release the image", Do: d.release},
-	}
-	if d.atOnce && workflow.GetVersion(ctx, changeMade, workflow.DefaultVersion, 1) >= 1 {
-		list = []runbook.Phase{{Name: stepListMade, Do: d.listMade}}
-		remove = slices.Insert(remove, 2, runbook.Phase{Name: stepDeleteMade, Do: d.deleteMade})
-	}
-	end := []runbook.Phase{
-		{Name: "confirm that nothing remains", Do: d.proveEmpty},
-		{Name: "delete the secrets", Do: d.closeRecord},
-	}
+	list, remove, end := d.steps(ctx)
 	if err := d.Begin(ctx, api.TypeDeleteCluster, cluster.Ref{Name: in.Name}, cluster.PhaseDeleting, slices.Concat(find, list, remove, end)); err != nil {
 		return api.DeleteResult{}, err
 	}
@@ -65,6 +51,25 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 	return d.result, nil
 }
 
+// steps are those after find: the ones that prepare, that delete at the same time, and that conclude.
+func (d *deletion) steps(ctx workflow.Context) (list, remove, end []runbook.Phase) {
+	remove = []runbook.Phase{
+		{Name: "end node groups", Do: d.endGroups},
+		{Name: "delete remaining machines", Do: d.machines},
+		{Name: stepResources, Do: d.resources},
+		{Name: "release the image", Do: d.release},
+	}
+	if d.atOnce && workflow.GetVersion(ctx, changeMade, workflow.DefaultVersion, 1) >= 1 {
+		list = []runbook.Phase{{Name: stepListMade, Do: d.listMade}}
+		remove = slices.Insert(remove, 2, runbook.Phase{Name: stepDeleteMade, Do: d.deleteMade})
+	}
+	end = []runbook.Phase{
+		{Name: "confirm that nothing remains", Do: d.proveEmpty},
+		{Name: "delete the secrets", Do: d.closeRecord},
+	}
+	return list, remove, end
+}
+
 // run runs the steps for a cluster that is not deleted yet.
 func (d *deletion) run(ctx workflow.Context, list, remove, end []runbook.Phase) error {
 	if !d.atOnce {
@@ -79,9 +84,9 @@ func (d *deletion) run(ctx workflow.Context, list, remove, end []runbook.Phase) 
 	return d.Sequential(ctx, end)
 }
 
-// deletion is a running DeleteCluster.
+// deletion is a running DeleteCluster, or the rollback of a creation.
 type deletion struct {
-	runbook.Runbook
+	*runbook.Runbook
 	uid    string         // of the cluster that is meant; may be empty
 	record cluster.Record // as it was before the deletion
 	result api.DeleteResult
@@ -91,6 +96,9 @@ type deletion struct {
 	ended, cleared bool
 	stuck          error
 	made           madeDeletion
+	// rollsBack says that the creation has failed. attached are the policies that could not be detached.
+	rollsBack bool
+	attached  []string
 }
 
 // deleteAll runs steps at the same time. When one fails, the others continue, so that as much as possible
@@ -149,7 +157,7 @@ func (d *deletion) open(ctx workflow.Context) error {
 func (d *deletion) endGroups(ctx workflow.Context) error {
 	defer func() { d.ended = true }()
 	if !d.atOnce {
-		if err := endSweeps(ctx, &d.Runbook); err != nil {
+		if err := endSweeps(ctx, d.Runbook); err != nil {
 			return err
 		}
 	}
@@ -162,16 +170,16 @@ func (d *deletion) endGroups(ctx workflow.Context) error {
 
 func (d *deletion) machines(ctx workflow.Context) error {
 	if !d.atOnce {
-		n, err := removeMachines(ctx, &d.Runbook)
+		n, err := removeMachines(ctx, d.Runbook)
 		d.result.Machines += n
 		return err
 	}
-	err := endSweeps(ctx, &d.Runbook) // while the groups end; they would report machines that are being deleted
+	err := endSweeps(ctx, d.Runbook) // while the groups end; they would report machines that are being deleted
 	if werr := workflow.Await(ctx, func() bool { return d.ended }); werr != nil {
 		return werr
 	}
 	// Groups have deleted their machines. Others may exist without a group, or with one that does not run.
-	n, merr := requestMachines(ctx, &d.Runbook)
+	n, merr := requestMachines(ctx, d.Runbook)
 	d.result.Machines += n
 	d.cleared, d.stuck = merr == nil, merr
 	return cmp.Or(merr, err)
@@ -182,7 +190,7 @@ func (d *deletion) resources(ctx workflow.Context) error {
 		return err
 	}
 	if d.atOnce {
-		out, err := deleteResources(ctx, &d.Runbook, true)
+		out, err := deleteResources(ctx, d.Runbook, true)
 		d.result.Resources += out.Deleted
 		if err != nil || out.Waiting == 0 {
 			return err
@@ -192,7 +200,7 @@ func (d *deletion) resources(ctx workflow.Context) error {
 			return cmp.Or(err, d.stuck)
 		}
 	}
-	n, err := removeResources(ctx, &d.Runbook, stepResources)
+	n, err := removeResources(ctx, d.Runbook, stepResources)
 	d.result.Resources += n
 	return err
 }
@@ -207,7 +215,7 @@ func (d *deletion) release(ctx workflow.Context) error {
 }
 
 func (d *deletion) proveEmpty(ctx workflow.Context) error {
-	err := proveEmpty(ctx, &d.Runbook, func(ctx workflow.Context) error {
+	err := proveEmpty(ctx, d.Runbook, func(ctx workflow.Context) error {
 		if err := d.endGroups(ctx); err != nil {
 			return err
 		}
@@ -221,12 +229,12 @@ func (d *deletion) proveEmpty(ctx workflow.Context) error {
 
 func (d *deletion) closeRecord(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &d.Caller, d.Short("delete the secrets, close the record"), runbook.ARecords.ForgetCluster,
-		activities.ForgetClusterInput{Ref: d.Ref()})
+		activities.ForgetClusterInput{Ref: d.Ref(), RolledBack: d.rollsBack})
 	if err != nil {
 		return err
 	}
 	d.result.Message = fmt.Sprintf("cluster %q is deleted: the account has no resource with its tags", d.Ref().Name)
-	if len(out.Kept) > 0 {
+	if d.attached = out.Kept; len(out.Kept) > 0 {
 		d.result.Message += "; not detached: " + strings.Join(out.Kept, "; ")
 	}
 	d.Phase(ctx, cluster.PhaseDeleted)

@@ -71,6 +71,7 @@ func indexes[T any](of []T) []int {
 func (p *provision) createResource(ctx workflow.Context, step cloud.Step) (cloud.Resource, error) {
 	req := cloud.EnsureResourceRequest{Owner: p.Owner(), Step: step, Have: p.resources}
 	ev := &plan.CreateAttempt{Unanswered: p.resumed, SentAt: workflow.Now(ctx)} // of creates of an earlier run
+	p.creates = append(p.creates, ev)
 	p.onRollback("delete "+step.Title, func(ctx workflow.Context) error {
 		return runbook.RemoveResource(ctx, &p.Caller, p.Spec.Cloud, req, ev)
 	})

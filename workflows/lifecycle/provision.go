@@ -35,7 +35,7 @@ const (
 
 // ProvisionCluster creates the cluster of a spec, or finds that it exists. It runs under
 // cluster.LifecycleID, the lock of the cluster. After a failure or a cancellation it deletes the
-// created resources, newest first, or keeps them, as the spec says. Worker nodes that never join are no failure.
+// cluster as DeleteCluster does, or keeps its resources, as the spec says. Worker nodes that never join are no failure.
 func ProvisionCluster(ctx workflow.Context, in api.ProvisionInput) (api.ProvisionResult, error) {
 	if in.Problem != "" {
 		return api.ProvisionResult{}, runbook.Fail(fault.Invalid, "the input is not a cluster spec: %s", in.Problem)
@@ -116,6 +116,9 @@ type provision struct {
 	// recorded says that this run has opened a record, which a rollback closes.
 	recorded bool
 	undo     []undo
+	// creates are the attempts for the infrastructure. rolledBack is the outcome of a rollback, if the list of resources does not tell it.
+	creates    []*plan.CreateAttempt
+	rolledBack string
 }
 
 // openRecord checks the spec and creates the record. If the cluster is ready with the same spec,

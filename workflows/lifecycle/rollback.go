@@ -3,17 +3,20 @@ package lifecycle
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// undo is a step of a rollback.
+// undo is a step of a rollback in runs from before runbook.Release1.
 type undo struct {
 	what string // for the note of a failure
 	do   func(workflow.Context) error
@@ -30,13 +33,17 @@ func (p *provision) endOnRollback(group string) {
 
 func (p *provision) releaseImage(ctx workflow.Context) error { return p.ReleaseImage(ctx, p.pinned) }
 
-// rollback removes the created resources, newest first, and then everything else with the cluster's
-// tags. When a step fails, it is noted and the others continue; the remaining resources are listed
-// at the end. It deletes nothing unless the record has accepted the deletion, and returns the record's error then.
+// rollback deletes the cluster by the steps of DeleteCluster; what a failure leaves is listed. It deletes nothing unless the record has
+// accepted the deletion, and returns the record's error then. A run that has created nothing only closes the record, and one from before
+// runbook.Release1 removes the created resources, newest first, and then everything else with the cluster's tags.
 func (p *provision) rollback(ctx workflow.Context, cause error) error {
 	p.Phase(ctx, cluster.PhaseDeleting)
 	if err := p.recordFailure(ctx, cluster.PhaseDeleting, cause); err != nil && asksRecord(ctx) {
 		return err
+	}
+	if runbook.Since(ctx, runbook.Release1) && (p.CloudContext.Account != "" || p.resumed) {
+		p.deleteCluster(ctx, cause)
+		return nil
 	}
 	clean := true
 	for _, u := range slices.Backward(p.undo) {
@@ -63,6 +70,54 @@ func (p *provision) rollback(ctx workflow.Context, cause error) error {
 	})
 	p.Phase(ctx, cluster.PhaseDeleted)
 	return nil
+}
+
+// deleteCluster runs the steps of DeleteCluster, which keep the volumes.
+func (p *provision) deleteCluster(ctx workflow.Context, cause error) {
+	d := &deletion{Runbook: &p.Runbook, uid: p.Ref().UID, atOnce: runbook.DeletesAtOnce(ctx), rollsBack: true}
+	list, remove, end := d.steps(ctx)
+	err := d.find(ctx)
+	if err == nil {
+		// Unlike a later deletion, this run knows which creates have had no answer.
+		p.CreatesPending = p.resumed || slices.ContainsFunc(p.creates, func(ev *plan.CreateAttempt) bool { return ev.Unanswered })
+		err = d.run(ctx, list, remove, end)
+	}
+	if err == nil {
+		p.rolledBack = d.leftText()
+		return
+	}
+	p.Note(ctx, "the rollback failed: %s", runbook.MessageOf(err))
+	p.listRemaining(ctx)
+	if len(p.Progress.Remaining) == 0 { // those of the cluster's controllers have no tags, and may be left
+		p.rolledBack = "the rollback is not complete; finish it with: ichor delete " + p.Ref().Name
+	}
+	_ = p.recordFailure(ctx, cluster.PhaseDeleting, cause) // it is noted
+	p.Phase(ctx, cluster.PhaseFailed)
+}
+
+// allRemoved begins the outcome of a rollback that has left nothing that it knows of.
+const allRemoved = "all created resources were removed"
+
+// leftText says what a complete rollback has left in the cloud.
+func (d *deletion) leftText() string {
+	var kept []string
+	for _, r := range d.result.Kept {
+		kept = append(kept, fmt.Sprintf("%s: %s", r, r.Stays))
+	}
+	text := allRemoved
+	if len(kept) > 0 {
+		text = "the cluster was removed, but these stay in the cloud: " + strings.Join(wire.FirstOf(kept, wire.MostNames), "; ")
+	}
+	if stored := d.result.StoredList; stored != nil {
+		text += "; load balancers and volumes that the cluster's controllers created may stay, since Kubernetes did not answer (" + stored.Reason + ")"
+	}
+	if n := d.result.OmittedObjects; n > 0 {
+		text += fmt.Sprintf("; the load balancers and volumes of %d more objects may stay", n)
+	}
+	if len(d.attached) > 0 {
+		text += "; not detached: " + strings.Join(d.attached, "; ")
+	}
+	return text
 }
 
 // keep lists the created resources, and records the failure. It returns the record's error if the cluster is ready.
@@ -143,8 +198,10 @@ func (p *provision) attempt(ctx workflow.Context, what string, f func(workflow.C
 // outcome describes in one sentence which resources are left.
 func (p *provision) outcome() string {
 	switch {
+	case p.rolledBack != "":
+		return p.rolledBack
 	case p.Progress.Phase == cluster.PhaseDeleted:
-		return "all created resources were removed"
+		return allRemoved
 	case len(p.Progress.Remaining) == 0:
 		return "no resources remain in the account"
 	}

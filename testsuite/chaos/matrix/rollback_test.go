@@ -13,9 +13,8 @@ import (
 )
 
 // rollbackRows are the activities of a rollback: those that delete, and those that prove
-// that no resource is left. Sweeps are not among them, because only a finished
-// provisioning starts them.
-var rollbackRows = []string{"DeleteMachines", "DeleteResource", "DeleteResources", "WaitDeleted", "ListOwned", "ReleaseImage", "ForgetCluster"}
+// that no resource is left.
+var rollbackRows = []string{"ListMade", "DeleteMachines", "DeleteMade", "DeleteResources", "WaitDeleted", "ReleaseImage", "ForgetCluster"}
 
 // TestKillMatrixRollback provisions with a quota of one machine too few. The worker is
 // killed at each activity of the rollback, at each moment, and no resource is left.

@@ -24,8 +24,7 @@ var notHere = map[string]string{
 	"DeleteNode":    "for node groups that shrink",
 	"DeleteMachine": "for node groups that shrink",
 
-	// Kills around these are in TestKillMatrixRollback.
-	"DeleteResource": "for rollbacks and for groups that leave a cluster",
+	"DeleteResource": "for groups that leave a cluster",
 	"ListOwned":      "for clusters that are not complete",
 
 	"InspectGroup":  "for node groups that have existed for a while",
