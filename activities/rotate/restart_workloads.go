@@ -15,17 +15,23 @@ import (
 type RestartClientsInput struct {
 	RotationInput
 	Tier cluster.ClientTier `json:"tier,omitempty"`
+	// InParts says that the caller understands More. Done are the workloads of the parts before.
+	InParts bool                  `json:"inParts,omitempty"`
+	Done    []cluster.WorkloadRef `json:"done,omitempty"`
 }
 
 // RestartClientsResult names workloads whose rollout has to be awaited.
 type RestartClientsResult struct {
 	Workloads []cluster.WorkloadRef `json:"workloads,omitempty"`
+	// More says that the time was over after some restarts, while others waited for their disruption budgets.
+	More bool `json:"more,omitempty"`
 }
 
 // RestartClients waits until pods of all namespaces are given the new authority of Kubernetes, and then restarts the workloads whose service
-// account has permissions, since programs often read the authority only when they start. Safe to repeat: none restarts twice.
+// account has permissions, since programs often read the authority only when they start. It waits for their disruption budgets. Safe to
+// repeat: none restarts twice. Errors: NotYet, naming the workload and its budget, when the time is over.
 func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) (RestartClientsResult, error) {
-	var out RestartClientsResult
+	out := RestartClientsResult{Workloads: slices.Clone(in.Done)}
 	r, api, err := a.objects(ctx, in.RotationInput)
 	if err != nil {
 		return out, err
@@ -34,15 +40,26 @@ func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) 
 	if err != nil {
 		return out, err
 	}
-	err = attempt.Poll(ctx, "publish the new CA", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	err = attempt.Poll(ctx, "restart workloads", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		call, cancel := attempt.Within(ctx, objectsTimeout)
 		defer cancel()
 		if err := api.RootPublished(call, authority); err != nil {
 			return false, fault.MessageOf(err), err
 		}
-		out.Workloads, err = api.RestartClients(call, r.Since, in.Tier)
+		restarted, err := api.RestartClients(call, r.Since, in.Tier, out.Workloads...)
+		for _, w := range restarted {
+			if !slices.Contains(out.Workloads, w) {
+				out.Workloads = append(out.Workloads, w)
+			}
+		}
+		if fault.Is(err, fault.NotYet) {
+			return false, fault.MessageOf(err), nil
+		}
 		return err == nil, "restarting clients", err
 	})
+	if out.More = in.InParts && fault.Is(err, fault.NotYet) && len(out.Workloads) > len(in.Done); out.More {
+		return out, nil
+	}
 	return out, err
 }
 

@@ -53,8 +53,9 @@ type RotationObjects interface {
 type RotationAPI interface {
 	// RootPublished returns nil when pods of all namespaces are given an authority. Errors: NotYet, naming the others.
 	RootPublished(ctx context.Context, authority []byte) error
-	// RestartClients restarts the workloads of a tier that have permissions, and returns them. Repeated with the same time, it restarts none again.
-	RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier) ([]cluster.WorkloadRef, error)
+	// RestartClients restarts the workloads of a tier that have permissions, and returns them. Repeated with the same time, it restarts none again,
+	// and never those of done. Errors: NotYet, beside those that are restarted, while disruption budgets hold others back.
+	RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, done ...cluster.WorkloadRef) ([]cluster.WorkloadRef, error)
 	// EvictOldPods has up to a quarter of the pods of a restarted DaemonSet replaced at a time, and returns how many are left to evict.
 	EvictOldPods(ctx context.Context, w cluster.WorkloadRef, at time.Time) (int, error)
 	// Accepts reports whether the API server authenticates a client with a credential of a secret. Only its answer counts as a refusal.

@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,8 +23,9 @@ func stampOf(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 
 // RestartClients restarts the workloads that may use the Kubernetes API, as `kubectl rollout restart` does, and returns them. Those are
 // the ones whose service account has permissions of its own. Programs often read the authority that they trust only when they start.
-// Workloads that were restarted for the same time are not restarted again. With a tier, it takes only the workloads of that.
-func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier) ([]cluster.WorkloadRef, error) {
+// Workloads that were restarted for the same time are not restarted again, nor are those of done, whose owner may have taken the restart back.
+// With a tier, it takes only the workloads of that. Error: NotYet, beside those that are restarted, while disruption budgets hold others back.
+func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, done ...cluster.WorkloadRef) ([]cluster.WorkloadRef, error) {
 	const op = "restart clients of the Kubernetes API"
 	may, err := r.accountsWithPermissions(ctx)
 	if err != nil {
@@ -36,31 +38,50 @@ func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, op, err)
 	}
-	workloads, err := r.workloads(ctx)
+	turns, err := r.restartTurns(ctx, stamp)
 	if err != nil {
 		return nil, err
 	}
 	var out []cluster.WorkloadRef
-	for _, w := range workloads {
+	var held []string
+	for _, w := range turns.workloads {
 		if !may(w.ref.Namespace, w.pods.Spec.ServiceAccountName) || tier != "" && tier != w.tier() {
 			continue
 		}
+		if w.pods.Annotations[restartedAt] != stamp && !slices.Contains(done, w.ref) {
+			why, err := turns.restart(ctx, w, body)
+			if err != nil {
+				return out, err
+			}
+			if why != "" && !w.restartedAfter(at) {
+				held = append(held, w.ref.String()+" "+why)
+				continue
+			}
+		}
 		out = append(out, w.ref)
-		if w.pods.Annotations[restartedAt] == stamp {
-			continue
-		}
-		if err := apiError(op+": "+w.ref.String(), w.patch(ctx, body)); err != nil && !fault.Is(err, fault.NotFound) {
-			return out, err
-		}
+	}
+	if len(held) > 0 {
+		return out, fault.New(fault.NotYet, op, "%s (workloads left: %d). Make the budget's pods ready, relax the budget, or restart the "+
+			"workload yourself with: kubectl rollout restart", held[0], len(held))
 	}
 	return out, nil
 }
 
 // restartable is a Deployment, DaemonSet or StatefulSet.
 type restartable struct {
-	ref   cluster.WorkloadRef
-	pods  corev1.PodTemplateSpec
-	patch func(context.Context, []byte) error
+	ref      cluster.WorkloadRef
+	selector *metav1.LabelSelector
+	pods     corev1.PodTemplateSpec
+	rollout
+	patch patchFunc
+}
+
+type patchFunc func(ctx context.Context, body []byte) error
+
+// restartedAfter reports whether somebody else has restarted a workload after a time.
+func (w restartable) restartedAfter(at time.Time) bool {
+	last, err := time.Parse(time.RFC3339, w.pods.Annotations[restartedAt])
+	return err == nil && last.After(at)
 }
 
 // tier tells kube-proxy and the agents of a CNI by what they have in common, and cluster DNS by the label that all its distributions have.
@@ -75,19 +96,19 @@ func (w restartable) tier() cluster.ClientTier {
 	return cluster.TierOthers
 }
 
-func (r Rotation) workloads(ctx context.Context) ([]restartable, error) {
+func (r Rotation) workloads(ctx context.Context) ([]*restartable, error) {
 	const op = "list workloads"
 	apps, opts := r.all.AppsV1(), metav1.PatchOptions{FieldManager: FieldManager}
-	var out []restartable
-	add := func(kind string, m metav1.ObjectMeta, pods corev1.PodTemplateSpec, patch func(context.Context, []byte) error) {
-		out = append(out, restartable{cluster.WorkloadRef{Kind: kind, Namespace: m.Namespace, Name: m.Name}, pods, patch})
+	var out []*restartable
+	add := func(kind string, m metav1.ObjectMeta, of *metav1.LabelSelector, pods corev1.PodTemplateSpec, how rollout, patch patchFunc) {
+		out = append(out, &restartable{cluster.WorkloadRef{Kind: kind, Namespace: m.Namespace, Name: m.Name}, of, pods, how, patch})
 	}
 	deployments, err := apps.Deployments(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError(op, err)
 	}
 	for _, d := range deployments.Items {
-		add("Deployment", d.ObjectMeta, d.Spec.Template, func(ctx context.Context, body []byte) error {
+		add("Deployment", d.ObjectMeta, d.Spec.Selector, d.Spec.Template, deploymentRollout(&d), func(ctx context.Context, body []byte) error {
 			_, err := apps.Deployments(d.Namespace).Patch(ctx, d.Name, types.StrategicMergePatchType, body, opts)
 			return err
 		})
@@ -97,7 +118,7 @@ func (r Rotation) workloads(ctx context.Context) ([]restartable, error) {
 		return nil, apiError(op, err)
 	}
 	for _, d := range daemons.Items {
-		add("DaemonSet", d.ObjectMeta, d.Spec.Template, func(ctx context.Context, body []byte) error {
+		add("DaemonSet", d.ObjectMeta, d.Spec.Selector, d.Spec.Template, daemonSetRollout(&d), func(ctx context.Context, body []byte) error {
 			_, err := apps.DaemonSets(d.Namespace).Patch(ctx, d.Name, types.StrategicMergePatchType, body, opts)
 			return err
 		})
@@ -107,7 +128,7 @@ func (r Rotation) workloads(ctx context.Context) ([]restartable, error) {
 		return nil, apiError(op, err)
 	}
 	for _, s := range sets.Items {
-		add("StatefulSet", s.ObjectMeta, s.Spec.Template, func(ctx context.Context, body []byte) error {
+		add("StatefulSet", s.ObjectMeta, s.Spec.Selector, s.Spec.Template, statefulSetRollout(&s), func(ctx context.Context, body []byte) error {
 			_, err := apps.StatefulSets(s.Namespace).Patch(ctx, s.Name, types.StrategicMergePatchType, body, opts)
 			return err
 		})

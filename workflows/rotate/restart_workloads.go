@@ -18,19 +18,33 @@ func (o objects) restartClients(ctx workflow.Context) error {
 	}
 	o.result.Restarted = nil
 	for _, tier := range tiers {
-		if err := o.restartTier(ctx, tier); err != nil {
+		if err := o.restartOrBlock(ctx, tier); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier) error {
+// restartOrBlock waits for a person when disruption budgets have let no workload restart for a whole deadline. The old secret is still accepted then.
+func (o objects) restartOrBlock(ctx workflow.Context, tier cluster.ClientTier) error {
+	var done []cluster.WorkloadRef
+	restart := func(ctx workflow.Context) error { return o.restartTier(ctx, tier, &done) }
+	if !runbook.Since(ctx, runbook.Release1) {
+		return restart(ctx)
+	}
+	return o.RetryWhenResumed(ctx, "restart workloads", restart)
+}
+
+// restartTier restarts the workloads of a tier, for as long as that makes progress, and notes them in done.
+func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done *[]cluster.WorkloadRef) error {
 	limit := o.Timing().Joined
 	out, err := runbook.Call(ctx, &o.Caller, o.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
-		rotate.RestartClientsInput{RotationInput: o.id, Tier: tier})
+		rotate.RestartClientsInput{RotationInput: o.id, Tier: tier, InParts: runbook.Since(ctx, runbook.Release1), Done: *done})
 	if err != nil {
 		return err
+	}
+	if *done = out.Workloads; out.More {
+		return o.restartTier(ctx, tier, done)
 	}
 	o.result.Restarted = append(o.result.Restarted, out.Workloads...)
 	if tier == cluster.TierNetwork {

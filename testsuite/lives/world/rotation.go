@@ -126,8 +126,16 @@ func (k kubeAPI) TokenKeys(ctx context.Context) (accepted []string, signing stri
 	return accepted, signing, err
 }
 
-func (k kubeAPI) RestartClients(ctx context.Context, _ time.Time, _ cluster.ClientTier) ([]cluster.WorkloadRef, error) {
-	return nil, k.Ready(ctx)
+// RestartClients restarts the next of the workloads of AddStorageDaemons, as the product's client does, whose own tests show that.
+func (k kubeAPI) RestartClients(ctx context.Context, at time.Time, tier cluster.ClientTier, _ ...cluster.WorkloadRef) (out []cluster.WorkloadRef, err error) {
+	err = k.write(ctx, func(*kubeState) error {
+		if tier != cluster.TierOthers {
+			return nil
+		}
+		out, err = k.w.daemons.restart(at, k.w.faults[BudgetBlocks])
+		return err
+	})
+	return out, err
 }
 
 func (k kubeAPI) EvictOldPods(ctx context.Context, _ cluster.WorkloadRef, _ time.Time) (int, error) {

@@ -33,7 +33,8 @@ type World struct {
 	events       []Event
 	violations   []string
 	// pinned are the claims of local volumes, by node.
-	pinned map[string][]string
+	pinned  map[string][]string
+	daemons storageDaemons
 	// givenUp are the nodes whose volumes may be lost.
 	givenUp map[string]bool
 }
