@@ -54,6 +54,8 @@ type chosen struct {
 	objects int
 	// doubts are sentences about what else a restore from it may cost.
 	doubts string
+	// damaged says that its last check has failed.
+	damaged bool
 }
 
 // String says what it is, for a person who decides about a restore.
@@ -82,6 +84,9 @@ func chosenBackup(b cluster.StoredBackup) chosen {
 	if b.Proven() {
 		out.objects = b.Proof.Keys
 	}
+	if out.damaged = b.Damaged(); out.damaged {
+		out.doubts += " The backup was damaged at its last check (" + b.Proof.Damage + "), and is checked again before anything changes."
+	}
 	if b.Leaderless() {
 		out.doubts += " Its etcd member had no leader, so earlier changes may be missing, too."
 	}
@@ -94,7 +99,7 @@ func chosenBackup(b cluster.StoredBackup) chosen {
 	return out
 }
 
-// backup finds a backup of a cluster by its key, in the present store or a former one. A damaged one is refused with what is wrong.
+// backup finds a backup of a cluster by its key, in the present store or a former one.
 func (a storeAccess) backup(ctx context.Context, st *store.Store, rec cluster.Record, key string) (chosen, error) {
 	backups, err := a.backupStore(ctx, st, rec)
 	if err != nil {
@@ -119,12 +124,9 @@ func (a storeAccess) backup(ctx context.Context, st *store.Store, rec cluster.Re
 	return chosen{}, missing
 }
 
-// named is backup in a store that is open.
+// named is backup in a store that is open. One that is marked as damaged is not refused: its parts may be back, and the worker reads it first.
 func named(ctx context.Context, backups *store.Store, key string) (chosen, error) {
 	b, err := backups.Backups().Get(ctx, key)
-	if err == nil && b.Proof != nil && b.Proof.Damage != "" {
-		err = fault.New(fault.Invalid, "use the backup "+key, "it is damaged: %s", b.Proof.Damage)
-	}
 	return chosenBackup(b), err
 }
 
@@ -144,17 +146,22 @@ func newestOf(ctx context.Context, backups *store.Store, rec cluster.Record) (ch
 		return chosen{}, err
 	}
 	best, _ := newestAmong(all)
-	if best.Key == "" && len(rec.FormerBackups) > 0 {
+	if len(all) == 0 && len(rec.FormerBackups) > 0 {
 		return chosen{}, fault.New(fault.NotFound, "find a backup", "the store has no backup of cluster %[1]q yet. List those in its previous stores with: "+
 			"ichor backups %[1]s. If all its machines are lost, run: ichor recover %[1]s --from URL", rec.Ref.Name)
 	}
 	if best.Key == "" {
-		return chosen{}, noBackup(rec)
+		return chosen{}, noBackup(rec, all, "recover", "--backup")
 	}
 	return best, nil
 }
 
-func noBackup(rec cluster.Record) error {
+// noBackup says that "latest" has nothing to choose from all backups. A command reads a damaged one again if its flag names that.
+func noBackup(rec cluster.Record, all []cluster.StoredBackup, command, flag string) error {
+	if len(all) > 0 {
+		return fault.New(fault.NotFound, "find a backup", "all backups of cluster %[1]q were damaged at their last check. To check the newest again, "+
+			"run: ichor %[2]s %[1]s %[3]s %[4]s", rec.Ref.Name, command, flag, all[len(all)-1].Key)
+	}
 	return fault.New(fault.NotFound, "find a backup", "the store has no snapshot of cluster %q; ichor backup creates one", rec.Ref.Name)
 }
 
@@ -187,7 +194,7 @@ func (a storeAccess) newest(ctx context.Context, st *store.Store, rec cluster.Re
 	case err != nil && !fault.Is(err, fault.NotFound) && (none || !fault.Is(err, fault.Invalid)):
 		return chosen{}, err
 	case none:
-		return chosen{}, noBackup(rec)
+		return chosen{}, noBackup(rec, all, "restore", "--snapshot")
 	}
 	return best, nil
 }

@@ -150,7 +150,7 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 	}
 	if key != newestSnapshot {
 		found, err := named(ctx, backups, key)
-		if !continues || restored || !fault.Is(err, fault.Invalid) {
+		if !continues || restored || !found.damaged && !fault.Is(err, fault.Invalid) {
 			return found, rec, err
 		} // it was found to be damaged before etcd was restored
 	}

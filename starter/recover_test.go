@@ -43,16 +43,13 @@ func TestRecoverChoosesABackup(t *testing.T) {
 	chooses := func(key, want string) {
 		t.Helper()
 		found, _, err := access.lostCluster(t.Context(), "demo", key, "")
-		switch {
-		case want == "" && (err == nil || !strings.Contains(err.Error(), "a page is missing")):
-			t.Errorf("a damaged backup is not refused: %v", err)
-		case want != "" && (err != nil || found.Key != want):
-			t.Errorf("%s means %s, %v; want %s", key, found.Key, err, want)
+		if err != nil || found.Key != want || strings.Contains(found.lost(time.Now()), "a page is missing") != (want == damaged) {
+			t.Errorf("%s means %s, %v; want %s: %s", key, found.Key, err, want, found.lost(time.Now()))
 		}
 	}
 	chooses(newestSnapshot, newer)
 	chooses(older, older)
-	chooses(damaged, "")
+	chooses(damaged, damaged)
 
 	rec, revision, err := st.Record(t.Context(), "demo")
 	if err != nil {
@@ -72,7 +69,7 @@ func TestRecoverChoosesABackup(t *testing.T) {
 	begun(damaged, "")
 	chooses(newestSnapshot, newer)
 	begun(damaged, "m1")
-	chooses(newestSnapshot, "")
+	chooses(newestSnapshot, damaged)
 }
 
 // With the store of the backups alone, they are listed and one is found.

@@ -83,7 +83,7 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	if err == nil {
 		err = ofCluster(rec, out.Etcd.Members)
 	}
-	err = markDamaged(ctx, backups, in.Key, b.Now(), err)
+	err = noteCheck(ctx, backups, out.Backup, cluster.BackupProof{At: b.Now().UTC(), EtcdSnapshot: out.Etcd}, err)
 	out.Record = rec
 	if err != nil || !out.FromCopy {
 		return out, err

@@ -107,8 +107,8 @@ func (rs *Restores) CheckSnapshot(ctx context.Context, in CheckSnapshotInput) (C
 	if err == nil {
 		err = ofCluster(rec, out.Members)
 	}
-	if err != nil || rec.AheadSince.IsZero() {
-		return CheckSnapshotResult{EtcdSnapshot: out}, rs.markDamaged(ctx, rec, in.Snapshot, err)
+	if err = rs.noteCheck(ctx, rec, in.Snapshot, out, err); err != nil || rec.AheadSince.IsZero() {
+		return CheckSnapshotResult{EtcdSnapshot: out}, err
 	}
 	at, err := rs.takenBy(ctx, rec, in.Snapshot.Key)
 	return CheckSnapshotResult{EtcdSnapshot: out, TakenBy: at}, err
@@ -135,27 +135,34 @@ func (rs *Restores) takenBy(ctx context.Context, rec cluster.Record, key string)
 	return b.TakenBy(), err
 }
 
-// markDamaged is markDamaged for a snapshot that is a backup, unless another one was meant.
-func (rs *Restores) markDamaged(ctx context.Context, rec cluster.Record, s wire.SnapshotResult, err error) error {
-	if !fault.Is(err, fault.Invalid) || !strings.HasPrefix(s.Key, backupPrefix(rec.Ref)) {
+// noteCheck is noteCheck for a snapshot that is a backup, unless another one was meant.
+func (rs *Restores) noteCheck(ctx context.Context, rec cluster.Record, s wire.SnapshotResult, has cluster.EtcdSnapshot, err error) error {
+	if err != nil && !fault.Is(err, fault.Invalid) || !strings.HasPrefix(s.Key, backupPrefix(rec.Ref)) {
 		return err
 	}
 	backups, b, failed := rs.storedBackup(ctx, rec, s.Key)
 	if failed != nil || s.SHA256 != "" && s.SHA256 != b.SHA256 {
 		return err
 	}
-	return markDamaged(ctx, backups, s.Key, rs.Now(), err)
+	return noteCheck(ctx, backups, b, cluster.BackupProof{At: rs.Now().UTC(), EtcdSnapshot: has}, err)
 }
 
-// markDamaged stores beside a backup why it cannot be restored, so that the next restore from the newest one takes another. It
-// returns the error of reading the backup.
-func markDamaged(ctx context.Context, backups BackupStore, key string, now time.Time, err error) error {
-	if !fault.Is(err, fault.Invalid) {
+// noteCheck stores beside a backup what reading it for a restore has changed: why it cannot be restored, so that the next restore from
+// the newest one takes another, or that it is whole again. It returns the error of reading the backup.
+func noteCheck(ctx context.Context, backups BackupStore, b cluster.StoredBackup, proof cluster.BackupProof, err error) error {
+	switch {
+	case fault.Is(err, fault.Invalid):
+		proof = cluster.BackupProof{At: proof.At, Damage: fault.MessageOf(err)}
+	case err != nil || !b.Damaged():
 		return err
 	}
-	if failed := backups.PutProof(ctx, key, cluster.BackupProof{At: now.UTC(), Damage: fault.MessageOf(err)}); failed != nil {
-		activity.GetLogger(ctx).Warn("the backup cannot be marked as damaged", "backup", key, "error", failed)
+	if failed := backups.PutProof(ctx, b.Key, proof); failed != nil {
+		activity.GetLogger(ctx).Warn("the result of checking the backup cannot be stored", "backup", b.Key, "error", failed)
 		return err
 	}
-	return fault.New(fault.Invalid, "use the backup "+key, "%s. It is marked as damaged, so \"latest\" now selects an older backup", fault.MessageOf(err))
+	if err == nil {
+		return nil
+	}
+	return fault.New(fault.Invalid, "use the backup "+b.Key,
+		"%s. It is marked as damaged, so \"latest\" now selects an older backup; name it by its key to check it again", proof.Damage)
 }

@@ -225,6 +225,9 @@ func (b StoredBackup) Sound() bool { return b.Proven() && !b.Leaderless() && !b.
 // Proven reports whether the backup was read again and is complete.
 func (b StoredBackup) Proven() bool { return b.Proof != nil && b.Proof.Damage == "" }
 
+// Damaged reports whether the last attempt to read the backup has failed. Another may succeed, as when missing parts are back.
+func (b StoredBackup) Damaged() bool { return b.Proof != nil && b.Proof.Damage != "" }
+
 // Recovery is the creation of new machines for a cluster that has lost all of them.
 type Recovery struct {
 	// ID is that of the run that has begun it, and part of the names of the new configs. It is empty until the machines are

@@ -90,6 +90,9 @@ func (s Backups) Get(ctx context.Context, key string) (cluster.StoredBackup, err
 	name := path.Base(key)
 	out := cluster.StoredBackup{Name: name, At: timeOf(name, head.At), Key: key, SHA256: head.SHA256, Bytes: head.Bytes}
 	out.Proof, err = s.proof(ctx, key)
+	if fault.Is(err, fault.Invalid) { // the data may be whole, and another check replaces this result
+		out.Proof, err = &cluster.BackupProof{Damage: err.Error()}, nil
+	}
 	return out, err
 }
 
