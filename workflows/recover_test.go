@@ -83,7 +83,8 @@ func (l *leftWorker) recover(t *testing.T, more ...func(*testsuite.TestWorkflowE
 			"FindBackup": func(context.Context, backup.FindBackupInput) (backup.FindBackupResult, error) {
 				return backup.FindBackupResult{Record: l.record, Backup: cluster.StoredBackup{Key: "one"}}, nil
 			},
-			"ProveEtcdLost": func(context.Context, activities.EtcdLossInput) error { return nil },
+			"RenewRestoredTokens": noTokens,
+			"ProveEtcdLost":       func(context.Context, activities.EtcdLossInput) error { return nil },
 			"RestoreEtcd": func(context.Context, backup.RestoreEtcdInput) error {
 				l.change(func() { l.objects["etcd"] = "runs" })
 				return nil

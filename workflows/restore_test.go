@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -132,7 +133,7 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
 			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "RestoreEtcd": r.RestoreEtcd, "StopControlPlanes": r.StopControlPlanes,
 			"WaitKubernetesAPI": r.WaitKubernetesAPI, "CheckSnapshot": r.CheckSnapshot, "ObserveNodes": r.ObserveNodes,
-			"ListMachines": r.ListMachines, "ReadGroup": r.ReadGroup,
+			"RenewRestoredTokens": noTokens, "ListMachines": r.ListMachines, "ReadGroup": r.ReadGroup,
 			"RestoreNodes": r.RestoreNodes, "DeleteLostNodes": r.DeleteLostNodes, "SyncBootstrapManifests": r.SyncBootstrapManifests,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
@@ -152,6 +153,8 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 	}
 	return out, err
 }
+
+func noTokens(context.Context, rotate.RevokeAgainInput) ([]string, error) { return nil, nil }
 
 func newRestoring() *restoring {
 	r := &restoring{replacing: newReplacing(3), kept: map[string]bool{}}

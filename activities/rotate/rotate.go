@@ -68,6 +68,8 @@ type RotationAPI interface {
 	TokenLife(ctx context.Context) (time.Duration, error)
 	// RenewTokens has the tokens in Secrets replaced that another key than this has signed, and returns the Secrets.
 	RenewTokens(ctx context.Context, key string) ([]string, error)
+	// RenewRefusedTokens is RenewTokens for the tokens of keys that the API server does not accept. Repeated with an id, it returns the same.
+	RenewRefusedTokens(ctx context.Context, id string) ([]string, error)
 	// RewriteSecrets has all Secrets encrypted with the first key, and returns how many were not.
 	RewriteSecrets(ctx context.Context, report func(string)) (int, error)
 	// ReplaceExtensionTrust has extension API servers accept the current authority instead of the former. Errors: NotYet until they are told so.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -56,4 +57,25 @@ func (a *Rotations) RenewTokens(ctx context.Context, in RotationInput) (RenewTok
 		out.Until = rec.Rotation.Settled.Add(life)
 	}
 	return out, err
+}
+
+// RenewRestoredTokens has the tokens in Secrets replaced that a restored cluster refuses, since its snapshot is older than the service
+// account key. It returns these Secrets as RenewTokensResult does, also when it is repeated. Errors: NotYet when the time is over.
+func (a *Rotations) RenewRestoredTokens(ctx context.Context, in RevokeAgainInput) ([]string, error) {
+	rec, bundle, err := activities.OpenCluster(ctx, a.Store, in.Ref)
+	if err != nil {
+		return nil, err
+	}
+	api, err := a.Objects.OpenRotation(ctx, rec, bundle, "")
+	if err != nil {
+		return nil, err
+	}
+	var renewed []string
+	err = attempt.Poll(ctx, "renew tokens of service accounts", a.Timing.Poll, func(ctx context.Context) (_ bool, _ string, err error) {
+		ctx, cancel := attempt.Within(ctx, objectsTimeout)
+		defer cancel()
+		renewed, err = api.RenewRefusedTokens(ctx, rec.BootstrapMachine) // each restore has another
+		return err == nil, "", err
+	})
+	return wire.FirstOf(renewed, wire.MostNames), err
 }

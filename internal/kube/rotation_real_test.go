@@ -195,13 +195,28 @@ func replacesTokens(t *testing.T, r kube.Rotation, objects kubernetes.Interface,
 	if names, err := r.RenewTokens(ctx, ids["new"]); err != nil || !slices.Equal(names, []string{"default/robot"}) {
 		t.Errorf("renewed %v, %v", names, err)
 	}
-	token(first)
-	if names, err := r.RenewTokens(ctx, ids["new"]); err != nil || len(names) != 0 {
-		t.Errorf("renewed again %v, %v", names, err)
+	second := token(first)
+	if names, err := r.RenewTokens(ctx, ids["new"]); err != nil || len(names) != 1 || token("") != second {
+		t.Errorf("a repetition names %v, %v, or has renewed the token again", names, err)
 	}
 	restart(signWith(t, renewed))
 	ready()
 	want("new", "new")
+
+	if names, err := r.RenewRefusedTokens(ctx, "restore"); err != nil || len(names) != 0 {
+		t.Errorf("an accepted token is renewed: %v, %v", names, err)
+	}
+	// A restore brings the token of the old key back.
+	robot.Data = map[string][]byte{corev1.ServiceAccountTokenKey: []byte(first)}
+	if _, err := all.Update(ctx, robot, metav1.UpdateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if names, err := r.RenewRefusedTokens(ctx, "restore"); err != nil || !slices.Equal(names, []string{"default/robot"}) {
+			t.Errorf("after a restore: renewed %v, %v", names, err)
+		}
+		token(first)
+	}
 }
 
 func restartsClients(t *testing.T, r kube.Rotation, objects kubernetes.Interface, bundle secrets.Value) {

@@ -16,23 +16,32 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// TokenKeys returns the ids of the keys whose tokens the API server accepts, and that of the key with which it signs new ones.
-func (r Rotation) TokenKeys(ctx context.Context) (accepted []string, signing string, err error) {
-	const op = "read the keys of service accounts"
+const opTokenKeys = "read the keys of service accounts"
+
+// acceptedKeys returns the ids of the keys whose tokens the API server accepts. There is at least one.
+func (r Rotation) acceptedKeys(ctx context.Context) (accepted []string, err error) {
 	raw, err := r.rest.Get().AbsPath("/openid/v1/jwks").Do(ctx).Raw()
 	if err != nil {
-		return nil, "", apiError(op, err)
+		return nil, apiError(opTokenKeys, err)
 	}
 	var keys struct {
 		Keys []struct {
 			ID string `json:"kid"`
 		} `json:"keys"`
 	}
-	if err := json.Unmarshal(raw, &keys); err != nil {
-		return nil, "", fault.New(fault.Unavailable, op, "the answer is not a list of keys")
+	if err := json.Unmarshal(raw, &keys); err != nil || len(keys.Keys) == 0 {
+		return nil, fault.New(fault.Unavailable, opTokenKeys, "the answer is not a list of keys")
 	}
 	for _, k := range keys.Keys {
 		accepted = append(accepted, k.ID)
+	}
+	return accepted, nil
+}
+
+// TokenKeys returns the ids of the keys whose tokens the API server accepts, and that of the key with which it signs new ones.
+func (r Rotation) TokenKeys(ctx context.Context) (accepted []string, signing string, err error) {
+	if accepted, err = r.acceptedKeys(ctx); err != nil {
+		return nil, "", err
 	}
 	// The shortest lifetime that Kubernetes allows. The token is not used.
 	lifetime := int64(10 * time.Minute / time.Second)
@@ -40,7 +49,7 @@ func (r Rotation) TokenKeys(ctx context.Context) (accepted []string, signing str
 		Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &lifetime},
 	}, metav1.CreateOptions{})
 	if err != nil {
-		return nil, "", apiError(op, err)
+		return nil, "", apiError(opTokenKeys, err)
 	}
 	return accepted, signingKey(token.Status.Token), nil
 }
@@ -93,21 +102,57 @@ func (r Rotation) TokenLife(ctx context.Context) (time.Duration, error) {
 // RenewTokens removes the tokens that another key than this has signed from Secrets of service accounts, and returns the names of these
 // Secrets. The controller manager writes new ones. A restored snapshot may have tokens of several former keys.
 func (r Rotation) RenewTokens(ctx context.Context, key string) ([]string, error) {
-	const op = "renew the tokens in Secrets"
+	all, err := r.tokenSecrets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.renewTokens(ctx, all, key, func(signer string) bool { return signer != key })
+}
+
+// RenewRefusedTokens is RenewTokens for the tokens that name a key which the API server does not accept. id names the occasion.
+func (r Rotation) RenewRefusedTokens(ctx context.Context, id string) ([]string, error) {
+	all, err := r.tokenSecrets(ctx)
+	if err != nil || len(all) == 0 {
+		return nil, err
+	}
+	accepted, err := r.acceptedKeys(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.renewTokens(ctx, all, id, func(signer string) bool { return signer != "" && !slices.Contains(accepted, signer) })
+}
+
+func (r Rotation) tokenSecrets(ctx context.Context) ([]corev1.Secret, error) {
 	list, err := r.all.CoreV1().Secrets(metav1.NamespaceAll).List(ctx,
 		metav1.ListOptions{FieldSelector: "type=" + string(corev1.SecretTypeServiceAccountToken)})
 	if err != nil {
-		return nil, apiError(op, err)
+		return nil, apiError("list the Secrets of service accounts", err)
+	}
+	return list.Items, nil
+}
+
+// renewedFor is the annotation of a Secret with the occasion on which its token was last removed.
+const renewedFor = "ichor.dev/token-renewed-for"
+
+// renewTokens removes the tokens whose signer is outdated. It returns all Secrets that have lost theirs on this occasion, so that a
+// repeated call names them, too.
+func (r Rotation) renewTokens(ctx context.Context, all []corev1.Secret, occasion string, outdated func(signer string) bool) ([]string, error) {
+	const op = "renew the tokens in Secrets"
+	body, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"annotations": map[string]string{renewedFor: occasion}}, "data": map[string]any{corev1.ServiceAccountTokenKey: nil},
+	})
+	if err != nil {
+		return nil, fault.Wrap(fault.Internal, op, err)
 	}
 	var out []string
-	for _, s := range list.Items {
-		if token := s.Data[corev1.ServiceAccountTokenKey]; len(token) == 0 || signingKey(string(token)) == key {
+	for _, s := range all {
+		if token := s.Data[corev1.ServiceAccountTokenKey]; len(token) > 0 && outdated(signingKey(string(token))) {
+			_, err := r.all.CoreV1().Secrets(s.Namespace).Patch(ctx, s.Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: FieldManager})
+			if err := apiError(op+": "+describe("Secret", s.Namespace, s.Name), err); err != nil && !fault.Is(err, fault.NotFound) {
+				return out, err
+			}
+		} else if s.Annotations[renewedFor] != occasion {
 			continue
-		}
-		_, err := r.all.CoreV1().Secrets(s.Namespace).Patch(ctx, s.Name, types.MergePatchType, []byte(`{"data":{"token":null}}`),
-			metav1.PatchOptions{FieldManager: FieldManager})
-		if err := apiError(op+": "+describe("Secret", s.Namespace, s.Name), err); err != nil && !fault.Is(err, fault.NotFound) {
-			return out, err
 		}
 		out = append(out, s.Namespace+"/"+s.Name)
 	}

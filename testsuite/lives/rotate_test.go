@@ -112,8 +112,9 @@ func TestRotateMachineToken(t *testing.T) {
 	})
 }
 
-// A backup from before a rotation has the Secret of the former bootstrap token.
+// A backup from before a rotation has the Secret of the former bootstrap token, and tokens of a former service account key.
 func TestRestoreRevokesAgain(t *testing.T) {
+	const renewed = "new tokens, which their clients need: ci/deployer"
 	wantTokens := func(l *life, want int) {
 		if got := l.world.BootstrapTokens(l.record().Ref); got != want {
 			l.t.Fatalf("%d bootstrap tokens are accepted, want %d", got, want)
@@ -126,6 +127,7 @@ func TestRestoreRevokesAgain(t *testing.T) {
 			l.must(err)
 			l.disturb()
 			l.ichor("rotate", demo, "bootstrap-token", "aggregator-ca", "--yes")
+			l.world.AddOldToken("ci/deployer")
 			story(l, last.Key)
 		})
 	}
@@ -135,12 +137,14 @@ func TestRestoreRevokesAgain(t *testing.T) {
 	}
 	afterRotation("restore", func(l *life, backup string) {
 		losePlane(l)
-		l.losingResults([]string{"RevokeAgain"}, func() { l.ichor("restore", demo, "--snapshot", backup, "--yes") })
+		l.losingResults([]string{"RevokeAgain", "RenewRestoredTokens"}, func() {
+			volumes{life: l}.with("", 0, "restore demo --yes --snapshot "+backup, renewed)
+		})
 		wantTokens(l, 1)
 	})
 	afterRotation("recover", func(l *life, backup string) {
 		l.delete()
-		l.ichor("recover", demo, "--backup", backup, "--yes")
+		volumes{life: l}.with("", 0, "recover demo --yes --backup "+backup, renewed)
 		wantTokens(l, 1)
 	})
 	afterRotation("a webhook refuses", func(l *life, backup string) {
@@ -148,7 +152,7 @@ func TestRestoreRevokesAgain(t *testing.T) {
 		l.world.Set(world.WebhookFails, true)
 		a := l.run("restore", demo, "--snapshot", backup, "--yes")
 		advice := "secret/bootstrap-token-" + l.record().Revoked.Tokens[0] + " configmap/extension-apiserver-authentication"
-		if a.code != 0 || !strings.Contains(a.out, advice) {
+		if a.code != 0 || !strings.Contains(a.out, advice) || !strings.Contains(a.out, "patch secret NAME") {
 			l.t.Fatalf("exit code %d, want 0 and %q:\n%s%s", a.code, advice, a.out, a.errOut)
 		}
 		wantTokens(l, 2)

@@ -62,7 +62,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if r.backup.Outdated {
 		out.Message += ". The store had an older record, so the spec and secrets come from the copy kept with the backups"
 	}
-	out.Message += r.unrevoked + r.addonText() + r.left.Text(r.backup.Record)
+	out.Message += r.rotations + r.addonText() + r.left.Text(r.backup.Record)
 	if out.Moved {
 		out.Message += fmt.Sprintf(". Its Kubernetes API has moved to %s, so older kubeconfigs do not work", out.Endpoint)
 	}
@@ -76,8 +76,8 @@ type recovery struct {
 	backup   backup.FindBackupResult
 	endpoint string // before the loss
 	left     runbook.Survivors
-	// unrevoked is what the result says about former secrets that may be accepted.
-	unrevoked string
+	// rotations is what the result says about secrets that are newer than the data of etcd.
+	rotations string
 }
 
 // steps are those of ProvisionCluster. The first one is replaced, etcd is restored instead of bootstrapped, and nodes may be lost.
@@ -226,7 +226,7 @@ func (r *recovery) restoreOn(ctx workflow.Context, nodes []wire.UpgradeTarget, a
 // clean deletes revoked secrets and the Node objects of machines that are gone, and updates the objects that name the endpoint:
 // Talos only creates them, and the restored ones name the former one.
 func (r *recovery) clean(ctx workflow.Context) error {
-	r.unrevoked = r.RevokeAgain(ctx, r.backup.Record.Revoked)
+	r.rotations = r.RedoRotations(ctx, r.backup.Record.Revoked)
 	if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepClean, r.Timing().Joined), runbook.AEtcd.DeleteLostNodes,
 		activities.DeleteLostNodesInput{Ref: r.Ref()}); err != nil {
 		return err

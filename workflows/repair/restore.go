@@ -70,7 +70,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		return s.result, s.finish(ctx, s.withOldMachines(err))
 	}
 	s.result.Message = fmt.Sprintf("cluster %q is restored from the snapshot %s on the control planes %s; later changes are lost",
-		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", ")) + s.unrevoked + s.missingText() + s.left.Text(s.record)
+		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", ")) + s.rotations + s.missingText() + s.left.Text(s.record)
 	return s.result, s.finish(ctx, nil)
 }
 
@@ -88,8 +88,8 @@ type restoration struct {
 	takenBy time.Time
 	// missing are the parts of the spec that could not be applied again.
 	missing []string
-	// unrevoked is what the result says about former secrets that may be accepted.
-	unrevoked string
+	// rotations is what the result says about secrets that are newer than the data of etcd.
+	rotations string
 }
 
 // withOldMachines adds the kept old control planes to an error.
@@ -286,7 +286,7 @@ func (s *restoration) waitKubernetes(ctx workflow.Context) error {
 			activities.WaitAPIInput{Ref: s.Ref()})
 	})
 	if err == nil {
-		s.unrevoked = s.RevokeAgain(ctx, s.record.Revoked)
+		s.rotations = s.RedoRotations(ctx, s.record.Revoked)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package runbook
 
 import (
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -9,12 +10,34 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// revokeWithin limits RevokeAgain. A webhook may need worker nodes that are still broken.
+// revokeWithin limits each part of RedoRotations. A webhook may need worker nodes that are still broken.
 const revokeWithin = 3 * time.Minute
 
-// RevokeAgain keeps a restored snapshot from bringing back the secrets that rotations have revoked. A failure must not fail the restore, so it
-// returns what the result has to say then, and otherwise nothing. Records of older releases have none, so that their histories need no marker.
-func (l *Runbook) RevokeAgain(ctx workflow.Context, revoked cluster.Revoked) string {
+// RedoRotations does to the objects of a restored snapshot what later rotations have done. A failure must not fail the restore, so it
+// returns what the result has to say, which follows a sentence.
+func (l *Runbook) RedoRotations(ctx workflow.Context, revoked cluster.Revoked) string {
+	return revokeAgain(ctx, l, revoked) + renewTokens(ctx, l)
+}
+
+// renewTokens asks the cluster itself, since the record does not say whether the service account key was rotated.
+func renewTokens(ctx workflow.Context, l *Runbook) string {
+	if !Since(ctx, Release1) {
+		return ""
+	}
+	renewed, err := Call(ctx, &l.Caller, l.Waiting("renew tokens of service accounts", revokeWithin), ARotations.RenewRestoredTokens,
+		rotate.RevokeAgainInput{Ref: l.Ref()})
+	switch {
+	case err != nil:
+		return ". The tokens in Secrets of service accounts could not be checked (" + MessageOf(err) + "); if the backup is older than the " +
+			`service-account-key, renew each with: kubectl -n NAMESPACE patch secret NAME -p '{"data":{"token":null}}'`
+	case len(renewed) > 0:
+		return ". The backup is older than the service-account-key, so these Secrets have new tokens, which their clients need: " + strings.Join(renewed, ", ")
+	}
+	return ""
+}
+
+// revokeAgain removes the secrets that rotations have revoked. Records of older releases have none, so that their histories need no marker.
+func revokeAgain(ctx workflow.Context, l *Runbook, revoked cluster.Revoked) string {
 	if revoked.IsZero() {
 		return ""
 	}

@@ -17,7 +17,7 @@ import (
 
 // restoring are the activities of backups and restores that change something and are in
 // no other matrix.
-var restoring = []string{"TakeBackup", "CheckBackup", "PruneBackups", "ReplaceMember", "StopControlPlanes", "RestoreEtcd"}
+var restoring = []string{"TakeBackup", "CheckBackup", "PruneBackups", "ReplaceMember", "StopControlPlanes", "RestoreEtcd", "RenewRestoredTokens"}
 
 // series kills the worker at all moments of an activity, one in each attempt.
 type series struct {

@@ -60,6 +60,9 @@ var notHere = map[string]string{
 	"RevokeAgain":      "for clusters that are restored after a rotation",
 	"AcceptFormerKeys": "for clusters that are restored after they got a new encryption key",
 
+	// Kills around this are in TestKillMatrixRestore.
+	"RenewRestoredTokens": "for clusters that are restored",
+
 	// Kills around this are in TestKillMatrixApply.
 	"PruneAddons": "for addons that change or leave a cluster",
 }

@@ -151,6 +151,20 @@ func (k kubeAPI) RenewTokens(ctx context.Context, _ string) ([]string, error) {
 	return nil, k.Ready(ctx)
 }
 
+// AddOldToken gives all clusters, and their backups, a Secret with a token that their API servers refuse.
+func (w *World) AddOldToken(secret string) { w.change(func() { w.oldToken = secret }) }
+
+func (k kubeAPI) RenewRefusedTokens(ctx context.Context, _ string) (out []string, err error) {
+	err = k.write(ctx, func(*kubeState) error {
+		if k.w.oldToken != "" && k.w.faults[WebhookFails] {
+			return fault.New(fault.Unavailable, "change a Secret", "%s", WebhookFails)
+		}
+		out = strings.Fields(k.w.oldToken)
+		return nil
+	})
+	return out, err
+}
+
 func (k kubeAPI) RewriteSecrets(ctx context.Context, _ func(string)) (int, error) {
 	return 0, k.Ready(ctx)
 }

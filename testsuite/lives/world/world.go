@@ -35,6 +35,8 @@ type World struct {
 	// pinned are the claims of local volumes, by node.
 	pinned  map[string][]string
 	daemons storageDaemons
+	// oldToken is the Secret of AddOldToken.
+	oldToken string
 	// givenUp are the nodes whose volumes may be lost.
 	givenUp map[string]bool
 }
