@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,6 +22,8 @@ const (
 	backupData   = "etcd/"
 	backupProofs = "proofs/"
 	backupCopies = "cluster/"
+	// backupDocuments has a folder for each copy, of its name, with the objects that are too large for it.
+	backupDocuments = "documents/"
 	// backupTime is the time in the names of backups and copies.
 	backupTime = "20060102T150405.000Z"
 	// copiesKept is how many copies of a record stay. A recovery uses the newest one.
@@ -261,117 +262,4 @@ func (s Backups) DeleteAll(ctx context.Context, ref cluster.Ref) error {
 		return fault.New(fault.Invalid, "delete backups", "no cluster is specified")
 	}
 	return s.store.DeletePrefix(ctx, BackupPrefix(ref))
-}
-
-// ClusterCopy is what beside the backups of a cluster is needed to recover it: the record and the objects that it
-// refers to, by their keys.
-type ClusterCopy struct {
-	Record  cluster.Record    `json:"record"`
-	Objects map[string][]byte `json:"objects"`
-}
-
-// CopyCluster stores a copy of a cluster's record and of its objects beside its backups, unless the last copy is the
-// same. at is the time of the backup that it belongs to. Older copies are deleted, unless the store protects them.
-func (s Backups) CopyCluster(ctx context.Context, at time.Time, c ClusterCopy) error {
-	folder := BackupPrefix(c.Record.Ref) + backupCopies
-	packed := ClusterCopy{Record: c.Record, Objects: map[string][]byte{}}
-	for key, plain := range c.Objects { // rendered charts have megabytes, and shrink to a tenth
-		body, err := zipped(plain)
-		if err != nil {
-			return fault.Wrap(fault.Internal, "copy the record", err)
-		}
-		packed.Objects[key] = body
-	}
-	body, err := json.Marshal(packed)
-	if err != nil {
-		return fault.Wrap(fault.Internal, "copy the record", err)
-	}
-	keys, err := s.store.List(ctx, folder)
-	if err != nil {
-		return err
-	}
-	if len(keys) > 0 {
-		last, err := s.store.GetObject(ctx, keys[len(keys)-1])
-		if err == nil && cluster.Digest(last.Reveal()) == cluster.Digest(body) {
-			return nil
-		}
-		if err != nil && !fault.Is(err, fault.NotFound, fault.Invalid) {
-			return err
-		}
-	}
-	if _, err = s.store.PutObject(ctx, folder+at.UTC().Format(backupTime), secrets.NewValue(body)); err != nil {
-		return err
-	}
-	for _, key := range keys[:max(len(keys)+1-copiesKept, 0)] {
-		if err := s.store.DeleteObject(ctx, key); err != nil && !fault.Is(err, fault.Unauthorized, fault.Invalid) {
-			return err
-		}
-	}
-	return nil
-}
-
-func zipped(body []byte) ([]byte, error) {
-	var out bytes.Buffer
-	zip := gzip.NewWriter(&out)
-	_, err := zip.Write(body)
-	err = errors.Join(err, zip.Close())
-	return out.Bytes(), err
-}
-
-func unzipped(body []byte) ([]byte, error) {
-	zip, err := gzip.NewReader(bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(zip)
-}
-
-// CopiedCluster returns the last copy of the record of a cluster that had a name; of the one with a uid, if that is not
-// empty. For a damaged copy it returns the one before. Errors: NotFound; Invalid when all are damaged.
-func (s Backups) CopiedCluster(ctx context.Context, name, uid string) (ClusterCopy, error) {
-	folder := backupsOf(name)
-	if uid != "" {
-		folder = BackupPrefix(cluster.Ref{Name: name, UID: uid})
-	}
-	keys, err := s.store.List(ctx, folder)
-	if err != nil {
-		return ClusterCopy{}, err
-	}
-	keys = slices.DeleteFunc(keys, func(key string) bool { return path.Base(path.Dir(key))+"/" != backupCopies })
-	if len(keys) == 0 {
-		return ClusterCopy{}, fault.New(fault.NotFound, "find a copy of the record", "%s has no backups of a cluster %q", s.store.Location(), name)
-	}
-	slices.SortStableFunc(keys, func(a, b string) int { return strings.Compare(path.Base(b), path.Base(a)) })
-	var damage error
-	for _, key := range keys {
-		if path.Dir(key) != path.Dir(keys[0]) {
-			continue // that of a former cluster with this name
-		}
-		out, err := s.readCopy(ctx, key, name)
-		if !fault.Is(err, fault.Invalid) {
-			return out, err
-		}
-		if damage == nil {
-			damage = err
-		}
-	}
-	return ClusterCopy{}, damage
-}
-
-// readCopy reads one copy of the record of a cluster with a name.
-func (s Backups) readCopy(ctx context.Context, from, name string) (ClusterCopy, error) {
-	v, err := s.store.GetObject(ctx, from)
-	if err != nil {
-		return ClusterCopy{}, err
-	}
-	var out ClusterCopy
-	if err := json.Unmarshal(v.Reveal(), &out); err != nil || out.Record.Ref.Name != name {
-		return ClusterCopy{}, fault.New(fault.Invalid, "read "+from, "is not a copy of a record of %q", name)
-	}
-	for key, body := range out.Objects {
-		if out.Objects[key], err = unzipped(body); err != nil {
-			return ClusterCopy{}, fault.New(fault.Invalid, "read "+from, "%s cannot be decompressed: %v", key, err)
-		}
-	}
-	return out, nil
 }
