@@ -61,7 +61,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 		ApplyObjects: c.manifests.apply,
 	}
 	c.network = &network{book: book, cluster: known, course: course, state: state, control: control, stages: c.stages}
-	c.settings = &settings{book: book, cluster: known, state: state, stages: c.stages, network: c.network, drains: drain}
+	c.settings = &settings{book: book, cluster: known, state: state, control: control, stages: c.stages, network: c.network, drains: drain}
 	c.members = &membership{
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages, drains: drain,
 		hasFile: in.Spec != nil,

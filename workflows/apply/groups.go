@@ -27,6 +27,7 @@ type settings struct {
 	book    *runbook.Runbook
 	cluster *upgrade.Cluster
 	state   *api.UpgradeState
+	control *upgrade.Control
 	stages  *upgrade.Stages
 	network *network
 	drains  *drains
@@ -91,6 +92,9 @@ func (s *settings) createGroups(ctx workflow.Context, step string, spec cluster.
 // that pods have a place to go; then removed groups are deleted, and last the access of former
 // administrators ends.
 func (s *settings) applySettings(ctx workflow.Context) error {
+	if err := s.awaitFirstRemoval(ctx); err != nil {
+		return err
+	}
 	if err := s.createGroups(ctx, stepSettings, s.cluster.Resolved.Spec); err != nil {
 		return err
 	}
@@ -103,6 +107,21 @@ func (s *settings) applySettings(ctx workflow.Context) error {
 		return err
 	}
 	return s.stages.ReleaseFormer(ctx)
+}
+
+// awaitFirstRemoval waits for the turn of the first removed group while the record still has it, so that it is scaled and repaired
+// meanwhile. New groups and other settings wait for no window and no approval.
+func (s *settings) awaitFirstRemoval(ctx workflow.Context) error {
+	removed := s.cluster.RemovedGroups()
+	if len(removed) == 0 || !runbook.Since(ctx, runbook.Release1) {
+		return nil
+	}
+	if s.control.TakesTurns(ctx) {
+		if err := s.createGroups(ctx, stepSettings, plan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec)); err != nil {
+			return err
+		}
+	}
+	return s.control.AwaitTurn(ctx, "remove group "+removed[0], "remove group "+removed[0])
 }
 
 // commitOnly records a change that needs no work on nodes, such as bounds of groups or manifests.
@@ -163,9 +182,17 @@ func (s *settings) removeGroup(ctx workflow.Context, name string) error {
 	if err != nil && !runbook.IsNotRunning(err) {
 		return err
 	}
-	nodes, err := s.drainGroup(ctx, name)
-	if err != nil {
-		return err
+	var nodes []activities.DeleteNodeInput
+	waits := runbook.Since(ctx, runbook.Release1)
+	for again := true; again; again = waits && s.state.Paused { // pods may return during a pause
+		if waits {
+			if err := s.control.AwaitTurn(ctx, "remove group "+name, "remove group "+name); err != nil {
+				return err
+			}
+		}
+		if nodes, err = s.drainGroup(ctx, name); err != nil {
+			return err
+		}
 	}
 	s.book.CreatesPending = false
 	if err := s.book.EndGroup(ctx, name, "it was removed from the cluster's spec"); err != nil {
