@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // Groups calls the workflows of node groups.
@@ -42,6 +43,8 @@ type ReplaceInput struct {
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// ResetsDrain means that a nil Drain, too, replaces the settings of an earlier request for the member.
 	ResetsDrain bool `json:"resetsDrain,omitempty"`
+	// Reason decides which limits bind the removal of the old machine.
+	Reason plan.DisruptionReason `json:"reason,omitempty"`
 	// Named means that a person has named the node, so that its local volumes may be lost.
 	Named bool `json:"named,omitempty"`
 	// By is the name of the new machine, for a wait that must fail if the group loses that one, too.

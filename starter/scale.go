@@ -109,7 +109,8 @@ func newPause(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause NAME | CLUSTER/GROUP",
 		Short: "Pause an upgrade or a node group",
-		Long: `pause NAME pauses a cluster's upgrade once the nodes in progress finish.
+		Long: `pause NAME pauses a cluster's upgrade, apply or rotation. No further node is drained and no
+machine is deleted; nodes that are being upgraded in place finish.
 
 pause CLUSTER/GROUP stops a node group from creating, replacing and deleting machines.
 

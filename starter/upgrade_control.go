@@ -87,7 +87,7 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade is running")
 	case s.mistaken():
 		return s.err(fault.Unavailable, op+" cluster "+name)
-	case l.runsAs() != api.TypeRollingUpgrade:
+	case l.runsAs() != api.TypeRollingUpgrade && (l.Type != api.TypeRotateSecrets || op != api.SignalPause):
 		return fault.New(fault.Conflict, op+" cluster "+name, "%s runs (run %s), and only upgrades accept this request; watch it with: ichor watch %s", l.Type,
 			l.RunID, name)
 	}

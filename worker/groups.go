@@ -243,6 +243,24 @@ func (r runs) onlyWaits(ctx context.Context, id string) (waits, replaces bool, s
 	return waits, s.TakesReplacement, spared
 }
 
+// changeIsPaused is activities.Locks.Paused. Other operations refuse the query.
+func (r runs) changeIsPaused(ctx context.Context, id string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
+	defer cancel()
+	var s api.UpgradeStatus
+	v, err := r.temporal.QueryWorkflow(ctx, id, "", api.QueryUpgrade)
+	if _, refused := errors.AsType[*serviceerror.QueryFailed](err); refused {
+		return false, nil
+	}
+	if err == nil {
+		err = v.Get(&s)
+	}
+	if err != nil {
+		return false, fault.New(fault.Unavailable, "ask whether the change is paused", "%s", connect.Message(err))
+	}
+	return s.Paused, nil
+}
+
 // info returns nil for a workflow that does not exist.
 func (r runs) info(ctx context.Context, id string) (*workflowpb.WorkflowExecutionInfo, error) {
 	d, err := r.temporal.DescribeWorkflowExecution(ctx, id, "")

@@ -101,6 +101,7 @@ func receivers() []receiver {
 		api.SignalPause: {`{"reason":"r"}`, "by"}, api.SignalApprove: {`{"node":"a"}`, "requestID"}, api.SignalSkipNode: {`{"node":"a"}`, "requestID"},
 		api.SignalReplaceNode: {`{"node":"a"}`, "requestID"},
 	})
+	pause := map[string]message{api.SignalPause: control[api.SignalPause]}
 	lock, spec, named, node := cluster.LifecycleID("demo"), jsonText(demoSpec()), `{"cluster":"demo"}`, `{"cluster":"demo","node":"a"}`
 	ref := `{"cluster":` + jsonText(demoRef) + `}`
 	standing := api.SendNoticesInput{Cluster: "demo", State: &api.SendNoticesState{Notices: plan.Notices{All: []plan.StandingNotice{{Subject: "s"}}}}}
@@ -118,7 +119,7 @@ func receivers() []receiver {
 		{kind: api.TypeRollbackNode, id: lock, input: node, field: "node", signals: withNodes},
 		{kind: api.TypeReplaceNode, id: lock, input: node, field: "node", signals: operation},
 		{kind: api.TypeRestoreCluster, id: lock, input: `{"cluster":"demo","snapshot":{"key":"k"}}`, field: "snapshot", signals: operation},
-		{kind: api.TypeRotateSecrets, id: lock, input: named, field: "oldTokens", signals: operation},
+		{kind: api.TypeRotateSecrets, id: lock, input: named, field: "oldTokens", signals: union(operation, pause), updates: pause},
 		{kind: api.TypePlanCluster, id: "any", input: named, field: "prune", signals: operation},
 		{
 			kind: api.TypeUpgradeNode, id: cluster.NodeWorkID("demo", "a"), field: "work", signals: resume,

@@ -83,7 +83,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeBackupCluster, runbook.Receiving(runbook.Announcing(backup.BackupCluster)))
 	register(api.TypeExpireBackups, runbook.Receiving(backup.ExpireBackups))
 	register(api.TypeRestoreCluster, runbook.Receiving(runbook.Announcing(repair.RestoreCluster), runbook.Signals...))
-	register(api.TypeRotateSecrets, runbook.Receiving(runbook.Announcing(rotate.RotateSecrets), runbook.Signals...))
+	register(api.TypeRotateSecrets, runbook.Receiving(runbook.Announcing(rotate.RotateSecrets), rotate.Signals...))
 	register(api.TypeFollowSource, runbook.Receiving(source.FollowSource))
 	register(api.TypeSendNotices, runbook.Receiving(notice.SendNotices, api.SignalNotices))
 	for _, s := range []any{

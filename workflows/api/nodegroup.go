@@ -64,7 +64,7 @@ type ScaleRequest struct {
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// Cancel is the id of the request to cancel.
 	Cancel string `json:"cancel,omitempty"`
-	// Removal says that a pause is for the removal of the group; see PauseStatus.
+	// Removal says that a spec lacks the group that is paused (see PauseStatus), or the machines beyond a target.
 	Removal bool `json:"removal,omitempty"`
 	// Reason is shown to operators. By is the name that the sender gives.
 	Reason string `json:"reason,omitempty"`

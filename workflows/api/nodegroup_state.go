@@ -199,6 +199,8 @@ type Member struct {
 	Beyond bool `json:"beyond,omitempty"`
 	// Admitted says that max had room for the last replacement that was requested for the member.
 	Admitted bool `json:"admitted,omitempty"`
+	// Reason says why the member leaves, or why a surge machine replaces another. It is empty if an older release has decided that.
+	Reason plan.DisruptionReason `json:"reason,omitempty"`
 	// Drain says that pods are evicted before the machine is deleted.
 	Drain bool `json:"drain,omitempty"`
 	// DrainWith are the settings of the request that removes or replaces the member; nil means those of the recorded spec.

@@ -196,10 +196,9 @@ func (m *membership) change(ctx workflow.Context, step string) error {
 			return m.awaitLoadBalancer(ctx, staying(all, want))
 		}
 		what := m.describe(next, id, all, want)
-		if len(all) != 2 {
-			if err := m.awaitTurn(ctx, what); err != nil {
-				return err
-			}
+		x := m.disruption(len(all), what)
+		if err := x.AwaitTurn(ctx); err != nil {
+			return err
 		}
 		if !begun {
 			if err := m.prepare(ctx, next); err != nil {
@@ -216,7 +215,7 @@ func (m *membership) change(ctx workflow.Context, step string) error {
 			err = m.add(detached, id, "")
 		case plan.RemoveControlPlane:
 			if err = m.awaitLoadBalancer(ctx, staying(all, want)); err == nil {
-				err = m.remove(detached, id)
+				err = x.Run(ctx, func() error { return m.remove(detached, x, id) })
 			}
 		}
 		if err != nil {
@@ -269,12 +268,15 @@ func staying(all []plan.ControlPlane, want int) []plan.ControlPlane {
 	return all
 }
 
-// awaitTurn waits until the strategy and the operators allow the next change.
-func (m *membership) awaitTurn(ctx workflow.Context, what string) error {
-	if m.strategy.Approve == plan.ApproveStage {
-		return m.control.AwaitTurn(ctx, "control planes", "other control planes")
+// disruption is the next change of so many control planes.
+func (m *membership) disruption(have int, what string) *runbook.Disruption {
+	switch {
+	case have == 2:
+		return m.book.Disruption(plan.ForQuorum)
+	case m.strategy.Approve == plan.ApproveStage:
+		return m.control.Disruption("control planes", "other control planes")
 	}
-	return m.control.AwaitTurn(ctx, what, what)
+	return m.control.Disruption(what, what)
 }
 
 // awaitFirstTurn waits for the turn of the next change, before the settings of new control planes are recorded.
@@ -285,10 +287,10 @@ func (m *membership) awaitFirstTurn(ctx workflow.Context) error {
 	all, err := m.read(ctx)
 	want := m.wantedControlPlanes(all)
 	next, id := plan.NextControlPlane(all, want)
-	if err != nil || next == plan.ControlPlanesDone || len(all) == 2 {
+	if err != nil || next == plan.ControlPlanesDone {
 		return err
 	}
-	return m.awaitTurn(ctx, m.describe(next, id, all, want))
+	return m.disruption(len(all), m.describe(next, id, all, want)).AwaitTurn(ctx)
 }
 
 // prepare stores a snapshot before the first change. New members need an etcd whose members are all healthy.

@@ -75,18 +75,18 @@ func (m *membership) await(ctx workflow.Context, name string, ok func(api.Member
 }
 
 // remove takes a control plane out of etcd, and then deletes its machine and its Node object.
-func (m *membership) remove(ctx workflow.Context, id string) error {
+func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id string) error {
 	member, _ := m.book.FindMember(id)
 	former := slices.Contains(m.cluster.FormerMachines(cluster.ControlPlaneGroup), id)
 	serves := member.Phase == api.MemberReady
 	if serves {
-		if err := m.relieve(ctx, member); err != nil {
+		if err := m.relieve(ctx, x, member); err != nil {
 			return err
 		}
 	}
 	// Even if its node is not ready, it may be a healthy member of etcd, and one of two then has to agree to leave.
 	leaves := func(nodes []wire.UpgradeTarget) error {
-		return runbook.Do(ctx, &m.book.Caller, m.book.Waiting("remove "+member.Name+" from etcd", m.book.Timing().Bootstrap),
+		return runbook.DoDisruptive(ctx, x, m.book.Waiting("remove "+member.Name+" from etcd", m.book.Timing().Bootstrap),
 			runbook.AEtcd.RemoveEtcdMember,
 			activities.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: nodes, Name: member.Name, Alive: true})
 	}
@@ -97,7 +97,7 @@ func (m *membership) remove(ctx workflow.Context, id string) error {
 	if err := m.publish(ctx, rest); err != nil {
 		return err
 	}
-	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("delete "+member.Name), runbook.AGroups.LeaveControlPlane,
+	if _, err := runbook.CallDisruptive(ctx, x, m.book.Short("delete "+member.Name), runbook.AGroups.LeaveControlPlane,
 		activities.LeaveInput{Ref: m.book.Ref(), Machine: id, Out: true}); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (m *membership) remove(ctx workflow.Context, id string) error {
 
 // relieve drains a control plane and hands over its leadership, once etcd and the API servers of the others can do
 // without it.
-func (m *membership) relieve(ctx workflow.Context, member api.MemberStatus) error {
+func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member api.MemberStatus) error {
 	gate := activities.EtcdGateInput{Ref: m.book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, ForGood: true}
 	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("etcd gate", m.book.Timing().Bootstrap),
 		runbook.AEtcd.WaitEtcdGate, gate); err != nil {
@@ -131,10 +131,10 @@ func (m *membership) relieve(ctx workflow.Context, member api.MemberStatus) erro
 	if member.ProviderID != "" {
 		machines = []string{member.ProviderID}
 	}
-	if _, err := m.drains.cordon(ctx, cluster.ControlPlaneGroup, member.Name, machines); err != nil {
+	if _, err := m.drains.cordon(ctx, x, cluster.ControlPlaneGroup, member.Name, machines); err != nil {
 		return err
 	}
-	if err := m.drains.forGood(ctx, cluster.ControlPlaneGroup, member.Name, machines); err != nil {
+	if err := m.drains.forGood(ctx, x, cluster.ControlPlaneGroup, member.Name, machines); err != nil {
 		return err
 	}
 	if !member.Ready() {

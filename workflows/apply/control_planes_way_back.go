@@ -43,8 +43,10 @@ func (m *membership) hasFailedAdditions(workflow.Context) bool {
 // which a broken control plane may not give: the run that added them has stored one.
 func (m *membership) removeFailedAdditions(ctx workflow.Context) error {
 	ids, names := m.failedAdditions()
-	if len(m.controlPlaneStates()) != 2 {
-		if err := m.awaitTurn(ctx, "remove "+strings.Join(names, ", ")); err != nil {
+	what := "remove " + strings.Join(names, ", ")
+	have := len(m.controlPlaneStates())
+	if have != 2 {
+		if err := m.disruption(have, what).AwaitTurn(ctx); err != nil {
 			return err
 		}
 		if _, err := m.read(ctx); err != nil { // one may have recovered meanwhile
@@ -57,7 +59,8 @@ func (m *membership) removeFailedAdditions(ctx workflow.Context) error {
 	defer cancel()
 	m.changed = true
 	for i, id := range ids {
-		if err := m.remove(detached, id); err != nil {
+		x := m.disruption(have-i, what)
+		if err := x.Run(ctx, func() error { return m.remove(detached, x, id) }); err != nil {
 			return runbook.Failed("remove "+names[i], err)
 		}
 	}

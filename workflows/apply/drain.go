@@ -19,9 +19,9 @@ type drains struct {
 	warnings *upgrade.Warnings
 }
 
-func (d *drains) forGood(ctx workflow.Context, group, node string, machines []string) error {
+func (d *drains) forGood(ctx workflow.Context, x *runbook.Disruption, group, node string, machines []string) error {
 	opts := d.book.Waiting("drain "+node, upgrade.DrainLimit(*d.strategy, d.book.Timing()))
-	out, err := runbook.Call(ctx, &d.book.Caller, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
+	out, err := runbook.CallDisruptive(ctx, x, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
 		Kube: wire.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: d.override(group), Volumes: d.volumeCheck(group),
 	})
 	d.warnings.AddDrain(node, out.Note)
@@ -37,8 +37,8 @@ func (d *drains) override(group string) *cluster.DrainSettings {
 }
 
 // cordon cordons a node for its removal, unless it has local volumes.
-func (d *drains) cordon(ctx workflow.Context, group, node string, machines []string) (activities.CordonNodeResult, error) {
-	return runbook.Call(ctx, &d.book.Caller, d.book.Short("cordon "+node), runbook.AKube.CordonNode, activities.CordonNodeInput{
+func (d *drains) cordon(ctx workflow.Context, x *runbook.Disruption, group, node string, machines []string) (activities.CordonNodeResult, error) {
+	return runbook.CallDisruptive(ctx, x, d.book.Short("cordon "+node), runbook.AKube.CordonNode, activities.CordonNodeInput{
 		Kube: wire.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Removal: true, Volumes: d.volumeCheck(group),
 	})
 }

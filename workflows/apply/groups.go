@@ -121,7 +121,11 @@ func (s *settings) awaitFirstRemoval(ctx workflow.Context) error {
 			return err
 		}
 	}
-	return s.control.AwaitTurn(ctx, "remove group "+removed[0], "remove group "+removed[0])
+	return s.removalOf(removed[0]).AwaitTurn(ctx)
+}
+
+func (s *settings) removalOf(group string) *runbook.Disruption {
+	return s.control.Disruption("remove group "+group, "remove group "+group)
 }
 
 // commitOnly records a change that needs no work on nodes, such as bounds of groups or manifests.
@@ -183,22 +187,17 @@ func (s *settings) removeGroup(ctx workflow.Context, name string) error {
 		return err
 	}
 	var nodes []activities.DeleteNodeInput
-	waits := runbook.Since(ctx, runbook.Release1)
-	for again := true; again; again = waits && s.state.Paused { // pods may return during a pause
-		if waits {
-			if err := s.control.AwaitTurn(ctx, "remove group "+name, "remove group "+name); err != nil {
-				return err
-			}
-		}
-		if nodes, err = s.drainGroup(ctx, name); err != nil {
+	x := s.removalOf(name)
+	if err := x.Run(ctx, func() (err error) {
+		if nodes, err = s.drainGroup(ctx, x, name); err != nil {
 			return err
 		}
-	}
-	s.book.CreatesPending = false
-	if err := s.book.EndGroup(ctx, name, "it was removed from the cluster's spec"); err != nil {
+		s.book.CreatesPending = false
+		return s.book.EndGroup(ctx, x, name, "it was removed from the cluster's spec")
+	}); err != nil {
 		return err
 	}
-	if err := s.clearGroup(ctx, name); err != nil {
+	if err := s.clearGroup(ctx, x, name); err != nil {
 		return err
 	}
 	for _, n := range nodes {
@@ -212,7 +211,7 @@ func (s *settings) removeGroup(ctx workflow.Context, name string) error {
 
 // clearGroup deletes the remaining machines of a group that has ended. If its workflow did not run,
 // creates may still take effect.
-func (s *settings) clearGroup(ctx workflow.Context, name string) error {
+func (s *settings) clearGroup(ctx workflow.Context, x *runbook.Disruption, name string) error {
 	for range runbook.MaxCleanups {
 		ev := plan.CreateAttempt{Unanswered: s.book.CreatesPending, SentAt: workflow.Now(ctx)}
 		left, err := runbook.Find(ctx, &s.book.Caller, &ev, func(ctx workflow.Context, _ bool) (*[]cloud.Machine, error) {
@@ -226,7 +225,7 @@ func (s *settings) clearGroup(ctx workflow.Context, name string) error {
 			return err
 		}
 		for _, m := range *left {
-			err := runbook.Do(ctx, &s.book.Caller, s.book.Waiting("delete "+m.Name, s.book.Timing().Delete), runbook.ACloud.DeleteMachine,
+			err := runbook.DoDisruptive(ctx, x, s.book.Waiting("delete "+m.Name, s.book.Timing().Delete), runbook.ACloud.DeleteMachine,
 				activities.DeleteMachineInput{Cloud: s.book.Spec.Cloud, Ref: m.Ref})
 			if err != nil {
 				return err
@@ -246,21 +245,21 @@ func (s *settings) machinesOf(ctx workflow.Context, group string) ([]cloud.Machi
 
 // drainGroup drains the nodes of a group, and repeats this until no other has joined: a paused
 // group finishes its creates in progress.
-func (s *settings) drainGroup(ctx workflow.Context, group string) ([]activities.DeleteNodeInput, error) {
+func (s *settings) drainGroup(ctx workflow.Context, x *runbook.Disruption, group string) ([]activities.DeleteNodeInput, error) {
 	var done []activities.DeleteNodeInput
 	for {
 		machines, err := s.machinesOf(ctx, group)
 		if err != nil {
 			return nil, err
 		}
-		nodes, err := s.cordon(ctx, slices.DeleteFunc(machines, func(m cloud.Machine) bool {
+		nodes, err := s.cordon(ctx, x, slices.DeleteFunc(machines, func(m cloud.Machine) bool {
 			return slices.ContainsFunc(done, func(n activities.DeleteNodeInput) bool { return n.Name == m.Name })
 		}))
 		if err != nil || len(nodes) == 0 {
 			return done, err
 		}
 		if err := runbook.ForEach(ctx, "drain", maxParallelDrains, nodes, func(ctx workflow.Context, n activities.DeleteNodeInput) error {
-			return runbook.Failed("drain "+n.Name, s.drains.forGood(ctx, group, n.Name, n.Machines))
+			return runbook.Failed("drain "+n.Name, s.drains.forGood(ctx, x, group, n.Name, n.Machines))
 		}); err != nil {
 			return nil, err
 		}
@@ -270,14 +269,14 @@ func (s *settings) drainGroup(ctx workflow.Context, group string) ([]activities.
 
 // cordon cordons the nodes of all machines before the first is drained, so that no pod moves from
 // one to the next. It returns the existing nodes.
-func (s *settings) cordon(ctx workflow.Context, machines []cloud.Machine) ([]activities.DeleteNodeInput, error) {
+func (s *settings) cordon(ctx workflow.Context, x *runbook.Disruption, machines []cloud.Machine) ([]activities.DeleteNodeInput, error) {
 	var out []activities.DeleteNodeInput
 	for _, m := range machines {
 		n := activities.DeleteNodeInput{Ref: s.book.Ref(), Name: m.Name}
 		if m.ProviderID != "" {
 			n.Machines = []string{m.ProviderID}
 		}
-		node, err := s.drains.cordon(ctx, m.Ref.Owner.Group, n.Name, n.Machines)
+		node, err := s.drains.cordon(ctx, x, m.Ref.Owner.Group, n.Name, n.Machines)
 		if err != nil {
 			return nil, err
 		}

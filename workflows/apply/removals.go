@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
@@ -52,7 +53,7 @@ func (r *removals) findEnded(ctx workflow.Context) error {
 func (r *removals) awaitEnded(ctx workflow.Context) error {
 	for _, name := range r.ending {
 		if err := r.book.Step(ctx, "wait until the removed group "+name+" has ended", func(ctx workflow.Context) error {
-			return r.book.EndGroup(ctx, name, "it was removed from the cluster's spec")
+			return r.book.EndGroup(ctx, r.book.Continued(plan.ForChange), name, "it was removed from the cluster's spec")
 		}); err != nil {
 			return err
 		}

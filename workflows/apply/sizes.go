@@ -38,10 +38,11 @@ func (s *sizes) reduce(ctx workflow.Context) error {
 	for _, g := range s.oversized() {
 		step := "reduce group " + g.Name
 		if err := s.book.Step(ctx, step, func(ctx workflow.Context) error {
-			if err := s.control.AwaitTurn(ctx, step, step); err != nil {
+			x := s.control.Disruption(step, step)
+			if err := x.AwaitTurn(ctx); err != nil {
 				return err
 			}
-			return s.shrink(ctx, g)
+			return x.Run(ctx, func() error { return s.shrink(ctx, x, g) })
 		}); err != nil {
 			return err
 		}
@@ -86,7 +87,7 @@ func (s *sizes) oversizedText() string {
 
 // shrink lets a group drain and delete its machines beyond max, and waits until they are gone. The group
 // chooses them: those that are not ready first.
-func (s *sizes) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
+func (s *sizes) shrink(ctx workflow.Context, x *runbook.Disruption, g cluster.NodeGroup) error {
 	s.state.Begun = true
 	ask := func() error { return s.book.AskGroups(ctx, []string{cluster.GroupID(s.book.Ref().Name, g.Name)}) }
 	if err := ask(); err != nil {
@@ -102,7 +103,7 @@ func (s *sizes) shrink(ctx workflow.Context, g cluster.NodeGroup) error {
 			return runbook.Fail(fault.Conflict, "the group keeps %s, more than its max of %d; see: ichor group %s/%s",
 				upgrade.Count(s.sizeOf(g.Name), "machine"), g.Max, s.book.Ref().Name, g.Name)
 		}
-		if err := s.setTarget(ctx, g); err != nil {
+		if err := s.setTarget(ctx, x, g); err != nil {
 			return err
 		}
 		if err := ask(); err != nil {
@@ -166,13 +167,13 @@ const maxRequests = 10
 
 // setTarget sets the size of a group to its max. Each request has an id of its own, since a group answers
 // a repeated one as before, even if that was a refusal.
-func (s *sizes) setTarget(ctx workflow.Context, g cluster.NodeGroup) error {
+func (s *sizes) setTarget(ctx workflow.Context, x *runbook.Disruption, g cluster.NodeGroup) error {
 	s.requests++
-	err := workflow.SignalExternalWorkflow(ctx, cluster.GroupID(s.book.Ref().Name, g.Name), "", api.SignalSetTarget, api.ScaleRequest{
+	err := x.Signal(ctx, cluster.GroupID(s.book.Ref().Name, g.Name), api.SignalSetTarget, api.ScaleRequest{
 		RequestID: fmt.Sprintf("%s-size-%s-%d", workflow.GetInfo(ctx).WorkflowExecution.RunID, g.Name, s.requests),
 		Cluster:   s.book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", upgrade.Count(g.Max, "machine")),
-		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name),
-	}).Get(ctx, nil)
+		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name), Removal: true,
+	})
 	if runbook.IsNotRunning(err) {
 		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: ichor apply -f FILE", g.Name)
 	}

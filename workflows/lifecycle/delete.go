@@ -162,7 +162,7 @@ func (d *deletion) endGroups(ctx workflow.Context) error {
 		}
 	}
 	return runbook.ForEach(ctx, "end group", len(d.record.GroupWorkflows), d.record.GroupWorkflows, func(ctx workflow.Context, id string) error {
-		err := d.EndGroup(ctx, runbook.GroupOf(id), "the cluster is being deleted")
+		err := d.EndGroup(ctx, d.Disruption(plan.ForDeletion), runbook.GroupOf(id), "the cluster is being deleted")
 		d.result.Machines += d.Group(runbook.GroupOf(id)).Removed
 		return err
 	})
@@ -252,7 +252,7 @@ func removeMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		return len(machines), l.DeleteMachines(ctx, machines, false)
+		return len(machines), l.DeleteMachines(ctx, l.Disruption(plan.ForDeletion), machines, false)
 	}
 	owned, err := l.Owned(ctx)
 	if err != nil {
@@ -260,7 +260,7 @@ func removeMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
 	}
 	done := 0
 	err = runbook.ForEach(ctx, "delete machine", maxParallelDeletes, owned.Machines, func(ctx workflow.Context, m cloud.Machine) error {
-		err := runbook.Do(ctx, &l.Caller, l.Waiting("delete "+m.Name, l.Timing().Delete), runbook.ACloud.DeleteMachine,
+		err := runbook.DoDisruptive(ctx, l.Disruption(plan.ForDeletion), l.Waiting("delete "+m.Name, l.Timing().Delete), runbook.ACloud.DeleteMachine,
 			activities.DeleteMachineInput{Cloud: l.Spec.Cloud, Ref: m.Ref})
 		if err == nil {
 			done++
@@ -278,7 +278,7 @@ func requestMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
 		return 0, err
 	}
 	machines = slices.DeleteFunc(machines, func(m cloud.Machine) bool { return m.State == cloud.MachineDeleting })
-	return len(machines), l.DeleteMachines(ctx, machines, true)
+	return len(machines), l.DeleteMachines(ctx, l.Disruption(plan.ForDeletion), machines, true)
 }
 
 func listMachines(ctx workflow.Context, l *runbook.Runbook) ([]cloud.Machine, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -215,7 +216,8 @@ func (r *recovery) restore(ctx workflow.Context) error {
 func (r *recovery) restoreOn(ctx workflow.Context, nodes []wire.UpgradeTarget, at int, before string) error {
 	target, from := nodes[at], r.backup.Backup
 	r.control.bootstrapped = target.Node.Address
-	return runbook.Do(ctx, &r.Caller, r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap), runbook.ARestores.RestoreEtcd,
+	return runbook.DoDisruptive(ctx, r.Disruption(plan.ForRestore), r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap),
+		runbook.ARestores.RestoreEtcd,
 		backup.RestoreEtcdInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 			Snapshot:      wire.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes},

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -51,9 +52,10 @@ func (r *recovery) replaceLost(ctx workflow.Context, nodes []wire.UpgradeTarget)
 		if _, err := runbook.Await(ctx, runbook.ReportTimeout, "wait until its group knows "+t.Node.Name, listed); err != nil {
 			return err
 		}
-		_, err := runbook.Call(ctx, &r.Caller, r.Short("replace "+t.Node.Name), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
-			Ref: r.Ref(), Group: t.Group, Machine: t.Node.MachineID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
-		})
+		_, err := runbook.CallDisruptive(ctx, r.Disruption(plan.ForRepair), r.Short("replace "+t.Node.Name),
+			runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+				Ref: r.Ref(), Group: t.Group, Machine: t.Node.MachineID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+			})
 		if err != nil && runbook.KindOf(err) != fault.NotFound { // it was deleted meanwhile
 			return err
 		}

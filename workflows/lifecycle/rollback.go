@@ -28,7 +28,9 @@ func (p *provision) onRollback(what string, do func(workflow.Context) error) {
 }
 
 func (p *provision) endOnRollback(group string) {
-	p.onRollback("end group "+group, func(ctx workflow.Context) error { return p.EndGroup(ctx, group, "rollback") })
+	p.onRollback("end group "+group, func(ctx workflow.Context) error {
+		return p.EndGroup(ctx, p.Disruption(plan.ForDeletion), group, "rollback")
+	})
 }
 
 func (p *provision) releaseImage(ctx workflow.Context) error { return p.ReleaseImage(ctx, p.pinned) }

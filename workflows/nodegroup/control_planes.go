@@ -6,6 +6,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -74,7 +75,7 @@ func (c *controlPlanes) leave(ctx workflow.Context, in activities.LeaveInput) (a
 	case c.isLeased(m, workflow.Now(ctx)):
 		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, reasonOrNone(m.Lease.Reason))
 	}
-	c.removeMember(workflow.Now(ctx), m, false)
+	c.removeMember(workflow.Now(ctx), m, plan.ForChange, false)
 	c.changed()
 	return activities.ReplaceResult{Message: "its machine is being deleted"}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -40,11 +41,15 @@ func (r *remover) deleteUntilGone(ctx workflow.Context, id string) error {
 			return nil
 		}
 		r.setPhase(workflow.Now(ctx), id, m.Phase, runbook.MessageOf(err))
-		seen, drains := r.Resumed, m.Drain
-		_, err = runbook.Await(ctx, r.retryDelay(failures), "try again to delete "+m.Name,
-			func() bool { return r.Resumed > seen || r.requiresEvidence && drains && !m.Drain })
+		seen, drains, pausable := r.Resumed, m.Drain, m.Reason == plan.ForChange && runbook.Since(ctx, runbook.Release1)
+		_, err = runbook.Await(ctx, r.retryDelay(failures), "try again to delete "+m.Name, func() bool {
+			return r.Resumed > seen || r.requiresEvidence && drains && !m.Drain || pausable && m.Reason != plan.ForChange
+		})
 		if err != nil || r.state.Paused != nil {
 			return err
+		}
+		if pausable && r.Resumed > seen {
+			failures = 0 // ichor resume reaches the change after its groups
 		}
 	}
 }
@@ -61,7 +66,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 			return err
 		}
 	}
-	machines, uid := m.Machines(), ""
+	machines, uid, drains := m.Machines(), "", m.Drain
 	// The node may have joined since the last look at the machine.
 	if (m.Node || m.CloudID != "") && !r.kubeTarget().None {
 		var err error
@@ -72,6 +77,10 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 			return err
 		}
 	}
+	if err := r.removalOf(m).AdmitDeletion(ctx); err != nil {
+		m.Drain = drains && m.Reason.Limits().Budgets // pods may return meanwhile
+		return err
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -81,7 +90,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	if err := r.deleteSlots.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	err := r.deleteMachine(ctx, m)
+	err := r.deleteMachine(ctx, r.removalOf(m), m)
 	r.deleteSlots.Release(1)
 	if err != nil {
 		return err
@@ -110,7 +119,7 @@ func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
 	if !m.Drain {
 		opts.ScheduleToCloseTimeout = nodeCleanupTimeout
 	}
-	out, err := runbook.Call(ctx, &r.Caller, opts, runbook.AKube.CordonNode,
+	out, err := runbook.CallDisruptive(ctx, r.removalOf(m), opts, runbook.AKube.CordonNode,
 		activities.CordonNodeInput{Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m)})
 	if err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(ctx, m, err)) {
 		return "", err
@@ -127,10 +136,11 @@ func (r *remover) drainNode(ctx workflow.Context, m *api.Member) error {
 		done := false
 		workflow.GoNamed(drainCtx, "drain "+m.ID, func(ctx workflow.Context) {
 			// The activity logs its note: the member is about to be forgotten.
-			_, err = runbook.Call(ctx, &r.Caller, r.Waiting("drain "+m.Name, r.Timing().Drain), runbook.AKube.DrainNode, activities.DrainNodeInput{
-				Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Group: r.in.Group, Drain: m.DrainWith, ID: m.ID, Replacement: m.Replacement,
-				Volumes: r.volumeCheck(m),
-			})
+			_, err = runbook.CallDisruptive(ctx, r.removalOf(m), r.Waiting("drain "+m.Name, r.Timing().Drain),
+				runbook.AKube.DrainNode, activities.DrainNodeInput{
+					Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Group: r.in.Group, Drain: m.DrainWith, ID: m.ID, Replacement: m.Replacement,
+					Volumes: r.volumeCheck(m),
+				})
 			done = true
 		})
 		werr := workflow.Await(ctx, func() bool { return done || !m.Drain })
@@ -156,18 +166,18 @@ func (r *remover) drainNode(ctx workflow.Context, m *api.Member) error {
 }
 
 // deleteMachine deletes the machine of a member, if there is one.
-func (r *remover) deleteMachine(ctx workflow.Context, m *api.Member) error {
+func (r *remover) deleteMachine(ctx workflow.Context, x *runbook.Disruption, m *api.Member) error {
 	if err := r.findUnansweredMachine(ctx, m); err != nil || m.CloudID == "" {
 		return err
 	}
-	return runbook.Do(ctx, &r.Caller, r.Waiting("delete "+m.Name, r.Timing().Delete), runbook.ACloud.DeleteMachine, activities.DeleteMachineInput{
+	return runbook.DoDisruptive(ctx, x, r.Waiting("delete "+m.Name, r.Timing().Delete), runbook.ACloud.DeleteMachine, activities.DeleteMachineInput{
 		Cloud: r.in.Cloud, Ref: cloud.MachineRef{Owner: r.owner(), ID: m.ID, Cloud: m.CloudID}, Account: r.CloudContext.Account,
 	})
 }
 
 // deleteMachines deletes the machines of members, of those that have one. With request it returns when the
 // cloud has accepted that.
-func (r *remover) deleteMachines(ctx workflow.Context, members []*api.Member, request bool) error {
+func (r *remover) deleteMachines(ctx workflow.Context, x *runbook.Disruption, members []*api.Member, request bool) error {
 	in := activities.DeleteMachinesInput{Cloud: r.in.Cloud, Account: r.CloudContext.Account, Request: request}
 	for _, m := range members {
 		if err := r.findUnansweredMachine(ctx, m); err != nil {
@@ -184,15 +194,16 @@ func (r *remover) deleteMachines(ctx workflow.Context, members []*api.Member, re
 	if n := len(in.Machines); n > 1 {
 		summary = fmt.Sprintf("delete %d machines", n)
 	}
-	return runbook.Do(ctx, &r.Caller, r.Waiting(summary, r.Timing().Delete), runbook.ACloud.DeleteMachines, in)
+	return runbook.DoDisruptive(ctx, x, r.Waiting(summary, r.Timing().Delete), runbook.ACloud.DeleteMachines, in)
 }
 
 // removeMember takes a member out of the target. A member without a machine is forgotten at
-// once. drain evicts its pods first, even if its node has not been seen, because it may
+// once. drain says that it may have pods, even if its node has not been seen, because it may
 // have joined since.
-func (g *group) removeMember(now time.Time, m *api.Member, drain bool) {
+func (g *group) removeMember(now time.Time, m *api.Member, reason plan.DisruptionReason, drain bool) {
 	joined := m.Joined()
 	m.Failure, m.Beyond, m.Drain = nil, false, drain && (joined || g.requiresEvidence)
+	leavesFor(m, reason)
 	if m.CloudID == "" && !m.Evidence.Unanswered && !g.inProgress[m.ID] {
 		g.forgetMember(m)
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -147,7 +148,8 @@ func (b *firstBoot) restartMachine(ctx workflow.Context, m *api.Member) error {
 	opts := b.Waiting("restart "+m.Name+": "+why, restartTimeout)
 	opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}
 	opts.ScheduleToCloseTimeout = 0 // runbook.Call repeats an activity after this timeout, even one that has begun
-	out, err := runbook.Call(ctx, &runbook.Caller{CloudContext: b.CloudContext}, opts, runbook.ATalos.RestartSilentMachine,
+	caller := runbook.Caller{CloudContext: b.CloudContext}
+	out, err := runbook.CallDisruptive(ctx, caller.Disruption(plan.ForFailure), opts, runbook.ATalos.RestartSilentMachine,
 		activities.RestartSilentMachineInput{
 			Cloud: b.in.Cloud, Machine: cloud.MachineRef{Owner: b.owner(), ID: m.ID, Cloud: m.CloudID}, Role: m.Role, Node: runbook.AddressOf(m.MemberStatus),
 			Peers: b.etcdPeers(),

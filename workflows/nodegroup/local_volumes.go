@@ -1,6 +1,7 @@
 package nodegroup
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -17,13 +18,13 @@ import (
 // A member leaves the target at once, and its node is checked for local volumes before it is cordoned and after it is drained. If it has
 // some, the removal is taken back.
 
-// removeUnlessVolumes is removeMember for a member that no person has named. Its node may have joined unseen.
+// removeUnlessVolumes is removeMember with the check, if local volumes bind the reason. Its node may have joined unseen.
 // Control planes are checked by the workflow that removes them from etcd.
-func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, drain bool, how api.Removal) {
+func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, reason plan.DisruptionReason, drain bool, how api.Removal) {
 	if how.WasReady = m.Phase == api.MemberReady; g.in.Role == cluster.RoleWorker {
 		m.Unchecked = &how
 	}
-	g.removeMember(now, m, drain)
+	g.removeMember(now, m, reason, drain)
 }
 
 // volumeCheck returns the check that a member has to pass; nil for none.
@@ -57,7 +58,8 @@ func (g *group) forgetSpared(now time.Time) {
 
 // takeBack returns a member to the target. Its successor goes instead, or any member without volumes if a size was requested.
 func (g *group) takeBack(now time.Time, m *api.Member, why string) {
-	how, settings := *m.Unchecked, m.DrainWith
+	how, settings, reason := *m.Unchecked, m.DrainWith, cmp.Or(m.Reason, plan.ForScaleDown)
+	m.Reason = ""
 	m.Spared, m.Unchecked, m.Drain, m.DrainWith, m.Replacement, m.Surge, m.For = why, nil, false, nil, "", false, ""
 	phase := api.MemberReady
 	if !how.WasReady {
@@ -82,7 +84,7 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 	if other != nil {
 		why += "; " + other.Name + " is deleted instead"
 		other.DrainWith = settings
-		g.removeUnlessVolumes(now, other, true, api.Removal{Any: how.Any})
+		g.removeUnlessVolumes(now, other, reason, true, api.Removal{Any: how.Any})
 	}
 	g.applyOnce(now, api.OpKeepNode, "", func(string) (string, error) { return why, nil })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -89,7 +90,7 @@ func (r *replacer) replaceOrFail(now time.Time, m *api.Member, why *api.Failure)
 		if old := r.member(m.For); old != nil {
 			old.ReplaceFailed = why.Message
 		}
-		r.removeMember(now, m, r.requiresEvidence)
+		r.removeMember(now, m, plan.ForFailure, r.requiresEvidence)
 		return
 	}
 	again := m.CloudID != "" && m.Replaces < r.maxReplacements() && now.Before(m.Accepted.Add(r.Timing().Provision)) && r.state.Paused == nil
@@ -122,7 +123,7 @@ func (r *replacer) createReplacement(now time.Time, m *api.Member, drain bool) *
 		replacement.Aliases = append(slices.Clone(m.Aliases), m.ProviderID)
 	}
 	m.Instance, m.Aliases = "", nil
-	r.removeMember(now, m, drain)
+	r.removeMember(now, m, plan.ForFailure, drain)
 	return replacement
 }
 
@@ -183,6 +184,9 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 	}
 	if s := r.replacementOf(m.ID); s != nil {
 		s.ReplacesWith, s.Named = drainAfter(in, s.ReplacesWith), s.Named || in.Named
+		if !reasonOf(in).Limits().Pause { // a paused change does not hold up a repair
+			s.Reason = reasonOf(in)
+		}
 		return activities.ReplaceResult{By: s.Name, Message: "already requested"}, nil
 	}
 	if keepsMax(ctx) && !r.limits.admit(m) {
@@ -190,7 +194,7 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 			m.Name, r.in.Group, r.in.Max)
 	}
 	s := r.addSurgeMachine(workflow.Now(ctx), m)
-	s.ReplacesWith, s.Named = in.Drain, in.Named
+	s.ReplacesWith, s.Named, s.Reason = in.Drain, in.Named, reasonOf(in)
 	return activities.ReplaceResult{By: s.Name, Message: "added"}, nil
 }
 
@@ -200,8 +204,13 @@ func amendRemoval(m *api.Member, in activities.ReplaceInput) {
 		m.DrainWith = drainAfter(in, m.DrainWith)
 	}
 	if in.Named {
-		m.Unchecked = nil
+		leavesFor(m, plan.ForCommand)
 	}
+}
+
+// reasonOf is the reason of a request. Those of older releases have none, and no pause stops them.
+func reasonOf(in activities.ReplaceInput) plan.DisruptionReason {
+	return cmp.Or(in.Reason, plan.ForRepair)
 }
 
 // drainAfter returns the settings of a member's drain after another request for its replacement.
@@ -238,10 +247,12 @@ func (r *replacer) finishReplacement(now time.Time, s *api.Member) {
 	if old.Node && old.CloudID != "" { // else it has no pods, or its deletion may end without DeleteNode
 		old.Replacement = s.Name
 	}
-	r.removeUnlessVolumes(now, old, true, api.Removal{Successor: s.ID})
+	reason := cmp.Or(s.Reason, plan.ForRepair)
 	if s.Named {
-		old.Unchecked, s.Named = nil, false
+		reason = plan.ForCommand
 	}
+	s.Reason, s.Named = "", false
+	r.removeUnlessVolumes(now, old, reason, true, api.Removal{Successor: s.ID})
 }
 
 // removeUnneededSurge removes surge machines whose member has been deleted in the meantime,
@@ -252,7 +263,7 @@ func (r *replacer) removeUnneededSurge(now time.Time) {
 			continue
 		}
 		if old := r.member(s.For); old == nil || !old.Counted() {
-			r.removeUnlessVolumes(now, s, r.requiresEvidence, api.Removal{})
+			r.removeUnlessVolumes(now, s, plan.ForScaleDown, r.requiresEvidence, api.Removal{})
 		}
 	}
 }
@@ -267,7 +278,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 	if replacement := r.replacementOf(id); replacement != nil {
 		if m != nil && m.Kept && !in.Keep {
 			r.state.Failure = nil
-			r.removeMember(workflow.Now(ctx), m, false)
+			r.removeMember(workflow.Now(ctx), m, reasonOf(in), false)
 			r.dirty, r.fullReportDue = true, true
 		}
 		if replacement.Phase == api.MemberFailed {
@@ -292,7 +303,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, reasonOrNone(m.Lease.Reason))
 	}
 	if in.Replaced {
-		r.removeMember(workflow.Now(ctx), m, false)
+		r.removeMember(workflow.Now(ctx), m, reasonOf(in), false)
 		r.dirty, r.fullReportDue = true, true
 		return activities.ReplaceResult{Message: "its machine is being deleted"}, nil
 	}
@@ -303,7 +314,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 		m.Kept = true
 		r.setPhase(workflow.Now(ctx), m.ID, m.Phase, "replaced by "+replacement.Name+"; kept until the restored cluster is ready")
 	case m != nil:
-		r.removeMember(workflow.Now(ctx), m, false)
+		r.removeMember(workflow.Now(ctx), m, reasonOf(in), false)
 	}
 	r.dirty, r.fullReportDue = true, true
 	return activities.ReplaceResult{By: replacement.Name, Message: "added"}, nil

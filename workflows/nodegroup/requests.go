@@ -256,10 +256,14 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 // remove takes a member out of the target, as a request says.
 func (q *requests) remove(now time.Time, m *api.Member, req api.ScaleRequest, how api.Removal) {
 	m.DrainWith, m.Spared = req.Drain, ""
-	q.removeUnlessVolumes(now, m, q.needsDrain(now, m, req), how)
-	if req.Force {
-		m.Unchecked = nil
+	reason := plan.ForScaleDown
+	switch {
+	case req.Force:
+		reason = plan.ForForce
+	case req.Removal:
+		reason = plan.ForChange
 	}
+	q.removeUnlessVolumes(now, m, reason, q.needsDrain(now, m, req), how)
 }
 
 // decreaseTarget removes members that have no machine yet.
@@ -269,7 +273,7 @@ func (q *requests) decreaseTarget(now time.Time, req api.ScaleRequest) (string, 
 		return "", runbook.Fail(fault.Conflict, "all %d machines of group %s exist; delete nodes instead", q.targetSize(), q.in.Group)
 	}
 	for _, id := range victims {
-		q.removeUnlessVolumes(now, q.member(id), q.requiresEvidence, api.Removal{})
+		q.removeUnlessVolumes(now, q.member(id), plan.ForScaleDown, q.requiresEvidence, api.Removal{})
 	}
 	return fmt.Sprintf("%d of %d given up, %d in all", len(victims), req.Delta, q.targetSize()), nil
 }
@@ -290,8 +294,8 @@ func (q *requests) deleteNodes(now time.Time, req api.ScaleRequest) string {
 		default:
 			unknown++
 		}
-		if m != nil && req.Origin != api.OriginAutoscaler {
-			m.Unchecked = nil // a person has named it
+		if m != nil && req.Origin != api.OriginAutoscaler && m.Reason != plan.ForForce {
+			leavesFor(m, plan.ForCommand) // a person has named it
 		}
 	}
 	s := fmt.Sprintf("deleting %d; the target is %d", deleted, q.targetSize())
@@ -325,7 +329,7 @@ func (q *requests) cancelRequest(now time.Time, req api.ScaleRequest) string {
 	for _, m := range slices.Clone(q.state.Members) {
 		rest, of := strings.CutPrefix(m.Instance, prefix)
 		if _, err := strconv.Atoi(rest); of && err == nil && m.Counted() {
-			q.removeUnlessVolumes(now, m, q.requiresEvidence, api.Removal{})
+			q.removeUnlessVolumes(now, m, plan.ForScaleDown, q.requiresEvidence, api.Removal{})
 			n++
 		}
 	}
@@ -336,9 +340,6 @@ func (q *requests) cancelRequest(now time.Time, req api.ScaleRequest) string {
 // needsDrain reports whether to evict a member's pods before its machine is deleted. The
 // autoscaler has drained the nodes that it knows.
 func (q *requests) needsDrain(now time.Time, m *api.Member, req api.ScaleRequest) bool {
-	if req.Force {
-		return false
-	}
 	known := m.Joined() && (!q.requiresEvidence || now.Sub(m.Since) >= autoscalerNoticesNode)
 	return req.Origin != api.OriginAutoscaler || !known && q.requiresEvidence
 }

@@ -59,7 +59,7 @@ func (r *run) shutDown(ctx workflow.Context) error {
 func (r *run) deleteAllMembers(ctx workflow.Context) {
 	_ = runbook.ForEach(ctx, "delete", maxParallelDeletes, r.state.Members, func(ctx workflow.Context, m *api.Member) error {
 		r.setPhase(workflow.Now(ctx), m.ID, api.MemberDeleting, "")
-		phase, err := api.MemberGone, r.remover.deleteMachine(ctx, m)
+		phase, err := api.MemberGone, r.remover.deleteMachine(ctx, r.ending(), m)
 		if err != nil {
 			phase = api.MemberDeleting
 		}
@@ -87,7 +87,7 @@ func (r *run) deleteMembersAtOnce(ctx workflow.Context) {
 		for _, m := range lot {
 			r.setPhase(workflow.Now(ctx), m.ID, api.MemberDeleting, "")
 		}
-		phase, err := api.MemberGone, r.remover.deleteMachines(ctx, lot, r.endsWithCluster)
+		phase, err := api.MemberGone, r.remover.deleteMachines(ctx, r.ending(), lot, r.endsWithCluster)
 		if err != nil {
 			phase = api.MemberDeleting
 		}

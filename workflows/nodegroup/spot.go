@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -53,7 +54,7 @@ func (w *readiness) replaceEnding(now time.Time, nodes []string) []string {
 		names = append(names, m.Name)
 		if s := w.replacementOf(m.ID); s != nil {
 			w.joins.replacer.finishReplacement(now, s) // it is on its way
-			m.Unchecked = nil                          // the cloud deletes its disk in any case
+			leavesFor(m, plan.ForFailure)              // the cloud deletes its disk in any case
 			continue
 		}
 		replacement := w.joins.replacer.createReplacement(now, m, true)

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -102,7 +103,7 @@ type run struct {
 	cancelRequeue workflow.CancelFunc
 	// startFailures counts failures in a row to begin.
 	startFailures int
-	// deletingAtStart is how many members had left the target when the run began.
+	// deletingAtStart is how many members had left the target when the run began. Those of a change count twice.
 	deletingAtStart int
 	// adopted says that the group has listed its machines, in this run or an earlier one.
 	adopted bool
@@ -130,6 +131,9 @@ func newRun(ctx workflow.Context, in api.GroupInput) *run {
 	r.adopted = in.State != nil
 	for _, m := range r.state.Members {
 		if m.Leaving() {
+			r.deletingAtStart++
+		}
+		if m.Leaving() && m.Reason == plan.ForChange { // it asks for the pause before each step
 			r.deletingAtStart++
 		}
 	}

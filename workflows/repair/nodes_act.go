@@ -48,7 +48,7 @@ func (r *nodeRepairs) reboot(ctx workflow.Context, step plan.RepairStep) error {
 		return err
 	}
 	// After an error the node may have got the command, so it counts as rebooted, too.
-	err = runbook.Do(ctx, &r.Caller, r.Waiting("reboot "+step.Node.Name, runbook.RebootTimeout), runbook.ATalos.RebootNode,
+	err = runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.Waiting("reboot "+step.Node.Name, runbook.RebootTimeout), runbook.ATalos.RebootNode,
 		activities.RebootInput{NodeWorkInput: work, BootID: node.BootID})
 	if err != nil {
 		workflow.GetLogger(ctx).Warn("it is not known whether a node reboots", "node", step.Node.Name, "error", runbook.MessageOf(err))
@@ -79,7 +79,7 @@ func (r *nodeRepairs) readNode(ctx workflow.Context, work activities.NodeWorkInp
 // hold keeps the autoscaler from removing a node that is under repair. Without it both may act, and the group makes sure
 // that the node is removed once.
 func (r *nodeRepairs) hold(ctx workflow.Context, step plan.RepairStep) {
-	err := runbook.Do(ctx, &r.Caller, r.request("keep the autoscaler from removing "+step.Node.Name), runbook.AKube.HoldNode,
+	err := runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("keep the autoscaler from removing "+step.Node.Name), runbook.AKube.HoldNode,
 		activities.HoldNodeInput{NodeWorkInput: r.work(ctx, step)})
 	if err == nil {
 		r.state = r.state.Holding(step)
@@ -88,9 +88,10 @@ func (r *nodeRepairs) hold(ctx workflow.Context, step plan.RepairStep) {
 
 // replace has the group add a machine, and delete the old one when the new one is ready.
 func (r *nodeRepairs) replace(ctx workflow.Context, step plan.RepairStep) error {
-	out, err := runbook.Call(ctx, &r.Caller, r.request("replace "+step.Node.Name), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
-		Ref: r.in.Cluster, Group: step.Group, Machine: step.Node.ID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
-	})
+	out, err := runbook.CallDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("replace "+step.Node.Name),
+		runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+			Ref: r.in.Cluster, Group: step.Group, Machine: step.Node.ID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+		})
 	if err != nil || out.By == "" { // it is removed already
 		return err
 	}

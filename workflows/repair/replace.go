@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -128,10 +129,11 @@ func (p *replacement) findNode(ctx workflow.Context) error {
 }
 
 func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) error {
-	res, err := runbook.Call(ctx, &p.Caller, p.Short("replace "+p.old.Name), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
-		Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost, Named: true,
-		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
-	})
+	res, err := runbook.CallDisruptive(ctx, p.Disruption(plan.ForCommand), p.Short("replace "+p.old.Name),
+		runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost,
+			RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+		})
 	p.result.By = res.By
 	return err
 }
@@ -172,7 +174,8 @@ func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 		nodes = append(nodes, wire.UpgradeTarget{Node: p.old, Group: p.group, Role: cluster.RoleControlPlane})
 	}
 	return p.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &p.Caller, p.Waiting("remove "+p.old.Name+" from etcd", p.Timing().Bootstrap), runbook.AEtcd.RemoveEtcdMember,
+		return runbook.DoDisruptive(ctx, p.Disruption(plan.ForCommand), p.Waiting("remove "+p.old.Name+" from etcd", p.Timing().Bootstrap),
+			runbook.AEtcd.RemoveEtcdMember,
 			activities.RemoveEtcdMemberInput{Ref: p.Ref(), Nodes: nodes, Name: p.old.Name})
 	})
 }

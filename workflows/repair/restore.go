@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -214,7 +215,7 @@ func (s *restoration) machines(ctx workflow.Context) error {
 // replaceOld tells the group to replace an old control plane, and with keep to keep its machine. Called
 // again without keep, the group deletes the machine.
 func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster.NodeAddress, keep bool) (activities.ReplaceResult, error) {
-	return runbook.Call(ctx, &s.Caller, s.Short(summary), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+	return runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), s.Short(summary), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
 		Ref: s.Ref(), Group: cluster.ControlPlaneGroup, Machine: n.MachineID, Out: true, Lost: true, Keep: keep, Replaced: s.oldKept && !keep,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 	})
@@ -223,7 +224,8 @@ func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster
 // stopOld turns the old control planes off, so that the old etcd cannot connect to the new one.
 func (s *restoration) stopOld(ctx workflow.Context) error {
 	return s.RetryWhenResumed(ctx, "turn the old control planes off", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &s.Caller, s.Waiting("turn the old control planes off", s.Timing().Running), runbook.ATalos.StopControlPlanes,
+		return runbook.DoDisruptive(ctx, s.Disruption(plan.ForRestore), s.Waiting("turn the old control planes off", s.Timing().Running),
+			runbook.ATalos.StopControlPlanes,
 			activities.StopControlPlanesInput{Ref: s.Ref(), Nodes: s.targets()})
 	})
 }
@@ -272,7 +274,8 @@ func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 	target, peers := nodes[at], slices.Delete(slices.Clone(nodes), at, at+1)
 	s.SetDetail(ctx, stepRestore, "on %s", target.Node.Name)
 	return s.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &s.Caller, s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap), runbook.ARestores.RestoreEtcd,
+		return runbook.DoDisruptive(ctx, s.Disruption(plan.ForRestore), s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap),
+			runbook.ARestores.RestoreEtcd,
 			backup.RestoreEtcdInput{
 				NodeWorkInput: activities.NodeWorkInput{Ref: s.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 				Snapshot:      s.in.Snapshot, Peers: peers, Replaces: s.record.BootstrapMachine,

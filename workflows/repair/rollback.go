@@ -87,7 +87,7 @@ func (b *rollback) bootOther(ctx workflow.Context) error {
 	if updates := b.recordedStage().Spec.Updates; updates != nil && len(strategy.Groups) == 0 {
 		strategy.Groups = updates.Groups // for the drain
 	}
-	out, err := upgrade.RunNode(ctx, &b.Caller, b.working, api.NodeUpgradeInput{
+	out, err := upgrade.RunNode(ctx, &b.Caller, b.Disruption(plan.ForCommand), b.working, api.NodeUpgradeInput{
 		Ref: b.Ref(), Target: b.target, Work: api.WorkRollback, Stage: b.recordedStage(), Seen: b.result.From, OtherSlot: b.in.OtherSlot,
 		ControlPlanes: b.controlPlanes().Targets(),
 		Strategy:      strategy, CloudContext: b.CloudContext, Roll: workflow.GetInfo(ctx).WorkflowExecution.ID,

@@ -165,7 +165,8 @@ func (r *rotation) awaitBooting(ctx workflow.Context, s plan.RotationStep, membe
 // unless its group removes the machine.
 func (r *rotation) node(ctx workflow.Context, s plan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
 	return r.RetryWhenResumed(ctx, t.Node.Name, func(ctx workflow.Context) error {
-		err := r.change(ctx, s, planes, t)
+		x := r.pauses.disruption()
+		err := x.Run(ctx, func() error { return r.change(ctx, x, s, planes, t) })
 		if err == nil || ctx.Err() != nil || t.Role == cluster.RoleControlPlane {
 			return err
 		}
@@ -181,7 +182,7 @@ func (r *rotation) node(ctx workflow.Context, s plan.RotationStep, planes []wire
 	})
 }
 
-func (r *rotation) change(ctx workflow.Context, s plan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
+func (r *rotation) change(ctx workflow.Context, x *runbook.Disruption, s plan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
 	stable := time.Duration(0)
 	if t.Role == cluster.RoleControlPlane {
 		stable = min(stableTime, 10*r.Timing().Poll)
@@ -191,7 +192,7 @@ func (r *rotation) change(ctx workflow.Context, s plan.RotationStep, planes []wi
 			return err
 		}
 	}
-	out, err := runbook.Call(ctx, &r.Caller, r.Waiting("apply the config of "+t.Node.Name, r.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
+	out, err := runbook.CallDisruptive(ctx, x, r.Waiting("apply the config of "+t.Node.Name, r.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
 		activities.ApplyConfigInput{NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: t}, KeepVersions: true})
 	if err != nil {
 		return err

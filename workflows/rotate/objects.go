@@ -23,10 +23,14 @@ type objects struct {
 	// oldTokens, if set, is how long tokens of the old key are accepted.
 	oldTokens *cluster.Duration
 	result    *api.RotateResult
+	pauses    *pauses
 }
 
 func (r *rotation) objects(s plan.RotationStep) objects {
-	return objects{Runbook: &r.Runbook, id: r.id(), secret: r.record.Rotation.Secret, step: r.stepName(s), oldTokens: r.in.OldTokens, result: &r.result}
+	return objects{
+		Runbook: &r.Runbook, id: r.id(), secret: r.record.Rotation.Secret, step: r.stepName(s), oldTokens: r.in.OldTokens, result: &r.result,
+		pauses: r.pauses,
+	}
 }
 
 // renew replaces what the old secret has made, before it is dropped.

@@ -38,7 +38,7 @@ func (o objects) restartOrBlock(ctx workflow.Context, tier cluster.ClientTier) e
 // restartTier restarts the workloads of a tier, for as long as that makes progress, and notes them in done.
 func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done *[]cluster.WorkloadRef) error {
 	limit := o.Timing().Joined
-	out, err := runbook.Call(ctx, &o.Caller, o.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
+	out, err := runbook.CallDisruptive(ctx, o.pauses.disruption(), o.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
 		rotate.RestartClientsInput{RotationInput: o.id, Tier: tier, InParts: runbook.Since(ctx, runbook.Release1), Done: *done})
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done
 	}
 	o.result.Restarted = append(o.result.Restarted, out.Workloads...)
 	if tier == cluster.TierNetwork {
-		if err := o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("replace the CNI pods", limit), runbook.ARotations.EvictOldPods,
+		if err := o.noteLate(ctx, runbook.DoDisruptive(ctx, o.pauses.disruption(), o.Waiting("replace the CNI pods", limit), runbook.ARotations.EvictOldPods,
 			rotate.EvictOldPodsInput{RotationInput: o.id, Workloads: out.Workloads})); err != nil {
 			return err
 		}

@@ -120,6 +120,7 @@ type rotation struct {
 	result api.RotateResult
 	// replaces has the names of all that this and earlier runs replace.
 	replaces string
+	pauses   *pauses
 }
 
 // begin checks the input, takes the cluster's lock and starts the progress.
@@ -137,7 +138,11 @@ func (r *rotation) begin(ctx workflow.Context) error {
 	}
 	err := r.Begin(ctx, api.TypeRotateSecrets, cluster.Ref{Name: r.in.Cluster}, cluster.PhaseRepairing, []runbook.Phase{{Name: stepPlan}})
 	runbook.Watch(ctx, r.runState)
-	return err
+	if err != nil {
+		return err
+	}
+	r.pauses = &pauses{book: &r.Runbook}
+	return r.pauses.handle(ctx)
 }
 
 // plan decides what to replace. Everything that would be refused is refused here.
@@ -262,7 +267,7 @@ func (r *rotation) complete(ctx workflow.Context) error {
 
 // continueAsNew continues in a new run when the history is long. The record has the phase.
 func (r *rotation) continueAsNew(ctx workflow.Context) error {
-	if !workflow.GetInfo(ctx).GetContinueAsNewSuggested() {
+	if !workflow.GetInfo(ctx).GetContinueAsNewSuggested() || r.pauses.holds() { // the next run would not know the pause
 		return nil
 	}
 	next := r.in

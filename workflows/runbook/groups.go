@@ -28,7 +28,7 @@ func GroupOf(id string) string { return id[strings.LastIndex(id, "/")+1:] }
 // EndGroup tells a group to delete its machines and waits until it has. While the cluster is being
 // deleted, it returns when the cloud has accepted the deletions. A group that does not run has no
 // operation in progress; listing finds its machines.
-func (l *Runbook) EndGroup(ctx workflow.Context, name, reason string) error {
+func (l *Runbook) EndGroup(ctx workflow.Context, x *Disruption, name, reason string) error {
 	id := cluster.GroupID(l.Ref().Name, name)
 	req := api.EndGroup{Cluster: l.Ref(), RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Reason: reason}
 	req.Whole = l.Progress.Phase == cluster.PhaseDeleting
@@ -38,7 +38,7 @@ func (l *Runbook) EndGroup(ctx workflow.Context, name, reason string) error {
 		*v = GroupView{} // it has reported before a creation found the uid of the one that it continues
 	}
 	for {
-		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalEnd, req).Get(ctx, nil)
+		err := x.Signal(ctx, id, api.SignalEnd, req)
 		if IsNotRunning(err) {
 			l.CreatesPending = true
 			return nil
@@ -175,7 +175,7 @@ func (l *Runbook) Owned(ctx workflow.Context) (activities.ListOwnedResult, error
 
 // DeleteMachines deletes machines of the cluster at the same time. With request it returns when the cloud
 // has accepted that, otherwise when they are gone.
-func (l *Runbook) DeleteMachines(ctx workflow.Context, machines []cloud.Machine, request bool) error {
+func (l *Runbook) DeleteMachines(ctx workflow.Context, x *Disruption, machines []cloud.Machine, request bool) error {
 	if len(machines) == 0 {
 		return nil
 	}
@@ -183,7 +183,7 @@ func (l *Runbook) DeleteMachines(ctx workflow.Context, machines []cloud.Machine,
 	for _, m := range machines {
 		in.Machines = append(in.Machines, m.Ref)
 	}
-	return Do(ctx, &l.Caller, l.Waiting(fmt.Sprintf("delete %d machines", len(machines)), l.Timing().Delete), ACloud.DeleteMachines, in)
+	return DoDisruptive(ctx, x, l.Waiting(fmt.Sprintf("delete %d machines", len(machines)), l.Timing().Delete), ACloud.DeleteMachines, in)
 }
 
 // HasGroup reports whether a spec has a node group of this name.

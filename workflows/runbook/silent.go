@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -63,12 +64,13 @@ func (c ControlPlanes) waitUnlessSilent(
 // ReplaceSilent replaces a control plane that has never answered, and returns the new one when it runs. One that is only
 // unreachable joins etcd by itself, so its member is removed before and after its deletion if the cluster may have an etcd.
 func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, hasEtcd bool) (api.MemberStatus, error) {
+	x := c.Disruption(plan.ForFailure)
 	if hasEtcd {
-		if err := c.keepOutOfEtcd(ctx, m); err != nil {
+		if err := c.keepOutOfEtcd(ctx, x, m); err != nil {
 			return m, err
 		}
 	}
-	out, err := Call(ctx, &c.Caller, c.Short("replace: "+SilentText(m)), AGroups.ReplaceMember, activities.ReplaceInput{
+	out, err := CallDisruptive(ctx, x, c.Short("replace: "+SilentText(m)), AGroups.ReplaceMember, activities.ReplaceInput{
 		Ref: c.Ref(), Group: cluster.ControlPlaneGroup, Machine: m.ID, Out: true,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID + "-silent-" + m.ID,
 	})
@@ -81,12 +83,12 @@ func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, h
 	c.Note(ctx, "%s; %s replaces it", SilentText(m), out.By)
 	// Reports do not say when the group has deleted it, and until then it could join etcd.
 	old := cloud.MachineRef{Owner: cloud.Owner{Cluster: c.Ref(), Group: m.Group}, ID: m.ID, Cloud: m.CloudID}
-	if err := c.DeleteMachines(ctx, []cloud.Machine{{Ref: old}}, false); err != nil {
+	if err := c.DeleteMachines(ctx, x, []cloud.Machine{{Ref: old}}, false); err != nil {
 		return m, err
 	}
 	if hasEtcd {
 		c.Without = append(slices.Clone(c.Without), m.ID) // another machine may have its address by now
-		if err := c.keepOutOfEtcd(ctx, m); err != nil {
+		if err := c.keepOutOfEtcd(ctx, x, m); err != nil {
 			return m, err
 		}
 	}
@@ -94,8 +96,8 @@ func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, h
 }
 
 // keepOutOfEtcd removes the member of a silent control plane, if it has one.
-func (c ControlPlanes) keepOutOfEtcd(ctx workflow.Context, m api.MemberStatus) error {
-	err := Do(ctx, &c.Caller, c.Waiting("keep "+m.Name+" out of etcd", c.Timing().Bootstrap), AEtcd.RemoveEtcdMember,
+func (c ControlPlanes) keepOutOfEtcd(ctx workflow.Context, x *Disruption, m api.MemberStatus) error {
+	err := DoDisruptive(ctx, x, c.Waiting("keep "+m.Name+" out of etcd", c.Timing().Bootstrap), AEtcd.RemoveEtcdMember,
 		activities.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: m.Name, New: true})
 	if KindOf(err) == fault.Unsafe {
 		return FailFor(fault.Unsafe, ReasonOf(err), "%s has joined etcd, but does not answer on %s:50000 (check spec.network.adminCIDRs, "+

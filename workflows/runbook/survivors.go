@@ -144,7 +144,7 @@ func (s *Survivors) rejoin(ctx workflow.Context, nodes []wire.UpgradeTarget, see
 		work := activities.NodeWorkInput{Ref: r.Ref(), Target: nodes[i], Holder: workflow.GetInfo(ctx).WorkflowExecution.ID}
 		needs := slices.Contains(seen.Missing, n.Name)
 		if s.Configure && n.ConfigSHA256 != n.WantSHA256 {
-			out, err := Call(ctx, &r.Caller, r.Waiting("configure "+n.Name, r.Timing().Running), ATalos.ApplyMachineConfig,
+			out, err := CallDisruptive(ctx, r.Disruption(plan.ForRestore), r.Waiting("configure "+n.Name, r.Timing().Running), ATalos.ApplyMachineConfig,
 				activities.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
 			if err != nil {
 				return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -76,7 +77,8 @@ func SweepOrphans(ctx workflow.Context, in api.SweepInput) (api.SweepResult, err
 		return out, err
 	}
 	for _, m := range found.Orphans {
-		err := runbook.Do(ctx, d, d.Waiting("delete orphaned machine "+m.Name, d.Timing().Delete), runbook.ACloud.DeleteMachine,
+		err := runbook.DoDisruptive(ctx, d.Disruption(plan.ForOrphan), d.Waiting("delete orphaned machine "+m.Name, d.Timing().Delete),
+			runbook.ACloud.DeleteMachine,
 			activities.DeleteMachineInput{Cloud: rec.Spec.Cloud, Ref: m.Ref})
 		if err != nil {
 			return out, err

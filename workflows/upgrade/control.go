@@ -241,17 +241,6 @@ func (c *Control) awaitApproval(ctx workflow.Context, what question, over func()
 	})
 }
 
-// AwaitTurn waits until the strategy and the operators allow a change of machines that belongs to no stage. The key identifies
-// its approval and never changes; the text is for people.
-func (c *Control) AwaitTurn(ctx workflow.Context, key, text string) error {
-	if c.Strategy.Approve != "" {
-		if err := c.awaitApproval(ctx, question{key: key, text: text}, func() bool { return false }); err != nil {
-			return err
-		}
-	}
-	return c.awaitThenGo(ctx, c.awaitWindow)
-}
-
 // awaitThenGo runs the last wait before a change. The change is planned again if a node was replaced meanwhile.
 func (c *Control) awaitThenGo(ctx workflow.Context, wait func(workflow.Context) error) error {
 	for seen := -1; seen != c.replaced; { // a pause may have begun during a replacement, or the window closed

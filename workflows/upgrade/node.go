@@ -164,7 +164,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group), ResetsDrain: true,
 	}
 	if err := n.step(ctx, "request a new machine", func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &n.Caller, n.Short("replace "+n.name()), runbook.AGroups.ReplaceMember, in)
+		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Short("replace "+n.name()), runbook.AGroups.ReplaceMember, in)
 		n.replacement = out.By
 		return err
 	}); err != nil {
@@ -174,6 +174,8 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 	limit := n.Timing().Joined + DrainLimit(n.in.Strategy, n.Timing())
 	return n.steps(ctx, []nodeStep{
 		{"wait until the old machine is replaced", func(ctx workflow.Context) error {
+			n.inDrain = true // a new machine that does not join fails before the limit
+			defer func() { n.inDrain = false }()
 			return n.withRetries(ctx, "replacement", func(ctx workflow.Context) error {
 				return runbook.Do(ctx, &n.Caller, n.Waiting("replacement of "+n.name(), limit), runbook.AGroups.WaitReplaced, in)
 			})

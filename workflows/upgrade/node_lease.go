@@ -15,9 +15,12 @@ import (
 
 // RunNode runs the workflow of one node once its lock is free: the workflow of a terminated upgrade
 // may still run.
-func RunNode(ctx workflow.Context, d *runbook.Caller, id string, in api.NodeUpgradeInput) (api.NodeUpgradeResult, error) {
+func RunNode(ctx workflow.Context, d *runbook.Caller, x *runbook.Disruption, id string, in api.NodeUpgradeInput) (api.NodeUpgradeResult, error) {
 	for {
 		var out api.NodeUpgradeResult
+		if err := x.Admit(ctx); err != nil {
+			return out, err
+		}
 		err := workflow.ExecuteChildWorkflow(workflow.WithChildOptions(ctx, workflow.ChildWorkflowOptions{
 			WorkflowID:            id,
 			WorkflowIDReusePolicy: enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,

@@ -107,7 +107,8 @@ func (n *nodeSteps) moveLeadership(ctx workflow.Context) error {
 }
 
 func (n *nodeSteps) cordon(ctx workflow.Context, cordon bool) error {
-	err := runbook.Do(ctx, &n.Caller, n.Short("hold "+n.name()), runbook.AKube.HoldNode, activities.HoldNodeInput{NodeWorkInput: n.work(), Cordon: cordon})
+	err := runbook.DoDisruptive(ctx, n.disruption(), n.Short("hold "+n.name()),
+		runbook.AKube.HoldNode, activities.HoldNodeInput{NodeWorkInput: n.work(), Cordon: cordon})
 	n.cordoned = n.cordoned || err == nil || ctx.Err() != nil
 	return err
 }
@@ -145,7 +146,7 @@ func (n *nodeSteps) awaitDrain(ctx workflow.Context, opts cluster.DrainOptions, 
 	n.inDrain = true
 	defer func() { n.inDrain = false }()
 	return n.withRetries(ctx, "drain", func(ctx workflow.Context) error {
-		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("drain "+n.name(), DrainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
+		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Waiting("drain "+n.name(), DrainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
 			activities.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts, Early: early})
 		n.drainNote, n.terminating = out.Note, out.Terminating
 		return err
@@ -173,12 +174,12 @@ func (n *nodeSteps) drainOptions() cluster.DrainOptions {
 }
 
 func (n *nodeSteps) reboot(ctx workflow.Context) error {
-	return runbook.Do(ctx, &n.Caller, n.Waiting("reboot "+n.name(), n.Timing().Joined), runbook.ATalos.RebootNode,
+	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("reboot "+n.name(), n.Timing().Joined), runbook.ATalos.RebootNode,
 		activities.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Mode: cluster.RebootDefault})
 }
 
 func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {
-	return runbook.Do(ctx, &n.Caller, n.Waiting("roll back "+n.name(), n.Timing().Joined), runbook.ATalos.RollbackNode,
+	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("roll back "+n.name(), n.Timing().Joined), runbook.ATalos.RollbackNode,
 		activities.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID})
 }
 
@@ -202,7 +203,7 @@ func (n *nodeSteps) applyStep(ctx workflow.Context, undrained bool) (out activit
 		name = "apply the config"
 	}
 	err = n.step(ctx, name, func(ctx workflow.Context) (err error) {
-		out, err = runbook.Call(ctx, &n.Caller, n.Waiting(name+" of "+n.name(), n.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
+		out, err = runbook.CallDisruptive(ctx, n.disruption(), n.Waiting(name+" of "+n.name(), n.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
 			activities.ApplyConfigInput{NodeWorkInput: n.work(), Stage: &n.in.Stage, Components: n.in.Components, Undrained: undrained})
 		return err
 	})

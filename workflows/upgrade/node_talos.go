@@ -139,7 +139,7 @@ func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found cluste
 }
 
 func (t talosUpgrade) upgradeWhole(ctx workflow.Context) error {
-	return runbook.Do(ctx, &t.Caller, t.Waiting("upgrade "+t.name(), t.Timing().Joined), runbook.ATalos.UpgradeTalosWhole,
+	return runbook.DoDisruptive(ctx, t.disruption(), t.Waiting("upgrade "+t.name(), t.Timing().Joined), runbook.ATalos.UpgradeTalosWhole,
 		activities.WholeUpgradeInput{NodeWorkInput: t.work(), Image: t.image, BootID: t.in.Seen.BootID})
 }
 

@@ -278,7 +278,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 	n.Workflow = cluster.NodeWorkID(r.book.Ref().Name, n.Name)
 	r.control.Page(ctx)
 	workflow.GoNamed(nodeCtx, "node "+n.Name, func(ctx workflow.Context) {
-		out, err := RunNode(ctx, &r.book.Caller, n.Workflow, in)
+		out, err := RunNode(ctx, &r.book.Caller, r.disruptionOf(n), n.Workflow, in)
 		detached, cancel := workflow.NewDisconnectedContext(ctx)
 		defer cancel()
 		n.Ended, n.Blocked, n.stop = workflow.Now(detached), false, nil

@@ -1,0 +1,60 @@
+package nodegroup
+
+import (
+	"cmp"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// leavesFor sets why a member leaves, and waives the drain and the check for local volumes if they do not bind that reason.
+func leavesFor(m *api.Member, reason plan.DisruptionReason) {
+	binding := reason.Limits()
+	m.Reason, m.Drain = reason, m.Drain && binding.Budgets
+	if !binding.LocalVolumes {
+		m.Unchecked = nil
+	}
+}
+
+// removalOf is the removal of a member. One that cannot be taken back any more is finished.
+func (g *group) removalOf(m *api.Member) *runbook.Disruption {
+	reason := cmp.Or(m.Reason, plan.ForScaleDown) // an older release has removed it
+	if m.Unchecked == nil {
+		return g.Continued(reason)
+	}
+	return g.Disruption(reason).Under(changePause{g})
+}
+
+// ending is the deletion of all machines, which the sender of the signal end has admitted.
+func (r *run) ending() *runbook.Disruption {
+	if r.endsWithCluster {
+		return r.Continued(plan.ForDeletion)
+	}
+	return r.Continued(plan.ForChange)
+}
+
+// changePause is the pause of the change that holds the lock of the cluster. A change asks for a removal only with its approval and
+// within a window, and the removal is finished when that closes.
+type changePause struct{ group *group }
+
+// Hold implements runbook.Limits.
+func (p changePause) Hold(ctx workflow.Context, binding plan.DisruptionLimits) (bool, error) {
+	if !binding.Pause {
+		return false, nil
+	}
+	g := p.group
+	holder, err := runbook.Call(ctx, &g.Caller, g.Short("check whether the change is paused"), runbook.ALocks.FindHolder,
+		activities.FindHolderInput{WorkflowID: cluster.LifecycleID(g.in.Cluster.Name), Pause: true})
+	return holder.Paused, err
+}
+
+// Await implements runbook.Limits. It fails instead of waiting, and the group tries the removal again from its beginning.
+func (p changePause) Await(workflow.Context, plan.DisruptionLimits) error {
+	return runbook.Fail(fault.Conflict, "the change that removes it is paused; continue with: ichor resume %s", p.group.in.Cluster.Name)
+}
