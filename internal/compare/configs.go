@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -71,11 +72,6 @@ func (f fields) has(above string) bool {
 	return false
 }
 
-// allList reports whether there are lists, and each of them has a value.
-func (f fields) allList(lists []string, v *value) bool {
-	return len(lists) > 0 && v != nil && !slices.ContainsFunc(lists, func(path string) bool { return !slices.Contains(f[path].items, v.text) })
-}
-
 // configChanges returns the paths in which two configs differ, sorted, with their effects on a version of Talos.
 func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange {
 	var out []cluster.ConfigChange
@@ -93,8 +89,10 @@ func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange
 		switch {
 		case !differ(wasAlike, willAlike, asDocument(path)): // only its form changes, for which Talos v1.13 asks for a reboot
 			c.Effect = cluster.ConfigReboot
-		case rule.Existing && (!was.has(doc) || !will.has(doc)), rule.Removable && b == nil, will.allList(rule.ListedIn, a):
+		case rule.Existing && (!was.has(doc) || !will.has(doc)), rule.Removable && b == nil:
 			c.Effect = cluster.ConfigAtOnce
+		case holds(rule.Unless, was, will, path):
+			c.Effect = cmp.Or(rule.Otherwise, cluster.ConfigAtOnce)
 		case rule.Restorable && a == nil:
 			c.Effect = cluster.ConfigReboot
 		case rule.KeepOne && (a == nil || b == nil || len(without(a.items, b.items)) == len(a.items)):

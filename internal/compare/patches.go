@@ -78,6 +78,7 @@ type groupChange struct {
 	isNew   bool
 	before  []cluster.Patch
 	after   []cluster.Patch
+	was     fields
 	will    fields
 	changes []cluster.ConfigChange
 	// replaces is nil unless a change needs new machines.
@@ -116,7 +117,7 @@ func (k *patchCheck) compare(ctx context.Context, role cluster.Role, group strin
 	if g.will, g.after, err = k.render(ctx, role, group, gets, false); err != nil {
 		return g, err
 	}
-	g.before, g.changes = before, configChanges(was, g.will, k.want.Talos.Version)
+	g.was, g.before, g.changes = was, before, configChanges(was, g.will, k.want.Talos.Version)
 	return g, nil
 }
 
@@ -208,6 +209,9 @@ func (k *patchCheck) refusal(g groupChange, c cluster.ConfigChange) (patch, reas
 	patch = cmp.Or(patch, "spec.talos.patches")
 	rule := talos.RuleOf(c.Path, k.want.Talos.Version)
 	why := rule.Why
+	if rule.Unless == talos.TokensStayValid {
+		rule.Instead = keepTokens(g.was, g.will)
+	}
 	if rule.Instead != "" {
 		return patch, fmt.Sprintf("%s %s, but %s; %s", does, c.Path, why, rule.Instead)
 	}

@@ -28,6 +28,7 @@ func WithMachineSettings(whole, of secrets.Value) (secrets.Value, error) {
 	docs := slices.DeleteFunc(slices.Clone(own.Documents()), isVolume)
 	var older, newer *bool // registerWithFQDN in its two forms
 	var encryption *v1alpha1.SystemDiskEncryptionConfig
+	var disks []*v1alpha1.MachineDisk
 	for _, doc := range other.Documents() {
 		if isVolume(doc) {
 			docs = append(docs, doc)
@@ -36,7 +37,7 @@ func WithMachineSettings(whole, of secrets.Value) (secrets.Value, error) {
 			newer = node.RegisterWithFQDNConfig
 		}
 		if m := machineSection(doc); m != nil {
-			if encryption = m.MachineSystemDiskEncryption; m.MachineKubelet != nil {
+			if encryption, disks = m.MachineSystemDiskEncryption, m.MachineDisks; m.MachineKubelet != nil {
 				older = m.MachineKubelet.KubeletRegisterWithFQDN
 			}
 		}
@@ -46,7 +47,7 @@ func WithMachineSettings(whole, of secrets.Value) (secrets.Value, error) {
 			node.RegisterWithFQDNConfig = newer
 		}
 		if m := machineSection(doc); m != nil {
-			if m.MachineSystemDiskEncryption = encryption; m.MachineKubelet != nil {
+			if m.MachineSystemDiskEncryption, m.MachineDisks = encryption, disks; m.MachineKubelet != nil {
 				m.MachineKubelet.KubeletRegisterWithFQDN = older
 			}
 		}

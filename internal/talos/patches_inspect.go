@@ -76,6 +76,7 @@ func (n *inspection) all() {
 	n.labels()
 	n.versions()
 	n.disk()
+	n.partitions()
 	n.ranges()
 	n.ports()
 	n.files()
