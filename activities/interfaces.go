@@ -124,8 +124,8 @@ type MachineConfigs interface {
 	// Fit returns the config that a machine can take in place of the one that it runs, and the paths of the wanted one that only a
 	// new machine gets. encrypted is the result of Machines.Encryption, or nil.
 	Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secrets.Value, lacks []string, err error)
-	// WithFirewall returns a config with the firewall of another one, and whether that differs from its own.
-	WithFirewall(config, of secrets.Value) (out secrets.Value, differs bool, err error)
+	// WithNetwork returns a config with the settings of another one that can cut a node off, and whether they differ from its own.
+	WithNetwork(config, of secrets.Value) (out secrets.Value, differs bool, err error)
 	// Images reads the images of Kubernetes from a complete config.
 	Images(config secrets.Value) (cluster.Images, error)
 	// BootstrapImages returns the images in the manifests that a control plane with this config

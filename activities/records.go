@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -127,6 +128,8 @@ type RecordChange struct {
 	Failure          string                `json:"failure,omitempty"`
 	Account          string                `json:"account,omitempty"` // added
 	Due              []string              `json:"due,omitempty"`     // added
+	// Unfinished says that nodes are about to get settings that the record lacks. Its own count as a way back from then on.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// UnlessReady refuses the change if the cluster is ready.
 	UnlessReady bool `json:"unlessReady,omitempty"`
 	// Ahead are versions that a control plane has. Older ones than the record knows are ignored.
@@ -153,6 +156,10 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 		}
 		if in.Survivors != nil {
 			rec.Survivors = *in.Survivors
+		}
+		if in.Unfinished {
+			rec.HealthySettings = healthySettings(*rec)
+			rec.Due = plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
 		}
 		return true, apply(rec, in)
 	})

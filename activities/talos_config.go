@@ -35,14 +35,14 @@ type ApplyConfigResult struct {
 	// Staged means that the config takes effect at the next boot. BootID is the id of the current one.
 	Staged bool   `json:"staged,omitempty"`
 	BootID string `json:"bootID,omitempty"`
-	// NeedsReboot means that the config was left out because of Undrained. The node has its firewall, and nothing is staged.
+	// NeedsReboot means that the config was left out because of Undrained. The node has its network settings, and nothing is staged.
 	NeedsReboot bool `json:"needsReboot,omitempty"`
 }
 
 // ApplyMachineConfig renders the config of a node and applies it unless the node runs it and has no other one staged. It does so
 // at once, unless Talos or the changed paths demand a reboot: then the config is staged, so that the node differs from it until
 // it has booted. It updates the taints of the Node object, too, and returns when the node reports a config that it got at once.
-// Another firewall is tried alone first, and kept only if this worker can still connect. A component that is newer
+// Other network settings are tried alone first, and kept only if this worker can still connect. A component that is newer
 // on the node keeps its version, and the record learns the versions of a control plane before that does. Settings that only a new
 // machine gets are left out. Safe to repeat.
 // Errors: Invalid, naming the field, when the config cannot be rendered or the node refuses it;
@@ -59,7 +59,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 		}
 	}
 	g := configChange{
-		control: a.Machines, configs: a.Configs, bundle: bundle, node: t.Node, undrained: in.Undrained,
+		control: a.Machines, configs: a.Configs, bundle: bundle, node: t.Node, undrained: in.Undrained, settle: settlePolls * a.Timing.Poll,
 		onTrial: len(r.Rec.FormerAdmins) > 0 || !attempt.CalledBefore(ctx).IsZero(),
 	}
 	if err := g.render(ctx, r, t, in.Components); err != nil {
@@ -116,12 +116,13 @@ func (a *Talos) configuredVersions(ctx context.Context, bundle secrets.Value, t 
 	return out, err
 }
 
-// Another firewall may remove the access of this worker, so it is tried for a limited time. The node restores
-// the previous one unless the worker connects again and confirms it. All trials together are
-// shorter than the attempt.
+// Other network settings may remove the access of this worker, so they are tried for a limited time. The node restores
+// the previous ones unless the worker connects again and confirms them. All trials together are
+// shorter than the attempt. Talos answers before its controllers have acted, so only an answer after some polls counts.
 const (
-	trial      = 3 * time.Minute
-	mostTrials = 3
+	trial       = 3 * time.Minute
+	mostTrials  = 3
+	settlePolls = 3
 )
 
 // configChange is a config that is being applied to a node.
@@ -142,6 +143,9 @@ type configChange struct {
 	// onTrial means that the node may restore its previous config unless keep follows.
 	onTrial bool
 	trials  int
+	// settle is how long a trial lasts at least, and settled when the current one has.
+	settle  time.Duration
+	settled time.Time
 	// undo takes back what this attempt has added to the record's Ahead; nil once the node may have the config.
 	undo func(*cluster.Record) (bool, error)
 }
@@ -203,8 +207,12 @@ func (g *configChange) takeBack(ctx context.Context, r *Renderer, result error) 
 }
 
 // advance does the next step for a node that has just answered. Each call has a new connection, so that answer proves that the
-// running firewall lets this worker in.
+// running network settings let this worker in.
 func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts, running secrets.Value) (done bool, saw string, err error) {
+	const tries = "tries its new network settings"
+	if time.Now().Before(g.settled) {
+		return false, tries, nil
+	}
 	if f.ConfigSHA256 == g.out.SHA256 {
 		g.undo, g.out.Changed = nil, g.out.Changed || f.NextConfigSHA256 != ""
 		if err := g.taint(ctx, f); err != nil {
@@ -213,10 +221,10 @@ func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts, running
 		return true, "has it", g.keep(ctx, f, g.config)
 	}
 	g.out.BootID = f.BootID
-	if firewall, differs, err := g.configs.WithFirewall(running, g.config); err != nil {
+	if network, differs, err := g.configs.WithNetwork(running, g.config); err != nil {
 		return false, "", err
 	} else if differs {
-		return false, "tries its new firewall", g.try(ctx, firewall)
+		return false, tries, g.try(ctx, network)
 	}
 	reboot, err := g.configs.NeedsReboot(running, g.config, f.Version)
 	if err != nil {
@@ -232,16 +240,17 @@ func (g *configChange) advance(ctx context.Context, f cluster.NodeFacts, running
 	return g.send(ctx, reboot)
 }
 
-// try gives the node its running config with another firewall, for a limited time.
+// try gives the node its running config with other network settings, for a limited time.
 func (g *configChange) try(ctx context.Context, config secrets.Value) error {
 	if g.trials == mostTrials {
 		return fault.New(fault.Unsafe, "apply the config of "+g.node.Name,
-			"with the new firewall rules this worker could not reach the node, so the node restored the previous rules: "+
-				"spec.network.adminCIDRs must contain the worker's address as nodes see it, and no patch may close port 50000 to it")
+			"the new network settings cut it off from this worker, so it rolled them back; correct or revert the patch, "+
+				"and keep the worker's address in spec.network.adminCIDRs")
 	}
 	g.trials++
 	g.onTrial, g.out.Changed = true, true
-	if err := g.control.Try(ctx, g.bundle, g.node.Address, config, trial); !fault.Is(err, fault.Ambiguous) {
+	err := g.control.Try(ctx, g.bundle, g.node.Address, config, trial)
+	if g.settled = time.Now().Add(g.settle); !fault.Is(err, fault.Ambiguous) {
 		return err
 	}
 	return nil // the next look shows it

@@ -117,7 +117,7 @@ func TestApplyMachineConfigProvesThatTheWorkerGetsIn(t *testing.T) {
 	s.Rec.FormerAdmins, s.ShutOut = []string{"192.0.2.0/24"}, true
 	s.Nodes[fixture.Workers[0].Node.Address].NeedsReboot = true // for the rest of the config
 	_, err = fixture.Act(t, s.Activities().ApplyMachineConfig, in)
-	fixture.WantType(t, err, fault.Unsafe, "spec.network.adminCIDRs", "restored the previous rules")
+	fixture.WantType(t, err, fault.Unsafe, "spec.network.adminCIDRs", "rolled them back")
 	if s.Count("apply") != 0 {
 		t.Errorf("it was made to keep what shuts the worker out: %v", s.Calls)
 	}

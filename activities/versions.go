@@ -55,6 +55,8 @@ type ResolveUpgradeResult struct {
 	Replaces bool `json:"replaces,omitempty"`
 	// Renewed are the groups whose machines are replaced if they lack a setting that only new ones get; see cluster.DueRenewal.
 	Renewed []string `json:"renewed,omitempty"`
+	// Trials has the groups whose patches can cut nodes off, with their cluster.GroupConfig.Trial.
+	Trials map[string]string `json:"trials,omitempty"`
 	// Back says how the change takes back an earlier one.
 	Back plan.WayBack `json:"back,omitempty"`
 
@@ -94,11 +96,11 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if err != nil {
 		return out, err
 	}
-	renewed, replaced, err := v.checkPatches(ctx, rec, spec, machines)
+	patches, err := v.checkPatches(ctx, rec, spec, machines)
 	if err != nil {
 		return out, err
 	}
-	replaced = append(replaced, plan.ReplacedGroups(rec.Spec, spec)...)
+	replaced := slices.Concat(patches.replaced, plan.ReplacedGroups(rec.Spec, spec))
 	if err := checkCloud(ctx, p, rec, spec, moreMachines(rec.Spec, spec, replaced, machines, plan.StrategyOf(in.Strategy, spec))); err != nil {
 		return out, err
 	}
@@ -107,8 +109,8 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	}
 	out = ResolveUpgradeResult{
 		Record: rec, Spec: spec, SpecDigest: digest, ConfigChanged: !sameConfig(rec.Spec, spec), Changes: plan.SettingChanges(rec.Spec, spec),
-		Former: formerMachines(rec, spec, machines), Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: renewed,
-		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec),
+		Former: formerMachines(rec, spec, machines), Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed,
+		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec), Trials: patches.trials,
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {
 		return out, err

@@ -13,29 +13,41 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// checkPatches returns the groups that a spec or an unfinished change renews, and those in which its patches may replace a machine.
-// Errors: Invalid if they change what the cluster has to keep.
-func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cluster.Spec,
-	machines []cloud.Machine,
-) (renewed, replaced []string, err error) {
+// patchEffects is what the patches of a spec mean for the machines of a cluster.
+type patchEffects struct {
+	// renewed are the groups that the spec or an unfinished change renews, and replaced those in which it may replace a machine.
+	renewed, replaced []string
+	// trials has the cluster.GroupConfig.Trial of the groups that have one.
+	trials map[string]string
+}
+
+// checkPatches returns the effects of the patches of a spec. Errors: Invalid if they change what the cluster has to keep.
+func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cluster.Spec, machines []cloud.Machine) (out patchEffects, err error) {
 	groups, err := v.Configs.Patches(ctx, rec, want, existing{Versions: v, rec: rec, machines: machines})
 	if refused := cluster.RefusedConfigs(groups); len(refused) > 0 {
-		return nil, nil, fault.Wrap(fault.Invalid, "check the patches", ProblemList(refused))
+		return out, fault.Wrap(fault.Invalid, "check the patches", ProblemList(refused))
 	}
 	for _, id := range rec.GroupWorkflows {
 		if group := path.Base(id); slices.Contains(rec.Due, cluster.DueRenewal(group)) {
-			renewed = append(renewed, group)
+			out.renewed = append(out.renewed, group)
 		}
 	}
 	for _, g := range groups {
 		if g.Replaces != nil {
-			renewed = append(renewed, g.Group)
+			out.renewed = append(out.renewed, g.Group)
 		}
 		if g.Replaces.Any() {
-			replaced = append(replaced, g.Group)
+			out.replaced = append(out.replaced, g.Group)
+		}
+		if g.Trial != "" {
+			if out.trials == nil {
+				out.trials = map[string]string{}
+			}
+			out.trials[g.Group] = g.Trial
 		}
 	}
-	return plan.SortedSet(renewed), replaced, err
+	out.renewed = plan.SortedSet(out.renewed)
+	return out, err
 }
 
 // existing implements ExistingCluster.

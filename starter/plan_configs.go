@@ -155,6 +155,9 @@ func configTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title
 	case g.Reboots:
 		what, disrupts = "each node is drained and rebooted, unless it runs this already", true
 	}
+	if g.Trial != "" && what != "refused" {
+		what += "; one node tries the network settings first"
+	}
 	return "Machine config of " + groupText(g.Group) + ": " + what, disrupts
 }
 

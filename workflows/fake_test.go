@@ -489,7 +489,7 @@ func (w *fakeWorld) Fit(_, wanted secrets.Value, _ map[string]bool) (secrets.Val
 	return wanted, nil, nil
 }
 
-func (w *fakeWorld) WithFirewall(config, _ secrets.Value) (secrets.Value, bool, error) {
+func (w *fakeWorld) WithNetwork(config, _ secrets.Value) (secrets.Value, bool, error) {
 	return config, false, nil
 }
 

@@ -31,6 +31,9 @@ type GroupConfig struct {
 	Changes []ConfigChange `json:"changes"`
 	// Reboots says that its nodes are drained and rebooted.
 	Reboots bool `json:"reboots,omitempty"`
+	// Trial is set if the change can cut nodes off. It names the first group with the same change of network settings: one node
+	// of these groups gets it before all others, and before new machines.
+	Trial string `json:"trial,omitempty"`
 	// Replaces is set if a change needs new machines.
 	Replaces *Replacement `json:"replaces,omitempty"`
 }

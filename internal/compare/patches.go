@@ -57,10 +57,34 @@ func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Ex
 			}
 		}
 		if len(changes) > 0 {
-			out = append(out, cluster.GroupConfig{Group: g.group, Changes: changes, Reboots: reboots(changes), Replaces: g.replaces})
+			out = append(out, cluster.GroupConfig{Group: g.group, Changes: changes, Reboots: reboots(changes), Replaces: g.replaces, Trial: g.trial(all)})
 		}
 	}
 	return out, nil
+}
+
+// trial returns the first group with the same change of network settings; empty if there is no such change.
+func (g groupChange) trial(all []groupChange) string {
+	if g.network == "" {
+		return ""
+	}
+	return all[slices.IndexFunc(all, func(o groupChange) bool { return o.network == g.network })].group
+}
+
+// networkChange identifies what a config changes of the settings that can cut a node off; empty if nothing. It may have secrets.
+func networkChange(had, gets secrets.Value, was fields) (string, error) {
+	tried, differs, err := talos.WithNetwork(had, gets)
+	if err != nil || !differs {
+		return "", err
+	}
+	will, err := configFields(tried)
+	var id []byte
+	for _, path := range keys(was, will) {
+		if differ(was, will, path) {
+			id = fmt.Appendf(id, "%q %q %q\n", path, will[path].text, will[path].items)
+		}
+	}
+	return string(id), err
 }
 
 // patchCheck compares the machine configs of a recorded and a wanted spec.
@@ -81,6 +105,8 @@ type groupChange struct {
 	was     fields
 	will    fields
 	changes []cluster.ConfigChange
+	// network is the result of networkChange; empty for a new group.
+	network string
 	// replaces is nil unless a change needs new machines.
 	replaces *cluster.Replacement
 }
@@ -110,28 +136,38 @@ func (k *patchCheck) compare(ctx context.Context, role cluster.Role, group strin
 		return g, nil
 	}
 	// Labels and taints are those of one spec on both sides. The recorded patches need not be valid with them, nor for a new group.
-	was, before, err := k.render(ctx, role, group, had, true)
+	from, before, err := k.render(ctx, role, group, had, true)
 	if err != nil {
 		return g, err
 	}
-	if g.will, g.after, err = k.render(ctx, role, group, gets, false); err != nil {
+	to, after, err := k.render(ctx, role, group, gets, false)
+	if err != nil {
 		return g, err
 	}
-	g.was, g.before, g.changes = was, before, configChanges(was, g.will, k.want.Talos.Version)
-	return g, nil
+	if g.was, err = configFields(from); err != nil {
+		return g, err
+	}
+	if g.will, err = configFields(to); err != nil {
+		return g, err
+	}
+	g.before, g.after, g.changes = before, after, configChanges(g.was, g.will, k.want.Talos.Version)
+	if !g.isNew {
+		g.network, err = networkChange(from, to, g.was)
+	}
+	return g, err
 }
 
 // render makes the config of a group with some patches.
 func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string, sources []cluster.NamedSource,
 	unchecked bool,
-) (fields, []cluster.Patch, error) {
+) (none secrets.Value, _ []cluster.Patch, err error) {
 	bundle, err := k.from.Object(ctx, k.rec.Pinned.Bundle)
 	if err != nil {
-		return nil, nil, err
+		return none, nil, err
 	}
 	req, err := talos.RequestOf(k.rec, bundle, role)
 	if err != nil {
-		return nil, nil, err
+		return none, nil, err
 	}
 	req.Spec.NodeGroups, req.Spec.ControlPlane = k.want.NodeGroups, k.want.ControlPlane
 	has, _ := cluster.ParseVersion(req.Pinned.TalosVersion)
@@ -144,22 +180,18 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string
 			continue
 		}
 		if req.Base, err = k.from.Object(ctx, b.Ref); err != nil {
-			return nil, nil, err
+			return none, nil, err
 		}
 	}
 	for _, s := range sources {
 		body, err := k.from.Document(ctx, *s.Source)
 		if err != nil {
-			return nil, nil, err
+			return none, nil, err
 		}
 		req.Patches = append(req.Patches, cluster.Patch{Field: s.Field, Body: body.Reveal()})
 	}
 	config, err := talos.Render(req)
-	if err != nil {
-		return nil, nil, err
-	}
-	out, err := configFields(config.UserData)
-	return out, req.Patches, err
+	return config.UserData, req.Patches, err
 }
 
 // ask finds out which of the refused values of a group its nodes run, and which nodes have to be replaced. For a new group it asks

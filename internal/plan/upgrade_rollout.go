@@ -36,6 +36,8 @@ type RolloutNode struct {
 	GroupSize int `json:"groupSize,omitempty"`
 	// Reboots says in a plan that the stage drains and reboots it for its machine config.
 	Reboots bool `json:"reboots,omitempty"`
+	// Trial names a change that can cut it off, while no node has kept that; see WithTrials.
+	Trial string `json:"trial,omitempty"`
 }
 
 // RolloutDecision is the next step of a rollout.
@@ -146,7 +148,7 @@ func amount(s string) (n int, percent, ok bool) {
 }
 
 // NextNodes decides which nodes to start next. items is the state of the rollout, in the order of
-// RolloutOrder. Control planes are changed one at a time and before all workers; one that fails stops
+// RolloutOrder. Trials come first, see WithTrials. Control planes are changed one at a time and before all workers; one that fails stops
 // the rollout. Groups of workers follow each other in the order of their first node. Within a group,
 // running and failed nodes together never exceed MaxUnavailable. When no node is to be started, a node
 // is still running, or Wait, Done or Stop is set.
@@ -202,6 +204,9 @@ func nextOutsideWindows(items []RolloutNode, s UpgradeStrategy, now time.Time) R
 	}
 	if failed := countIn(workers, RolloutFailed); failed > max(s.FailureBudget, 0) {
 		return RolloutDecision{Stop: namesIn(workers, RolloutFailed) + " failed, which is more than the failure budget"}
+	}
+	if d, holds := trial(controlPlanes, workers, s, now); holds {
+		return d
 	}
 	if slices.ContainsFunc(controlPlanes, unfinished) {
 		if countIn(items, RolloutRunning) > 0 {

@@ -1,11 +1,9 @@
 package talos
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	netdoc "github.com/siderolabs/talos/pkg/machinery/config/types/network"
@@ -20,37 +18,6 @@ const (
 	ruleMachineAPI    = "ichor-machine-api"
 	ruleKubernetesAPI = "ichor-kubernetes-api"
 )
-
-// WithFirewall returns a machine config with the firewall of another one, and whether that differs from its own. Error: Internal
-// when one cannot be read.
-func WithFirewall(whole, of secrets.Value) (out secrets.Value, differs bool, err error) {
-	own, err := readConfig(whole.Reveal())
-	if err != nil {
-		return out, false, err
-	}
-	other, err := readConfig(of.Reveal())
-	if err != nil {
-		return out, false, err
-	}
-	docs := slices.DeleteFunc(slices.Clone(own.Documents()), isFirewall)
-	for _, doc := range other.Documents() {
-		if isFirewall(doc) {
-			docs = append(docs, doc)
-		}
-	}
-	both, err := container.New(docs...)
-	if err != nil {
-		return out, false, fault.New(fault.Internal, "exchange the firewall of a machine config", "%s", explain(err))
-	}
-	before, errBefore := digestOf(own)
-	after, errAfter := digestOf(both)
-	raw, err := encode(both)
-	return secrets.NewValue(raw), before != after, cmp.Or(errBefore, errAfter, err)
-}
-
-func isFirewall(doc config.Document) bool {
-	return doc.Kind() == netdoc.RuleConfigKind || doc.Kind() == netdoc.DefaultActionConfig
-}
 
 // ReplaceAdmins returns a stored base config whose firewall lets in the administrators of a
 // spec, and no more those of former, ranges of an earlier one. All else stays as it is,

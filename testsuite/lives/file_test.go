@@ -37,6 +37,8 @@ type file struct {
 	batch                     bool
 	// Values in a patch that takes effect at once, in one for worker nodes that needs a reboot, and in a manifest.
 	sysctl, env, manifest int
+	// network is a patch for all nodes.
+	network string
 	// waits is a setting of spec.updates.
 	waits string
 	// repairsPlanes turns the automatic repair of control planes on.
@@ -104,6 +106,9 @@ func (f file) patches(group string) string {
 	}
 	if f.breaks == group {
 		out = append(out, "machine: {kubelet: {extraArgs: {cgroup-root: /"+world.Broken+"}}}")
+	}
+	if f.network != "" {
+		out = append(out, f.network)
 	}
 	if f.domain {
 		out = append(out, "cluster: {network: {dnsDomain: other.local}}")

@@ -73,9 +73,9 @@ func (Configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) (se
 	return compare.Fit(running, wanted, encrypted)
 }
 
-// WithFirewall implements activities.MachineConfigs.
-func (Configs) WithFirewall(config, of secrets.Value) (secrets.Value, bool, error) {
-	return talos.WithFirewall(config, of)
+// WithNetwork implements activities.MachineConfigs.
+func (Configs) WithNetwork(config, of secrets.Value) (secrets.Value, bool, error) {
+	return talos.WithNetwork(config, of)
 }
 
 // Images implements activities.MachineConfigs.

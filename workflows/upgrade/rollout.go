@@ -40,6 +40,8 @@ type rollout struct {
 	record func(workflow.Context) error
 	// proven records the part of the stage that a node has to prove first; nil if there is none left.
 	proven func(workflow.Context) error
+	// trials names by group the changes that can cut nodes off. They count until proven has run.
+	trials map[string]string
 	// serves says that Kubernetes reported a ready node when the nodes were last read.
 	serves bool
 }
@@ -109,6 +111,9 @@ func (r *rollout) outdated(stage plan.Stage, work api.NodeWork, seen []plan.Upgr
 	items := plan.RolloutOrder(stage, need, *r.strategy)
 	if r.state.Back != "" {
 		plan.BrokenFirst(items, need)
+	}
+	if r.proven != nil {
+		items = plan.WithTrials(items, r.trials)
 	}
 	var out []*rollingNode
 	for _, item := range items {
@@ -232,7 +237,7 @@ func ignoreCancel(err error) error {
 
 // beginNodes starts one workflow for each node.
 func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.PinnedStage, work api.NodeWork) error {
-	if r.course.running() == 0 && slices.ContainsFunc(r.course.nodes, func(n *rollingNode) bool { return n.State == plan.RolloutDone }) {
+	if r.isProven() {
 		if err := once(ctx, &r.proven); err != nil {
 			return err
 		}
@@ -259,7 +264,8 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 			continue
 		}
 		does := work
-		if r.replaces(n.Group) && (work == api.WorkTalos || work == api.WorkConfig) {
+		tries := n.Trial != "" && r.proven != nil // only a running node can roll back
+		if r.replaces(n.Group) && !tries && (work == api.WorkTalos || work == api.WorkConfig) {
 			does = api.WorkReplace
 		}
 		r.start(ctx, n, api.NodeUpgradeInput{

@@ -121,7 +121,9 @@ func (s *Stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want wi
 func (s *Stages) configStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage, work api.NodeWork) error {
 	r := s.newRollout()
 	record := func(ctx workflow.Context) error { return s.CommitAndApply(ctx, want.Recorded()) }
-	if had := s.Book.Spec.Network.AdminCIDRs; work == api.WorkConfig && removesAdministrators(ctx, had, want.Spec) {
+	if work == api.WorkConfig && s.needsTrial(ctx) {
+		r.trials, r.proven, record = s.Cluster.Resolved.Trials, s.afterTrial(record), s.beforeTrial
+	} else if had := s.Book.Spec.Network.AdminCIDRs; work == api.WorkConfig && removesAdministrators(ctx, had, want.Spec) {
 		r.proven, record = record, func(ctx workflow.Context) error {
 			spec := want.Recorded().Spec
 			spec.Network.AdminCIDRs = had

@@ -95,7 +95,7 @@ func (d *discoveryService) canTalk(from, to *Node, config *nodeConfig, port uint
 		return false
 	}
 
-	return config.firewall.allows(port, sources)
+	return config.firewall.allows(port, sources) && to.routes(config, sources)
 }
 
 // privateAddress is where etcd peers and kubelets reach a node.

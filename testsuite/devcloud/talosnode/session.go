@@ -252,7 +252,7 @@ func (s *session) permitted(port uint16, source netip.Addr) bool {
 
 	config := s.current()
 
-	return config == nil || config.firewall.allows(port, identities)
+	return config == nil || config.firewall.allows(port, identities) && s.node.routes(config, identities)
 }
 
 // private says whether a source has an address in some private network.

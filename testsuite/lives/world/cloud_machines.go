@@ -260,7 +260,7 @@ func (a account) remove(ctx context.Context, which cloud.Machine) error {
 
 // reaches reports whether the worker's connections to an address arrive at a machine.
 func (w *World) reaches(m *machine, address string) bool {
-	return address != "" && !m.cutOff && (address == m.Public || address == m.Private && !w.faults[NoRoute])
+	return address != "" && !m.isCutOff() && (address == m.Public || address == m.Private && !w.faults[NoRoute])
 }
 
 func (w *World) existing() []*machine {

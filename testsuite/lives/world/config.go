@@ -23,6 +23,7 @@ type config struct {
 	trust
 	text, digest string
 	broken       bool
+	provider     coreconfig.Provider
 	images       cluster.Images
 	// versions are those of the kubelet and of the static pods, by component.
 	versions      map[string]string
@@ -46,7 +47,7 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, "read a machine config", err)
 		}
-		out := &config{text: string(text.Reveal()), versions: map[string]string{}, encrypts: map[string]bool{}}
+		out := &config{text: string(text.Reveal()), provider: cfg, versions: map[string]string{}, encrypts: map[string]bool{}}
 		out.broken = strings.Contains(out.text, Broken)
 		if out.digest, err = c.Digest(text); err != nil {
 			return nil, err

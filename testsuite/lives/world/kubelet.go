@@ -83,7 +83,7 @@ func (w *World) runKubelet(m *machine) {
 	}
 	n := state.nodes[m.Name]
 	switch {
-	case m.cutOff:
+	case m.isCutOff():
 	case m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]: // it gets no certificate
 	case m.services != nil && (!m.controlPlane() || m.etcd != nil):
 		if !slices.Contains(m.services.kubeCAs, m.kubeletCA) {

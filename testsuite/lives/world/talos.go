@@ -152,6 +152,8 @@ func (a machineAPI) Apply(ctx context.Context, bundle secrets.Value, address str
 			}
 			a.w.note(callerOf(ctx), Applied, m)
 			a.w.activate(m, c)
+		case !staged && c.text != m.active.text: // a node keeps the bytes that it was given
+			a.w.activate(m, c)
 		}
 		m.saved, m.savedNow = c, true
 		return nil
