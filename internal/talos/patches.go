@@ -13,6 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
+	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -135,13 +136,20 @@ func assemble(base config.Provider, patches []cluster.Patch, id identity, talos 
 		cfg = next
 		stages = append(stages, cfg)
 	}
-	whole, message := id.complete(cfg)
+	complete := func(cfg config.Provider) (config.Provider, string) {
+		whole, message := id.complete(cfg)
+		if message == "" && !id.unchecked {
+			message = unsupportedImage(whole, base, talos)
+		}
+		return whole, message
+	}
+	whole, message := complete(cfg)
 	if message == "" {
 		return whole, nil
 	}
 	blame := Problem{Field: id.field, Message: message}
 	for i := len(stages) - 1; i >= 0; i-- {
-		_, was := id.complete(stages[i])
+		_, was := complete(stages[i])
 		if was == "" {
 			break
 		}
@@ -199,9 +207,10 @@ func (cloudMode) String() string        { return "cloud" }
 func (cloudMode) RequiresInstall() bool { return false }
 func (cloudMode) InContainer() bool     { return false }
 
-// validate returns why a node would refuse a config, or nothing.
+// validate returns why a node would refuse a config, or nothing. It leaves out the versions of Kubernetes, which machinery would
+// hold against its own version of Talos.
 func validate(cfg config.Provider) string {
-	if _, err := cfg.ValidateAsClient(cloudMode{}); err != nil {
+	if _, err := cfg.ValidateAsClient(cloudMode{}, validation.WithLocal()); err != nil {
 		return explain(err)
 	}
 	return ""

@@ -139,12 +139,14 @@ func parseConfig(ctx context.Context, raw []byte, version talosVersion, st state
 		return nil, err
 	}
 
-	warnings, err := provider.ValidateAsClient(cloudMode{})
+	options := version.validation(provider)
+
+	warnings, err := provider.ValidateAsClient(cloudMode{}, options...)
 	if err != nil {
 		return nil, fmt.Errorf("failed to validate config: %w", err)
 	}
 
-	runtimeWarnings, err := provider.ValidateAtRuntime(ctx, st, cloudMode{})
+	runtimeWarnings, err := provider.ValidateAtRuntime(ctx, st, cloudMode{}, options...)
 	if err != nil {
 		return nil, fmt.Errorf("failed to validate config: %w", err)
 	}

@@ -5,7 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 )
 
 // checkTalosVersion is the minor version whose semantics a node simulates.
@@ -26,6 +29,24 @@ func parseVersion(tag string) (talosVersion, error) {
 }
 
 func (v talosVersion) atLeast(minor int) bool { return v.major > 1 || v.minor >= minor }
+
+// validation returns the options for the validation of a config. Machinery holds the images of Kubernetes against its own version of
+// Talos, which is turned off for a kubelet that only the node's version supports. So a node accepts what either does.
+func (v talosVersion) validation(cfg config.Provider) []validation.Option {
+	kubelet := cfg.K8sKubeletConfig()
+	if kubelet == nil || compatibility.ValidateKubernetesImageTag(kubelet.Image()) == nil {
+		return nil
+	}
+
+	own, errOwn := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: v.tag})
+
+	kubernetes, err := compatibility.KubernetesVersionFromImageRef(kubelet.Image())
+	if errOwn != nil || err != nil || kubernetes.SupportedWith(own) != nil {
+		return nil
+	}
+
+	return []validation.Option{validation.WithLocal()}
+}
 
 // since says with which 1.x release a document kind came. Kinds that are not
 // listed and do not start with Kube are older than anything simulated here.
