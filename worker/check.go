@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
-// checker implements activities.Checker. It reads the stored patches of a spec, too: an input of a workflow may have been
+// checker implements activities.Checker. It reads the stored documents of a spec, too: an input of a workflow may have been
 // published by an older release, or edited since, and an upgrade gives recorded patches to another version of Talos.
 type checker struct{ store *store.Store }
 

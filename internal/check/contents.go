@@ -17,6 +17,9 @@ func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
 	patches := patchesOf(c, opt.Bodies)
 	controller := len(c.Spec.Manifests)+len(c.Spec.Addons) > 0 || !hasPatches(c.Spec) // the last is a problem of its own
 	for _, s := range c.Sources() {
+		if why := cluster.ForeignFile(opt.Bodies[s.Field]); why != "" {
+			out.Flaws.Add(s.Field, "%s", why)
+		}
 		docs, isPatch := patches[s.Field]
 		if body := opt.Bodies[s.Field]; !isPatch && len(body) <= MaxBody && !s.Archive {
 			docs, _ = documents(body) // checkBodies reports the error

@@ -32,6 +32,7 @@ func checkBodies(c cluster.Cluster, have map[string][]byte, p *cluster.Problems)
 			p.Add(s.Field+".sha256", "is not the digest of the document, which is %s", sum)
 		}
 		switch {
+		case cluster.ForeignFile(body) != "": // reviewContents names the cause of all that is wrong with it
 		case s.Chart:
 			checkValues(s.Field, body, p)
 		case len(bytes.TrimSpace(body)) == 0:

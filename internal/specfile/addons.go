@@ -113,6 +113,16 @@ func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record)
 	if made.Undecided != "" {
 		l.Warnings.Add(field, "it needs objects or APIs of the cluster, so only a worker can check it: %s", made.Undecided)
 	}
+	return blameValues(err, values)
+}
+
+// blameValues replaces the error of a rendering by its likely cause, if that is a file of another tool.
+func blameValues(err error, values [][]byte) error {
+	for i := 0; err != nil && i < len(values); i++ {
+		if why := cluster.ForeignFile(values[i]); why != "" {
+			return fault.New(fault.Invalid, "read the values", "values[%d]: %s", i, why)
+		}
+	}
 	return err
 }
 
@@ -133,7 +143,9 @@ func (r Reader) archive(ctx context.Context, l *Loaded, c cluster.Chart, was clu
 	if archive, err = r.fetchChart(ctx, c); err != nil {
 		return sum, nil, err
 	}
-	switch got := cluster.Digest(archive); {
+	switch got, why := cluster.Digest(archive), cluster.ForeignFile(archive); {
+	case why != "":
+		err = fault.New(fault.Invalid, opChart, "its archive %s", why)
 	case sum == "" || got == sum:
 		return got, archive, nil
 	case c.SHA256 != "":

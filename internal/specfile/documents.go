@@ -1,6 +1,7 @@
 package specfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +90,7 @@ func (r Reader) document(ctx context.Context, s cluster.Source) (body []byte, wh
 	}
 	body, bad := cluster.CanonicalBody(raw, pinned)
 	if bad != nil {
-		return nil, "the document cannot be read: " + bad.String()
+		return nil, cmp.Or(cluster.ForeignFile(raw), "the document cannot be read: "+bad.String())
 	}
 	return body, ""
 }

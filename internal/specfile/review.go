@@ -38,14 +38,14 @@ func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 	return r.excuse(ctx, c, has, found)
 }
 
-// NewFlaws returns the flaws in the patches and references of a published spec that its cluster does not have already. Patches that are
+// NewFlaws returns the flaws in the documents and references of a published spec that its cluster does not have already. Documents that are
 // missing in the store, or damaged, are left out: the caller names them. Errors are those of the store.
 func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
-	patches, err := r.storedPatches(ctx, c)
-	if err != nil || len(patches)+len(check.References(c.Spec, check.Options{}).Flaws) == 0 {
+	documents, err := r.storedWithFlaws(ctx, c)
+	if err != nil || len(documents)+len(check.References(c.Spec, check.Options{}).Flaws) == 0 {
 		return nil, err
 	}
-	found := reviewWith(c, patches)
+	found := reviewWith(c, documents)
 	if len(found.Flaws) == 0 {
 		return nil, nil
 	}
@@ -56,22 +56,23 @@ func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Proble
 	return found.Flaws, err
 }
 
-// storedPatches returns the patches of a published spec by their fields, as far as the store has them undamaged.
-func (r Reader) storedPatches(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
-	patches := map[string][]byte{}
+// storedWithFlaws returns the documents of a published spec that can have flaws by their fields, as far as the store has them
+// undamaged: its patches, and files of other tools.
+func (r Reader) storedWithFlaws(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
+	out := map[string][]byte{}
 	for _, s := range c.Sources() {
-		if !isPatch(s) {
+		if s.Archive {
 			continue
 		}
-		body, err := r.Stored(ctx, *s.Source)
-		switch {
-		case err == nil:
-			patches[s.Field] = body
-		case !fault.Is(err, fault.NotFound, fault.Invalid):
+		body, err := r.storedOrNil(ctx, c.Metadata.Name, *s.Source)
+		if err != nil {
 			return nil, err
 		}
+		if body != nil && (isPatch(s) || cluster.ForeignFile(body) != "") {
+			out[s.Field] = body
+		}
 	}
-	return patches, nil
+	return out, nil
 }
 
 func isPatch(s cluster.NamedSource) bool { return !s.Manifest && !s.Chart }
@@ -116,11 +117,11 @@ func offerContract(c cluster.Cluster, documents map[string][]byte, problems clus
 
 // excuse makes warnings of the flaws that the same nodes of the cluster have already.
 func (r Reader) excuse(ctx context.Context, c, has cluster.Cluster, found cluster.Review) (cluster.Review, error) {
-	patches, err := r.storedPatches(ctx, has)
+	documents, err := r.storedWithFlaws(ctx, has)
 	if err != nil {
 		return found, err
 	}
-	had := reviewWith(has, patches).Flaws
+	had := reviewWith(has, documents).Flaws
 	out := cluster.Review{Problems: found.Problems, Warnings: found.Warnings}
 	for _, f := range found.Flaws {
 		if slices.ContainsFunc(had, func(h cluster.Problem) bool {

@@ -45,6 +45,9 @@ type Reader struct {
 // Read reads a spec and its documents and checks everything. All problems come at once, as cluster.Problems with
 // lines. Other errors are those of the store, if the verdict depends on it.
 func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
+	if why := cluster.ForeignFile(data); why != "" {
+		return Loaded{}, cluster.Problems{{Reason: why}}
+	}
 	c, pos, err := cluster.Decode(data)
 	var problems cluster.Problems
 	if errors.As(err, &problems) && len(pos) == 0 {

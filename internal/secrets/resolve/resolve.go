@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -157,6 +158,9 @@ func (r *Resolver) file(name string) (secrets.Value, error) {
 	}
 	if len(body) > maxSize {
 		return secrets.Value{}, fault.New(fault.Invalid, "", "is larger than %d MiB", maxSize>>20)
+	}
+	if why := cluster.ForeignFile(body); why != "" {
+		return secrets.Value{}, fault.New(fault.Invalid, "", "%s", why)
 	}
 	return secrets.NewValue(body), nil
 }
