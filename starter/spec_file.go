@@ -25,6 +25,11 @@ type loaded = specfile.Loaded
 // loadSpec reads a spec and its documents and checks everything. All problems
 // come at once, as cluster.Problems with lines.
 func (a *app) loadSpec(ctx context.Context, file string) (loaded, error) {
+	return a.checkSpec(ctx, file, false)
+}
+
+// checkSpec is loadSpec, which can leave out what is on hosts that do not answer.
+func (a *app) checkSpec(ctx context.Context, file string, skipUnreachable bool) (loaded, error) {
 	a.specFile = file
 	if file == "" {
 		return loaded{}, usageError{errors.New("which spec? give it with -f FILE, or -f - for standard input")}
@@ -34,7 +39,9 @@ func (a *app) loadSpec(ctx context.Context, file string) (loaded, error) {
 		return loaded{}, usageError{err}
 	}
 	// For standard input, paths are relative to the current folder.
-	return a.store.specReader(hostFiles(filepath.Dir(file))).Read(ctx, data)
+	r := a.store.specReader(hostFiles(filepath.Dir(file)))
+	r.SkipUnreachable = skipUnreachable
+	return r.Read(ctx, data)
 }
 
 // hostFiles are the files of this machine, by absolute paths or by paths relative to a folder, which may lead out

@@ -11,15 +11,18 @@ import (
 func newValidate(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "validate -f FILE",
-		Short: "Check a spec offline",
+		Short: "Check a spec without Temporal or a cloud",
 		Long: `validate checks a spec, including its patches and manifests, without Temporal or a cloud. It
 lists every problem with its line and field. An invalid setting that the cluster already
-uses causes only a warning.`,
+uses causes only a warning.
+
+It downloads the charts and documents that the spec names by URL. If a host is unreachable,
+validate warns that they were not checked.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		l, err := a.loadSpec(cmd.Context(), *file)
+		l, err := a.checkSpec(cmd.Context(), *file, true)
 		if err != nil {
 			return err
 		}

@@ -44,8 +44,13 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 	if len(l.Cluster.Spec.Addons) == 0 || invalid("spec.kubernetes.version") || invalid("metadata.name") {
 		return nil
 	}
+	incomplete := l.Unread // a chart may need the values or the APIs of a document that is missing
 	add := func(field string, err error) {
-		out.Add(field, "%v", err)
+		if r.SkipUnreachable && field != "spec.addons" && (incomplete || fault.Is(err, fault.Unavailable)) {
+			l.Warnings.Add(field, "was not checked: %v", err)
+		} else {
+			out.Add(field, "%v", err)
+		}
 		l.Unread = l.Unread || fault.Retryable(err)
 	}
 	var rec cluster.Record

@@ -59,12 +59,15 @@ func (r Reader) load(ctx context.Context, l *Loaded, s cluster.NamedSource) (why
 		l.Documents[s.Field] = had
 		return ""
 	}
-	body, why := r.document(ctx, *s.Source)
+	body, err := r.document(ctx, *s.Source)
 	switch {
-	case why != "" && had != nil:
-		l.Documents[s.Field], why = had, ""
-	case why != "":
-		l.Unread = l.Unread || s.Source.URL != ""
+	case err != nil && had != nil:
+		l.Documents[s.Field] = had
+	case r.SkipUnreachable && errors.As(err, new(unreachableError)):
+		l.Unread = true
+		l.Warnings.Add(s.Field, "was not checked: it %v", err)
+	case err != nil:
+		l.Unread, why = l.Unread || s.Source.URL != "", err.Error()
 	case body != nil:
 		l.Documents[s.Field] = body
 		if s.Source.URL != "" {
@@ -79,10 +82,10 @@ func origin(url string) []byte { return []byte(cluster.Digest([]byte(url))) }
 
 // document returns a document in the form in which it is stored, or why it cannot be read. The reason has
 // neither content nor URLs, which may contain secrets. For references it returns nothing.
-func (r Reader) document(ctx context.Context, s cluster.Source) (body []byte, why string) {
-	raw, why := r.raw(ctx, s)
-	if why != "" || raw == nil || len(raw) > check.MaxBody {
-		return raw, why
+func (r Reader) document(ctx context.Context, s cluster.Source) (body []byte, err error) {
+	raw, err := r.raw(ctx, s)
+	if err != nil || raw == nil || len(raw) > check.MaxBody {
+		return raw, err
 	}
 	var pinned func(sum string) bool
 	if s.SHA256 != "" {
@@ -90,33 +93,43 @@ func (r Reader) document(ctx context.Context, s cluster.Source) (body []byte, wh
 	}
 	body, bad := cluster.CanonicalBody(raw, pinned)
 	if bad != nil {
-		return nil, cmp.Or(cluster.ForeignFile(raw), "the document cannot be read: "+bad.String())
+		return nil, errors.New(cmp.Or(cluster.ForeignFile(raw), "the document cannot be read: "+bad.String()))
 	}
-	return body, ""
+	return body, nil
 }
 
-func (r Reader) raw(ctx context.Context, s cluster.Source) (body []byte, why string) {
+func (r Reader) raw(ctx context.Context, s cluster.Source) (body []byte, err error) {
 	switch {
 	case s.Inline != "":
-		return []byte(s.Inline), ""
+		return []byte(s.Inline), nil
 	case s.File != "":
 		f, err := r.Files.Open(s.File)
 		if err != nil {
-			return nil, "cannot be read: " + err.Error()
+			return nil, fmt.Errorf("cannot be read: %w", err)
 		}
 		defer func() { _ = f.Close() }() // opened for reading
 		body, err := io.ReadAll(io.LimitReader(f, check.MaxBody+1))
 		if err != nil {
-			return nil, "cannot be read: " + err.Error()
+			return nil, fmt.Errorf("cannot be read: %w", err)
 		}
-		return body, ""
+		return body, nil
 	case s.URL != "":
 		return r.fetch(ctx, s.URL)
 	}
-	return nil, ""
+	return nil, nil
 }
 
-func (r Reader) fetch(ctx context.Context, address string) (body []byte, why string) {
+// unreachableError says that the host of a URL has given no complete answer.
+type unreachableError struct {
+	host  string
+	cause error
+}
+
+func (e unreachableError) Error() string {
+	return fmt.Sprintf("cannot be fetched from %s: %v", e.host, e.cause)
+}
+
+func (r Reader) fetch(ctx context.Context, address string) (body []byte, err error) {
 	limit := fetchTimeout
 	if end, ok := ctx.Deadline(); ok { // servers that hang leave time for the specs after this one
 		limit = min(limit, time.Until(end)/5)
@@ -125,27 +138,27 @@ func (r Reader) fetch(ctx context.Context, address string) (body []byte, why str
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, "cannot be fetched: the URL is malformed"
+		return nil, errors.New("cannot be fetched: the URL is malformed")
 	}
 	if r.Silent[req.URL.Host] {
-		return nil, fmt.Sprintf("cannot be fetched from %s: it does not answer in time", req.URL.Host)
+		return nil, unreachableError{req.URL.Host, errors.New("it does not answer in time")}
 	}
 	defer func() {
-		if why != "" && ctx.Err() != nil && r.Silent != nil {
+		if err != nil && ctx.Err() != nil && r.Silent != nil {
 			r.Silent[req.URL.Host] = true
 		}
 	}()
 	resp, err := download.Do(req, r.Policy.allowsURL)
 	if err != nil {
-		return nil, fmt.Sprintf("cannot be fetched from %s: %v", req.URL.Host, err)
+		return nil, unreachableError{req.URL.Host, err}
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Sprintf("cannot be fetched: %s answers %s", req.URL.Host, resp.Status)
+		return nil, fmt.Errorf("cannot be fetched: %s answers %s", req.URL.Host, resp.Status)
 	}
 	body, err = io.ReadAll(io.LimitReader(resp.Body, check.MaxBody+1))
 	if err != nil {
-		return nil, fmt.Sprintf("cannot be fetched from %s: %v", req.URL.Host, err)
+		return nil, unreachableError{req.URL.Host, err}
 	}
-	return body, ""
+	return body, nil
 }

@@ -36,6 +36,8 @@ type Reader struct {
 	Stored func(ctx context.Context, s cluster.Source) ([]byte, error)
 	// Silent, unless nil, gets the hosts that have not answered in time. Readers that share it do not wait for them again.
 	Silent map[string]bool
+	// SkipUnreachable makes a warning of a document or chart whose host does not answer. The result cannot be published then.
+	SkipUnreachable bool
 	// Policy limits what specs may refer to; nil allows everything.
 	Policy *Policy
 	// Charts is required for specs with addons.

@@ -232,8 +232,8 @@ func TestAHostThatHangsIsAskedOnce(t *testing.T) {
 	defer server.Close()
 	r := Reader{Silent: map[string]bool{}}
 	for _, ctx := range []context.Context{ctx, t.Context()} {
-		if _, why := r.fetch(ctx, server.URL); why == "" || requests.Load() != 1 {
-			t.Errorf("%q after %d requests", why, requests.Load())
+		if _, err := r.fetch(ctx, server.URL); err == nil || requests.Load() != 1 {
+			t.Errorf("%v after %d requests", err, requests.Load())
 		}
 	}
 }

@@ -1,0 +1,32 @@
+package starter
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func TestValidateWarnsOfAnUnreachableHost(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/missing") {
+			panic(http.ErrAbortHandler) // no answer
+		}
+		http.NotFound(w, r)
+	}))
+	defer server.Close()
+	pinned := ", sha256: " + strings.Repeat("a", 64)
+	for field, text := range map[string]string{
+		"spec.addons[0]":        "  addons: [{name: web, namespace: web, chart: {repository: 'URL', name: web, version: 1.0.0" + pinned + "}}]\n  talos:",
+		"spec.talos.patches[0]": "  talos:\n    patches: [{url: 'URL'" + pinned + "}]",
+	} {
+		file := specWithManifest(t, manifestText)
+		edit(t, file, "  talos:", strings.Replace(text, "URL", server.URL+"/silent", 1))
+		out, _ := ichor(t, exitOK, "validate", "-f", file)
+		wantText(t, out, field, "was not checked")
+		ichor(t, exitInvalid, "spec", "publish", "-f", file)
+
+		edit(t, file, "/silent", "/missing")
+		ichor(t, exitInvalid, "validate", "-f", file)
+	}
+}
