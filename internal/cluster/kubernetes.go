@@ -87,7 +87,28 @@ type ObjectChange struct {
 	Why string `json:"why,omitempty"`
 	// Addon is the one that has the object, in a plan.
 	Addon string `json:"addon,omitempty"`
+	// Problem is what a dry run has found against it. Plans judge it, and do not list it here.
+	Problem *DryRunProblem `json:"problem,omitempty"`
 }
+
+// DryRunProblem is the reason why the API server would not take an object now.
+type DryRunProblem struct {
+	Cause DryRunCause `json:"cause"`
+	// Message names the object, and says what to do. It has none of its values.
+	Message string `json:"message"`
+}
+
+// DryRunCause tells what other changes could resolve a DryRunProblem.
+type DryRunCause string
+
+// Causes of a DryRunProblem.
+const (
+	FailsSchema       DryRunCause = "schema"     // it has an unknown field, or one of another type
+	FailsValidation   DryRunCause = "validation" // the rules of its kind, such as that a field is immutable
+	DeniedByAdmission DryRunCause = "admission"  // a policy, a quota or a webhook
+	APINotServed      DryRunCause = "api"        // its group is one of Kubernetes
+	KindNotDefined    DryRunCause = "kind"       // no CustomResourceDefinition has its version
+)
 
 // Values of ObjectChange.Change. The last three occur for bootstrap and for former manifests only, and the
 // object is not changed.

@@ -154,8 +154,11 @@ func (m *Manifests) applyObject(ctx context.Context, of string, obj *unstructure
 	if err != nil {
 		return apiError(op, err)
 	}
+	if err := m.DropEarlierOwners(ctx, obj, manager); err != nil {
+		return err
+	}
 	_, err = resource.Apply(ctx, obj.GetName(), obj, metav1.ApplyOptions{FieldManager: manager, Force: true})
-	err = apiError(op, err)
+	err = m.refusal(ctx, op, resource, obj, err)
 	if fault.Is(err, fault.NotFound) {
 		// An apply creates what is missing, so it is the namespace or, right
 		// after its definition, the kind that is not there.

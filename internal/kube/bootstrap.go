@@ -57,7 +57,10 @@ func (m *Manifests) Bootstrap(ctx context.Context, manifest []byte, opts cluster
 		case err == nil:
 			out = append(out, change)
 		case fault.Is(err, fault.Invalid, fault.Conflict, fault.NotYet):
-			refused = append(refused, err)
+			if refused = append(refused, err); opts.DryRun && fault.Is(err, fault.Invalid) {
+				change.Problem = dryRunProblem(err)
+				out = append(out, change)
+			}
 		default:
 			return out, err
 		}
@@ -101,7 +104,7 @@ func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 	resource, err := m.resource(obj)
 	switch {
 	case dry && meta.IsNoMatchError(err):
-		out.Change = cluster.ChangeCreated
+		out.Change, out.Problem = cluster.ChangeCreated, notServed(m.mapper, obj)
 		return out, nil
 	case err != nil:
 		return out, apiError(op, err)
@@ -127,13 +130,23 @@ func (m *Manifests) bootstrapObject(ctx context.Context, obj *unstructured.Unstr
 	case owner != "" || err != nil && len(inventory) > 0: // it would be taken away, or it is missing
 		obj.SetAnnotations(labels.Merge(obj.GetAnnotations(), labels.Set{inventoryAnnotation: inventoryName}))
 	}
+	return m.applyRendered(ctx, resource, obj, inventory[KeyOf(obj)], dry)
+}
+
+// applyRendered is the end of bootstrapObject, for an object that is Talos' to change.
+func (m *Manifests) applyRendered(
+	ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, inInventory, dry bool,
+) (cluster.ObjectChange, error) {
+	out, op := ChangeOf(obj), "apply "+KeyOf(obj).String()
 	live, then, kept, err := resolveConflicts(ctx, resource, obj)
 	switch {
 	case dry && live == nil && apierrors.IsNotFound(err): // its namespace is to be made first
 		out.Change = cluster.ChangeCreated
 		return out, nil
-	case err != nil:
+	case err != nil && inInventory: // it would not be created again after a deletion
 		return out, asNotYet(apiError(op, err), op)
+	case err != nil:
+		return out, asNotYet(m.refusal(ctx, op, resource, obj, err), op)
 	}
 	compareObjects(&out, live, then, obj)
 	out.Kept = kept

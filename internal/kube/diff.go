@@ -1,7 +1,9 @@
 package kube
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -23,7 +25,7 @@ import (
 // DiffManifests returns the changes that Apply of the same manifest would make, by a dry run of
 // server-side apply. Nothing changes. Objects that are not in the manifest do not occur, since Apply does
 // not change them. Objects whose namespace or kind does not exist yet are ChangeCreated. Errors: Invalid
-// as of Decode, and when the API refuses an object.
+// as of Decode, and for the first object that the API refuses. The result then has all objects, and each refused one has a Problem.
 func (m *Manifests) DiffManifests(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error) {
 	objects, err := Decode(name, manifest)
 	if err != nil {
@@ -31,14 +33,15 @@ func (m *Manifests) DiffManifests(ctx context.Context, name string, manifest []b
 	}
 	slices.SortStableFunc(objects, func(a, b *unstructured.Unstructured) int { return rank(a) - rank(b) })
 	out := make([]cluster.ObjectChange, 0, len(objects))
+	var refused error
 	for _, obj := range objects {
 		change, err := m.diffObject(ctx, " of manifest "+name, obj, FieldManager)
-		if err != nil {
-			return nil, err
+		if err != nil && change.Problem == nil {
+			return out, err
 		}
-		out = append(out, change)
+		out, refused = append(out, change), cmp.Or(refused, err)
 	}
-	return out, nil
+	return out, refused
 }
 
 // DiffObject is DiffManifests for one object, in the name of a field manager.
@@ -52,20 +55,38 @@ func (m *Manifests) diffObject(ctx context.Context, of string, obj *unstructured
 	out.Change = cluster.ChangeCreated
 	resource, err := m.resource(obj)
 	if meta.IsNoMatchError(err) {
+		out.Problem = notServed(m.mapper, obj)
 		return out, nil
 	}
 	if err != nil {
 		return out, apiError(op, err)
 	}
 	live, then, err := dryRunApply(ctx, resource, obj, manager, true)
-	if err := apiError(op, err); err != nil {
-		if live == nil && fault.Is(err, fault.NotFound) { // its namespace is to be made first
-			return out, nil
-		}
+	var removed, kept []string
+	if live != nil {
+		removed, kept = dropEarlierOwners(live.DeepCopy(), obj, manager)
+	}
+	err = m.refusal(ctx, op, resource, obj, err)
+	refusal, isRefusal := errors.AsType[*Refusal](err)
+	switch {
+	case err == nil:
+		out.Namespace = then.GetNamespace()
+		compareObjects(&out, live, then, obj)
+	case live == nil && fault.Is(err, fault.NotFound): // its namespace is to be made first
+		return out, nil
+	case isRefusal && !refusal.Immutable && len(removed) > 0: // the dry run still had these fields
+	case fault.Is(err, fault.Invalid):
+		out.Change, out.Problem = "", dryRunProblem(err)
+		return out, err
+	default:
 		return out, err
 	}
-	out.Namespace = then.GetNamespace()
-	compareObjects(&out, live, then, obj)
+	if len(removed) > 0 {
+		out.Change, out.Fields = cluster.ChangeChanged, slices.Compact(slices.Sorted(slices.Values(append(out.Fields, removed...))))
+	}
+	if manager == FieldManager {
+		out.Kept = kept
+	}
 	return out, nil
 }
 

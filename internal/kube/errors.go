@@ -119,7 +119,7 @@ func transportError(op string, err error) error {
 	return &fault.Error{Kind: fault.Unavailable, Op: op, Message: "the Kubernetes API does not answer: " + message}
 }
 
-var rejected = regexp.MustCompile(`(?s)((?:Invalid|Unsupported|Duplicate|Too long|Forbidden) value): (?:"(?:[^"\\]|\\.)*"|\{.*?\}|\S+?)(:|,|$)`)
+var rejected = regexp.MustCompile(`(?:Invalid|Unsupported|Duplicate|Too long|Forbidden) value: `)
 
 // withoutValues removes what the API server quotes from a refused object: it may
 // be a secret.
@@ -133,7 +133,32 @@ func withoutValues(message string) string {
 			message = head + strings.TrimSuffix(quote, " ") + " …"
 		}
 	}
-	return rejected.ReplaceAllString(message, "$1: …$2")
+	out := ""
+	for at := rejected.FindStringIndex(message); at != nil; at = rejected.FindStringIndex(message) {
+		out, message = out+message[:at[1]]+"…", afterValue(message[at[1]:])
+	}
+	return out + message
+}
+
+// afterValue returns what follows the value at the start of a text, which is in the syntax of JSON or of Go; empty if it does not end.
+func afterValue(text string) string {
+	depth, quoted := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			quoted = !quoted
+		case quoted && c == '\\':
+			i++
+		case quoted:
+		case c == '{' || c == '[' || c == '(':
+			depth++
+		case depth == 0 && (c == ':' || c == ',' || c == ']'):
+			return text[i:]
+		case c == '}' || c == ']' || c == ')':
+			depth--
+		}
+	}
+	return ""
 }
 
 // schemaErrors are the words of the API server for an object that does not fit its

@@ -43,6 +43,20 @@ func (m *Manifests) Find(ctx context.Context, obj *unstructured.Unstructured) (*
 	return live, apiError("read "+key.String(), err)
 }
 
+// Delete deletes an object that Find has returned, and not another one of its name. The API server deletes what it owns. Safe to repeat.
+func (m *Manifests) Delete(ctx context.Context, live *unstructured.Unstructured) error {
+	resource, err := m.resource(live)
+	if err == nil {
+		err = resource.Delete(ctx, live.GetName(), metav1.DeleteOptions{
+			Preconditions: metav1.NewUIDPreconditions(string(live.GetUID())), PropagationPolicy: new(metav1.DeletePropagationBackground),
+		})
+	}
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return apiError("delete "+KeyOf(live).String(), err)
+}
+
 // AppliedBy reports whether a field manager has applied an object.
 func AppliedBy(live *unstructured.Unstructured, manager string) bool {
 	return slices.ContainsFunc(live.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == manager && isApply(e) })
@@ -90,22 +104,31 @@ func (m *Manifests) edit(ctx context.Context, obj *unstructured.Unstructured, ma
 // AwaitKinds waits until the API serves the kinds of the CustomResourceDefinitions among some objects. Errors: NotYet after a minute.
 func (m *Manifests) AwaitKinds(ctx context.Context, objects []*unstructured.Unstructured) error {
 	for _, obj := range objects {
-		group, _, _ := unstructured.NestedString(obj.Object, "spec", "group")
-		kind, _, _ := unstructured.NestedString(obj.Object, "spec", "names", "kind")
-		versions, _, _ := unstructured.NestedSlice(obj.Object, "spec", "versions")
-		for _, item := range versions {
-			v, _ := item.(map[string]any)
-			version, _ := v["name"].(string)
+		for _, kind := range ServedKinds(obj) {
 			of := &unstructured.Unstructured{}
-			of.SetGroupVersionKind(schema.GroupVersionKind{Group: group, Version: version, Kind: kind})
+			of.SetGroupVersionKind(kind)
 			served := func(context.Context) (bool, error) { _, err := m.mapping(of); return err == nil, nil }
-			if obj.GetKind() == "CustomResourceDefinition" && v["served"] == true &&
-				wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, time.Minute, true, served) != nil {
+			if wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, time.Minute, true, served) != nil {
 				return fault.New(fault.NotYet, "apply "+KeyOf(obj).String(), "its kind is not served yet")
 			}
 		}
 	}
 	return nil
+}
+
+// ServedKinds returns the kind of a CustomResourceDefinition in each version that it serves; none for other objects.
+func ServedKinds(obj *unstructured.Unstructured) (out []schema.GroupVersionKind) {
+	group, _, _ := unstructured.NestedString(obj.Object, "spec", "group")
+	kind, _, _ := unstructured.NestedString(obj.Object, "spec", "names", "kind")
+	field, _, _ := unstructured.NestedFieldNoCopy(obj.Object, "spec", "versions")
+	versions, _ := field.([]any)
+	for _, item := range versions {
+		v, _ := item.(map[string]any)
+		if version, _ := v["name"].(string); obj.GetKind() == "CustomResourceDefinition" && v["served"] == true {
+			out = append(out, schema.GroupVersionKind{Group: group, Version: version, Kind: kind})
+		}
+	}
+	return out
 }
 
 // Ended reports whether a Job or a Pod has ended, and whether it has succeeded.
@@ -116,6 +139,16 @@ func Ended(live *unstructured.Unstructured) (ended, succeeded bool) {
 		ended, succeeded = ended || c.status == "True" && c.kind == "Failed", succeeded || c.status == "True" && c.kind == "Complete"
 	}
 	return ended || succeeded, succeeded
+}
+
+// Failure returns the reason that a Job gives for its failure; empty if it gives none.
+func Failure(live *unstructured.Unstructured) string {
+	for _, c := range conditionsOf(live) {
+		if c.status == "True" && c.kind == "Failed" {
+			return c.text()
+		}
+	}
+	return ""
 }
 
 // Error gives an error of client-go its kind, and takes the values of refused objects out of it.

@@ -311,6 +311,8 @@ func TestRealAPI(t *testing.T) {
 	t.Run("like kubectl", func(t *testing.T) { likeKubectl(t, c, rest) })
 	t.Run("what an upgrade asks", func(t *testing.T) { asks(t, c, clientset) })
 	t.Run("bootstrap manifests pruned by surprise", func(t *testing.T) { bootstrap(t, c, clientset) })
+	t.Run("refusals", func(t *testing.T) { refusals(t, c, clientset) })
+	t.Run("earlier owners", func(t *testing.T) { earlierOwners(t, c, clientset) })
 	t.Run("former manifests", func(t *testing.T) { prunes(t, c, clientset) })
 	t.Run("hooks of addons", func(t *testing.T) { hooksOfAddons(t, c) })
 	t.Run("namespaces of addons", func(t *testing.T) { namespacesOfAddons(t, c, clientset) })
