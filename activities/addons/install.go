@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // InstallAddonsInput names addons of the record's spec.
@@ -27,9 +28,10 @@ type InstallAddonsInput struct {
 	Node string `json:"node,omitempty"`
 	// Begin ends the call when no addon makes progress any more. Hooks and webhooks need nodes, which may need other addons.
 	Begin bool `json:"begin,omitempty"`
-	// NoHooks applies only namespaces and CustomResourceDefinitions. Hooks and templates may need manifests that are applied later.
+	// NoHooks only creates namespaces and CustomResourceDefinitions, since hooks and templates may need manifests that are applied later.
+	// An addon is installed or upgraded all the same if the API server refuses objects of these manifests until then.
 	NoHooks bool `json:"noHooks,omitempty"`
-	// Restore also applies the objects of unchanged releases.
+	// Restore also upgrades unchanged releases that have drifted, or whose charts now render other objects.
 	Restore bool `json:"restore,omitempty"`
 	// Behind is that of cluster.ReleaseOptions.
 	Behind bool `json:"behind,omitempty"`
@@ -71,7 +73,9 @@ func (ad *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (Ins
 	run := &installation{Addons: ad, api: api, rec: rec, in: in, rights: map[string]error{}, waits: map[string]string{}, running: map[string]*helmCall{}}
 	run.left = slices.DeleteFunc(slices.Clone(rec.Spec.Addons), func(a cluster.Addon) bool { return in.Names != nil && !slices.Contains(in.Names, a.Name) })
 	if run.prepare(ctx); in.NoHooks {
-		return InstallAddonsResult{}, ctx.Err()
+		if run.keepNeeded(ctx); len(run.left) == 0 {
+			return InstallAddonsResult{}, ctx.Err()
+		}
 	}
 	if err := run.await(ctx); err != nil && !fault.Is(err, fault.NotYet) {
 		return run.out, err
@@ -80,7 +84,7 @@ func (ad *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (Ins
 		run.out.Problems = append(run.out.Problems, wire.FailedAddon(a.Name, "it has not finished: "+run.waits[a.Name]))
 	}
 	_, err = activities.SwapRecord(ctx, ad.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
-		was := rec.AddonProblems
+		was, due := rec.AddonProblems, len(rec.Due)
 		rec.AddonProblems = map[string]string{}
 		for name, why := range was {
 			if _, has := rec.Spec.Addon(name); has && !slices.Contains(run.out.Applied, name) {
@@ -88,9 +92,11 @@ func (ad *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (Ins
 			}
 		}
 		for _, p := range run.out.Problems {
-			rec.AddonProblems[p.Addon] = p.Problem
+			if rec.AddonProblems[p.Addon] = p.Problem; in.Restore && !rec.LacksAddon(p.Addon) { // as after any upgrade that has failed
+				rec.Due = slices.Concat(rec.Due, plan.DueOf([]string{p.Addon}))
+			}
 		}
-		return !maps.Equal(was, rec.AddonProblems), nil
+		return !maps.Equal(was, rec.AddonProblems) || len(rec.Due) > due, nil
 	})
 	return run.out, err
 }
@@ -112,7 +118,7 @@ type installation struct {
 }
 
 // prepare applies what templates look for, so that they do not depend on the order: the Secrets and manifests of a new cluster, and
-// the definitions of all addons. What fails here fails again where it is reported.
+// the missing definitions of all addons. What fails here fails again where it is reported.
 func (i *installation) prepare(ctx context.Context) {
 	defer attempt.Heartbeat(ctx, "applying namespaces and definitions")()
 	if i.in.Begin && !i.in.NoHooks {
@@ -124,6 +130,44 @@ func (i *installation) prepare(ctx context.Context) {
 			_, _ = i.install(ctx, a, cluster.ReleaseOptions{Prepare: true}, nil)
 		}
 	}
+}
+
+// keepNeeded leaves only the addons that define kinds whose objects in the pending manifests the API server refuses: these may be written for
+// the next version of the definition, which comes only with the upgrade. It applies what it can of the manifests, for their hooks.
+func (i *installation) keepNeeded(ctx context.Context) {
+	defer attempt.Heartbeat(ctx, "comparing manifests with the definitions")()
+	i.left = slices.DeleteFunc(i.left, func(a cluster.Addon) bool { return len(a.Rendered.APIs) == 0 })
+	if len(i.left) == 0 {
+		return
+	}
+	pending, refused := activities.ChangedManifests(activities.AppliedManifests(i.rec), i.rec.Spec.Manifests), map[string]bool{}
+	for _, m := range pending {
+		body, _ := activities.ReadManifest(ctx, i.Store, i.rec.Ref, m) // what fails here fails again where the manifests are applied
+		changes, _ := i.api.DiffManifests(ctx, m.Name, body.Reveal())
+		for _, c := range changes {
+			if c.Problem != nil {
+				refused[c.APIVersion+"/"+c.Kind] = true
+			}
+		}
+	}
+	i.left = slices.DeleteFunc(i.left, func(a cluster.Addon) bool {
+		return !slices.ContainsFunc(a.Rendered.APIs, func(api string) bool { return refused[api] })
+	})
+	if len(i.left) == 0 {
+		return
+	}
+	i.in.Begin = false // the manifests wait for its hooks
+	for _, m := range cluster.InApplyOrder(pending) {
+		_, _ = activities.ApplyManifests(ctx, i.Store, i.api, i.rec, []cluster.Manifest{m})
+	}
+}
+
+// APIsOfOthers returns the APIs that some addons define, except those of one addon.
+func APIsOfOthers(all []cluster.Addon, own cluster.Addon) (out []string) {
+	for _, a := range all {
+		out = append(out, plan.Except(a.Rendered.APIs, own.Rendered.APIs)...)
+	}
+	return out
 }
 
 func (i *installation) install(ctx context.Context, a cluster.Addon, o cluster.ReleaseOptions, hook func(string)) ([]cluster.ObjectChange, error) {
@@ -153,9 +197,10 @@ func (i *installation) await(ctx context.Context) error {
 		c := &helmCall{hooked: make(chan struct{}), done: make(chan struct{})}
 		reached := sync.OnceFunc(func() { close(c.hooked) })
 		c.hook.Store("Helm is running")
+		options := cluster.ReleaseOptions{Restore: i.in.Restore, Coming: APIsOfOthers(i.left, a)}
 		calls.Go(func() {
 			defer close(c.done)
-			c.changes, c.err = i.install(outer, a, cluster.ReleaseOptions{Restore: i.in.Restore}, func(hook string) { c.hook.Store(hook); reached() })
+			c.changes, c.err = i.install(outer, a, options, func(hook string) { c.hook.Store(hook); reached() })
 		})
 		return c
 	}

@@ -106,10 +106,12 @@ type EarlierAddon struct {
 // ReleaseOptions change what is done with a release.
 type ReleaseOptions struct {
 	DryRun bool
-	// Prepare applies only its namespaces and CustomResourceDefinitions.
+	// Prepare only creates its namespaces and CustomResourceDefinitions, as far as they are missing.
 	Prepare bool
-	// Restore applies the objects of an unchanged release again, without hooks.
+	// Restore also upgrades an unchanged release, if its objects have drifted or its chart now renders others.
 	Restore bool
+	// Coming are the APIs whose definitions other addons are about to install or upgrade. An object of one that is refused waits for that.
+	Coming []string
 	// Behind says that the cluster may lack what an earlier Ichor has applied, as after a restore of etcd. It is applied when it is adopted.
 	Behind bool
 }
@@ -126,6 +128,8 @@ type RenderedChart struct {
 	Name, Version string
 	// Undecided, instead of Manifest, is the error of templates that have looked for objects in the cluster.
 	Undecided string
+	// AskedAPIs are those for which its templates ask by name.
+	AskedAPIs []string
 }
 
 // LabelAddon names the addon of an object, for kubectl get --selector.

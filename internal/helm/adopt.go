@@ -100,7 +100,10 @@ func (a *adoption) adopt(ctx context.Context) error {
 
 // catchUp applies the definitions of a chart and the objects of an adopted revision.
 func (a *adoption) catchUp(ctx context.Context, c loaded, first *release.Release) error {
-	if err := a.inventory.applyCRDs(ctx, c); err != nil {
+	if err := a.inventory.createCRDs(ctx, c); err != nil {
+		return err
+	}
+	if err := a.inventory.updateCRDs(ctx); err != nil {
 		return err
 	}
 	objects, err := a.inventory.objects(first.Manifest)

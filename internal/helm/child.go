@@ -60,18 +60,16 @@ type reply struct {
 	Error   string
 }
 
-// working limits the children that need memory and processors at the same time. Those that have reached a hook do not count.
-var working = make(chan struct{}, 4)
-
 // call runs a child with an environment. When it returns, the child has ended.
 func call(ctx context.Context, req request, env []string, hook func(string)) (reply, error) {
 	const op = "run Helm"
-	select {
-	case working <- struct{}{}:
-	case <-ctx.Done():
-		return reply{}, ctx.Err()
+	caller := ctx
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	hooked, leave, err := children.enter(ctx, stop)
+	if err != nil {
+		return reply{}, err
 	}
-	leave := sync.OnceFunc(func() { <-working })
 	defer leave()
 	self, err := os.Executable()
 	if runtime.GOOS == "linux" { // the file may have been replaced by another version
@@ -85,6 +83,7 @@ func call(ctx context.Context, req request, env []string, hook func(string)) (re
 		return reply{}, cmp.Or(ctx.Err(), fault.Wrap(fault.Internal, op, err))
 	}
 	err = json.NewEncoder(in).Encode(req) // the pipe stays open: its end tells the child that this process is dead
+	waits := ""
 	for lines := json.NewDecoder(out); err == nil; {
 		var r reply
 		if err = lines.Decode(&r); err == nil && r.Hook == "" {
@@ -94,12 +93,18 @@ func call(ctx context.Context, req request, env []string, hook func(string)) (re
 			}
 			return r, nil
 		}
-		if leave(); err == nil && hook != nil {
-			hook(r.Hook)
+		if err == nil {
+			waits = r.Hook
+			if hooked(); hook != nil {
+				hook(r.Hook)
+			}
 		}
 	}
 	_ = in.Close() // ends it
 	ended := cmd.Wait()
+	if ctx.Err() != nil && caller.Err() == nil { // too many wait, and the next call looks for this hook
+		return reply{}, &fault.Error{Kind: fault.NotYet, Message: waits}
+	}
 	return reply{}, cmp.Or(ctx.Err(), error(fault.New(fault.Internal, op, "its process has ended without a result (%v)", ended)))
 }
 

@@ -3,22 +3,50 @@ package helm
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/Masterminds/semver/v3"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/kube"
 )
 
 // chartAnnotation has the name and the version of the chart from whose folder crds a definition was applied.
 const chartAnnotation = "ichor.dev/chart"
 
-// applyCRDs applies the definitions in the folders crds of a chart, which Helm would only create, except those that may be older than the
-// cluster's.
-func (inv *inventory) applyCRDs(ctx context.Context, c loaded) error {
-	var todo, existing []*unstructured.Unstructured
+// definitions are CustomResourceDefinitions from the folders crds of a chart.
+type definitions []*unstructured.Unstructured
+
+// apis returns the versions and kinds that they serve, as templates ask for them.
+func (all definitions) apis() (out []string) {
+	for _, crd := range all {
+		for _, kind := range kube.ServedKinds(crd) {
+			out = append(out, kind.GroupVersion().String(), apiOf(kind))
+		}
+	}
+	return out
+}
+
+func apiOf(kind schema.GroupVersionKind) string {
+	return kind.GroupVersion().String() + "/" + kind.Kind
+}
+
+// define reports whether they have the kind of an object, in its version.
+func (all definitions) define(obj *unstructured.Unstructured) bool {
+	return slices.ContainsFunc(all, func(crd *unstructured.Unstructured) bool {
+		return slices.Contains(kube.ServedKinds(crd), obj.GroupVersionKind())
+	})
+}
+
+// createCRDs creates the definitions of a chart that are missing, as Helm does. It leaves the others in pending, except those that may be older
+// than the cluster's: they change with the objects, after the checks and the first hooks. A dry run leaves all there.
+func (inv *inventory) createCRDs(ctx context.Context, c loaded) error {
+	var missing definitions
+	inv.pending = nil
 	for _, crd := range c.crds {
 		live, err := inv.manifests.Find(ctx, crd)
 		if err != nil {
@@ -30,22 +58,43 @@ func (inv *inventory) applyCRDs(ctx context.Context, c loaded) error {
 		}
 		inv.owner.label(crd)
 		crd.SetAnnotations(labels.Merge(crd.GetAnnotations(), map[string]string{chartAnnotation: c.chart.Name() + " " + c.chart.Metadata.Version}))
-		if todo = append(todo, crd); live != nil {
-			existing = append(existing, live)
+		if live == nil && !inv.log.dryRun {
+			missing = append(missing, crd)
+		} else {
+			inv.pending = append(inv.pending, crd)
 		}
+	}
+	return inv.apply(ctx, missing)
+}
+
+// tryCRDs makes a dry run of the pending definitions, and reports whether one would change.
+func (inv *inventory) tryCRDs(ctx context.Context) (changes bool, err error) {
+	for _, crd := range inv.pending {
+		change, err := inv.manifests.DiffObject(ctx, crd, fieldManager)
 		if inv.log.dryRun {
-			change, err := inv.manifests.DiffObject(ctx, crd, fieldManager)
-			if inv.log.changes = append(inv.log.changes, change); err != nil {
-				return err
-			}
+			inv.log.changes = append(inv.log.changes, change)
+		}
+		if err != nil {
+			return false, err
+		}
+		changes = changes || change.Change != cluster.ChangeUnchanged
+	}
+	return changes, nil
+}
+
+// updateCRDs applies the pending definitions.
+func (inv *inventory) updateCRDs(ctx context.Context) error {
+	for _, crd := range inv.pending {
+		live, err := inv.manifests.Find(ctx, crd)
+		if live != nil {
+			err = inv.takeOver(ctx, []*unstructured.Unstructured{live}, fieldManager)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if inv.log.dryRun {
-		return nil
-	}
-	if err := inv.takeOver(ctx, existing, fieldManager); err != nil {
-		return err
-	}
+	todo := inv.pending
+	inv.pending = nil
 	return inv.apply(ctx, todo)
 }
 
@@ -86,8 +135,8 @@ func schemasOf(crd *unstructured.Unstructured) map[string]any {
 }
 
 // lacks returns the path of a field of a schema that the next one does not have; empty if there is none.
-func lacks(schema, next any, path string) (first string) {
-	was, _ := schema.(map[string]any)
+func lacks(before, next any, path string) (first string) {
+	was, _ := before.(map[string]any)
 	will, _ := next.(map[string]any)
 	if was == nil {
 		return ""

@@ -51,7 +51,7 @@ func (h Releases) call(ctx context.Context, action string, r cluster.Release, o 
 	return out.Changes, err
 }
 
-// ReleaseManifest returns the objects of the last revision of a release, each with its namespace. Without a release they are those of
+// ReleaseManifest returns the objects of a release since its last deployed revision, each with its namespace. Without a release they are those of
 // r.Earlier.
 func (h Releases) ReleaseManifest(_ context.Context, r cluster.Release) ([]byte, error) {
 	stored, err := readHistory(h.API, r)
@@ -63,7 +63,7 @@ func (h Releases) ReleaseManifest(_ context.Context, r cluster.Release) ([]byte,
 }
 
 // CompareRelease returns a change of a release if it is missing or not the one of r, and otherwise what applying its objects again
-// would change. It renders nothing and changes nothing.
+// would change, except in fields that its hooks have written. It renders nothing and changes nothing.
 func (h Releases) CompareRelease(ctx context.Context, r cluster.Release) ([]cluster.ObjectChange, error) {
 	stored, err := readHistory(h.API, r)
 	if err != nil {
@@ -79,16 +79,10 @@ func (h Releases) CompareRelease(ctx context.Context, r cluster.Release) ([]clus
 		out[0].Change, out[0].Fields = cluster.ChangeChanged, []string{fmt.Sprintf("its revision %d (%s)", stored.last.Version, stored.last.Info.Status)}
 		return out, nil
 	}
-	objects, err := newInventory(h.API.Manifests, stored, &changeLog{}).installed()
+	written, err := hookWritesOf(ctx, h.API, stored.repeated())
 	if err != nil {
 		return nil, err
 	}
-	for _, obj := range objects {
-		change, err := h.API.Manifests.DiffObject(ctx, obj, manager)
-		if err != nil {
-			return out, err
-		}
-		out = append(out, change)
-	}
-	return out, nil
+	changes, err := newInventory(h.API.Manifests, stored, &changeLog{}).drift(ctx, manager, written)
+	return append(out, changes...), err
 }

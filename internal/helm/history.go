@@ -94,8 +94,10 @@ func (h *history) labels() map[string]string {
 }
 
 // isSame reports whether Ichor has made the last revision of the same chart and values.
-func (h *history) isSame() bool {
-	return h.last != nil && has(h.last, revisionLabel) && h.last.Labels[digestLabel] == h.digest()
+func (h *history) isSame() bool { return h.last != nil && h.isOfAddon(h.last) }
+
+func (h *history) isOfAddon(r *release.Release) bool {
+	return has(r, revisionLabel) && r.Labels[digestLabel] == h.digest()
 }
 
 func (h *history) isCurrent() bool { return h.isSame() && h.last.Info.Status == common.StatusDeployed }
@@ -105,6 +107,30 @@ func (h *history) wasDeployed() bool {
 	return h.last != nil && h.last.Info.Status != common.StatusUninstalled && slices.ContainsFunc(h.all, func(r *release.Release) bool {
 		return slices.Contains([]common.Status{common.StatusDeployed, common.StatusSuperseded, common.StatusUninstalling}, r.Info.Status)
 	})
+}
+
+// open returns the revisions of which the cluster may have objects, the oldest first: the last deployed one and all after it.
+func (h *history) open() []*release.Release {
+	for i, r := range slices.Backward(h.all) {
+		if r.Info.Status == common.StatusDeployed {
+			return h.all[i:]
+		}
+	}
+	return h.all
+}
+
+// repeated returns the deployed revision if the next one repeats it, with the same chart and values and no others in between; otherwise nil.
+func (h *history) repeated() *release.Release {
+	open := h.open()
+	if len(open) == 0 || open[0].Info.Status != common.StatusDeployed || slices.ContainsFunc(open, func(r *release.Release) bool { return !h.isOfAddon(r) }) {
+		return nil
+	}
+	return open[0]
+}
+
+// isClientSide reports whether the deployed revision was applied client-side, as by Helm 3.
+func (h *history) isClientSide() bool {
+	return h.last != nil && h.open()[0].ApplyMethod != string(release.ApplyMethodServerSideApply)
 }
 
 // isUpgrade is wasDeployed for dry runs, which adopt nothing.

@@ -168,21 +168,39 @@ func (t *hookTracker) runs(h *release.Hook) string {
 	return fmt.Sprintf("hook %s runs (see: %s)", kube.ChangeOf(obj), kube.Command("describe", obj))
 }
 
-// failedHook is the error for a hook of the current revision that has failed; nil if none has.
-func (t *hookTracker) failedHook() error {
+// failed returns the hook of the current revision that has failed in this action; nil if none has.
+func (t *hookTracker) failed() *release.Hook {
 	if t.history.current == nil {
 		return nil
 	}
 	for _, h := range t.history.current.Hooks {
-		if obj := t.inventory.hookObject(h); h.LastRun.Phase == release.HookPhaseFailed && !h.LastRun.StartedAt.Before(t.begun) {
-			way := "the next apply runs it again"
-			if t.uninstalling {
-				way += fmt.Sprintf("; to go without it, run: helm -n %s uninstall %s --no-hooks, which also deletes claims and definitions",
-					t.inventory.owner.namespace, t.inventory.owner.name)
-			}
-			return fault.New(fault.Invalid, "", "hook %s has failed (see: kubectl -n %s logs %s/%s); %s", kube.ChangeOf(obj), obj.GetNamespace(),
-				strings.ToLower(h.Kind), h.Name, way)
+		if h.LastRun.Phase == release.HookPhaseFailed && !h.LastRun.StartedAt.Before(t.begun) {
+			return h
 		}
 	}
 	return nil
+}
+
+// holdsLogs reports whether an object is the Job or Pod of that hook. It stays until the hook runs again, whatever its delete policy.
+func (t *hookTracker) holdsLogs(obj *unstructured.Unstructured) bool {
+	h := t.failed()
+	return h != nil && cluster.RunsOnce(h.Kind) && kube.KeyOf(t.inventory.hookObject(h)) == kube.KeyOf(obj)
+}
+
+// failedHook is the error for that hook; nil without one.
+func (t *hookTracker) failedHook(ctx context.Context) error {
+	h := t.failed()
+	if h == nil {
+		return nil
+	}
+	obj, way := t.inventory.hookObject(h), "the next apply runs it again"
+	if live, _ := t.inventory.manifests.Find(ctx, obj); live != nil && kube.Failure(live) != "" { // after a deadline it has no pod with logs
+		way = "it reports " + kube.Failure(live) + "; " + way
+	}
+	if t.uninstalling {
+		way += fmt.Sprintf("; to go without it, run: helm -n %s uninstall %s --no-hooks, which also deletes claims and definitions",
+			t.inventory.owner.namespace, t.inventory.owner.name)
+	}
+	return fault.New(fault.Invalid, "", "hook %s has failed (see: kubectl -n %s logs %s/%s); %s", kube.ChangeOf(obj), obj.GetNamespace(),
+		strings.ToLower(h.Kind), h.Name, way)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"helm.sh/helm/v4/pkg/action"
+	chartcommon "helm.sh/helm/v4/pkg/chart/common"
 	helmkube "helm.sh/helm/v4/pkg/kube"
 	releases "helm.sh/helm/v4/pkg/release"
 	release "helm.sh/helm/v4/pkg/release/v1"
@@ -42,14 +43,7 @@ func (s *session) install() error {
 	if err := earlier.adopt(s.ctx); err != nil {
 		return err
 	}
-	namespace := namespaceOf(s.Namespace)
-	namespace.SetLabels(labels.Merge(c.namespaceLabels, s.NamespaceLabels))
-	if len(namespace.GetLabels())+len(c.crds) > 0 {
-		if err := s.refuseOthers(); err != nil {
-			return err
-		}
-	}
-	if err := s.inventory.manifests.ApplyObject(s.ctx, namespace, namespaceManager); err != nil {
+	if err := s.applyNamespace(c); err != nil {
 		return err
 	}
 	if err := s.hooks.settle(s.ctx); err != nil {
@@ -58,15 +52,14 @@ func (s *session) install() error {
 	if s.history.isCurrent() && !s.options.Restore {
 		return nil
 	}
-	if err := s.inventory.applyCRDs(s.ctx, c); err != nil {
+	if err := s.inventory.createCRDs(s.ctx, c); err != nil {
 		return err
 	}
-	switch {
-	case s.history.isCurrent():
-		objects, err := s.inventory.installed()
-		return cmp.Or(err, s.inventory.apply(s.ctx, objects)) // none with an error
-	case s.options.Prepare:
+	if s.options.Prepare {
 		return s.prepare(c)
+	}
+	if needed, err := s.planRepetition(); err != nil || !needed {
+		return err
 	}
 	next, err := s.deploy(c, action.DryRunNone)
 	if err != nil {
@@ -77,6 +70,22 @@ func (s *session) install() error {
 	}
 	objects, err := s.inventory.objects(next.Manifest)
 	return cmp.Or(err, s.inventory.manifests.AwaitKinds(s.ctx, objects))
+}
+
+// applyNamespace creates the namespace of the addon, and sets its labels. Those that come with an upgrade wait for its review.
+func (s *session) applyNamespace(c loaded) error {
+	namespace := namespaceOf(s.Namespace)
+	namespace.SetLabels(labels.Merge(c.namespaceLabels, s.NamespaceLabels))
+	if len(namespace.GetLabels())+len(c.crds) > 0 {
+		if err := s.refuseOthers(); err != nil {
+			return err
+		}
+	}
+	if s.history.last != nil && !s.history.isSame() {
+		s.namespace = namespace
+		return nil
+	}
+	return s.inventory.manifests.ApplyObject(s.ctx, namespace, namespaceManager)
 }
 
 // refuseOthers checks who owns the objects of a release that Ichor has not installed yet, before its namespace and definitions change.
@@ -107,7 +116,9 @@ func (s *session) refuseOthers() error {
 // deploy runs Helm's upgrade. Until an installation has ended it runs that again: an upgrade would leave out the hooks that are still to run.
 // review checks whose the objects are.
 func (s *session) deploy(c loaded, dry action.DryRunStrategy) (*release.Release, error) {
-	s.cfg.Capabilities = nil // Helm would keep those of a dry run before the definitions
+	if err := s.setCapabilities(); err != nil {
+		return nil, err
+	}
 	s.cfg.CustomTemplateFuncs, s.rendering = c.functions, s.child.limitRendering()
 	defer s.rendering.Stop()
 	defer func(was bool) { s.log.dryRun = was }(s.log.dryRun)
@@ -130,12 +141,34 @@ func (s *session) deploy(c loaded, dry action.DryRunStrategy) (*release.Release,
 	return next, err
 }
 
+// setCapabilities lets templates see the APIs of the cluster as it is now, and those that it will have before their objects are applied.
+func (s *session) setCapabilities() error {
+	discovery, _ := s.api.ToDiscoveryClient() // never fails
+	discovery.Invalidate()
+	version, err := discovery.ServerVersion()
+	if err != nil {
+		return kube.Error("read the version of Kubernetes", err)
+	}
+	apis, err := action.GetVersionSet(discovery) // it leaves out groups whose servers do not answer
+	if err != nil {
+		return kube.Error("list the APIs", err)
+	}
+	if s.options.DryRun {
+		apis = slices.Concat(apis, s.options.Coming)
+	}
+	s.cfg.Capabilities = &chartcommon.Capabilities{
+		APIVersions: slices.Concat(apis, s.inventory.pending.apis()), HelmVersion: chartcommon.DefaultCapabilities.HelmVersion,
+		KubeVersion: chartcommon.KubeVersion{Version: version.GitVersion, Major: version.Major, Minor: version.Minor},
+	}
+	return nil
+}
+
 // preview renders the next revision against the cluster, and changes nothing.
 func (s *session) preview(c loaded) (*release.Release, error) {
 	return s.deploy(c, action.DryRunServer)
 }
 
-// prepare applies the namespaces and definitions among the templates of a chart.
+// prepare creates the namespaces and definitions among the templates of a chart. Those that exist change only with the release.
 func (s *session) prepare(c loaded) error {
 	next, err := s.preview(c)
 	if err != nil {
@@ -147,13 +180,10 @@ func (s *session) prepare(c loaded) error {
 	}
 	objects = slices.DeleteFunc(objects, func(obj *unstructured.Unstructured) bool { return !isCRD(obj) && !isNamespace(obj) })
 	existing, err := s.inventory.existing(s.ctx, objects)
-	if err == nil {
-		err = s.inventory.takeOver(s.ctx, existing, fieldManager)
-	}
 	if err != nil {
 		return err
 	}
-	return s.inventory.apply(s.ctx, objects)
+	return s.inventory.apply(s.ctx, without(objects, existing))
 }
 
 // diff notes what install would do.
@@ -161,7 +191,7 @@ func (s *session) diff(c loaded) error {
 	if s.history.isCurrent() || s.history.last == nil && s.Earlier.Same && !s.Earlier.Installing && s.Archive != nil {
 		return nil
 	}
-	if err := s.inventory.applyCRDs(s.ctx, c); err != nil {
+	if err := s.inventory.createCRDs(s.ctx, c); err != nil {
 		return err
 	}
 	next, err := s.preview(c)
@@ -177,9 +207,8 @@ func (s *session) diff(c loaded) error {
 	if err := cmp.Or(err, readErr); err != nil {
 		return err
 	}
-	stays := keysOf(will)
-	_, err = s.inventory.deletable(s.ctx, slices.DeleteFunc(had, func(obj *unstructured.Unstructured) bool {
-		return stays[kube.KeyOf(obj)] || s.history.last == nil && (isCRD(obj) || isNamespace(obj) && obj.GetName() == s.Namespace) // adopt leaves these out
+	_, err = s.inventory.deletable(s.ctx, slices.DeleteFunc(without(had, will), func(obj *unstructured.Unstructured) bool {
+		return s.history.last == nil && (isCRD(obj) || isNamespace(obj) && obj.GetName() == s.Namespace) // adopt leaves these out
 	}))
 	s.hooks.skipHooks(next, existing)
 	s.hooks.noteHooks(next, s.history.events()...)

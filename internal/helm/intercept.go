@@ -1,13 +1,11 @@
 package helm
 
 import (
+	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"io"
 	"slices"
-	"strings"
-	"time"
 
 	helmkube "helm.sh/helm/v4/pkg/kube"
 	releases "helm.sh/helm/v4/pkg/release"
@@ -18,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/cli-runtime/pkg/resource"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -45,9 +42,15 @@ func (r revisionStore) Create(key string, rel releases.Releaser) error {
 			set(next, appliedLabel)
 		}
 	}
+	next.Manifest = cmp.Or(r.s.manifest, next.Manifest)
 	existing, err := r.s.inventory.review(r.s.ctx, next)
 	if err != nil {
 		return err
+	}
+	if r.s.namespace != nil {
+		if err := r.s.inventory.manifests.ApplyObject(r.s.ctx, r.s.namespace, namespaceManager); err != nil {
+			return err
+		}
 	}
 	r.s.hooks.skipHooks(next, existing)
 	if err := r.Driver.Create(key, rel); err != nil {
@@ -58,20 +61,36 @@ func (r revisionStore) Create(key string, rel releases.Releaser) error {
 }
 
 func (r revisionStore) Update(key string, rel releases.Releaser) error {
-	if now := rel.(*release.Release); isUnfinished(now) {
+	now, current := rel.(*release.Release), r.s.history.current
+	switch {
+	case isUnfinished(now):
 		r.s.history.current = now
 		for _, h := range now.Hooks {
 			if h.LastRun.Phase == release.HookPhaseRunning && cluster.RunsOnce(h.Kind) {
 				r.s.child.report(r.s.hooks.runs(h))
 			}
 		}
+	case now.Info.Status != common.StatusDeployed || current == nil:
+	case now.Version != current.Version: // Helm stores it unchanged after a failure, and hookWrites goes by its time
+		return nil
+	case !has(current, appliedLabel): // Helm applies nothing for an installation without objects
+		if _, r.s.cause = (objectClient{r.s.helm, r.s}).apply(nil, func() (*helmkube.Result, error) { return nil, nil }); r.s.cause != nil {
+			return r.s.cause
+		}
 	}
 	return r.Driver.Update(key, rel)
 }
 
-// Delete keeps a release whose post-delete hook has failed. Helm would forget it.
+// Delete keeps a release whose post-delete hook has failed, and a revision that is the last trace of an object. Helm would forget them.
 func (r revisionStore) Delete(key string) (releases.Releaser, error) {
-	if err := r.s.hooks.failedHook(); err != nil {
+	if err := r.s.hooks.failedHook(r.s.ctx); err != nil {
+		return nil, err
+	}
+	if r.s.hooks.uninstalling {
+		if err := r.s.removeAll(); err != nil { // Helm deletes nothing if the last revision has no objects
+			return nil, err
+		}
+	} else if needed, err := r.s.inventory.needsRevision(r.s.ctx, key); needed || err != nil {
 		return nil, err
 	}
 	return r.Driver.Delete(key)
@@ -96,8 +115,12 @@ func (c objectClient) Build(from io.Reader, validate bool) (helmkube.ResourceLis
 	if c.s.log.dryRun { // the definitions of their kinds are not applied, and review compares them
 		return nil, nil
 	}
-	if validate && c.s.history.current == nil && c.s.history.continues() {
-		from = strings.NewReader(c.s.history.last.Manifest)
+	if validate {
+		var err error
+		if from, err = c.sendable(from); err != nil {
+			c.s.cause = err
+			return nil, err
+		}
 	}
 	list, err := c.Client.Build(from, false)
 	if !validate && meta.IsNoMatchError(err) && c.s.api.ServesAllGroups() { // the objects went with their kind
@@ -114,24 +137,84 @@ func (c objectClient) Build(from io.Reader, validate bool) (helmkube.ResourceLis
 	return list, err
 }
 
-// apply sends the objects of the current revision. If that has happened, a hook may have changed them since, so only missing ones are sent.
-func (c objectClient) apply(list helmkube.ResourceList, send func() (*helmkube.Result, error)) (*helmkube.Result, error) {
-	err := c.save()
-	if err != nil || has(c.s.history.current, appliedLabel) {
-		for _, info := range list {
-			live, findErr := c.s.inventory.manifests.Find(c.s.ctx, objectOf(info))
-			if err = cmp.Or(err, findErr); err == nil && live == nil {
-				_, err = c.Client.Create(helmkube.ResourceList{info})
-			}
+// sendable returns what Helm is to send of a hook or of the next revision. A hook whose kind has a pending definition brings the definitions
+// forward. Objects in versions that only a pending definition serves are left to apply, which sends them after it.
+func (c objectClient) sendable(from io.Reader) (io.Reader, error) {
+	body, _ := io.ReadAll(from) // it is in memory
+	isHook, pending := c.s.history.current != nil, c.s.inventory.pending
+	switch {
+	case isHook:
+	case c.s.manifest != "":
+		body = []byte(c.s.manifest)
+	case c.s.history.continues():
+		body = []byte(c.s.history.last.Manifest)
+	}
+	objects, _ := kube.Decode("of the chart", body) // Helm and review report it
+	if isHook && slices.ContainsFunc(objects, pending.define) {
+		return bytes.NewReader(body), c.s.inventory.updateCRDs(c.s.ctx)
+	}
+	mapper, _ := c.s.api.ToRESTMapper() // never fails
+	served := slices.DeleteFunc(slices.Clone(objects), func(obj *unstructured.Unstructured) bool {
+		kind := obj.GroupVersionKind()
+		if _, err := mapper.RESTMapping(kind.GroupKind(), kind.Version); meta.IsNoMatchError(err) && pending.define(obj) {
+			c.s.late[kind] = true
 		}
-		return &helmkube.Result{}, err
+		return c.s.late[kind]
+	})
+	if len(served) < len(objects) {
+		body = manifestOf(served)
 	}
-	out, err := send()
-	if err == nil {
-		set(c.s.history.current, appliedLabel)
-		err = c.s.history.update(c.s.history.current)
+	return bytes.NewReader(body), nil
+}
+
+// apply changes the cluster to the current revision: it updates definitions, sends the objects, and deletes those of earlier revisions. If that
+// has happened, a hook may have changed the objects since, so only missing ones are sent.
+func (c objectClient) apply(list helmkube.ResourceList, send func() (*helmkube.Result, error)) (*helmkube.Result, error) {
+	ctx, inv, current, out := c.s.ctx, c.s.inventory, c.s.history.current, &helmkube.Result{}
+	objects, err := inv.objects(current.Manifest)
+	if err := cmp.Or(err, c.save()); err != nil {
+		return out, err
 	}
-	return out, err
+	if err := inv.reviewAgain(ctx, objects); err != nil {
+		return out, err
+	}
+	if err := inv.updateCRDs(ctx); err != nil {
+		return out, err
+	}
+	if has(current, appliedLabel) {
+		return out, inv.createMissing(ctx, objects)
+	}
+	late := slices.DeleteFunc(slices.Clone(objects), func(obj *unstructured.Unstructured) bool { return !c.s.late[obj.GroupVersionKind()] })
+	if err := c.s.adjust(slices.Concat(objectsIn(list), late)); err != nil {
+		return out, err
+	}
+	if _, err := send(); err != nil {
+		return out, err
+	}
+	if err := inv.apply(ctx, late); err != nil {
+		return out, err
+	}
+	if err := inv.removeOthersThan(ctx, objects); err != nil {
+		return out, err
+	}
+	set(current, appliedLabel)
+	return out, c.s.history.update(current)
+}
+
+// adjust makes an upgrade leave the fields of some objects that hooks have written, and remove those that the chart no longer has.
+func (s *session) adjust(objects []*unstructured.Unstructured) error {
+	if s.history.last == nil {
+		return nil
+	}
+	for _, obj := range objects {
+		if err := s.inventory.manifests.DropEarlierOwners(s.ctx, obj, fieldManager); err != nil {
+			return err
+		}
+		if err := s.written.leave(s.ctx, s.inventory.manifests, obj); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Create replaces a Job of a hook that Helm would take for its new one.
@@ -152,60 +235,49 @@ func (c objectClient) Create(list helmkube.ResourceList, options ...helmkube.Cli
 	return c.Client.Create(list, helmkube.ClientCreateOptionServerSideApply(true, true))
 }
 
+// Update leaves deletions to apply, since Helm knows only one earlier revision.
 func (c objectClient) Update(had, next helmkube.ResourceList, options ...helmkube.ClientUpdateOption) (*helmkube.Result, error) {
-	return c.apply(next, func() (*helmkube.Result, error) {
-		if last := c.s.history.last; last != nil && last.Info.Status == common.StatusFailed { // Helm forgets what a failed revision has created
-			left, _ := c.Client.Build(strings.NewReader(last.Manifest), false)
-			had = append(had, left.Difference(had)...)
-		}
-		gone, err := c.deletable(had.Difference(next))
-		if err != nil {
-			return &helmkube.Result{}, err
-		}
-		return c.Client.Update(append(had.Intersect(next), gone...), next, options...)
-	})
+	return c.apply(next, func() (*helmkube.Result, error) { return c.Client.Update(had.Intersect(next), next, options...) })
 }
 
-// finalizersWithin is how long the objects of a release may take to go. Their controller may be among them.
-const finalizersWithin = time.Minute
-
-// Delete also waits for finalizers: the next hook has the same name, and the next addon may have their controller.
+// Delete deletes a hook, and waits until it is gone: the next one has the same name. For other objects, which Helm deletes only in an
+// uninstall, it deletes all that the release has.
 func (c objectClient) Delete(list helmkube.ResourceList, policy metav1.DeletionPropagation) (*helmkube.Result, []error) {
-	limit, err := unlimited, c.save()
-	if len(list) > 0 && kube.IsHook(objectOf(list[0])) {
-		list = list.Filter(func(info *resource.Info) bool { return !cluster.IsKeptKind(objectOf(info).GetKind()) })
-	} else if err == nil {
-		list, err = c.deletable(list)
-		limit = finalizersWithin
-	}
-	if err == nil && len(list) > 0 {
-		_, errs := c.Client.Delete(list, policy)
-		err = errors.Join(errs...)
+	err := c.save()
+	switch {
+	case err != nil || len(list) == 0:
+	case !kube.IsHook(objectOf(list[0])):
+		err = c.s.removeAll()
+	case !c.s.hooks.holdsLogs(objectOf(list[0])):
+		if list = list.Filter(func(info *resource.Info) bool { return !cluster.IsKeptKind(objectOf(info).GetKind()) }); len(list) > 0 {
+			_, errs := c.Client.Delete(list, policy)
+			err = errors.Join(errs...)
+		}
+		if err == nil {
+			c.s.inventory.awaitGone(c.s.ctx, objectsIn(list), unlimited)
+		}
 	}
 	if err != nil {
 		c.s.cause = err
 		return nil, []error{err}
 	}
-	_ = wait.PollUntilContextTimeout(c.s.ctx, 200*time.Millisecond, limit, true, func(ctx context.Context) (bool, error) {
-		list = list.Filter(func(info *resource.Info) bool {
-			live, err := c.s.inventory.manifests.Find(ctx, objectOf(info))
-			return err != nil || live != nil && live.GetDeletionTimestamp() != nil
-		})
-		return len(list) == 0, nil
-	})
-	for _, info := range list {
-		c.s.log.note(objectOf(info), cluster.ChangeLeft, "it is deleted, and waits for its finalizers")
-	}
 	return &helmkube.Result{}, nil
 }
 
-func (c objectClient) deletable(list helmkube.ResourceList) (helmkube.ResourceList, error) {
-	var objects []*unstructured.Unstructured
-	for _, info := range list {
-		objects = append(objects, objectOf(info))
+// removeAll deletes the objects of a release that is uninstalled, once.
+func (s *session) removeAll() (err error) {
+	if !s.removed {
+		err = s.inventory.removeOthersThan(s.ctx, nil)
+		s.removed = err == nil
 	}
-	objects, err := c.s.inventory.deletable(c.s.ctx, objects)
-	return list.Filter(func(info *resource.Info) bool { return slices.Contains(objects, objectOf(info)) }), err
+	return err
+}
+
+func objectsIn(list helmkube.ResourceList) (out []*unstructured.Unstructured) {
+	for _, info := range list {
+		out = append(out, objectOf(info))
+	}
+	return out
 }
 
 // objectOf returns the object of a list from Build, which has no other type.

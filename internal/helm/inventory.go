@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	helmkube "helm.sh/helm/v4/pkg/kube"
 	release "helm.sh/helm/v4/pkg/release/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -24,6 +25,11 @@ type inventory struct {
 	// ofSpec has the spec's manifests and Secrets; ofOthers caches the keys of their objects.
 	ofSpec   [][]byte
 	ofOthers map[kube.ObjectKey]bool
+	// pending are the definitions that are still to be updated, and coming is cluster.ReleaseOptions.Coming.
+	pending definitions
+	coming  []string
+	// undecided says that review has not judged the refusals of its dry run.
+	undecided bool
 }
 
 func newInventory(m *kube.Manifests, h *history, log *changeLog) *inventory {
@@ -41,13 +47,26 @@ func (inv *inventory) objects(manifest string) ([]*unstructured.Unstructured, er
 	return objects, err
 }
 
-// installed returns the objects that the cluster has of the addon, without hooks.
+// installed returns the objects that the cluster may have of the addon, without hooks. A failed revision may have created its objects, and
+// may not have deleted those of the one before.
 func (inv *inventory) installed() ([]*unstructured.Unstructured, error) {
 	if inv.history.last != nil {
-		return inv.objects(inv.history.last.Manifest)
+		return inv.objectsOf(inv.history.open())
 	}
 	objects, err := kube.Decode("of addon "+inv.owner.name, inv.earlier)
 	return slices.DeleteFunc(objects, kube.IsHook), err
+}
+
+// objectsOf returns the objects of some revisions, each as the newest has it.
+func (inv *inventory) objectsOf(revisions []*release.Release) (out []*unstructured.Unstructured, err error) {
+	for _, r := range slices.Backward(revisions) {
+		objects, err := inv.objects(r.Manifest)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, without(objects, out)...)
+	}
+	return out, nil
 }
 
 // existing returns those of some objects that exist, as they are. Errors: Invalid if one is of others. Objects of the spec's manifests are not.
@@ -120,7 +139,7 @@ func (inv *inventory) notOurs(ctx context.Context, objects []*unstructured.Unstr
 	return "", nil
 }
 
-// deletable returns those of some objects of the release that may be deleted, and notes what becomes of each.
+// deletable returns those of some objects of the release that may be deleted, as they are, and notes what becomes of each.
 func (inv *inventory) deletable(ctx context.Context, objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
 	var out []*unstructured.Unstructured
 	keeps, others := inv.manifests.Keeps(ctx), inv.others()
@@ -133,6 +152,9 @@ func (inv *inventory) deletable(ctx context.Context, objects []*unstructured.Uns
 			continue
 		}
 		why, err := keeps(live)
+		if why == "" && err == nil && obj.GetAnnotations()[helmkube.ResourcePolicyAnno] == helmkube.KeepPolicy {
+			why, err = keeps(obj)
+		}
 		switch {
 		case err != nil:
 			return nil, err
@@ -146,7 +168,7 @@ func (inv *inventory) deletable(ctx context.Context, objects []*unstructured.Uns
 			inv.log.note(obj, cluster.ChangeLeft, "it is not marked as an object of this release")
 		default:
 			inv.log.note(obj, cluster.ChangeDeleted, "")
-			out = append(out, obj)
+			out = append(out, live)
 		}
 		if err != nil {
 			return nil, err

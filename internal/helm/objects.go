@@ -1,6 +1,8 @@
 package helm
 
 import (
+	"slices"
+
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
@@ -13,6 +15,12 @@ func keysOf(objects []*unstructured.Unstructured) map[kube.ObjectKey]bool {
 		out[kube.KeyOf(obj)] = true
 	}
 	return out
+}
+
+// without returns the objects that are not among others.
+func without(objects, others []*unstructured.Unstructured) []*unstructured.Unstructured {
+	keys := keysOf(others)
+	return slices.DeleteFunc(slices.Clone(objects), func(obj *unstructured.Unstructured) bool { return keys[kube.KeyOf(obj)] })
 }
 
 func isCRD(obj *unstructured.Unstructured) bool { return obj.GetKind() == "CustomResourceDefinition" }

@@ -30,7 +30,7 @@ func render(r cluster.Release) (cluster.RenderedChart, error) {
 	if err != nil {
 		return cluster.RenderedChart{}, err
 	}
-	out := cluster.RenderedChart{Name: c.chart.Name(), Version: c.chart.Metadata.Version}
+	out := cluster.RenderedChart{Name: c.chart.Name(), Version: c.chart.Metadata.Version, AskedAPIs: askedAPIs(c.chart)}
 	capabilities, err := capabilitiesOf(r)
 	if err != nil {
 		return out, err
@@ -51,7 +51,7 @@ func render(r cluster.Release) (cluster.RenderedChart, error) {
 	renderer := engine.Engine{CustomTemplateFuncs: template.FuncMap{"lookup": lookup}}
 	files, err := renderer.Render(c.chart, top)
 	if err != nil && !looked { // a later addon or an operator may add an API that the chart requires
-		capabilities.APIVersions = append(capabilities.APIVersions, askedAPIs(c.chart)...)
+		capabilities.APIVersions = append(capabilities.APIVersions, out.AskedAPIs...)
 		_, again := renderer.Render(c.chart, top)
 		looked = looked || again == nil
 	}
@@ -83,7 +83,8 @@ func render(r cluster.Release) (cluster.RenderedChart, error) {
 	return out, err
 }
 
-var asksForAPI = regexp.MustCompile(`APIVersions\.Has\s+"([^"]+)"`)
+// asksForAPI also matches the helper of Bitnami's charts.
+var asksForAPI = regexp.MustCompile(`(?:APIVersions\.Has|apiVersions\.has"\s*\(\s*dict\s+"version")\s+"([^"]+)"`)
 
 // askedAPIs returns the APIs for which the templates of a chart and its subcharts ask by name.
 func askedAPIs(c *chart.Chart) (out []string) {

@@ -11,6 +11,8 @@ import (
 	helmkube "helm.sh/helm/v4/pkg/kube"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -33,6 +35,16 @@ type session struct {
 	inventory *inventory
 	hooks     *hookTracker
 	log       *changeLog
+	// namespace, unless nil, is applied when the next revision has passed its review.
+	namespace *unstructured.Unstructured
+	// manifest, unless empty, takes the place of what the chart renders.
+	manifest string
+	// late are the kinds whose objects Helm does not send.
+	late map[schema.GroupVersionKind]bool
+	// written are the fields of hooks that the next revision leaves.
+	written hookWrites
+	// removed says that an uninstall has deleted the objects.
+	removed bool
 	// rendering runs while templates do.
 	rendering *time.Timer
 	// cause is an error that Helm does not pass on.
@@ -43,10 +55,11 @@ type session struct {
 func newSession(ctx context.Context, c *child, api *kube.Client, h *history) *session {
 	s := &session{
 		Release: c.Release, options: c.Options, ctx: ctx, api: api, child: c, history: h, log: &changeLog{dryRun: c.Options.DryRun},
-		helm: helmkube.New(api), cfg: action.NewConfiguration(action.ConfigurationSetLogger(slog.DiscardHandler)),
+		helm: helmkube.New(api), cfg: action.NewConfiguration(action.ConfigurationSetLogger(slog.DiscardHandler)), late: map[schema.GroupVersionKind]bool{},
 	}
 	s.helm.Namespace = s.Namespace
 	s.inventory = newInventory(api.Manifests, h, s.log)
+	s.inventory.coming = c.Options.Coming
 	s.hooks = &hookTracker{history: h, inventory: s.inventory, log: s.log, helm: s.helm, begun: time.Now(), uninstalling: c.Action == actionUninstall}
 	s.intercept()
 	return s
@@ -91,14 +104,17 @@ func (s *session) explain(err error, broken bool) error {
 	if s.cause != nil {
 		err = s.cause
 	}
+	if refusal, ok := errors.AsType[*kube.Refusal](err); ok {
+		return refusal
+	}
 	var answer apierrors.APIStatus
 	f, known := errors.AsType[*fault.Error](err)
 	switch {
 	case known:
 	case errors.As(err, &answer) || meta.IsNoMatchError(err):
 		f, _ = errors.AsType[*fault.Error](kube.Error("apply its objects", err))
-	case s.hooks.failedHook() != nil:
-		return s.hooks.failedHook()
+	case s.hooks.failedHook(s.ctx) != nil:
+		return s.hooks.failedHook(s.ctx)
 	case broken:
 		return fault.New(fault.Unavailable, "run Helm", "the Kubernetes API does not answer")
 	default:

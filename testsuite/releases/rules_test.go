@@ -25,7 +25,8 @@ func TestReleases(t *testing.T) {
 	for name, part := range map[string]func(*testing.T, *plane){
 		"kills": kills, "two at once": twoAtOnce, "long hook": longHook, "failed hook": failedHook, "definitions": definitions, "of others": ofOthers,
 		"of helm": ofHelm, "refused object": refusedObject, "dry run": dryRun, "removal": removal, "adoption": adoption, "refused pods": refusedPods,
-		"large chart": largeChart, "behind": behind, "adopted definitions": adoptedDefinitions,
+		"large chart": largeChart, "behind": behind, "adopted definitions": adoptedDefinitions, "leftovers": leftovers, "nothing early": nothingEarly,
+		"advice": advice, "client-side": clientSide, "reapplied": reapplied,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -210,7 +211,7 @@ func refusedObject(t *testing.T, p *plane) {
 	}
 }
 
-// dryRun names objects, fields and hooks, and changes nothing. Restore undoes changes by hand without a revision.
+// dryRun names objects, fields and hooks, and changes nothing. Restore undoes changes by hand, by an upgrade.
 func dryRun(t *testing.T, p *plane) {
 	dry := func(do action, version string) []cluster.ObjectChange {
 		return must(do(t.Context(), releaseOf("dry", hooked, "version: "+version), cluster.ReleaseOptions{DryRun: true}, nil))(t)
@@ -228,7 +229,7 @@ func dryRun(t *testing.T, p *plane) {
 	p.create(t, "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: dry, name: only-1}, data: {a: CANARY}}")
 	wantChanges(t, must(p.CompareRelease(t.Context(), r))(t), "ConfigMap dry/only-1 changed data.a")
 	must(p.InstallRelease(t.Context(), r, cluster.ReleaseOptions{Restore: true}, nil))(t)
-	if a, history := p.data(t, "ConfigMap", "dry", "only-1", "a"), p.history(t, "dry"); a != "b" || len(history) != 1 {
+	if a, history := p.data(t, "ConfigMap", "dry", "only-1", "a"), p.history(t, "dry"); a != "b" || len(history) != 2 {
 		t.Errorf("restored: %q, revisions %v", a, history)
 	}
 }
