@@ -63,6 +63,7 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 			return out
 		}
 	}
+	var pinned []int
 	for i, a := range l.Cluster.Spec.Addons {
 		// A published addon stays as it is, unless it is the cluster's and lacks its archive.
 		was, _ := rec.Spec.Addon(a.Name)
@@ -71,6 +72,12 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 			if err := r.addon(ctx, l, i, rec); err != nil {
 				add(field, err)
 			}
+			pinned = append(pinned, i)
+		}
+	}
+	if len(out) == 0 && !invalid("spec.manifests") {
+		if err := r.followAPIs(ctx, l, pinned, rec); err != nil {
+			add("spec.addons", err)
 		}
 	}
 	return out
