@@ -131,6 +131,8 @@ type MachineConfigs interface {
 	// BootstrapImages returns the images in the manifests that a control plane with this config
 	// renders under a version of Talos, as far as they are known.
 	BootstrapImages(config secrets.Value, talos string) (cluster.BootstrapImages, error)
+	// InlineManifests returns the Kubernetes objects that a complete config has inline, as one manifest.
+	InlineManifests(config secrets.Value) (secrets.Value, error)
 }
 
 // ExistingCluster reads what MachineConfigs.Patches needs of a cluster.

@@ -75,6 +75,8 @@ type planAnswer struct {
 	unread error
 	// refused is the error with which apply would end for Problems.
 	refused error
+	// failing counts the Warnings of objects that the API server will refuse.
+	failing int
 }
 
 func newPlan(a *app) *cobra.Command {
@@ -87,7 +89,8 @@ existing cluster it lists the changes, their effects, drift and pre-flight resul
 strategy flags that you will pass to ichor apply.
 
 Exit codes: 3 if the cloud account fails a check or an immutable field changed; 4 if
-pre-flight checks fail. Drift does not affect the exit code.
+pre-flight checks fail, or a dry run shows that a manifest or an addon would fail. Drift
+does not affect the exit code.
 
 The changes cover spec fields, machine configs and Kubernetes objects. Anything that could
 not be checked, for example without a worker, is listed as unknown. For the pre-flight

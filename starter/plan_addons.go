@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -87,7 +88,8 @@ func manifestIDs(ctx context.Context, r specfile.Reader, l loaded, needed bool) 
 	return out, nil
 }
 
-// takeDryRun replaces the rendered objects of addons by those of a worker's dry run, as far as there was one.
+// takeDryRun replaces the rendered objects of addons by those of a worker's dry run, as far as there was one, and adds what the
+// API server would refuse.
 func (p *planAnswer) takeDryRun(r api.UpgradeResult) {
 	d := r.Manifests
 	if d == nil {
@@ -100,7 +102,30 @@ func (p *planAnswer) takeDryRun(r api.UpgradeResult) {
 		p.Unknown = append(p.Unknown, count(d.Omitted, "more changed object")+", which the worker does not list")
 	}
 	for _, f := range d.Failing {
-		p.Warnings = append(p.Warnings, plan.Refusal{Field: "addon " + f.Addon, Reason: "it would fail: " + f.Problem})
+		field := "addon " + f.Addon
+		if !slices.ContainsFunc(slices.Concat(d.Refused, d.Doubts), func(r plan.Refusal) bool { return r.Field == field }) { // an earlier worker has neither
+			p.Warnings = append(p.Warnings, plan.Refusal{Field: field, Reason: "it would fail: " + f.Problem})
+		}
+	}
+	p.Warnings, p.failing = slices.Concat(p.Warnings, d.Refused, d.Doubts), len(d.Refused)
+	for i, o := range p.Objects { // the spec did not have it, but the cluster may
+		j := slices.IndexFunc(d.Changes, func(c cluster.ObjectChange) bool { return c.Addon == "" && objectID(c) == objectID(o) })
+		switch {
+		case o.Change != cluster.ChangeCreated:
+		case j >= 0:
+			p.Objects[i].Change, p.Objects[i].Fields = d.Changes[j].Change, d.Changes[j].Fields
+		case slices.Contains(d.Same, o.String()) || o.Namespace == "" && slices.Contains(d.Same, o.Kind+" default/"+o.Name):
+			p.Objects[i].Change = cluster.ChangeUnchanged
+		}
+	}
+}
+
+// failDryRun lets a plan fail if the API server is certain to refuse an object. apply does not refuse such a spec: its other parts succeed.
+func (p *planAnswer) failDryRun() {
+	if p.failing > 0 {
+		p.Verdict = "apply would fail, as the warnings say"
+		p.refused = &runError{Kind: fault.Unsafe, Message: fmt.Sprintf("the dry run for cluster %q has found %s; nothing was changed", p.Cluster,
+			count(p.failing, "problem"))}
 	}
 }
 

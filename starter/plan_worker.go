@@ -109,6 +109,7 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 		}
 	}
 	if len(p.Problems) == 0 {
+		p.failDryRun()
 		return err
 	}
 	p.Verdict = "apply would refuse this spec now"

@@ -495,6 +495,10 @@ func (w *fakeWorld) WithNetwork(config, _ secrets.Value) (secrets.Value, bool, e
 
 func (w *fakeWorld) Digest(secrets.Value) (string, error) { return "sum", nil }
 
+func (w *fakeWorld) InlineManifests(secrets.Value) (secrets.Value, error) {
+	return secrets.Value{}, nil
+}
+
 func (w *fakeWorld) BootstrapImages(secrets.Value, string) (cluster.BootstrapImages, error) {
 	return cluster.BootstrapImages{}, nil
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -38,28 +37,40 @@ func (p *Preflight) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeMani
 	if err != nil {
 		return out, err
 	}
+	runs := &dryRuns{out: &out, in: in, rec: rec}
 	for _, m := range activities.ChangedManifests(in.Before, in.Stage.Spec.Manifests) {
 		body, err := activities.ReadManifest(ctx, p.Store, in.Ref, m)
 		if err != nil {
 			return out, err
 		}
 		changes, err := api.DiffManifests(ctx, m.Name, body.Reveal())
-		if err := out.Note(err, "manifest "+m.Name+" is not compared"); err != nil {
+		if err := out.Note(err, "manifest "+m.Name+" is not compared in full"); err != nil {
 			return out, err
 		}
+		runs.add("manifest "+m.Name, changes, err)
 		out.Add(&out.Changes, changes)
+		for _, c := range changes {
+			if c.Change == cluster.ChangeUnchanged && len(out.Same) < wire.MostObjects {
+				out.Same = append(out.Same, c.String())
+			}
+		}
 	}
-	if err := p.diffAddons(ctx, api, rec, in.Stage.Spec, &out); err != nil {
+	if err := p.diffAddons(ctx, api, runs); err != nil {
 		return out, err
 	}
-	return out, p.diffBootstrap(ctx, in, api, &out)
+	err = p.diffBootstrap(ctx, in, api, runs)
+	runs.judge()
+	return out, err
 }
 
 // diffAddons makes dry runs of the releases that a spec changes or lacks.
-func (p *Preflight) diffAddons(ctx context.Context, api activities.KubeAPI, rec cluster.Record, spec cluster.Spec, out *wire.DiffUpgradeManifestsResult) error {
+func (p *Preflight) diffAddons(ctx context.Context, api activities.KubeAPI, runs *dryRuns) error {
 	type action func(context.Context, cluster.Release, cluster.ReleaseOptions, func(string)) ([]cluster.ObjectChange, error)
+	rec, spec, out := runs.rec, runs.in.Stage.Spec, runs.out
 	diff := func(r cluster.Release, do action) error {
-		changes, err := do(ctx, r, cluster.ReleaseOptions{DryRun: true}, nil)
+		own, _ := spec.Addon(r.Name)
+		changes, err := do(ctx, r, cluster.ReleaseOptions{DryRun: true, Coming: addons.APIsOfOthers(runs.addons(), own)}, nil)
+		runs.add("addon "+r.Name, changes, err)
 		if fault.Is(err, fault.Invalid) {
 			out.Failing = append(out.Failing, wire.FailedAddon(r.Name, fmt.Sprintf("%.1500s", err)))
 		}
@@ -73,10 +84,9 @@ func (p *Preflight) diffAddons(ctx context.Context, api activities.KubeAPI, rec 
 		out.Add(&out.Changes, changes)
 		return nil
 	}
-	for _, name := range plan.SortedSet(append(plan.ChangedAddons(rec.Spec, spec), plan.DueAddons(rec)...)) {
-		a, has := spec.Addon(name)
+	for _, a := range runs.addons() {
 		r, err := addons.ReadRelease(ctx, p.Store, rec, spec, a)
-		if err == nil && has {
+		if err == nil {
 			err = diff(r, api.InstallRelease)
 		}
 		if err != nil {
@@ -96,7 +106,8 @@ func (p *Preflight) diffAddons(ctx context.Context, api activities.KubeAPI, rec 
 }
 
 // diffBootstrap compares the manifests that a control plane renders.
-func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsInput, api activities.KubeAPI, out *wire.DiffUpgradeManifestsResult) error {
+func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsInput, api activities.KubeAPI, runs *dryRuns) error {
+	out := runs.out
 	if len(in.Nodes) == 0 {
 		return nil
 	}
@@ -113,6 +124,11 @@ func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsIn
 	if err != nil {
 		return err
 	}
+	if in.ConfigChanged {
+		if err := p.tryInline(ctx, api, config, runs); err != nil {
+			return err
+		}
+	}
 	images, err := p.Configs.BootstrapImages(config, in.Stage.Pinned.TalosVersion)
 	if err != nil {
 		return err
@@ -123,6 +139,20 @@ func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsIn
 	}
 	out.Add(&out.Bootstrap, changes)
 	out.Notes = append(out.Notes, bootstrapNotes(node.Node.Name, facts.Version, in, images)...)
+	return nil
+}
+
+// tryInline makes a dry run of the inline manifests of a machine config, which no node renders before it has that config.
+func (p *Preflight) tryInline(ctx context.Context, api activities.KubeAPI, config secrets.Value, runs *dryRuns) error {
+	inline, err := p.Configs.InlineManifests(config)
+	if err != nil || len(inline.Reveal()) == 0 {
+		return err
+	}
+	changes, err := api.Bootstrap(ctx, inline.Reveal(), cluster.BootstrapOptions{DryRun: true})
+	if err := runs.out.Note(err, "not all inline manifests are compared"); err != nil {
+		return err
+	}
+	runs.add("inline manifests", changes, err)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // AddonProblem is an addon that has failed, or an object of it that is not healthy.
@@ -23,11 +24,17 @@ type DiffUpgradeManifestsResult struct {
 	Changes   []cluster.ObjectChange `json:"changes,omitempty"`
 	Bootstrap []cluster.ObjectChange `json:"bootstrap,omitempty"`
 	Unchanged int                    `json:"unchanged,omitempty"`
+	// Same names the first objects of the spec's manifests that the cluster already has as they are.
+	Same []string `json:"same,omitempty"`
 	// Omitted counts the objects beyond the size limit.
 	Omitted int `json:"omitted,omitempty"`
 	// Addons are those whose objects are among Changes, and Failing those that would fail.
 	Addons  []string       `json:"addons,omitempty"`
 	Failing []AddonProblem `json:"failing,omitempty"`
+	// Refused are objects that the API server will refuse, and Doubts those that another part of the change may let pass, or that keep
+	// fields. Each addon in Failing is in one of them, up to their size limit.
+	Refused []plan.Refusal `json:"refused,omitempty"`
+	Doubts  []plan.Refusal `json:"doubts,omitempty"`
 	// Notes describe the basis and the limits of the comparison.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -44,7 +51,8 @@ func (r *DiffUpgradeManifestsResult) Note(err error, what string) error {
 // Add adds changes to a list up to the size limit, and counts unchanged and omitted objects.
 func (r *DiffUpgradeManifestsResult) Add(to *[]cluster.ObjectChange, changes []cluster.ObjectChange) {
 	for _, c := range changes {
-		switch {
+		switch c.Problem = nil; {
+		case c.Change == "": // it is refused
 		case c.Change == cluster.ChangeUnchanged && len(c.Kept) == 0:
 			r.Unchanged++
 		case len(r.Changes)+len(r.Bootstrap) >= MostObjects:

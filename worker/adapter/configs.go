@@ -83,6 +83,11 @@ func (Configs) Images(config secrets.Value) (cluster.Images, error) {
 	return talos.ReadImages(config)
 }
 
+// InlineManifests implements activities.MachineConfigs.
+func (Configs) InlineManifests(config secrets.Value) (secrets.Value, error) {
+	return talos.InlineManifests(config)
+}
+
 // BootstrapImages implements activities.MachineConfigs.
 func (Configs) BootstrapImages(config secrets.Value, version string) (cluster.BootstrapImages, error) {
 	return talos.PredictBootstrapImages(config, version)

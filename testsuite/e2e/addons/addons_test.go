@@ -118,6 +118,7 @@ func failsAlone(s *e2e.System, with func(...cluster.Addon) string, shop cluster.
 	chart := charts.New("thief", "1.0.0", map[string]string{"templates/own.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: password}}"})
 	thief := cluster.Addon{Name: "thief", Namespace: "shop", Chart: cluster.Chart{File: s.File(string(chart.Archive))}}
 	const why = "take over Secret shop/password: it belongs to the Helm release shop"
+	s.Ichor(e2e.Conflict, []string{"it would fail: " + why, "the dry run for cluster"}, "plan", "-f", with(shop, thief))
 	s.Ichor(e2e.Failed, []string{"it would fail: " + why, `1 addon of cluster "equipped" failed: thief`}, "apply", "-f", with(shop, thief), "--yes")
 	s.Ichor(e2e.OK, []string{"addon thief has failed: " + why}, "status", equipped)
 }
