@@ -53,10 +53,7 @@ func (k *Kube) DrainNode(ctx context.Context, in DrainNodeInput) (DrainResult, e
 		Node: cluster.NodeID{Name: in.Name, Machines: in.Machines}, ID: cmp.Or(in.ID, activity.GetInfo(ctx).WorkflowExecution.RunID), Final: true,
 	}
 	out, err := k.drain(ctx, in.Kube, d, drainExtras{replacement: in.Replacement}, func(recorded cluster.Record) cluster.DrainOptions {
-		if in.Drain != nil {
-			return in.Drain.Options()
-		}
-		return recorded.DrainOf(in.Group).Options()
+		return in.Drain.Over(recorded.DrainOf(in.Group)).Options()
 	})
 	if err != nil {
 		return out, err

@@ -1,7 +1,6 @@
 package activities
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"strings"
@@ -112,7 +111,7 @@ func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check 
 		return nil
 	}
 	_, rec, err := k.Clients.openWithRecord(ctx, t)
-	if err != nil || cmp.Or(check.Drain, new(rec.DrainOf(check.Group))).DeleteLocalVolumes {
+	if err != nil || check.Drain.Over(rec.DrainOf(check.Group)).DeleteLocalVolumes {
 		return err
 	}
 	found, err := k.Clients.LocalVolumes(ctx, t, []string{name})

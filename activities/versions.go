@@ -33,8 +33,19 @@ type ResolveUpgradeInput struct {
 	Name     string               `json:"name"`
 	Change   wire.UpgradeChange   `json:"change"`
 	Strategy plan.UpgradeStrategy `json:"strategy"`
+	// Merges says that the strategy is not complete, and Cleared is that of plan.StrategyOverride.
+	Merges  bool     `json:"merges,omitempty"`
+	Cleared []string `json:"cleared,omitempty"`
 	// PlanOnly means that nothing will be changed, so that no consent is needed.
 	PlanOnly bool `json:"planOnly,omitempty"`
+}
+
+// strategy returns the strategy of the change to a spec.
+func (in ResolveUpgradeInput) strategy(spec cluster.Spec, rec cluster.Record) plan.UpgradeStrategy {
+	if !in.Merges {
+		return plan.Complete(in.Strategy).Over(spec, rec)
+	}
+	return plan.StrategyOverride{Strategy: in.Strategy, Cleared: in.Cleared}.Over(spec, rec)
 }
 
 // ResolveUpgradeResult is the change, resolved and checked.
@@ -101,7 +112,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		return out, err
 	}
 	replaced := slices.Concat(patches.replaced, plan.ReplacedGroups(rec.Spec, spec))
-	if err := checkCloud(ctx, p, rec, spec, moreMachines(rec.Spec, spec, replaced, machines, plan.StrategyOf(in.Strategy, spec))); err != nil {
+	if err := checkCloud(ctx, p, rec, spec, moreMachines(rec.Spec, spec, replaced, machines, in.strategy(spec, rec))); err != nil {
 		return out, err
 	}
 	if rec.SpecDigest == digest && !plan.SameSpec(rec.Spec, spec) {
@@ -145,8 +156,11 @@ func (v *Versions) resolveSpec(ctx context.Context, rec cluster.Record, in Resol
 			groups = append(groups, name)
 		}
 	}
-	for _, r := range plan.CheckStrategy(in.Strategy, groups) {
-		problems.Add(r.Field, "%s", r.Reason)
+	ofSpec := plan.CheckStrategy(plan.StrategyOf(want.Spec), groups) // the check of the spec reports these
+	for _, r := range plan.CheckStrategy(in.strategy(want.Spec, rec), groups) {
+		if !slices.Contains(ofSpec, r) {
+			problems.Add(r.Field, "%s", r.Reason)
+		}
 	}
 	checked, digest, err := v.Checker.Check(ctx, want)
 	switch {

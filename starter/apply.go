@@ -64,7 +64,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 		return err
 	}
 	in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Removals: api.Removals{Prune: prune}}
-	if in.Strategy, err = u.strategy(a, l.Cluster.Spec, a.store.groupWorkflows(ctx, in.Cluster)); err != nil {
+	if in.Strategy, err = u.strategy(a, l.Cluster.Spec, a.store.recordReader(ctx, in.Cluster)); err != nil {
 		return err
 	}
 	a.specFile, a.isStrategy = file, false

@@ -126,7 +126,7 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 		if err != nil {
 			return err
 		}
-		strategy, err := flags.strategy(a, l.Cluster.Spec, a.store.groupWorkflows(ctx, l.Cluster.Metadata.Name))
+		strategy, err := flags.strategy(a, l.Cluster.Spec, a.store.recordReader(ctx, l.Cluster.Metadata.Name))
 		if err != nil {
 			return err
 		}

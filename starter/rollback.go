@@ -10,9 +10,14 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
+
+// rollbackInput has the flags that are given as its strategy, also those that are false, so that they override the spec.
+type rollbackInput struct {
+	api.RollbackInput
+	Given map[string]any `json:"strategy,omitempty"`
+}
 
 func newRollback(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -39,9 +44,13 @@ node to the recorded version.`,
 		if *drain < 0 || *drain > 0 && *drain < time.Second {
 			return usageError{errors.New("--drain-timeout must be a second or more")}
 		}
-		in := api.RollbackInput{Cluster: args[0], Node: args[1], OtherSlot: *other, Strategy: plan.UpgradeStrategy{
-			DrainTimeout: cluster.Duration(*drain), SingleControlPlane: *single,
-		}}
+		in := rollbackInput{api.RollbackInput{Cluster: args[0], Node: args[1], OtherSlot: *other}, map[string]any{}}
+		if cmd.Flags().Changed("drain-timeout") {
+			in.Given["drainTimeout"] = cluster.Duration(*drain)
+		}
+		if cmd.Flags().Changed("single-control-plane") {
+			in.Given["singleControlPlane"] = *single
+		}
 		return a.repair(cmd.Context(), args[0], args[1], api.TypeRollbackNode, args[0]+": roll back "+args[1], in, *detach)
 	}
 	return c

@@ -61,16 +61,16 @@ func (a storeAccess) openRecord(ctx context.Context, name string) (*store.Store,
 	return st, rec, nil
 }
 
-// groupWorkflows returns a reader of the ids of a cluster's groups. It finds none if the record cannot be read, which the command reports later.
-func (a storeAccess) groupWorkflows(ctx context.Context, name string) func() []string {
-	return func() []string {
+// recordReader returns a reader of a cluster's record. The record is empty if it cannot be read, which the command reports later.
+func (a storeAccess) recordReader(ctx context.Context, name string) func() cluster.Record {
+	return func() cluster.Record {
 		st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
 		if err != nil {
-			return nil
+			return cluster.Record{}
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
 		rec, _, _ := st.Record(ctx, name) // it is empty after an error
-		return rec.GroupWorkflows
+		return rec
 	}
 }
 

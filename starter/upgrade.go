@@ -75,7 +75,7 @@ machines above max and does not correct drift of the network, labels and taints.
 		if err := checkRelease(a.err, rec, in.KubernetesVersion); err != nil {
 			return err
 		}
-		if in.Strategy, err = u.strategy(a, spec, func() []string { return rec.GroupWorkflows }); err != nil {
+		if in.Strategy, err = u.strategy(a, spec, func() cluster.Record { return rec }); err != nil {
 			return err
 		}
 		t, err := a.temporal.dial(ctx)

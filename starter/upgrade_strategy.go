@@ -3,6 +3,7 @@ package starter
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ import (
 // strategyFlags are the strategy file, and flags for its most common fields, which win over the file.
 type strategyFlags struct {
 	strategyFile, unavailable, approve string
-	canary, single                     bool
+	canary, single, replace            bool
 	soak, drain                        time.Duration
 	budget                             int
 	windows                            []string
@@ -26,7 +27,8 @@ type strategyFlags struct {
 
 func (s *strategyFlags) add(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&s.strategyFile, "strategy", "", "YAML or JSON file with the rollout strategy; - for standard input")
+	f.StringVar(&s.strategyFile, "strategy", "", "YAML or JSON file with fields of the rollout strategy; - for standard input")
+	f.BoolVar(&s.replace, "replace-strategy", false, "ignore spec.updates, and use only --strategy and the other flags")
 	f.StringVar(&s.unavailable, "max-unavailable", "", "number or percentage of a group's nodes to update at once (default 1)")
 	f.BoolVar(&s.canary, "canary", false, "update one worker node first")
 	f.DurationVar(&s.soak, "soak", 0, "how long the canary node must stay healthy before the rollout continues")
@@ -38,36 +40,34 @@ func (s *strategyFlags) add(c *cobra.Command) {
 	s.changed = f.Changed
 }
 
-// strategy returns the strategy of file and flags, checked for a cluster with this spec. Without a file it begins with
-// that of the spec. All problems are returned at once, as cluster.Problems.
-func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() []string) (plan.UpgradeStrategy, error) {
+// strategy returns the spec's strategy with the fields of file and flags, checked for a cluster with this spec. All problems are
+// returned at once, as cluster.Problems.
+func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() cluster.Record) (plan.UpgradeStrategy, error) {
 	out, pos, err := s.read(a)
-	if s.strategyFile == "" {
-		out = plan.StrategyOf(out, spec)
-	}
 	var problems cluster.Problems
 	if err != nil && (!errors.As(err, &problems) || len(pos) == 0) {
 		return out, err
 	}
-	if err := s.applyFlags(&out); err != nil {
+	written := cluster.Positions{}
+	maps.Copy(written, pos)
+	if err := s.applyFlags(&out, written); err != nil {
 		return out, err
 	}
-	if spec.Updates != nil && out.IsZero() {
-		out.MaxUnavailable = "1" // without any field it would be the spec's again
+	var rec cluster.Record
+	if len(out.Groups) > 0 {
+		rec = recorded()
 	}
+	out = plan.StrategyOverride{Strategy: out, Cleared: plan.ClearedFields(out, written), Replace: s.replace}.Over(spec, rec)
 	names := make([]string, 0, len(spec.NodeGroups))
 	for _, g := range spec.NodeGroups {
 		names = append(names, g.Name)
 	}
-	if len(out.Groups) > 0 { // a group that is being removed has a workflow until it is drained
-		for _, id := range recorded() {
-			if name := path.Base(id); name != cluster.ControlPlaneGroup && !slices.Contains(names, name) {
-				names = append(names, name)
-			}
+	for _, id := range rec.GroupWorkflows { // a group that is being removed has a workflow until it is drained
+		if name := path.Base(id); name != cluster.ControlPlaneGroup && !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
 	var found cluster.Problems
-	plan.AcceptStage(&out)
 	for _, r := range plan.CheckStrategy(out, names) {
 		found.Add(strings.TrimPrefix(r.Field, "strategy."), "%s", r.Reason)
 	}
@@ -95,18 +95,23 @@ func (s *strategyFlags) read(a *app) (plan.UpgradeStrategy, cluster.Positions, e
 	return out, pos, err
 }
 
-func (s *strategyFlags) applyFlags(out *plan.UpgradeStrategy) error {
-	for flag, set := range map[string]func(){
-		"max-unavailable":      func() { out.MaxUnavailable = s.unavailable },
-		"canary":               func() { out.Canary = s.canary },
-		"soak":                 func() { out.Soak = cluster.Duration(s.soak) },
-		"approve":              func() { out.Approve = s.approve },
-		"single-control-plane": func() { out.SingleControlPlane = s.single },
-		"failure-budget":       func() { out.FailureBudget = s.budget },
-		"drain-timeout":        func() { out.DrainTimeout = cluster.Duration(s.drain) },
+// applyFlags sets the fields whose flags are given, and adds them to written.
+func (s *strategyFlags) applyFlags(out *plan.UpgradeStrategy, written cluster.Positions) error {
+	for _, f := range []struct {
+		flag, field string
+		set         func()
+	}{
+		{"max-unavailable", "maxUnavailable", func() { out.MaxUnavailable = s.unavailable }},
+		{"canary", "canary", func() { out.Canary = s.canary }},
+		{"soak", "soak", func() { out.Soak = cluster.Duration(s.soak) }},
+		{"approve", "approve", func() { out.Approve = s.approve }},
+		{"single-control-plane", "singleControlPlane", func() { out.SingleControlPlane = s.single }},
+		{"failure-budget", "failureBudget", func() { out.FailureBudget = s.budget }},
+		{"drain-timeout", "drainTimeout", func() { out.DrainTimeout = cluster.Duration(s.drain) }},
 	} {
-		if s.changed(flag) {
-			set()
+		if s.changed(f.flag) {
+			f.set()
+			written[f.field] = 1
 		}
 	}
 	if !s.changed("window") {

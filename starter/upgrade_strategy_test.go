@@ -15,7 +15,8 @@ func TestStrategyNamesAGroupThatIsBeingRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	for group, taken := range map[string]bool{"batch": true, "other": false} {
-		_, err := flags.strategy(quietApp(), cluster.Spec{}, func() []string { return []string{cluster.GroupID("demo", group)} })
+		rec := cluster.Record{GroupWorkflows: []string{cluster.GroupID("demo", group)}}
+		_, err := flags.strategy(quietApp(), cluster.Spec{}, func() cluster.Record { return rec })
 		if (err == nil) != taken {
 			t.Errorf("the record has %s: %v", group, err)
 		}

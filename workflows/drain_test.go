@@ -34,10 +34,7 @@ func strategyWith(group string, surge int, s cluster.DrainSettings) *cluster.Upg
 
 // drainsWith notes the options of a drain that has these settings, as DrainNode chooses them. The caller has the lock.
 func (f *fakeFleet) drainsWith(group string, own *cluster.DrainSettings) {
-	if own == nil {
-		own = new(f.record.DrainOf(group))
-	}
-	f.drains = append(f.drains, own.Options())
+	f.drains = append(f.drains, own.Over(f.record.DrainOf(group)).Options())
 }
 
 func (f *fakeFleet) DrainForWork(_ context.Context, in activities.DrainForWorkInput) (activities.DrainResult, error) {
@@ -109,6 +106,7 @@ func TestUpgradesDrainWithTheGroupsOptions(t *testing.T) {
 				f := tc.fleet(t)
 				f.record.Spec.Updates, f.drained.Note = strategyWith(tc.group, tc.surge, carefulDrain), "volumes were still attached"
 				in := api.UpgradeInput{Cluster: "demo", Strategy: *given, Removals: api.Removals{Shrink: true}}
+				in.ReplaceStrategy = !given.IsZero()
 				in.Spec = new(f.spec(f.to))
 				out, err := f.run(t, in, nil)
 				if err != nil {
@@ -124,17 +122,18 @@ func TestUpgradesDrainWithTheGroupsOptions(t *testing.T) {
 }
 
 // An upgrade that removes a group fails after each of its changes of the record. The next one drains the group with the options that
-// it had, unless its strategy names the group.
+// it had, and those that its strategy has for the group.
 func TestRemovedGroupKeepsItsOptions(t *testing.T) {
 	type next struct {
 		strategy cluster.UpgradeStrategy
+		replaces bool
 		want     cluster.DrainOptions
 	}
 	for _, failing := range []string{"install", "drain"} {
 		for name, then := range map[string]next{
 			"no strategy": {want: carefulWant},
-			"forced":      {*strategyWith("batch", 0, forcedDrain), forcedWant},
-			"defaults":    {*strategyWith("batch", 0, cluster.DrainSettings{}), cluster.DrainSettings{}.Options()},
+			"forced":      {*strategyWith("batch", 0, forcedDrain), false, cluster.DrainOptions{Force: true, GraceSeconds: carefulWant.GraceSeconds}},
+			"replaced":    {*strategyWith("batch", 0, cluster.DrainSettings{}), true, cluster.DrainSettings{}.Options()},
 		} {
 			t.Run(failing+"/"+name, func(t *testing.T) {
 				f := changing(t)
@@ -156,7 +155,7 @@ func TestRemovedGroupKeepsItsOptions(t *testing.T) {
 				if lost := !runbook.HasGroup(f.record.Spec, "batch"); err == nil || lost != (failing == "drain") {
 					t.Fatalf("%v after %v", err, f.log)
 				}
-				f.refuse, f.drains, in.Strategy = nil, nil, then.strategy
+				f.refuse, f.drains, in.Strategy, in.ReplaceStrategy = nil, nil, then.strategy, then.replaces
 				if _, err := f.run(t, in, nil); err != nil {
 					t.Fatal(err)
 				}
@@ -185,10 +184,10 @@ func TestGroupsDrainWithTheirOptions(t *testing.T) {
 				func(activities.ReplaceResult, error) {})
 		},
 		"set-target": func(env *testsuite.TestWorkflowEnvironment, _ string, own *cluster.DrainSettings) {
-			env.SignalWorkflow(api.SignalSetTarget, api.ScaleRequest{RequestID: "r", Target: new(1), Drain: own})
+			env.SignalWorkflow(api.SignalSetTarget, api.ScaleRequest{RequestID: "r", Target: new(1), Drain: own.Request()})
 		},
 		"delete-nodes": func(env *testsuite.TestWorkflowEnvironment, machine string, own *cluster.DrainSettings) {
-			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "r", Nodes: []string{machine}, Drain: own})
+			env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "r", Nodes: []string{machine}, Drain: own.Request()})
 		},
 	} {
 		for own, want := range map[*cluster.DrainSettings]cluster.DrainOptions{nil: carefulWant, &forcedDrain: forcedWant} {
@@ -236,7 +235,8 @@ func TestLaterRequestsForAReplacement(t *testing.T) {
 					second := first
 					second.Drain, second.ResetsDrain = nil, tc.resets
 					if tc.deletes {
-						env.SignalWorkflow(api.SignalDeleteNodes, api.ScaleRequest{RequestID: "first", Nodes: []string{first.Machine}, Drain: first.Drain})
+						req := api.ScaleRequest{RequestID: "first", Nodes: []string{first.Machine}, Drain: first.Drain.Request()}
+						env.SignalWorkflow(api.SignalDeleteNodes, req)
 					} else {
 						update(env, t, api.UpdateReplace, "first", first, func(activities.ReplaceResult, error) {})
 					}

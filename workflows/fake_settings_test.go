@@ -65,7 +65,7 @@ func (f *fakeFleet) settles(env *testsuite.TestWorkflowEnvironment) {
 			defer f.mu.Unlock()
 			f.setTarget(runbook.GroupOf(id), arg)
 			if req, ok := arg.(api.ScaleRequest); ok {
-				f.drainsWith(runbook.GroupOf(id), req.Drain)
+				f.drainsWith(runbook.GroupOf(id), req.Drain.Settings())
 			}
 			return nil
 		}).Maybe()

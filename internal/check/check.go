@@ -133,7 +133,7 @@ func checkUpdates(s cluster.Spec, p *cluster.Problems) {
 	for _, g := range s.NodeGroups {
 		groups = append(groups, g.Name)
 	}
-	for _, r := range plan.CheckStrategy(plan.StrategyOf(cluster.UpgradeStrategy{}, s), groups) {
+	for _, r := range plan.CheckStrategy(plan.StrategyOf(s), groups) {
 		p.Add("spec.updates"+strings.TrimPrefix(r.Field, "strategy"), "%s", r.Reason)
 	}
 }

@@ -13,6 +13,69 @@ type DrainSettings struct {
 	Grace          Duration `json:"grace,omitempty"`
 	// DeleteLocalVolumes is no option of the eviction: it lets the machine be deleted afterwards, whatever its disk has.
 	DeleteLocalVolumes bool `json:"deleteLocalVolumes,omitempty"`
+	// Recorded names the settings that a request has left out. They are those of the record.
+	Recorded DrainFields `json:"recorded,omitzero"`
+}
+
+// DrainFields selects fields of DrainSettings.
+type DrainFields struct {
+	Force              bool `json:"force,omitempty"`
+	DeleteEmptyDir     bool `json:"deleteEmptyDir,omitempty"`
+	Grace              bool `json:"grace,omitempty"`
+	DeleteLocalVolumes bool `json:"deleteLocalVolumes,omitempty"`
+}
+
+// DrainRequest overrides single settings of a group for one request.
+type DrainRequest struct {
+	Force              *bool     `json:"force,omitempty"`
+	DeleteEmptyDir     *bool     `json:"deleteEmptyDir,omitempty"`
+	Grace              *Duration `json:"grace,omitempty"`
+	DeleteLocalVolumes *bool     `json:"deleteLocalVolumes,omitempty"`
+}
+
+// Settings returns what a request says; nil for none.
+func (r *DrainRequest) Settings() *DrainSettings {
+	if r == nil {
+		return nil
+	}
+	out := &DrainSettings{
+		Force: r.Force != nil && *r.Force, DeleteEmptyDir: r.DeleteEmptyDir, DeleteLocalVolumes: r.DeleteLocalVolumes != nil && *r.DeleteLocalVolumes,
+		Recorded: DrainFields{r.Force == nil, r.DeleteEmptyDir == nil, r.Grace == nil, r.DeleteLocalVolumes == nil},
+	}
+	if r.Grace != nil {
+		out.Grace = *r.Grace
+	}
+	return out
+}
+
+// Request returns the request that overrides all settings by these; nil for none.
+func (s *DrainSettings) Request() *DrainRequest {
+	if s == nil {
+		return nil
+	}
+	return &DrainRequest{new(s.Force), new(s.Options().DeleteEmptyDir), new(s.Grace), new(s.DeleteLocalVolumes)}
+}
+
+// Over returns the settings of a drain in a group with recorded ones. Nil overrides none.
+func (s *DrainSettings) Over(recorded DrainSettings) DrainSettings {
+	if s == nil {
+		return recorded
+	}
+	out := *s
+	out.Recorded = DrainFields{}
+	if s.Recorded.Force {
+		out.Force = recorded.Force
+	}
+	if s.Recorded.DeleteEmptyDir {
+		out.DeleteEmptyDir = recorded.DeleteEmptyDir
+	}
+	if s.Recorded.Grace {
+		out.Grace = recorded.Grace
+	}
+	if s.Recorded.DeleteLocalVolumes {
+		out.DeleteLocalVolumes = recorded.DeleteLocalVolumes
+	}
+	return out
 }
 
 // Of returns the entry of a group, and whether it has one. The strategy may be nil.

@@ -28,15 +28,6 @@ const (
 	ApproveNode  = "node"
 )
 
-// StrategyOf returns the strategy of an upgrade to a spec: the given one, or the spec's own if that says nothing.
-func StrategyOf(given UpgradeStrategy, s cluster.Spec) UpgradeStrategy {
-	if s.Updates != nil && given.IsZero() {
-		given = *s.Updates
-	}
-	AcceptStage(&given)
-	return given
-}
-
 // AcceptStage replaces "stage" in a strategy's approve by ApproveStage, which older workers know, too.
 func AcceptStage(s *UpgradeStrategy) {
 	if s.Approve == "stage" {

@@ -141,7 +141,7 @@ func TestCheckStrategyTakesWhatWorks(t *testing.T) {
 	})
 }
 
-func TestStrategyOf(t *testing.T) {
+func TestCompleteStrategy(t *testing.T) {
 	own := cluster.Spec{Updates: &UpgradeStrategy{Canary: true, Approve: "stage"}}
 	for _, tc := range []struct {
 		given, want UpgradeStrategy
@@ -151,7 +151,7 @@ func TestStrategyOf(t *testing.T) {
 		{spec: own, want: UpgradeStrategy{Canary: true, Approve: ApproveStage}},
 		{spec: own, given: UpgradeStrategy{MaxUnavailable: "1"}, want: UpgradeStrategy{MaxUnavailable: "1"}},
 	} {
-		if diff := cmp.Diff(tc.want, StrategyOf(tc.given, tc.spec)); diff != "" {
+		if diff := cmp.Diff(tc.want, Complete(tc.given).Over(tc.spec, cluster.Record{})); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	}

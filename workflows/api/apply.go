@@ -20,8 +20,9 @@ const (
 // be done to reach it. Decoding never fails, so that bad input becomes one clear error.
 type ApplyInput struct {
 	cluster.Cluster
-	// Strategy says how the upgrade goes over the nodes, instead of the spec's updates.
+	// Strategy overrides fields of the spec's updates.
 	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
+	Merging
 	// RemoveGroups are node groups that the spec lacks and whose deletion is confirmed. A spec that
 	// lacks another group is Invalid. Unknown names are ignored.
 	RemoveGroups []string `json:"removeGroups,omitempty"`
@@ -91,6 +92,7 @@ func (in *ApplyInput) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		in.Problem = err.Error()
 	}
+	in.Cleared = clearedIn(b)
 	plan.AcceptStage(&in.Strategy)
 	return nil
 }

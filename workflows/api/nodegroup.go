@@ -60,8 +60,8 @@ type ScaleRequest struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// Force deletes without draining, and without a check for local volumes.
 	Force bool `json:"force,omitempty"`
-	// Drain says how nodes are drained, instead of the group's settings in the recorded spec.
-	Drain *cluster.DrainSettings `json:"drain,omitempty"`
+	// Drain overrides drain options of the group in the recorded spec.
+	Drain *cluster.DrainRequest `json:"drain,omitempty"`
 	// Cancel is the id of the request to cancel.
 	Cancel string `json:"cancel,omitempty"`
 	// Removal says that a spec lacks the group that is paused (see PauseStatus), or the machines beyond a target.

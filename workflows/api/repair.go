@@ -23,8 +23,9 @@ type RollbackInput struct {
 	// Node is the name or the machine id of a node.
 	Node string `json:"node"`
 	// Strategy says how the node is drained, how long it must be healthy, and whether the only control
-	// plane may be rebooted. Settings for several nodes are ignored.
+	// plane may be rebooted. It overrides fields of the spec's updates. Settings for several nodes are ignored.
 	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
+	Merging
 	// OtherSlot is the version of Talos in the other slot of a control plane, which cannot be read.
 	// Without it, one minor version less than the running one is assumed.
 	OtherSlot string `json:"otherSlot,omitempty"`
@@ -36,6 +37,7 @@ type RollbackInput struct {
 func (in *RollbackInput) UnmarshalJSON(b []byte) error {
 	type plain RollbackInput
 	in.Problem = decodeStrict(b, (*plain)(in))
+	in.Cleared = clearedIn(b)
 	return nil
 }
 

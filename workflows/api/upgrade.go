@@ -38,7 +38,9 @@ const (
 type UpgradeInput struct {
 	Cluster string `json:"cluster"`
 	wire.UpgradeChange
+	// Strategy overrides fields of the spec's updates.
 	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
+	Merging
 	// PlanOnly ends after the pre-flight, with the plan as the result.
 	PlanOnly bool `json:"planOnly,omitempty"`
 	Removals
@@ -52,6 +54,7 @@ type UpgradeInput struct {
 func (in *UpgradeInput) UnmarshalJSON(b []byte) error {
 	type plain UpgradeInput
 	in.Problem = decodeStrict(b, (*plain)(in))
+	in.Cleared = clearedIn(b)
 	plan.AcceptStage(&in.Strategy)
 	return nil
 }

@@ -45,8 +45,9 @@ func ApplyCluster(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 	if err := a.begin(ctx); err != nil {
 		return out, err
 	}
-	c := newChange(ctx, upgradeInput(in), func(ctx workflow.Context, state *api.UpgradeState) error {
-		in.State = state
+	asked := upgradeInput(in)
+	c := newChange(ctx, asked, func(ctx workflow.Context, state *api.UpgradeState) error {
+		in.State, in.Strategy = state, asked.Strategy
 		return workflow.NewContinueAsNewError(ctx, api.TypeApplyCluster, in)
 	})
 	c.planner.driftOnly = in.DriftOnly
@@ -173,7 +174,7 @@ func (a *application) isUnchanged(ctx workflow.Context, r api.UpgradeResult) (bo
 // upgradeInput is the upgrade to the whole spec.
 func upgradeInput(in api.ApplyInput) *api.UpgradeInput {
 	return &api.UpgradeInput{
-		Cluster: in.Metadata.Name, Strategy: plan.StrategyOf(in.Strategy, in.Spec), Removals: in.Removals, State: in.State,
+		Cluster: in.Metadata.Name, Strategy: in.Strategy, Merging: in.Merging, Removals: in.Removals, State: in.State,
 		UpgradeChange: wire.UpgradeChange{Spec: &in.Spec, RemoveGroups: in.RemoveGroups, From: in.From},
 	}
 }

@@ -79,6 +79,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 	c.planner = &planner{
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages,
 		settings: c.settings, members: c.members, removals: c.removals, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
+		override: overrideOf(ctx, in),
 	}
 	c.reporter = &reporter{
 		book: book, cluster: known, course: course, state: state, control: control, manifests: c.manifests, members: c.members, sizes: c.sizes,

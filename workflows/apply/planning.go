@@ -42,6 +42,8 @@ type planner struct {
 	// name is that of the cluster, and change what is asked for.
 	name   string
 	change wire.UpgradeChange
+	// override is what the input says about the strategy.
+	override plan.StrategyOverride
 	// planOnly says that refusals are a part of the result, and no error.
 	planOnly bool
 	// driftOnly refuses every stage. Nodes differ for a reason that the comparison of a source has not seen, such as a rollback since then.
@@ -59,13 +61,16 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	}
 	out, err := runbook.Call(ctx, &p.book.Caller, p.cluster.ConflictIsFinal("resolve versions and check the change"),
 		runbook.AVersions.ResolveUpgrade,
-		activities.ResolveUpgradeInput{Name: p.name, Change: change, Strategy: *p.strategy, PlanOnly: p.planOnly})
+		activities.ResolveUpgradeInput{
+			Name: p.name, Change: change, Strategy: p.override.Strategy, Merges: !p.override.Replace, Cleared: p.override.Cleared, PlanOnly: p.planOnly,
+		})
 	if err != nil {
 		return err
 	}
 	out.ConfigChanged = out.ConfigChanged || p.cluster.Resolved.ConfigChanged // nodes may still lack what the record has
 	p.cluster.Resolved, p.book.Progress.Cluster, p.book.Progress.Endpoint = out, out.Record.Ref, out.Record.Endpoint
-	p.book.Spec, *p.strategy = out.Record.Spec, plan.StrategyOf(*p.strategy, out.Spec)
+	p.book.Spec, *p.strategy = out.Record.Spec, p.override.Over(out.Spec, out.Record)
+	p.override = plan.Complete(*p.strategy)
 	p.book.Spec.Cloud = out.Spec.Cloud // it may have other credentials
 	if !p.state.Begun {                // later the record already has some of the changes
 		p.state.Changes, p.state.Again = out.Changes, plan.LeftAddons(out.Record, out.Spec)

@@ -45,6 +45,9 @@ func (q *requests) receive(ctx workflow.Context, op string, req api.ScaleRequest
 	if op == api.SignalSetTarget && slices.ContainsFunc(q.state.Members, func(m *api.Member) bool { return !m.NotReady.IsZero() }) {
 		q.mindsNotReady = workflow.GetVersion(ctx, changeNotReadyFirst, workflow.DefaultVersion, 1) >= 1
 	}
+	if req.Drain != nil && !runbook.Since(ctx, runbook.Release1) {
+		req.Drain = req.Drain.Settings().Request() // what it leaves out has the default
+	}
 	return q.handleRequest(workflow.Now(ctx), op, req, asked)
 }
 
@@ -255,7 +258,7 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 
 // remove takes a member out of the target, as a request says.
 func (q *requests) remove(now time.Time, m *api.Member, req api.ScaleRequest, how api.Removal) {
-	m.DrainWith, m.Spared = req.Drain, ""
+	m.DrainWith, m.Spared = req.Drain.Settings(), ""
 	reason := plan.ForScaleDown
 	switch {
 	case req.Force:

@@ -83,10 +83,8 @@ func (b *rollback) observe(ctx workflow.Context) (plan.UpgradeNode, error) {
 
 func (b *rollback) bootOther(ctx workflow.Context) error {
 	b.working = cluster.NodeWorkID(b.Ref().Name, b.target.Node.Name)
-	strategy := b.in.Strategy
-	if updates := b.recordedStage().Spec.Updates; updates != nil && len(strategy.Groups) == 0 {
-		strategy.Groups = updates.Groups // for the drain
-	}
+	strategy := b.in.Override(b.in.Strategy).Over(b.record.Spec, b.record)
+	strategy.Gates = b.in.Strategy.Gates // those of the spec may fail until all nodes are rolled back
 	out, err := upgrade.RunNode(ctx, &b.Caller, b.Disruption(plan.ForCommand), b.working, api.NodeUpgradeInput{
 		Ref: b.Ref(), Target: b.target, Work: api.WorkRollback, Stage: b.recordedStage(), Seen: b.result.From, OtherSlot: b.in.OtherSlot,
 		ControlPlanes: b.controlPlanes().Targets(),

@@ -1,0 +1,27 @@
+package apply
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// overrideOf returns what an input says about the strategy. That of a command or of an earlier run is merged already, and leaves out
+// what is false or empty. Call it before the run sets its search attributes.
+func overrideOf(ctx workflow.Context, in *api.UpgradeInput) plan.StrategyOverride {
+	if !in.ReplaceStrategy && (in.State != nil || startedByCommand(ctx) || !runbook.Since(ctx, runbook.Release1)) {
+		return plan.Complete(in.Strategy)
+	}
+	return in.Override(in.Strategy)
+}
+
+// startedByCommand reports whether the run has begun with the search attributes that ichor sets. The Temporal UI copies those of a run that
+// has ended, whose phase is ready.
+func startedByCommand(ctx workflow.Context) bool {
+	attributes := workflow.GetTypedSearchAttributes(ctx)
+	phase, _ := attributes.GetKeyword(api.AttrPhase)
+	return attributes.ContainsKey(api.AttrKind) && phase != string(cluster.PhaseReady)
+}
