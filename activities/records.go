@@ -143,6 +143,9 @@ type RecordChange struct {
 	// released when the cluster is deleted before.
 	Released string               `json:"released,omitempty"`
 	Holding  *cluster.FormerImage `json:"holding,omitempty"`
+	// Pause and Soak are ignored unless they follow those of the record.
+	Pause cluster.Pause `json:"pause,omitzero"`
+	Soak  cluster.Soak  `json:"soak,omitzero"`
 }
 
 // UpdateRecord applies a change and returns the new record. Safe to repeat. Errors: NotFound; Conflict
@@ -212,6 +215,7 @@ func apply(rec *cluster.Record, in RecordChange) error {
 	}
 	sawAhead(rec, in.Ahead)
 	dropAhead(rec, in.Restored)
+	hold(rec, in.Pause, in.Soak)
 	if in.Endpoint != "" {
 		rec.Endpoint = in.Endpoint
 	}
@@ -241,6 +245,15 @@ func apply(rec *cluster.Record, in RecordChange) error {
 		rec.Former = slices.DeleteFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Image == in.Released })
 	}
 	return nil
+}
+
+func hold(rec *cluster.Record, pause cluster.Pause, soak cluster.Soak) {
+	if pause.Follows(rec.Pause) {
+		rec.Pause = pause
+	}
+	if soak.Follows(rec.Soak) {
+		rec.Soak = soak
+	}
 }
 
 // enter changes the phase, and forgets what belongs to the one before.

@@ -49,6 +49,9 @@ func (s state) problems(now time.Time) []problem {
 	for _, m := range s.misplaced {
 		out = append(out, m.problem())
 	}
+	if s.Upgrade == nil {
+		out = append(out, s.pauseProblem(name)...)
+	}
 	out = append(out, s.lastRun()...)
 	switch {
 	case s.Upgrade != nil:

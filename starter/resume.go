@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"go.temporal.io/api/serviceerror"
@@ -15,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -22,8 +25,8 @@ func newResume(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume NAME | CLUSTER/GROUP",
 		Short: "Retry blocked operations, or resume after a pause",
-		Long: `resume NAME retries everything that is blocked in a cluster, resumes a paused upgrade and
-retries its failed nodes. Paused node groups stay paused.
+		Long: `resume NAME retries everything that is blocked in a cluster, ends its pause and retries the
+failed nodes of its upgrade. Paused node groups stay paused.
 
 resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 		Args: cobra.ExactArgs(1),
@@ -72,6 +75,12 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 	if given != "" && !upgrading {
 		return usageError{fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", given)}
 	}
+	unpaused := false
+	if rec.Pause.Active() {
+		if upgrading, unpaused, err = a.runs.endPause(ctx, t, st, name, l, flags.timeout); err != nil {
+			return err
+		}
+	}
 	told, paused, err := a.resumeBlocked(ctx, t, name, rec, upgrading)
 	if err != nil {
 		return err
@@ -87,20 +96,52 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 		told++
 		out["told"], out["upgrade"], out["requestID"] = told, answer.Message, flags.id
 	}
-	if told == 0 && len(paused) == 0 {
+	if unpaused {
+		out["unpaused"] = true
+	} else if told == 0 && len(paused) == 0 {
 		return fault.New(fault.NotFound, "resume cluster "+name, "no operation is running")
 	}
 	if a.isJSON() {
 		return a.printJSON(out)
 	}
 	fmt.Fprintf(a.out, "Resumed %s.\n", count(told, "run"))
-	if upgrading {
-		fmt.Fprintf(a.out, "The upgrade: %s\n", printable(fmt.Sprint(out["upgrade"])))
+	printResumed(a.out, name, out, paused)
+	return nil
+}
+
+// printResumed prints what has become of the upgrade, the pause and the paused groups.
+func printResumed(w io.Writer, name string, result map[string]any, paused []string) {
+	if answer, ok := result["upgrade"]; ok {
+		fmt.Fprintf(w, "The upgrade: %s\n", printable(fmt.Sprint(answer)))
+	}
+	if result["unpaused"] != nil {
+		fmt.Fprintf(w, "The pause has ended. See what is left to do with: ichor status %s\n", name)
 	}
 	for _, g := range paused {
-		fmt.Fprintf(a.out, "%s stays paused; resume it with: ichor resume %s\n", g, g)
+		fmt.Fprintf(w, "%s stays paused; resume it with: ichor resume %s\n", g, g)
 	}
-	return nil
+}
+
+// endPause ends the recorded pause of a cluster while no operation runs. It reports whether an upgrade has the pause instead, which then
+// takes the request. While another operation runs, the request is meant for that one, and the pause stays.
+func (rc *runControl) endPause(ctx context.Context, t client.Client, st *store.Store, name string, l *lifecycle, wait time.Duration,
+) (upgrading, ended bool, err error) {
+	if l == nil || !l.Running {
+		if ended, err = endRecordedPause(ctx, st, name); err != nil {
+			return false, false, err
+		}
+		l, _ = describe(ctx, t, name) // one that has begun meanwhile may have read the pause
+	}
+	switch {
+	case l == nil || !l.Running:
+	case l.runsAs() == api.TypeRollingUpgrade:
+		if paused := awaitInherited(ctx, t, name, wait); paused || !ended {
+			return true, false, nil
+		}
+	case !ended:
+		fmt.Fprintf(rc.ui.err, "Changes stay paused while %s runs; afterwards run again: ichor resume %s\n", l.Type, name)
+	}
+	return false, ended, nil
 }
 
 // tellMisplaced names the runs that no signal makes continue. It fails if the operation of the cluster is a mistaken run.

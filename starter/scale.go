@@ -110,7 +110,8 @@ func newPause(a *app) *cobra.Command {
 		Use:   "pause NAME | CLUSTER/GROUP",
 		Short: "Pause an upgrade or a node group",
 		Long: `pause NAME pauses a cluster's upgrade, apply or rotation. No further node is drained and no
-machine is deleted; nodes that are being upgraded in place finish.
+machine is deleted; nodes that are being upgraded in place finish. The pause of a change
+belongs to the cluster: after a new commit, apply or cancel, the next change starts paused.
 
 pause CLUSTER/GROUP stops a node group from creating, replacing and deleting machines.
 

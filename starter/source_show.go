@@ -21,6 +21,8 @@ type sourceView struct {
 	Source   cluster.GitSource    `json:"source"`
 	Status   cluster.SourceStatus `json:"status"`
 	Schedule schedule             `json:"schedule"`
+	// Holds are those of the clusters that have some, by name. Only show reads them.
+	Holds map[string]clusterHolds `json:"holds,omitempty"`
 }
 
 func newSourceList(a sourceCommands) *cobra.Command {
@@ -71,7 +73,7 @@ func newSourceShow(a sourceCommands) *cobra.Command {
 approval (needs ichor approve), refused, failed, stopped (by a user), invalid, missing (no
 file) or deleted.
 
-JSON: source, status and schedule.`,
+JSON: source, status, schedule and holds (the pause and the soak of each cluster).`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
@@ -87,6 +89,7 @@ JSON: source, status and schedule.`,
 			if err != nil {
 				return err
 			}
+			v.readHolds(ctx, st)
 			views := []sourceView{v}
 			a.addSchedules(ctx, views)
 			if a.isJSON() {
@@ -102,6 +105,17 @@ func viewSource(ctx context.Context, st *store.Store, name string) (v sourceView
 		v.Status, err = st.Sources().Status(ctx, v.Source)
 	}
 	return v, err
+}
+
+// readHolds reads the pauses and soaks of the clusters. A record that cannot be read has none; the state of its cluster says why.
+func (v *sourceView) readHolds(ctx context.Context, st *store.Store) {
+	v.Holds = map[string]clusterHolds{}
+	for _, c := range v.Status.Clusters {
+		rec, _, _ := st.Record(ctx, c.Name)
+		if h := holdsOf(rec, time.Now()); h != (clusterHolds{}) {
+			v.Holds[c.Name] = h
+		}
+	}
 }
 
 // addSchedules reads the schedules, as far as Temporal answers.
@@ -209,6 +223,7 @@ func (v sourceView) write(out io.Writer) error {
 		if c.Message != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", cmp.Or(c.Name, printable(c.File)), c.Message)
 		}
+		v.Holds[c.Name].printOf(out, c.Name)
 		if c.State == cluster.FollowApplied {
 			printFollowedDrift(out, c.Name, c.Drift)
 		}

@@ -42,6 +42,7 @@ type state struct {
 	// Ahead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
 	Ahead      cluster.Components `json:"ahead,omitzero"`
 	AheadSince time.Time          `json:"aheadSince,omitzero"`
+	clusterHolds
 	// Doing is what the running operation and the node groups do now.
 	Doing []work `json:"doing,omitempty"`
 	// Upgrade is the status of a running upgrade, LastUpgrade the report of the last one.
@@ -104,7 +105,7 @@ after their node becomes NotReady.
 
 JSON: troubles (what, do), owner (the source), groups (read is the time of the last read,
 silent is set while nodes are unreachable), and doing (what, node, group, since, until,
-waits, seen, retried, do).
+waits, seen, retried, do). pause and soak are set while they hold up changes.
 
 JSON with --drift: cluster, want, nodes (each with differs), drifted, differences (where,
 what, remedy, correctable), unknown and running.`,
@@ -189,7 +190,7 @@ func stateOf(name string, rec cluster.Record) state {
 		Cluster: cluster.Ref{Name: name, UID: rec.Ref.UID}, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion,
 		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
 		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
-		Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec,
+		Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, clusterHolds: holdsOf(rec, time.Now()),
 	}
 }
 
@@ -273,6 +274,9 @@ func (s state) print(out io.Writer, now time.Time) error {
 	}
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
+	}
+	if s.Soak != nil && s.Upgrade == nil {
+		fmt.Fprintf(out, "\nNote: %s\n", printable(s.soakText()))
 	}
 	if l := s.Lifecycle; l != nil && l.ChangedNothing {
 		fmt.Fprintf(out, "\nNote: the last run has changed nothing: %s\n", printable(l.Failure))

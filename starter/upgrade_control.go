@@ -166,7 +166,7 @@ To continue, repeat the original command.
 
 If you cancel an upgrade, nodes that have started installing or rebooting finish upgrading.
 The other nodes are uncordoned. A partly created cluster is deleted or kept, according to
-spec.onFailure.
+spec.onFailure. A pause or a soak also holds for the next run.
 
 A run that no worker has started is terminated.`,
 		Args: cobra.ExactArgs(1),

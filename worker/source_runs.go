@@ -47,10 +47,11 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (source.C
 	if v, err := r.temporal.QueryWorkflow(asking, id, out.Current, api.QueryProgress); err == nil && v.Get(&p) == nil {
 		out.Blocked, out.Replaces = p.Blocked, p.Replacing != ""
 	}
-	if p.Kind == api.TypeRollingUpgrade && out.Blocked == "" {
+	if p.Kind == api.TypeRollingUpgrade {
 		var s api.UpgradeStatus
 		if v, err := r.temporal.QueryWorkflow(asking, id, out.Current, api.QueryUpgrade); err == nil && v.Get(&s) == nil {
-			out.Blocked, out.Waits = s.Blocked, s.OnlyWaits() // the progress does not tell of a blocked node
+			out.Blocked = cmp.Or(out.Blocked, s.Blocked) // the progress does not tell of a blocked node
+			out.Waits, out.Paused = s.OnlyWaits(), s.Paused
 		}
 	}
 	return out, nil

@@ -46,7 +46,8 @@ type phaseRow struct {
 
 // Values that several cells have.
 const (
-	isPaused  = "paused: nodes in progress will finish, and no new ones start"
+	isPaused = "paused: nodes in progress will finish, and no new ones start; " +
+		"the pause also holds after a new commit, apply or cancel, until: ichor resume demo"
 	isNeither = "the upgrade of demo is neither paused nor blocked"
 	isNothing = "nothing waits for an approval"
 	isUnknown = "the nodes of demo are not known yet; try again in a moment"

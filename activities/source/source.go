@@ -93,6 +93,8 @@ type ClusterRun struct {
 	Blocked string
 	// Waits says that no node is in progress, and that none begins before a window, an approval or the end of a pause or a soak.
 	Waits bool
+	// Paused says that a person has paused it.
+	Paused bool
 	// Replaces says that it replaces a node on request, and is not to be stopped half-way.
 	Replaces bool
 }

@@ -32,9 +32,13 @@ func (f *follower) onHold() bool {
 func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 	own, ready := run.ID == f.c.RunID, f.rec.Phase == cluster.PhaseReady
 	switch {
+	case own && f.c.Applying == f.c.Digest && run.Paused && run.Blocked == "":
+		f.set(cluster.FollowApplying, "the change is paused")
 	case own && f.c.Applying == f.c.Digest:
 		f.set(cluster.FollowApplying, "%s", run.Blocked)
 	case f.onHold():
+	case own && run.Paused && !f.rec.Pause.Active(): // the next run would not inherit the pause
+		f.set(cluster.FollowWaiting, "the run for an earlier commit is paused; to go on: ichor resume %[1]s, or: ichor cancel %[1]s", f.c.Name)
 	case run.ID == f.c.Drift.Correcting && run.Idle() && ready:
 		f.set(cluster.FollowWaiting, "the run that corrects drift %s, and ends at its next safe point", idleText(run))
 		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
@@ -56,6 +60,9 @@ func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 func idleText(run ClusterRun) string {
 	if run.Blocked != "" {
 		return "is blocked"
+	}
+	if run.Paused {
+		return "is paused"
 	}
 	return "waits"
 }

@@ -80,6 +80,9 @@ type Record struct {
 	// HealthySettings has for each group short digests of the settings with which its nodes were healthy, the latest first. A group
 	// without an entry has not been judged; one with an empty entry has never been seen healthy.
 	HealthySettings map[string][]string `json:"healthySettings,omitempty"`
+	// Pause and Soak hold up changes of nodes, whichever run makes them.
+	Pause Pause `json:"pause,omitzero"`
+	Soak  Soak  `json:"soak,omitzero"`
 	// Repair is the setting of groups whose spec has none; see RepairOf.
 	Repair string `json:"repair,omitempty"`
 	// Recovery is set while the cluster is created again from a backup.

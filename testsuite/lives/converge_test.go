@@ -21,6 +21,9 @@ func (l *life) putRight() {
 	l.say("The faults end, and people put things right.")
 	l.heal()
 	l.replaceDead()
+	if l.idle() && l.record().Pause.Active() {
+		l.ichor("resume", demo)
+	}
 	if f := l.lastGood(); f != l.file || !l.followed && !l.steady {
 		l.deliver(f)
 	}

@@ -92,6 +92,11 @@ type UpgradeState struct {
 	RolloutDue bool `json:"rolloutDue,omitempty"`
 }
 
+// PauseOf returns a recorded pause as a run has it.
+func PauseOf(p cluster.Pause) *PauseStatus {
+	return &PauseStatus{Since: p.Since, Reason: p.Reason, By: p.By}
+}
+
 // UpgradeResult is the report of an upgrade.
 type UpgradeResult struct {
 	Cluster cluster.Ref      `json:"cluster"`

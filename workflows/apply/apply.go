@@ -59,6 +59,7 @@ func ApplyCluster(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 	if err == nil {
 		err = all.run(ctx, &a.Runbook, comparing)
 	}
+	c.flush(ctx, err)
 	return a.result, err
 }
 

@@ -105,7 +105,19 @@ func (c *change) run(ctx workflow.Context, all phases) (api.UpgradeResult, error
 	if err := c.control.Handle(ctx); err != nil {
 		return api.UpgradeResult{}, err
 	}
-	return c.reporter.finish(ctx, c.loop(ctx, all))
+	err := c.loop(ctx, all)
+	if err == nil {
+		c.control.Holds.Succeeded()
+	}
+	c.flush(ctx, err)
+	return c.reporter.finish(ctx, err)
+}
+
+// flush records the pause and the soak before a run ends with an error, or without. One that continues as new must not yield any more.
+func (c *change) flush(ctx workflow.Context, err error) {
+	if !workflow.IsContinueAsNewError(err) {
+		c.control.Holds.Flush(ctx)
+	}
 }
 
 // loop repeats iterate until nothing is left to do. After the first change a failure waits for

@@ -71,6 +71,7 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	p.cluster.Resolved, p.book.Progress.Cluster, p.book.Progress.Endpoint = out, out.Record.Ref, out.Record.Endpoint
 	p.book.Spec, *p.strategy = out.Record.Spec, p.override.Over(out.Spec, out.Record)
 	p.override = plan.Complete(*p.strategy)
+	p.control.Holds.Inherit(out.Record)
 	p.book.Spec.Cloud = out.Spec.Cloud // it may have other credentials
 	if !p.state.Begun {                // later the record already has some of the changes
 		p.state.Changes, p.state.Again = out.Changes, plan.LeftAddons(out.Record, out.Spec)

@@ -35,6 +35,7 @@ type Control struct {
 	Unreplaced string
 	// NextRun returns the error with which the workflow continues as new, with a state.
 	NextRun func(workflow.Context, *api.UpgradeState) error
+	Holds   Holds
 
 	// approvalFor is the step that waits for an approval, and approved says that an operator gave it.
 	approvalFor question
@@ -88,6 +89,7 @@ func (c *Control) Handle(ctx workflow.Context) error {
 		}
 	})
 	c.handleReplacements(ctx)
+	c.Holds.start(ctx, c)
 	return nil
 }
 
@@ -188,7 +190,7 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 	switch op {
 	case api.SignalPause:
 		c.State.Paused, c.State.Pause = true, &api.PauseStatus{Since: workflow.Now(ctx), Reason: req.Reason, By: req.By}
-		return "paused: nodes in progress will finish, and no new ones start", nil
+		return "paused: nodes in progress will finish, and no new ones start" + c.Holds.outlives(), nil
 	case api.SignalResume:
 		c.Book.Resumed++ // handleResumed does the rest
 		if c.replacing() != "" && c.Book.Blocked != "" {

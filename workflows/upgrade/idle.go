@@ -141,6 +141,9 @@ func (c *Control) replanIfStale(ctx workflow.Context) error {
 
 // continueAsNew continues in a new run, which reads the versions of every node again. No node is in progress.
 func (c *Control) continueAsNew(ctx workflow.Context) error {
+	if c.Holds.Flush(ctx) && ctx.Err() != nil {
+		return ctx.Err()
+	}
 	c.applyPending(ctx)
 	c.State.Rounds = 0
 	return c.NextRun(ctx, c.State)

@@ -143,7 +143,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 	for {
 		r.course.changed = false // later changes are handled in the next iteration
 		r.skipReplaced()
-		d := plan.NextNodes(r.items(), *r.strategy, workflow.Now(ctx))
+		d := r.next(ctx)
 		running := r.course.running()
 		switch {
 		case ctx.Err() != nil && running == 0:

@@ -66,6 +66,8 @@ func (r *recorder) phases(ctx context.Context) error {
 		r.rolling(phased+"paused-cancel", in, nil,
 			p.asked(talos), r.tell(api.SignalPause), r.tell(api.SignalApprove), p.skip, p.cancel, r.over(cancelled)),
 
+		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "resume", rolled) }, // the pause outlives its run
+
 		// A budget blocks the worker's drain beyond its deadline.
 		r.rolling(phased+"draining-cancel", in, nil,
 			p.asked(talos), p.hold, r.tell(api.SignalApprove), p.works("DrainForWork"), r.tell(api.SignalPause), r.tell(api.SignalResume),

@@ -1,0 +1,146 @@
+package upgrade
+
+import (
+	"fmt"
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// Holds keeps the pause and the soak of a change in the cluster's record, so that they outlive its run.
+type Holds struct {
+	book  *runbook.Runbook
+	state *api.UpgradeState
+	// on is false for plans, and for runs of earlier releases. continued says that the state has the pause already.
+	on, continued bool
+	// pause and soak are the latest that the run knows, and unsaved says that the record may lack them.
+	pause   cluster.Pause
+	soak    cluster.Soak
+	unsaved bool
+	saving  bool
+}
+
+// saveAgain is the time between two attempts to write the record.
+const saveAgain = time.Minute
+
+// start begins to write every change of the pause and the soak. The run obeys them also while the store is away.
+func (h *Holds) start(ctx workflow.Context, c *Control) {
+	if c.PlanOnly || !runbook.Since(ctx, runbook.Release1) {
+		return
+	}
+	h.book, h.state, h.on, h.continued = c.Book, c.State, true, c.Continued
+	detached, _ := workflow.NewDisconnectedContext(ctx) // it ends with the run
+	workflow.GoNamed(detached, "record pause and soak", func(ctx workflow.Context) {
+		for workflow.Await(ctx, h.isDue) == nil {
+			h.pause, h.unsaved, h.saving = h.currentPause(), false, true
+			if err := h.save(ctx); err != nil && runbook.KindOf(err) != fault.NotFound {
+				workflow.GetLogger(ctx).Warn("the pause or the soak is not recorded yet", "error", runbook.MessageOf(err))
+				h.unsaved = runbook.Sleep(ctx, saveAgain, "record the pause and the soak again") == nil
+			}
+			h.saving = false
+		}
+	})
+}
+
+func (h *Holds) isDue() bool { return h.unsaved || h.currentPause().Follows(h.pause) }
+
+// currentPause is the pause as the state has it.
+func (h *Holds) currentPause() cluster.Pause {
+	out := h.pause
+	switch p := h.state.Pause; {
+	case !h.state.Paused || p == nil:
+		out.Ended = out.Ended || out.Active()
+	case p.Since.After(out.Since):
+		out = cluster.Pause{Since: p.Since, Reason: p.Reason, By: p.By}
+	case out.Ended: // within the same instant
+		out = cluster.Pause{Since: out.Since.Add(time.Nanosecond), Reason: p.Reason, By: p.By}
+	}
+	return out
+}
+
+func (h *Holds) save(ctx workflow.Context) error {
+	d, ref := &runbook.Caller{CloudContext: h.book.CloudContext}, h.book.Ref()
+	if ref.UID == "" { // the run has not read the record yet
+		rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: ref.Name})
+		if err != nil {
+			return err
+		}
+		ref = rec.Ref
+	}
+	_, err := runbook.Call(ctx, d, d.Short("record the pause and the soak"), runbook.ARecords.UpdateRecord,
+		activities.RecordChange{Ref: ref, Pause: h.pause, Soak: h.soak})
+	return err
+}
+
+// Inherit takes over the pause and the soak that earlier runs have left in a record.
+func (h *Holds) Inherit(rec cluster.Record) {
+	if !h.on {
+		return
+	}
+	if rec.Soak.Follows(h.soak) {
+		h.soak = rec.Soak
+	}
+	if p := rec.Pause; p.Follows(h.pause) {
+		if h.pause = p; p.Active() && !h.continued && !h.state.Paused {
+			h.state.Paused, h.state.Pause = true, api.PauseOf(p)
+		}
+	}
+}
+
+// outlives is the end of the answer to a pause.
+func (h *Holds) outlives() string {
+	if !h.on {
+		return ""
+	}
+	return "; the pause also holds after a new commit, apply or cancel, until: ichor resume " + h.book.Ref().Name
+}
+
+// Succeeded ends the soak of a change that has reached all nodes.
+func (h *Holds) Succeeded() {
+	if h.soak.Active() {
+		h.soak.Ended, h.unsaved = true, true
+	}
+}
+
+// Flush waits until the record has the pause and the soak, also in a cancelled run, but not for long. It reports whether it had to wait.
+func (h *Holds) Flush(ctx workflow.Context) bool {
+	saved := func() bool { return !h.on || !h.saving && !h.isDue() }
+	if saved() {
+		return false
+	}
+	detached, cancel := workflow.NewDisconnectedContext(ctx)
+	defer cancel()
+	if ok, _ := runbook.Await(detached, runbook.CancelGrace, "record the pause and the soak", saved); !ok {
+		h.book.Note(ctx, "the store does not answer, so the next run may not know the pause or the soak; see: ichor status %s", h.book.Ref().Name)
+	}
+	return true
+}
+
+// next decides which nodes start now. It continues the soak of an earlier run, and has that of its own canary recorded.
+func (r *rollout) next(ctx workflow.Context) plan.RolloutDecision {
+	h, now, to := &r.control.Holds, workflow.Now(ctx), r.course.Plan.Stages[r.course.stage].To
+	c := plan.SoakCase{
+		Recorded: h.soak, Stage: fmt.Sprintf("%s %s %s %s", r.course.work, to.Talos, to.Schematic, to.Kubernetes),
+		Exists: h.soak.Active() && r.cluster.FindObserved(h.soak.Canary).Name != "", Back: r.state.Back != "",
+	}
+	items, strategy, continues := c.Continue(r.items(), *r.strategy, now)
+	if own, group := plan.BegunSoak(items, strategy); h.on && !continues && own.Follows(h.soak) {
+		if n := len(r.state.Replaced); n > 0 && (r.course.work == api.WorkReplace || r.replaces(group) && r.course.work != api.WorkKubelet) {
+			own.Canary = r.state.Replaced[n-1]
+		}
+		own.Stage, own.OfSpec = c.Stage, plan.StrategyOf(r.cluster.Resolved.Spec).Soak
+		h.soak, h.unsaved = own, true
+	}
+	d := plan.NextNodes(items, strategy, now)
+	if r.control.stale && r.course.running() > 0 {
+		d.Start = nil // the run plans again first, when no node is in progress
+	}
+	return d
+}
