@@ -2,7 +2,6 @@ package starter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,8 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/api/serviceerror"
-	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -201,25 +198,12 @@ func blockingWorkflows(ctx context.Context, t client.Client, name string, rec cl
 	}
 	imports := rec.Pinned.Image != "" && api.Running(d.GetWorkflowExecutionInfo().GetStatus())
 	image := "/" + rec.Pinned.Image + "-" + rec.Spec.Cloud.Zone
-	for page := []byte(nil); ; {
-		r, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
-			Query: "WorkflowType IN ('" + api.TypeHoldImage + "', '" + api.TypeUpgradeNode + "') AND " + api.StillRuns, NextPageToken: page,
-		})
-		var unsupported *serviceerror.InvalidArgument
-		if errors.As(err, &unsupported) {
-			return out, nil // standard visibility without lists by type; the children are known anyhow
-		}
-		if err != nil {
-			return nil, connect.CLI.Fault("look for imports of the image, and work on nodes", err)
-		}
-		for _, e := range r.GetExecutions() {
-			id := e.GetExecution().GetWorkflowId()
-			if (imports && strings.HasSuffix(id, image) || strings.HasPrefix(id, cluster.NodeWorkID(name, ""))) && !slices.Contains(out, id) {
-				out = append(out, id)
-			}
-		}
-		if page = r.GetNextPageToken(); len(page) == 0 {
-			return out, nil
+	all, err := listRunning(ctx, t, "WorkflowType IN ('"+api.TypeHoldImage+"', '"+api.TypeUpgradeNode+"')")
+	for _, e := range all {
+		id := e.GetExecution().GetWorkflowId()
+		if (imports && strings.HasSuffix(id, image) || strings.HasPrefix(id, cluster.NodeWorkID(name, ""))) && !slices.Contains(out, id) {
+			out = append(out, id)
 		}
 	}
+	return out, connect.CLI.Fault("look for imports of the image, and work on nodes", err)
 }

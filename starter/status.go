@@ -45,6 +45,8 @@ type state struct {
 	clusterHolds
 	// Doing is what the running operation and the node groups do now.
 	Doing []work `json:"doing,omitempty"`
+	// NodeWork is the work on nodes that has outlived its operation.
+	NodeWork []nodeWork `json:"nodeWork,omitempty"`
 	// Upgrade is the status of a running upgrade, LastUpgrade the report of the last one.
 	Upgrade     *api.UpgradeStatus `json:"upgrade,omitempty"`
 	LastUpgrade string             `json:"lastUpgrade,omitempty"`
@@ -105,7 +107,8 @@ after their node becomes NotReady.
 
 JSON: troubles (what, do), owner (the source), groups (read is the time of the last read,
 silent is set while nodes are unreachable), and doing (what, node, group, since, until,
-waits, seen, retried, do). pause and soak are set while they hold up changes.
+waits, seen, retried, do). pause and soak are set while they hold up changes, and nodeWork
+while a node is still being changed by an operation that has ended.
 
 JSON with --drift: cluster, want, nodes (each with differs), drifted, differences (where,
 what, remedy, correctable), unknown and running.`,

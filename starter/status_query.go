@@ -53,6 +53,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 	if s.Workers != "" {
 		s.unasked = true
 		s.addMemos(ctx, a, t, groups)
+		queryNodeWork(ctx, t, s)
 		return
 	}
 	if l != nil && (servedThere || l.queue == a.cfg.TaskQueue) && !l.ChangedNothing && (l.Running || !s.brief) &&
@@ -62,6 +63,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 	s.queryGroups(ctx, a, t, groups)
 	s.addRepairs(ctx, t)
 	s.querySteps(ctx, t)
+	queryNodeWork(ctx, t, s)
 }
 
 // queryRun adds the progress of the last run, and the status of a running upgrade.

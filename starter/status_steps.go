@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// querySteps finds child workflows that a reset has cut off from their operation. Temporal tells neither of the other's end.
+// querySteps finds child workflows that a reset has terminated. Temporal does not tell their operation.
 func (s *state) querySteps(ctx context.Context, t client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -22,17 +22,6 @@ func (s *state) querySteps(ctx context.Context, t client.Client) {
 				s.cutOff = append(s.cutOff, problem{
 					"the operation is stuck: resetting an earlier run terminated its step " + child.GetWorkflowId(),
 					"end it with: temporal workflow terminate --workflow-id " + cluster.LifecycleID(name) + "; then run its command again",
-				})
-			}
-		}
-		return
-	}
-	for _, g := range s.Groups {
-		for _, m := range g.Members {
-			if id := cluster.NodeWorkID(name, m.Name); s.unlocked && m.Lease != nil && m.Lease.Holder == id && waitsForAPerson(ctx, t, id) {
-				s.cutOff = append(s.cutOff, problem{
-					"the work on node " + m.Name + " is still waiting, but its operation has ended", "let it try again: ichor resume " + name +
-						"; or release the node: temporal workflow cancel --workflow-id " + id,
 				})
 			}
 		}
@@ -47,11 +36,4 @@ func lostChild(ctx context.Context, t client.Client, child *workflowpb.PendingCh
 	}
 	last, err := t.DescribeWorkflowExecution(ctx, child.GetWorkflowId(), "")
 	return err == nil && last.GetWorkflowExecutionInfo().GetFirstRunId() != child.GetRunId()
-}
-
-// waitsForAPerson reports whether the work on a node runs with nothing to do, and without a cancellation that would end it.
-func waitsForAPerson(ctx context.Context, t client.Client, id string) bool {
-	d, err := t.DescribeWorkflowExecution(ctx, id, "")
-	return err == nil && api.Running(d.GetWorkflowExecutionInfo().GetStatus()) && len(d.GetPendingActivities()) == 0 &&
-		d.GetPendingWorkflowTask() == nil && !d.GetWorkflowExtendedInfo().GetCancelRequested()
 }

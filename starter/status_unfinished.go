@@ -15,6 +15,8 @@ import (
 // what the groups see, since the run may have been deleted with its history. While an operation runs, all of it may be its work.
 func (s state) leftWork() []problem {
 	switch {
+	case !s.unlocked && s.unasked && s.Lifecycle == nil && len(s.NodeWork) == 0:
+		return recordedWork(s.record)
 	case !s.unlocked:
 		return nil
 	case s.Phase != cluster.PhaseReady:
@@ -32,6 +34,21 @@ func (s state) leftWork() []problem {
 		out = append(out, problem{text, "fix the cause, then run: ichor apply -f FILE"})
 	}
 	return slices.Concat(out, s.leftChange(), s.leftNodes())
+}
+
+// recordedWork tells of what the record has as unfinished, while Temporal cannot say whether an operation still works on it.
+func recordedWork(rec cluster.Record) (out []problem) {
+	if rec.Phase != cluster.PhaseReady {
+		return nil // the phase says it
+	}
+	do := "its operation, if it still has one, continues when Temporal and a worker run; then see: ichor status " + rec.Ref.Name
+	if r := rec.Rotation; r != nil {
+		out = append(out, problem{fmt.Sprintf("the rotation of the %s has not finished", r.Secret), do})
+	}
+	if left := unfinishedChange(rec); len(left) > 0 {
+		out = append(out, problem{"a change has not finished: " + strings.Join(left, "; "), do})
+	}
+	return out
 }
 
 // leftPhase tells of a creation, a recovery or a deletion, unless the failure of the last run does.
@@ -55,13 +72,10 @@ func (s state) leftPhase() []problem {
 	return nil
 }
 
-// leftChange tells of an upgrade. Each of its stages leaves something due in the record until the last node has it.
-func (s state) leftChange() []problem {
-	rec := s.record
-	var left []string
-	do := "continue it with: ichor upgrade " + s.Cluster.Name
+// unfinishedChange lists what a change has left. Each of its stages leaves something due in the record until the last node has it.
+func unfinishedChange(rec cluster.Record) (left []string) {
 	if v := rec.Ahead.APIServer; v != "" {
-		left, do = append(left, "control planes may already run Kubernetes "+v), do+" --kubernetes "+v
+		left = append(left, "control planes may already run Kubernetes "+v)
 	}
 	// An addon that has failed is a problem of its own.
 	if slices.ContainsFunc(rec.Due, func(due string) bool { return rec.AddonProblems[strings.TrimPrefix(due, "addon/")] == "" }) {
@@ -76,8 +90,18 @@ func (s state) leftChange() []problem {
 			left = append(left, "group "+group+" is not removed yet")
 		}
 	}
+	return left
+}
+
+// leftChange tells of an upgrade.
+func (s state) leftChange() []problem {
+	rec, left := s.record, unfinishedChange(s.record)
 	if len(left) == 0 {
 		return nil
+	}
+	do := "continue it with: ichor upgrade " + s.Cluster.Name
+	if v := rec.Ahead.APIServer; v != "" {
+		do += " --kubernetes " + v
 	}
 	if rec.Spec.ControlPlane.Replicas == 1 {
 		do += " --single-control-plane"

@@ -73,6 +73,9 @@ func (s *state) queryWork(ctx context.Context, t client.Client, payloads convert
 			}
 		}
 	}
+	for _, w := range s.NodeWork {
+		owners = append(owners, owner{w.Workflow, work{Node: w.Node}})
+	}
 	for _, g := range s.Groups {
 		if slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Phase != api.MemberReady && m.Phase != api.MemberFailed }) {
 			owners = append(owners, owner{groupName{s.Cluster.Name, g.Group}.workflowID(), work{Group: g.Group}})

@@ -143,7 +143,7 @@ func TestStatusNamesAStepThatAResetHasEnded(t *testing.T) {
 	s.ichor(t, "status", "demo").wants(t, exitOK, "is stuck", remedy)
 }
 
-// The reset of an upgrade lets the work on a node go on. Once that is blocked, nothing else would show it.
+// The reset of an upgrade lets the work on a node go on. Its lease shows it also without a list of workflows.
 func TestStatusNamesWorkOnANodeWithoutItsOperation(t *testing.T) {
 	s := startServer(t)
 	w := worker.New(s.client, api.TaskQueue, worker.Options{DeadlockDetectionTimeout: time.Minute})
@@ -163,9 +163,9 @@ func TestStatusNamesWorkOnANodeWithoutItsOperation(t *testing.T) {
 	}
 	for name, want := range map[string]int{"a": 1, "ended": 0} {
 		member := api.GroupMember{MemberStatus: api.MemberStatus{Name: name}, Lease: &api.Lease{Holder: cluster.NodeWorkID("demo", name)}}
-		got := state{Cluster: cluster.Ref{Name: "demo"}, unlocked: true, Groups: []api.GroupStatus{{Members: []api.GroupMember{member}}}}
-		if got.querySteps(t.Context(), s.client); len(got.cutOff) != want {
-			t.Errorf("node %s: %q", name, got.cutOff)
+		got := state{Cluster: cluster.Ref{Name: "demo"}, unlocked: true, brief: true, Groups: []api.GroupStatus{{Members: []api.GroupMember{member}}}}
+		if queryNodeWork(t.Context(), s.client, &got); len(got.NodeWork) != want || got.unlocked != (want == 0) || want > 0 && !got.NodeWork[0].Waits {
+			t.Errorf("node %s: %+v", name, got.NodeWork)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/local"
 )
 
 // A worker that waits for tasks asks at least once a minute.
@@ -85,7 +86,11 @@ func (w watched) silence(ctx context.Context, err error) string {
 	asking, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if _, err := w.t.DescribeWorkflowExecution(asking, w.id, ""); err != nil && !ended(err) {
-		return "Temporal does not answer (" + connect.Message(err).Error() + "); this command waits until it is back, and Ctrl-C only stops waiting"
+		why := "Temporal does not answer (" + connect.Message(err).Error() + ")"
+		if l := w.queue.cfg.local; l != nil && !l.folder.State(local.Temporal).Running {
+			why = "Ichor is stopped; the operation continues after: ichor up"
+		}
+		return why + "; this command waits until it is back, and Ctrl-C only stops waiting"
 	}
 	return w.queue.noAnswerReason(ctx, w.t, w.id, err)
 }

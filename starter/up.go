@@ -246,33 +246,3 @@ func (u *upCommand) print(r local.Result, c *local.Config, updated []string) err
 	}
 	return nil
 }
-
-func newDown(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "down",
-		Short: "Stop what ichor up has started",
-		Long: `down stops the local Temporal server and worker, and keeps all state. Clusters keep running,
-but backups, node repair, scaling, Git sync and notifications stop. The next ichor up
-resumes interrupted operations and re-enables any systemd service.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			f, err := localFolder()
-			if err != nil {
-				return err
-			}
-			wasRunning, err := f.Down(cmd.Context())
-			switch {
-			case err != nil:
-				return err
-			case a.isJSON():
-				return a.printJSON(map[string]any{"wasRunning": wasRunning})
-			case wasRunning:
-				fmt.Fprintln(a.out, "Ichor is stopped. Clusters keep running, but without backups, node repair, scaling, Git sync and notifications.")
-				fmt.Fprintln(a.out, "To resume these and any operation in progress, run: ichor up")
-			default:
-				fmt.Fprintln(a.out, "Ichor is not running on this machine.")
-			}
-			return nil
-		},
-	}
-}

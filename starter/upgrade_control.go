@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -168,7 +169,8 @@ If you cancel an upgrade, nodes that have started installing or rebooting finish
 The other nodes are uncordoned. A partly created cluster is deleted or kept, according to
 spec.onFailure. A pause or a soak also holds for the next run.
 
-A run that no worker has started is terminated.`,
+A run that no worker has started is terminated. Work on a node that has outlived its
+operation, as after a reset in the Temporal UI, is stopped too.`,
 		Args: cobra.ExactArgs(1),
 	}
 	detach := c.Flags().Bool("detach", false, "do not wait for the operation to stop")
@@ -199,8 +201,14 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 		return err
 	}
 	defer t.Close()
-	if l == nil || !l.Running {
-		return fault.New(fault.NotFound, "cancel cluster "+name, "no operation is running")
+	work, unlisted := a.cancelNodeWork(ctx, t, name, l)
+	switch runs := l != nil && l.Running; {
+	case unlisted != nil && !runs:
+		return unlisted
+	case unlisted != nil:
+		fmt.Fprintf(a.err, "ichor: %v\n", unlisted)
+	case !runs:
+		return a.cancelOnlyNodeWork(ctx, t, name, work, detach)
 	}
 	// Without a run id, since an upgrade may have continued in a new run.
 	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), ""); err != nil {
@@ -228,7 +236,11 @@ func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) e
 	if failed, ok := errors.AsType[*runError](err); ok && failed.Canceled {
 		text, err = "canceled: "+failed.Message, nil
 	}
-	return a.printCanceled(text, err)
+	if err != nil {
+		return err
+	}
+	nodes, err := awaitNodeWork(ctx, t, work)
+	return a.printCanceled(strings.Join(append([]string{text}, nodes...), "; "), err)
 }
 
 // printCanceled prints how a canceled run has ended, unless there is an error.

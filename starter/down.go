@@ -1,0 +1,109 @@
+package starter
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+func newDown(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "down",
+		Short: "Stop what ichor up has started",
+		Long: `down stops the local Temporal server and worker, and keeps all state. Clusters keep running,
+but backups, node repair, scaling, Git sync and notifications stop. It lists the operations
+that it interrupts. The next ichor up resumes them and re-enables any systemd service.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			f, err := localFolder()
+			if err != nil {
+				return err
+			}
+			running, unknown := a.localOperations(cmd.Context())
+			wasRunning, err := f.Down(cmd.Context())
+			if wasRunning && unknown != nil {
+				fmt.Fprintf(a.err, "ichor: cannot check for running operations: %v\n", unknown)
+			}
+			switch {
+			case err != nil:
+				return err
+			case a.isJSON() && len(running) > 0:
+				return a.printJSON(map[string]any{"wasRunning": wasRunning, "interrupted": running})
+			case a.isJSON():
+				return a.printJSON(map[string]any{"wasRunning": wasRunning})
+			case wasRunning:
+				fmt.Fprintln(a.out, "Ichor is stopped. Clusters keep running, but without backups, node repair, scaling, Git sync and notifications.")
+				printInterrupted(a.out, running)
+				fmt.Fprintln(a.out, "To resume these and any operation in progress, run: ichor up")
+			default:
+				fmt.Fprintln(a.out, "Ichor is not running on this machine.")
+			}
+			return nil
+		},
+	}
+}
+
+// runningOperation is an operation of which at least one workflow runs.
+type runningOperation struct {
+	Cluster string    `json:"cluster"`
+	Type    string    `json:"type"`
+	Started time.Time `json:"started"`
+	// Nodes are being changed.
+	Nodes []string `json:"nodes,omitempty"`
+}
+
+// localOperations returns the running operations of the local installation; none if the settings name another Temporal.
+func (a *app) localOperations(ctx context.Context) ([]runningOperation, error) {
+	if a.cfg.local == nil {
+		return nil, nil
+	}
+	t, err := a.temporal.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer t.Close()
+	return runningOperations(ctx, t)
+}
+
+// runningOperations returns those of all clusters, sorted by name.
+func runningOperations(ctx context.Context, t client.Client) ([]runningOperation, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	all, err := listRunning(ctx, t, api.AttrKind.GetName()+" IN ('lifecycle', 'node')")
+	var out []runningOperation
+	for _, e := range all {
+		id := e.GetExecution().GetWorkflowId()
+		own := runningOperation{Cluster: clusterOfID(id), Type: e.GetType().GetName(), Started: e.GetStartTime().AsTime()}
+		i := slices.IndexFunc(out, func(o runningOperation) bool { return o.Cluster == own.Cluster })
+		if i < 0 {
+			out, i = append(out, own), len(out)
+		}
+		if id == cluster.LifecycleID(own.Cluster) {
+			out[i].Type, out[i].Started = own.Type, own.Started
+		} else {
+			out[i].Nodes = slices.Sorted(slices.Values(append(out[i].Nodes, path.Base(id))))
+		}
+	}
+	slices.SortFunc(out, func(a, b runningOperation) int { return strings.Compare(a.Cluster, b.Cluster) })
+	return out, err
+}
+
+func printInterrupted(out io.Writer, all []runningOperation) {
+	for _, o := range all {
+		text := fmt.Sprintf("Interrupted: %s of cluster %s, running since %s", o.Type, o.Cluster, o.Started.Local().Format(time.DateTime))
+		if len(o.Nodes) > 0 {
+			text += "; " + strings.Join(o.Nodes, ", ") + " may stay cordoned"
+		}
+		fmt.Fprintln(out, printable(text)+".")
+	}
+}
