@@ -215,7 +215,7 @@ func (c repairCase) spared() (why, do string) {
 		return c.view.Busy + " is changing the cluster", ""
 	case c.view.Waiting != "" && !c.view.Replaces && g.ControlPlanes:
 		return c.view.Waiting + " holds the lock, and no control plane is replaced until it ends, so first run: " + cancel, cancel
-	case c.changed():
+	case c.changed() && (!g.ControlPlanes || !c.view.Replaces): // a control plane has passed its checks before the first worker is drained
 		return c.view.Waiting + " has changed it, which may be the cause; to revert that or to replace it, first run: " + cancel, cancel
 	case g.Held != "":
 		return "its group " + g.Held, ""

@@ -45,6 +45,8 @@ type Control struct {
 	waitUntil  time.Time
 	// idle says that the upgrade is within whileIdle, and stale that it has replaced a node since its plan.
 	idle, stale bool
+	// besideDrains says that the run replaces control planes while drains are blocked. Those of earlier releases refuse that.
+	besideDrains bool
 	// replacements are the latest requests for one, and replaced counts all that have ended.
 	replacements []api.NodeReplacement
 	replaced     int
@@ -90,6 +92,7 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	})
 	c.handleReplacements(ctx)
 	c.Holds.start(ctx, c)
+	c.besideDrains = runbook.Since(ctx, runbook.Release1)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -72,6 +73,13 @@ func (c *Course) running() int {
 		}
 	}
 	return count
+}
+
+// onlyBlockedDrains reports whether all nodes in progress are workers whose drains are blocked.
+func (c *Course) onlyBlockedDrains() bool {
+	return !slices.ContainsFunc(c.nodes, func(n *rollingNode) bool {
+		return n.State == plan.RolloutRunning && (!n.Blocked || !n.InDrain || n.Role == cluster.RoleControlPlane)
+	})
 }
 
 // isLastWork reports whether no other work on the nodes follows the current one.

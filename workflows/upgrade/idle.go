@@ -14,8 +14,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// An upgrade holds the lock of its cluster while it waits for a window, an approval, or the end of a pause or a soak, which may take
-// days. Meanwhile it does the work of ReplaceNode on request, and plans again before it goes on.
+// An upgrade holds the lock of its cluster while it waits for a window, an approval, the end of a pause or a soak, or a blocked drain,
+// which may take days. Meanwhile it does the work of ReplaceNode on request, and plans again before it goes on.
 
 // maxReplacements limits the list of replacements in the status.
 const maxReplacements = 10
@@ -37,8 +37,9 @@ func (c *Control) whileIdle(ctx workflow.Context, wait func() error) error {
 // replacing returns the node that is being replaced; empty if there is none.
 func (c *Control) replacing() string { return c.Book.Progress.Replacing }
 
+// takesReplacement reports whether the upgrade only waits. While the drains of workers are blocked, it replaces only control planes.
 func (c *Control) takesReplacement() bool {
-	return c.idle && c.Course.running() == 0 && c.replacing() == ""
+	return c.idle && c.replacing() == "" && (c.Course.running() == 0 || c.besideDrains && c.Course.onlyBlockedDrains())
 }
 
 // wasIgnored reports whether an older worker has got the signal to replace a node. The SDK keeps its answer for a marker, so the next
@@ -57,12 +58,19 @@ func (c *Control) validateReplacement(node string) error {
 		return runbook.Fail(fault.Invalid, "node: is required")
 	case c.isInRemovedGroup(node):
 		return runbook.Fail(fault.Conflict, "the upgrade of %s removes the group of %s; cancel it to replace that node", c.Book.Ref().Name, node)
-	case api.SameNode(other, node) || c.takesReplacement():
+	case api.SameNode(other, node), c.takesReplacement() && (c.Course.running() == 0 || isControlPlane(c.Cluster, node)):
 		return nil
 	case other != "":
 		return runbook.Fail(fault.Conflict, "%s is being replaced; ask again when that has ended", other)
 	}
 	return runbook.Fail(fault.Conflict, "the upgrade of %s is busy or blocked; try again when it is waiting, or cancel it", c.Book.Ref().Name)
+}
+
+// isControlPlane reports whether a name or machine id is that of a control plane, whose machine may be gone.
+func isControlPlane(c *Cluster, node string) bool {
+	recorded := func(n cluster.NodeAddress) bool { return n.Name == node || n.MachineID == node }
+	m, _ := c.Book.FindMember(node)
+	return m.Role == cluster.RoleControlPlane || slices.ContainsFunc(c.Resolved.Record.ControlPlanes, recorded)
 }
 
 // isInRemovedGroup goes by the name of a node, since such a group is not asked for its members.
