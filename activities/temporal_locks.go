@@ -15,7 +15,8 @@ type Runs interface {
 
 // Locks reads workflow ids that serve as locks.
 type Locks struct {
-	Runs Runs
+	Runs  Runs
+	Store Store
 	// Paused reports whether the run with a cluster's lock is a change that a person has paused. Errors: Unavailable.
 	Paused func(ctx context.Context, workflowID string) (bool, error)
 }
@@ -23,8 +24,8 @@ type Locks struct {
 // FindHolderInput names a lock by its workflow id.
 type FindHolderInput struct {
 	WorkflowID string `json:"workflowID"`
-	// Pause asks for FindHolderResult.Paused, too.
-	Pause bool `json:"pause,omitempty"`
+	// PauseOf is the name of the cluster with this lock. It asks for FindHolderResult.Paused, too.
+	PauseOf string `json:"pauseOf,omitempty"`
 }
 
 // FindHolderResult is the run that holds the lock; empty when it is free.
@@ -34,13 +35,20 @@ type FindHolderResult struct {
 	Paused bool   `json:"paused,omitempty"`
 }
 
-// FindHolder returns the run that holds a lock, and whether it is paused. It reads only.
+// FindHolder returns the run that holds a lock, and whether the changes of its cluster are paused. It reads only.
 func (l *Locks) FindHolder(ctx context.Context, in FindHolderInput) (FindHolderResult, error) {
 	defer attempt.Heartbeat(ctx, "reading the lock")()
 	run, kind, err := l.Runs.Holder(ctx, in.WorkflowID)
 	out := FindHolderResult{RunID: run, Type: kind}
-	if err == nil && in.Pause && run != "" && l.Paused != nil {
-		out.Paused, err = l.Paused(ctx, in.WorkflowID)
+	if err != nil || in.PauseOf == "" || l.Paused == nil {
+		return out, err
 	}
+	if run != "" { // it may not have recorded its pause yet
+		if out.Paused, err = l.Paused(ctx, in.WorkflowID); err != nil || out.Paused {
+			return out, err
+		}
+	}
+	rec, _, err := l.Store.Record(ctx, in.PauseOf)
+	out.Paused = rec.Pause.Active()
 	return out, err
 }

@@ -71,9 +71,11 @@ func TestPausedChangeHoldsNoOtherReason(t *testing.T) {
 		l.soon("a new machine is created", func() bool { return len(l.machines(workers)) == 3 })
 		l.ichor("pause", demo)
 		time.Sleep(10 * time.Minute)
+		held, since := l.progress().Nodes[0].Name, len(l.world.Events())
+		l.cancel() // the pause outlives the run
+		l.wantNoneOf(since, disruptiveKinds...)
 		l.ichor("scale", demo+"/"+workers, "--to", "1")
 		l.soon("the group has shrunk", func() bool { return len(l.machines(workers)) == 2 })
-		held := l.progress().Nodes[0].Name
 		l.ichor("scale", demo+"/"+workers, "--delete", held)
 		l.soon("the named node is deleted", func() bool { return !l.exists(held) })
 	})

@@ -39,7 +39,7 @@ func (r *run) ending() *runbook.Disruption {
 	return r.Continued(plan.ForChange)
 }
 
-// changePause is the pause of the change that holds the lock of the cluster. A change asks for a removal only with its approval and
+// changePause is the pause of the cluster's changes, which outlives their runs. A change asks for a removal only with its approval and
 // within a window, and the removal is finished when that closes.
 type changePause struct{ group *group }
 
@@ -50,7 +50,7 @@ func (p changePause) Hold(ctx workflow.Context, binding plan.DisruptionLimits) (
 	}
 	g := p.group
 	holder, err := runbook.Call(ctx, &g.Caller, g.Short("check whether the change is paused"), runbook.ALocks.FindHolder,
-		activities.FindHolderInput{WorkflowID: cluster.LifecycleID(g.in.Cluster.Name), Pause: true})
+		activities.FindHolderInput{WorkflowID: cluster.LifecycleID(g.in.Cluster.Name), PauseOf: g.in.Cluster.Name})
 	return holder.Paused, err
 }
 
