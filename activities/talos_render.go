@@ -47,6 +47,9 @@ func OpenRenderer(ctx context.Context, s Store, configs MachineConfigs, ref clus
 		return nil, bundle, err
 	}
 	if stage != nil {
+		if stage, err = wholeStage(ctx, s, ref, stage); err != nil {
+			return nil, bundle, err
+		}
 		rec.FormerAdmins = formerAdmins(rec, stage.Spec) // the stage may not be recorded yet
 		rec.Spec, rec.SpecDigest, rec.Pinned = stage.Spec, stage.SpecDigest, stage.Pinned
 	}

@@ -21,6 +21,8 @@ type PinStageInput struct {
 	To   plan.Versions `json:"to"`
 	// Record are the versions to record, if To is only for nodes that lag behind.
 	Record plan.Versions `json:"record,omitzero"`
+	// Store asks to store the part that nodes get, so that the work on each of them can refer to it.
+	Store bool `json:"store,omitempty"`
 }
 
 // FreezeLeg returns the contents of the record after a stage: spec, versions, images and base
@@ -30,6 +32,9 @@ type PinStageInput struct {
 func (v *Versions) FreezeLeg(ctx context.Context, in PinStageInput) (wire.PinnedStage, error) {
 	defer attempt.Heartbeat(ctx, "pinning Talos "+in.To.Talos+", Kubernetes "+in.To.Kubernetes)()
 	out, err := v.pinStage(ctx, in)
+	if err == nil && in.Store {
+		out.Stored, err = storeStage(ctx, v.Store, in.Ref, out)
+	}
 	if err != nil || in.Record == (plan.Versions{}) {
 		return out, err
 	}

@@ -28,11 +28,14 @@ type UpgradeChange struct {
 
 // PinnedStage has the contents of the record after a stage.
 type PinnedStage struct {
-	Spec       cluster.Spec   `json:"spec"`
+	Spec       cluster.Spec   `json:"spec,omitzero"`
 	SpecDigest string         `json:"specDigest"`
 	Pinned     cluster.Pinned `json:"frozen"`
 	// Record has these contents instead, if the fields above are only for nodes that lag behind.
 	Record *PinnedStage `json:"record,omitempty"`
+	// Stored is the store key of the part that nodes get, if it was stored. It ends with the digest of that object, from which
+	// configs are rendered then.
+	Stored string `json:"stored,omitempty"`
 }
 
 // Recorded returns the part of a stage that is recorded.
@@ -42,4 +45,20 @@ func (s *PinnedStage) Recorded() *PinnedStage { return cmp.Or(s.Record, s) }
 func (s PinnedStage) ForNodes() PinnedStage {
 	s.Record = nil
 	return s
+}
+
+// ForGroup returns what the work on a node of a group needs of a stage, in a size that does not depend on the spec: the key of
+// the stored stage, and the group's versions, installer and update settings. A stage that is not stored stays whole.
+func (s PinnedStage) ForGroup(group string) PinnedStage {
+	if s.Stored == "" {
+		return s
+	}
+	p := s.Pinned.ForGroup(group)
+	out := PinnedStage{Stored: s.Stored, Pinned: cluster.Pinned{
+		TalosVersion: p.TalosVersion, KubernetesVersion: p.KubernetesVersion, Schematic: p.Schematic, InstallerImage: p.InstallerImage,
+	}}
+	if own, ok := s.Spec.Updates.Of(group); ok {
+		out.Spec.Updates = &cluster.UpgradeStrategy{Groups: []cluster.GroupStrategy{own}}
+	}
+	return out
 }

@@ -249,7 +249,7 @@ type NodeUpgradeInput struct {
 	Seen plan.UpgradeNode `json:"seen"`
 	// OtherSlot is that of RollbackInput.
 	OtherSlot string `json:"otherSlot,omitempty"`
-	// ControlPlanes are all control planes; the checks of etcd need them.
+	// ControlPlanes are all control planes, if the node is one; the checks of etcd need them.
 	ControlPlanes []wire.UpgradeTarget `json:"controlPlanes"`
 	Strategy      plan.UpgradeStrategy `json:"strategy"`
 	// Components are the versions that the node keeps, since other components are upgraded first.

@@ -2,13 +2,16 @@ package upgrade
 
 import (
 	"fmt"
+	"slices"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -27,7 +30,7 @@ func RunNode(ctx workflow.Context, d *runbook.Caller, x *runbook.Disruption, id 
 			ParentClosePolicy:     enumspb.PARENT_CLOSE_POLICY_REQUEST_CANCEL,
 			WaitForCancellation:   true,
 			StaticSummary:         fmt.Sprintf("%s on %s", in.Work, in.Target.Node.Name),
-		}), UpgradeNode, in).Get(ctx, &out)
+		}), UpgradeNode, narrowed(in)).Get(ctx, &out)
 		if !temporal.IsWorkflowExecutionAlreadyStartedError(err) {
 			return out, err
 		}
@@ -35,6 +38,16 @@ func RunNode(ctx workflow.Context, d *runbook.Caller, x *runbook.Disruption, id 
 			return out, err
 		}
 	}
+}
+
+// narrowed leaves out of the input of a node what concerns only other nodes. Two histories hold the input of each.
+func narrowed(in api.NodeUpgradeInput) api.NodeUpgradeInput {
+	in.Stage = in.Stage.ForGroup(in.Target.Group)
+	in.Strategy.Groups = slices.DeleteFunc(slices.Clone(in.Strategy.Groups), func(g plan.GroupStrategy) bool { return g.Group != in.Target.Group })
+	if in.Target.Role != cluster.RoleControlPlane {
+		in.ControlPlanes = nil
+	}
+	return in
 }
 
 // lease takes or returns the node's lease.

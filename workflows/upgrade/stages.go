@@ -36,7 +36,7 @@ func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want wire.Pinn
 	if err := s.AwaitStart(ctx, stage); err != nil {
 		return want, err
 	}
-	if want, err = s.ResolveStage(ctx, stage); err != nil {
+	if want, err = s.resolve(ctx, stage, true); err != nil {
 		return want, err
 	}
 	// A broken control plane may give no snapshot, and the change that is taken back has stored one.
@@ -176,8 +176,13 @@ func lacksGroupImage(ctx workflow.Context, pinned cluster.Pinned) bool {
 
 // ResolveStage renders the configs of a stage.
 func (s *Stages) ResolveStage(ctx workflow.Context, stage plan.Stage) (wire.PinnedStage, error) {
+	return s.resolve(ctx, stage, false)
+}
+
+// resolve is ResolveStage, which also stores the stage if nodes are to get it.
+func (s *Stages) resolve(ctx workflow.Context, stage plan.Stage, store bool) (wire.PinnedStage, error) {
 	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record})
+		activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record, Store: store})
 	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil && NeverDown(ctx) {
 		err = runbook.Fail(fault.Unsafe, "a worker of an older release has rendered this stage, and would record the versions of nodes that lag behind; "+
 			"update all workers, then continue the upgrade")
@@ -331,6 +336,6 @@ func (s *Stages) pullImages(ctx workflow.Context, want wire.PinnedStage) error {
 	return runbook.ForEach(ctx, "pull images", maxParallelPulls, nodes, func(ctx workflow.Context, t wire.UpgradeTarget) error {
 		return runbook.Failed(t.Node.Name,
 			runbook.Do(ctx, &s.Book.Caller, s.Book.Refusable("pull images on "+t.Node.Name, s.Book.Timing().Image),
-				runbook.ATalos.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want}))
+				runbook.ATalos.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want.ForGroup(t.Group)}))
 	})
 }
