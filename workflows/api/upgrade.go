@@ -77,6 +77,10 @@ type UpgradeState struct {
 	// Snapshots were taken before control planes were touched.
 	Snapshots []wire.SnapshotResult `json:"snapshots,omitempty"`
 	Notes     []string              `json:"notes,omitempty"`
+	// Saved names the stages that have their snapshot.
+	Saved []string `json:"saved,omitempty"`
+	// Finished has, by stage and kind of work, the machines on which that has succeeded.
+	Finished map[string][]string `json:"finished,omitempty"`
 	// From are the versions of the cluster when the upgrade began, Changes the settings that it
 	// changes.
 	From    plan.Versions        `json:"from,omitzero"`

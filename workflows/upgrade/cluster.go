@@ -56,8 +56,12 @@ func (c *Cluster) ControlPlanes() []wire.UpgradeTarget {
 
 // Observe reads what all targets run, and compares their configs with those of a stage unless that is nil.
 func (c *Cluster) Observe(ctx workflow.Context, stage *wire.PinnedStage) ([]plan.UpgradeNode, error) {
+	return c.observe(ctx, stage, c.Targets(nil))
+}
+
+func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes []wire.UpgradeTarget) ([]plan.UpgradeNode, error) {
 	out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("read the versions of every node", c.Book.Timing().Joined),
-		runbook.ATalos.ObserveNodes, activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: c.Targets(nil), Stage: stage})
+		runbook.ATalos.ObserveNodes, activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes, Stage: stage})
 	former := map[string][]string{}
 	for _, g := range c.Resolved.Spec.NodeGroups {
 		former[g.Name] = c.FormerMachines(g.Name)

@@ -44,6 +44,9 @@ type rollout struct {
 	trials map[string]string
 	// serves says that Kubernetes reported a ready node when the nodes were last read.
 	serves bool
+	// stage is the one that it rolls out, and advanced that of Stages.
+	stage    plan.Stage
+	advanced *bool
 }
 
 // runRecorded is run for work whose result new machines get. It is recorded just before the first node starts.
@@ -79,11 +82,9 @@ func once(ctx workflow.Context, f *func(workflow.Context) error) error {
 // run does one kind of work on every outdated node, as fast as the strategy allows. Afterwards it
 // searches for outdated nodes that have joined meanwhile.
 func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage, work api.NodeWork) error {
+	r.stage = stage
 	for range maxRollouts {
-		if err := r.book.AskGroups(ctx, r.cluster.ReportingGroups()); err != nil {
-			return err
-		}
-		seen, err := r.cluster.Observe(ctx, &want)
+		seen, err := r.read(ctx, &want, work)
 		if err != nil {
 			return err
 		}
@@ -99,6 +100,21 @@ func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedSt
 	}
 	return nil
 }
+
+// read reads the nodes that may need some work. A way back reads all in any case, to learn whether one serves.
+func (r *rollout) read(ctx workflow.Context, want *wire.PinnedStage, work api.NodeWork) ([]plan.UpgradeNode, error) {
+	groups, targets := r.cluster.ReportingGroups(), func() []wire.UpgradeTarget { return r.cluster.Targets(nil) }
+	if slices.Contains(controlPlaneWork, work) && r.state.Back == "" && runbook.Since(ctx, runbook.Release1) {
+		groups, targets = []string{cluster.GroupID(r.book.Ref().Name, cluster.ControlPlaneGroup)}, r.cluster.ControlPlanes
+	}
+	if err := r.book.AskGroups(ctx, groups); err != nil {
+		return nil, err
+	}
+	return r.cluster.observe(ctx, want, targets())
+}
+
+// controlPlaneWork is the work of a Kubernetes stage that only control planes get, in order.
+var controlPlaneWork = []api.NodeWork{api.WorkAPIServer, api.WorkControllerManager, api.WorkScheduler}
 
 // maxRollouts limits how often one rollout searches for nodes that have joined meanwhile.
 const maxRollouts = 5
@@ -160,9 +176,9 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 				return err
 			}
 			continue
-		case r.historyFull(ctx) && running == 0:
+		case r.newRunDue(ctx) && running == 0:
 			return r.control.continueAsNew(ctx)
-		case !r.state.Paused && !r.historyFull(ctx):
+		case !r.state.Paused && !r.newRunDue(ctx):
 			unrecorded := r.record != nil
 			if err := r.beginNodes(ctx, d.Start, want, work); err != nil || unrecorded && r.record == nil {
 				return err // once the stage is recorded, the nodes are read again: the wait may have taken days
@@ -305,6 +321,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 			n.State, n.Note = plan.RolloutDone, out.Note
 			r.warnings.AddDrain(n.Name, out.Note)
 			r.upgraded(n, out.By)
+			*r.advanced = noteFinished(ctx, r.state, r.stage, r.course.work, n.Machine) || *r.advanced
 		}
 		r.course.changed = true
 		r.control.Page(detached)
@@ -323,14 +340,14 @@ func (r *rollout) upgraded(n *rollingNode, by string) {
 
 // MaxRolloutEvents and MaxRolloutBytes limit the history of one run. A new run costs more than a long
 // history: it begins only when no node is in progress, and reads the versions of every node first. With
-// 22 events and about 20 KB for each node, a run has space for about 500 nodes. Temporal ends runs at
+// 22 events and less than 10 KB for each node, a run has space for about 500 nodes. Temporal ends runs at
 // 51,200 events or 50 MB (limit.historyCount.error and limit.historySize.error).
 const (
 	MaxRolloutEvents = 12_000
 	MaxRolloutBytes  = 12 << 20
 )
 
-// historyFull reports whether the history is so long that the workflow continues as new.
+// historyFull reports whether the history is so long that the workflow should continue as new.
 func (r *rollout) historyFull(ctx workflow.Context) bool {
 	limit, info := r.book.Timing().HistoryLimit, workflow.GetInfo(ctx)
 	if limit > 0 && info.GetCurrentHistoryLength() > 10*limit {

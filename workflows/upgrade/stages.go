@@ -28,6 +28,9 @@ type Stages struct {
 	Warnings *Warnings
 	// ApplyObjects brings the Kubernetes objects from an earlier spec to the one that was just recorded.
 	ApplyObjects func(ctx workflow.Context, before cluster.Spec) error
+
+	// advanced says that this run has finished work on a node for the first time.
+	advanced bool
 }
 
 // Prepare waits for the turn of a stage, renders its configs, and stores a snapshot of etcd if the stage needs one.
@@ -41,7 +44,7 @@ func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want wire.Pinn
 	}
 	// A broken control plane may give no snapshot, and the change that is taken back has stored one.
 	if (stage.Kind == plan.StageTalos || stage.Kind == plan.StageKubernetes) && !s.HasBrokenControlPlane() {
-		err = s.SaveEtcd(ctx)
+		err = s.saveOnce(ctx, stage)
 	}
 	return want, err
 }
@@ -69,6 +72,7 @@ func (s *Stages) Run(ctx workflow.Context, stage plan.Stage, want wire.PinnedSta
 func (s *Stages) newRollout() *rollout {
 	return &rollout{
 		book: s.Book, cluster: s.Cluster, course: s.Course, state: s.State, strategy: s.Strategy, control: s.Control, warnings: s.Warnings,
+		advanced: &s.advanced,
 	}
 }
 
@@ -106,10 +110,10 @@ func (s *Stages) talosStage(ctx workflow.Context, stage plan.Stage, want wire.Pi
 // component is newer than an API server that it uses. The kubelets and the config of new machines
 // follow.
 func (s *Stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
-	if err := s.pullImages(ctx, want.ForNodes()); err != nil {
+	if err := s.pullImages(ctx, stage, want.ForNodes()); err != nil {
 		return err
 	}
-	for _, work := range []api.NodeWork{api.WorkAPIServer, api.WorkControllerManager, api.WorkScheduler} {
+	for _, work := range controlPlaneWork {
 		if err := s.newRollout().run(ctx, stage, want.ForNodes(), work); err != nil {
 			return err
 		}
@@ -323,19 +327,4 @@ func (s *Stages) ReleaseFormer(ctx workflow.Context) error {
 		}
 	}
 	return nil
-}
-
-// maxParallelPulls limits the nodes that pull images at the same time.
-const maxParallelPulls = 10
-
-// pullImages lets every node that will run them pull its new images before anything changes.
-func (s *Stages) pullImages(ctx workflow.Context, want wire.PinnedStage) error {
-	nodes := slices.DeleteFunc(s.Cluster.Targets(nil), func(t wire.UpgradeTarget) bool {
-		return slices.Contains(s.State.Skipped, t.Node.MachineID) || s.Cluster.IsLeftOut(t.Node.MachineID)
-	})
-	return runbook.ForEach(ctx, "pull images", maxParallelPulls, nodes, func(ctx workflow.Context, t wire.UpgradeTarget) error {
-		return runbook.Failed(t.Node.Name,
-			runbook.Do(ctx, &s.Book.Caller, s.Book.Refusable("pull images on "+t.Node.Name, s.Book.Timing().Image),
-				runbook.ATalos.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want.ForGroup(t.Group)}))
-	})
 }

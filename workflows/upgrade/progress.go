@@ -1,0 +1,69 @@
+package upgrade
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// The state of an upgrade has what it has done for each stage, so that neither a resume nor the next run repeats it. Runs from
+// before Release1 add nothing to it.
+
+// workPull stands in the state for the pull of a stage's images.
+const workPull api.NodeWork = "pull"
+
+// stageKey names a stage in the state. It has only the versions that the stage changes, since a later plan may have others beside them.
+func stageKey(stage plan.Stage) string {
+	key := string(stage.Kind)
+	switch stage.Kind {
+	case plan.StageTalos:
+		key += " " + stage.To.Talos + " " + stage.To.Schematic
+	case plan.StageKubernetes:
+		key += " " + stage.To.Kubernetes
+	case plan.StageConfig, plan.StageMachines:
+	}
+	return key
+}
+
+// saveOnce stores a snapshot of etcd before a stage, unless the stage has one: a second would be from after its first changes.
+func (s *Stages) saveOnce(ctx workflow.Context, stage plan.Stage) error {
+	if slices.Contains(s.State.Saved, stageKey(stage)) {
+		return nil
+	}
+	err := s.SaveEtcd(ctx)
+	if err == nil && runbook.Since(ctx, runbook.Release1) {
+		s.State.Saved = append(s.State.Saved, stageKey(stage))
+	}
+	return err
+}
+
+func hasFinished(state *api.UpgradeState, stage plan.Stage, work api.NodeWork, machine string) bool {
+	return slices.Contains(state.Finished[workKey(stage, work)], machine)
+}
+
+// noteFinished notes that work has succeeded on a machine, and reports whether that is the first time.
+func noteFinished(ctx workflow.Context, state *api.UpgradeState, stage plan.Stage, work api.NodeWork, machine string) bool {
+	if !runbook.Since(ctx, runbook.Release1) || hasFinished(state, stage, work, machine) {
+		return false
+	}
+	if state.Finished == nil {
+		state.Finished = map[string][]string{}
+	}
+	key := workKey(stage, work)
+	state.Finished[key] = append(state.Finished[key], machine)
+	return true
+}
+
+func workKey(stage plan.Stage, work api.NodeWork) string {
+	return stageKey(stage) + ": " + string(work)
+}
+
+// newRunDue reports whether the workflow continues as new when no node is in progress. That needs progress in this run: a node
+// that no earlier run has finished. Otherwise a cluster whose reading alone fills a history would be read for ever.
+func (r *rollout) newRunDue(ctx workflow.Context) bool {
+	return r.historyFull(ctx) && (*r.advanced || !runbook.Since(ctx, runbook.Release1))
+}

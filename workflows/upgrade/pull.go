@@ -1,0 +1,38 @@
+package upgrade
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// maxParallelPulls limits the nodes that pull images at the same time.
+const maxParallelPulls = 10
+
+// pullImages lets every node that will run them pull its new images before anything changes.
+func (s *Stages) pullImages(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
+	nodes := slices.DeleteFunc(s.Cluster.Targets(nil), func(t wire.UpgradeTarget) bool { return !s.lacksImages(ctx, stage, t.Node.MachineID) })
+	return runbook.ForEach(ctx, "pull images", maxParallelPulls, nodes, func(ctx workflow.Context, t wire.UpgradeTarget) error {
+		err := runbook.Do(ctx, &s.Book.Caller, s.Book.Refusable("pull images on "+t.Node.Name, s.Book.Timing().Image),
+			runbook.ATalos.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want.ForGroup(t.Group)})
+		if err == nil {
+			noteFinished(ctx, s.State, stage, workPull, t.Node.MachineID)
+		}
+		return runbook.Failed(t.Node.Name, err)
+	})
+}
+
+// lacksImages reports whether a machine gets a stage of Kubernetes and has not pulled its images. One that has joined since the plan
+// counts as outdated.
+func (s *Stages) lacksImages(ctx workflow.Context, stage plan.Stage, machine string) bool {
+	if slices.Contains(s.State.Skipped, machine) || s.Cluster.IsLeftOut(machine) || hasFinished(s.State, stage, workPull, machine) {
+		return false
+	}
+	seen := s.Cluster.FindObserved(machine)
+	return seen.Machine == "" || plan.NeedsStage(seen, stage) || !runbook.Since(ctx, runbook.Release1)
+}
