@@ -29,6 +29,8 @@ type GroupState struct {
 	Ending  bool `json:"ending,omitempty"`
 	// Members are sorted by name.
 	Members []GroupMember `json:"members,omitempty"`
+	// Leaving are the machines that are being drained or deleted. Only activities read them.
+	Leaving []GroupMember `json:"-"`
 }
 
 // GroupMember is a machine of a node group. Its fields are those of api.MemberStatus.
@@ -51,6 +53,8 @@ type GroupMember struct {
 	// Stopped says that the cloud has stopped the machine, and Leased which workflow works on it.
 	Stopped bool   `json:"stopped,omitempty"`
 	Leased  string `json:"leased,omitempty"`
+	// CloudID is only read by activities.
+	CloudID string `json:"-"`
 }
 
 // ReadGroupInput names a node group.

@@ -62,6 +62,7 @@ func TestGroupState(t *testing.T) {
 		return s
 	}
 	members := []activities.GroupMember{{ID: "a", Name: "a", Phase: "failed", MadeOf: "flex-4-2"}, {ID: "b", Name: "b", Phase: "ready", MadeOf: "flex-4-2"}}
+	leaving := []activities.GroupMember{{ID: "c", Name: "c"}}
 	for name, tc := range map[string]struct {
 		server stateServer
 		want   activities.GroupState
@@ -74,13 +75,14 @@ func TestGroupState(t *testing.T) {
 			server: stateServer{status: runs, memo: true, answer: status(func(s *api.GroupStatus) { s.Adopting = true })}, kind: fault.NotYet,
 		},
 		"runs": {
-			server: stateServer{status: runs, memo: true, answer: status(func(*api.GroupStatus) {})}, want: activities.GroupState{Members: members},
+			server: stateServer{status: runs, memo: true, answer: status(func(*api.GroupStatus) {})},
+			want:   activities.GroupState{Members: members, Leaving: leaving},
 		},
 		"paused and failing": {
 			server: stateServer{status: runs, memo: true, answer: status(func(s *api.GroupStatus) {
 				s.Paused, s.Failure = &api.PauseStatus{}, &api.Failure{Kind: fault.Quota, Message: "full"}
 			})},
-			want: activities.GroupState{Members: members, Paused: "no reason given", Kind: fault.Quota, Failure: "full"},
+			want: activities.GroupState{Members: members, Leaving: leaving, Paused: "no reason given", Kind: fault.Quota, Failure: "full"},
 		},
 		"of an earlier cluster": {
 			server: stateServer{status: runs, memo: true, answer: status(func(s *api.GroupStatus) { s.Cluster.UID = "u0" })},

@@ -173,6 +173,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 	}
 	for _, m := range s.Members {
 		if m.Leaving() {
+			out.Leaving = append(out.Leaving, activities.GroupMember{ID: m.ID, Name: m.Name, CloudID: m.CloudID})
 			continue
 		}
 		holder := ""
@@ -181,7 +182,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 		}
 		out.Members = append(out.Members, activities.GroupMember{
 			ID: m.ID, Name: m.Name, Role: m.Role, Phase: string(m.Phase), Address: m.Address, Private: m.Private, Surge: m.Surge, Kept: m.Kept,
-			MadeOf:  m.MadeOf,
+			MadeOf: m.MadeOf, CloudID: m.CloudID,
 			Overdue: m.Overdue, Note: m.Note, Stopped: m.CloudState == cloud.MachineStopped, Leased: holder, Survivor: m.Survivor,
 			Adopted: m.Adopted,
 		})

@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"cmp"
+	"context"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -137,9 +139,21 @@ func (f *fakeFleet) register(env *testsuite.TestWorkflowEnvironment) {
 		"RollbackNode": f.RollbackNode, "SetKubeSecrets": f.SetKubeSecrets, "PruneManifests": f.PruneManifests,
 		"InstallAddons": f.InstallAddons, "WaitAddons": f.WaitAddons, "PruneAddons": f.PruneAddons,
 		"DiffUpgradeManifests": f.DiffUpgradeManifests, "SyncBootstrapManifests": f.SyncBootstrapManifests, "WaitRollout": f.WaitRollout,
+		"FindDeparted": f.FindDeparted,
 	} {
 		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 	}
+}
+
+func (f *fakeFleet) FindDeparted(_ context.Context, in watch.FindDepartedInput) (out watch.FindDepartedResult, _ error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, t := range in.Nodes {
+		if f.node(t) == nil {
+			out.Gone = append(out.Gone, t.Node.MachineID)
+		}
+	}
+	return out, nil
 }
 
 var (

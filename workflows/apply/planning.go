@@ -122,7 +122,8 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 			break
 		}
 		// Without an answer it is unknown whether these nodes run the new versions.
-		if err := p.control.WaitForOperator(ctx, "no answer from "+silent); err != nil {
+		wait := func(ctx workflow.Context) error { return p.control.WaitForOperator(ctx, "no answer from "+silent) }
+		if err := p.cluster.UntilOneLeaves(ctx, wait); err != nil {
 			return err
 		}
 	}
@@ -245,7 +246,7 @@ func (p *planner) preflight(ctx workflow.Context) error {
 	}
 	p.outcome.warnings = append(out.Warnings, p.failingMachines()...)
 	known := p.course.Plan.Refusals
-	for _, problem := range out.Problems {
+	for _, problem := range p.cluster.WithoutDeparted(ctx, out.Problems) {
 		if !slices.ContainsFunc(known, func(r plan.Refusal) bool { return r.Field == problem.Field && r.Kind == plan.RefusedUnknown }) {
 			p.course.Plan.Refusals = append(p.course.Plan.Refusals, problem)
 		}

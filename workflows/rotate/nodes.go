@@ -52,7 +52,7 @@ func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
 	}
 	done := 0
 	err = forNodes(ctx, s.Role, nodes, func(ctx workflow.Context, t wire.UpgradeTarget) error {
-		if err := r.node(ctx, s, planes, t); err != nil {
+		if err := r.unlessLeft(ctx, t, func(ctx workflow.Context) error { return r.node(ctx, s, planes, t) }); err != nil {
 			return runbook.Failed(t.Node.Name, err)
 		}
 		done++

@@ -31,6 +31,9 @@ type Cluster struct {
 	NewControlPlanes []string
 	// Ended are wanted groups whose workflows the record names, although their removal has ended them.
 	Ended []string
+
+	// gone are the ids of machines that are known to be deleted, also if their groups still report them.
+	gone []string
 }
 
 // Targets are the machines that have joined, sorted by name within their groups.
@@ -41,7 +44,8 @@ func (c *Cluster) Targets(which func(api.MemberStatus) bool) []wire.UpgradeTarge
 			continue // the group is being removed
 		}
 		for _, m := range c.Book.Groups[name].Members {
-			if !m.Surge && !m.Kept && (m.Phase == api.MemberReady || m.Phase == api.MemberJoined) && (which == nil || which(m)) {
+			if !m.Surge && !m.Kept && (m.Phase == api.MemberReady || m.Phase == api.MemberJoined) && !slices.Contains(c.gone, m.ID) &&
+				(which == nil || which(m)) {
 				out = append(out, runbook.TargetOf(m))
 			}
 		}
@@ -54,7 +58,8 @@ func (c *Cluster) ControlPlanes() []wire.UpgradeTarget {
 	return c.Targets(func(m api.MemberStatus) bool { return m.Role == cluster.RoleControlPlane })
 }
 
-// Observe reads what all targets run, and compares their configs with those of a stage unless that is nil.
+// Observe reads what all targets run, and compares their configs with those of a stage unless that is nil. It leaves out
+// nodes that have left the cluster.
 func (c *Cluster) Observe(ctx workflow.Context, stage *wire.PinnedStage) ([]plan.UpgradeNode, error) {
 	return c.observe(ctx, stage, c.Targets(nil))
 }
@@ -62,6 +67,8 @@ func (c *Cluster) Observe(ctx workflow.Context, stage *wire.PinnedStage) ([]plan
 func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes []wire.UpgradeTarget) ([]plan.UpgradeNode, error) {
 	out, err := runbook.Call(ctx, &c.Book.Caller, c.Book.Waiting("read the versions of every node", c.Book.Timing().Joined),
 		runbook.ATalos.ObserveNodes, activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes, Stage: stage})
+	left := c.forgetDeparted(ctx, unanswered(out.Nodes))
+	out.Nodes = slices.DeleteFunc(out.Nodes, func(n plan.UpgradeNode) bool { return slices.Contains(left, n.Name) })
 	former := map[string][]string{}
 	for _, g := range c.Resolved.Spec.NodeGroups {
 		former[g.Name] = c.FormerMachines(g.Name)

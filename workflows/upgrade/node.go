@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -31,8 +32,14 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	n.Show, n.Cancelled = n.reportBlocked, func() bool { return ctx.Err() != nil }
 	n.HandleResume(ctx)
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Ref.Name), api.AttrKind.ValueSet("node"))
+	err := n.unlessLeft(ctx, n.leaseAndRun)
+	n.release(ctx)
+	return n.result(err)
+}
+
+func (n *nodeUpgrade) leaseAndRun(ctx workflow.Context) error {
 	var err error
-	if in.Work != api.WorkReplace { // the group replaces machines itself
+	if n.in.Work != api.WorkReplace { // the group replaces machines itself
 		err = n.lease(ctx, false)
 		if err == nil {
 			err = n.step(ctx, "read the node's versions", n.observe)
@@ -41,8 +48,7 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	if err == nil {
 		err = n.runbook(ctx)
 	}
-	n.release(ctx)
-	return n.result(err)
+	return err
 }
 
 // runbook selects the steps for the kind of work.
@@ -165,7 +171,9 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 	}
 	if err := n.step(ctx, "request a new machine", func(ctx workflow.Context) error {
 		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Short("replace "+n.name()), runbook.AGroups.ReplaceMember, in)
-		n.replacement = out.By
+		if n.replacement = out.By; runbook.KindOf(err) == fault.NotFound { // also if the group's workflow does not run
+			n.notMember = len(n.Departed(ctx, n.in.Ref, []wire.UpgradeTarget{n.in.Target}).Gone) > 0
+		}
 		return err
 	}); err != nil {
 		return err
@@ -208,6 +216,9 @@ type leasedNode struct {
 	// but do not wait for an operator.
 	stopped func() error
 	stepLog []api.StepStatus
+	// departure ends the work when the node has left. stopStep cancels the current step, even one that a cancelled run finishes.
+	departure runbook.Departure
+	stopStep  workflow.CancelFunc
 }
 
 type nodeStep struct {
@@ -229,6 +240,10 @@ func (n *leasedNode) step(ctx workflow.Context, name string, f func(workflow.Con
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if n.departure.Left() {
+		return errLeft(n.name())
+	}
+	ctx, n.stopStep = workflow.WithCancel(ctx)
 	n.stepLog = append(n.stepLog, api.StepStatus{Name: name, State: api.StepDoing, Started: workflow.Now(ctx)})
 	n.page(ctx)
 	err := f(ctx)
@@ -253,7 +268,7 @@ func (n *nodeUpgrade) result(err error) (api.NodeUpgradeResult, error) {
 	switch {
 	case err == nil:
 		return api.NodeUpgradeResult{Done: true, By: n.replacement, Note: n.drainNote}, nil
-	case n.notMember:
+	case n.notMember, n.departure.Left():
 		return api.NodeUpgradeResult{Gone: true, Note: "it is no longer a member of its group"}, nil
 	case temporal.IsCanceledError(err):
 		return api.NodeUpgradeResult{Cancelled: true, Note: n.note}, nil

@@ -96,6 +96,9 @@ func (n *leasedNode) withRetries(ctx workflow.Context, what string, f func(workf
 
 // waitRenewingLease waits for the decision of an operator and renews the lease meanwhile.
 func (n *leasedNode) waitRenewingLease(ctx workflow.Context, decided func() bool) error {
+	if n.departure.Left() {
+		return errLeft(n.name())
+	}
 	if n.returnsLease {
 		if err := n.lease(ctx, true); err != nil {
 			return err
@@ -116,8 +119,11 @@ func (n *leasedNode) waitRenewingLease(ctx workflow.Context, decided func() bool
 	}
 }
 
-// reportBlocked tells the upgrade that the node is blocked, or continues.
+// reportBlocked tells the upgrade that the node is blocked, or continues. One that has left is not blocked.
 func (n *leasedNode) reportBlocked(ctx workflow.Context) {
+	if n.Blocked != "" && n.departure.Check(ctx) {
+		return
+	}
 	n.page(ctx)
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()

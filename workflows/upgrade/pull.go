@@ -18,9 +18,11 @@ const maxParallelPulls = 10
 func (s *Stages) pullImages(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
 	nodes := slices.DeleteFunc(s.Cluster.Targets(nil), func(t wire.UpgradeTarget) bool { return !s.lacksImages(ctx, stage, t.Node.MachineID) })
 	return runbook.ForEach(ctx, "pull images", maxParallelPulls, nodes, func(ctx workflow.Context, t wire.UpgradeTarget) error {
-		err := runbook.Do(ctx, &s.Book.Caller, s.Book.Refusable("pull images on "+t.Node.Name, s.Book.Timing().Image),
-			runbook.ATalos.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want.ForGroup(t.Group)})
-		if err == nil {
+		left, err := s.Cluster.departure(t).Watch(ctx, func(ctx workflow.Context) error {
+			return runbook.Do(ctx, &s.Book.Caller, s.Book.Refusable("pull images on "+t.Node.Name, s.Book.Timing().Image),
+				runbook.ATalos.PullComponentImages, activities.PullComponentsInput{NodeWorkInput: s.nodeWork(t), Stage: want.ForGroup(t.Group)})
+		})
+		if err == nil && !left {
 			noteFinished(ctx, s.State, stage, workPull, t.Node.MachineID)
 		}
 		return runbook.Failed(t.Node.Name, err)

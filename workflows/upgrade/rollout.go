@@ -84,7 +84,7 @@ func once(ctx workflow.Context, f *func(workflow.Context) error) error {
 func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage, work api.NodeWork) error {
 	r.stage = stage
 	for range maxRollouts {
-		seen, err := r.read(ctx, &want, work)
+		seen, err := r.read(ctx, want, work)
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedSt
 }
 
 // read reads the nodes that may need some work. A way back reads all in any case, to learn whether one serves.
-func (r *rollout) read(ctx workflow.Context, want *wire.PinnedStage, work api.NodeWork) ([]plan.UpgradeNode, error) {
+func (r *rollout) read(ctx workflow.Context, want wire.PinnedStage, work api.NodeWork) ([]plan.UpgradeNode, error) {
 	groups, targets := r.cluster.ReportingGroups(), func() []wire.UpgradeTarget { return r.cluster.Targets(nil) }
 	if slices.Contains(controlPlaneWork, work) && r.state.Back == "" && runbook.Since(ctx, runbook.Release1) {
 		groups, targets = []string{cluster.GroupID(r.book.Ref().Name, cluster.ControlPlaneGroup)}, r.cluster.ControlPlanes
@@ -110,7 +110,8 @@ func (r *rollout) read(ctx workflow.Context, want *wire.PinnedStage, work api.No
 	if err := r.book.AskGroups(ctx, groups); err != nil {
 		return nil, err
 	}
-	return r.cluster.observe(ctx, want, targets())
+	want = want.ForGroup("") // the configs of all groups are rendered from the stored stage
+	return r.cluster.observe(ctx, &want, targets())
 }
 
 // controlPlaneWork is the work of a Kubernetes stage that only control planes get, in order.

@@ -41,6 +41,8 @@ var notHere = map[string]string{
 
 	"FindUnreadyNodes": "for nodes that are not ready any more, see TestRepairs of testsuite/autoscaler",
 
+	"FindDeparted": "for worker nodes whose change fails or takes long, see TestNodesLeaveDuringAnUpgrade of testsuite/lives",
+
 	// Kills around these are in TestNotices of testsuite/e2e.
 	"FindReceivers": "for messages to people",
 	"SendNotice":    "for messages to people",
