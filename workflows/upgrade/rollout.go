@@ -341,7 +341,7 @@ func (r *rollout) upgraded(n *rollingNode, by string) {
 
 // MaxRolloutEvents and MaxRolloutBytes limit the history of one run. A new run costs more than a long
 // history: it begins only when no node is in progress, and reads the versions of every node first. With
-// 22 events and less than 10 KB for each node, a run has space for about 500 nodes. Temporal ends runs at
+// 22 events and about 15 KB for each node, a run has space for about 500 nodes. Temporal ends runs at
 // 51,200 events or 50 MB (limit.historyCount.error and limit.historySize.error).
 const (
 	MaxRolloutEvents = 12_000
