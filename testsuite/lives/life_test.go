@@ -48,6 +48,8 @@ type life struct {
 	taken    int // steps
 	// dial are further options for the connections of commands.
 	dial []grpc.DialOption
+	// workerFlags are further settings of the next worker.
+	workerFlags []string
 
 	// file is the newest one, and good the last one that the cluster has got.
 	file, good file
@@ -109,7 +111,8 @@ func (l *life) startWorker() {
 		Configs: w.Configs(), Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(),
 	}
 	l.worker = l.temporal.StartWorker(l.options, func(c client.Client, life context.Context) sdk.Worker {
-		out, err := worker.New(life, []string{"--poll", "5s", "--sweep", "delete", "--store", store.URL, "--store-key", store.Key}, w.Store(), systems, c)
+		flags := append([]string{"--poll", "5s", "--sweep", "delete", "--store", store.URL, "--store-key", store.Key}, l.workerFlags...)
+		out, err := worker.New(life, flags, w.Store(), systems, c)
 		l.must(err)
 		return out
 	})

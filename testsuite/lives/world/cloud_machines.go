@@ -188,7 +188,7 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 	}
 	n := a.w.next()
 	id := fmt.Sprintf("00000000-0000-4000-8000-%012d", n)
-	public := fmt.Sprintf("192.0.2.%d", 1+n%254)
+	public := fmt.Sprintf("192.0.%d.%d", 2+n/254, 1+n%254)
 	if s.Private {
 		public = ""
 	}
@@ -196,7 +196,7 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 		Machine: cloud.Machine{
 			Ref: cloud.MachineRef{Owner: s.Owner, ID: s.ID, Cloud: id}, Name: s.Name, ProviderID: a.Capabilities().ProviderIDPrefix + id,
 			Role: s.Role, Zone: s.Zone, Flavor: s.Flavor, ImageID: s.ImageID, State: cloud.MachineCreating, CreatedAt: time.Now(),
-			Public: public, Private: fmt.Sprintf("10.0.0.%d", 1+n%254),
+			Public: public, Private: fmt.Sprintf("10.0.%d.%d", n/254, 1+n%254),
 		},
 		node: node{system: image.system, first: first, booted: first, active: first, saved: first, pulled: map[string]bool{}},
 	}, nil

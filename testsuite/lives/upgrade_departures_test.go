@@ -1,0 +1,154 @@
+package lives
+
+import (
+	"bytes"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// Nodes that are deleted hold up no step of an upgrade or of a rotation. One that only hangs does.
+func TestNodesLeaveDuringAnUpgrade(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	tellOfUpgrades(t, upgradeSpec(1, kubernetesVersions[0]),
+		(*upgradeStory).leaveDuringPulls,
+		interruptedAt("", "intel-ucode"),
+		interruptedAt("InstallTalos", "iscsi-tools"),
+		(*upgradeStory).removedInBlockedDrain,
+		(*upgradeStory).silentUntilRemoved,
+		(*upgradeStory).removedAfterItsFailure,
+		(*upgradeStory).removedInBlockedRotation,
+	)
+}
+
+// schedules waits until a running workflow schedules an activity for a node.
+func (u *upgradeStory) schedules(activity, node string) {
+	u.t.Helper()
+	u.soon(activity+" for "+node, func() bool {
+		return slices.ContainsFunc(u.temporal.Runs(), func(r temporal.Run) bool {
+			if !api.Running(r.Status) || r.Type == api.TypeScaleNodeGroup {
+				return false
+			}
+			for _, e := range u.temporal.History(r.RunID) {
+				a := e.GetActivityTaskScheduledEventAttributes()
+				if a.GetActivityType().GetName() == activity && bytes.Contains(a.GetInput().GetPayloads()[0].GetData(), []byte(node)) {
+					return true
+				}
+			}
+			return false
+		})
+	})
+}
+
+// endsUnblocked wants the upgrade to succeed soon, without ever asking for help.
+func (u *upgradeStory) endsUnblocked() {
+	u.t.Helper()
+	ended := u.within(15*time.Minute, func() bool {
+		if why := u.upgradeStatus().Blocked; why != "" {
+			u.t.Fatalf("the upgrade is blocked: %s", why)
+		}
+		return u.idle()
+	})
+	if !ended {
+		u.t.Fatalf("the upgrade has not ended: %+v", u.upgradeStatus().Nodes)
+	}
+	u.done()
+	u.twoWorkersServe()
+}
+
+func (u *upgradeStory) twoWorkersServe() {
+	u.t.Helper()
+	u.command("", 0, "scale "+upgradedGroup+" --to 2")
+	u.await("two worker nodes are ready", func() bool {
+		members := u.group().Members
+		return len(members) == 2 && !slices.ContainsFunc(members, func(m api.GroupMember) bool { return !m.Ready() || !u.exists(m.Name) })
+	})
+	u.wantReleased()
+}
+
+func (u *upgradeStory) leaveDuringPulls() {
+	in := api.UpgradeInput{Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}
+	in.KubernetesVersion = kubernetesVersions[1]
+	u.start(in)
+	u.schedules("PullComponentImages", u.second)
+	u.world.Vanish(u.first)
+	u.autoscalerRemoves(u.second)
+	u.endsUnblocked()
+	u.wantVersions(talosVersions[1], kubernetesVersions[1])
+}
+
+// interruptedAt has the cloud take back a machine during an activity for it; without one, just before the upgrade.
+func interruptedAt(activity, extension string) func(*upgradeStory) {
+	return func(u *upgradeStory) {
+		if activity == "" {
+			u.world.Vanish(u.first)
+		}
+		u.start(upgradeTo(extension))
+		if activity != "" {
+			u.schedules(activity, u.first)
+			u.world.Vanish(u.first)
+		}
+		u.endsUnblocked()
+	}
+}
+
+func (u *upgradeStory) removedInBlockedDrain() {
+	u.start(upgradeTo("intel-ucode"))
+	u.schedules("PullImage", u.second) // the first worker node has begun
+	u.world.Set(world.BudgetBlocks, true)
+	u.blocked(u.first, "drain")
+	u.world.Heal() // which resumes nothing
+	u.autoscalerRemoves(u.first)
+	u.done()
+	u.twoWorkersServe()
+}
+
+// silentUntilRemoved has a node hang before its turn. The group's repairs are slower than the autoscaler here.
+func (u *upgradeStory) silentUntilRemoved() {
+	u.start(upgradeTo("iscsi-tools"))
+	u.schedules("InstallTalos", u.first)
+	u.world.Kill(u.second)
+	u.blocked(u.second, "does not answer")
+	u.pass(6 * time.Minute)
+	u.blocked(u.second, "does not answer")
+	u.autoscalerRemoves(u.second)
+	u.done()
+	u.twoWorkersServe()
+}
+
+// removedAfterItsFailure has the autoscaler remove a node that the upgrade has broken. The next one stays as it is.
+func (u *upgradeStory) removedAfterItsFailure() {
+	since := len(u.world.Events())
+	u.start(upgradeTo("intel-ucode"))
+	u.schedules("WaitGates", u.first)
+	u.world.Kill(u.first)
+	u.autoscalerRemoves(u.first)
+	u.blocked(u.first)
+	u.pass(6 * time.Minute)
+	u.blocked(u.first)
+	if u.happened(since, u.second, world.Cordoned) {
+		u.t.Fatalf("%s was drained after the failure of %s", u.second, u.first)
+	}
+	u.ichor("skip-node", demo, u.first)
+	u.done()
+	u.twoWorkersServe()
+}
+
+func (u *upgradeStory) removedInBlockedRotation() {
+	u.ichor("rotate", demo, "bootstrap-token", "--yes", "--detach")
+	u.schedules("ApplyMachineConfig", u.plane)
+	u.world.Kill(u.second)
+	u.await("the rotation is blocked", func() bool {
+		var p api.Progress
+		u.query(u.latest().ID, api.QueryProgress, &p)
+		return p.Blocked != ""
+	})
+	u.autoscalerRemoves(u.second)
+	u.succeeds()
+}
