@@ -49,6 +49,8 @@ type settings struct {
 	podStop   time.Duration
 	rollSpeed float64
 
+	upgraded []int
+
 	peer peerSettings
 }
 
@@ -142,6 +144,7 @@ func parse(args []string) (s settings, err error) {
 	fs.IntVar(&s.window, "window", 10, "maxUnavailable of the upgrades")
 	fs.DurationVar(&s.podStop, "pod-stop", 10*time.Second, "how long the pod on each worker of an upgrade takes to terminate")
 	fs.Float64Var(&s.rollSpeed, "roll-speed", 4, "how many times faster than real time the cloud of upgrades runs")
+	upgraded := fs.String("upgraded", "100,1000", "workers of the clusters that are upgraded in simulated time, comma-separated")
 	s.peer.flags(fs)
 	if err := fs.Parse(args); err != nil {
 		return s, err
@@ -156,6 +159,9 @@ func parse(args []string) (s settings, err error) {
 		return s, err
 	}
 	if s.rolls, err = each(*rolls, parseCount); err != nil {
+		return s, err
+	}
+	if s.upgraded, err = each(*upgraded, parseCount); err != nil {
 		return s, err
 	}
 	if s.only, err = each(*only, oneOf("sections", names())); err != nil {

@@ -24,12 +24,13 @@ var sections = []section{
 	{"idle", idle},
 	{"size", sizes},
 	{"upgrade", upgrades},
+	{"upgrade-size", upgradesAtSize},
 	{"backup", backups},
 }
 
 // names are those of the sections. The functions in sections use them, so they are written down again.
 func names() []string {
-	return []string{"provisioning", "aws", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade", "backup"}
+	return []string{"provisioning", "aws", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade", "upgrade-size", "backup"}
 }
 
 // peersName is the section that needs OpenTofu.

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// sizedUpgrade is what TestUpgradeAtSize of testsuite/lives reports of one upgrade.
+type sizedUpgrade struct {
+	Upgrade                 string
+	Nodes, Removed, Blocked int
+	SpecBytes               int
+	// Bytes are those of all histories, by the type of the workflow.
+	Bytes         map[string]int
+	Runs, Largest int
+}
+
+// perNode returns the kilobytes of history for each node; of all workflows if no type is named.
+func (u sizedUpgrade) perNode(types ...string) float64 {
+	sum := 0
+	for kind, bytes := range u.Bytes {
+		if len(types) == 0 || slices.Contains(types, kind) {
+			sum += bytes
+		}
+	}
+	return float64(sum) / 1e3 / float64(u.Nodes)
+}
+
+// upgradesAtSize measures the histories of large upgrades. Simulated time exists only within a test, so it runs one.
+func upgradesAtSize(ctx context.Context, s settings) (_ string, err error) {
+	dir, err := os.MkdirTemp("", "ichor-bench-")
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	var all []sizedUpgrade
+	for _, workers := range s.upgraded {
+		path := filepath.Join(dir, strconv.Itoa(workers))
+		test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-count=1", "-timeout=1h", "-run=^TestUpgradeAtSize$", "./testsuite/lives")
+		test.Env = append(os.Environ(), "WORKERS="+strconv.Itoa(workers), "FIGURES="+path)
+		if out, err := test.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%d workers: %w\n%s", workers, err, out)
+		}
+		var some []sizedUpgrade
+		data, err := os.ReadFile(path)
+		if err == nil {
+			err = json.Unmarshal(data, &some)
+		}
+		if err != nil {
+			return "", err
+		}
+		all = append(all, some...)
+	}
+	return upgradesAtSizeText(s, all), nil
+}
+
+func upgradesAtSizeText(s settings, all []sizedUpgrade) string {
+	var counts []string
+	for _, n := range s.upgraded {
+		counts = append(counts, strconv.Itoa(n))
+	}
+	slices.SortStableFunc(all, func(a, b sizedUpgrade) int { return strings.Compare(a.Upgrade, b.Upgrade) })
+	t := newTable(all, func(u sizedUpgrade) string {
+		return fmt.Sprintf("%s%s, %d workers", strings.ToUpper(u.Upgrade[:1]), u.Upgrade[1:], u.Nodes)
+	})
+	t.row("**History per node**", func(u sizedUpgrade) string { return fmt.Sprintf("**%.1f KB**", u.perNode()) })
+	for _, kind := range []string{api.TypeRollingUpgrade, api.TypeUpgradeNode, api.TypeScaleNodeGroup} {
+		t.row("– in `"+kind+"`", func(u sizedUpgrade) string { return fmt.Sprintf("%.1f KB", u.perNode(kind)) })
+	}
+	if len(s.upgraded) > 1 {
+		ratio := func(types ...string) func(sizedUpgrade) string {
+			return func(u sizedUpgrade) string {
+				first := all[slices.IndexFunc(all, func(o sizedUpgrade) bool { return o.Upgrade == u.Upgrade })]
+				return fmt.Sprintf("%.2f", u.perNode(types...)/first.perNode(types...))
+			}
+		}
+		t.row("Ratio to the first size", ratio())
+		t.row("– without the node groups", ratio(api.TypeRollingUpgrade, api.TypeUpgradeNode))
+	}
+	t.row("Runs of the upgrade", func(u sizedUpgrade) string { return strconv.Itoa(u.Runs) })
+	t.row("Largest history of a run", func(u sizedUpgrade) string { return fmt.Sprintf("%.1f MB", float64(u.Largest)/1e6) })
+	t.row("Nodes that the autoscaler removed", func(u sizedUpgrade) string { return strconv.Itoa(u.Removed) })
+	t.row("Times blocked", func(u sizedUpgrade) string { return strconv.Itoa(u.Blocked) })
+	t.row("Recorded spec", func(u sizedUpgrade) string { return fmt.Sprintf("%.1f KB", float64(u.SpecBytes)/1e3) })
+	return introduction("Upgrades at size", "-only upgrade-size -upgraded "+strings.Join(counts, ","),
+		"The real worker runs in simulated time, with the simulated Temporal, cloud and nodes of [whole lives](../../testsuite/README.md#whole-lives).",
+		`A cluster with three control planes gets the next minor version of Kubernetes, and then that of Talos.
+Groups have up to 500 worker nodes, of which 10% are upgraded at a time. Meanwhile, the autoscaler's requests remove about 5% of the nodes.
+The figures count the events of all workflows during the upgrade, without compression.`) +
+		t.String()
+}
