@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	helmkube "helm.sh/helm/v4/pkg/kube"
 	release "helm.sh/helm/v4/pkg/release/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -151,10 +150,7 @@ func (inv *inventory) deletable(ctx context.Context, objects []*unstructured.Uns
 		if live == nil {
 			continue
 		}
-		why, err := keeps(live)
-		if why == "" && err == nil && obj.GetAnnotations()[helmkube.ResourcePolicyAnno] == helmkube.KeepPolicy {
-			why, err = keeps(obj)
-		}
+		why, err := whyKept(keeps, live, obj)
 		switch {
 		case err != nil:
 			return nil, err
@@ -175,6 +171,20 @@ func (inv *inventory) deletable(ctx context.Context, objects []*unstructured.Uns
 		}
 	}
 	return out, nil
+}
+
+// whyKept says why an object stays that a release no longer has; empty if it may be deleted. obj is as the release had it.
+func whyKept(keeps kube.Keeper, live, obj *unstructured.Unstructured) (string, error) {
+	why, err := keeps(live)
+	switch {
+	case why != "" || err != nil:
+		return why, err
+	case kube.HasKeepPolicy(obj):
+		return keeps(obj)
+	case controllerOf(obj) == "": // one that takes an object over leaves Helm's marks on it
+		return controllerOf(live), nil
+	}
+	return "", nil
 }
 
 // others are the objects of the spec's manifests and Secrets.

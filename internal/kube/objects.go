@@ -19,10 +19,15 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// DefaultNamespace gives an object a namespace, unless it has one or its kind has none.
+// DefaultNamespace gives an object a namespace, unless it has one or its kind has none. Its version need not be served: an object has the same
+// key in all versions.
 func (m *Manifests) DefaultNamespace(obj *unstructured.Unstructured, namespace string) {
 	obj.SetNamespace(cmp.Or(obj.GetNamespace(), namespace))
-	if mapping, err := m.mapping(obj); err == nil && mapping.Scope.Name() != meta.RESTScopeNameNamespace {
+	mapping, err := m.mapping(obj)
+	if err != nil {
+		mapping, err = m.mapper.RESTMapping(obj.GroupVersionKind().GroupKind())
+	}
+	if err == nil && mapping.Scope.Name() != meta.RESTScopeNameNamespace {
 		obj.SetNamespace("")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -228,7 +229,7 @@ func (m *Manifests) Keeps(ctx context.Context) Keeper {
 		switch {
 		case cluster.IsKeptKind(live.GetKind()):
 			return "it may hold data; delete it yourself", nil
-		case live.GetAnnotations()[policyAnnotation] == "keep":
+		case HasKeepPolicy(live):
 			return "its Helm chart marks it to be kept; delete it yourself", nil
 		case IsHook(live) && !cluster.RunsOnce(live.GetKind()):
 			return "a hook of its Helm chart made it, and its next version may need it; delete it yourself", nil
@@ -290,12 +291,14 @@ func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *u
 	return fault.New(fault.Unavailable, op, "its deletion conflicted with another change %d times", diffAttempts)
 }
 
-// policyAnnotation says in Helm charts whether an object stays when the chart is removed.
-const policyAnnotation = "helm.sh/resource-policy"
+// HasKeepPolicy reports whether an object is to stay when its chart is removed. Helm's uninstall ignores case and spaces, too.
+func HasKeepPolicy(obj *unstructured.Unstructured) bool {
+	return strings.EqualFold(strings.TrimSpace(obj.GetAnnotations()["helm.sh/resource-policy"]), "keep")
+}
 
 // stays returns why an object is not deleted, by its manifest and its managers, with the change to report; the reason is empty when it is.
 func stays(live, obj *unstructured.Unstructured) (change, why string) {
-	if obj.GetAnnotations()[policyAnnotation] == "keep" || IsHook(obj) && !cluster.RunsOnce(obj.GetKind()) {
+	if HasKeepPolicy(obj) || IsHook(obj) && !cluster.RunsOnce(obj.GetKind()) {
 		return cluster.ChangeLeft, "its Helm chart marks it to be kept; delete it yourself"
 	}
 	if by := managedBy(live, obj); by != "" {
