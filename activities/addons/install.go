@@ -98,6 +98,7 @@ func (ad *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (Ins
 		}
 		return !maps.Equal(was, rec.AddonProblems) || len(rec.Due) > due, nil
 	})
+	run.out.Problems = append(run.out.Problems, run.terminating...)
 	return run.out, err
 }
 
@@ -115,6 +116,8 @@ type installation struct {
 	rights map[string]error
 	// running are the calls that wait for a hook.
 	running map[string]*helmCall
+	// terminating are the problems of deployed addons whose deleted objects are not gone.
+	terminating []wire.AddonProblem
 }
 
 // prepare applies what templates look for, so that they do not depend on the order: the Secrets and manifests of a new cluster, and
@@ -254,6 +257,7 @@ func (i *installation) pass(ctx context.Context, start func(cluster.Addon) *helm
 			return err
 		case err == nil:
 			i.out.Applied, i.out.Kept = append(i.out.Applied, a.Name), wire.FirstOf(append(i.out.Kept, wire.KeptOf(c.changes)...), wire.MostNames)
+			i.terminating = append(i.terminating, terminating(a.Name, c.changes)...)
 		case fault.Retryable(err):
 			i.waits[a.Name] = wire.Clip(err.Error())
 			continue

@@ -127,7 +127,23 @@ func (ad *Addons) uninstall(
 		}
 	}
 	out.Add(changes)
+	out.Problems = append(out.Problems, terminating(r.Name, changes)...)
 	return nil
+}
+
+// terminating is the problem of an addon whose deleted objects are not gone. It is only for the result of a run: another one could not help.
+func terminating(addon string, changes []cluster.ObjectChange) []wire.AddonProblem {
+	var names []string
+	for _, c := range changes {
+		if c.Change == cluster.ChangeTerminating {
+			names = append(names, c.String())
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []wire.AddonProblem{wire.FailedAddon(addon, "these objects are deleted, but their finalizers still hold them: "+
+		strings.Join(wire.FirstOf(names, wire.ShownFields), ", ")+"; if they stay, check the controllers that their metadata.finalizers name")}
 }
 
 // isMoved reports whether other manifests have an object of an addon. One is enough: they may have another version of the chart.

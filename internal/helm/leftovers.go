@@ -59,7 +59,7 @@ func (inv *inventory) awaitGone(ctx context.Context, objects []*unstructured.Uns
 		return len(objects) == 0, nil
 	})
 	for _, obj := range objects {
-		inv.log.note(obj, cluster.ChangeLeft, "it is deleted, and waits for its finalizers")
+		inv.log.note(obj, cluster.ChangeTerminating, "it is deleted, and waits for its finalizers")
 	}
 }
 
