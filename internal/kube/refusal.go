@@ -114,12 +114,15 @@ func removeLeftover(ctx context.Context, resource dynamic.ResourceInterface, obj
 }
 
 // dryRunProblem describes the refusal of an object's dry run, which is Invalid.
+//
+// Vendor text: policies, by default, and many webhooks deny with the status of an invalid object.
 func dryRunProblem(err error) *cluster.DryRunProblem {
 	out := &cluster.DryRunProblem{Cause: cluster.DeniedByAdmission, Message: fmt.Sprintf("%.1500s", err)}
-	switch fault.HTTPStatusOf(err) {
-	case http.StatusUnprocessableEntity:
+	switch status := fault.HTTPStatusOf(err); {
+	case strings.Contains(out.Message, " denied request: "), strings.Contains(out.Message, " denied the request"):
+	case status == http.StatusUnprocessableEntity:
 		out.Cause = cluster.FailsValidation
-	case http.StatusInternalServerError:
+	case status == http.StatusInternalServerError:
 		out.Cause = cluster.FailsSchema
 	}
 	return out
