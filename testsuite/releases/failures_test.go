@@ -43,7 +43,7 @@ func leftovers(t *testing.T, p *plane) {
 		"removed":      {[]string{"a", "c pre-upgrade"}, true, []string{"a"}},
 		"emptied":      {[]string{"a", "b post-upgrade", `"" pre-upgrade`}, true, []string{"b"}},
 		"failed-twice": {[]string{"a", "b post-upgrade", "c pre-upgrade"}, false, []string{"b"}},
-		"installing":   {[]string{"a post-install", "b pre-install"}, false, []string{"a"}},
+		"unfinished":   {[]string{"a post-install", "b pre-install"}, false, []string{"a"}},
 		"forgotten":    {append([]string{"a", "b post-upgrade"}, slices.Repeat([]string{"c pre-upgrade"}, 10)...), false, []string{"b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
