@@ -3,6 +3,7 @@ package rotate
 import (
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -25,6 +26,13 @@ func (p *pauses) disruption() *runbook.Disruption {
 }
 
 func (p *pauses) holds() bool { return p.last != nil && p.book.Resumed == p.resumed }
+
+// inherit pauses the rotation if the cluster's changes are paused. A resume ends only the pause of the rotation.
+func (p *pauses) inherit(ctx workflow.Context, recorded cluster.Pause) {
+	if recorded.Active() && !p.holds() && runbook.Since(ctx, runbook.Release1) {
+		p.last, p.resumed = api.PauseOf(recorded), p.book.Resumed
+	}
+}
 
 // handle takes pause as a signal and as an update.
 func (p *pauses) handle(ctx workflow.Context) error {

@@ -36,7 +36,7 @@ func RotateSecrets(ctx workflow.Context, in api.RotateInput) (api.RotateResult, 
 	}
 	err := r.Step(ctx, stepPlan, r.plan)
 	if err == nil && in.State == nil {
-		err = r.Step(ctx, stepBefore, r.snapshot)
+		err = r.Step(ctx, stepBefore, r.prepare)
 	}
 	for err == nil && len(r.left) > 0 {
 		err = r.replace(ctx, r.left[0])
@@ -185,6 +185,15 @@ func (r *rotation) conflictIsFinal(summary string) workflow.ActivityOptions {
 	opts := r.Short(summary)
 	opts.RetryPolicy.NonRetryableErrorTypes = []string{string(fault.Conflict)}
 	return opts
+}
+
+// prepare waits for the end of a pause while a cancellation still leaves nothing unfinished, and then stores a snapshot.
+func (r *rotation) prepare(ctx workflow.Context) error {
+	r.pauses.inherit(ctx, r.record.Pause)
+	if err := r.pauses.disruption().AwaitTurn(ctx); err != nil {
+		return err
+	}
+	return r.snapshot(ctx)
 }
 
 // snapshotAttempts limits the attempts, so that the operator soon knows that no control plane answers.
