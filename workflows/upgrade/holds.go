@@ -18,7 +18,8 @@ import (
 type Holds struct {
 	book  *runbook.Runbook
 	state *api.UpgradeState
-	// on is false for plans, and for runs of earlier releases. continued says that the state has the pause already.
+	// on is false for plans, and for runs of earlier releases. continued says that the state has the pause already, which one in the
+	// copied input of another run has not.
 	on, continued bool
 	// pause and soak are the latest that the run knows, and unsaved says that the record may lack them.
 	pause   cluster.Pause
@@ -35,7 +36,7 @@ func (h *Holds) start(ctx workflow.Context, c *Control) {
 	if c.PlanOnly || !runbook.Since(ctx, runbook.Release1) {
 		return
 	}
-	h.book, h.state, h.on, h.continued = c.Book, c.State, true, c.Continued
+	h.book, h.state, h.on, h.continued = c.Book, c.State, true, c.Continued && workflow.GetInfo(ctx).ContinuedExecutionRunID != ""
 	detached, _ := workflow.NewDisconnectedContext(ctx) // it ends with the run
 	workflow.GoNamed(detached, "record pause and soak", func(ctx workflow.Context) {
 		for workflow.Await(ctx, h.isDue) == nil {
