@@ -81,7 +81,7 @@ func updateFault(op string, err error) error {
 // groupFault returns an error of Temporal; NotFound when the group's workflow does not run.
 func groupFault(op string, err error) error {
 	if _, ok := errors.AsType[*serviceerror.NotFound](err); ok {
-		return fault.New(fault.NotFound, op, "the workflow of the node group does not run")
+		return &fault.Error{Kind: fault.NotFound, Reason: fault.GroupNotRunning, Op: op, Message: "the workflow of the node group does not run"}
 	}
 	if fault.Is(err, fault.NotYet) {
 		return err

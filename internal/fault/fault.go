@@ -91,6 +91,8 @@ const (
 	LocalVolumes Reason = "LocalVolumes"
 	// NoCredentials says that a source of credentials does not answer and never has, so that there may be none.
 	NoCredentials Reason = "NoCredentials"
+	// GroupNotRunning says that the workflow of a node group was not found, which tells nothing about its machines.
+	GroupNotRunning Reason = "GroupNotRunning"
 	// OtherReason is for failures without a reason of their own.
 	OtherReason Reason = "Other"
 )

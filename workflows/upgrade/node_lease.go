@@ -54,7 +54,7 @@ func narrowed(in api.NodeUpgradeInput) api.NodeUpgradeInput {
 func (n *leasedNode) lease(ctx workflow.Context, release bool) error {
 	err := n.askLease(ctx, "lease of "+n.name(), fmt.Sprint(release), activities.LeaseInput{Release: release, Reason: "upgrade: " + string(n.in.Work)})
 	n.leased = err == nil && !release
-	n.notMember = runbook.KindOf(err) == fault.NotFound && !release
+	n.notMember = runbook.KindOf(err) == fault.NotFound && runbook.ReasonOf(err) != fault.GroupNotRunning && !release
 	return err
 }
 
