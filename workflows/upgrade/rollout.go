@@ -258,6 +258,10 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 		if err := once(ctx, &r.proven); err != nil {
 			return err
 		}
+		if len(ids) > 0 && runbook.Since(ctx, runbook.Release1) {
+			r.course.changed = true // a pause may have begun meanwhile, or the window closed
+			return nil
+		}
 	}
 	targets := r.cluster.Targets(nil)
 	for _, id := range ids {
