@@ -46,7 +46,7 @@ type phaseRow struct {
 
 // Values that several cells have.
 const (
-	isPaused = "paused: nodes in progress will finish, and no new ones start; " +
+	isPaused = "paused: nodes that are being upgraded in place will finish, no new ones start, and the change deletes no machine; " +
 		"the pause also holds after a new commit, apply or cancel, until: ichor resume demo"
 	isNeither = "the upgrade of demo is neither paused nor blocked"
 	isNothing = "nothing waits for an approval"

@@ -193,7 +193,7 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 	switch op {
 	case api.SignalPause:
 		c.State.Paused, c.State.Pause = true, &api.PauseStatus{Since: workflow.Now(ctx), Reason: req.Reason, By: req.By}
-		return "paused: nodes in progress will finish, and no new ones start" + c.Holds.outlives(), nil
+		return "paused: " + c.pauseEffect() + c.Holds.outlives(), nil
 	case api.SignalResume:
 		c.Book.Resumed++ // handleResumed does the rest
 		if c.replacing() != "" && c.Book.Blocked != "" {
@@ -362,8 +362,8 @@ func (c *Control) snapshot() api.Progress {
 func (c *Control) Page(ctx workflow.Context) {
 	var waits []string
 	if c.State.Paused {
-		waits = append(waits, fmt.Sprintf("**Paused%s:** nodes in progress will finish, and no new ones start — resume with the signal `%s`",
-			runbook.Cell(c.State.Pause.String()), api.SignalResume))
+		waits = append(waits, fmt.Sprintf("**Paused%s:** %s — resume with the signal `%s`",
+			runbook.Cell(c.State.Pause.String()), c.pauseEffect(), api.SignalResume))
 	}
 	if c.approvalFor.text != "" {
 		waits = append(waits, fmt.Sprintf("**Waits for approval:** %s — send the signal `%s`", runbook.Cell(c.approvalFor.text), api.SignalApprove))

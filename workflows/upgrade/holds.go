@@ -95,6 +95,14 @@ func (h *Holds) Inherit(rec cluster.Record) {
 	}
 }
 
+// pauseEffect says what a pause stops. Runs of earlier releases finish their deletions.
+func (c *Control) pauseEffect() string {
+	if !c.Holds.on {
+		return "nodes in progress will finish, and no new ones start"
+	}
+	return "nodes that are being upgraded in place will finish, no new ones start, and the change deletes no machine"
+}
+
 // outlives is the end of the answer to a pause.
 func (h *Holds) outlives() string {
 	if !h.on {
