@@ -144,16 +144,32 @@ func (s *Survivors) rejoin(ctx workflow.Context, nodes []wire.UpgradeTarget, see
 		work := activities.NodeWorkInput{Ref: r.Ref(), Target: nodes[i], Holder: workflow.GetInfo(ctx).WorkflowExecution.ID}
 		needs := slices.Contains(seen.Missing, n.Name)
 		if s.Configure && n.ConfigSHA256 != n.WantSHA256 {
-			out, err := CallDisruptive(ctx, r.Disruption(plan.ForRestore), r.Waiting("configure "+n.Name, r.Timing().Running), ATalos.ApplyMachineConfig,
-				activities.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
+			staged, left, err := s.configure(ctx, work)
 			if err != nil {
 				return nil, err
 			}
-			needs = needs || out.Staged
+			needs = !left && (needs || staged)
 		}
 		if needs {
 			reboots = append(reboots, activities.RebootInput{NodeWorkInput: work, BootID: n.BootID})
 		}
 	}
 	return silent, r.RebootToJoin(ctx, reboots)
+}
+
+// configure gives a node its config. One that leaves the cluster meanwhile is no survivor any more.
+func (s *Survivors) configure(ctx workflow.Context, work activities.NodeWorkInput) (staged, left bool, err error) {
+	r, node := s.Book, work.Target.Node
+	d := Departure{Caller: &r.Caller, Ref: r.Ref(), Nodes: []wire.UpgradeTarget{work.Target}, Patience: survivorPause}
+	d.OnlyGone = func() bool { return true } // a removal is taken back when it finds that the node is protected
+	left, err = d.Watch(ctx, func(ctx workflow.Context) error {
+		out, err := CallDisruptive(ctx, r.Disruption(plan.ForRestore), r.Waiting("configure "+node.Name, r.Timing().Running), ATalos.ApplyMachineConfig,
+			activities.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
+		staged = out.Staged
+		return err
+	})
+	if left {
+		s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(t wire.UpgradeTarget) bool { return t.Node.MachineID == node.MachineID })
+	}
+	return staged, left, err
 }
