@@ -39,7 +39,7 @@ func TestSurvivorsAreProtected(t *testing.T) {
 			tc.lose(l)
 			cli.with("", 0, tc.command, "ichor replace demo "+silent, strings.Join(all, ", "), "run: ichor unprotect demo")
 			l.pass(20 * time.Minute)
-			l.says("ichor unprotect demo "+silent, "status", demo)
+			l.await("its repair is due, and held", func() bool { return strings.Contains(l.run("status", demo).out, "ichor unprotect demo "+silent) })
 			l.ichor("scale", demo+"/"+workers, "--to", "1")
 			l.pass(time.Minute)
 			l.says("ichor unprotect demo "+ready, "group", demo+"/"+workers)
