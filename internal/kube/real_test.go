@@ -32,16 +32,8 @@ import (
 // patience bounds waits that are expected to end; far above what they take.
 const patience = 3 * time.Minute
 
-// startAPI runs a real kube-apiserver with the keys of a bundle and returns its
-// URL.
-func startAPI(t *testing.T, bundle secrets.Value) string {
-	t.Helper()
-	url, _ := startPlane(t, bundle, func(*guest.ControlPlane) {})
-	return url
-}
-
-// startPlane is startAPI for an API server with other settings, and returns a function that restarts
-// it with others again.
+// startPlane runs a real kube-apiserver with the keys of a bundle. It returns its URL, and a function that restarts
+// it with other settings.
 func startPlane(t *testing.T, bundle secrets.Value, change func(*guest.ControlPlane)) (url string, restart func(func(*guest.ControlPlane))) {
 	t.Helper()
 	tools, err := filepath.Abs("../../bin/tools")
@@ -170,7 +162,7 @@ func TestRealAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	url := startAPI(t, bundle)
+	url, _ := startPlane(t, bundle, func(p *guest.ControlPlane) { p.RuntimeConfig = removedIn137 + "=true" })
 	kubeconfig, err := talos.Kubeconfig(talos.Access{Bundle: bundle, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
 	if err != nil {
 		t.Fatal(err)
@@ -322,6 +314,7 @@ func TestRealAPI(t *testing.T) {
 	t.Run("objects with load balancers", func(t *testing.T) { madeBalancers(t, c, clientset) })
 	t.Run("volumes of a cloud", func(t *testing.T) { madeVolumes(t, c, clientset) })
 	t.Run("endpoints of the API", func(t *testing.T) { touchesEndpoints(t, c, clientset) })
+	t.Run("removed APIs", func(t *testing.T) { removedAPIs(t, c, clientset) })
 
 	t.Run("foreign bundle", func(t *testing.T) {
 		other, err := talos.NewBundle("v1.13", time.Now())

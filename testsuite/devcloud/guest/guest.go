@@ -163,6 +163,8 @@ type ControlPlane struct {
 	// Manifests are the objects that the node renders; the first control plane of a cluster
 	// creates them, and never changes them later.
 	Manifests []map[string]any
+	// RuntimeConfig switches APIs on or off, as the API server's flag of that name does.
+	RuntimeConfig string
 	// Exclusive is false when one API server per cluster is shared by its control planes.
 	Exclusive bool
 }

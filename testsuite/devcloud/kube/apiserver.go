@@ -178,6 +178,9 @@ func (a *apiServer) command() (proc.Spec, error) {
 	if len(a.spec.Encryption) > 0 {
 		args = append(args, "--encryption-provider-config="+a.file("encryption.yaml"))
 	}
+	if a.spec.RuntimeConfig != "" {
+		args = append(args, "--runtime-config="+a.spec.RuntimeConfig)
+	}
 	if len(a.spec.ServiceCIDRs) > 0 {
 		args = append(args, "--service-cluster-ip-range="+strings.Join(a.spec.ServiceCIDRs, ","))
 	}
