@@ -121,6 +121,8 @@ type MachineConfigs interface {
 	Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from ExistingCluster) ([]cluster.GroupConfig, error)
 	// NeedsReboot reports whether a node with a version of Talos needs a reboot to get from one config to another.
 	NeedsReboot(from, to secrets.Value, talos string) (bool, error)
+	// KeepsAPI reports whether a control plane is known to do so without a restart of the API server, etcd or the node.
+	KeepsAPI(from, to secrets.Value, talos string) (bool, error)
 	// Fit returns the config that a machine can take in place of the one that it runs, and the paths of the wanted one that only a
 	// new machine gets. encrypted is the result of Machines.Encryption, or nil.
 	Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secrets.Value, lacks []string, err error)

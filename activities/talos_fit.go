@@ -53,3 +53,12 @@ func (r *Renderer) needsReboot(f fitted) bool {
 	needs, err := r.configs.NeedsReboot(f.running, f.config, r.Rec.Pinned.TalosVersion)
 	return err == nil && needs
 }
+
+// keepsAPI reports whether a control plane is known to serve the Kubernetes API while it gets a config.
+func (r *Renderer) keepsAPI(f fitted, talos string) bool {
+	if f.running.Empty() {
+		return false
+	}
+	keeps, err := r.configs.KeepsAPI(f.running, f.config, talos)
+	return err == nil && keeps
+}

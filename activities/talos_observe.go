@@ -87,6 +87,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 			// Without an answer the node only has another config, which is no reason for a new machine.
 			fit, _ := r.fit(ctx, a.Machines, t.Node.Address, n.ConfigSHA256, config)
 			n.WantSHA256, n.Lacks, n.NeedsReboot = fit.sha256, fit.lacks, r.needsReboot(fit)
+			n.KeepsAPI = t.Role == cluster.RoleControlPlane && r.keepsAPI(fit, n.Talos)
 		}
 		if n.ConfigSHA256 == n.WantSHA256 { // a node that has another one staged would lose it at its next boot
 			n.ConfigSHA256 = cmp.Or(f.NextConfigSHA256, n.ConfigSHA256)

@@ -483,6 +483,8 @@ func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activ
 	return nil, nil
 }
 
+func (w *fakeWorld) KeepsAPI(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
+
 func (w *fakeWorld) NeedsReboot(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
 
 func (w *fakeWorld) Fit(_, wanted secrets.Value, _ map[string]bool) (secrets.Value, []string, error) {

@@ -13,15 +13,28 @@ import (
 // NeedsReboot reports whether a node with a version of Talos needs a reboot to get from one machine config to another. Error:
 // Internal when one cannot be read.
 func NeedsReboot(from, to secrets.Value, talosVersion string) (bool, error) {
+	changes, err := changesBetween(from, to, talosVersion)
+	return reboots(changes), err
+}
+
+// KeepsAPI reports whether a control plane is known to get from one machine config to another without a restart of the API server,
+// etcd or the node. Error: Internal when one cannot be read.
+func KeepsAPI(from, to secrets.Value, talosVersion string) (bool, error) {
+	changes, err := changesBetween(from, to, talosVersion)
+	mayRestart := func(c cluster.ConfigChange) bool { return c.Effect != cluster.ConfigAtOnce || !talos.KeepsAPI(c.Path) }
+	return err == nil && !slices.ContainsFunc(changes, mayRestart), err
+}
+
+func changesBetween(from, to secrets.Value, talosVersion string) ([]cluster.ConfigChange, error) {
 	was, err := configFields(from)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	will, err := configFields(to)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	return reboots(configChanges(was, will, talosVersion)), nil
+	return configChanges(was, will, talosVersion), nil
 }
 
 func reboots(changes []cluster.ConfigChange) bool {

@@ -31,6 +31,20 @@ func (p UpgradePlan) DrainedNodes() []string {
 	return out
 }
 
+// MayInterruptAPI reports whether a plan may restart the API server, etcd or the node of a control plane. Only a machine config can be
+// known not to.
+func (p UpgradePlan) MayInterruptAPI(seen []UpgradeNode) bool {
+	for _, s := range p.Stages {
+		for _, n := range s.Nodes {
+			keeps := func(o UpgradeNode) bool { return o.Machine == n.Machine && o.KeepsAPI }
+			if n.Role == cluster.RoleControlPlane && (s.Kind != StageConfig || !slices.ContainsFunc(seen, keeps)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // ReplacedNodes returns the nodes that a plan replaces by new machines; some may be listed twice.
 func (p UpgradePlan) ReplacedNodes(strategy UpgradeStrategy) (out []RolloutNode) {
 	for _, s := range p.Stages {

@@ -47,6 +47,8 @@ type UpgradeNode struct {
 	Lacks []string `json:"lacks,omitempty"`
 	// NeedsReboot says that it was seen to run a config from which it gets to the wanted one only with a reboot.
 	NeedsReboot bool `json:"needsReboot,omitempty"`
+	// KeepsAPI says that a control plane was seen to get from its config to the wanted one without a restart of the API server or etcd.
+	KeepsAPI bool `json:"keepsAPI,omitempty"`
 	// Cordoned and NodeReady are read from the Node object.
 	Cordoned  bool `json:"cordoned,omitempty"`
 	NodeReady bool `json:"nodeReady,omitempty"`

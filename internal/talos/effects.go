@@ -2,6 +2,7 @@ package talos
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -163,6 +164,17 @@ var pathRules = []PathRule{
 	{Effect: cluster.ConfigFixed, Why: "Kubernetes would not find its objects", paths: `cluster.apiServer.extraArgs.etcd-prefix
 		KubeAPIServerConfig.extraArgs.etcd-prefix`},
 	{Effect: cluster.ConfigFixed, Why: "a node keeps its role", paths: `machine.type`},
+}
+
+// besideAPI are the paths whose change restarts neither etcd nor the API server: machined passes them only to its controllers for
+// the firewall, the Node object, time, logs and kernel parameters.
+const besideAPI = `NetworkRuleConfig machine.nodeAnnotations machine.nodeLabels KubeNodeConfig.annotations KubeNodeConfig.labels
+	machine.time TimeSyncConfig machine.logging KmsgLogConfig EventSinkConfig machine.sysctls SysctlConfig`
+
+// KeepsAPI reports whether etcd and the API server are known to keep running when a path of a machine config changes without a reboot.
+func KeepsAPI(path string) bool {
+	path = elementName.ReplaceAllString(path, "") + "."
+	return slices.ContainsFunc(strings.Fields(besideAPI), func(p string) bool { return strings.HasPrefix(path, p+".") })
 }
 
 // elementName is the name of a document or of an element of a list in a path.

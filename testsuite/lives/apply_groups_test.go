@@ -39,7 +39,7 @@ func (s *applyStory) refusesAnotherNetwork() {
 	s.wantNothingToDo()
 }
 
-// asksBeforeAnOutageOnly plans labels. With those of the worker nodes alone, the API of the only control plane remains available.
+// asksBeforeAnOutageOnly plans labels of worker nodes, and a flag for which the API server of the only control plane restarts.
 func (s *applyStory) asksBeforeAnOutageOnly() {
 	spec, labels := &s.spec.Spec, map[string]string{"example.com/a": "b"}
 	spec.NodeGroups[0].Labels = labels
@@ -47,9 +47,10 @@ func (s *applyStory) asksBeforeAnOutageOnly() {
 	if strings.Contains(a.out+a.errOut, "single-control-plane") {
 		s.t.Errorf("it asks for consent to an outage:\n%s%s", a.out, a.errOut)
 	}
-	spec.ControlPlane.Labels = labels
+	patches := spec.ControlPlane.Patches
+	spec.ControlPlane.Patches = append(slices.Clip(patches), cluster.Source{Inline: "cluster: {apiServer: {extraArgs: {v: '2'}}}"})
 	s.command(exitConflict, "upgrade demo -f - --plan", "allow this with --single-control-plane")
-	spec.NodeGroups[0].Labels, spec.ControlPlane.Labels = nil, nil
+	spec.NodeGroups[0].Labels, spec.ControlPlane.Patches = nil, patches
 }
 
 func (s *applyStory) raisesMaxByUpgrade() {

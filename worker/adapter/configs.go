@@ -68,6 +68,11 @@ func (Configs) NeedsReboot(from, to secrets.Value, version string) (bool, error)
 	return compare.NeedsReboot(from, to, version)
 }
 
+// KeepsAPI implements activities.MachineConfigs.
+func (Configs) KeepsAPI(from, to secrets.Value, version string) (bool, error) {
+	return compare.KeepsAPI(from, to, version)
+}
+
 // Fit implements activities.MachineConfigs.
 func (Configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) (secrets.Value, []string, error) {
 	return compare.Fit(running, wanted, encrypted)

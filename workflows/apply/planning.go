@@ -219,20 +219,16 @@ func (p *planner) preflight(ctx workflow.Context) error {
 		return nil
 	}
 	var stages []plan.Stage
-	changesControlPlane, drained := false, p.course.Plan.DrainedNodes()
+	drained := p.course.Plan.DrainedNodes()
 	for _, l := range p.course.Plan.Stages {
 		stages = append(stages, l.Stage)
 		if p.state.Back == "" { // a way back cures the nodes that it can before a budget blocks it
 			drained = append(drained, l.Rebooted()...)
 		}
-		if slices.ContainsFunc(l.Nodes, func(n plan.RolloutNode) bool { return n.Role == cluster.RoleControlPlane }) {
-			changesControlPlane = true
-		}
 	}
 	strategy := *p.strategy
-	// An outage of the Kubernetes API needs consent only if a control plane is changed.
-	if !changesControlPlane {
-		strategy.SingleControlPlane = true
+	if !p.course.Plan.MayInterruptAPI(p.cluster.Observed) {
+		strategy.SingleControlPlane = true // there is no outage to consent to
 	}
 	nodes := p.cluster.Targets(func(m api.MemberStatus) bool { return !p.cluster.IsLeftOut(m.ID) })
 	_, leaving := p.members.failedAdditions()

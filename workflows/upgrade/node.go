@@ -109,6 +109,9 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 
 // config applies a machine config, and reboots the node if the change needs that.
 func (n *nodeUpgrade) config(ctx workflow.Context) error {
+	seen := n.in.Seen // it has the config if an earlier attempt has failed after sending it
+	n.keepsAPI = len(n.in.ControlPlanes) == 1 && n.controlPlane() && !n.in.Strategy.SingleControlPlane &&
+		(seen.KeepsAPI || seen.ConfigSHA256 == seen.WantSHA256) && runbook.Since(ctx, runbook.Release1)
 	if err := n.step(ctx, "etcd has quorum without it", n.waitQuorumWithout); err != nil {
 		return err
 	}
@@ -118,6 +121,12 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 	out, err := n.applyStep(ctx, true)
 	if err != nil {
 		return err
+	}
+	if n.keepsAPI && (out.NeedsReboot || out.Staged) { // Talos demands a reboot after all
+		n.keepsAPI = false
+		if err := n.step(ctx, "it may be rebooted", n.waitQuorumWithout); err != nil {
+			return err
+		}
 	}
 	if err := n.activate(ctx, out, activities.VersionsOf(n.in.Stage.Pinned.ForGroup(n.in.Target.Group))); err != nil {
 		return err

@@ -24,6 +24,8 @@ type nodeSteps struct {
 	drainNote string
 	// terminating says that the drain has returned while evicted pods still ran.
 	terminating bool
+	// keepsAPI says that the work on a control plane restarts nothing of it, so that the only one needs no consent.
+	keepsAPI bool
 	// booted is the node as waitBooted has last seen it.
 	booted plan.UpgradeNode
 }
@@ -78,7 +80,7 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 	}
 	return n.withRetries(ctx, "etcd", func(ctx workflow.Context) error {
 		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", n.Timing().Bootstrap), runbook.AEtcd.WaitEtcdGate, activities.EtcdGateInput{
-			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: leaving, Single: n.in.Strategy.SingleControlPlane, Stable: stable,
+			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: leaving, Single: n.in.Strategy.SingleControlPlane || n.keepsAPI, Stable: stable,
 			Back: n.in.Work == api.WorkRollback && leaving != "", Other: n.in.OtherSlot, Broken: n.in.Damage.Broken && leaving != "",
 		})
 		return err

@@ -82,6 +82,10 @@ func (c *configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) 
 	return out.config, out.lacks, err
 }
 
+func (c *configs) KeepsAPI(from, to secrets.Value, talos string) (bool, error) {
+	return cached(c, keyOf("keeps API", from, to, talos), func() (bool, error) { return c.Configs.KeepsAPI(from, to, talos) })
+}
+
 func (c *configs) NeedsReboot(from, to secrets.Value, talos string) (bool, error) {
 	return cached(c, keyOf("reboot", from, to, talos), func() (bool, error) { return c.Configs.NeedsReboot(from, to, talos) })
 }
