@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -23,6 +24,8 @@ type sourceView struct {
 	Schedule schedule             `json:"schedule"`
 	// Holds are those of the clusters that have some, by name. Only show reads them.
 	Holds map[string]clusterHolds `json:"holds,omitempty"`
+	// Waits says why the running change of a cluster starts no node, and until when, by name. Only show asks for that.
+	Waits map[string]string `json:"waits,omitempty"`
 }
 
 func newSourceList(a sourceCommands) *cobra.Command {
@@ -73,7 +76,8 @@ func newSourceShow(a sourceCommands) *cobra.Command {
 approval (needs ichor approve), refused, failed, stopped (by a user), invalid, missing (no
 file) or deleted.
 
-JSON: source, status, schedule and holds (the pause and the soak of each cluster).`,
+JSON: source, status, schedule, holds (the pause and the soak of each cluster) and waits (such as
+for a maintenance window).`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
@@ -90,6 +94,7 @@ JSON: source, status, schedule and holds (the pause and the soak of each cluster
 				return err
 			}
 			v.readHolds(ctx, st)
+			a.addWaits(ctx, &v)
 			views := []sourceView{v}
 			a.addSchedules(ctx, views)
 			if a.isJSON() {
@@ -114,6 +119,30 @@ func (v *sourceView) readHolds(ctx context.Context, st *store.Store) {
 		rec, _, _ := st.Record(ctx, c.Name)
 		if h := holdsOf(rec, time.Now()); h != (clusterHolds{}) {
 			v.Holds[c.Name] = h
+		}
+	}
+}
+
+// addWaits asks the running changes what they wait for, as far as Temporal and a worker answer. It leaves a soak to the holds.
+func (a sourceCommands) addWaits(ctx context.Context, v *sourceView) {
+	running := slices.DeleteFunc(slices.Clone(v.Status.Clusters), func(c cluster.FollowedCluster) bool { return c.State != cluster.FollowApplying })
+	if len(running) == 0 {
+		return
+	}
+	t, err := a.temporal.dial(ctx)
+	if err != nil {
+		return // the schedule has the reason
+	}
+	defer t.Close()
+	v.Waits = map[string]string{}
+	for _, c := range running {
+		s, err := upgradeOf(ctx, t, c.Name, "")
+		if fault.Is(err, fault.Unavailable) {
+			return
+		}
+		soak := v.Holds[c.Name].Soak
+		if why := waitReasons(s); len(why) > 0 && (soak == nil || !soak.Until().Equal(s.Until)) {
+			v.Waits[c.Name] = strings.Join(why, "; ")
 		}
 	}
 }
@@ -222,6 +251,9 @@ func (v sourceView) write(out io.Writer) error {
 	for _, c := range s.Clusters {
 		if c.Message != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", cmp.Or(c.Name, printable(c.File)), c.Message)
+		}
+		if why := v.Waits[c.Name]; why != "" {
+			fmt.Fprintf(out, "\n%s: %s\n", c.Name, printable(why))
 		}
 		v.Holds[c.Name].printOf(out, c.Name)
 		if c.State == cluster.FollowApplied {

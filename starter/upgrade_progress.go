@@ -60,9 +60,13 @@ const phaseBlocked api.MemberPhase = "parked"
 // command to type.
 func rolloutProgress(p api.Progress, s api.UpgradeStatus, name string) api.Progress {
 	p.Nodes = rolloutRows(s.Nodes)
+	count := ""
+	if s.Stage > 0 {
+		count = rolloutCount(s.Nodes)
+	}
 	for i := range p.Steps {
-		if step := &p.Steps[i]; (step.State == api.StepDoing || step.State == api.StepPaused) && s.Stage > 0 {
-			step.Detail = strings.Join(append(nonEmpty(step.Detail, rolloutCount(s.Nodes)), waitReasons(s)...), "; ")
+		if step := &p.Steps[i]; step.State == api.StepDoing || step.State == api.StepPaused {
+			step.Detail = strings.Join(append(nonEmpty(step.Detail, count), waitReasons(s)...), "; ")
 		}
 	}
 	if s.Blocked != "" {
