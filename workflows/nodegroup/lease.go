@@ -37,8 +37,8 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 		if m.Phase == api.MemberReady {
 			l.setPhase(now, m.ID, m.Phase, "")
 		}
-		// The group ignored changes of the machine during the lease, so look for them now.
-		l.compareSoon(now)
+		// The group ignored changes of the machine during the lease, so look for them.
+		l.compareSoon(l.afterLease(ctx))
 		return activities.LeaseResult{Message: "returned"}, nil
 	case l.state.Ending:
 		return out, runbook.Fail(fault.Conflict, "group %s is being deleted: %s", l.in.Group, l.state.Reason)
@@ -62,6 +62,20 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 	}
 	l.state.Generation++
 	return activities.LeaseResult{Held: true, Message: "until " + m.Lease.Until.UTC().Format(time.RFC3339)}, nil
+}
+
+// membersPerComparison is the size of a group from which returned leases cause comparisons less often, since each stores all members
+// in the history: by default one a minute for 100 members, and one in five minutes for 500.
+const membersPerComparison = 100
+
+// afterLease is when a returned lease makes a comparison with the cloud due.
+func (l *leases) afterLease(ctx workflow.Context) time.Time {
+	now := workflow.Now(ctx)
+	pause := l.Timing().Reconcile / comparisonsPerReconcile * time.Duration(len(l.state.Members)) / membersPerComparison
+	if due := l.state.Looked.Add(pause); due.After(now) && runbook.Since(ctx, runbook.Release1) {
+		return due
+	}
+	return now
 }
 
 // intervalsPerHolderCheck is the time between two such checks, in node intervals. Most leases are returned before the first.

@@ -23,6 +23,8 @@ type memberList struct {
 	dirty bool
 	// fullReportDue says that the next report has all members, not the changed ones.
 	fullReportDue bool
+	// forgot says that a member was deleted since the last full report. No other kind of report tells of that.
+	forgot bool
 	// inProgress are the ids of members that a coroutine works on.
 	inProgress map[string]bool
 }
@@ -140,7 +142,7 @@ func (l *memberList) forgetMember(m *api.Member) {
 		l.state.Gone = slices.Clone(l.state.Gone[n:])
 	}
 	l.state.Generation++
-	l.dirty, l.fullReportDue = true, true
+	l.dirty, l.forgot = true, true
 }
 
 // maxDeletedMembers limits how many deleted machines are remembered. The autoscaler may

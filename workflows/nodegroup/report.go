@@ -18,6 +18,25 @@ type reporter struct {
 	reportedAt time.Time
 	// reportTimerRuns says that a timer for the next report runs.
 	reportTimerRuns bool
+	// collectsSince is when the first deletion was seen that is not reported yet.
+	collectsSince time.Time
+}
+
+// collectDeletions is how long deletions are collected while worker nodes are leased. Each report of them stores all members in the
+// history, and the upgrade that holds the leases finds out by itself that a node has left.
+const collectDeletions = 5 * time.Minute
+
+// deletionsDue reports whether deleted members call for a full report now. It needs no timer, since leases are returned or checked.
+func (p *reporter) deletionsDue(ctx workflow.Context) bool {
+	if !p.forgot {
+		return false
+	}
+	now := workflow.Now(ctx)
+	if p.collectsSince.IsZero() {
+		p.collectsSince = now
+	}
+	leased := p.in.Role == cluster.RoleWorker && p.findMember(func(m *api.Member) bool { return m.Lease != nil }) != nil
+	return !leased || p.state.Ending || now.Sub(p.collectsSince) >= collectDeletions || !runbook.Since(ctx, runbook.Release1)
 }
 
 // report sends the changes since the last report to the workflow that provisions or
@@ -27,6 +46,9 @@ func (p *reporter) report(ctx workflow.Context) {
 	if p.state.Detached && p.state.Settled || p.adopting {
 		p.updateDetails(ctx)
 		return
+	}
+	if p.deletionsDue(ctx) {
+		p.fullReportDue = true
 	}
 	r := api.GroupReport{Cluster: p.in.Cluster, Group: p.in.Group, Target: p.state.Target, Full: p.fullReportDue, Failure: p.state.Failure, Blocked: p.Blocked}
 	r.Restarted, r.SurgeFor = p.lostTarget, map[string]string{}
@@ -60,6 +82,9 @@ func (p *reporter) report(ctx workflow.Context) {
 	}
 	for _, m := range r.Members {
 		p.reported[m.ID] = m
+	}
+	if r.Full {
+		p.forgot, p.collectsSince = false, time.Time{}
 	}
 	p.fullReportDue, p.reportedAt = false, workflow.Now(ctx)
 	p.updateDetails(ctx)

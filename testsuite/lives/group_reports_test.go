@@ -1,0 +1,41 @@
+package lives
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// fullReports counts the reports with all worker nodes that the latest operation has received.
+func (l *life) fullReports() (n int) {
+	for _, e := range l.temporal.History(l.latest().RunID) {
+		signal := e.GetWorkflowExecutionSignaledEventAttributes()
+		if signal.GetSignalName() != api.SignalReport {
+			continue
+		}
+		var r api.GroupReport
+		l.must(json.Unmarshal(signal.GetInput().GetPayloads()[0].GetData(), &r))
+		n += when(r.Full && r.Group == workers, 1)
+	}
+	return n
+}
+
+func TestDeletionsDuringALeaseShareAReport(t *testing.T) {
+	byHand(t, file{planes: 1, max: 3}, func(l *life) {
+		l.ichor("scale", demo+"/"+workers, "--to", "3", "--wait")
+		draining, _ := l.blockDrain(0)
+		before := l.fullReports()
+		for _, m := range l.machines(workers) {
+			if m.Name != draining {
+				l.autoscalerRemoves(m.Name)
+				time.Sleep(time.Minute)
+			}
+		}
+		time.Sleep(15 * time.Minute)
+		if left, got := len(l.machines(workers)), l.fullReports()-before; left != 1 || got != 1 {
+			t.Errorf("%d nodes are left, and %d full reports were sent; want one of each", left, got)
+		}
+	})
+}
