@@ -84,8 +84,9 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 	if _, err := resolveVersions(ctx, c.Factory, spec, p.Capabilities(), flavors); err != nil {
 		out = append(out, lackOf("spec.talos", err))
 	}
+	inUse, _ := secretsInUse(ctx, c.Store, in.Name, spec) // without the record, all are checked as new
 	for i, s := range spec.Secrets {
-		if _, err := c.Secrets.Resolve(ctx, RefOf(s)); err != nil {
+		if err := CheckSecret(ctx, c.Secrets, s, inUse); err != nil {
 			out = append(out, lackOf(fmt.Sprintf("spec.secrets[%d].from", i), err))
 		}
 	}

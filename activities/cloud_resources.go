@@ -45,8 +45,12 @@ func (c *Cloud) ResolveCloud(ctx context.Context, in ResolveCloudInput) (Resolve
 	if problems := unknownFlavors(in.Spec, flavors); len(problems) > 0 {
 		return out, fault.Wrap(fault.Invalid, "check flavors", problems)
 	}
+	inUse, err := secretsInUse(ctx, c.Store, in.Ref.Name, in.Spec)
+	if err != nil {
+		return out, err
+	}
 	for i, s := range in.Spec.Secrets {
-		if _, err := c.Secrets.Resolve(ctx, RefOf(s)); err != nil {
+		if err := CheckSecret(ctx, c.Secrets, s, inUse); err != nil {
 			return out, fault.New(fault.KindOf(err), "check secrets", "spec.secrets[%d].from: %v", i, err)
 		}
 	}

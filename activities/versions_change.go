@@ -96,7 +96,7 @@ func (v *Versions) unresolved(ctx context.Context, was, want cluster.Spec) (Prob
 		if slices.Contains(was.Secrets, s) {
 			continue
 		}
-		_, err := v.Secrets.Resolve(ctx, RefOf(s))
+		err := CheckSecret(ctx, v.Secrets, s, nil)
 		switch {
 		case fault.Is(err, fault.Unavailable, fault.RateLimited):
 			return nil, err

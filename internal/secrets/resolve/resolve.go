@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -158,9 +157,6 @@ func (r *Resolver) file(name string) (secrets.Value, error) {
 	}
 	if len(body) > maxSize {
 		return secrets.Value{}, fault.New(fault.Invalid, "", "is larger than %d MiB", maxSize>>20)
-	}
-	if why := cluster.ForeignFile(body); why != "" {
-		return secrets.Value{}, fault.New(fault.Invalid, "", "%s", why)
 	}
 	return secrets.NewValue(body), nil
 }
