@@ -348,7 +348,7 @@ func (p planAnswer) printHead(out io.Writer) {
 		p.Cluster, s.Cloud.Provider, s.Cloud.Zone, s.Talos.Version, s.Talos.Contract, s.Kubernetes.Version)
 	onFailure := ""
 	if len(p.Create) > 0 { // a change is never rolled back
-		onFailure = ", on failure: " + string(s.OnFailure)
+		onFailure = ", on failure: " + s.OnFailure
 	}
 	fmt.Fprintf(out, "Spec digest %s%s\n", p.Digest[:12], onFailure)
 }

@@ -62,7 +62,8 @@ func TestPlanDuringAnOperation(t *testing.T) {
 	}
 	until(t, "the plan counts the machines that an earlier change has left", func() bool {
 		c := s.ichor(t, "plan", "-f", file)
-		return c.wait(t) == exitOK && strings.Contains(c.out.String(), ": flex-4-1, 50 GiB -> flex-8-4, 50 GiB\n    replaces 1 machine: an earlier change was stopped")
+		const want = ": flex-4-1, 50 GiB -> flex-8-4, 50 GiB\n    replaces 1 machine: an earlier change was stopped"
+		return c.wait(t) == exitOK && strings.Contains(c.out.String(), want)
 	})
 	edit(t, file, "name: general", "name: other")
 	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "drains and deletes 2 machines: demo-general-aaaa0, demo-general-aaaa1",

@@ -42,7 +42,8 @@ func endedNotYet(p *workflowpb.PendingActivityInfo) bool {
 
 // unpauseAdvice is the remedy for an activity that is paused in Temporal.
 func unpauseAdvice(workflowID, activityID string) string {
-	return "unpause it in the Temporal UI, or with: temporal activity unpause --workflow-id " + shellWord(workflowID) + " --activity-id " + shellWord(activityID)
+	return "unpause it in the Temporal UI, or with: temporal activity unpause --workflow-id " + shellWord(workflowID) +
+		" --activity-id " + shellWord(activityID)
 }
 
 // readTooOld reports whether the nodes of a group should have been read again long ago.

@@ -20,7 +20,8 @@ import (
 // A group that watches its new machines has neither failed nor a deadline when one watch ends.
 func TestWaitingIsNoFailure(t *testing.T) {
 	got := workReader{payloads: converter.GetDefaultDataConverter()}.describe(work{}, &workflowpb.PendingActivityInfo{
-		ActivityType: &commonpb.ActivityType{Name: api.ActivityWatchGroup}, ScheduledTime: timestamppb.New(t0), ExpirationTime: timestamppb.New(t0.Add(time.Minute)),
+		ActivityType:  &commonpb.ActivityType{Name: api.ActivityWatchGroup},
+		ScheduledTime: timestamppb.New(t0), ExpirationTime: timestamppb.New(t0.Add(time.Minute)),
 		LastFailure: &failurepb.Failure{Message: "1 of 2 are ready", FailureInfo: &failurepb.Failure_ApplicationFailureInfo{
 			ApplicationFailureInfo: &failurepb.ApplicationFailureInfo{Type: string(fault.NotYet)},
 		}},

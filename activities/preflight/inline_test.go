@@ -32,7 +32,7 @@ func TestInlineManifestsAreTried(t *testing.T) {
 			return []cluster.ObjectChange{{Kind: "Job", Name: "a", Problem: problem}}, fault.New(fault.Invalid, "", "why")
 		}
 		all := activitiesOf(s)
-		all.Preflight.Configs = withInline{all.Preflight.Configs}
+		all.Configs = withInline{all.Configs}
 		got, err := fixture.Act(t, all.DiffUpgradeManifests, DiffUpgradeManifestsInput{
 			Ref: fixture.Ref, Stage: s.Stage("v1.14.1", "v1.36.3"), Nodes: fixture.Planes, ConfigChanged: changed, Before: s.Rec.Spec.Manifests,
 		})

@@ -53,15 +53,10 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 		}
 		l.Unread = l.Unread || fault.Retryable(err)
 	}
-	var rec cluster.Record
-	if r.Record != nil {
-		switch has, err := r.Record(ctx, l.Cluster.Metadata.Name); {
-		case err == nil && has.Phase != cluster.PhaseDeleted:
-			rec = has
-		case err != nil && !fault.Is(err, fault.NotFound):
-			add("spec.addons", fmt.Errorf("it is not known what the cluster has: %w", err))
-			return out
-		}
+	rec, err := r.liveRecord(ctx, l.Cluster.Metadata.Name)
+	if err != nil {
+		add("spec.addons", fmt.Errorf("it is not known what the cluster has: %w", err))
+		return out
 	}
 	var pinned []int
 	for i, a := range l.Cluster.Spec.Addons {
@@ -81,6 +76,18 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 		}
 	}
 	return out
+}
+
+// liveRecord returns the record of a cluster; it is empty if there is none, or the cluster is deleted.
+func (r Reader) liveRecord(ctx context.Context, name string) (none cluster.Record, _ error) {
+	if r.Record == nil {
+		return none, nil
+	}
+	rec, err := r.Record(ctx, name)
+	if fault.Is(err, fault.NotFound) || err == nil && rec.Phase == cluster.PhaseDeleted {
+		return none, nil
+	}
+	return rec, err
 }
 
 // addon publishes one addon. It stays as the cluster has it until its chart, its values or the minor version of Kubernetes change.

@@ -50,22 +50,7 @@ func (p *reporter) report(ctx workflow.Context) {
 	if p.deletionsDue(ctx) {
 		p.fullReportDue = true
 	}
-	r := api.GroupReport{Cluster: p.in.Cluster, Group: p.in.Group, Target: p.state.Target, Full: p.fullReportDue, Failure: p.state.Failure, Blocked: p.Blocked}
-	r.Restarted, r.SurgeFor = p.lostTarget, map[string]string{}
-	if pause := p.state.Paused; pause != nil && !pause.Removal { // that one holds up no change that wants the group
-		r.Paused = reasonOrNone(pause.Reason)
-	}
-	for _, m := range p.state.Members {
-		if (p.fullReportDue || p.reported[m.ID] != m.MemberStatus) && !m.Leaving() {
-			r.Members = append(r.Members, m.MemberStatus)
-		}
-		if m.MadeOf != "" && m.Leaving() && m.Phase != api.MemberGone {
-			r.FormerLeaving = append(r.FormerLeaving, api.MemberStatus{ID: m.ID, Name: m.Name})
-		}
-		if m.Surge {
-			r.SurgeFor[m.ID] = m.For
-		}
-	}
+	r := p.nextReport()
 	if len(r.Members) == 0 && !p.fullReportDue {
 		return
 	}
@@ -89,6 +74,27 @@ func (p *reporter) report(ctx workflow.Context) {
 	p.fullReportDue, p.reportedAt = false, workflow.Now(ctx)
 	p.updateDetails(ctx)
 	p.sendReport(ctx, r)
+}
+
+// nextReport has the members that have changed since the last report, or all if a full one is due.
+func (p *reporter) nextReport() api.GroupReport {
+	r := api.GroupReport{Cluster: p.in.Cluster, Group: p.in.Group, Target: p.state.Target, Full: p.fullReportDue, Failure: p.state.Failure, Blocked: p.Blocked}
+	r.Restarted, r.SurgeFor = p.lostTarget, map[string]string{}
+	if pause := p.state.Paused; pause != nil && !pause.Removal { // that one holds up no change that wants the group
+		r.Paused = reasonOrNone(pause.Reason)
+	}
+	for _, m := range p.state.Members {
+		if (p.fullReportDue || p.reported[m.ID] != m.MemberStatus) && !m.Leaving() {
+			r.Members = append(r.Members, m.MemberStatus)
+		}
+		if m.MadeOf != "" && m.Leaving() && m.Phase != api.MemberGone {
+			r.FormerLeaving = append(r.FormerLeaving, api.MemberStatus{ID: m.ID, Name: m.Name})
+		}
+		if m.Surge {
+			r.SurgeFor[m.ID] = m.For
+		}
+	}
+	return r
 }
 
 // updateDetails shows the members on the workflow's page in the Temporal UI.
