@@ -1,6 +1,7 @@
 package rotate
 
 import (
+	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -31,6 +32,26 @@ func (p *pauses) holds() bool { return p.last != nil && p.book.Resumed == p.resu
 func (p *pauses) inherit(ctx workflow.Context, recorded cluster.Pause) {
 	if recorded.Active() && !p.holds() && runbook.Since(ctx, runbook.Release1) {
 		p.last, p.resumed = api.PauseOf(recorded), p.book.Resumed
+	}
+}
+
+// interrupt cancels work when a pause begins, and repeats it afterwards. It is for an activity that waits between its disruptions.
+func (p *pauses) interrupt(ctx workflow.Context, work func(workflow.Context) error) error {
+	for {
+		if err := p.disruption().AwaitTurn(ctx); err != nil {
+			return err
+		}
+		working, stop := workflow.WithCancel(ctx)
+		paused := false
+		workflow.GoNamed(working, "stop at a pause", func(ctx workflow.Context) {
+			if paused = workflow.Await(ctx, p.holds) == nil; paused {
+				stop()
+			}
+		})
+		err := work(working)
+		if stop(); !paused || !temporal.IsCanceledError(err) || ctx.Err() != nil {
+			return err
+		}
 	}
 }
 

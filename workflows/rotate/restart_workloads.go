@@ -1,6 +1,8 @@
 package rotate
 
 import (
+	"time"
+
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
@@ -35,11 +37,20 @@ func (o objects) restartOrBlock(ctx workflow.Context, tier cluster.ClientTier) e
 	return o.RetryWhenResumed(ctx, "restart workloads", restart)
 }
 
+// pauseNotice is the time within which a pause reaches the restarts: an activity learns of its cancellation by a heartbeat.
+const pauseNotice = 10 * time.Second
+
 // restartTier restarts the workloads of a tier, for as long as that makes progress, and notes them in done.
 func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done *[]cluster.WorkloadRef) error {
 	limit := o.Timing().Joined
-	out, err := runbook.CallDisruptive(ctx, o.pauses.disruption(), o.Waiting("restart clients of the Kubernetes API", limit), runbook.ARotations.RestartClients,
-		rotate.RestartClientsInput{RotationInput: o.id, Tier: tier, InParts: runbook.Since(ctx, runbook.Release1), Done: *done})
+	opts := o.Waiting("restart clients of the Kubernetes API", limit)
+	opts.HeartbeatTimeout = min(opts.HeartbeatTimeout, pauseNotice)
+	var out rotate.RestartClientsResult
+	err := o.pauses.interrupt(ctx, func(ctx workflow.Context) (err error) {
+		out, err = runbook.CallDisruptive(ctx, o.pauses.disruption(), opts, runbook.ARotations.RestartClients,
+			rotate.RestartClientsInput{RotationInput: o.id, Tier: tier, InParts: runbook.Since(ctx, runbook.Release1), Done: *done})
+		return err
+	})
 	if err != nil {
 		return err
 	}
