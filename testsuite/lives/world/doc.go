@@ -25,6 +25,8 @@
 //   - Only the mistakes that talosnode.CutsOff knows cut a node off, and its etcd member stays connected. Firewall rules block nobody.
 //   - etcd is always 3.6, its snapshots have 1 MiB, and it removes a member also within five seconds after one has connected.
 //
+// A Helm release has its values and no objects, so it has no hooks and is always healthy.
+//
 // A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these
 // have broken (promises.go).
 package world

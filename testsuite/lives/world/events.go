@@ -8,6 +8,7 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -36,6 +37,8 @@ const (
 	Restored      Kind = "restored etcd"
 	// Pruned is the deletion of an object, whose name is in place of the machine's.
 	Pruned Kind = "pruned"
+	// RolledOut is the restart of a workload, whose name is in place of the machine's.
+	RolledOut Kind = "rolled out"
 )
 
 // Caller is the activity that has made a call.
@@ -58,6 +61,12 @@ type Event struct {
 	Machine string
 	Alive   bool
 	By      Caller
+	// Begun is when the caller's run made its first call, and Drained when the latest drain of the node began; zero if it had none.
+	Begun, Drained time.Time
+	// Peers is how many machines its group had, without those that were being deleted.
+	Peers int
+	// Pod says that it ran a ready pod of the workload, EmptyDir that this had an emptyDir, and Volumes that the node had local volumes.
+	Pod, EmptyDir, Volumes bool
 }
 
 func (e Event) String() string {
@@ -72,7 +81,28 @@ func (w *World) Events() []Event {
 }
 
 func (w *World) note(by Caller, kind Kind, m *machine) Event {
-	e := Event{At: time.Now(), Kind: kind, Cluster: m.cluster(), Machine: m.Name, Alive: m.up(), By: by}
+	return w.noteNamed(by, kind, m.cluster(), m.Name)
+}
+
+// noteNamed notes an act on what has a name, which need not be a machine.
+func (w *World) noteNamed(by Caller, kind Kind, of cluster.Ref, name string) Event {
+	e := Event{
+		At: time.Now(), Kind: kind, Cluster: of, Machine: name, By: by,
+		Begun: w.firstCalls[by.RunID], Drained: w.drains[name].began, Volumes: len(w.pinned[name]) > 0,
+	}
+	if m := firstOf(w.existing(), func(m *machine) bool { return m.Name == name }); m != nil {
+		n := w.nodeObject(m)
+		e.Alive, e.Pod = m.up(), n != nil && n.pod && m.healthy()
+		e.EmptyDir = e.Pod && w.faults[PodsHaveEmptyDirs]
+		e.Peers = count(w.machines, func(o *machine) bool { return o.of(m.Ref.Owner) && !o.gone && o.State != cloud.MachineDeleting })
+	}
 	w.events = append(w.events, e)
 	return e
+}
+
+// called notes the first call of each run.
+func (w *World) called(ctx context.Context) {
+	if run := callerOf(ctx).RunID; w.firstCalls[run].IsZero() {
+		w.firstCalls[run] = time.Now()
+	}
 }

@@ -27,7 +27,9 @@ const (
 	BudgetBlocks Fault = "the disruption budget allows no eviction"
 	// BudgetIsStuck does the same in a way that the pre-flight can foresee.
 	BudgetIsStuck Fault = "the disruption budget can never allow an eviction"
-	GatesFail     Fault = "no health gate holds"
+	// PodsHaveEmptyDirs lets only drains with the option deleteEmptyDir evict them.
+	PodsHaveEmptyDirs Fault = "pods have an emptyDir"
+	GatesFail         Fault = "no health gate holds"
 	// WebhookFails refuses the deletion of revoked secrets in a restored cluster.
 	WebhookFails Fault = "a webhook does not answer"
 )

@@ -25,12 +25,12 @@ type kubeClients struct{ w *World }
 
 func (k kubeClients) Open(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.KubeAPI, error) {
 	client, err := k.w.configs.client(bundle)
-	return kubeAPI{k.w, rec.Ref, client, node, nil}, err
+	return kubeAPI{k.w, rec.Ref, client, node}, err
 }
 
 func (k kubeClients) OpenRotation(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (rotate.RotationAPI, error) {
 	client, err := k.w.configs.client(bundle)
-	return kubeAPI{k.w, rec.Ref, client, node, nil}, err
+	return kubeAPI{k.w, rec.Ref, client, node}, err
 }
 
 func (kubeClients) OpenKubeconfig(context.Context, secrets.Value) (activities.KubeAPI, error) {
@@ -39,11 +39,10 @@ func (kubeClients) OpenKubeconfig(context.Context, secrets.Value) (activities.Ku
 
 // kubeAPI is a client of the endpoint of a cluster, or of the control plane with an address.
 type kubeAPI struct {
-	w                   *World
-	of                  cluster.Ref
-	client              trust
-	address             string
-	activities.AddonAPI // nil: these clusters have no addons
+	w       *World
+	of      cluster.Ref
+	client  trust
+	address string
 }
 
 // server returns the control plane that answers.

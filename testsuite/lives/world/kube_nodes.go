@@ -50,8 +50,7 @@ func unlessAbsent(err error) error {
 }
 
 func (k kubeAPI) note(ctx context.Context, kind Kind, name string) {
-	alive := slices.ContainsFunc(k.w.machines, func(m *machine) bool { return m.Name == name && m.up() })
-	k.w.events = append(k.w.events, Event{At: time.Now(), Kind: kind, Cluster: k.of, Machine: name, Alive: alive, By: callerOf(ctx)})
+	k.w.noteNamed(callerOf(ctx), kind, k.of, name)
 }
 
 func (k kubeAPI) Nodes(ctx context.Context) (out []cluster.KubeNode, err error) {
@@ -136,11 +135,24 @@ func (k kubeAPI) ReleaseNode(ctx context.Context, name, holder string) error {
 	}))
 }
 
+// drain has the id of all rounds of a drain, and the time of the first.
+type drain struct {
+	id    string
+	began time.Time
+}
+
 // DrainRound evicts a pod that is not ready whatever the budget allows, as the policy AlwaysAllow does.
 func (k kubeAPI) DrainRound(ctx context.Context, d cluster.Drain) (out cluster.DrainState, err error) {
 	err = k.changeNode(ctx, d.Node, func(s *kubeState, n *nodeObject) error {
-		switch {
+		if k.w.drains[n.Name].id != d.ID {
+			k.w.drains[n.Name] = drain{d.ID, time.Now()}
+		}
+		switch protected := k.w.faults[PodsHaveEmptyDirs] && !d.Options.DeleteEmptyDir; {
 		case !n.pod:
+		case protected && !d.Final:
+			return fault.New(fault.Invalid, "drain node "+n.Name, "may not evict Pods with local storage: default/web-%s", n.Name)
+		case protected:
+			out.Pods = []cluster.RemainingPod{{Namespace: "default", Name: "web-" + n.Name, Why: "has an emptyDir"}}
 		case n.Ready && (k.w.faults[BudgetBlocks] || k.w.faults[BudgetIsStuck] || time.Now().Before(s.disrupted)):
 			out.Pods = []cluster.RemainingPod{{Namespace: "default", Name: "web-" + n.Name, Why: "PodDisruptionBudget default/web allows no eviction"}}
 		default:

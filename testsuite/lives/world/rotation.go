@@ -132,7 +132,7 @@ func (k kubeAPI) RestartClients(ctx context.Context, at time.Time, tier cluster.
 		if tier != cluster.TierOthers {
 			return nil
 		}
-		out, err = k.w.daemons.restart(at, k.w.faults[BudgetBlocks])
+		out, err = k.w.daemons.restart(at, k.w.faults[BudgetBlocks], func(name string) { k.note(ctx, RolledOut, name) })
 		return err
 	})
 	return out, err

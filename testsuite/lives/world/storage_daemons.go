@@ -31,7 +31,7 @@ func (w *World) DaemonRestarts() int {
 	return w.daemons.restarts
 }
 
-func (d *storageDaemons) restart(at time.Time, blocked bool) (out []cluster.WorkloadRef, err error) {
+func (d *storageDaemons) restart(at time.Time, blocked bool, note func(name string)) (out []cluster.WorkloadRef, err error) {
 	for i, stamp := range d.stamps {
 		w := cluster.WorkloadRef{Kind: "Deployment", Namespace: "ceph", Name: fmt.Sprint("osd-", i)}
 		if !stamp.Equal(at) {
@@ -40,6 +40,7 @@ func (d *storageDaemons) restart(at time.Time, blocked bool) (out []cluster.Work
 			}
 			d.stamps[i], d.last = at, time.Now()
 			d.restarts++
+			note(w.Name)
 		}
 		out = append(out, w)
 	}

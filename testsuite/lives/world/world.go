@@ -39,6 +39,9 @@ type World struct {
 	oldToken string
 	// givenUp are the nodes whose volumes may be lost.
 	givenUp map[string]bool
+	// firstCalls are by the id of a run, and drains has the latest of each node.
+	firstCalls map[string]time.Time
+	drains     map[string]drain
 }
 
 // New returns an empty world. It must be called in the bubble.
@@ -54,6 +57,7 @@ func New(t testing.TB) *World {
 func newCloud(t testing.TB) *World {
 	t.Helper()
 	w := &World{t: t, configs: &configs{}, faults: map[Fault]bool{}, repositories: map[string]*Repository{}}
+	w.firstCalls, w.drains = map[string]time.Time{}, map[string]drain{}
 	w.cloud.speed = 1
 	var err error
 	w.factory, err = factory.New(nil)
@@ -99,6 +103,7 @@ func (w *World) read(ctx context.Context, f func() error) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.called(ctx)
 	return f()
 }
 
@@ -117,7 +122,10 @@ func (w *World) write(ctx context.Context, f func() error) error {
 func (w *World) process(ctx context.Context, f func() error) error {
 	err := fault.Wrap(fault.Unavailable, "call", ctx.Err())
 	if err == nil {
-		w.change(func() { err = f() })
+		w.change(func() {
+			w.called(ctx)
+			err = f()
+		})
 	}
 	return err
 }

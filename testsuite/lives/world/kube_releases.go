@@ -1,0 +1,59 @@
+package world
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// compare returns what an installation would do to a release, which is one of the objects.
+func (s *kubeState) compare(r cluster.Release) cluster.ObjectChange {
+	c := cluster.ReleaseChange(r.Name, r.Namespace, cluster.ChangeUnchanged)
+	if has := s.objects[c.String()]; has == nil {
+		c.Change = cluster.ChangeCreated
+	} else if has["digest"] != r.Digest {
+		c.Change = cluster.ChangeChanged
+	}
+	return c
+}
+
+func (k kubeAPI) CompareRelease(ctx context.Context, r cluster.Release) (out []cluster.ObjectChange, err error) {
+	err = k.read(ctx, func(s *kubeState) error {
+		out = append(out, s.compare(r))
+		return nil
+	})
+	return out, err
+}
+
+func (k kubeAPI) InstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, _ func(string)) ([]cluster.ObjectChange, error) {
+	if o.DryRun || o.Prepare {
+		return k.CompareRelease(ctx, r)
+	}
+	return nil, k.write(ctx, func(s *kubeState) error {
+		s.objects[s.compare(r).String()] = map[string]string{"digest": r.Digest, "values": string(bytes.Join(r.Values, nil))}
+		return nil
+	})
+}
+
+func (k kubeAPI) UninstallRelease(ctx context.Context, r cluster.Release, o cluster.ReleaseOptions, _ func(string)) (out []cluster.ObjectChange, err error) {
+	err = k.write(ctx, func(s *kubeState) error {
+		c := cluster.ReleaseChange(r.Name, r.Namespace, cluster.ChangeDeleted)
+		if s.objects[c.String()] != nil {
+			out = append(out, c)
+		}
+		if !o.DryRun {
+			delete(s.objects, c.String())
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (k kubeAPI) ReleaseManifest(ctx context.Context, _ cluster.Release) ([]byte, error) {
+	return nil, k.Ready(ctx)
+}
+
+func (k kubeAPI) AddonHealth(ctx context.Context, _ string, _ []byte) ([]cluster.ObjectProblem, error) {
+	return nil, k.Ready(ctx)
+}
