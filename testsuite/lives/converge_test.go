@@ -20,6 +20,7 @@ import (
 func (l *life) putRight() {
 	l.say("The faults end, and people put things right.")
 	l.heal()
+	l.unprotect()
 	l.replaceDead()
 	if l.idle() && l.record().Pause.Active() {
 		l.ichor("resume", demo)
@@ -36,6 +37,9 @@ func (l *life) putRight() {
 		return l.arrived()
 	})
 	l.stopped = nil
+	if l.ledger.paused() && l.record().Pause.Active() { // the file has changed no node
+		l.ichor("resume", demo)
+	}
 	if !l.within(time.Hour, func() bool { return l.unhealthy() == "" }) {
 		l.t.Fatalf("the cluster has its file, but %s", l.unhealthy())
 	}
@@ -53,10 +57,10 @@ func (l *life) putRight() {
 // older than those of the record or a node.
 func (l *life) lastGood() file {
 	f := l.file
-	if f.flaws != (flaws{}) || f.waits != "" {
+	if f.flaws != (flaws{}) || f.waits != "" || f.limits.waits() {
 		f = l.good
 	}
-	f.waits = ""
+	f.waits, f.limits = "", limits{keepsEmptyDirs: f.limits.keepsEmptyDirs}
 	spec := l.record().Spec
 	for _, m := range append(l.world.Machines(), world.Machine{Talos: spec.Talos.Version, Kubelet: spec.Kubernetes.Version}) {
 		f.talos = max(f.talos, slices.Index(talosVersions, m.Talos))
@@ -69,8 +73,10 @@ func (l *life) lastGood() file {
 func (l *life) help() {
 	status, c := l.source()
 	source, f := l.origin(l.latest())
-	if strings.Contains(l.failure(l.latest()), "run: ichor resume "+demo+"/"+batch) { // its first machine has failed
-		l.ichor("resume", demo+"/"+batch)
+	for _, g := range []string{batch, jobs} {
+		if strings.Contains(l.failure(l.latest()), "run: ichor resume "+demo+"/"+g) { // its first machine has failed
+			l.ichor("resume", demo+"/"+g)
+		}
 	}
 	switch {
 	case status.Rewritten:
@@ -151,6 +157,7 @@ func (l *life) arrived() bool {
 func (l *life) settled() {
 	l.steady, l.poisoned = true, false
 	l.good, l.floor = l.file, l.sizes()
+	l.ledger.settle(l.file, l.floor[workers])
 }
 
 // unhealthy says what is wrong with a cluster that is left alone; it is empty if nothing is.
@@ -167,6 +174,10 @@ func (l *life) unhealthy() string {
 	}
 	if got, want := l.world.Objects(demo)["ConfigMap default/settings"]["data.edition"], fmt.Sprint("e", l.file.manifest); !strings.Contains(got, want) {
 		return fmt.Sprintf("its ConfigMap has %q, and not %q", got, want)
+	}
+	got, has := l.world.Objects(demo)["Helm release shop/shop"]["values"]
+	if has != (l.file.addon > 0) || has && !strings.Contains(got, fmt.Sprint("e", l.file.addon)) {
+		return fmt.Sprintf("its addon has the values %q", got)
 	}
 	return l.differs()
 }

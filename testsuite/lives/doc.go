@@ -8,7 +8,8 @@
 // To add to it, write
 //   - a step: a row in steps (steps_test.go), and a method that calls ichor or causes a fault;
 //   - a setting of the spec: a field of file, and a row in edits (file_test.go);
-//   - an invariant: a method that check calls (invariants_test.go).
+//   - an invariant: a method that check calls (invariants_test.go);
+//   - a command that sets or lifts a limit: a case in typed (ledger_test.go), by which disruptions_test.go judges.
 //
 // Without settings a few fixed seeds run. LIVES=200 runs the seeds 1 to 200, and FIRST or RAPID_SEED names another first one.
 // A seed fixes the draws, but not the order of goroutines, so a failure may need several runs to come again.

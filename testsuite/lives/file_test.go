@@ -12,10 +12,12 @@ const (
 	planes  = cluster.ControlPlaneGroup
 	workers = "worker"
 	batch   = "batch"
+	// jobs is the other name of batch.
+	jobs = "jobs"
 )
 
 var (
-	groups             = []string{planes, workers, batch}
+	groups             = []string{planes, workers, batch, jobs}
 	talosVersions      = []string{"v1.13.5", "v1.13.9", "v1.14.1"}
 	kubernetesVersions = []string{"v1.35.2", "v1.36.3"}
 	flavors            = []string{"flex-4-2", "flex-8-4"}
@@ -34,13 +36,16 @@ type file struct {
 	// Indexes of talosVersions, kubernetesVersions, and of flavors for the worker nodes.
 	talos, kubernetes, flavor int
 	planes, max               int
-	batch                     bool
+	batch, renamed            bool
+	// addon is the value of an addon; 0 for none.
+	addon int
 	// Values in a patch that takes effect at once, in one for worker nodes that needs a reboot, and in a manifest.
 	sysctl, env, manifest int
 	// network is a patch for all nodes.
 	network string
-	// waits is a setting of spec.updates.
-	waits string
+	// waits is a setting of spec.updates, and limits are those settings by which the invariants judge.
+	waits  string
+	limits limits
 	// repairsPlanes turns the automatic repair of control planes on.
 	repairsPlanes bool
 	// private makes nodes and endpoint private.
@@ -70,12 +75,13 @@ var edits = []edit{
 	{"another flavor", always(2), func(f *file) { f.flavor = 1 - f.flavor }},
 	{"1 control plane for 3, or 3 for 1", always(2), func(f *file) { f.planes = 4 - f.planes }},
 	{"a node group comes or goes", always(3), func(f *file) { f.batch = !f.batch }},
+	{"a node group is renamed", func(l *life) int { return when(l.file.batch, 4) }, func(f *file) { f.renamed = !f.renamed }},
+	{"an addon comes, or gets other values", always(2), func(f *file) { f.addon++ }},
+	{"the addon goes", func(l *life) int { return when(l.file.addon > 0, 3) }, func(f *file) { f.addon = 0 }},
 	{"a max of 2 for 3, or 3 for 2", always(1), func(f *file) { f.max = 5 - f.max }},
 	// Only a healthy cluster gets newer versions.
 	{"a newer Talos", func(l *life) int { return when(!l.poisoned && l.file.talos+1 < len(talosVersions), 2) }, func(f *file) { f.talos++ }},
 	{"a newer Kubernetes", func(l *life) int { return when(!l.poisoned && l.file.kubernetes == 0, 2) }, func(f *file) { f.kubernetes++ }},
-	{"another sysctl, after an approval", always(2), func(f *file) { f.sysctl, f.waits = f.sysctl+1, forApproval }},
-	{"another sysctl, on Friday", always(2), func(f *file) { f.sysctl, f.waits = f.sysctl+1, forWindow }},
 	{"a patch that breaks worker nodes", mayBreak, func(f *file) { f.breaks = workers }},
 	{"a patch that breaks control planes", mayBreak, func(f *file) { f.breaks = planes }},
 	{"another DNS domain", always(1), func(f *file) { f.domain = true }},
@@ -86,7 +92,14 @@ func mayBreak(l *life) int { return when(len(l.dead) == 0 && !l.poisoned, 2) }
 
 // most returns how many machines a file allows a group.
 func (f file) most(group string) int {
-	return map[string]int{planes: f.planes, workers: f.max, batch: when(f.batch, 1)}[group]
+	return map[string]int{planes: f.planes, workers: f.max, f.batchName(): when(f.batch, 1)}[group]
+}
+
+func (f file) batchName() string {
+	if f.renamed {
+		return jobs
+	}
+	return batch
 }
 
 // settings are texts that the machine configs of a group have.
@@ -144,9 +157,12 @@ spec:
   controlPlane: {replicas: %d, flavor: flex-4-2, patches: %s}
   nodeGroups:
     - {name: worker, flavor: %s, min: 1, max: %d, count: 2, patches: %s}
-`, talosVersions[f.talos], kubernetesVersions[f.kubernetes], f.waits, f.manifest, f.planes, cp, flavor, f.max, f.patches(workers))
+`, talosVersions[f.talos], kubernetesVersions[f.kubernetes], f.waits+f.limits.String(), f.manifest, f.planes, cp, flavor, f.max, f.patches(workers))
 	if f.batch {
-		text += "    - {name: batch, flavor: flex-4-2, min: 1, max: 1, patches: " + f.patches(batch) + "}\n"
+		text += "    - {name: " + f.batchName() + ", flavor: flex-4-2, min: 1, max: 1, patches: " + f.patches(batch) + "}\n"
+	}
+	if f.addon > 0 {
+		text += fmt.Sprintf("  addons: [{name: shop, namespace: shop, chart: {file: %s}, values: [{inline: 'edition: e%d'}]}]\n", chartFile, f.addon)
 	}
 	if f.private {
 		text = strings.NewReplacer("cidr: 10.200.0.0/24", "privateNodes: true, existing: {network: net, subnet: sub, cidr: 10.0.0.0/24}",

@@ -26,6 +26,7 @@ type seen struct {
 // check checks the invariants. The world itself watches quorum, evictions, versions and the machines of each member.
 func (l *life) check() {
 	synctest.Wait() // for all that has woken at this instant
+	l.checkDisruptions()
 	if broken := l.world.Violations(); len(broken) > 0 {
 		l.t.Fatal(strings.Join(broken, "\n"))
 	}
@@ -78,7 +79,7 @@ func (l *life) checkStart(r temporal.Run, first bool) {
 	case l.seen.paused:
 		l.t.Fatal("the source has started a run during its pause")
 	case !l.approved[f]:
-		for _, g := range []string{planes, batch} {
+		for _, g := range []string{planes, batch, jobs} {
 			if n := len(l.machines(g)); n > f.most(g) {
 				l.t.Fatalf("without an approval, the source has started a run that leaves %d of the %d machines of group %s", f.most(g), n, g)
 			}

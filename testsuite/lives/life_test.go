@@ -80,6 +80,12 @@ type life struct {
 	// volumes are the claims that have one in the cloud, and whether it is retained.
 	volumes map[string]bool
 
+	// ledger has the limits that people have set. Only random lives have one.
+	ledger *ledger
+	// strategy is that of the next file, which then starts through Temporal. supersedes says that people cancel nothing before it.
+	strategy   *partial
+	supersedes bool
+
 	seen seen
 }
 
@@ -125,7 +131,12 @@ type answer struct {
 }
 
 // run runs a command with the newest file as its input.
-func (l *life) run(args ...string) answer { return l.runWith(l.file.String(), args...) }
+func (l *life) run(args ...string) answer {
+	answered := l.typed(args)
+	a := l.runWith(l.file.String(), args...)
+	answered(a)
+	return a
+}
 
 func (l *life) runWith(input string, args ...string) answer {
 	ctx, cancel := context.WithTimeout(l.t.Context(), patience)

@@ -69,7 +69,7 @@ func (l *life) isMet(r temporal.Run) bool {
 
 // progress asks the running change how far it is. Other operations have no answer.
 func (l *life) progress() (s api.UpgradeStatus) {
-	if run := l.latest(); l.busy() && run.Type == api.TypeApplyCluster {
+	if run := l.latest(); l.busy() && (run.Type == api.TypeApplyCluster || run.Type == api.TypeRollingUpgrade) {
 		if v, err := l.client.QueryWorkflow(l.t.Context(), run.ID, run.RunID, api.QueryUpgrade); err == nil {
 			l.must(v.Get(&s))
 		}

@@ -79,7 +79,7 @@ func (l *life) plan() *forecast {
 		}
 	}
 	if slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool { return c.Effect == plan.EffectReboot }) {
-		out.reboots = map[string]bool{planes: true, workers: true, batch: true}
+		out.reboots = map[string]bool{planes: true, workers: true, batch: true, jobs: true}
 	}
 	if l.unplanned++; out.exact { // otherwise a group may finish a machine for an earlier file
 		l.unplanned = 0

@@ -55,10 +55,11 @@ func (l *life) verdict(planned scene) (refused, comparable bool) {
 		if run := l.latest(); l.idle() {
 			return l.wasRefused(run), same
 		}
-		if s := l.progress(); s.State.Begun || s.OnlyWaits() {
+		s := l.progress()
+		if s.State.Begun || s.OnlyWaits() && !s.Paused {
 			return false, true
 		}
-		if !same {
+		if !same || s.Paused && !l.forecast.refused() { // a run has the pause of an earlier one before its pre-flight
 			break
 		}
 		time.Sleep(100*time.Millisecond + time.Since(l.seen.applying)/20)

@@ -7,12 +7,15 @@ import (
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
-func (l *life) edit() {
-	e, f := weighted(l, edits, func(e edit) int { return e.weight(l) }), l.file
+func (l *life) edit() { l.deliver(l.edited(edits)) }
+
+// edited returns the newest file with one of some edits.
+func (l *life) edited(some []edit) file {
+	e, f := weighted(l, some, func(e edit) int { return e.weight(l) }), l.file
 	f.flaws = flaws{breaks: f.breaks}
 	e.change(&f)
 	l.say("The file is edited: %s.", e.text)
-	l.deliver(f)
+	return f
 }
 
 func (l *life) revert() {
@@ -22,7 +25,7 @@ func (l *life) revert() {
 
 // deliver plans a file, and commits or applies it. It returns when its run may have begun.
 func (l *life) deliver(f file) {
-	if !l.followed && l.busy() {
+	if !l.followed && l.busy() && !l.supersedes {
 		l.cancel()
 	}
 	l.file, l.poisoned = f, l.poisoned || f.breaks != ""
@@ -35,6 +38,10 @@ func (l *life) deliver(f file) {
 		return
 	}
 	l.consent(f)
+	if l.strategy != nil {
+		l.applyThroughTemporal()
+		return
+	}
 	l.applyByHand(planned)
 }
 

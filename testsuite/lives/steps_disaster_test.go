@@ -19,14 +19,17 @@ func (l *life) rotate() {
 	l.say("Secrets are rotated.")
 	l.heal()
 	l.disturb()
-	secrets := []string{"talos-ca", "kubernetes-ca", "aggregator-ca", "bootstrap-token"}
+	secrets := []string{"talos-ca", "kubernetes-ca", "kubernetes-ca", "aggregator-ca", "bootstrap-token"}
 	if l.file.talos == len(talosVersions)-1 {
 		secrets = append(secrets, "machine-token", "machine-token")
 	}
+	l.world.AddStorageDaemons(2)
 	l.ichor("rotate", demo, oneOf(l, secrets...), "--yes", "--detach")
-	l.pass(oneOf(l, 0, 20*time.Second, time.Minute))
-	if oneOf(l, true, false) {
-		l.killWorker()
+	l.pass(oneOf(l, 0, 20*time.Second, time.Minute, 3*time.Minute))
+	oneOf(l, func() {}, l.killWorker, l.pause, l.pause)()
+	if l.ledger.paused() {
+		l.pass(6 * time.Minute)
+		l.resume()
 	}
 	l.succeeds()
 	l.putRight()
@@ -34,6 +37,35 @@ func (l *life) rotate() {
 
 func (l *life) restore() {
 	l.say("After a backup, etcd loses its quorum and is restored.")
+	l.loseQuorum()
+	l.restoreEtcd()
+	l.putRight()
+}
+
+// restoreWithSilentWorker leaves the survivors protected until people put things right.
+func (l *life) restoreWithSilentWorker() {
+	silent := oneOf(l, l.machines(workers)...).Name
+	l.say("After a backup, etcd loses its quorum and machine %s hangs.", silent)
+	l.loseQuorum()
+	l.dies(silent, l.world.Kill)
+	if len(l.machines(planes)) == 0 && oneOf(l, true, false) {
+		l.floor[planes], l.forecast = 0, nil
+		l.ichor("recover", demo, "--yes")
+	} else {
+		l.restoreLatest()
+	}
+	maps.DeleteFunc(l.dead, func(name string, _ bool) bool { return name != silent })
+	l.pass(20 * time.Minute)
+}
+
+// unprotect ends the protection of survivors, if there are any.
+func (l *life) unprotect() {
+	if l.ledger != nil && len(l.ledger.survivors) > 0 {
+		l.ichor("unprotect", demo)
+	}
+}
+
+func (l *life) loseQuorum() {
 	l.heal()
 	l.ichor("backup", demo)
 	all := l.machines(planes)
@@ -41,14 +73,16 @@ func (l *life) restore() {
 		l.dies(m.Name, l.world.Vanish)
 	}
 	l.pass(time.Minute)
-	l.restoreEtcd()
-	l.putRight()
 }
 
-func (l *life) restoreEtcd() {
+func (l *life) restoreLatest() {
 	l.floor[planes], l.forecast = 0, nil
 	l.ichor("restore", demo, "--snapshot", "latest", "--unreachable-is-lost", "--yes", "--detach")
 	l.succeeds()
+}
+
+func (l *life) restoreEtcd() {
+	l.restoreLatest()
 	l.ichor("unprotect", demo)
 	for name := range l.dead {
 		if groupOf(name) == planes {

@@ -51,6 +51,7 @@ func (l *life) outage() {
 // without lets time pass in which commands may fail.
 func (l *life) without(d time.Duration) {
 	l.away = true
+	l.ledger.delay(d)
 	l.pass(d)
 	l.away = false
 }
@@ -63,17 +64,17 @@ func (l *life) killWorker() {
 	l.startWorker()
 }
 
-// weekPasses ends in the window. Temporal forgets the runs that have ended. No worker runs, since a week of its checks takes
+// weekPasses ends when the window opens, if the file has one. Temporal forgets the runs that have ended. No worker runs, since a week of its checks takes
 // too long to compute.
 func (l *life) weekPasses() {
 	l.say("A week passes without a worker.")
 	l.disturb()
 	l.worker.Stop()
-	end := time.Now().UTC().Add(4 * 24 * time.Hour).Truncate(time.Hour)
-	for end.Weekday() != time.Friday || end.Hour() != 12 {
-		end = end.Add(time.Hour)
+	w := l.file.limits.window
+	if l.file.waits == forWindow {
+		w = window{opens: time.Date(2000, time.January, 7, 12, 0, 0, 0, time.UTC), length: 2 * time.Hour} // a Friday
 	}
-	time.Sleep(time.Until(end))
+	time.Sleep(time.Until(w.next(time.Now().Add(2 * 24 * time.Hour))))
 	l.startWorker()
 	l.pass(readEvery)
 }
@@ -105,6 +106,7 @@ func (l *life) oneDies(group string, least int) {
 func (l *life) dies(name string, strike func(string)) {
 	l.disturb()
 	l.dead[name] = true
+	l.ledger.ails(name)
 	l.unplanned++
 	l.floor[groupOf(name)]--
 	delete(l.seen.machines, name)

@@ -10,7 +10,7 @@ func (l *life) addSource(name string, flags ...string) {
 
 // commit pushes the newest file. Another valid one ends a stop.
 func (l *life) commit(push func(map[string]string) string) {
-	l.head = push(map[string]string{"demo.yaml": l.file.String(), "README.md": fmt.Sprint("commit ", len(l.commits))})
+	l.head = push(map[string]string{"demo.yaml": l.file.String(), chartFile: chart, "README.md": fmt.Sprint("commit ", len(l.commits))})
 	l.commits[l.head] = l.file
 	if l.stopped != nil && *l.stopped != l.file && !l.file.typo {
 		l.stopped = nil
@@ -92,7 +92,7 @@ func (l *life) secondOwner() {
 func (l *life) commitRival(with flaws) {
 	f := l.file
 	f.sysctl, f.flaws = 1000+l.taken, with
-	l.world.Repository(rival).Commit(map[string]string{"demo.yaml": f.String()})
+	l.world.Repository(rival).Commit(map[string]string{"demo.yaml": f.String(), chartFile: chart})
 	if !l.hasRival {
 		l.hasRival = true
 		l.addSource(rival)

@@ -17,14 +17,18 @@ type step struct {
 func always(weight int) func(*life) int { return func(*life) int { return weight } }
 
 var steps = []step{
-	{func(l *life) int { return 8 + when(l.idle(), 16) }, (*life).edit},
+	{func(l *life) int { return 8 + when(l.idle(), 8) }, (*life).edit},
+	{func(l *life) int { return 2 + when(l.idle(), 10) }, (*life).editWithLimits},
+	{func(l *life) int { return when(!l.followed, 3+when(l.idle(), 10)) }, (*life).startThroughTemporal},
+	{func(l *life) int { return when(l.steady, 10) }, (*life).pauseAChange},
+	{func(l *life) int { return when(l.busy() && l.file.limits.window.opensWithin(time.Hour), 15) }, (*life).windowOpens},
 	{func(l *life) int { return when(l.file != l.good, 4+when(l.busy(), 8)) }, (*life).revert},
 	{func(l *life) int { return when(!l.steady, 4) }, (*life).putRight},
 	{func(l *life) int { return when(l.busy(), 6) }, (*life).cancel},
 	{func(l *life) int { return when(l.busy(), 2) }, (*life).terminate},
 	{func(l *life) int { return when(l.busy(), 2) }, (*life).pause},
-	{func(l *life) int { return when(l.busy(), 2) }, (*life).resume},
-	{func(l *life) int { return when(l.busy() && l.file.waits == forApproval, 10) }, (*life).approveStage},
+	{func(l *life) int { return when(l.busy(), 2) + when(l.ledger.paused(), 6) }, (*life).resume},
+	{func(l *life) int { return when(l.busy() && l.file.limits.approve != "", 25) }, (*life).approveStage},
 	{func(l *life) int { return when(!l.followed, 2) }, (*life).editInHaste},
 	{always(2), (*life).scale},
 
@@ -38,19 +42,20 @@ var steps = []step{
 
 	{func(l *life) int { return when(!l.poisoned && len(l.dead) == 0, 2) }, (*life).workerNodeDies},
 	{func(l *life) int {
-		return when(!l.poisoned && len(l.dead) == 0 && l.file.planes == 3, 2+when(l.file.waits != "", 6))
+		return when(!l.poisoned && len(l.dead) == 0 && l.file.planes == 3, 2+when(l.file.limits.waits(), 6))
 	}, (*life).controlPlaneDies},
 	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).killWorker},
 	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).outage},
 	{func(l *life) int { return when(!l.faults[world.BudgetBlocks], 5) }, lasting(world.BudgetBlocks)},
 	{func(l *life) int { return when(!l.faults[world.NoCapacity], 1) }, lasting(world.NoCapacity)},
 	{func(l *life) int { return 2 + when(l.busy(), 2) }, (*life).pinVolume},
-	{func(l *life) int { return 1 + when(l.file.waits == forWindow, 2) }, (*life).weekPasses},
+	{func(l *life) int { return 1 + when(l.file.limits.window.length > 0, 2) }, (*life).weekPasses},
 	{func(l *life) int { return when(l.steady, 3) }, (*life).claimVolume},
 
 	{always(1), (*life).backup},
-	{func(l *life) int { return when(l.steady, 2) }, (*life).rotate},
+	{func(l *life) int { return when(l.steady, 4) }, (*life).rotate},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
+	{func(l *life) int { return when(l.steady, 3) }, (*life).restoreWithSilentWorker},
 	{func(l *life) int { return when(l.steady, 1) }, (*life).loseAllMachines},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).deleteAndRecover},
 	{func(l *life) int { return when(l.steady && !l.followed && !l.hasRival, 4) }, (*life).recoverWithWorkers},
@@ -73,7 +78,10 @@ func (l *life) disturb() {
 
 // begin creates the cluster, from Git or by hand. Another source may have had its name first.
 func (l *life) begin() {
-	l.file = file{planes: oneOf(l, 1, 3, 3), max: 3, batch: oneOf(l, true, false), talos: oneOf(l, 0, 0, 0, 2), private: oneOf(l, true, false, false, false)}
+	l.provideChart()
+	l.file = file{
+		planes: oneOf(l, 1, 3, 3), max: 3, batch: oneOf(l, true, true, false), talos: oneOf(l, 0, 0, 0, 2), private: oneOf(l, true, false, false, false),
+	}
 	if oneOf(l, true, false, false) {
 		l.say("Another source fails to create a cluster of this name.")
 		l.commitRival(flaws{noSuchFlavor: true})
@@ -81,10 +89,11 @@ func (l *life) begin() {
 		l.pass(2 * readEvery)
 	}
 	l.say("The cluster is created.")
-	if oneOf(l, true, true, true, false) {
+	if oneOf(l, true, true, true, false, false) {
 		l.followed = true
 		l.addSource(fleet)
 	}
 	l.deliver(l.file)
 	l.await("the cluster is ready", func() bool { return l.steady })
+	l.keepLedger()
 }

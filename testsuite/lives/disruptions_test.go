@@ -1,0 +1,213 @@
+package lives
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// This invariant is docs/reference/disruptions.md: nothing is disrupted against a limit that binds it. It reads the events of the
+// world and the ledger. Every disruption counts as a change unless what people or faults have done gives it another reason.
+
+// checkDisruptions judges the new events.
+func (l *life) checkDisruptions() {
+	g := l.ledger
+	if g == nil {
+		return
+	}
+	events := l.world.Events()
+	l.updateLedger()
+	for _, e := range events[g.judged:] {
+		if c := g.changeAt(e.At); c != nil && c.has(e.At) && e.Peers > 0 {
+			c.sizes[groupOf(e.Machine)] = max(c.sizes[groupOf(e.Machine)], e.Peers)
+		}
+		if limit := g.judge(e); limit != "" {
+			l.t.Fatalf("a disruption against a limit, %s: %s", limit, e)
+		}
+	}
+	g.judged = len(events)
+}
+
+// stoppingKinds end the pods of a node.
+var stoppingKinds = []world.Kind{world.Rebooted, world.RolledBack, world.Restarted, world.ShutDown, world.Deleted}
+
+// judge returns the limit that forbids an event; it is empty if none does.
+func (g *ledger) judge(e world.Event) string {
+	h, restores := g.of(e.Machine), e.By.WorkflowType == api.TypeRestoreCluster || e.By.WorkflowType == api.TypeRecoverCluster
+	switch {
+	case e.Kind == world.Created:
+		h.created = e.At
+	case e.Kind == world.RolledOut: // rotation
+		return g.pauseAt(e.At)
+	case h.lost, restores && e.Kind == world.Rebooted && slices.Contains(g.survivors, e.Machine): // deletion, restore
+	case slices.Contains(disruptiveKinds, e.Kind), slices.Contains(stoppingKinds, e.Kind):
+		return cmp.Or(g.lossOf(e), g.judgeTurn(e))
+	}
+	return ""
+}
+
+// judgeTurn returns the pause, the window or the approval if the reason of an event had to wait for it.
+func (g *ledger) judgeTurn(e world.Event) string {
+	h, by := g.of(e.Machine), e.By.WorkflowType
+	final := h.leftEtcd
+	h.leftEtcd = h.leftEtcd || e.Kind == world.MemberRemoved
+	switch operation := by == api.TypeApplyCluster || by == api.TypeRollingUpgrade; {
+	case h.named, !h.served: // command, failure
+	case by == api.TypeUpgradeNode:
+		return g.judgeInPlace(e)
+	case final: // it cannot return to etcd
+	case operation && groupOf(e.Machine) == planes && e.Peers == 2: // quorum
+	case operation:
+		return g.judgeRemoval(e)
+	case h.ailed, h.scaledDown: // repair, failure, scale-down
+	default:
+		limit := g.judgeByGroup(e)
+		if limit == "" || g.surplus == 0 || groupOf(e.Machine) != workers {
+			return limit
+		}
+		g.surplus, h.scaledDown = g.surplus-1, true
+	}
+	return ""
+}
+
+// lossOf returns the limit that protects the pods or the data that an event has taken.
+func (g *ledger) lossOf(e world.Event) string {
+	h, keeps := g.of(e.Machine), !g.losesEmptyDirs
+	if c := g.changeAt(e.Begun); c != nil && e.By.WorkflowType == api.TypeUpgradeNode {
+		keeps = c.file.limits.keepsEmptyDirs
+	}
+	switch deleted := e.Kind == world.Deleted && !h.named; {
+	case e.Kind == world.Evicted && e.EmptyDir && keeps && groupOf(e.Machine) == workers:
+		return "deleteEmptyDir: false"
+	case slices.Contains(stoppingKinds, e.Kind) && e.Pod:
+		return "the budget of its pod"
+	case deleted && e.Volumes:
+		return "its local volumes"
+	case deleted && slices.Contains(g.survivors, e.Machine):
+		return "the protection of survivors"
+	}
+	return ""
+}
+
+// judgeInPlace finishes a node whose work has begun in its turn.
+func (g *ledger) judgeInPlace(e world.Event) string {
+	c := g.changeAt(e.Begun)
+	if c == nil {
+		return "since nobody has asked for it"
+	}
+	if e.Kind == world.Rebooted {
+		c.reboots[e.Machine]++
+	}
+	if approved := c.approved(e, true); c.file.limits.approve != "" && (len(approved) < max(1, c.reboots[e.Machine]) || approved[0].After(e.Begun)) {
+		return "the approval"
+	}
+	if !c.wasOpen(g.decided(e.Begun), e.Begun) {
+		return "the window"
+	}
+	return g.pauseAt(e.Begun)
+}
+
+// judgeRemoval judges what an operation itself does to a node of a removed group, or to a control plane.
+func (g *ledger) judgeRemoval(e world.Event) string {
+	c, began := g.changeAt(e.At), e.At
+	if c == nil {
+		return "since nobody has asked for it"
+	}
+	if e.Kind != world.Cordoned && !e.Drained.Before(c.from) {
+		began = e.Drained // a window that closes keeps no node whose drain has begun
+	}
+	if approved := c.approved(e, false); c.file.limits.approve != "" && (len(approved) == 0 || approved[0].After(began)) {
+		return "the approval"
+	}
+	if !c.wasOpen(g.decided(began), began) {
+		return "the window"
+	}
+	return g.pauseOfRemoval(e)
+}
+
+// judgeByGroup lets a group finish a removal for which a change has had its turn. It replaces one node at a time.
+func (g *ledger) judgeByGroup(e world.Event) string {
+	if limit := g.pauseOfRemoval(e); limit != "" {
+		return limit
+	}
+	h, group, limit := g.of(e.Machine), groupOf(e.Machine), "since nobody has asked for it"
+	for _, c := range g.recent {
+		replaces := group == workers && h.flavor != flavors[c.file.flavor]
+		if !replaces && c.sizes[group] <= c.file.most(group) {
+			continue
+		}
+		from, to := []time.Time{c.from, h.created}, e.At
+		if replaces {
+			from = append(from, c.replaced)
+		}
+		if !c.to.IsZero() && c.to.Before(to) {
+			to = c.to
+		}
+		if approved := c.approved(e, replaces); len(approved) > 0 {
+			from = append(from, approved[0])
+		} else if c.file.limits.approve != "" {
+			limit = "the approval"
+			continue
+		}
+		if limit = "the window"; c.wasOpen(slices.MaxFunc(from, time.Time.Compare), to) {
+			if replaces && e.Kind == world.Deleted {
+				c.replaced = e.At
+			}
+			return ""
+		}
+	}
+	return limit
+}
+
+// pauseOfRemoval lets only the drains go on that have begun.
+func (g *ledger) pauseOfRemoval(e world.Event) string {
+	if e.Kind == world.Evicted && g.pauseAt(e.Drained) == "" {
+		return ""
+	}
+	return g.pauseAt(e.At)
+}
+
+// pauseAt names the pause if one has held ever since an act at a time may have been decided.
+func (g *ledger) pauseAt(t time.Time) string {
+	if slices.ContainsFunc(g.pauses, func(p span) bool { return p.has(t) && p.has(g.decided(t)) }) {
+		return "the pause"
+	}
+	return ""
+}
+
+// inFlight is the longest time from a decision to its act while all systems answer.
+const inFlight = 10 * time.Second
+
+// decided returns the earliest time of the decision for an act.
+func (g *ledger) decided(act time.Time) time.Time {
+	for _, d := range slices.Backward(g.delays) {
+		if d.has(act) {
+			act = d.from
+		}
+	}
+	return act.Add(-inFlight)
+}
+
+// wasOpen reports whether the window was open at some time between two others.
+func (c *change) wasOpen(from, to time.Time) bool { return !c.file.limits.window.next(from).After(to) }
+
+// approved returns the times of the approvals that cover the machine of an event, in a stage or else in a removal.
+func (c *change) approved(e world.Event, inStage bool) (out []time.Time) {
+	group, byStage := groupOf(e.Machine), c.file.limits.approve == "stage"
+	for _, a := range c.approvals {
+		ofGroup, ofPlanes := strings.HasPrefix(a.step, "remove group ") || strings.HasPrefix(a.step, "reduce group "), a.step == "other control planes"
+		switch {
+		case ofGroup && strings.HasSuffix(a.step, " "+group), strings.HasSuffix(a.step, " "+e.Machine):
+		case byStage && ofPlanes && group == planes && !inStage:
+		case byStage && !ofGroup && !ofPlanes && inStage:
+		default:
+			continue
+		}
+		out = append(out, a.at)
+	}
+	return out
+}
