@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// fixedSeeds run without LIVES.
-var fixedSeeds = []uint64{1, 2, 3}
+// fixedSeeds run without LIVES. They have a pause with a newer commit, a renamed group, starts through Temporal and a silent survivor.
+var fixedSeeds = []uint64{3, 4, 7}
 
 // leastSteps is the length of the shortest life.
 const leastSteps = 14
