@@ -149,14 +149,14 @@ linters:
         cluster:
           list-mode: strict
           files: ["${config-path}/internal/cluster/**", "!$test"]
-          allow: [$gostd, github.com/blang/semver/v4, sigs.k8s.io/yaml, go.yaml.in/yaml/]
+          allow: [$gostd, github.com/blang/semver/v4, sigs.k8s.io/yaml, go.yaml.in/yaml/, github.com/ichor-project/ichor/internal/remedy$]
         fault:
           list-mode: strict
           files: ["${config-path}/internal/fault/**", "!$test"]
-          allow: [$gostd]
+          allow: [$gostd, github.com/ichor-project/ichor/internal/remedy$]
         build:
           list-mode: strict
-          files: ["${config-path}/internal/build/**", "${config-path}/internal/download/**", "!$test"]
+          files: ["${config-path}/internal/build/**", "${config-path}/internal/download/**", "${config-path}/internal/remedy/**", "!$test"]
           allow: [$gostd]
         docs:
           list-mode: strict
@@ -175,12 +175,14 @@ linters:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
         catalog:
           list-mode: strict
           files: ["${config-path}/internal/catalog/**", "${config-path}/internal/preset/**", "!$test"]
           allow:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/remedy$
         cloud:
           list-mode: strict
           files: ["${config-path}/internal/cloud/*.go", "!$test"]
@@ -188,6 +190,7 @@ linters:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
 
         # Level 2: one outside system each; none knows another, none knows Temporal.
@@ -206,6 +209,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "a cloud knows the contract and the levels below it, no other package"}
@@ -220,6 +224,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cloud
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "the registry knows the clouds and the levels below them"}
@@ -234,6 +239,7 @@ linters:
             - github.com/ichor-project/ichor/internal/download$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "the conformance suite judges any cloud, so it knows none"}
@@ -258,6 +264,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/kube$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny: *outside
         gitsource:
@@ -280,6 +287,7 @@ linters:
             - github.com/ichor-project/ichor/internal/download$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/preset$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/talos$
           deny: *outside
@@ -299,6 +307,7 @@ linters:
           files: ["${config-path}/internal/codec/**", "${config-path}/internal/connect/**", "${config-path}/internal/settings/**", "${config-path}/internal/telemetry/**", "!$test"]
           allow:
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "plumbing of a command: knows error kinds and secret values only"}
@@ -312,6 +321,7 @@ linters:
             - github.com/ichor-project/ichor/internal/build$
             - github.com/ichor-project/ichor/internal/connect$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets/store$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "plumbing of a command: asks Temporal whether a store is in use, and opens one"}
@@ -328,6 +338,7 @@ linters:
             - github.com/blang/semver/v4
             - github.com/ichor-project/ichor/internal/download$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
         externalgrpc:
           list-mode: lax
           files: ["${config-path}/internal/externalgrpc/**", "!$test"]
@@ -347,6 +358,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
             - github.com/ichor-project/ichor/internal/preset$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
         activities-wire:
           list-mode: lax
@@ -367,6 +379,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/workflows/
 
         # Level 4: the commands. worker wires everything, so it needs no rule of its own.
@@ -402,6 +415,7 @@ linters:
             - github.com/ichor-project/ichor/internal/externalgrpc
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/settings$
             - github.com/ichor-project/ichor/internal/telemetry$
@@ -423,6 +437,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/connect$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets
             - github.com/ichor-project/ichor/workflows/api$
           deny: *provider

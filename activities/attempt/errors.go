@@ -48,7 +48,7 @@ func (b *boundaryInbound) ExecuteActivity(ctx context.Context, in *interceptor.E
 }
 
 // ApplicationError returns err as the application error that workflows read: its type is
-// the fault's kind, its detail the fault's reason if it has one. The cause is left out: the
+// the fault's kind, its details the fault's reason and remedy. The cause is left out: the
 // message contains its text, and an error chain may hold data that must not be in a history.
 func ApplicationError(err error) error {
 	if err == nil {
@@ -62,9 +62,7 @@ func ApplicationError(err error) error {
 	opts := temporal.ApplicationErrorOptions{
 		NonRetryable:   !fault.Retryable(err),
 		NextRetryDelay: fault.RetryAfter(err),
-	}
-	if reason := fault.ReasonOf(err); reason != "" {
-		opts.Details = []any{reason}
+		Details:        fault.Details(fault.ReasonOf(err), fault.RemedyOf(err)),
 	}
 	if kind == fault.NotYet {
 		opts.Category = temporal.ApplicationErrorCategoryBenign
@@ -74,5 +72,5 @@ func ApplicationError(err error) error {
 
 // Final returns err with its kind, as an error after which Temporal does not repeat the activity.
 func Final(err error) error {
-	return temporal.NewNonRetryableApplicationError(err.Error(), string(fault.KindOf(err)), nil)
+	return temporal.NewNonRetryableApplicationError(err.Error(), string(fault.KindOf(err)), nil, fault.Details("", fault.RemedyOf(err))...)
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Kind is a class of failure. Its text is also the Temporal ApplicationError
@@ -106,6 +108,8 @@ type Error struct {
 	Message string
 	// Reason is empty unless a program decides by it.
 	Reason Reason
+	// Remedy is the first remedy that Message advises, if it advises one.
+	Remedy remedy.Remedy
 	// Field is the field of a spec that is wrong, where Message begins with it.
 	Field string
 	// Code is the server's own error code, if it has one.
@@ -150,9 +154,9 @@ func (e *Error) Error() string {
 // Unwrap returns the cause, which may be nil.
 func (e *Error) Unwrap() error { return e.Err }
 
-// New makes a fault with a formatted message.
+// New makes a fault with a formatted message, and with the first remedy among the arguments.
 func New(kind Kind, op, format string, args ...any) *Error {
-	return &Error{Kind: kind, Op: op, Message: fmt.Sprintf(format, args...)}
+	return &Error{Kind: kind, Op: op, Message: fmt.Sprintf(format, args...), Remedy: RemedyAmong(args...)}
 }
 
 // Wrap gives err a kind and an operation. A nil err gives nil.

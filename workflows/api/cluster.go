@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // TaskQueue is where workers of Ichor listen.
@@ -228,6 +229,8 @@ type Failure struct {
 	// older worker wrote them.
 	Reason  fault.Reason `json:"reason,omitempty"`
 	Message string       `json:"message"`
+	// Remedy is the first remedy that Message advises, if it advises one.
+	Remedy remedy.Remedy `json:"remedy,omitempty"`
 	// Machine is the name of the member that failed, in reports of a group.
 	Machine string `json:"machine,omitempty"`
 }

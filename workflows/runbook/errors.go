@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -41,6 +42,17 @@ func ReasonOf(err error) fault.Reason {
 		return reason
 	}
 	return fault.ReasonOf(err)
+}
+
+// RemedyOf is the first remedy that an error advises, if it advises one.
+func RemedyOf(err error) remedy.Remedy {
+	var app *temporal.ApplicationError
+	var reason fault.Reason
+	var r remedy.Remedy
+	if errors.As(err, &app) && app.HasDetails() && app.Details(&reason, &r) == nil {
+		return r
+	}
+	return fault.RemedyOf(err)
 }
 
 // Unserved reports whether an activity timed out before any worker answered. The call is then
@@ -79,21 +91,21 @@ func FailureOf(err error) *api.Failure {
 	if err == nil {
 		return nil
 	}
-	return &api.Failure{Kind: KindOf(err), Reason: ReasonOf(err), Message: MessageOf(err)}
+	return &api.Failure{Kind: KindOf(err), Reason: ReasonOf(err), Message: MessageOf(err), Remedy: RemedyOf(err)}
 }
 
-// Fail makes the error that ends a workflow: its type is the kind.
+// Fail makes the error that ends a workflow: its type is the kind, its remedy the first among the arguments.
 func Fail(kind fault.Kind, format string, args ...any) error {
 	return FailFor(kind, "", format, args...)
 }
 
 // FailFor is Fail with a reason, which may be empty.
 func FailFor(kind fault.Kind, reason fault.Reason, format string, args ...any) error {
-	opts := temporal.ApplicationErrorOptions{NonRetryable: true}
-	if reason != "" {
-		opts.Details = []any{reason}
-	}
-	return temporal.NewApplicationErrorWithOptions(fmt.Sprintf(format, args...), string(kind), opts)
+	return failure(kind, reason, fault.RemedyAmong(args...), fmt.Sprintf(format, args...))
+}
+
+func failure(kind fault.Kind, reason fault.Reason, r remedy.Remedy, message string) error {
+	return temporal.NewApplicationErrorWithOptions(message, string(kind), temporal.ApplicationErrorOptions{NonRetryable: true, Details: fault.Details(reason, r)})
 }
 
 // Failed adds the step to the error that ended a workflow. A cancellation is not changed.
@@ -101,7 +113,7 @@ func Failed(step string, err error) error {
 	if err == nil || temporal.IsCanceledError(err) || workflow.IsContinueAsNewError(err) {
 		return err
 	}
-	return FailFor(KindOf(err), ReasonOf(err), "%s: %s", step, MessageOf(err))
+	return failure(KindOf(err), ReasonOf(err), RemedyOf(err), step+": "+MessageOf(err))
 }
 
 // IsNotRunning reports whether a signal found no running workflow.

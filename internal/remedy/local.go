@@ -1,0 +1,4 @@
+package remedy
+
+// Up starts the local Temporal and worker.
+func Up() Remedy { return ichor("up") }

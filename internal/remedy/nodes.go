@@ -1,0 +1,18 @@
+package remedy
+
+// Replace replaces a node that does not come back, with the loss of its disk.
+func Replace(cluster, node string) Remedy { return ichor("replace", cluster, node) }
+
+// ReplaceMember replaces a control plane whose member of etcd is missing or broken.
+func ReplaceMember(cluster, node string) Remedy { return ichor("replace", cluster, node) }
+
+// ResumeGroup lets a node group go on that is paused or blocked, or that waits after a failure.
+func ResumeGroup(cluster, group string) Remedy { return ichor("resume", cluster+"/"+group) }
+
+// StartGroups starts the workflows of node groups that Temporal does not have.
+func StartGroups(file string) Remedy { return ichor("apply", "-f", file) }
+
+// RelaxBudget opens the disruption budget that refuses evictions, so that it can be given a higher limit.
+func RelaxBudget(namespace, budget string) Remedy {
+	return command("kubectl", "-n", namespace, "edit", "pdb", budget)
+}
