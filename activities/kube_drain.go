@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // DrainNodeInput names a node whose machine will be deleted.
@@ -119,7 +120,8 @@ func (k *Kube) drain(
 		if attached = left.Volumes; len(attached) == 0 {
 			emptied.Broken()
 			terminating = extras.early && left.Terminating
-			return len(left.Pods) == 0 || terminating, leftText(left.Pods), nil
+			saw, advice := describeLeft(left.Pods)
+			return len(left.Pods) == 0 || terminating, saw, attempt.Advise(advice)
 		}
 		over, _ := emptied.Holds()
 		return over, "no pod is left; volumes are still attached: " + namedFew(attached, ", "), nil
@@ -138,15 +140,35 @@ const drainTimeout = 15 * time.Second
 // podsNamed limits how many pods or volumes a message names.
 const podsNamed = 5
 
-func leftText(left []cluster.RemainingPod) string {
-	if len(left) == 0 {
-		return ""
-	}
-	names := make([]string, 0, len(left))
+// describeLeft says which pods are left and why, those first that one budget blocks, and returns the remedy for that budget.
+func describeLeft(left []cluster.RemainingPod) (text string, advice remedy.Remedy) {
+	var first cluster.RemainingPod
+	var blocked, others, parts []string
 	for _, p := range left {
-		names = append(names, fmt.Sprintf("%s/%s: %s", p.Namespace, p.Name, p.Why))
+		if first.Budget == "" {
+			first = p
+		}
+		if p.Budget != "" && p.Namespace == first.Namespace && p.Budget == first.Budget {
+			blocked = append(blocked, p.Namespace+"/"+p.Name)
+		} else {
+			others = append(others, fmt.Sprintf("%s/%s: %s", p.Namespace, p.Name, p.Why))
+		}
 	}
-	return fmt.Sprintf("%d pods are left: %s", len(left), namedFew(names, "; "))
+	if len(blocked) > 0 {
+		parts = append(parts, fmt.Sprintf("budget %s blocks %s: %s: %s", first.Budget, podCount(len(blocked)), namedFew(blocked, ", "), first.Why))
+		advice = "give its workload more ready replicas, or relax the budget: " + remedy.RelaxBudget(first.Namespace, first.Budget)
+	}
+	if len(others) > 0 {
+		parts = append(parts, fmt.Sprintf("%s left: %s", podCount(len(others)), namedFew(others, "; ")))
+	}
+	return strings.Join(parts, "; "), advice
+}
+
+func podCount(n int) string {
+	if n == 1 {
+		return "1 pod"
+	}
+	return fmt.Sprintf("%d pods", n)
 }
 
 // namedFew joins the first names, and counts the others.

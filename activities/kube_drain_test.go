@@ -207,7 +207,7 @@ func TestRecordKeepsTheDrainOfARemovedGroup(t *testing.T) {
 }
 
 func TestDrainNode(t *testing.T) {
-	web := cluster.RemainingPod{Namespace: "apps", Name: "web", Why: "The disruption budget web needs 2 healthy pods and has 2 currently"}
+	web := cluster.RemainingPod{Namespace: "apps", Name: "web", Why: "The disruption budget web needs 2 healthy pods and has 2 currently", Budget: "web"}
 	job := cluster.RemainingPod{Namespace: "apps", Name: "job", Why: "is ending"}
 	many := make([]cluster.RemainingPod, 7)
 	for i := range many {
@@ -223,11 +223,11 @@ func TestDrainNode(t *testing.T) {
 		{name: "empties in rounds", s: fixture.Group{Pods: [][]cluster.RemainingPod{{job, web}, {web}, {}}}},
 		{
 			name: "budget holds", s: fixture.Group{Pods: [][]cluster.RemainingPod{{job, web}, {web}}}, want: fault.NotYet,
-			words: []string{"drain node n", "1 pods are left: apps/web: The disruption budget web needs 2"},
+			words: []string{"drain node n", "budget web blocks 1 pod: apps/web: The disruption budget web needs 2", "kubectl -n apps edit pdb web"},
 		},
 		{
 			name: "names a few", s: fixture.Group{Pods: [][]cluster.RemainingPod{many}}, want: fault.NotYet,
-			words: []string{"7 pods are left: a/p0", "and 2 more"},
+			words: []string{"7 pods left: a/p0", "and 2 more"},
 		},
 		{name: "node gone", s: fixture.Group{Absent: true}},
 		{name: "no way to the API", kube: wire.KubeTarget{None: true}, s: fixture.Group{EvictErr: errors.New("must not be asked")}},

@@ -117,7 +117,7 @@ func (m *members) progress(s api.GroupStatus, what string, begun time.Time) api.
 		detail += "; " + text
 	}
 	return api.Progress{
-		Cluster: s.Cluster, Kind: api.TypeScaleNodeGroup, Nodes: rows, Blocked: s.Blocked,
+		Cluster: s.Cluster, Kind: api.TypeScaleNodeGroup, Nodes: rows, Blocked: s.Blocked, Waits: s.Waits,
 		Steps: []api.StepStatus{{Name: what, State: api.StepDoing, Started: begun, Detail: detail}},
 	}
 }

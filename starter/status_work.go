@@ -148,7 +148,7 @@ func (r workReader) describe(w work, p *workflowpb.PendingActivityInfo, schedule
 	}
 	var last api.Observation
 	if details := p.GetHeartbeatDetails(); details != nil && r.payloads.FromPayloads(details, &last) == nil && last.String() != "" {
-		w.Waits, w.Seen, w.Do = last.String(), p.GetLastHeartbeatTime().AsTime(), remedies[p.GetActivityType().GetName()]
+		w.Waits, w.Seen, w.Do = last.String(), p.GetLastHeartbeatTime().AsTime(), last.Advice()
 	}
 	if failure := p.GetLastFailure(); failure != nil {
 		w.Retried = "its worker did not report in time"
@@ -172,11 +172,6 @@ func pausedWork(all []work) []problem {
 	}
 	return out
 }
-
-const freePods = "if a disruption budget blocks an eviction, give it more ready replicas or relax the budget: kubectl get pdb -A"
-
-// remedies are for activities that may wait for a person, by their types.
-var remedies = map[string]string{"DrainForWork": freePods, "DrainNode": freePods}
 
 // workShown limits the work that is printed; a large group creates many machines at once.
 const workShown = 12

@@ -53,7 +53,7 @@ func (s *server) holdsDrain(t *testing.T, name string) {
 		if activity.GetInfo(ctx).Attempt == 1 {
 			return temporal.NewApplicationError("the worker is stopping", string(fault.Unavailable))
 		}
-		activity.RecordHeartbeat(ctx, api.Observation{Saw: "1 pods are left: shop/web: a budget"}) // the first one is sent at once
+		activity.RecordHeartbeat(ctx, api.Observation{Saw: "1 pods are left: shop/web: a budget", Remedy: "relax it"}) // the first one is sent at once
 		held <- struct{}{}
 		<-t.Context().Done()
 		return nil
@@ -72,7 +72,7 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
 	s.ichor(t, "store", "create").wants(t, exitOK)
 	s.holdsDrain(t, "demo")
-	drain := work{Node: "node-1", What: "drain node-1", Waits: "1 pods are left: shop/web: a budget", Retried: "the worker is stopping", Do: freePods}
+	drain := work{Node: "node-1", What: "drain node-1", Waits: "1 pods are left: shop/web: a budget", Retried: "the worker is stopping", Do: "relax it"}
 	for name, tc := range map[string]struct {
 		queue string
 		want  []work
@@ -93,7 +93,7 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 			t.Errorf("%s: a time is missing in %+v", name, w)
 		}
 	}
-	s.ichor(t, "status", "demo").wants(t, exitOK, "Now:\n  boot the other slot, since ", "node node-1: drain node-1, since ", "kubectl get pdb")
+	s.ichor(t, "status", "demo").wants(t, exitOK, "Now:\n  boot the other slot, since ", "node node-1: drain node-1, since ", "→ relax it")
 
 	drain.Node, drain.Group = "", "a"
 	for phase, want := range map[api.MemberPhase][]work{api.MemberDraining: {drain}, api.MemberReady: nil} {

@@ -66,17 +66,21 @@ func (v *lineView) notice(text string) {
 func (v *lineView) tick() {}
 func (v *lineView) end()  {}
 
-// quietView shows only why a run is blocked.
+// quietView shows only why a run waits or is blocked.
 type quietView struct {
 	out     io.Writer
 	blocked string
+	waits   []api.Wait
 }
 
 func (v *quietView) progress(p api.Progress) {
 	if p.Blocked != "" && p.Blocked != v.blocked {
 		v.notice("blocked: " + p.Blocked)
 	}
-	v.blocked = p.Blocked
+	for _, w := range newWaits(v.waits, p.Waits) {
+		v.notice("waiting: " + waitText(w))
+	}
+	v.blocked, v.waits = p.Blocked, p.Waits
 }
 
 func (v *quietView) notice(text string) { fmt.Fprintln(v.out, printable(text)) }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -15,11 +17,13 @@ type event struct {
 	Time time.Time `json:"time"`
 	// Elapsed since the run began, in seconds.
 	Elapsed float64 `json:"elapsed"`
-	// Event is "step", "node", "endpoint", "parked", "resumed", "failed", "remaining", "note" or "notice".
+	// Event is "step", "node", "endpoint", "waiting", "parked", "resumed", "failed", "remaining", "note" or "notice".
 	Event  string `json:"event"`
 	Name   string `json:"name,omitempty"`
 	State  string `json:"state,omitempty"`
 	Detail string `json:"detail,omitempty"`
+	// Remedy is what to do about a wait or a failure.
+	Remedy remedy.Remedy `json:"remedy,omitempty"`
 	// Took is how long a finished step took, in seconds.
 	Took float64 `json:"took,omitempty"`
 }
@@ -33,6 +37,9 @@ func changes(old, now api.Progress, seen time.Time) []event {
 	if now.Endpoint != "" && now.Endpoint != old.Endpoint {
 		l.add(seen, event{Event: "endpoint", Detail: now.Endpoint})
 	}
+	for _, w := range newWaits(old.Waits, now.Waits) {
+		l.add(w.Seen, event{Event: "waiting", Name: w.What, Detail: waitText(w), Remedy: w.Remedy})
+	}
 	switch {
 	case now.Blocked != "" && now.Blocked != old.Blocked:
 		l.add(seen, event{Event: "parked", Detail: now.Blocked})
@@ -40,7 +47,7 @@ func changes(old, now api.Progress, seen time.Time) []event {
 		l.add(seen, event{Event: "resumed"})
 	}
 	if now.Failure != nil && (old.Failure == nil || *old.Failure != *now.Failure) {
-		l.add(seen, event{Event: "failed", State: string(now.Failure.Kind), Detail: now.Failure.Message})
+		l.add(seen, event{Event: "failed", State: string(now.Failure.Kind), Detail: now.Failure.Message, Remedy: now.Failure.Remedy})
 	}
 	for _, n := range added(old.Notes, now.Notes) {
 		l.add(seen, event{Event: "note", Detail: n})
@@ -52,6 +59,16 @@ func changes(old, now api.Progress, seen time.Time) []event {
 	}
 	return l.events
 }
+
+// newWaits returns the causes that have come or changed.
+func newWaits(old, now []api.Wait) []api.Wait {
+	return slices.DeleteFunc(slices.Clone(now), func(w api.Wait) bool {
+		return slices.ContainsFunc(old, func(o api.Wait) bool { return o.ID == w.ID && o.What == w.What && o.Observation == w.Observation })
+	})
+}
+
+// waitText is a cause with its remedy.
+func waitText(w api.Wait) string { return strings.Join(nonEmpty(w.String(), w.Advice()), "; ") }
 
 // eventList collects events.
 type eventList struct {

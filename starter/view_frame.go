@@ -136,6 +136,12 @@ func (f frame) attention() []string {
 	if f.progress.Blocked != "" {
 		out = append(out, f.paint(red, "blocked: "+f.progress.Blocked))
 	}
+	for _, w := range f.progress.Waits {
+		out = append(out, f.paint(yellow, fmt.Sprintf("waiting for %s: %s", clock(f.now.Sub(w.Since)), w)))
+		if w.Remedy != "" {
+			out = append(out, f.paint(yellow, "  → "+string(w.Remedy)))
+		}
+	}
 	for _, n := range f.progress.Notes {
 		out = append(out, f.paint(red, "note: "+n))
 	}

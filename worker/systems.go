@@ -76,7 +76,9 @@ func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from
 		MaxConcurrentActivityExecutionSize: c.Activities,
 		WorkerStopTimeout:                  10 * time.Second,
 		StickyScheduleToStartTimeout:       2 * time.Second, // limits the pause after a worker is lost
-		Interceptors:                       []interceptor.WorkerInterceptor{&sys.Boundary, newResetRuns(temporal.WorkflowService()), &ownSignals{}},
+		Interceptors: []interceptor.WorkerInterceptor{
+			&sys.Boundary, newResetRuns(temporal.WorkflowService()), &attempt.Waits{Temporal: temporal}, &ownSignals{},
+		},
 	})
 	workflows.Register(w, newActivities(c, st, sys, from, temporal))
 	return w

@@ -163,6 +163,9 @@ func TestEveryMessageIsUnderstoodOrRefused(t *testing.T) {
 	}
 	for _, r := range receivers() {
 		t.Run(r.kind, func(t *testing.T) {
+			own := r.signals
+			r.signals = map[string]message{api.SignalWait: {`{"id":"a","saw":"b"}`, "what"}} // which every workflow takes
+			maps.Copy(r.signals, own)
 			quiet := r.run(t, payloadOf(r.input))
 			if quiet.err != nil || len(quiet.Effects) == 0 {
 				t.Fatalf("it does not begin: %v", quiet.err)
@@ -211,10 +214,11 @@ func (r receiver) checkUnknown(t *testing.T, quiet outcome) {
 	if len(got.Refused) != 1 || got.Refused[0].Signal != `Pause\x1b[2J\n` {
 		t.Fatalf("refused: %q", got.Refused)
 	}
-	var taken []string
+	taken := []string{api.SignalWait} // it is not for people
 	if _, list, ok := strings.Cut(got.Refused[0].Cause, "; it takes "); ok {
-		taken = slices.Sorted(strings.SplitSeq(list, ", "))
+		taken = append(taken, strings.Split(list, ", ")...)
 	}
+	slices.Sort(taken)
 	if !slices.Equal(taken, quiet.signals) {
 		t.Errorf("it is registered with %q, and listens for %q", taken, quiet.signals)
 	}

@@ -18,12 +18,30 @@ func Heartbeat(ctx context.Context, step string) (stop func()) {
 
 // Progress sends heartbeats with the last line that was reported until stop is called.
 func Progress(ctx context.Context, step string) (report func(string), stop func()) {
-	every := activity.GetInfo(ctx).HeartbeatTimeout / 3
-	if every <= 0 {
-		return func(string) {}, func() {}
-	}
 	var mu sync.Mutex
 	last := step
+	report = func(line string) {
+		mu.Lock()
+		defer mu.Unlock()
+		last = step + ": " + line
+	}
+	return report, beating(ctx, func() wire.Observation {
+		mu.Lock()
+		o, reported := wire.Observation{Saw: last}, last != step
+		mu.Unlock()
+		if reported { // the step alone tells the workflow nothing new
+			observed(ctx, o)
+		}
+		return o
+	})
+}
+
+// beating sends heartbeats in the background until stop is called.
+func beating(ctx context.Context, last func() wire.Observation) (stop func()) {
+	every := activity.GetInfo(ctx).HeartbeatTimeout / 3
+	if every <= 0 {
+		return func() {}
+	}
 	// The first heartbeat comes after one interval: the attempt's start counts as one, and
 	// Temporal Cloud bills each.
 	done, ended := make(chan struct{}), make(chan struct{})
@@ -38,17 +56,9 @@ func Progress(ctx context.Context, step string) (report func(string), stop func(
 			case <-ctx.Done():
 				return
 			case <-t.C:
-				mu.Lock()
-				saw := last
-				mu.Unlock()
-				activity.RecordHeartbeat(ctx, wire.Observation{Saw: saw})
+				activity.RecordHeartbeat(ctx, last())
 			}
 		}
 	}()
-	report = func(line string) {
-		mu.Lock()
-		defer mu.Unlock()
-		last = step + ": " + line
-	}
-	return report, func() { close(done); <-ended }
+	return func() { close(done); <-ended }
 }

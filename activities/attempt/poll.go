@@ -2,6 +2,7 @@ package attempt
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -46,37 +47,25 @@ func PollAt(ctx context.Context, op string, pauseAfter func(n int) time.Duration
 	begun := time.Now()
 	for checks := 0; ; checks++ {
 		// One check may call several nodes that do not answer, and outlast a heartbeat.
-		checked := Heartbeat(ctx, last.Saw)
+		seenBefore := last
+		checked := beating(ctx, func() wire.Observation { return seenBefore })
 		done, saw, err := once(ctx, check, bounded, until.Add(-reserve))
 		checked()
 		if (checks > 0 || seen) && bounded && fault.Is(err, fault.Unavailable, fault.NotYet) && !time.Now().Before(until.Add(-reserve)) {
 			done, saw, err = false, "", before // the deadline interrupted this check, so its error says nothing
 		}
 		before = err
-		if saw != "" {
-			last.Saw = saw
+		if last, err = noted(last, saw, err); err != nil && !fault.Retryable(err) || done && err == nil {
+			return err
 		}
-		last.LastError = ""
-		if err != nil {
-			if !fault.Retryable(err) {
-				return err
-			}
-			last.LastError = err.Error()
-		}
-		if done && err == nil {
-			return nil
-		}
+		observed(ctx, last)
 		// The attempt's start counts as a heartbeat, so a short wait needs none.
 		if beat <= 0 || time.Since(begun) > beat/3 {
 			activity.RecordHeartbeat(ctx, last)
 		}
 		pause := pauseOf(pauseAfter(checks+1), err, beat)
 		if bounded && time.Until(until) < pause+reserve {
-			kind := fault.NotYet
-			if fault.Is(err, fault.Unavailable) {
-				kind = fault.Unavailable
-			}
-			return fault.New(kind, op, "still waiting: %s", last)
+			return stillWaiting(op, last, err)
 		}
 		t := time.NewTimer(pause)
 		select {
@@ -89,6 +78,36 @@ func PollAt(ctx context.Context, op string, pauseAfter func(n int) time.Duration
 			return ctx.Err()
 		}
 	}
+}
+
+// noted adds the answer of a check to an observation, and returns its error, which advice is not.
+func noted(last wire.Observation, saw string, err error) (wire.Observation, error) {
+	if saw != "" {
+		last.Saw, last.Remedy = saw, ""
+	}
+	if last.LastError != "" {
+		last.LastError, last.Remedy = "", ""
+	}
+	if a, ok := errors.AsType[advice](err); ok {
+		last.Remedy = a.remedy
+		return last, nil
+	}
+	if err != nil {
+		last.LastError, last.Remedy = err.Error(), fault.RemedyOf(err)
+	}
+	return last, err
+}
+
+// stillWaiting is the error of a wait whose time is over; err is that of the last check.
+func stillWaiting(op string, last wire.Observation, err error) error {
+	out := fault.New(fault.NotYet, op, "still waiting: %s", last)
+	if fault.Is(err, fault.Unavailable) {
+		out.Kind = fault.Unavailable
+	}
+	if out.Remedy = last.Remedy; last.Advice() != "" {
+		out.Message += "; " + last.Advice()
+	}
+	return out
 }
 
 // lastSeen returns what the previous attempt has observed, and whether its last check got an answer. An attempt ends

@@ -2,6 +2,9 @@ package wire
 
 import (
 	"fmt"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Observation is the last state that a poll saw. It is the detail of heartbeats, and
@@ -9,6 +12,17 @@ import (
 type Observation struct {
 	Saw       string `json:"saw"`
 	LastError string `json:"lastError,omitempty"`
+	// Remedy is that of the last error, which has it in its text, or else of what was seen.
+	Remedy remedy.Remedy `json:"remedy,omitempty"`
+}
+
+// longestText limits the texts of an observation in a history.
+const longestText = 1000
+
+// Clipped returns the observation with texts of a limited length.
+func (o Observation) Clipped() Observation {
+	o.Saw, o.LastError = fault.Clip(o.Saw, longestText), fault.Clip(o.LastError, longestText)
+	return o
 }
 
 func (o Observation) String() string {
@@ -19,4 +33,12 @@ func (o Observation) String() string {
 		return o.LastError
 	}
 	return fmt.Sprintf("%s (last error: %s)", o.Saw, o.LastError)
+}
+
+// Advice returns the remedy, unless the last error has it in its text.
+func (o Observation) Advice() string {
+	if o.LastError != "" {
+		return ""
+	}
+	return string(o.Remedy)
 }

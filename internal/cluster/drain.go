@@ -180,6 +180,8 @@ type RemainingPod struct {
 	// Why says why the pod is still there: the PodDisruptionBudget that blocks its eviction, its grace
 	// period, or the error.
 	Why string `json:"why"`
+	// Budget is the PodDisruptionBudget in its namespace that has refused the eviction, if one has.
+	Budget string `json:"budget,omitempty"`
 }
 
 // replacementHolder begins the name under which a new node is held while the one that it replaces is drained.

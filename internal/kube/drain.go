@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -145,6 +146,7 @@ func (dr *Drainer) evictAll(ctx context.Context, pods []corev1.Pod, opts cluster
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			left[i].Why, failed[i] = evict(ctx, dr.all, &pods[i], opts)
+			left[i].Budget = budgetIn(left[i].Why)
 		})
 	}
 	calls.Wait()
@@ -259,6 +261,18 @@ func evict(ctx context.Context, all kubernetes.Interface, p *corev1.Pod, opts cl
 // Vendor text: the API server answers it as an internal error.
 func hasSeveralBudgets(s metav1.Status) bool {
 	return strings.Contains(s.Message, "PodDisruptionBudget")
+}
+
+var namedBudget = regexp.MustCompile(`^The disruption budget ([a-z0-9.-]+) `)
+
+// budgetIn returns the name of the budget in the cause of a refused eviction, or nothing.
+//
+// Vendor text: the cause has a type, but the name only in its message.
+func budgetIn(why string) string {
+	if m := namedBudget.FindStringSubmatch(why); m != nil {
+		return m[1]
+	}
+	return ""
 }
 
 func causeOf(s metav1.Status, kind metav1.CauseType) string {

@@ -61,13 +61,13 @@ func TestEvict(t *testing.T) {
 	}}
 	pods := schema.GroupResource{Resource: "pods"}
 	for _, tc := range []struct {
-		name    string
-		ready   corev1.ConditionStatus
-		pod     *corev1.Pod
-		answer  error // of the eviction
-		asked   bool
-		why     string // "" when the pod does not count
-		refused fault.Kind
+		name        string
+		ready       corev1.ConditionStatus
+		pod         *corev1.Pod
+		answer      error // of the eviction
+		asked       bool
+		why, budget string // "" when the pod does not count
+		refused     fault.Kind
 	}{
 		{name: "evicted", pod: podOn("n", "p", "ReplicaSet"), asked: true, why: "is terminating"},
 		{name: "with an empty dir", pod: podOn("n", "p", "ReplicaSet", func(p *corev1.Pod) {
@@ -102,7 +102,7 @@ func TestEvict(t *testing.T) {
 		},
 		{name: "gone meanwhile", pod: podOn("n", "p", "ReplicaSet"), answer: apierrors.NewNotFound(pods, "p"), asked: true},
 		{
-			name: "held by a budget", pod: podOn("n", "p", "ReplicaSet"), answer: budget, asked: true,
+			name: "held by a budget", pod: podOn("n", "p", "ReplicaSet"), answer: budget, asked: true, budget: "web",
 			why: "The disruption budget web needs 2 healthy pods and has 2 currently (Cannot evict pod as it would violate the pod's disruption budget)",
 		},
 		{
@@ -147,7 +147,7 @@ func TestEvict(t *testing.T) {
 			}
 			var want []cluster.RemainingPod
 			if tc.why != "" {
-				want = []cluster.RemainingPod{{Namespace: "apps", Name: "p", Why: tc.why}}
+				want = []cluster.RemainingPod{{Namespace: "apps", Name: "p", Why: tc.why, Budget: tc.budget}}
 			}
 			if diff := cmp.Diff(want, left); diff != "" && len(want)+len(left) > 0 {
 				t.Errorf("left (-want +got):\n%s", diff)

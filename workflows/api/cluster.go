@@ -245,6 +245,8 @@ type GroupReport struct {
 	Members []MemberStatus `json:"members,omitempty"`
 	Failure *Failure       `json:"failure,omitempty"`
 	Blocked string         `json:"parked,omitempty"`
+	// Waits are the causes of its slowest activities.
+	Waits []Wait `json:"waits,omitempty"`
 	// Paused is why the group creates and deletes no machines; empty while it does, and during its removal.
 	Paused string `json:"paused,omitempty"`
 	// Restarted says that the group was reset or started by hand, and has dropped its first target.
@@ -296,6 +298,12 @@ const (
 // Observation is the detail of the heartbeats of activities.
 type Observation = wire.Observation
 
+// Wait is why an activity takes long, and SignalWait carries it.
+type Wait = wire.Wait
+
+// SignalWait is sent by activities and child workflows, and taken by every workflow.
+const SignalWait = wire.SignalWait
+
 // StepStatus is one step of a runbook.
 type StepStatus struct {
 	Name    string    `json:"name"`
@@ -317,6 +325,8 @@ type Progress struct {
 	// Blocked says why the workflow is blocked until it gets `resume`.
 	Blocked string   `json:"parked,omitempty"`
 	Failure *Failure `json:"failure,omitempty"`
+	// Waits are the causes of its slowest activities, and of those of its nodes and groups.
+	Waits []Wait `json:"waits,omitempty"`
 	// Remaining names the resources that exist after a failure. Notes has the parts of the rollback
 	// that failed.
 	Remaining []string `json:"remaining,omitempty"`

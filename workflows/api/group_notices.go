@@ -34,6 +34,7 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 			Means: "It cannot create, repair or delete machines until it is resumed.", Do: "ichor resume " + group,
 		})
 	}
+	out = append(out, groupWaitNotices(s, standing)...)
 	if s.Role == cluster.RoleControlPlane {
 		return append(append(out, planeNotices(s, standing)...), EtcdNotices(name, s.Etcd)...)
 	}

@@ -186,6 +186,8 @@ type GroupStatus struct {
 	Blocked    string         `json:"parked,omitempty"`
 	Paused     *PauseStatus   `json:"paused,omitempty"`
 	Backoff    *BackoffStatus `json:"backoff,omitempty"`
+	// Waits are the causes of its slowest activities.
+	Waits []Wait `json:"waits,omitempty"`
 	// Unknown are machines with the group's tags that it did not create. It does not change them.
 	Unknown []string `json:"unknown,omitempty"`
 	// Requests are the results of the last requests, newest last.

@@ -85,7 +85,7 @@ type application struct {
 func (a *application) begin(ctx workflow.Context) error {
 	a.Spec, a.Inbox = a.in.Spec, runbook.InboxOf(ctx)
 	a.Progress = api.Progress{Cluster: cluster.Ref{Name: a.in.Metadata.Name}, Kind: api.TypeApplyCluster}
-	a.Show = a.Details
+	a.ShowWaits(ctx)
 	if a.in.Origin != nil {
 		if err := workflow.UpsertMemo(ctx, map[string]any{api.MemoOrigin: a.in.Origin}); err != nil {
 			return err

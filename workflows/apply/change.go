@@ -101,7 +101,7 @@ func (c *change) run(ctx workflow.Context, all phases) (api.UpgradeResult, error
 	if err := c.begin(ctx, api.TypeRollingUpgrade, all); err != nil {
 		return api.UpgradeResult{}, err
 	}
-	c.book.Show = c.control.Page
+	c.book.Page = c.control.Page
 	if err := c.control.Handle(ctx); err != nil {
 		return api.UpgradeResult{}, err
 	}

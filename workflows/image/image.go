@@ -24,6 +24,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	}
 	d := &runbook.Caller{CloudContext: in.CloudContext, BlocksOnRefusal: true}
 	d.HandleResume(ctx)
+	runbook.TellParent(ctx)
 	user := cloud.Owner{Cluster: in.User}
 	if in.Release {
 		return api.ImageResult{}, runbook.Do(ctx, d, d.Waiting("release "+in.Image.Name, d.Timing().Delete), runbook.ACloud.ReleaseImage,

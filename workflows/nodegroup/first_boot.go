@@ -111,7 +111,7 @@ func replacesSilent(m *api.Member) string {
 func (b *firstBoot) askMachines(ctx workflow.Context, nodes []cluster.NodeAddress, d time.Duration) {
 	defer func() { b.asking, b.dirty = false, true }()
 	opts := b.Waiting(fmt.Sprintf("watch the first boot of %d machines of %s", len(nodes), b.in.Group), 2*d+time.Minute)
-	out, err := runbook.Call(ctx, &runbook.Caller{CloudContext: b.CloudContext}, opts, runbook.ATalos.WatchBoot,
+	out, err := runbook.Call(runbook.InBackground(ctx), &runbook.Caller{CloudContext: b.CloudContext}, opts, runbook.ATalos.WatchBoot,
 		activities.WatchBootInput{Ref: b.in.Cluster, Nodes: nodes, For: d})
 	if err != nil {
 		if ctx.Err() == nil {

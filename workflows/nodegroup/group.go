@@ -17,6 +17,8 @@ type group struct {
 	memberList
 	// inbox has the refused signals.
 	inbox *runbook.Inbox
+	// waits has the causes of its slow activities.
+	waits *runbook.Waits
 	// isNew says that no earlier run left a state, so the first members are still to be added.
 	isNew bool
 	// adopting says that the group has restarted, and has not seen the nodes of its machines yet. It reports nothing until then: an

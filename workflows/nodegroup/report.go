@@ -1,6 +1,7 @@
 package nodegroup
 
 import (
+	"slices"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -16,6 +17,8 @@ type reporter struct {
 	// reported is what that workflow was told last, by member id.
 	reported   map[string]api.MemberStatus
 	reportedAt time.Time
+	// reportedWaits are the causes that it was told last.
+	reportedWaits []api.Wait
 	// reportTimerRuns says that a timer for the next report runs.
 	reportTimerRuns bool
 	// collectsSince is when the first deletion was seen that is not reported yet.
@@ -51,7 +54,8 @@ func (p *reporter) report(ctx workflow.Context) {
 		p.fullReportDue = true
 	}
 	r := p.nextReport()
-	if len(r.Members) == 0 && !p.fullReportDue {
+	if len(r.Members) == 0 && !p.fullReportDue && slices.Equal(r.Waits, p.reportedWaits) {
+		p.updateDetails(ctx) // machines that leave are in no report
 		return
 	}
 	pause := 2 * p.Timing().Poll
@@ -71,7 +75,7 @@ func (p *reporter) report(ctx workflow.Context) {
 	if r.Full {
 		p.forgot, p.collectsSince = false, time.Time{}
 	}
-	p.fullReportDue, p.reportedAt = false, workflow.Now(ctx)
+	p.fullReportDue, p.reportedAt, p.reportedWaits = false, workflow.Now(ctx), r.Waits
 	p.updateDetails(ctx)
 	p.sendReport(ctx, r)
 }
@@ -79,7 +83,7 @@ func (p *reporter) report(ctx workflow.Context) {
 // nextReport has the members that have changed since the last report, or all if a full one is due.
 func (p *reporter) nextReport() api.GroupReport {
 	r := api.GroupReport{Cluster: p.in.Cluster, Group: p.in.Group, Target: p.state.Target, Full: p.fullReportDue, Failure: p.state.Failure, Blocked: p.Blocked}
-	r.Restarted, r.SurgeFor = p.lostTarget, map[string]string{}
+	r.Restarted, r.SurgeFor, r.Waits = p.lostTarget, map[string]string{}, p.waits.Causes()
 	if pause := p.state.Paused; pause != nil && !pause.Removal { // that one holds up no change that wants the group
 		r.Paused = reasonOrNone(pause.Reason)
 	}
@@ -103,7 +107,7 @@ func (p *reporter) updateDetails(ctx workflow.Context) {
 	for _, m := range p.state.Members {
 		all = append(all, m.MemberStatus)
 	}
-	workflow.SetCurrentDetails(ctx, runbook.GroupMarkdown(p.in.Cluster, "Group "+p.in.Group+" of cluster "+p.in.Cluster.Name, p.state, p.Blocked, all))
+	runbook.ShowPage(ctx, runbook.GroupPage(p.in.Cluster, "Group "+p.in.Group+" of cluster "+p.in.Cluster.Name, p.state, p.Blocked, all))
 }
 
 // sendReport signals the cluster's lifecycle workflow. If none runs, it records that and

@@ -143,6 +143,8 @@ func newRun(ctx workflow.Context, in api.GroupInput) *run {
 	r.remover.deleteSlots = workflow.NewSemaphore(ctx, maxParallelDeletes)
 	r.Listen = r.receiveSignals
 	r.CurrentCloud = func() cluster.Cloud { return r.in.Cloud }
+	r.waits = runbook.WaitsOf(ctx)
+	r.waits.OnCause = func(workflow.Context) { r.dirty = true }
 	r.Show = func(ctx workflow.Context) {
 		r.dirty, r.fullReportDue = true, true
 		r.reporter.report(ctx) // the loop may be waiting for the very call that was refused

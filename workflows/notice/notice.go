@@ -219,5 +219,5 @@ func (s *sender) show(ctx workflow.Context) {
 	if s.refused != "" {
 		b.WriteString("\n**Last failed notification:** " + runbook.Cell(s.refused) + "\n")
 	}
-	workflow.SetCurrentDetails(ctx, b.String())
+	runbook.ShowPage(ctx, runbook.Page{Otherwise: runbook.Line{Text: "for the alerts to end, or for the next notification"}, Body: b.String()})
 }

@@ -129,11 +129,8 @@ func (r *nodeRepairs) show(ctx workflow.Context, unknown string, notes []plan.Re
 	if unknown != "" {
 		b.WriteString("Their state is not known: " + runbook.Cell(unknown) + "\n\n")
 	}
-	b.WriteString("| Node | State | Action |\n|---|---|---|\n")
-	for _, n := range notes {
-		b.WriteString(fmt.Sprintf("| %s | %s | %s |\n", n.Node, runbook.Cell(n.Text), runbook.Cell(n.Do)))
-	}
-	workflow.SetCurrentDetails(ctx, b.String())
+	b.WriteString(runbook.Table([]string{"Node", "State", "Action"}, notes, nil, func(n plan.RepairNote) []string { return []string{n.Node, n.Text, string(n.Do)} }))
+	runbook.ShowPage(ctx, runbook.Page{Otherwise: runbook.Line{Text: "for the nodes to be ready, or for the time to repair them"}, Body: b.String()})
 }
 
 // act does what a look has decided. An error only postpones it: the next looks decide anew.

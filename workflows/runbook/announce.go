@@ -31,13 +31,15 @@ type RunState struct {
 	Announces string
 	// Blocked is why it waits for an operator, and Asks the step that waits for an approval.
 	Blocked, Asks string
+	// Wait is the first cause that needs a person, if one does. The announcer sets it.
+	Wait api.Wait
 	// Unread says that a run which continues an earlier one does not know its state yet.
 	Unread bool
 }
 
 // sameNews reports whether people have to know the same. The reason of a block may be written in other words.
 func (s RunState) sameNews(o RunState) bool {
-	return (s.Announces == "") == (o.Announces == "") && (s.Blocked == "") == (o.Blocked == "") && s.Asks == o.Asks
+	return (s.Announces == "") == (o.Announces == "") && (s.Blocked == "") == (o.Blocked == "") && s.Asks == o.Asks && s.Wait.What == o.Wait.What
 }
 
 // announcer publishes notices about the run of a workflow.
@@ -97,24 +99,45 @@ func Watch(ctx workflow.Context, state func() RunState) {
 	}
 }
 
+// current is the state of the operation with its wait. That is not over if a block has followed it.
+func (a *announcer) current(ctx workflow.Context) RunState {
+	s, needs := a.state(), false
+	if s.Wait, needs = api.NeedsPerson(WaitsOf(ctx).Causes()); !needs && s.Blocked != "" {
+		s.Wait = a.published.Wait
+	}
+	return s
+}
+
+// blockFollows is how soon an operation is blocked after a wait whose time is over.
+const blockFollows = 30 * time.Second
+
+// awaitNews returns when people have to know something else. Before the end of a wait it gives a block the time to follow.
+func (a *announcer) awaitNews(ctx workflow.Context) error {
+	changed := func() bool {
+		if a.state == nil {
+			return false
+		}
+		now := a.current(ctx)
+		return !now.Unread && (a.unknown || !now.sameNews(a.published))
+	}
+	if err := workflow.Await(ctx, changed); err != nil || a.published.Wait.What == "" {
+		return err
+	}
+	_, err := Await(ctx, blockFollows, "see whether the wait is over", func() bool { return a.current(ctx).Wait.What != "" })
+	return err
+}
+
 // follow publishes each change of the operation's state, until its context ends.
 func (a *announcer) follow(ctx workflow.Context) {
 	for {
-		changed := func() bool {
-			if a.state == nil {
-				return false
-			}
-			now := a.state()
-			return !now.Unread && (a.unknown || !now.sameNews(a.published))
-		}
-		if workflow.Await(ctx, changed) != nil || a.publish.Lock(ctx) != nil {
+		if a.awaitNews(ctx) != nil || a.publish.Lock(ctx) != nil {
 			return // the end of the run publishes what is left
 		}
 		if a.ended || a.cluster == "" || !Announces(ctx) {
 			a.publish.Unlock()
 			return
 		}
-		now := a.state()
+		now := a.current(ctx)
 		u := plan.NoticesUpdate{Cluster: a.cluster, Subject: operation, Notices: runNotices(ctx, a.cluster, now), Keeps: failed}
 		taken := Announce(ctx, u)
 		if taken {
@@ -203,6 +226,9 @@ func runNotices(ctx workflow.Context, name string, s RunState) []cluster.Notice 
 			ID: "blocked", Type: cluster.NoticeBlocked, What: kind + " is blocked: " + s.Blocked,
 			Means: "The cluster stays as it is until you resume or cancel the operation.", Do: "ichor status " + name + ", then ichor resume " + name,
 		})
+	}
+	if s.Wait.What != "" {
+		out = append(out, api.WaitNotice(name, kind, cluster.NoticeBlocked, s.Wait))
 	}
 	return out
 }

@@ -130,7 +130,7 @@ func Do[In any](ctx workflow.Context, d *Caller, opts workflow.ActivityOptions, 
 
 func (d *Caller) call(ctx workflow.Context, opts workflow.ActivityOptions, activity, in, out any) error {
 	for {
-		err := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), activity, in).Get(ctx, out)
+		err := execute(ctx, opts, activity, in, out)
 		switch {
 		case d.BlocksOnRefusal && KindOf(err) == fault.Unauthorized:
 			block := func(ctx workflow.Context) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -12,27 +13,21 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// ProgressMarkdown is the page of a lifecycle workflow in the Temporal UI. It begins with waits, the
-// decisions that the workflow needs from an operator.
-func ProgressMarkdown(p api.Progress, waits ...string) string {
+// ProgressPage is the page of a lifecycle workflow in the Temporal UI. groups are the causes that its node groups have reported.
+func ProgressPage(p api.Progress, groups []api.Wait) Page {
 	var b strings.Builder
-	b.WriteString(fmt.Sprintf("## %s `%s` — %s\n\n", p.Kind, p.Cluster.Name, p.Phase))
-	for _, w := range waits {
-		b.WriteString(w + "\n\n")
+	b.WriteString(fmt.Sprintf("## %s `%s`", p.Kind, p.Cluster.Name))
+	if p.Phase != "" {
+		b.WriteString(" — " + string(p.Phase))
 	}
-	if p.Blocked != "" {
-		b.WriteString(fmt.Sprintf("**Blocked:** %s\n\n", Cell(p.Blocked)))
-	}
+	b.WriteString("\n\n")
 	if p.Failure != nil {
 		b.WriteString(fmt.Sprintf("**Failed (%s):** %s\n\n", p.Failure.Kind, Cell(p.Failure.Message)))
 	}
 	if p.Endpoint != "" {
 		b.WriteString(fmt.Sprintf("Endpoint: `%s`\n\n", p.Endpoint))
 	}
-	b.WriteString("| Step | State | Took | Detail |\n|---|---|---|---|\n")
-	for _, s := range p.Steps {
-		b.WriteString(fmt.Sprintf("| %s | %s | %s | %s |\n", s.Name, StepMark(s.State), Took(s.Started, s.Ended), Cell(s.Detail)))
-	}
+	b.WriteString(StepsTable(p.Steps))
 	if len(p.Nodes) > 0 {
 		b.WriteString("\n" + membersTable(p.Nodes))
 	}
@@ -42,11 +37,72 @@ func ProgressMarkdown(p api.Progress, waits ...string) string {
 	for _, n := range p.Notes {
 		b.WriteString(fmt.Sprintf("\n- %s", Cell(n)))
 	}
-	return b.String()
+	return Page{Holds: BlockedLines(p.Blocked), Causes: groups, Otherwise: stepLine(p), Body: b.String()}
 }
 
-// GroupMarkdown is the page of a group in the Temporal UI. It begins with the problems of the group.
-func GroupMarkdown(ref cluster.Ref, title string, s api.GroupState, blocked string, nodes []api.MemberStatus) string {
+// stepLine names the step that runs, and the machine that has waited longest.
+func stepLine(p api.Progress) Line {
+	i := slices.IndexFunc(p.Steps, func(s api.StepStatus) bool { return s.State == api.StepDoing })
+	if i < 0 {
+		return Line{}
+	}
+	l := Line{Text: p.Steps[i].Name, Since: p.Steps[i].Started}
+	for _, more := range []string{p.Steps[i].Detail, machinesLine(p.Nodes).Text} {
+		if more != "" {
+			l.Text += "; " + more
+		}
+	}
+	return l
+}
+
+// machinesLine names the machine that has been coming or going for the longest time; it is empty if none is.
+func machinesLine(nodes []api.MemberStatus) (l Line) {
+	others := -1
+	for _, n := range nodes {
+		if n.Phase == api.MemberReady || n.Phase == api.MemberFailed || n.Phase == api.MemberGone {
+			continue
+		}
+		if others++; others == 0 || n.Since.Before(l.Since) {
+			l = Line{Text: strings.TrimSuffix(fmt.Sprintf("%s is %s: %s", n.Name, n.Phase, n.Note), ": "), Since: n.Since}
+		}
+	}
+	if others > 0 {
+		l.Text += fmt.Sprintf(" (and %d more)", others)
+	}
+	return l
+}
+
+// StepsTable is a Markdown table of steps.
+func StepsTable(steps []api.StepStatus) string {
+	done := func(s api.StepStatus) bool { return s.State == api.StepDone }
+	return Table([]string{"Step", "State", "Took", "Detail"}, steps, done, func(s api.StepStatus) []string {
+		return []string{s.Name, cmp.Or(stepMarks[s.State], string(s.State)), took(s.Started, s.Ended), s.Detail}
+	})
+}
+
+// groupHolds are the reasons why a group does not change its machines, or cannot know their state.
+func groupHolds(s api.GroupState, blocked string) []Line {
+	out := BlockedLines(blocked)
+	if s.Paused != nil {
+		out = append(out, PausedLine(s.Paused, "no machine is created or deleted"))
+	}
+	if s.Backoff != nil {
+		l := Line{Text: "for the next try at " + s.Backoff.Until.UTC().Format(api.Minutes)}
+		if s.Failure != nil {
+			l.Text += ", after: " + s.Failure.Message
+		}
+		out = append(out, l)
+	}
+	if s.Store != "" {
+		out = append(out, Line{Text: "for the store, without which the state of the nodes is unknown: " + s.Store, Since: s.Silent})
+	} else if !s.Silent.IsZero() {
+		out = append(out, Line{Text: "for the Kubernetes API, without which the state of the nodes is unknown", Since: s.Silent})
+	}
+	return out
+}
+
+// GroupPage is the page of a group in the Temporal UI. It begins with the problems of the group.
+func GroupPage(ref cluster.Ref, title string, s api.GroupState, blocked string, nodes []api.MemberStatus) Page {
 	var b strings.Builder
 	ready := 0
 	var failed, degraded []api.MemberStatus
@@ -64,26 +120,10 @@ func GroupMarkdown(ref cluster.Ref, title string, s api.GroupState, blocked stri
 	if s.Ending {
 		b.WriteString("**Being deleted:** all machines are deleted\n\n")
 	}
-	if blocked != "" {
-		b.WriteString(fmt.Sprintf("**Blocked:** %s\n\n", Cell(blocked)))
-	}
-	if s.Paused != nil {
-		b.WriteString(fmt.Sprintf("**Paused%s:** no machine is created or deleted — resume with the signal `%s`\n\n", Cell(s.Paused.String()),
-			api.SignalResume))
-	}
 	if len(failed) > 0 {
 		b.WriteString(fmt.Sprintf("**%d failed:** %s\n\n", len(failed), Cell(failed[0].Name+": "+failed[0].Note)))
 	} else if s.Failure != nil {
 		b.WriteString(fmt.Sprintf("**Failed (%s):** %s\n\n", s.Failure.Kind, Cell(s.Failure.Message)))
-	}
-	if s.Backoff != nil {
-		b.WriteString(fmt.Sprintf("**Next try** at %s\n\n", s.Backoff.Until.UTC().Format(api.Minutes)))
-	}
-	if s.Store != "" {
-		b.WriteString("**The store cannot be read**, so the state of the nodes is unknown: " + Cell(s.Store) + "\n\n")
-	} else if !s.Silent.IsZero() {
-		b.WriteString(fmt.Sprintf("**The Kubernetes API has not answered** since %s: the state of the nodes is unknown\n\n",
-			s.Silent.UTC().Format(api.Minutes)))
 	}
 	if len(degraded) > 0 {
 		first := degraded[0]
@@ -91,18 +131,22 @@ func GroupMarkdown(ref cluster.Ref, title string, s api.GroupState, blocked stri
 			ref.Name, first.Name))
 	}
 	b.WriteString(membersTable(nodes))
-	return b.String()
+	otherwise := machinesLine(nodes)
+	switch {
+	case otherwise.Text != "":
+	case len(degraded) > 0:
+		otherwise = Line{Text: "for " + degraded[0].Name + " to be ready again", Since: degraded[0].NotReady}
+	default:
+		otherwise = Line{Label: "Idle", Text: "waiting for a request to scale or change the group"}
+	}
+	return Page{Holds: groupHolds(s, blocked), Otherwise: otherwise, Body: b.String()}
 }
 
 // membersTable is a Markdown table of machines.
 func membersTable(nodes []api.MemberStatus) string {
-	var b strings.Builder
-	b.WriteString("| Node | Role | Phase | Since | Address | Note |\n|---|---|---|---|---|---|\n")
-	for _, n := range nodes {
-		b.WriteString(fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n",
-			Cell(n.Name), n.Role, n.Phase, n.Since.UTC().Format(time.TimeOnly), Cell(n.Address), Cell(n.Note)))
-	}
-	return b.String()
+	return Table([]string{"Node", "Role", "Phase", "Since", "Address", "Note"}, nodes, api.MemberStatus.Ready, func(n api.MemberStatus) []string {
+		return []string{n.Name, string(n.Role), string(n.Phase), n.Since.UTC().Format(time.TimeOnly), n.Address, n.Note}
+	})
 }
 
 var stepMarks = map[api.StepState]string{
@@ -114,11 +158,8 @@ var stepMarks = map[api.StepState]string{
 	api.StepPending: "next",
 }
 
-// StepMark is how a page shows the state of a step.
-func StepMark(s api.StepState) string { return cmp.Or(stepMarks[s], string(s)) }
-
-// Took is the duration of a step as text, empty until the step has ended.
-func Took(from, to time.Time) string {
+// took is the duration of a step as text, empty until the step has ended.
+func took(from, to time.Time) string {
 	if from.IsZero() || to.IsZero() {
 		return ""
 	}

@@ -1,6 +1,7 @@
 package runbook
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -56,22 +57,47 @@ func TestPageOfAGroupBeginsWithWhatIsWrong(t *testing.T) {
 		{Name: "demo-w-4", Phase: api.MemberFailed, Note: "the account is full"},
 	}
 	s := api.GroupState{Target: 4, Paused: &api.PauseStatus{Since: at, By: "ada@laptop", Reason: "a|b"}, Backoff: &api.BackoffStatus{Until: at.Add(time.Hour)}}
-	got := GroupMarkdown(cluster.Ref{Name: "demo"}, "Group w of cluster demo", s, "token refused", nodes)
-	above, _, _ := strings.Cut(got, "| Node |")
-	want := `## Group w of cluster demo — 1 of 4 ready
+	w := Waits{page: shownPage{}.next(GroupPage(cluster.Ref{Name: "demo"}, "Group w of cluster demo", s, "token refused", nodes), at.Add(time.Minute))}
+	above, _, _ := strings.Cut(w.markdown(), "| Node")
+	want := `**Blocked since 2026-01-02 03:05:05 UTC:** token refused
 
-**Blocked:** token refused
+**Paused since 2026-01-02 03:04:05 UTC:** by ada@laptop (a\|b); no machine is created or deleted — to go on, send the signal resume
 
-**Paused since 2026-01-02 03:04 UTC by ada@laptop (a\|b):** no machine is created or deleted — resume with the signal ` + "`resume`" + `
+**Waiting since 2026-01-02 03:05:05 UTC:** for the next try at 2026-01-02 04:04 UTC
+
+## Group w of cluster demo — 1 of 4 ready
 
 **2 failed:** demo-w-3: the account is full
-
-**Next try** at 2026-01-02 04:04 UTC
 
 **1 not ready:** demo-w-2: the machine was stopped — if it does not come back: ` + "`ichor replace demo demo-w-2`" + `
 
 `
 	if above != want {
 		t.Errorf("the page begins with\n%s\nwant\n%s", above, want)
+	}
+}
+
+func TestFirstLineKeepsItsTime(t *testing.T) {
+	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	var w Waits
+	for i, c := range []struct{ blocked, want string }{
+		{"no token", "**Blocked since 2026-01-02 03:04:05 UTC:** no token"},
+		{"no token", "**Blocked since 2026-01-02 03:04:05 UTC:** no token"},
+		{"no quota", "**Blocked since 2026-01-02 03:06:05 UTC:** no quota"},
+	} {
+		w.page = w.page.next(Page{Holds: BlockedLines(c.blocked)}, at.Add(time.Duration(i)*time.Minute))
+		if got := strings.TrimSpace(w.markdown()); got != c.want {
+			t.Errorf("page %d is %q, want %q", i, got, c.want)
+		}
+	}
+}
+
+func TestTableKeepsCellsApartAndShowsWhatChanges(t *testing.T) {
+	numbers := make([]int, 1000)
+	numbers[999] = 7
+	got := Table([]string{"A", "B"}, numbers, func(n int) bool { return n == 0 }, func(n int) []string { return []string{strconv.Itoa(n), "a|b"} })
+	lines := strings.Split(strings.TrimSpace(got), "\n")
+	if want := "| 7" + gap + ` | a\|b` + gap + " |"; lines[2] != want || len(lines) != mostRows+4 || lines[len(lines)-1] != "and 900 more" {
+		t.Errorf("the table does not have %q first, and %d rows:\n%s", want, mostRows, got)
 	}
 }

@@ -119,7 +119,7 @@ func (l *Runbook) merge(r api.GroupReport) {
 			" belongs to an earlier cluster of this name, uid " + r.Cluster.UID + "; delete that one first"}
 		return
 	}
-	v.Blocked, v.Paused, v.otherUID = r.Blocked, r.Paused, ""
+	v.Blocked, v.Paused, v.Waits, v.otherUID = r.Blocked, r.Paused, r.Waits, ""
 	v.Failure, v.ended, v.Removed, v.restarted = r.Failure, r.Ended, r.Removed, r.Restarted
 	v.FormerLeaving, v.SurgeFor = r.FormerLeaving, r.SurgeFor
 	if r.Full {
@@ -138,6 +138,8 @@ func (l *Runbook) merge(r api.GroupReport) {
 
 // GroupView is the state of a group according to its reports.
 type GroupView struct {
+	// Waits are the causes of its slowest activities.
+	Waits   []api.Wait
 	Members []api.MemberStatus // sorted by name
 	Failure *api.Failure
 	ended   bool

@@ -28,15 +28,17 @@ func HoldImage(ctx workflow.Context, d *Caller, in api.ImageInput) (api.ImageRes
 	if in.Release {
 		summary = "release image " + in.Image.Name
 	}
+	id := cluster.ImageID(in.Cloud.Provider, in.Account, in.Image.Name)
 	for {
 		var out api.ImageResult
-		err := workflow.ExecuteChildWorkflow(workflow.WithChildOptions(ctx, workflow.ChildWorkflowOptions{
-			WorkflowID:            cluster.ImageID(in.Cloud.Provider, in.Account, in.Image.Name),
+		child := workflow.ExecuteChildWorkflow(workflow.WithChildOptions(ctx, workflow.ChildWorkflowOptions{
+			WorkflowID:            id,
 			WorkflowIDReusePolicy: enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 			ParentClosePolicy:     enumspb.PARENT_CLOSE_POLICY_REQUEST_CANCEL,
 			WaitForCancellation:   true,
 			StaticSummary:         summary,
-		}), api.TypeHoldImage, in).Get(ctx, &out)
+		}), api.TypeHoldImage, in)
+		err := Waiting(ctx, id, summary, func() error { return child.Get(ctx, &out) })
 		if !temporal.IsWorkflowExecutionAlreadyStartedError(err) {
 			return out, err
 		}

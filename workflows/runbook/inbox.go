@@ -56,7 +56,7 @@ func receiving[In, Out any](run func(workflow.Context, In) (Out, error), onReset
 		ctx = learnRelease(ctx, thisRelease)
 		info := workflow.GetInfo(ctx)
 		b := &Inbox{signals: signals, byClient: info.ParentWorkflowExecution == nil && info.ContinuedExecutionRunID == ""}
-		ctx = workflow.WithValue(ctx, inboxKey{}, b)
+		ctx = workflow.WithValue(workflow.WithValue(ctx, inboxKey{}, b), waitsKey{}, &Waits{})
 		in, problem := api.DecodeInput[In](input, startedByIchor(ctx))
 		if info.ContinuedExecutionRunID != "" {
 			b.refused, _ = api.Decode[[]api.RefusedSignal](earlier, true)
@@ -73,6 +73,7 @@ func receiving[In, Out any](run func(workflow.Context, In) (Out, error), onReset
 		var out Out
 		var err error
 		ended := unlessReset(ctx, func(ctx workflow.Context) {
+			WaitsOf(ctx).listen(ctx)
 			out, err = run(ctx, in)
 			b.refuseUnknown(ctx)
 			b.carry(ctx, err)
@@ -163,7 +164,8 @@ func (b *Inbox) refuseUnknown(ctx workflow.Context) {
 	names := workflow.GetUnhandledSignalNames(ctx)
 	slices.Sort(names)
 	for _, name := range names {
-		if slices.Contains(b.signals, name) || strings.HasPrefix(name, "__temporal_") { // the SDK panics for a channel with its own prefix
+		// The SDK panics for a channel with its own prefix.
+		if slices.Contains(b.signals, name) || name == api.SignalWait || strings.HasPrefix(name, "__temporal_") {
 			continue
 		}
 		cause := "this workflow takes no signals"

@@ -26,6 +26,10 @@ type Runbook struct {
 	ReadsOnly bool
 	// Inbox has the refused signals, which the progress shows as notes.
 	Inbox *Inbox
+	// Waits has the causes of its activities and children.
+	Waits *Waits
+	// Page replaces the page of the run, if it is set.
+	Page func(workflow.Context)
 }
 
 func ignoresEarlyReports(ctx workflow.Context) bool {
@@ -42,7 +46,7 @@ func (l *Runbook) Begin(ctx workflow.Context, kind string, ref cluster.Ref, phas
 	for _, s := range steps {
 		l.Progress.Steps = append(l.Progress.Steps, api.StepStatus{Name: s.Name, State: api.StepPending})
 	}
-	l.Show = l.Details
+	l.ShowWaits(ctx)
 	l.HandleResume(ctx)
 	// A report that arrives after the end of the workflow may be lost: groups send a full one to the next
 	// workflow.
@@ -58,10 +62,24 @@ func (l *Runbook) Begin(ctx workflow.Context, kind string, ref cluster.Ref, phas
 	return workflow.SetQueryHandler(ctx, api.QueryProgress, func() (api.Progress, error) { return l.CurrentProgress(), nil })
 }
 
+// ShowWaits lets the page and the progress of the run show what it waits for.
+func (l *Runbook) ShowWaits(ctx workflow.Context) {
+	l.Waits = WaitsOf(ctx)
+	l.Show, l.Waits.OnCause = l.Details, l.Details
+}
+
+// GroupCauses are the causes that the groups have reported.
+func (l *Runbook) GroupCauses() (out []api.Wait) {
+	for _, name := range l.GroupNames() {
+		out = append(out, l.Groups[name].Waits...)
+	}
+	return out
+}
+
 // CurrentProgress is the progress with the machines of all groups.
 func (l *Runbook) CurrentProgress() api.Progress {
 	p := l.Progress
-	p.Blocked = l.Blocked
+	p.Blocked, p.Waits = l.Blocked, FirstCauses(append(l.Waits.Causes(), l.GroupCauses()...))
 	for _, r := range l.Inbox.Refused() {
 		p.Notes = append(slices.Clip(p.Notes), r.String())
 	}
@@ -77,7 +95,11 @@ func (l *Runbook) CurrentProgress() api.Progress {
 
 // Details writes the progress to the workflow's page in the Temporal UI.
 func (l *Runbook) Details(ctx workflow.Context) {
-	workflow.SetCurrentDetails(ctx, ProgressMarkdown(l.CurrentProgress()))
+	if l.Page != nil {
+		l.Page(ctx)
+		return
+	}
+	ShowPage(ctx, ProgressPage(l.CurrentProgress(), l.GroupCauses()))
 }
 
 // Step runs one step of the runbook and records its state for the page of the run.

@@ -1,9 +1,7 @@
 package upgrade
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -333,7 +331,7 @@ func (c *Control) Status() api.UpgradeStatus {
 		s.Stage, s.Work = c.Course.stage+1, c.Course.work
 	}
 	for _, n := range c.Course.nodes {
-		s.Nodes = append(s.Nodes, n.NodeRoll)
+		s.Nodes = append(s.Nodes, c.shown(n))
 	}
 	return s
 }
@@ -355,29 +353,4 @@ func (c *Control) snapshot() api.Progress {
 		}
 	}
 	return p
-}
-
-// Page shows plan and nodes on the page of the run in the Temporal UI, after everything that waits
-// for an operator.
-func (c *Control) Page(ctx workflow.Context) {
-	var waits []string
-	if c.State.Paused {
-		waits = append(waits, fmt.Sprintf("**Paused%s:** %s — resume with the signal `%s`",
-			runbook.Cell(c.State.Pause.String()), c.pauseEffect(), api.SignalResume))
-	}
-	if c.approvalFor.text != "" {
-		waits = append(waits, fmt.Sprintf("**Waits for approval:** %s — send the signal `%s`", runbook.Cell(c.approvalFor.text), api.SignalApprove))
-	}
-	if c.waitReason != "" {
-		waits = append(waits, "**Waits:** "+runbook.Cell(c.waitReason))
-	}
-	var b strings.Builder
-	b.WriteString(runbook.ProgressMarkdown(c.snapshot(), waits...))
-	if len(c.Course.nodes) > 0 {
-		b.WriteString("\n\n| Node | Role | State | Note |\n|---|---|---|---|\n")
-		for _, n := range c.Course.nodes {
-			b.WriteString(fmt.Sprintf("| %s | %s | %s | %s |\n", n.Name, n.Role, n.State, runbook.Cell(n.Note)))
-		}
-	}
-	workflow.SetCurrentDetails(ctx, b.String())
 }

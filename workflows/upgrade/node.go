@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"fmt"
-	"strings"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
@@ -31,6 +30,7 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	n.CloudContext, n.BlocksOnRefusal = in.CloudContext, true
 	n.Show, n.Cancelled = n.reportBlocked, func() bool { return ctx.Err() != nil }
 	n.HandleResume(ctx)
+	runbook.TellParent(ctx)
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Ref.Name), api.AttrKind.ValueSet("node"))
 	err := n.unlessLeft(ctx, n.leaseAndRun)
 	n.release(ctx)
@@ -283,21 +283,6 @@ func (n *nodeUpgrade) result(err error) (api.NodeUpgradeResult, error) {
 		return api.NodeUpgradeResult{Cancelled: true, Note: n.note}, nil
 	}
 	return api.NodeUpgradeResult{Failure: runbook.FailureOf(err), Note: n.note, Working: n.in.Seen.Working}, nil
-}
-
-// page shows the steps on the page of the run.
-func (n *leasedNode) page(ctx workflow.Context) {
-	var b strings.Builder
-	b.WriteString(fmt.Sprintf("## %s on `%s`\n\n", n.in.Work, n.name()))
-	if n.Blocked != "" {
-		b.WriteString(fmt.Sprintf("**Blocked:** %s — send the signal %s, or skip the node with the signal %s to the upgrade\n\n", runbook.Cell(n.Blocked),
-			api.SignalResume, api.SignalSkipNode))
-	}
-	b.WriteString("| Step | State | Took | Detail |\n|---|---|---|---|\n")
-	for _, s := range n.stepLog {
-		b.WriteString(fmt.Sprintf("| %s | %s | %s | %s |\n", s.Name, runbook.StepMark(s.State), runbook.Took(s.Started, s.Ended), runbook.Cell(s.Detail)))
-	}
-	workflow.SetCurrentDetails(ctx, b.String())
 }
 
 // rollback boots the node's other slot. The boot id identifies the boot, so that a repetition does

@@ -24,13 +24,15 @@ func RunNode(ctx workflow.Context, d *runbook.Caller, x *runbook.Disruption, id 
 		if err := x.Admit(ctx); err != nil {
 			return out, err
 		}
-		err := workflow.ExecuteChildWorkflow(workflow.WithChildOptions(ctx, workflow.ChildWorkflowOptions{
+		summary := fmt.Sprintf("%s on %s", in.Work, in.Target.Node.Name)
+		child := workflow.ExecuteChildWorkflow(workflow.WithChildOptions(ctx, workflow.ChildWorkflowOptions{
 			WorkflowID:            id,
 			WorkflowIDReusePolicy: enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 			ParentClosePolicy:     enumspb.PARENT_CLOSE_POLICY_REQUEST_CANCEL,
 			WaitForCancellation:   true,
-			StaticSummary:         fmt.Sprintf("%s on %s", in.Work, in.Target.Node.Name),
-		}), UpgradeNode, narrowed(in)).Get(ctx, &out)
+			StaticSummary:         summary,
+		}), UpgradeNode, narrowed(in))
+		err := runbook.Waiting(ctx, id, summary, func() error { return child.Get(ctx, &out) })
 		if !temporal.IsWorkflowExecutionAlreadyStartedError(err) {
 			return out, err
 		}

@@ -1,0 +1,56 @@
+package attempt
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/ichor-project/ichor/activities/wire"
+)
+
+// signalsIn returns the times at which an activity signals that observes something every second.
+func signalsIn(total time.Duration, sees func(time.Duration) wire.Observation) (at []time.Duration) {
+	var sent wire.Observation
+	var tried time.Duration
+	for waited := time.Second; waited <= total; waited += time.Second {
+		if o := sees(waited); signalDue(sent, o, tried, waited) {
+			sent, tried, at = o, waited, append(at, waited)
+		}
+	}
+	return at
+}
+
+func TestFirstSignal(t *testing.T) {
+	for name, c := range map[string]struct {
+		sees wire.Observation
+		want time.Duration
+	}{
+		"an obstacle with a remedy": {wire.Observation{Saw: "a budget", Remedy: "relax it"}, obstacleAfter},
+		"a node that reboots":       {wire.Observation{Saw: "does not answer", LastError: "refused"}, slowAfter},
+	} {
+		at := signalsIn(time.Hour, func(time.Duration) wire.Observation { return c.sees })
+		if at[0] != c.want || len(at) > 9 {
+			t.Errorf("%s: signals at %v, want the first at %s, and at most 9", name, at, c.want)
+		}
+	}
+	if at := signalsIn(time.Hour, func(time.Duration) wire.Observation { return wire.Observation{} }); at != nil {
+		t.Errorf("signals without an observation at %v", at)
+	}
+}
+
+func TestSignalsAreFewAndNeverOld(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		every := time.Duration(rapid.IntRange(1, 3600).Draw(t, "seconds between changes")) * time.Second
+		at := signalsIn(4*time.Hour, func(d time.Duration) wire.Observation { return wire.Observation{Saw: fmt.Sprint(d / every), Remedy: "relax it"} })
+		for i := 1; i < len(at); i++ {
+			if gap := at[i] - at[i-1]; gap < obstacleAfter || gap > longestGap {
+				t.Fatalf("a gap of %s in %v", gap, at)
+			}
+		}
+		if len(at) > 25 && at[25] <= time.Hour {
+			t.Fatalf("more than 25 signals in the first hour: %v", at)
+		}
+	})
+}

@@ -1,0 +1,39 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
+)
+
+const noticeWaiting = "waiting"
+
+// NeedsPerson returns the first cause that needs a person, if one does.
+func NeedsPerson(all []Wait) (Wait, bool) {
+	if i := slices.IndexFunc(all, Wait.NeedsPerson); i >= 0 {
+		return all[i], true
+	}
+	return Wait{}, false
+}
+
+// WaitNotice tells that an operation or a node group of a cluster waits for something that needs a person.
+func WaitNotice(clusterName, who string, kind cluster.NoticeType, w Wait) cluster.Notice {
+	return cluster.Notice{
+		ID: noticeWaiting, Type: kind, What: who + " is waiting: " + w.String(), Since: w.Since,
+		Means: "It goes on when the cause is gone.", Do: string(cmp.Or(w.Remedy, remedy.Status(clusterName))),
+	}
+}
+
+// groupWaitNotices tell of a wait of a group. One that people know stands while a node is drained: the group begins a drain again whose time is over.
+func groupWaitNotices(s GroupStatus, standing []string) []cluster.Notice {
+	w, needs := NeedsPerson(s.Waits)
+	if i := slices.IndexFunc(s.Members, func(m GroupMember) bool { return m.Phase == MemberDraining }); !needs && i >= 0 {
+		w, needs = Wait{What: "drain " + s.Members[i].Name}, slices.Contains(standing, noticeWaiting)
+	}
+	if !needs {
+		return nil
+	}
+	return []cluster.Notice{WaitNotice(s.Cluster.Name, "node group "+s.Group, cluster.NoticeGroupBlocked, w)}
+}

@@ -1,0 +1,63 @@
+package upgrade
+
+import (
+	"fmt"
+	"strings"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// Page shows the steps and the nodes of the rollout on the page of the run in the Temporal UI.
+func (c *Control) Page(ctx workflow.Context) {
+	p := c.snapshot()
+	if len(c.Course.nodes) > 0 {
+		p.Nodes = nil // their groups count them as ready while they are changed
+	}
+	page := runbook.ProgressPage(p, c.Book.GroupCauses())
+	if c.State.Paused {
+		page.Holds = append(page.Holds, runbook.PausedLine(c.State.Pause, c.pauseEffect()))
+	}
+	if c.approvalFor.text != "" {
+		page.Holds = append(page.Holds, runbook.Line{Text: "for the approval of " + c.approvalFor.text, Do: "send the signal " + api.SignalApprove})
+	}
+	if wait := c.waitReason; wait != "" && c.Course.running() == 0 {
+		if !c.waitUntil.IsZero() {
+			wait += " until " + c.waitUntil.UTC().Format(api.Minutes)
+		}
+		page.Holds = append(page.Holds, runbook.Line{Text: strings.TrimPrefix(wait, "waits ")})
+	}
+	if len(c.Course.nodes) > 0 {
+		steady := func(n *rollingNode) bool { return n.State == plan.RolloutDone || n.State == plan.RolloutPending }
+		page.Body += "\n\n" + runbook.Table([]string{"Node", "Role", "State", "Note"}, c.Course.nodes, steady, func(n *rollingNode) []string {
+			return []string{n.Name, string(n.Role), string(n.State), c.shown(n).Note}
+		})
+	}
+	runbook.ShowPage(ctx, page)
+}
+
+// shown is a node with the cause of its wait as its note.
+func (c *Control) shown(n *rollingNode) api.NodeRoll {
+	out := n.NodeRoll
+	if n.State == plan.RolloutRunning && !n.Blocked {
+		if cause, ok := c.Book.Waits.CauseOf(n.Workflow); ok {
+			out.Note = cause.String()
+		}
+	}
+	return out
+}
+
+// page shows the steps on the page of the run.
+func (n *leasedNode) page(ctx workflow.Context) {
+	page := runbook.Page{Holds: runbook.BlockedLines(n.Blocked), Body: fmt.Sprintf("## %s on `%s`\n\n%s", n.in.Work, n.name(), runbook.StepsTable(n.stepLog))}
+	if n.Blocked != "" {
+		page.Holds[0].Do = "send the signal " + api.SignalResume + ", or skip the node with the signal " + api.SignalSkipNode + " to the upgrade"
+	}
+	if last := len(n.stepLog) - 1; last >= 0 && n.stepLog[last].State == api.StepDoing {
+		page.Otherwise = runbook.Line{Text: n.stepLog[last].Name, Since: n.stepLog[last].Started}
+	}
+	runbook.ShowPage(ctx, page)
+}
