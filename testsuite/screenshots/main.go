@@ -25,7 +25,7 @@ func main() { stack.Main("screenshots", run) }
 
 const (
 	// limit bounds the whole run.
-	limit = 5 * time.Minute
+	limit = 20 * time.Minute
 	spec  = "examples/demo.yaml"
 	name  = "demo" // of the cluster in spec
 	// The terminal's size.
@@ -77,7 +77,10 @@ func run(ctx context.Context, args []string) (err error) {
 	if err := s.provision(ctx); err != nil {
 		return fmt.Errorf("%w\n%s", err, st.Tail(15))
 	}
-	return s.afterwards(ctx)
+	if err := s.afterwards(ctx); err != nil {
+		return err
+	}
+	return s.blockedUpgrade(ctx)
 }
 
 // session is a running system and the camera in front of it.
