@@ -15,6 +15,7 @@ func TestOnlyControlPlaneNeedsConsentForRestartsOnly(t *testing.T) {
 		for _, restarts := range [][2]string{
 			{"patches: [", "patches: [{inline: 'cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}'}, "},
 			{"patches: [", "patches: [{inline: 'cluster: {etcd: {extraArgs: {log-level: warn}}}'}, "},
+			{"patches: [", "patches: [{inline: '{apiVersion: v1alpha1, kind: TimeSyncConfig, enabled: false}'}, "},
 			{talosVersions[0], talosVersions[1]},
 		} {
 			a := l.runWith(strings.Replace(spec, restarts[0], restarts[1], 1), "apply", "-f", "-", "--yes")
