@@ -19,7 +19,58 @@ const (
 
 // RaisesVersions reports whether a stage of the plan installs a newer Talos or Kubernetes.
 func (p UpgradePlan) RaisesVersions() bool {
-	return slices.ContainsFunc(p.Stages, func(s StagePlan) bool { return s.From.Talos != s.To.Talos || s.From.Kubernetes != s.To.Kubernetes })
+	return slices.ContainsFunc(p.Stages, StagePlan.raisesVersions)
+}
+
+func (s StagePlan) raisesVersions() bool {
+	return s.From.Talos != s.To.Talos || s.From.Kubernetes != s.To.Kubernetes
+}
+
+// PlanCure plans a way back for a cluster that has the wanted versions recorded, and leaves out the nodes that lag behind them. It
+// returns their machine ids, too. A node that does not work and lacks only the newer Talos gets its config, unless a stage would
+// install that Talos. The plan has no stage unless it changes a node that answers.
+func PlanCure(from, to Versions, nodes []UpgradeNode, configChanged bool, rules VersionRules, s UpgradeStrategy) (UpgradePlan, []string) {
+	var current, ailing []UpgradeNode
+	for _, n := range nodes {
+		switch has := LowestVersions([]UpgradeNode{n}, ""); {
+		case Newer(to.Kubernetes, has.Kubernetes):
+		case !Newer(to.Talos, has.Talos):
+			current = append(current, n)
+		case !n.Works():
+			n.Talos, n.Schematic, n.LacksVariant = to.Talos, to.Schematic, false
+			ailing = append(ailing, n)
+		}
+	}
+	p := PlanUpgrade(from, to, current, configChanged, rules, s)
+	if !slices.ContainsFunc(p.Stages, func(l StagePlan) bool { return l.Kind == StageTalos }) {
+		current = append(current, ailing...)
+		p = PlanUpgrade(from, to, current, configChanged, rules, s)
+	}
+	if !slices.ContainsFunc(current, func(n UpgradeNode) bool { return n.Problem == "" && !slices.Contains(p.Unchanged, n.Name) }) {
+		return UpgradePlan{}, nil
+	}
+	return p, Except(machinesOf(nodes), machinesOf(current))
+}
+
+func machinesOf(nodes []UpgradeNode) (ids []string) {
+	for _, n := range nodes {
+		ids = append(ids, n.Machine)
+	}
+	return ids
+}
+
+// Then returns the plan of a cure, followed by what the whole plan has left to do: its newer versions, and all for the machines behind.
+func (p UpgradePlan) Then(whole UpgradePlan, behind []string, s UpgradeStrategy) UpgradePlan {
+	p.Stages, p.Unchanged = slices.Clone(p.Stages), whole.Unchanged
+	for _, l := range whole.Stages {
+		if !l.raisesVersions() {
+			l.Nodes = slices.DeleteFunc(slices.Clone(l.Nodes), func(n RolloutNode) bool { return !slices.Contains(behind, n.Machine) })
+		}
+		if l.Batches = MinBatches(l.Nodes, s); len(l.Nodes) > 0 {
+			p.Stages = append(p.Stages, l)
+		}
+	}
+	return p
 }
 
 // Broken reports whether a node has said itself that it does not work.

@@ -90,6 +90,10 @@ type UpgradeState struct {
 	// Back says how the upgrade takes back an earlier change, and Unhealthy has the fields of the pre-flight's problems that it may cure.
 	Back      plan.WayBack `json:"back,omitempty"`
 	Unhealthy []string     `json:"unhealthy,omitempty"`
+	// Cure is the way back that comes before the upgrade of nodes with older versions than the record has, until a pre-flight allows that.
+	// Behind are the ids of the machines that it leaves out.
+	Cure   plan.WayBack `json:"cure,omitempty"`
+	Behind []string     `json:"behind,omitempty"`
 	// Joins are new groups whose nodes are not ready yet.
 	Joins []string `json:"joins,omitempty"`
 	// RolloutDue says that the bootstrap manifests of a stage are not rolled out and checked yet.

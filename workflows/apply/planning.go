@@ -165,20 +165,10 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	p.course.Done = 0
 	configs := p.cluster.Resolved.ConfigChanged || p.drifted(to)
 	p.course.Plan = plan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
-	p.course.Plan.Changes = p.state.Changes
-	if !p.state.Begun {
+	if p.isUnchecked() {
 		p.state.Back = p.wayBack()
 	}
-	p.course.Plan.Refusals = append(p.course.Plan.Refusals, p.members.talosRefusals(ctx)...)
-	for i := range p.course.Plan.Stages {
-		p.course.Plan.Stages[i].Nodes = slices.DeleteFunc(p.course.Plan.Stages[i].Nodes, func(n plan.RolloutNode) bool {
-			return slices.Contains(p.state.Skipped, n.Machine)
-		})
-		if p.state.Back != "" {
-			plan.BrokenFirst(p.course.Plan.Stages[i].Nodes, p.cluster.Observed)
-		}
-	}
-	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
+	p.complete(ctx)
 	if p.driftOnly && len(p.course.Plan.Stages) > 0 {
 		return runbook.Fail(fault.Conflict, "drift correction does not change nodes, but they need: %s; to do that: ichor apply -f FILE",
 			upgrade.DescribeStage(p.course.Plan.Stages[0].Stage))
@@ -192,6 +182,24 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	}
 	p.book.SetDetail(ctx, stepPlan, "%s", upgrade.Count(len(p.course.Plan.Stages), "stage"))
 	return nil
+}
+
+// isUnchecked reports whether the plan needs a pre-flight: nothing is changed yet, or only a cure that came before newer versions.
+func (p *planner) isUnchecked() bool { return !p.state.Begun || p.state.Cure != "" }
+
+// complete adds to a new plan what the run knows, takes skipped nodes out of it, and sorts the others.
+func (p *planner) complete(ctx workflow.Context) {
+	p.course.Plan.Changes = p.state.Changes
+	p.course.Plan.Refusals = append(p.course.Plan.Refusals, p.members.talosRefusals(ctx)...)
+	for i := range p.course.Plan.Stages {
+		p.course.Plan.Stages[i].Nodes = slices.DeleteFunc(p.course.Plan.Stages[i].Nodes, func(n plan.RolloutNode) bool {
+			return slices.Contains(p.state.Skipped, n.Machine)
+		})
+		if p.state.Back != "" {
+			plan.BrokenFirst(p.course.Plan.Stages[i].Nodes, p.cluster.Observed)
+		}
+	}
+	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
 }
 
 // acceptSkipped drops the refusals for skipped nodes whose state is not known.
@@ -212,12 +220,36 @@ func (p *planner) drifted(to plan.Versions) bool {
 	})
 }
 
-// preflight checks for all known problems before anything changes. It does not run again after the
-// first change.
+// preflight checks for all known problems before anything changes. It runs again only between a cure and newer versions.
 func (p *planner) preflight(ctx workflow.Context) error {
-	if len(p.course.Plan.Stages) == 0 || p.state.Begun {
+	if len(p.course.Plan.Stages) == 0 || !p.isUnchecked() {
 		return nil
 	}
+	p.state.Unhealthy, p.state.Behind = nil, nil
+	if err := p.check(ctx); err != nil {
+		return err
+	}
+	cures, err := p.cureFirst(ctx)
+	if err != nil {
+		return err
+	}
+	p.acceptUnhealthy()
+	switch n := len(p.course.Plan.Refusals); {
+	case n == 0 || p.planOnly:
+	case p.state.Begun:
+		return p.refuse(upgrade.Count(n, "problem") + " before nodes with older versions are upgraded: ")
+	default:
+		return p.refuse(upgrade.Count(n, "problem") + ", nothing was changed: ")
+	}
+	if !cures {
+		p.state.Cure = ""
+	}
+	p.book.SetDetail(ctx, stepPreflight, "%s", upgrade.Count(len(p.outcome.warnings), "warning"))
+	return nil
+}
+
+// check adds the problems of the cluster to the refusals of the plan, except those of nodes that an operator has skipped since the last.
+func (p *planner) check(ctx workflow.Context) error {
 	var stages []plan.Stage
 	drained := p.course.Plan.DrainedNodes()
 	for _, l := range p.course.Plan.Stages {
@@ -240,18 +272,23 @@ func (p *planner) preflight(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	p.outcome.warnings = append(out.Warnings, p.failingMachines()...)
+	if !p.state.Begun {
+		p.outcome.warnings = nil
+	}
+	for _, w := range append(out.Warnings, p.failingMachines()...) {
+		if !slices.Contains(p.outcome.warnings, w) {
+			p.outcome.warnings = append(p.outcome.warnings, w)
+		}
+	}
 	known := p.course.Plan.Refusals
 	for _, problem := range p.cluster.WithoutDeparted(ctx, out.Problems) {
 		if !slices.ContainsFunc(known, func(r plan.Refusal) bool { return r.Field == problem.Field && r.Kind == plan.RefusedUnknown }) {
 			p.course.Plan.Refusals = append(p.course.Plan.Refusals, problem)
 		}
 	}
-	p.acceptUnhealthy()
-	if n := len(p.course.Plan.Refusals); n > 0 && !p.planOnly {
-		return p.refuse(upgrade.Count(n, "problem") + ", nothing was changed: ")
-	}
-	p.book.SetDetail(ctx, stepPreflight, "%s", upgrade.Count(len(p.outcome.warnings), "warning"))
+	p.course.Plan.Refusals = slices.DeleteFunc(p.course.Plan.Refusals, func(r plan.Refusal) bool {
+		return p.state.Begun && slices.Contains(p.state.Skipped, p.cluster.FindObserved(r.Field).Machine)
+	})
 	return nil
 }
 

@@ -1,9 +1,13 @@
 package apply
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -17,6 +21,32 @@ func (p *planner) wayBack() plan.WayBack {
 		return ""
 	}
 	return p.cluster.Resolved.Back
+}
+
+// cureFirst turns a plan that is refused for the health of the cluster into its way back, and checks that, if the plan has newer
+// versions only for nodes that lag behind the record. They were skipped, rolled back, or in a group that was being removed. A later plan
+// upgrades them.
+func (p *planner) cureFirst(ctx workflow.Context) (bool, error) {
+	rec, whole, back := p.cluster.Resolved.Record, p.course.Plan, cmp.Or(p.state.Cure, p.cluster.Resolved.Back)
+	from, to := activities.VersionsOf(rec.Pinned), activities.VersionsOf(p.cluster.Resolved.Pinned)
+	if back == "" || from.Talos != to.Talos || from.Kubernetes != to.Kubernetes || !whole.RaisesVersions() ||
+		!slices.ContainsFunc(whole.Refusals, p.isAboutHealth) || !runbook.Since(ctx, runbook.Release1) {
+		return false, nil
+	}
+	// While an upgrade of Talos holds its former image, the configs of upgraded nodes still name the former installer.
+	configs := p.cluster.Resolved.ConfigChanged || p.state.Cure != "" || p.drifted(to) && len(rec.Former) == 0
+	nodes := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n plan.UpgradeNode) bool { return slices.Contains(p.state.Skipped, n.Machine) })
+	cure, behind := plan.PlanCure(from, to, nodes, configs, p.cluster.Resolved.Rules, *p.strategy)
+	if len(cure.Stages) == 0 {
+		return false, nil
+	}
+	p.course.Plan, p.state.Back, p.state.Cure, p.state.Behind = cure, back, back, behind
+	p.complete(ctx)
+	err := p.check(ctx)
+	if p.planOnly {
+		p.course.Plan = p.course.Plan.Then(whole, behind, *p.strategy)
+	}
+	return true, err
 }
 
 // isAboutHealth reports whether a refusal is only about the present health of the cluster.

@@ -128,7 +128,11 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 			return err
 		}
 	}
-	if err := n.activate(ctx, out, activities.VersionsOf(n.in.Stage.Pinned.ForGroup(n.in.Target.Group))); err != nil {
+	want := activities.VersionsOf(n.in.Stage.Pinned.ForGroup(n.in.Target.Group))
+	if plan.Newer(want.Talos, seen.Talos) { // a way back cures it before its upgrade
+		want = plan.Versions{Talos: seen.Talos}
+	}
+	if err := n.activate(ctx, out, want); err != nil {
 		return err
 	}
 	detached, cancel := workflow.NewDisconnectedContext(ctx)

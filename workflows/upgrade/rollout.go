@@ -123,7 +123,7 @@ const maxRollouts = 5
 // outdated are the nodes that still need the work, in order.
 func (r *rollout) outdated(stage plan.Stage, work api.NodeWork, seen []plan.UpgradeNode) []*rollingNode {
 	need := slices.DeleteFunc(slices.Clone(plan.StageNodes(stage, seen, r.cluster.Resolved.Pinned.KubernetesVersion)), func(n plan.UpgradeNode) bool {
-		return slices.Contains(r.state.Skipped, n.Machine) || !needsWork(n, stage, work)
+		return slices.Contains(r.state.Skipped, n.Machine) || slices.Contains(r.state.Behind, n.Machine) || !needsWork(n, stage, work)
 	})
 	items := plan.RolloutOrder(stage, need, *r.strategy)
 	if r.state.Back != "" {
