@@ -285,6 +285,7 @@ func (c *Control) awaitWindow(ctx workflow.Context) error {
 		if err := runbook.Sleep(ctx, opens.Sub(now), "the maintenance window opens"); err != nil {
 			return err
 		}
+		c.showWait(ctx, "", time.Time{}) // a pause may have begun meanwhile
 	}
 }
 
