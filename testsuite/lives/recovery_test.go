@@ -30,7 +30,7 @@ type deployment struct {
 func (l *life) loseTemporal() deployment {
 	l.say("Temporal and its worker are lost.")
 	l.worker.Kill()
-	empty := temporal.New(l.t)
+	empty := l.temporal.Successor()
 	former := l.goTo(deployment{temporal: empty, client: empty.Dial(l.options)})
 	l.startWorker()
 	return former

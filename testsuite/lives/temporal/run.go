@@ -54,7 +54,7 @@ type run struct {
 // begin starts a run, with a signal or without. No other run of the workflow may be open.
 func (s *Server) begin(b *beginning, signal *signaled, report func(*run)) *run {
 	r := &run{
-		Server: s, id: b.GetWorkflowId(), runID: uuid.NewSHA1(uuid.Nil, fmt.Append(nil, len(s.runs))).String(), began: b, report: report,
+		Server: s, id: b.GetWorkflowId(), runID: uuid.NewSHA1(s.runIDs, fmt.Append(nil, len(s.runs))).String(), began: b, report: report,
 		status: enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING, timers: map[string]int64{},
 		memo: upsert(nil, b.GetMemo().GetFields()), attributes: upsert(nil, b.GetSearchAttributes().GetIndexedFields()),
 	}

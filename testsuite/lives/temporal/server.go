@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"go.temporal.io/api/serviceerror"
 )
 
@@ -32,6 +33,10 @@ type Server struct {
 	mu      sync.Mutex
 	changed *sync.Cond
 	ended   bool
+
+	// runIDs is the name space of the ids of its runs, and successors counts the servers that have taken its place.
+	runIDs     uuid.UUID
+	successors int
 
 	runs      []*run          // all, in the order of their starts
 	retained  map[string]*run // by run id
@@ -64,6 +69,16 @@ func New(t testing.TB) *Server {
 	s.changed = sync.NewCond(&s.mu)
 	t.Cleanup(func() { s.change(func() { s.ended = true }) })
 	return s
+}
+
+// Successor returns an empty server that repeats no run id of this one, or of its other successors.
+func (s *Server) Successor() *Server {
+	next := New(s.t)
+	s.change(func() {
+		s.successors++
+		next.runIDs = uuid.NewSHA1(s.runIDs, fmt.Append(nil, "successor ", s.successors))
+	})
+	return next
 }
 
 // change runs f under the lock, and lets all who wait look again.
