@@ -8,6 +8,7 @@ import (
 
 	enumspb "go.temporal.io/api/enums/v1"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -87,10 +88,13 @@ func (l *life) checkStart(r temporal.Run, first bool) {
 	}
 }
 
-// checkBudget lets a change reboot one node of a group at a time.
+// checkBudget lets a change reboot one node of a group at a time. A replacement is held without any work on it. If it is deleted in its
+// turn, checkDeletion demands that its group can spare it.
 func (l *life) checkBudget() {
 	for _, g := range groups {
-		down := slices.DeleteFunc(l.machines(g), func(m world.Machine) bool { return m.Alive || m.Holder == "" })
+		down := slices.DeleteFunc(l.machines(g), func(m world.Machine) bool {
+			return m.Alive || m.Holder == "" || cluster.HolderYields(m.Holder) && !l.seen.machines[m.Name]
+		})
 		if len(down) > 1 {
 			l.t.Fatalf("%s and %s are down at the same time", down[0].Name, down[1].Name)
 		}
