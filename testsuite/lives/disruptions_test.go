@@ -35,6 +35,9 @@ func (l *life) checkDisruptions() {
 // stoppingKinds end the pods of a node.
 var stoppingKinds = []world.Kind{world.Rebooted, world.RolledBack, world.Restarted, world.ShutDown, world.Deleted}
 
+// configKinds give a node another config, which may restart its kubelet and its static pods.
+var configKinds = []world.Kind{world.Applied, world.Staged, world.Tried}
+
 // judge returns the limit that forbids an event; it is empty if none does.
 func (g *ledger) judge(e world.Event) string {
 	h, restores := g.of(e.Machine), e.By.WorkflowType == api.TypeRestoreCluster || e.By.WorkflowType == api.TypeRecoverCluster
@@ -46,6 +49,8 @@ func (g *ledger) judge(e world.Event) string {
 	case h.lost, restores && e.Kind == world.Rebooted && slices.Contains(g.survivors, e.Machine): // deletion, restore
 	case slices.Contains(disruptiveKinds, e.Kind), slices.Contains(stoppingKinds, e.Kind):
 		return cmp.Or(g.lossOf(e), g.judgeTurn(e))
+	case e.By.WorkflowType == api.TypeUpgradeNode && (e.Kind == world.Installed || slices.Contains(configKinds, e.Kind)):
+		return g.judgeInPlace(e)
 	}
 	return ""
 }
@@ -99,10 +104,12 @@ func (g *ledger) judgeInPlace(e world.Event) string {
 	if c == nil {
 		return "since nobody has asked for it"
 	}
+	needed := 1
 	if e.Kind == world.Rebooted {
 		c.reboots[e.Machine]++
+		needed = c.reboots[e.Machine]
 	}
-	if approved := c.approved(e, true); c.file.limits.approve != "" && (len(approved) < max(1, c.reboots[e.Machine]) || approved[0].After(e.Begun)) {
+	if approved := c.approved(e, true); c.file.limits.approve != "" && (len(approved) < needed || approved[0].After(e.Begun)) {
 		return "the approval"
 	}
 	if !c.wasOpen(g.decided(e.Begun), e.Begun) {
@@ -200,7 +207,9 @@ func (c *change) approved(e world.Event, inStage bool) (out []time.Time) {
 	group, byStage := groupOf(e.Machine), c.file.limits.approve == "stage"
 	for _, a := range c.approvals {
 		ofGroup, ofPlanes := strings.HasPrefix(a.step, "remove group ") || strings.HasPrefix(a.step, "reduce group "), a.step == "other control planes"
-		switch {
+		switch ofTalos := strings.HasPrefix(strings.ToLower(a.step), "talos "); {
+		case e.Kind == world.Installed && !ofTalos, slices.Contains(configKinds, e.Kind) && ofTalos:
+			continue
 		case ofGroup && strings.HasSuffix(a.step, " "+group), strings.HasSuffix(a.step, " "+e.Machine):
 		case byStage && ofPlanes && group == planes && !inStage:
 		case byStage && !ofGroup && !ofPlanes && inStage:

@@ -61,7 +61,7 @@ type approval struct {
 type history struct {
 	created time.Time
 	flavor  string
-	// served says that it has been ready, and ailed that it has died or had a patch that breaks it.
+	// served says that it has been ready, and ailed that it has died or had a patch that breaks it since the cluster was last healthy.
 	served, ailed bool
 	// named says that people have asked for its replacement, and lost that they have given it up with its cluster or its etcd.
 	named, lost bool
@@ -109,10 +109,14 @@ func (g *ledger) delay(d time.Duration) {
 	}
 }
 
-// settle notes that the cluster has a file and so many worker nodes. Of earlier requests, only a scale-down may be left.
+// settle notes that the cluster is healthy, with a file and so many worker nodes. Of earlier requests, only a scale-down may be left.
 func (g *ledger) settle(f file, size int) {
-	if g != nil {
-		g.recent, g.surplus, g.losesEmptyDirs = nil, min(g.surplus, max(0, size-g.target)), !f.limits.keepsEmptyDirs
+	if g == nil {
+		return
+	}
+	g.recent, g.surplus, g.losesEmptyDirs = nil, min(g.surplus, max(0, size-g.target)), !f.limits.keepsEmptyDirs
+	for _, h := range g.machines {
+		h.ailed = false
 	}
 }
 
