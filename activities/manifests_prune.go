@@ -36,6 +36,7 @@ func (a *Manifests) PruneManifests(ctx context.Context, in PruneManifestsInput) 
 	}
 	out.Add(changes)
 	out.Deleted, out.Kept = wire.FirstOf(out.Deleted, wire.MostNames), wire.FirstOf(out.Kept, wire.MostNames)
+	out.Terminating = wire.FirstOf(wire.TerminatingOf(changes), wire.MostNames)
 	for _, m := range rec.FormerManifests {
 		out.Done = append(out.Done, m.SHA256)
 	}

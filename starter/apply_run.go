@@ -60,7 +60,8 @@ func (a *app) followApply(ctx context.Context, t client.Client, name string, run
 	var r api.ApplyResult
 	err := a.runs.follow(ctx, t, name, api.TypeApplyCluster, run, &r)
 	if err == nil {
-		return cmp.Or(a.printApplied(name, r), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons), unmetError(name, r))
+		return cmp.Or(a.printApplied(name, r), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons), unmetError(name, r),
+			terminatingError(r.UpgradeResult))
 	}
 	if _, failed := errors.AsType[*runError](err); failed && !a.isJSON() {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil { // it changed a cluster

@@ -362,7 +362,7 @@ func (a upgradeCommands) followUpgrade(ctx context.Context, t client.Client, nam
 	var r api.UpgradeResult
 	err := a.runs.follow(ctx, t, name, api.TypeRollingUpgrade, run, &r)
 	if err == nil {
-		return cmp.Or(a.upgraded(r), addonsError(name, r.FailedAddons))
+		return cmp.Or(a.upgraded(r), addonsError(name, r.FailedAddons), terminatingError(r))
 	}
 	if _, failed := errors.AsType[*runError](err); failed && !a.isJSON() {
 		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil {

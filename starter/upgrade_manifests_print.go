@@ -99,3 +99,12 @@ func printBootstrap(out io.Writer, r api.UpgradeResult) {
 		}
 	}
 }
+
+// terminatingError is the error of a run after which pruned objects still exist.
+func terminatingError(r api.UpgradeResult) error {
+	if len(r.Pruned.Terminating) == 0 {
+		return nil
+	}
+	return &runError{Message: fmt.Sprintf("cluster %q still has pruned objects, which wait for their finalizers: %s", r.Cluster.Name,
+		someNames(r.Pruned.Terminating))}
+}

@@ -120,7 +120,7 @@ func (ad *Addons) uninstall(
 	if f.Ref != "" { // what no release has taken over: hooks, or all objects
 		pruned, err := activities.PruneObjects(ctx, ad.Store, api, rec, []cluster.Manifest{f.Manifest})
 		if f.StaysIn(rec.Spec) || len(changes) > 0 {
-			pruned = slices.DeleteFunc(pruned, func(c cluster.ObjectChange) bool { return c.Why != "" })
+			pruned = slices.DeleteFunc(pruned, func(c cluster.ObjectChange) bool { return c.Why != "" && c.Change != cluster.ChangeTerminating })
 		}
 		if changes = append(changes, pruned...); err != nil {
 			return err
@@ -133,17 +133,11 @@ func (ad *Addons) uninstall(
 
 // terminating is the problem of an addon whose deleted objects are not gone. It is only for the result of a run: another one could not help.
 func terminating(addon string, changes []cluster.ObjectChange) []wire.AddonProblem {
-	var names []string
-	for _, c := range changes {
-		if c.Change == cluster.ChangeTerminating {
-			names = append(names, c.String())
-		}
-	}
+	names := wire.TerminatingOf(changes)
 	if len(names) == 0 {
 		return nil
 	}
-	return []wire.AddonProblem{wire.FailedAddon(addon, "these objects are deleted, but their finalizers still hold them: "+
-		strings.Join(wire.FirstOf(names, wire.ShownFields), ", ")+"; if they stay, check the controllers that their metadata.finalizers name")}
+	return []wire.AddonProblem{wire.FailedAddon(addon, wire.TerminatingText(wire.FirstOf(names, wire.ShownFields)))}
 }
 
 // isMoved reports whether other manifests have an object of an addon. One is enough: they may have another version of the chart.

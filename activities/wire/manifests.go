@@ -126,6 +126,8 @@ type PruneManifestsResult struct {
 	Count int `json:"count,omitempty"`
 	// Kept are those that stay, each with the reason.
 	Kept []string `json:"kept,omitempty"`
+	// Terminating are deleted objects of manifests that finalizers still hold. Those of addons are among Problems.
+	Terminating []string `json:"terminating,omitempty"`
 	// Done are the digests of the former manifests that have no object left to delete.
 	Done []string `json:"done,omitempty"`
 	// Problems are those of addons that could not be removed.
@@ -147,7 +149,7 @@ func KeptOf(changes []cluster.ObjectChange) []string {
 	var out, definitions []string
 	for _, c := range changes {
 		switch {
-		case c.Why == "":
+		case c.Why == "" || c.Change == cluster.ChangeTerminating:
 		case c.Kind == "CustomResourceDefinition":
 			definitions = append(definitions, Clip(c.String()+": "+c.Why))
 		default:
@@ -155,4 +157,21 @@ func KeptOf(changes []cluster.ObjectChange) []string {
 		}
 	}
 	return append(out, FirstOf(definitions, ShownFields)...)
+}
+
+// TerminatingOf lists the deleted objects that are not gone.
+func TerminatingOf(changes []cluster.ObjectChange) []string {
+	var out []string
+	for _, c := range changes {
+		if c.Change == cluster.ChangeTerminating {
+			out = append(out, c.String())
+		}
+	}
+	return out
+}
+
+// TerminatingText is the problem of such objects.
+func TerminatingText(names []string) string {
+	return "these objects are deleted, but their finalizers still hold them: " + strings.Join(names, ", ") +
+		"; if they stay, check the controllers that their metadata.finalizers name"
 }

@@ -91,7 +91,7 @@ type ObjectChange struct {
 	Problem *DryRunProblem `json:"problem,omitempty"`
 }
 
-// ChangeTerminating is the ObjectChange.Change of an object of an addon that is still there some time after its deletion.
+// ChangeTerminating is the ObjectChange.Change of an object that is still there some time after its deletion.
 const ChangeTerminating = "terminating"
 
 // DryRunProblem is the reason why the API server would not take an object now.

@@ -10,13 +10,10 @@ import (
 	release "helm.sh/helm/v4/pkg/release/v1"
 	releaseutil "helm.sh/helm/v4/pkg/release/v1/util"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/kube"
 )
-
-// finalizersWithin is how long the objects of a release may take to go. Their controller may be among them.
-const finalizersWithin = time.Minute
 
 // removeOthersThan deletes the objects of a release that are not among some, in the order of Helm's uninstall. These are the ones that a dry
 // run calls deleted. It waits for finalizers, since the next addon may have their controller, and notes the objects that are not gone.
@@ -38,7 +35,7 @@ func (inv *inventory) removeOthersThan(ctx context.Context, stay []*unstructured
 			return err
 		}
 	}
-	inv.awaitGone(ctx, objects, finalizersWithin)
+	inv.awaitGone(ctx, objects, kube.FinalizersWithin)
 	return nil
 }
 
@@ -51,15 +48,8 @@ func uninstallRank(obj *unstructured.Unstructured) int {
 
 // awaitGone waits for the finalizers of deleted objects, and notes the objects that still have some after a time.
 func (inv *inventory) awaitGone(ctx context.Context, objects []*unstructured.Unstructured, within time.Duration) {
-	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, within, true, func(ctx context.Context) (bool, error) {
-		objects = slices.DeleteFunc(objects, func(obj *unstructured.Unstructured) bool {
-			live, err := inv.manifests.Find(ctx, obj)
-			return err == nil && (live == nil || live.GetDeletionTimestamp() == nil)
-		})
-		return len(objects) == 0, nil
-	})
-	for _, obj := range objects {
-		inv.log.note(obj, cluster.ChangeTerminating, "it is deleted, and waits for its finalizers")
+	for _, obj := range inv.manifests.AwaitGone(ctx, objects, within) {
+		inv.log.note(obj, cluster.ChangeTerminating, kube.WhyTerminating)
 	}
 }
 

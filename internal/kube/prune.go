@@ -23,8 +23,8 @@ import (
 )
 
 // Prune deletes the objects of former manifests that the current ones lack, and returns what became of each:
-// ChangeDeleted, ChangeAbsent, or ChangeForeign and ChangeLeft with the reason why it stays. Webhooks go first, the
-// others in the reverse order of the manifests. The API server deletes what objects own.
+// ChangeDeleted, ChangeAbsent, or ChangeForeign, ChangeLeft and ChangeTerminating with the reason why it stays. Webhooks go first, the
+// others in the reverse order of the manifests. The API server deletes what objects own. Finalizers get FinalizersWithin.
 //
 // Only objects that Ichor has applied are deleted, as they were when that was determined. Objects that another client
 // manages stay, and all that hold data: see cluster.IsKeptKind, and the owners of PersistentVolumeClaims. A namespace loses the
@@ -58,6 +58,7 @@ func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 	slices.SortStableFunc(gone, func(a, b *unstructured.Unstructured) int { return pruneRank(a) - pruneRank(b) })
 	keeps := m.Keeps(ctx)
 	var out []cluster.ObjectChange
+	var objects []*unstructured.Unstructured
 	for _, obj := range gone {
 		key, resource, err := m.locate(ctx, obj)
 		if err != nil {
@@ -71,16 +72,31 @@ func (m *Manifests) Prune(ctx context.Context, former, current [][]byte) ([]clus
 		if err := pruneObject(ctx, resource, obj, keeps, &change); err != nil {
 			return out, err
 		}
-		out = append(out, change)
+		out, objects = append(out, change), append(objects, obj)
 	}
-	for _, o := range out {
+	return out, m.finishPrune(ctx, objects, out)
+}
+
+// finishPrune corrects the changes of deleted objects that are not gone, and takes back the labels of namespaces. Each object has one change.
+func (m *Manifests) finishPrune(ctx context.Context, objects []*unstructured.Unstructured, changes []cluster.ObjectChange) error {
+	var deleted []*unstructured.Unstructured
+	for i, o := range changes {
+		if o.Change == cluster.ChangeDeleted {
+			deleted = append(deleted, objects[i])
+		}
+	}
+	for _, obj := range m.AwaitGone(ctx, deleted, FinalizersWithin) {
+		o := &changes[slices.Index(objects, obj)]
+		o.Change, o.Why = cluster.ChangeTerminating, WhyTerminating
+	}
+	for _, o := range changes {
 		if o.APIVersion == "v1" && o.Kind == "Namespace" && o.Change == cluster.ChangeLeft {
 			if err := m.TakeLabelsBack(ctx, o.Name, FieldManager); err != nil {
-				return out, err
+				return err
 			}
 		}
 	}
-	return out, nil
+	return apiError("wait for deleted objects", ctx.Err())
 }
 
 // TakeLabelsBack removes the labels and annotations of a namespace that only one field manager has set, such as that of its pod security. They

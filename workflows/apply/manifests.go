@@ -119,6 +119,9 @@ func (m *manifests) prune(ctx workflow.Context) error {
 	if out.Count > 0 {
 		m.outcome.others = append(m.outcome.others, upgrade.Count(out.Count, "object")+" of previous manifests deleted")
 	}
+	if len(out.Terminating) > 0 {
+		m.outcome.others = append(m.outcome.others, wire.TerminatingText(out.Terminating))
+	}
 	return m.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Pruned: done})
 }
 

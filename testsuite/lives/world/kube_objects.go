@@ -129,6 +129,8 @@ func (k kubeAPI) Prune(ctx context.Context, former, current [][]byte) (out []clu
 				o.Change = cluster.ChangeAbsent
 			case cluster.IsKeptKind(o.Kind):
 				o.Change, o.Why = cluster.ChangeLeft, "it may hold data"
+			case s.objects[o.String()]["metadata.finalizers"] != "": // no controller removes one
+				o.Change, o.Why = cluster.ChangeTerminating, kube.WhyTerminating
 			default:
 				o.Change = cluster.ChangeDeleted
 				k.note(ctx, Pruned, o.String())
