@@ -64,9 +64,11 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 		return err
 	}
 	in := api.UpgradeInput{Cluster: l.Cluster.Metadata.Name, Removals: api.Removals{Prune: prune}}
-	if in.Strategy, err = u.strategy(a, l.Cluster.Spec, a.store.recordReader(ctx, in.Cluster)); err != nil {
+	strategy, err := u.strategy(a, l.Cluster.Spec, a.store.recordReader(ctx, in.Cluster))
+	if err != nil {
 		return err
 	}
+	in.SetStrategy(strategy)
 	a.specFile, a.isStrategy = file, false
 	var reviewed planAnswer
 	if planFile != "" {
@@ -185,7 +187,7 @@ func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planA
 		return p, a.runs.locked(ctx, t, p.Cluster, p.Running.RunID)
 	}
 	if err = p.compareCluster(ctx, a, t); err == nil && len(p.Rendered) > 0 {
-		_, _ = p.planByWorker(ctx, a, t, l, plan.UpgradeStrategy{}) // for its dry run; without one the plan says that it has rendered
+		_, _ = p.planByWorker(ctx, a, t, l, plan.StrategyOverride{}) // for its dry run; without one the plan says that it has rendered
 	}
 	return p, err
 }

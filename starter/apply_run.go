@@ -24,6 +24,7 @@ func (u *upgradeFlags) applyCluster(
 ) error {
 	var err error
 	in := api.ApplyInput{Strategy: change.Strategy, From: change.From, Removals: api.Removals{Shrink: change.Shrink, Prune: change.Prune}, Restore: u.restore}
+	in.Merging = change.Merging
 	phase := cluster.PhaseCreating
 	if rec.Phase == cluster.PhaseReady {
 		phase = cluster.PhaseUpgrading

@@ -20,7 +20,7 @@ const driftWithin = 30 * time.Second
 
 // askWorker adds to the plan of a ready cluster what only a worker can find: drift, and what apply would refuse. It fails only when it is
 // interrupted.
-func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy plan.UpgradeStrategy, via planTemporal) error {
+func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy plan.StrategyOverride, via planTemporal) error {
 	t, done, err := via.reach(ctx, a)
 	if err != nil {
 		p.Unknown = append(p.Unknown, "drift and pre-flight checks: "+err.Error())
@@ -71,7 +71,7 @@ func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client
 }
 
 // planByWorker lets a worker plan the change with the code that applies it.
-func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.UpgradeStrategy) (r api.UpgradeResult, err error) {
+func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.StrategyOverride) (r api.UpgradeResult, err error) {
 	switch {
 	case p.Running != nil:
 		return r, errors.New("another operation is changing the cluster")
@@ -90,7 +90,8 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 	if err != nil {
 		return r, err
 	}
-	in := api.UpgradeInput{Cluster: p.Cluster, Strategy: strategy, PlanOnly: true}
+	in := api.UpgradeInput{Cluster: p.Cluster, PlanOnly: true}
+	in.SetStrategy(strategy)
 	in.Spec = &published.Spec
 	r, err = upgradeCommands{a}.planCluster(ctx, t, in)
 	p.takeDryRun(r)
@@ -98,7 +99,7 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 }
 
 // preflight adds the plan of a worker. The error says why there is none.
-func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.UpgradeStrategy) error {
+func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.StrategyOverride) error {
 	r, err := p.planByWorker(ctx, a, t, l, strategy)
 	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
 	p.markWaiting()

@@ -75,9 +75,11 @@ machines above max and does not correct drift of the network, labels and taints.
 		if err := checkRelease(a.err, rec, in.KubernetesVersion); err != nil {
 			return err
 		}
-		if in.Strategy, err = u.strategy(a, spec, func() cluster.Record { return rec }); err != nil {
+		strategy, err := u.strategy(a, spec, func() cluster.Record { return rec })
+		if err != nil {
 			return err
 		}
+		in.SetStrategy(strategy)
 		t, err := a.temporal.dial(ctx)
 		if err != nil {
 			return err

@@ -40,24 +40,25 @@ func (s *strategyFlags) add(c *cobra.Command) {
 	s.changed = f.Changed
 }
 
-// strategy returns the spec's strategy with the fields of file and flags, checked for a cluster with this spec. All problems are
-// returned at once, as cluster.Problems.
-func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() cluster.Record) (plan.UpgradeStrategy, error) {
+// strategy returns the spec's strategy with the fields of file and flags, checked for a cluster with this spec. Merged into that
+// spec again, it stays the same. All problems are returned at once, as cluster.Problems.
+func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() cluster.Record) (plan.StrategyOverride, error) {
 	out, pos, err := s.read(a)
 	var problems cluster.Problems
 	if err != nil && (!errors.As(err, &problems) || len(pos) == 0) {
-		return out, err
+		return plan.StrategyOverride{}, err
 	}
 	written := cluster.Positions{}
 	maps.Copy(written, pos)
 	if err := s.applyFlags(&out, written); err != nil {
-		return out, err
+		return plan.StrategyOverride{}, err
 	}
 	var rec cluster.Record
 	if len(out.Groups) > 0 {
 		rec = recorded()
 	}
-	out = plan.StrategyOverride{Strategy: out, Cleared: plan.ClearedFields(out, written), Replace: s.replace}.Over(spec, rec)
+	merged := plan.StrategyOverride{Strategy: out, Cleared: plan.ClearedFields(out, written), Replace: s.replace}
+	merged.Strategy = merged.Over(spec, rec) // older workers do not merge
 	names := make([]string, 0, len(spec.NodeGroups))
 	for _, g := range spec.NodeGroups {
 		names = append(names, g.Name)
@@ -68,14 +69,14 @@ func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() clus
 		}
 	}
 	var found cluster.Problems
-	for _, r := range plan.CheckStrategy(out, names) {
+	for _, r := range plan.CheckStrategy(merged.Strategy, names) {
 		found.Add(strings.TrimPrefix(r.Field, "strategy."), "%s", r.Reason)
 	}
 	found = pos.Locate(found)
 	if len(problems) > 0 {
 		found = problems.With(found).ByLine()
 	}
-	return out, found.Err()
+	return merged, found.Err()
 }
 
 func (s *strategyFlags) read(a *app) (plan.UpgradeStrategy, cluster.Positions, error) {

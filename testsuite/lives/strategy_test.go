@@ -81,8 +81,9 @@ func TestStrategyKeepsTheLimitsOfTheSpec(t *testing.T) {
 			{upgrade(`"strategy":{"approve":""}`), ""},
 			{upgrade(`"strategy":{"approve":"node","windows":[]}`), forNode},
 			{upgrade(own + `,"replaceStrategy":true`), forNode},
-			{upgrade(own, kind, api.AttrPhase.ValueSet(string(cluster.PhaseUpgrading))), forNode}, // as every release of ichor sends it
-			{upgrade(own, kind, api.AttrPhase.ValueSet(string(cluster.PhaseReady))), ""},          // as the Temporal UI copies it
+			{upgrade(own, kind, api.AttrPhase.ValueSet(string(cluster.PhaseUpgrading))), ""}, // as the Temporal UI copies a terminated run
+			{upgrade(own, kind, api.AttrPhase.ValueSet(string(cluster.PhaseReady))), ""},     // and one that has ended
+			{command("{approve: node, windows: []}"), forNode},
 			{command("canary: true"), forStage},
 			{command("canary: true", "--approve", ""), ""},
 			{command("approve: node", "--replace-strategy", "--single-control-plane"), forNode},
