@@ -112,6 +112,7 @@ func newPause(a *app) *cobra.Command {
 		Long: `pause NAME pauses a cluster's upgrade, apply or rotation. No further node is drained and no
 machine is deleted; nodes that are being upgraded in place finish. The pause of a change
 belongs to the cluster: after a new commit, apply or cancel, the next change starts paused.
+You can also pause a cluster before a change begins.
 
 pause CLUSTER/GROUP stops a node group from creating, replacing and deleting machines.
 
@@ -123,7 +124,7 @@ run ichor resume.`,
 	flags.add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if !strings.Contains(args[0], "/") {
-			return upgradeCommands{a}.sendUpgradeRequest(cmd.Context(), args[0], api.SignalPause, "", flags)
+			return upgradeCommands{a}.pauseCluster(cmd.Context(), args[0], flags)
 		}
 		return groupCommands{a}.pauseOrResume(cmd.Context(), args[0], api.SignalPause, flags)
 	}

@@ -162,7 +162,7 @@ func (s *server) controlsTheUpgrade(t *testing.T) {
 		c := s.ichor(t, "status", "demo")
 		return c.wait(t) == exitOK && strings.Contains(c.out.String(), "3 nodes were upgraded")
 	})
-	for _, op := range []string{"pause", "approve", "cancel"} {
+	for _, op := range []string{"approve", "cancel"} {
 		s.ichor(t, op, "demo").wants(t, exitNotFound)
 	}
 	s.ichor(t, "skip-node", "demo", "x").wants(t, exitNotFound, "no upgrade is running")

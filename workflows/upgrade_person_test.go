@@ -190,7 +190,7 @@ func (p *person) wantTruth(end string) {
 	if strings.HasPrefix(end, "canceled") && len(p.begun) != p.then {
 		p.t.Errorf("%d nodes were begun after the cancellation", len(p.begun)-p.then)
 	}
-	if p.op == api.SignalPause && p.answer == isPaused && !p.returned {
+	if p.op == api.SignalPause && p.answer == isPaused && !p.returned && p.row.before != opCancel { // that run ends, and leaves it to the next
 		p.t.Error("the pause was not seen")
 	}
 	for _, n := range p.f.nodes {

@@ -236,7 +236,7 @@ var phaseRows = []phaseRow{
 	},
 	{
 		name: "being cancelled", before: opCancel, beforeAt: "WaitBooted demo-worker-00", at: "WaitBooted demo-worker-00",
-		answers: five{isOver, isOver, isOver, isOver},
+		answers: five{isPaused, isOver, isOver, isOver},
 		ends: five{
 			"canceled: 2 nodes were upgraded; not done: demo-worker-01" + bothLeft, "canceled: 2 nodes were upgraded; not done: demo-worker-01" + bothLeft,
 			"canceled: 2 nodes were upgraded; not done: demo-worker-01" + bothLeft, "canceled: 2 nodes were upgraded; not done: demo-worker-01" + bothLeft,

@@ -122,7 +122,7 @@ func (c *Control) applyPending(ctx workflow.Context) {
 
 // validate returns the reason why a request is refused now.
 func (c *Control) validate(op string, req api.UpgradeRequest) error {
-	if c.Book.Cancelled() {
+	if c.Book.Cancelled() && (op != api.SignalPause || !c.Holds.on) { // a pause is for the next run, too
 		return runbook.Fail(fault.Conflict, "the upgrade of %s is being cancelled", c.Book.Ref().Name)
 	}
 	switch op {
