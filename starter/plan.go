@@ -75,6 +75,8 @@ type planAnswer struct {
 	unread error
 	// refused is the error with which apply would end for Problems.
 	refused error
+	// sizes are the target sizes of the groups, as far as they are known.
+	sizes map[string]int
 	// failing counts the Warnings of objects that the API server will refuse.
 	failing int
 }
@@ -194,6 +196,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 		if err := p.compareConfigs(ctx, a.systems, rec, l, st); err != nil {
 			return p, err
 		}
+		p.warnOfUntried()
 	}
 	if p.refusal() != nil {
 		p.Supersedes = ""

@@ -18,6 +18,7 @@ import (
 // compare adds to a plan what the wanted spec changes in a ready cluster. It only reads, and takes no lock.
 func (p *planAnswer) compare(ctx context.Context, a *app, rec cluster.Record, l loaded, via planTemporal) {
 	sizes, madeOf, machines := p.askGroups(ctx, a, rec, via)
+	p.sizes = sizes
 	p.Changes = plan.WithMadeOf(plan.ChangedFields(rec.Spec, l.Wanted(), sizes), rec.Spec, l.Wanted(), madeOf)
 	p.Changes = plan.WithWithdrawnTalos(p.Changes, rec)
 	p.Warnings = append(p.Warnings, capacityWarnings(rec.Spec, l.Wanted(), sizes)...)
