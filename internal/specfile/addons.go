@@ -59,12 +59,13 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 		return out
 	}
 	var pinned []int
+	rendered := map[int][]byte{}
 	for i, a := range l.Cluster.Spec.Addons {
 		// A published addon stays as it is, unless it is the cluster's and lacks its archive.
 		was, _ := rec.Spec.Addon(a.Name)
 		open := a.Rendered.From == "" || a.Rendered.From == was.Rendered.From && a.Rendered.Archive == cluster.Source{}
 		if field := fmt.Sprintf("spec.addons[%d]", i); !invalid(field) && open {
-			if err := r.addon(ctx, l, i, rec); err != nil {
+			if err := r.addon(ctx, l, i, rec, rendered); err != nil {
 				add(field, err)
 			}
 			pinned = append(pinned, i)
@@ -73,6 +74,9 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 	if len(out) == 0 && !invalid("spec.manifests") {
 		if err := r.followAPIs(ctx, l, pinned, rec); err != nil {
 			add("spec.addons", err)
+		}
+		if rec.Phase != cluster.PhaseReady && !l.Unread {
+			warnOfUndefinedKinds(l, rendered)
 		}
 	}
 	return out
@@ -91,7 +95,8 @@ func (r Reader) liveRecord(ctx context.Context, name string) (none cluster.Recor
 }
 
 // addon publishes one addon. It stays as the cluster has it until its chart, its values or the minor version of Kubernetes change.
-func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record) error {
+// If it is rendered, rendered gets its objects.
+func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record, rendered map[int][]byte) error {
 	a, field := &l.Cluster.Spec.Addons[i], fmt.Sprintf("spec.addons[%d]", i)
 	was, _ := rec.Spec.Addon(a.Name)
 	values, err := r.documents(ctx, l.Documents, field+".values", a.Values)
@@ -126,6 +131,7 @@ func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record)
 		return nil
 	}
 	made, err := r.Render(ctx, *l, i)
+	rendered[i] = made.Manifest
 	if a.Rendered.APIs = check.APIs(made.Manifest); a.Chart.File != "" {
 		a.Chart = cluster.Chart{Name: made.Name, Version: made.Version, SHA256: sum}
 	}
