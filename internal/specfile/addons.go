@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/url"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/preset"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Charts fetches and renders Helm charts.
@@ -104,7 +106,7 @@ func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record,
 	if err := cmp.Or(err, hadErr); err != nil {
 		return err
 	}
-	sum, archive, err := r.archive(ctx, l, a.Chart, was)
+	sum, archive, err := r.archive(ctx, l, field, a.Chart, was)
 	from := cluster.Rendering{Kubernetes: cluster.MinorOf(l.Cluster.Spec.Kubernetes.Version), Preset: a.Rendered.Preset, Installs: rec.Installing(was)}
 	from.From = madeOf(sum, a.SkipCRDs, from.Kubernetes, values)
 	same := was.Rendered.From != "" && from.From == madeOf(was.Chart.SHA256, was.SkipCRDs, was.Rendered.Kubernetes, had)
@@ -153,7 +155,7 @@ func blameValues(err error, values [][]byte) error {
 
 // archive returns the archive of a chart with its digest: from the store, if the digest is known and the store has it. With an error the
 // digest is the expected one.
-func (r Reader) archive(ctx context.Context, l *Loaded, c cluster.Chart, was cluster.Addon) (sum string, archive []byte, err error) {
+func (r Reader) archive(ctx context.Context, l *Loaded, field string, c cluster.Chart, was cluster.Addon) (sum string, archive []byte, err error) {
 	if sum = c.SHA256; sum == "" && was.Chart.SameVersion(c) && c.File == "" {
 		sum = was.Chart.SHA256
 	}
@@ -172,6 +174,10 @@ func (r Reader) archive(ctx context.Context, l *Loaded, c cluster.Chart, was clu
 	case why != "":
 		err = fault.New(fault.Invalid, opChart, "its archive %s", why)
 	case sum == "" || got == sum:
+		if sum == "" && isOfPreset(c) {
+			l.Warnings.Add(field+".chart", "its preset has no digest for chart %s, so Ichor trusts this download, and the cluster then keeps it; "+
+				"once you have verified it, %s", c, remedy.PinChart(got))
+		}
 		return got, archive, nil
 	case c.SHA256 != "":
 		err = fault.New(fault.Invalid, opChart, "the archive of chart %s has another digest than sha256: %s", c, got)
@@ -180,6 +186,11 @@ func (r Reader) archive(ctx context.Context, l *Loaded, c cluster.Chart, was clu
 			"the repository has another archive of chart %s than the cluster, which has %s; if that is right, add sha256: %s", c, sum, got)
 	}
 	return sum, nil, err
+}
+
+// isOfPreset reports whether a chart is the version that Ichor has chosen for a preset.
+func isOfPreset(c cluster.Chart) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(preset.All())), func(p preset.Preset) bool { return c.SameVersion(p.Addon.Chart) })
 }
 
 // fetchChart downloads an archive. A repository that hangs leaves time for the specs after this one.
