@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"regexp"
 
 	"go.yaml.in/yaml/v4"
@@ -22,7 +24,10 @@ var foreignFiles = []struct{ start, why string }{
 
 var (
 	// sopsLine is the checksum in SOPS' formats dotenv and INI. YAML and JSON, which also holds binary files, have it as a value.
-	sopsLine = regexp.MustCompile(`(?m)^(?:sops_mac|mac *)= ?ENC\[AES256_GCM,`)
+	sopsLine = regexp.MustCompile(`(?m)^(?i:sops_mac|mac) *= *["']?ENC\[AES256_GCM,`)
+	// sopsMark and vaultMark identify a file whose values cannot be read, since an editor has damaged it.
+	sopsMark  = regexp.MustCompile(`mac"?\s*[:=][\s\x{a0}]*["']?ENC\[AES256_GCM,`)
+	vaultMark = regexp.MustCompile(`!vault\s+\|\s+\$ANSIBLE_VAULT;`)
 	// sopsValue is one value, and not a whole file that a ConfigMap may carry for a program that decrypts it.
 	sopsValue = regexp.MustCompile(`^ENC\[AES256_GCM,data:[^\]\s]*\]\s*$`)
 )
@@ -39,21 +44,40 @@ func ForeignFile(data []byte) string {
 			return f.why
 		}
 	}
-	if bad != nil || !bytes.Contains(text, []byte("ENC[AES256_GCM,")) && !bytes.Contains(text, []byte("$ANSIBLE_VAULT;")) {
+	if bytes.IndexByte(text, 0) >= 0 || !bytes.Contains(text, []byte("ENC[AES256_GCM,")) && !bytes.Contains(text, []byte("$ANSIBLE_VAULT;")) {
 		return ""
 	}
 	if sopsLine.Match(text) {
 		return "is encrypted with SOPS, " + decryptIt
 	}
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	for doc := new(yaml.Node); d.Decode(doc) == nil; doc = new(yaml.Node) { // a syntax error is a problem of its own
-		if path, tool := encryptedValue("", doc); tool != "" && path != "" {
-			return fmt.Sprintf("%s is encrypted with %s, %s", path, tool, decryptIt)
-		} else if tool != "" {
-			return fmt.Sprintf("is encrypted with %s, %s", tool, decryptIt)
+	switch path, tool := firstEncrypted(text); {
+	case tool == "":
+		return ""
+	case path == "":
+		return fmt.Sprintf("is encrypted with %s, %s", tool, decryptIt)
+	default:
+		return fmt.Sprintf("%s is encrypted with %s, %s", path, tool, decryptIt)
+	}
+}
+
+// firstEncrypted is encryptedValue for a file. One that is not YAML is judged by its text: nothing else refuses it as the value of a Secret.
+func firstEncrypted(text []byte) (at, tool string) {
+	for d := yaml.NewDecoder(bytes.NewReader(text)); tool == ""; {
+		var doc yaml.Node
+		switch err := d.Decode(&doc); {
+		case err == nil:
+			at, tool = encryptedValue("", &doc)
+		case errors.Is(err, io.EOF):
+			return "", ""
+		case sopsMark.Match(text):
+			return "", "SOPS"
+		case vaultMark.Match(text):
+			return "", "ansible-vault"
+		default:
+			return "", ""
 		}
 	}
-	return ""
+	return at, tool
 }
 
 // encryptedValue finds the first one. Those of a SopsSecret are left out: its operator decrypts them in the cluster.
