@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/access"
@@ -29,7 +30,7 @@ func (c *Cloud) registerJSON(mux *http.ServeMux, in *faults.Injector, path strin
 	mux.Handle(path+"/", in.WrapAs(handler, c.account.Latencies().API, cannedBlock))
 }
 
-// quota answers GetServiceQuota for the vCPUs of EC2.
+// quota answers GetServiceQuota and RequestServiceQuotaIncrease for the vCPUs of EC2. It grants each increase at once.
 func (c *Cloud) quota(r *http.Request) (int, any) {
 	refuse := func(code, message string) (int, any) {
 		return http.StatusBadRequest, map[string]string{"__type": code, "Message": message}
@@ -42,18 +43,36 @@ func (c *Cloud) quota(r *http.Request) (int, any) {
 	if err != nil {
 		return refuse("UnrecognizedClientException", "The security token included in the request is invalid.")
 	}
-	var ask struct{ ServiceCode, QuotaCode string }
+	var ask struct {
+		ServiceCode, QuotaCode string
+		DesiredValue           float64
+	}
 	dec := json.NewDecoder(bytes.NewReader(body))
 	dec.DisallowUnknownFields()
-	if err := dec.Decode(&ask); err != nil || r.Header.Get("X-Amz-Target") != "ServiceQuotasV20190624.GetServiceQuota" {
-		return refuse("IllegalArgumentException", "devcloud answers GetServiceQuota only")
+	const get, increase = "GetServiceQuota", "RequestServiceQuotaIncrease"
+	action, known := strings.CutPrefix(r.Header.Get("X-Amz-Target"), "ServiceQuotasV20190624.")
+	if err := dec.Decode(&ask); err != nil || !known || action != get && action != increase {
+		return refuse("IllegalArgumentException", "devcloud answers "+get+" and "+increase+" only")
 	}
-	if c.refuses(key, access.Quotas(ask.ServiceCode, ask.QuotaCode)) {
-		return refuse("AccessDeniedException", "You are not authorized to perform: servicequotas:GetServiceQuota")
+	needs := access.Quotas(ask.ServiceCode, ask.QuotaCode)
+	needs[0].Action = "servicequotas:" + action
+	if c.refuses(key, needs) {
+		return refuse("AccessDeniedException", "You are not authorized to perform: "+needs[0].Action)
 	}
-	value, ok := c.account.Settings().Quota(ask.QuotaCode)
+	settings := c.account.Settings()
+	value, ok := settings.Quota(ask.QuotaCode)
 	if !ok || ask.ServiceCode != "ec2" {
 		return refuse("NoSuchResourceException", "The request failed because the specified quota does not exist.")
+	}
+	if action == increase {
+		if ask.DesiredValue <= float64(value) {
+			return refuse("IllegalArgumentException", "The desired value must be greater than the current one.")
+		}
+		settings.SetQuota(ask.QuotaCode, int(ask.DesiredValue))
+		c.account.SetSettings(settings)
+		return http.StatusOK, map[string]any{"RequestedQuota": map[string]any{
+			"ServiceCode": ask.ServiceCode, "QuotaCode": ask.QuotaCode, "DesiredValue": ask.DesiredValue, "Status": "PENDING", "Unit": "None",
+		}}
 	}
 	return http.StatusOK, map[string]any{"Quota": map[string]any{
 		"ServiceCode": ask.ServiceCode, "QuotaCode": ask.QuotaCode, "Value": float64(value), "Adjustable": true, "Unit": "None",

@@ -47,11 +47,15 @@ func New(pr *project.Project, log *slog.Logger) *API {
 	return a
 }
 
-// ServeHTTP implements http.Handler. It accepts any bearer token.
+// ServeHTTP implements http.Handler. It accepts any bearer token; one that begins with "read-only" may only read.
 func (a *API) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !ok || token == "" {
 		a.send(rw, http.StatusUnauthorized, obj{"detail": "Authentication credentials were not provided."})
+		return
+	}
+	if strings.HasPrefix(token, "read-only") && r.Method != http.MethodGet {
+		a.send(rw, http.StatusForbidden, obj{"detail": "You do not have permission to perform this action."})
 		return
 	}
 	if p := strings.TrimSuffix(r.URL.Path, "/"); p != "" {

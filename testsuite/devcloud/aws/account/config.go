@@ -54,6 +54,8 @@ type Settings struct {
 	RulesPerGroup int `json:"rulesPerGroup"`
 	// MissingProfiles are instance profiles that EC2 does not know (yet).
 	MissingProfiles []string `json:"missingProfiles"`
+	// EmptyProfiles are instance profiles without a role.
+	EmptyProfiles []string `json:"emptyProfiles"`
 	// MissingPolicies are policies of the account itself that do not exist. All others do.
 	MissingPolicies []string `json:"missingPolicies"`
 	// PageLimit bounds pages; a request may ask for less.
@@ -80,19 +82,29 @@ func NewAccount() Settings {
 
 // Quota returns the vCPUs that a quota of EC2 allows, by its code; false if there is no limit.
 func (s Settings) Quota(code string) (int, bool) {
+	limits, bucket := s.bucketOf(code)
+	n, ok := limits[bucket]
+	return n, ok
+}
+
+// SetQuota changes a quota for which Quota returns true.
+func (s Settings) SetQuota(code string, vcpus int) {
+	limits, bucket := s.bucketOf(code)
+	limits[bucket] = vcpus
+}
+
+func (s Settings) bucketOf(code string) (limits map[string]int, bucket string) {
 	for bucket, codes := range map[string][2]string{
 		"standard": {"L-1216C47A", "L-34B43A08"}, "g": {"L-DB2E81BA", "L-3819A6DF"}, "p": {"L-417A185B", "L-7212CCBC"},
 	} {
 		switch code {
 		case codes[0]:
-			n, ok := s.VCPUs[bucket]
-			return n, ok
+			return s.VCPUs, bucket
 		case codes[1]:
-			n, ok := s.SpotVCPUs[bucket]
-			return n, ok
+			return s.SpotVCPUs, bucket
 		}
 	}
-	return 0, false
+	return nil, ""
 }
 
 // DefaultKey and DefaultSecret are the credentials of the account's owner. They protect
@@ -144,6 +156,7 @@ func (a *Account) SetSettings(s Settings) {
 func (s Settings) clone() Settings {
 	s.Visibility, s.VCPUs, s.SpotVCPUs = maps.Clone(s.Visibility), maps.Clone(s.VCPUs), maps.Clone(s.SpotVCPUs)
 	s.Capacity, s.Keys = maps.Clone(s.Capacity), maps.Clone(s.Keys)
+	s.EmptyProfiles = slices.Clone(s.EmptyProfiles)
 	s.MissingProfiles, s.MissingPolicies, s.Denied = slices.Clone(s.MissingProfiles), slices.Clone(s.MissingPolicies), slices.Clone(s.Denied)
 	return s
 }

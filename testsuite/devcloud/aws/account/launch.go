@@ -142,7 +142,7 @@ func (v View) launchable(spec *LaunchSpec) (InstanceType, *Image, error) {
 			spec.Groups = []string{g.ID}
 		}
 	}
-	if slices.Contains(v.a.settings.MissingProfiles, spec.Profile) {
+	if slices.Contains(v.a.settings.MissingProfiles, spec.Profile) || slices.Contains(v.a.settings.EmptyProfiles, spec.Profile) {
 		return t, nil, query.Refuse("InvalidParameterValue",
 			"Value (%s) for parameter iamInstanceProfile.name is invalid. Invalid IAM Instance Profile name", spec.Profile)
 	}

@@ -82,14 +82,16 @@ type role struct {
 	Trust      string `xml:"AssumeRolePolicyDocument"`
 }
 
-type profile struct {
-	Path       string `xml:"InstanceProfile>Path"`
-	Name       string `xml:"InstanceProfile>InstanceProfileName"`
-	ID         string `xml:"InstanceProfile>InstanceProfileId"`
-	ARN        string `xml:"InstanceProfile>Arn"`
-	CreateDate string `xml:"InstanceProfile>CreateDate"`
-	Roles      []role `xml:"InstanceProfile>Roles>member"`
+type instanceProfile struct {
+	Path       string
+	Name       string `xml:"InstanceProfileName"`
+	ID         string `xml:"InstanceProfileId"`
+	ARN        string `xml:"Arn"`
+	CreateDate string
+	Roles      []role `xml:"Roles>member"`
 }
+
+type profile struct{ InstanceProfile instanceProfile }
 
 type policy struct {
 	Name string `xml:"PolicyName"`
@@ -117,6 +119,9 @@ func (s *Service) Server(log *slog.Logger) *query.Server {
 			"ListAttachedRolePolicies": query.On(s.list),
 			"AttachRolePolicy":         query.On(s.attach),
 			"DetachRolePolicy":         query.On(s.detach),
+			"ListInstanceProfiles":     query.On(s.profiles),
+			"AddRoleToInstanceProfile": query.On(s.addRole),
+			"CreatePolicy":             query.On(s.createPolicy),
 		},
 	}
 }
@@ -138,10 +143,15 @@ func (s *Service) profile(_ context.Context, in struct{ InstanceProfileName stri
 	if s.exists(name) != nil {
 		return profile{}, missing("Instance Profile %s cannot be found.", name)
 	}
-	return profile{
-		Path: "/", Name: name, ID: "AIPADEVCLOUDEXAMPLE00", ARN: arn + "instance-profile/" + name, CreateDate: created,
-		Roles: []role{{Path: "/", RoleName: name, RoleID: "AROADEVCLOUDEXAMPLE00", ARN: arn + "role/" + name, CreateDate: created, Trust: trust}},
-	}, nil
+	return profile{s.describe(name)}, nil
+}
+
+func (s *Service) describe(name string) instanceProfile {
+	p := instanceProfile{Path: "/", Name: name, ID: "AIPADEVCLOUDEXAMPLE00", ARN: arn + "instance-profile/" + name, CreateDate: created}
+	if !slices.Contains(s.account.Settings().EmptyProfiles, name) {
+		p.Roles = []role{{Path: "/", RoleName: name, RoleID: "AROADEVCLOUDEXAMPLE00", ARN: arn + "role/" + name, CreateDate: created, Trust: trust}}
+	}
+	return p
 }
 
 func (s *Service) list(_ context.Context, in struct {
