@@ -62,7 +62,7 @@ func (a Accounts) Prove(ctx context.Context, ref cluster.Ref, p cloud.Provider, 
 	if have.Empty() && unnamed {
 		return fault.Prove(op, fault.Proof{
 			Statement: fmt.Sprintf("this is the account of cluster %q", ref.Name), Source: "the cloud's identity service",
-			Remedy: "Until then no resource counts as deleted",
+			Detail: "Until then no resource counts as deleted",
 		})
 	}
 	if have.Empty() {

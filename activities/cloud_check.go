@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -128,7 +129,7 @@ func clockLack(ahead time.Duration) cloud.AccountProblem {
 	return cloud.AccountProblem{
 		Problem: fmt.Sprintf("the clock of ichor-worker's machine is %s %s the cloud's, so machines and clusters will refuse the certificates that it issues",
 			ahead.Abs().Round(time.Second), way),
-		Remedy: "synchronise it there, for example with: timedatectl set-ntp true",
+		Remedy: remedy.SyncClock(),
 	}
 }
 
@@ -136,7 +137,7 @@ func clockLack(ahead time.Duration) cloud.AccountProblem {
 func lackOf(field string, err error) cloud.AccountProblem {
 	lack := cloud.AccountProblem{Field: field, Problem: err.Error()}
 	if fault.Is(err, fault.Unavailable) {
-		lack.Remedy = "check that ichor-worker can reach it, and try again"
+		lack.Problem += "; check that ichor-worker can reach it, and try again"
 	}
 	return lack
 }

@@ -2,6 +2,7 @@ package activities_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -128,4 +131,18 @@ func TestCheckAccountWithoutMachines(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSynchronisedClockIsAccepted(t *testing.T) {
+	a := &askable{Group: &fixture.Group{Offered: mixedFlavors}, ahead: time.Hour}
+	advice.Follow(t, advice.Person{
+		Sees: func() string {
+			in := wire.CheckAccountInput{Name: "demo", Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}}
+			return fmt.Sprint(activities.Lacks(&activities.Cloud{Clouds: a}, t.Context(), in))
+		},
+		Types: func([]string) string { // a test must not set the clock of its host
+			a.ahead = 0
+			return ""
+		},
+	}, "ahead of the cloud's", remedy.SyncClock())
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // DeleteMadeResult says what became of the resources that a cluster's controllers made.
@@ -92,7 +93,7 @@ func findMade(ctx context.Context, s Store, p cloud.Provider, rec *cluster.Recor
 	volumes, err := cleaner.FindVolumes(ctx, rec.Made.Volumes)
 	for _, v := range volumes {
 		if v.Stays == "" && !deleteVolumes {
-			v.Stays = "to delete it, run: ichor delete " + rec.Ref.Name + " --delete-volumes"
+			v.Stays = "to delete it, run: " + string(remedy.DeleteVolumes(rec.Ref.Name))
 		}
 		found = append(found, v)
 	}

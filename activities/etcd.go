@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -80,6 +81,9 @@ func ReadEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []wir
 	v.combine()
 	return v, nil
 }
+
+// IsDown reports whether a node answers and does not run etcd.
+func (v EtcdState) IsDown(name string) bool { return slices.Contains(v.down, name) }
 
 // AskEtcd asks all control planes for the health of etcd, and returns an answer or an error for
 // each.
@@ -310,9 +314,9 @@ func (e *Etcd) readsDataAfter(ctx context.Context, bundle secrets.Value, v EtcdS
 	}
 	if ok, why := plan.EtcdReadableAfterRollback(f.Version, in.Other, storage); !ok {
 		return fault.New(fault.Unsafe, "roll back",
-			"%s would lose its etcd: %s. Upgrade to a later Talos instead (ichor upgrade %s --talos VERSION), or replace the node (ichor replace %s %s). "+
+			"%s would lose its etcd: %s. Upgrade the cluster to a later Talos instead, or replace the node (%s). "+
 				"If the Talos in its other slot can read the data, specify its version: --other-slot VERSION",
-			in.Leaving, why, in.Ref.Name, in.Ref.Name, in.Leaving)
+			in.Leaving, why, remedy.Replace(in.Ref.Name, in.Leaving))
 	}
 	return nil
 }

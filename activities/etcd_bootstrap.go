@@ -69,13 +69,13 @@ func (e *Etcd) noEtcd(ctx context.Context, bundle secrets.Value, in BootstrapEtc
 	for _, peer := range in.Peers {
 		p := fault.Proof{
 			Statement: "no other control plane runs etcd", Source: peer.Name,
-			Remedy: fmt.Sprintf("%s does not run it; recover by hand instead of bootstrapping again", in.Node.Name),
+			Detail: fmt.Sprintf("%s does not run it; recover by hand instead of bootstrapping again", in.Node.Name),
 		}
 		runs, err := e.runs(ctx, bundle, peer)
 		switch {
 		case fault.Is(err, fault.Unavailable, fault.NotYet):
 			p.Source = fmt.Sprintf("the machine API of %s (%s:50000)", peer.Name, peer.Address)
-			p.Remedy = fmt.Sprintf("Check its console, and that this worker can reach port 50000: %v", err)
+			p.Detail = fmt.Sprintf("Check its console, and that this worker can reach port 50000: %v", err)
 		case err != nil:
 			return nil, err
 		case runs:

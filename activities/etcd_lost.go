@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -23,6 +25,8 @@ type EtcdLossInput struct {
 	// UnreachableIsLost means that the operator has confirmed the loss of machines that run
 	// according to the cloud and do not answer.
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
+	// Snapshot is the one to restore, for the advice. Empty means the newest.
+	Snapshot string `json:"snapshot,omitempty"`
 	// Off are the names of nodes that StopControlPlanes has turned off after their loss was
 	// proven. The cloud may still report them as running.
 	Off []string `json:"off,omitempty"`
@@ -90,8 +94,9 @@ type etcdPlane struct {
 // etcdPlanes is the state of etcd on all control planes, and what to do about those that do
 // not answer.
 type etcdPlanes struct {
-	list   []etcdPlane
-	remedy string
+	list []etcdPlane
+	// hint says why those may be silent that do not answer.
+	hint string
 }
 
 // etcdPlanes asks the control planes for etcd, and the cloud for the machines of those that do
@@ -148,7 +153,7 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 			}
 		}
 	}
-	out.remedy = e.firewallHint(rec, have.provider.Capabilities().Firewall, out.silent())
+	out.hint = e.firewallHint(rec, have.provider.Capabilities().Firewall, out.silent())
 	return out, nil
 }
 
@@ -231,15 +236,12 @@ func machineAPI(nodes []etcdPlane) string {
 func (p etcdPlanes) lossProofs(in EtcdLossInput) []fault.Proof {
 	var out []fault.Proof
 	for _, t := range p.list {
-		proof := fault.Proof{
-			Statement: "etcd is lost", Source: t.Node.Name, Answer: t.lost,
-			Remedy: fmt.Sprintf("Etcd works, since this node has a leader; replace broken nodes instead, with: ichor replace %s NODE", in.Ref.Name),
-		}
+		proof := fault.Proof{Statement: "etcd is lost", Source: t.Node.Name, Answer: t.lost}.
+			Advising("Etcd works, since this node has a leader; replace broken nodes instead, with: %s", remedy.Replace(in.Ref.Name, remedy.Node))
 		if t.lost == fault.NoAnswer {
 			proof.Source = machineAPI(p.silent())
-			proof.Remedy = p.remedy +
-				fmt.Sprintf(" (%s). If the machines are lost, stop them in the cloud's panel, or confirm the loss with: ichor restore %s --unreachable-is-lost",
-					t.says, in.Ref.Name)
+			proof = proof.Advising("%s (%s). If the machines are lost, stop them in the cloud's panel, or confirm the loss with: %s",
+				p.hint, t.says, remedy.ConfirmLoss(in.Ref.Name, cmp.Or(in.Snapshot, "latest")))
 			if in.UnreachableIsLost || slices.Contains(in.Off, t.Node.Name) {
 				proof.Answer = fault.Yes
 			}
@@ -251,12 +253,13 @@ func (p etcdPlanes) lossProofs(in EtcdLossInput) []fault.Proof {
 
 // lives returns the proof, by a ready Kubernetes API, that etcd is not lost.
 func (p etcdPlanes) lives(rec cluster.Record) fault.Proof {
-	remedy := fmt.Sprintf("Etcd works, since the API is ready only while etcd has quorum; replace broken nodes instead, with: ichor replace %s NODE",
-		rec.Ref.Name)
+	proof := fault.Proof{Statement: "etcd is lost", Source: "the Kubernetes API at " + rec.Endpoint, Answer: fault.No}.
+		Advising("Etcd works, since the API is ready only while etcd has quorum; replace broken nodes instead, with: %s",
+			remedy.Replace(rec.Ref.Name, remedy.Node))
 	if silent := p.silent(); len(silent) > 0 {
-		remedy += ". No answer came from " + machineAPI(silent) + ". " + p.remedy
+		proof.Detail += ". No answer came from " + machineAPI(silent) + ". " + p.hint
 	}
-	return fault.Proof{Statement: "etcd is lost", Source: "the Kubernetes API at " + rec.Endpoint, Answer: fault.No, Remedy: remedy}
+	return proof
 }
 
 // restored reports whether etcd was restored on a machine that is none of these control planes.
@@ -311,13 +314,13 @@ func (p etcdPlanes) noneProofs() []fault.Proof {
 	for i, t := range p.list {
 		out[i] = fault.Proof{
 			Statement: "no other control plane runs etcd", Source: t.Node.Name, Answer: t.lost,
-			Remedy: t.says + "; Ichor does not overwrite a working cluster",
+			Detail: t.says + "; Ichor does not overwrite a working cluster",
 		}
 		switch {
 		case t.runs:
 			out[i].Answer = fault.No
 		case t.lost == fault.NoAnswer:
-			out[i].Source, out[i].Remedy = machineAPI([]etcdPlane{t}), p.remedy
+			out[i].Source, out[i].Detail = machineAPI([]etcdPlane{t}), p.hint
 		}
 	}
 	return out

@@ -16,7 +16,7 @@ import (
 // whatever the other control planes report.
 func TestLossNeedsEveryControlPlane(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p := etcdPlanes{remedy: "look there"}
+		p := etcdPlanes{hint: "look there"}
 		proven := true
 		for i := range rapid.IntRange(1, 7).Draw(t, "control planes") {
 			answer := rapid.SampledFrom([]fault.Answer{fault.Yes, fault.No, fault.NoAnswer}).Draw(t, "answer")

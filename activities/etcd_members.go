@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // RemoveEtcdMemberInput names the member of etcd to remove.
@@ -107,17 +108,16 @@ func (v EtcdState) spares(in RemoveEtcdMemberInput) (bool, string) {
 // removalProof returns why a member cannot be removed: some of the others do not answer though
 // their machines run, or they have lost etcd. Only the second is a reason to restore.
 func (p etcdPlanes) removalProof(in RemoveEtcdMemberInput, why string) fault.Proof {
-	proof := fault.Proof{
-		Statement: "the other control planes have quorum without " + in.Name, Source: "etcd", Answer: fault.No,
-		Remedy: fmt.Sprintf("%s: %s. Start the machines that are stopped; when there is nothing to start, run: ichor restore %s", why, p, in.Ref.Name),
-	}
+	proof := fault.Proof{Statement: "the other control planes have quorum without " + in.Name, Source: "etcd", Answer: fault.No}
 	switch {
 	case len(in.Nodes) == 1 && p.list[0].lost == fault.No:
-		proof.Remedy = "It is the only control plane, so all etcd data would be lost"
+		proof.Detail = "It is the only control plane, so all etcd data would be lost"
 	case len(p.silent()) > 0:
-		proof.Answer, proof.Source, proof.Remedy = fault.NoAnswer, machineAPI(p.silent()), p.remedy
+		proof.Answer, proof.Source, proof.Detail = fault.NoAnswer, machineAPI(p.silent()), p.hint
 	case slices.ContainsFunc(p.list, func(t etcdPlane) bool { return t.lost == fault.No }):
-		proof.Remedy = fmt.Sprintf("%s: %s. Start the machines that are stopped, or wait for them, and try again", why, p)
+		proof.Detail = fmt.Sprintf("%s: %s. Start the machines that are stopped, or wait for them, and try again", why, p)
+	default:
+		return proof.Advising("%s: %s. Start the machines that are stopped; when there is nothing to start, run: %s", why, p, remedy.Restore(in.Ref.Name))
 	}
 	return proof
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -68,12 +69,12 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 	case old.Phase == cluster.PhaseDeleted:
 	case old.SpecDigest != digest && old.Ref.UID != in.UID:
 		return out, fault.New(fault.Conflict, op,
-			"cluster %q exists (uid %s, phase %s) with another spec; provision never changes a cluster: `ichor apply` does, and a new one needs another name",
-			name, old.Ref.UID, old.Phase)
+			"cluster %q exists (uid %s, phase %s) with another spec; provision never changes a cluster, and a new one needs another name; "+
+				"to change it, run: %s", name, old.Ref.UID, old.Phase, remedy.ApplyEdited(remedy.File))
 	case old.Recovery != nil: // provisioning would start an empty etcd
-		return out, fault.New(fault.Conflict, op, "cluster %q is being recovered from a backup; run: ichor recover %s", name, name)
+		return out, fault.New(fault.Conflict, op, "cluster %q is being recovered from a backup; run: %s", name, remedy.Recover(name))
 	case old.Phase == cluster.PhaseDeleting:
-		return out, fault.New(fault.Conflict, op, "cluster %q is partially deleted; run: ichor delete %s", name, name)
+		return out, fault.New(fault.Conflict, op, "cluster %q is partially deleted; run: %s", name, remedy.FinishDeletion(name))
 	default:
 		if old.Phase != cluster.PhaseReady {
 			if err := r.haveBodies(ctx, spec); err != nil {
@@ -105,7 +106,7 @@ func (r *Records) haveBodies(ctx context.Context, c cluster.Cluster) error {
 	for _, s := range c.Sources() {
 		switch _, err := r.Store.Body(ctx, cluster.Ref{Name: c.Metadata.Name}, s.Source.Ref, s.Source.SHA256); {
 		case fault.Is(err, fault.NotFound, fault.Invalid):
-			problems.Add(s.Field, "%v; publish the spec again with: ichor spec publish", err)
+			problems.Add(s.Field, "%v; publish the spec again with: %s", err, remedy.PublishSpec(remedy.File))
 		case err != nil:
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -78,7 +79,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		moved := rec.MoveTo(namespace, r.Now())
 		switch {
 		case rec.Phase == cluster.PhaseDeleting:
-			return false, fault.New(fault.Conflict, "recover the cluster", "it is partially deleted; run: ichor delete %s", in.Ref.Name)
+			return false, fault.New(fault.Conflict, "recover the cluster", "it is partially deleted; run: %s", remedy.FinishDeletion(in.Ref.Name))
 		case rec.Recovers():
 			changed := moved || rec.Phase != cluster.PhaseCreating
 			rec.Phase = cluster.PhaseCreating

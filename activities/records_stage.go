@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // CommitStageInput is a stage of an upgrade with its pinned versions.
@@ -78,7 +79,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 func notOlder(rec cluster.Record, in CommitStageInput) error {
 	refuse := func(what, has, gets string) error {
 		return fault.New(fault.Unsafe, "record a stage of the upgrade",
-			"the record has %s %s, and %s is older; run: ichor cancel %s, then start the change again", what, has, gets, rec.Ref.Name)
+			"the record has %s %s, and %s is older; run: %s, then start the change again", what, has, gets, remedy.Cancel(rec.Ref.Name))
 	}
 	has, gets := VersionsOf(rec.Pinned), VersionsOf(in.Pinned)
 	switch {
@@ -184,20 +185,23 @@ func AppliedSecrets(rec cluster.Record) []cluster.KubeSecret {
 // Upgradeable returns an error (Conflict) unless the cluster is ready.
 func Upgradeable(rec cluster.Record) error {
 	name := rec.Ref.Name
-	why := map[cluster.Phase]string{
-		cluster.PhaseCreating: "it is still being created; wait for that run",
-		cluster.PhaseFailed:   "its creation failed and what exists was kept; run ichor apply again with the same spec, or ichor delete " + name,
-		cluster.PhaseDeleting: "it is partially deleted; run: ichor delete " + name,
-		cluster.PhaseDeleted:  "it was deleted",
+	refuse := func(format string, args ...any) error {
+		return fault.New(fault.Conflict, "open cluster for an upgrade", "cluster %q is %s: "+format, append([]any{name, rec.Phase}, args...)...)
 	}
-	if rec.Phase == cluster.PhaseReady {
+	switch rec.Phase {
+	case cluster.PhaseReady:
 		return nil
+	case cluster.PhaseCreating:
+		return refuse("it is still being created; wait for that run")
+	case cluster.PhaseFailed:
+		return refuse("its creation failed and what exists was kept; continue it with the same spec: %s; or delete it: %s",
+			remedy.ContinueApply(remedy.File), remedy.Delete(name))
+	case cluster.PhaseDeleting:
+		return refuse("it is partially deleted; run: %s", remedy.FinishDeletion(name))
+	case cluster.PhaseDeleted:
+		return refuse("it was deleted")
 	}
-	text, ok := why[rec.Phase]
-	if !ok {
-		text = "a newer Ichor wrote its record"
-	}
-	return fault.New(fault.Conflict, "open cluster for an upgrade", "cluster %q is %s: %s", name, rec.Phase, text)
+	return refuse("a newer Ichor wrote its record")
 }
 
 // samePinned compares pinned versions. want may lack the id of the image, which is learned later.

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Talos acts on nodes through their machine API.
@@ -60,8 +61,8 @@ func (a *Talos) WaitMachineAPI(ctx context.Context, in WaitMachineAPIInput) (clu
 				fault.New(fault.Unsafe, op,
 					"%s (%s:50000) waits for a machine config, so either the cloud did not pass it its user data, or another machine has its address. Ichor "+
 						"does not send it one, since a config contains secrets of the cluster. Delete the machine in the cloud's panel, "+
-						"and run the same command again; for a control plane that is missing then: ichor replace %s %s",
-					in.Node.Name, in.Node.Address, in.Ref.Name, in.Node.Name)
+						"and run the same command again; for a control plane that is missing then: %s",
+					in.Node.Name, in.Node.Address, remedy.ReplaceMember(in.Ref.Name, in.Node.Name))
 		}
 		return false, "it waits for its config", nil
 	})

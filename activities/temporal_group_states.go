@@ -29,8 +29,8 @@ type GroupState struct {
 	Ending  bool `json:"ending,omitempty"`
 	// Members are sorted by name.
 	Members []GroupMember `json:"members,omitempty"`
-	// Leaving are the machines that are being drained or deleted. Only activities read them.
-	Leaving []GroupMember `json:"-"`
+	// Leaving are the machines that are being drained or deleted.
+	Leaving []GroupMember `json:"leaving,omitempty"`
 }
 
 // GroupMember is a machine of a node group. Its fields are those of api.MemberStatus.

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Groups calls the workflows of node groups.
@@ -131,7 +132,7 @@ func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 		}
 		if err == nil && p.Unreplaced {
 			err = fault.New(fault.NotFound, op, "the old machine is deleted, and so is its replacement %s: the autoscaler, another request or the group's "+
-				"replacement of a lost machine interfered; check the group's size with: ichor group %s/%s", in.By, in.Ref.Name, in.Group)
+				"replacement of a lost machine interfered; check the group's size with: %s", in.By, remedy.Group(in.Ref.Name, in.Group))
 		}
 		return err == nil && p.Done, p.Note, err
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // mergeChange returns the changed spec, and adds contradictions to problems. The config contract of
@@ -70,7 +71,7 @@ func renderedForAnother(was, want cluster.Spec) ProblemList {
 	for i, a := range want.Addons {
 		if is := a.Rendered.Kubernetes; is != "" && is != to {
 			out.Add(fmt.Sprintf("spec.addons[%d]", i), "its chart was checked for Kubernetes %s, not for %s: write the new version into the spec that names "+
-				"the chart, and use ichor apply or ichor spec publish", is, to)
+				"the chart, and run %s or %s", is, to, remedy.ApplyEdited(remedy.File), remedy.PublishSpec(remedy.File))
 		}
 	}
 	return out

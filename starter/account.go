@@ -149,7 +149,7 @@ func printLacks(out io.Writer, lacks []cloud.AccountProblem) error {
 			}
 			fmt.Fprintf(w, "  %s\t%s\n", field, printable(l.Problem))
 			if l.Remedy != "" {
-				fmt.Fprintf(w, "  \t→ %s\n", printable(l.Remedy))
+				fmt.Fprintf(w, "  \t→ %s\n", printable(string(l.Remedy)))
 			}
 		}
 		if err := w.Flush(); err != nil {

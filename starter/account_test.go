@@ -15,7 +15,9 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -52,7 +54,8 @@ func TestDoctorAndPlanAskTheAccount(t *testing.T) {
 	spec := specNamed(t, "asked")
 
 	s.ichor(t, "plan", "-f", spec).wants(t, exitOK, "The account was not checked: ", "no worker runs on task queue ichor")
-	s.ichor(t, "doctor").wants(t, exitFailed, "✘ search attributes", "start ichor-worker, which adds them", "✘ worker", "no worker runs on task queue ichor")
+	s.ichor(t, "doctor").wants(t, exitFailed, "✘ search attributes", "start a worker, which adds them", "✘ worker",
+		"no worker runs on task queue ichor")
 
 	s.searchAttributes(t)
 	var answer api.CheckAccountResult
@@ -83,6 +86,12 @@ func TestDoctorAndPlanAskTheAccount(t *testing.T) {
 
 	t.Setenv("ICHOR_STORE", url+"-unused")
 	s.ichor(t, "doctor").wants(t, exitFailed, "✘ store", "? cloud credentials", "its clusters are unknown")
+	owner := s.person(t, "doctor")
+	owner.Types = func([]string) string {
+		t.Setenv("ICHOR_STORE", location)
+		return ""
+	}
+	advice.Follow(t, owner, "✘ store", remedy.UseWorkersStore())
 }
 
 func TestClocksAreComparedByWhatIsCertain(t *testing.T) {

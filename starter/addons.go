@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/preset"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -174,6 +175,6 @@ func addonsError(name string, failed []string) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	return &runError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: ichor apply -f FILE", count(len(failed), "addon"), name,
-		someNames(failed))}
+	return &runError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", count(len(failed), "addon"), name,
+		someNames(failed), remedy.ContinueApply(remedy.File))}
 }

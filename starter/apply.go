@@ -52,6 +52,7 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")
 	u.strategyFlags.add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		a.strategyWords = typedStrategy(cmd)
 		return u.applyFile(cmd.Context(), a, *file, *planFile, *prune)
 	}
 	return c

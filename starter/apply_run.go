@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -90,9 +91,8 @@ func unmetError(name string, r api.ApplyResult) error {
 	if r.IsMet() {
 		return nil
 	}
-	return &runError{Message: fmt.Sprintf(
-		"the run has ended, but cluster %q could not be verified against its spec: %s; to compare again: ichor status %s --drift",
-		name, foundText(len(plan.Unmet(r.Differences)), len(r.Unknown)), name)}
+	return failRun("", "the run has ended, but cluster %q could not be verified against its spec: %s; to compare again: %s",
+		name, foundText(len(plan.Unmet(r.Differences)), len(r.Unknown)), remedy.Drift(name))
 }
 
 // unmetProblems returns what the comparison at the end of a completed run of ApplyCluster has found missing. It needs no worker.
@@ -108,10 +108,10 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 		out = append(out, problem{"after the last apply: " + d.String(), plan.CurrentAdvice(d.Remedy)})
 	}
 	for _, u := range r.Unknown {
-		out = append(out, problem{"not verified after the last apply: " + u, "compare again: ichor status " + name + " --drift"})
+		out = append(out, problem{"not verified after the last apply: " + u, "compare again: " + remedy.Drift(name)})
 	}
 	if more := len(out) - mostNamed; more > 0 {
-		out = append(out[:mostNamed], problem{fmt.Sprintf("after the last apply: %d more", more), "list all: ichor status " + name + " --drift"})
+		out = append(out[:mostNamed], problem{fmt.Sprintf("after the last apply: %d more", more), "list all: " + remedy.Drift(name)})
 	}
 	return out, nil
 }

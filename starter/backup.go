@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -148,13 +149,17 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 		return a.printJSON(all)
 	}
 	if len(own) == 0 {
-		fmt.Fprintf(a.out, "%s has no backups of cluster %q. Make one with: ichor backup %s\n", backups.Location(), name, name)
+		fmt.Fprintf(a.out, "%s has no backups of cluster %q.", backups.Location(), name)
+		if missing == nil && rec.Phase == cluster.PhaseReady {
+			fmt.Fprintf(a.out, " Make one with: %s", remedy.Backup(name))
+		}
+		fmt.Fprintln(a.out)
 	} else if err := backupTable(a.out, own); err != nil {
 		return err
 	}
 	printUpgradeSnapshot(ctx, a.out, st, rec.Ref)
 	if len(former) > 0 {
-		fmt.Fprintf(a.out, "\nBackups of deleted clusters with this name; to use one: ichor recover %s --backup KEY\n", name)
+		fmt.Fprintf(a.out, "\nBackups of deleted clusters with this name; to use one: %s\n", remedy.RecoverFrom(name, anyKey))
 		if err := backupTable(a.out, former); err != nil {
 			return err
 		}
@@ -167,8 +172,8 @@ func printUpgradeSnapshot(ctx context.Context, out io.Writer, st *store.Store, r
 	found, at, err := st.Streams().Newest(ctx, store.InstancePrefix(ref)+snapshotFolder, api.SecondChoice)
 	switch {
 	case err == nil:
-		fmt.Fprintf(out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: ichor restore %s --snapshot latest\n",
-			printable(chosen{Stream: found, at: at}.String()), ref.Name)
+		fmt.Fprintf(out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: %s\n",
+			printable(chosen{Stream: found, at: at}.String()), remedy.Restore(ref.Name))
 	case !fault.Is(err, fault.NotFound):
 		fmt.Fprintf(out, "\nThe snapshots of upgrades cannot be read: %s\n", printable(err.Error()))
 	}

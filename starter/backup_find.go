@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -147,22 +149,33 @@ func newestOf(ctx context.Context, backups *store.Store, rec cluster.Record) (ch
 	}
 	best, _ := newestAmong(all)
 	if len(all) == 0 && len(rec.FormerBackups) > 0 {
-		return chosen{}, fault.New(fault.NotFound, "find a backup", "the store has no backup of cluster %[1]q yet. List those in its previous stores with: "+
-			"ichor backups %[1]s. If all its machines are lost, run: ichor recover %[1]s --from URL", rec.Ref.Name)
+		url := "URL"
+		if len(rec.FormerBackups) == 1 {
+			url = cmp.Or(rec.FormerBackups[0], url)
+		}
+		return chosen{}, fault.New(fault.NotFound, "find a backup", "the store has no backup of cluster %q yet. List those in its previous stores with: "+
+			"%s. If all its machines are lost, run: %s", rec.Ref.Name, remedy.ListBackups(rec.Ref.Name), remedy.RecoverFromStore(rec.Ref.Name, url))
 	}
 	if best.Key == "" {
-		return chosen{}, noBackup(rec, all, "recover", "--backup")
+		return chosen{}, noBackup(rec, all, remedy.RecoverFrom)
 	}
 	return best, nil
 }
 
+// anyKey stands for the key of a backup that the user chooses.
+const anyKey = "KEY"
+
 // noBackup says that "latest" has nothing to choose from all backups. A command reads a damaged one again if its flag names that.
-func noBackup(rec cluster.Record, all []cluster.StoredBackup, command, flag string) error {
+func noBackup(rec cluster.Record, all []cluster.StoredBackup, from func(name, key string) remedy.Remedy) error {
 	if len(all) > 0 {
-		return fault.New(fault.NotFound, "find a backup", "all backups of cluster %[1]q were damaged at their last check. To check the newest again, "+
-			"run: ichor %[2]s %[1]s %[3]s %[4]s", rec.Ref.Name, command, flag, all[len(all)-1].Key)
+		return fault.New(fault.NotFound, "find a backup", "all backups of cluster %q were damaged at their last check. To check the newest again, "+
+			"run: %s", rec.Ref.Name, from(rec.Ref.Name, all[len(all)-1].Key))
 	}
-	return fault.New(fault.NotFound, "find a backup", "the store has no snapshot of cluster %q; ichor backup creates one", rec.Ref.Name)
+	if rec.Phase != cluster.PhaseReady {
+		return fault.New(fault.NotFound, "find a backup", "the store has no snapshot of cluster %q", rec.Ref.Name)
+	}
+	return fault.New(fault.NotFound, "find a backup", "the store has no snapshot of cluster %q; while a control plane still has its data, create one with: %s",
+		rec.Ref.Name, remedy.Backup(rec.Ref.Name))
 }
 
 // newest finds the newest backup of a cluster, or the snapshot of a later upgrade. Until the present store has a backup, the newest
@@ -194,7 +207,7 @@ func (a storeAccess) newest(ctx context.Context, st *store.Store, rec cluster.Re
 	case err != nil && !fault.Is(err, fault.NotFound) && (none || !fault.Is(err, fault.Invalid)):
 		return chosen{}, err
 	case none:
-		return chosen{}, noBackup(rec, all, "restore", "--snapshot")
+		return chosen{}, noBackup(rec, all, remedy.RestoreFrom)
 	}
 	return best, nil
 }
@@ -213,6 +226,6 @@ func olderOnly(name, upgrade string, silent error) error {
 	if upgrade != "" {
 		upgrade = "; the last upgrade has stored " + upgrade
 	}
-	return fmt.Errorf("the newest backup of cluster %[1]q cannot be read: %[2]w. To restore an older one, run: ichor restore %[1]s --snapshot KEY. "+
-		"Keys are listed by: ichor backups %[1]s%[3]s", name, silent, upgrade)
+	return fmt.Errorf("the newest backup of cluster %q cannot be read: %w. To restore an older one, run: %s. Keys are listed by: %s%s",
+		name, silent, remedy.RestoreFrom(name, anyKey), remedy.ListBackups(name), upgrade)
 }

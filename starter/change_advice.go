@@ -10,40 +10,40 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // changeAdvice names the command that changes an existing cluster to the wanted spec in a file, and lists the
-// fields that no command can change. file is as typed after -f.
-func changeAdvice(rec cluster.Record, want cluster.Spec, file string) (advice string, cannot []string) {
-	name := rec.Ref.Name
+// fields that no command can change. flags are those of typedStrategy.
+func changeAdvice(rec cluster.Record, want cluster.Spec, file string, flags ...string) (advice string, cannot []string) {
+	name, apply := rec.Ref.Name, remedy.ApplyEdited(file, flags...)
 	switch rec.Phase {
 	case cluster.PhaseReady:
 	case cluster.PhaseCreating:
-		return fmt.Sprintf("it is still being created: wait until it is ready (ichor watch %s), then `ichor apply -f %s` changes it", name, file), nil
+		return fmt.Sprintf("it is still being created: wait until it is ready (%s), then `%s` changes it", remedy.Watch(name), apply), nil
 	case cluster.PhaseFailed:
-		return fmt.Sprintf("its creation failed and its resources were kept: run ichor apply again with the recorded spec, or remove them with "+
-			"`ichor delete %s`", name), nil
+		return fmt.Sprintf("its creation failed and its resources were kept: run `%s` again with the recorded spec, or remove them with `%s`",
+			remedy.ContinueApply(file), remedy.Delete(name)), nil
 	case cluster.PhaseDeleting:
-		return fmt.Sprintf("its deletion has not finished: run `ichor delete %s`, then the name is free", name), nil
+		return fmt.Sprintf("its deletion has not finished: run `%s`, then the name is free", remedy.FinishDeletion(name)), nil
 	default:
 		return "a newer version of Ichor wrote its record: use that version, or choose another name", nil
 	}
 	for _, r := range plan.ImmutableChanges(rec.Spec, want) {
 		cannot = append(cannot, r.Field+": "+r.Reason)
 	}
-	command := fmt.Sprintf("`ichor apply -f %s`", file)
+	command := "`" + string(apply) + "`"
 	if len(cannot) == 0 {
 		return command + " changes it", nil
 	}
 	return command + " changes the other fields once you revert these; a new cluster needs another name", cannot
 }
 
-// typedStrategy returns the strategy flags of a command as words to type after another command, each after a space.
-func typedStrategy(c *cobra.Command) string {
+// typedStrategy returns the strategy flags of a command as words to type after another command.
+func typedStrategy(c *cobra.Command) (words []string) {
 	var known cobra.Command
 	new(strategyFlags).add(&known)
-	var words strings.Builder
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if known.Flags().Lookup(f.Name) == nil {
 			return
@@ -53,13 +53,17 @@ func typedStrategy(c *cobra.Command) string {
 			values = list.GetSlice()
 		}
 		for _, v := range values {
-			words.WriteString(" --" + f.Name)
-			if f.NoOptDefVal == "" || v != f.NoOptDefVal {
-				words.WriteString("=" + shellWord(v))
+			switch f.NoOptDefVal {
+			case "":
+				words = append(words, "--"+f.Name, v)
+			case v:
+				words = append(words, "--"+f.Name)
+			default:
+				words = append(words, "--"+f.Name+"="+v)
 			}
 		}
 	})
-	return words.String()
+	return words
 }
 
 // outdatedSpecAdvice names the edits after which a spec has what the flags of an upgrade ask for; empty if it needs none.

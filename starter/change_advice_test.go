@@ -32,7 +32,7 @@ func TestAdviceForAnotherSpec(t *testing.T) {
 		"in use":           {cluster.PhaseReady, more, "`ichor apply -f demo.yaml` changes it", 0},
 		"in use elsewhere": {cluster.PhaseReady, moved, "a new cluster needs another name", 1},
 		"in the making":    {cluster.PhaseCreating, more, "ichor watch demo", 0},
-		"kept":             {cluster.PhaseFailed, more, "run ichor apply again with the recorded spec", 0},
+		"kept":             {cluster.PhaseFailed, more, "run `ichor apply -f demo.yaml` again with the recorded spec", 0},
 		"half deleted":     {cluster.PhaseDeleting, more, "run `ichor delete demo`", 0},
 		"of later":         {"later", more, "a newer version of Ichor", 0},
 	} {
@@ -53,7 +53,7 @@ func TestAdviceKeepsTheStrategyFlags(t *testing.T) {
 	edit(t, file, "max: 6", "max: 8")
 	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline", "--single-control-plane", "--canary=false", "--max-unavailable", "20%",
 		"--window", "sat 22:00 6h", "--window", "02:00 1h")
-	wantText(t, out, "`ichor apply -f "+file+" --canary=false --max-unavailable=20% --single-control-plane --window='sat 22:00 6h' --window='02:00 1h'`")
+	wantText(t, out, "`ichor apply -f "+file+" --canary=false --max-unavailable 20% --single-control-plane --window 'sat 22:00 6h' --window '02:00 1h'`")
 	if strings.Contains(out, "on failure") {
 		t.Errorf("a change is never rolled back:\n%s", out)
 	}

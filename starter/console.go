@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // console is the terminal of a command: its output, and the questions that it asks.
@@ -26,7 +27,7 @@ type console struct {
 	// isStrategy is true if the file is the strategy of an upgrade and no spec.
 	isStrategy bool
 	// strategyWords are the strategy flags that advice repeats; see typedStrategy.
-	strategyWords string
+	strategyWords []string
 }
 
 func (ui *console) isJSON() bool { return *ui.format == outputJSON }
@@ -48,7 +49,7 @@ func (ui *console) started(name, runID string) error {
 	if ui.isJSON() {
 		return ui.printJSON(map[string]string{"cluster": name, "workflowID": cluster.LifecycleID(name), "runID": runID})
 	}
-	fmt.Fprintf(ui.out, "Started %s (run %s); watch it with: ichor watch %s\n", cluster.LifecycleID(name), runID, name)
+	fmt.Fprintf(ui.out, "Started %s (run %s); watch it with: %s\n", cluster.LifecycleID(name), runID, remedy.Watch(name))
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -146,7 +147,7 @@ func (a storeAccess) stillMeant(ctx context.Context, name string, meant cluster.
 		return nil
 	}
 	return fault.New(fault.Conflict, "delete cluster "+name,
-		"the cluster with uid %s was already deleted; nothing was changed; check which cluster has its name now: ichor status %s", meant.Ref.UID, name)
+		"the cluster with uid %s was already deleted; nothing was changed; check which cluster has its name now: %s", meant.Ref.UID, remedy.Status(name))
 }
 
 // confirm asks before a cluster is deleted.

@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -31,8 +32,8 @@ type finding struct {
 	// State is ok, warning, problem, or unknown if an earlier check failed.
 	State string `json:"state"`
 	// Detail is the result, Remedy says how to correct a problem.
-	Detail string `json:"detail,omitempty"`
-	Remedy string `json:"remedy,omitempty"`
+	Detail string        `json:"detail,omitempty"`
+	Remedy remedy.Remedy `json:"remedy,omitempty"`
 }
 
 const (
@@ -93,8 +94,8 @@ func (e *doctor) ok(name, format string, args ...any) {
 	e.findings = append(e.findings, finding{Name: name, State: stateOK, Detail: fmt.Sprintf(format, args...)})
 }
 
-func (e *doctor) problem(name, detail, remedy string) {
-	e.findings = append(e.findings, finding{Name: name, State: stateProblem, Detail: detail, Remedy: remedy})
+func (e *doctor) problem(name, detail string, do remedy.Remedy) {
+	e.findings = append(e.findings, finding{Name: name, State: stateProblem, Detail: detail, Remedy: do})
 }
 
 func (e *doctor) unknown(name, why string) {
@@ -124,17 +125,21 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 	}
 	t, err := e.app.temporal.dial(ctx)
 	if err != nil {
-		e.problem("Temporal", err.Error(), "start Temporal, or set its address: --address HOST:PORT or TEMPORAL_ADDRESS")
+		do := remedy.SetAddress()
+		if e.app.cfg.local != nil {
+			do = remedy.Up()
+		}
+		e.problem("Temporal", err.Error(), do)
 		for _, name := range []string{"namespace", "search attributes", "worker", "cloud credentials", "clocks"} {
 			e.unknown(name, "Temporal does not answer")
 		}
 		return
 	}
 	defer t.Close()
-	e.temporal(ctx, t)
+	e.temporal(ctx, t, st)
 	for _, s := range e.app.queue.misplacedRuns(ctx, t, []string{"cluster/", "image/", cluster.GitSourceID("")}) {
 		p := s.problem()
-		e.problem("task queue", p.What, p.Do)
+		e.problem("task queue", p.What, remedy.Remedy(p.Do))
 	}
 	if !e.worker(ctx, t, st) {
 		e.unknown("cloud credentials", "not checked: no worker answered")
@@ -151,7 +156,7 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 func (e *doctor) store(ctx context.Context) *store.Store {
 	st, err := e.app.store.openStore(ctx)
 	if err != nil {
-		e.problem("store", err.Error(), "set the store of the workers: --store URL or ICHOR_STORE, and its key: --store-key URL or ICHOR_STORE_KEY")
+		e.problem("store", err.Error(), remedy.UseWorkersStore())
 		return nil
 	}
 	e.ok("store", "%s opens with its key", st.Location())
@@ -159,23 +164,25 @@ func (e *doctor) store(ctx context.Context) *store.Store {
 }
 
 // temporal checks the server and the namespace.
-func (e *doctor) temporal(ctx context.Context, t client.Client) {
+func (e *doctor) temporal(ctx context.Context, t client.Client, st *store.Store) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	info, err := t.WorkflowService().GetSystemInfo(ctx, &workflowservice.GetSystemInfoRequest{})
 	if err != nil {
-		e.problem("Temporal", connect.CLI.Fault("ask the server", err).Error(), "check that this is the address of Temporal's frontend: --address HOST:PORT")
+		e.problem("Temporal", connect.CLI.Fault("ask the server", err).Error(), remedy.SetAddress())
 	} else {
 		e.ok("Temporal", "answers, server %s", cmp.Or(info.GetServerVersion(), "of unknown version"))
 	}
 	namespace := e.app.temporal.namespace
 	if _, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{PageSize: 1}); err != nil {
 		f := connect.CLI.Fault("list workflows", err)
-		remedy := "create it: temporal operator namespace create --namespace " + namespace + ", or use another: --namespace NAME"
+		at := e.app.cfg.temporalCLI()
+		at.Namespace = namespace
+		do := "use another with --namespace NAME, or create it: " + remedy.CreateNamespace(at)
 		if fault.Is(f, fault.Unauthorized) {
-			remedy = "give these credentials permission to read and to start workflows in the namespace " + namespace
+			do = remedy.Remedy("give these credentials permission to read and to start workflows in the namespace " + namespace)
 		}
-		e.problem("namespace", f.Error(), remedy)
+		e.problem("namespace", f.Error(), do)
 		e.unknown("search attributes", "the namespace cannot be read")
 		return
 	}
@@ -184,7 +191,7 @@ func (e *doctor) temporal(ctx context.Context, t client.Client) {
 		PageSize: 1, Query: fmt.Sprintf("%s = 'x' AND %s = 'x' AND %s = 'x' AND %s = 'x'",
 			api.AttrKind.GetName(), api.AttrCluster.GetName(), api.AttrPhase.GetName(), api.AttrCloud.GetName()),
 	}); err != nil {
-		e.problem("search attributes", connect.CLI.Fault("search workflows", err).Error(), "start ichor-worker, which adds them")
+		e.problem("search attributes", connect.CLI.Fault("search workflows", err).Error(), "start a worker, which adds them: "+e.startWorker(st))
 		return
 	}
 	e.ok("search attributes", "exist")
@@ -193,7 +200,7 @@ func (e *doctor) temporal(ctx context.Context, t client.Client) {
 // worker checks the workers, and reports whether one runs.
 func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) bool {
 	if why := noWorkers(ctx, t, e.app.cfg.TaskQueue); why != "" {
-		e.problem("worker", why, "start one with the same store: ichor-worker --store URL --task-queue "+e.app.cfg.TaskQueue)
+		e.problem("worker", why, "start one with the same store: "+e.startWorker(st))
 		return false
 	}
 	d, err := t.DescribeTaskQueue(ctx, e.app.cfg.TaskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
@@ -220,9 +227,18 @@ func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) b
 	}
 	if st != nil && len(stores) > 0 && !slices.Equal(stores, []string{st.Location()}) {
 		e.problem("store of the workers", fmt.Sprintf("is %s; this command uses %s", strings.Join(stores, " and "), st.Location()),
-			"set ICHOR_STORE to that of the workers, and ICHOR_STORE_KEY to its key")
+			remedy.UseWorkersStore())
 	}
 	return true
+}
+
+// startWorker is the command that starts a worker with the store and the task queue of this command. st is nil if the store does not open.
+func (e *doctor) startWorker(st *store.Store) remedy.Remedy {
+	location := ""
+	if st != nil {
+		location = st.Location()
+	}
+	return e.app.cfg.startWorker(location, e.app.cfg.TaskQueue)
 }
 
 func distinct(names []string) []string {
@@ -250,18 +266,21 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 	if unread == "" && len(order) == 0 {
 		unread = "the store has no clusters"
 	}
+	if unread != "" && l == nil {
+		unread += "; check those of a spec with: " + string(remedy.CheckSpec(remedy.File))
+	}
 	if unread != "" {
-		e.unknown("cloud credentials", unread+"; check those of a spec with: ichor doctor -f FILE")
+		e.unknown("cloud credentials", unread)
 	}
 	for _, c := range order {
 		name := fmt.Sprintf("credentials of %s in %s", c.Provider, c.Zone)
 		answer, err := e.app.queue.askAccount(ctx, t, specs[c].Metadata.Name, specs[c].Spec)
 		if err != nil {
-			remedy := "check the log of ichor-worker and its connection to the cloud"
+			do := remedy.Remedy("check the log of ichor-worker and its connection to the cloud")
 			if refused(err) {
-				remedy = credentialsRemedy(c.Credentials)
+				do = credentialsRemedy(c.Credentials)
 			}
-			e.problem(name, err.Error(), remedy)
+			e.problem(name, err.Error(), do)
 			continue
 		}
 		e.ok(name, "are accepted (%s)", c.Credentials)
@@ -293,7 +312,7 @@ func (e *doctor) spec(ctx context.Context, st *store.Store, l loaded) {
 	if name := l.Cluster.Metadata.Name; st != nil {
 		if found, _, err := st.Record(ctx, name); err == nil && found.Phase != cluster.PhaseDeleted { // accounts reports errors
 			rec = found
-			e.ok("cluster "+name, "exists; ichor plan shows what the spec would change")
+			e.ok("cluster "+name, "exists; %s shows what the spec would change", remedy.CompareSpec(e.app.specFile))
 		}
 	}
 	e.report(reviewSpec(l, rec, catalog.TestedTalos()))
@@ -341,7 +360,7 @@ func printFindings(out io.Writer, findings []finding) error {
 	for _, f := range findings {
 		fmt.Fprintf(w, "%s %s\t%s\n", marks[f.State], f.Name, printable(f.Detail))
 		if f.Remedy != "" {
-			fmt.Fprintf(w, "  \t→ %s\n", printable(f.Remedy))
+			fmt.Fprintf(w, "  \t→ %s\n", printable(string(f.Remedy)))
 		}
 	}
 	return w.Flush()

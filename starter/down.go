@@ -13,6 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -44,7 +45,7 @@ that it interrupts. The next ichor up resumes them and re-enables any systemd se
 			case wasRunning:
 				fmt.Fprintln(a.out, "Ichor is stopped. Clusters keep running, but without backups, node repair, scaling, Git sync and notifications.")
 				printInterrupted(a.out, running)
-				fmt.Fprintln(a.out, "To resume these and any operation in progress, run: ichor up")
+				fmt.Fprintln(a.out, "To resume these and any operation in progress, run:", remedy.Up())
 			default:
 				fmt.Fprintln(a.out, "Ichor is not running on this machine.")
 			}

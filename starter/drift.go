@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -85,11 +86,11 @@ func (a upgradeCommands) drift(ctx context.Context, name string) error {
 	if err != nil || len(failing)+len(d.Unknown) == 0 {
 		return err
 	}
-	advice := "see the remedies above"
+	found := foundText(len(failing), len(d.Unknown))
 	if d.Running != nil {
-		advice = d.Running.Type + " is changing the cluster; watch it with: ichor watch " + name
+		return failRun("", "cluster %q has drifted: %s; %s is changing the cluster; watch it with: %s", name, found, d.Running.Type, remedy.Watch(name))
 	}
-	return &runError{Message: fmt.Sprintf("cluster %q has drifted: %s; %s", name, foundText(len(failing), len(d.Unknown)), advice)}
+	return failRun("", "cluster %q has drifted: %s; see the remedies above", name, found)
 }
 
 // foundText counts what a comparison has found.
@@ -213,7 +214,7 @@ func (d drift) printDifferences(out io.Writer) error {
 		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 		fmt.Fprintln(w, "WHERE\tDIFFERENCE\tREMEDY")
 		for _, x := range d.Differences {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", printable(x.Where), printable(x.What), printable(plan.CurrentAdvice(x.Remedy)))
+			fmt.Fprintf(w, "%s\t%s\t%s\n", printable(x.Where), printable(x.What), printable(string(plan.CurrentAdvice(x.Remedy))))
 		}
 		if err := w.Flush(); err != nil {
 			return err

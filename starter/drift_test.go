@@ -56,7 +56,7 @@ func TestFollowedDrift(t *testing.T) {
 			cluster.FollowedDrift{Read: read, Found: []string{"node n: another machine config"}, Unknown: []string{"the cloud: no answer"}},
 			"\ndemo, drift on 2026-01-02 03:04:05:\n  node n: another machine config\n  unknown: the cloud: no answer\n",
 		},
-		"reapply": {cluster.FollowedDrift{Found: []string{"x (" + plan.RemedyRestore + ")"}}, "  x (ichor apply -f FILE --reapply)\n"},
+		"reapply": {cluster.FollowedDrift{Found: []string{"x (" + string(plan.RemedyRestore) + ")"}}, "  x (ichor apply -f FILE --reapply)\n"},
 		"blocked": {cluster.FollowedDrift{Correcting: "r", Failure: "refused"}, "  correction is blocked: refused\n"},
 		"failed":  {cluster.FollowedDrift{Found: []string{"x"}, Tried: "1", Failure: "refused"}, "  not corrected: refused\n"},
 		"in vain": {cluster.FollowedDrift{Found: []string{"x"}, Tried: "1"}, "will not be retried\n"},

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/temporal"
@@ -13,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Exit codes. They are part of the command line's contract: docs/reference/cli.md.
@@ -43,6 +43,8 @@ type runError struct {
 	Kind     fault.Kind
 	Message  string
 	Canceled bool
+	// Remedy is the first remedy that Message advises, if it advises one.
+	Remedy remedy.Remedy
 }
 
 func (e *runError) Error() string {
@@ -74,7 +76,7 @@ func runFailure(err error) error {
 	}
 	var app *temporal.ApplicationError
 	if errors.As(err, &app) {
-		return &runError{Kind: fault.Kind(app.Type()), Message: app.Message()}
+		return &runError{Kind: fault.Kind(app.Type()), Message: app.Message(), Remedy: storedRemedy(app)}
 	}
 	if temporal.IsTimeoutError(err) {
 		return &runError{Message: "the run timed out, so nothing was rolled back"}
@@ -144,14 +146,7 @@ func (ui *console) report(err error) int {
 	several := errors.As(err, &files)
 	isSpec := errors.As(err, &problems) && !several
 	if ui.isJSON() {
-		e := map[string]any{"error": strings.TrimSpace(err.Error()), "exitCode": code}
-		if k := kindOf(err); k != "" {
-			e["kind"] = k
-		}
-		var open unanswered
-		if errors.As(err, &open) {
-			e["requestID"] = open.requestID
-		}
+		e := ui.errorDocument(err, code)
 		if isSpec {
 			what := "the spec"
 			if ui.isStrategy {
@@ -183,7 +178,7 @@ func (ui *console) report(err error) int {
 		}
 		return code
 	}
-	fmt.Fprintf(ui.err, "ichor: %v\n", err)
+	fmt.Fprintf(ui.err, "ichor: %s\n", ui.withOwnFile(err.Error()))
 	if code == exitUsage {
 		fmt.Fprintln(ui.err, "Run ichor --help, or ichor COMMAND --help.")
 	}

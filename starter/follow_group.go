@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -34,7 +35,7 @@ func (a groupCommands) followGroup(ctx context.Context, t client.Client, g group
 	}, nil, v, watched{a.queue, t, g.workflowID()})
 	v.end()
 	if err != nil && ctx.Err() != nil {
-		fmt.Fprintf(a.err, "\nStopped watching; the group continues.\n  watch it again:  ichor watch %s\n", g)
+		fmt.Fprintf(a.err, "\nStopped watching; the group continues.\n  watch it again:  %s\n", remedy.Watch(g.String()))
 		return api.GroupStatus{}, interrupted{}
 	}
 	return s, err
@@ -45,7 +46,7 @@ func (a groupCommands) followGroup(ctx context.Context, t client.Client, g group
 func groupDone(g groupName, s api.GroupStatus, now time.Time) (bool, error) {
 	c := countMembers(s)
 	stop := func(kind fault.Kind, format string, args ...any) (bool, error) {
-		return true, &runError{Kind: kind, Message: fmt.Sprintf("%s: %s: %s", g, c.describe(s.Target), fmt.Sprintf(format, args...))}
+		return true, failRun(kind, "%s: %s: "+format, append([]any{g, c.describe(s.Target)}, args...)...)
 	}
 	var doing, waiting int
 	var failed, sick []string
@@ -71,7 +72,8 @@ func groupDone(g groupName, s api.GroupStatus, now time.Time) (bool, error) {
 	case doing > 0:
 		return false, nil
 	case s.Paused != nil && waiting > 0:
-		return stop(fault.Conflict, "%s; resume it with: ichor resume %s", strings.Join(groupConditions(api.GroupStatus{Paused: s.Paused}, now), ""), g)
+		return stop(fault.Conflict, "%s; resume it with: %s", strings.Join(groupConditions(api.GroupStatus{Paused: s.Paused}, now), ""),
+			remedy.ResumeGroup(g.cluster, g.group))
 	case s.Blocked != "":
 		return false, nil // it continues after ichor resume
 	case waiting > 0 && (s.Backoff == nil || !s.Backoff.Until.After(now)):

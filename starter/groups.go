@@ -206,12 +206,12 @@ func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupN
 	}
 	s, err := groupOf(ctx, t, g.workflowID())
 	if err == nil {
-		addLastRead(ctx, t, g.workflowID(), &s)
+		addLastRead(ctx, t, a.cfg.temporalCLI(), g.workflowID(), &s)
 		v.GroupStatus, v.Counts = s, countMembers(asKnown(s, time.Now()))
 		return v, nil
 	}
 	if ended(err) {
-		return v, fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; ichor groups lists the groups and their problems")
+		return v, g.notRunning()
 	}
 	if errors.Is(err, context.Canceled) {
 		return v, err

@@ -201,7 +201,7 @@ const requestsShown = 10
 func (v groupView) print(out io.Writer, now time.Time) error {
 	troubles := groupProblems(v.GroupStatus, now)
 	for _, w := range v.Waits {
-		troubles = append(troubles, problem{What: fmt.Sprintf("waiting since %s: %s", w.Since.Local().Format(time.TimeOnly), w), Do: string(w.Remedy)})
+		troubles = append(troubles, problem{What: fmt.Sprintf("waiting since %s: %s", w.Since.Local().Format(time.TimeOnly), w), Do: w.Remedy})
 	}
 	if v.Stale != "" {
 		troubles = append([]problem{{What: v.Stale}}, troubles...)

@@ -6,7 +6,6 @@ import (
 	"io"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -16,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/specfile"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -98,8 +98,9 @@ func (w *initWorker) connect(ctx context.Context) error {
 		return err
 	}
 	w.temporal = t
-	if w.app.queue.listsNoWorker(ctx, t) {
-		return fault.New(fault.Unavailable, opOffer, "no worker is running on task queue %s; start one with: ichor up", w.app.cfg.TaskQueue)
+	if cfg := &w.app.cfg; w.app.queue.listsNoWorker(ctx, t) {
+		return fault.New(fault.Unavailable, opOffer, "no worker is running on task queue %s; start one with: %s",
+			cfg.TaskQueue, cfg.startWorker("", cfg.TaskQueue))
 	}
 	return nil
 }
@@ -142,11 +143,11 @@ func (r initResult) print(out io.Writer) {
 	}
 	switch {
 	case r.Exists:
-		fmt.Fprintf(out, "See what the file would change with: ichor plan -f %s\n", r.File)
+		fmt.Fprintf(out, "See what the file would change with: %s\n", remedy.CompareSpec(r.File))
 	case r.Refused:
-		fmt.Fprintf(out, "The cluster cannot be created yet. Provide what is missing, then check again with: ichor doctor -f %s\n", r.File)
+		fmt.Fprintf(out, "The cluster cannot be created yet. Provide what is missing, then check again with: %s\n", remedy.CheckSpec(r.File))
 	default:
-		fmt.Fprintf(out, "Create the cluster with: ichor apply -f %s\n", r.File)
+		fmt.Fprintf(out, "Create the cluster with: %s\n", remedy.CreateCluster(r.File))
 	}
 }
 
@@ -166,7 +167,7 @@ func (s *setup) run(ctx context.Context, specs specfile.Reader) (initResult, err
 		err = writeNewFile(s.file, text)
 	}
 	if err != nil && s.interactive {
-		fmt.Fprintf(s.out, "\nTo try again with the same answers: ichor init %s %s\n", s.name, strings.Join(s.answers, " "))
+		fmt.Fprintf(s.out, "\nTo try again with the same answers: %s\n", remedy.InitAgain(s.name, s.answers...))
 	}
 	return result, s.ended(ctx, err)
 }

@@ -100,7 +100,7 @@ func (v *interview) ask(ctx context.Context, q initQuestion) error {
 func (v *interview) take(q initQuestion, answer string) error {
 	err := q.accept(answer)
 	if err == nil {
-		v.answers = append(v.answers, "--"+q.flag, shellWord(strings.ReplaceAll(answer, ", ", ",")))
+		v.answers = append(v.answers, "--"+q.flag, strings.ReplaceAll(answer, ", ", ","))
 	}
 	return err
 }

@@ -141,7 +141,7 @@ func (s *setup) readOffer(ctx context.Context) error {
 	answer, err := s.worker(ctx, api.CheckAccountInput{Name: s.name, Spec: cluster.Spec{Cloud: s.spec.Cloud}, Offer: true})
 	switch {
 	case kindOf(err) == fault.Unauthorized:
-		return fmt.Errorf("%w\n%s", err, sentence(credentialsRemedy(s.spec.Cloud.Credentials)))
+		return fmt.Errorf("%w\n%s", err, sentence(string(credentialsRemedy(s.spec.Cloud.Credentials))))
 	case err != nil:
 		return err
 	case answer.Offer == nil:

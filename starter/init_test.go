@@ -248,7 +248,7 @@ func TestInitAsksAgainAfterBadAnswers(t *testing.T) {
 	}
 
 	var again initTrial
-	flags := strings.ReplaceAll(strings.Join(r.answers, " "), "'", "")
+	flags := strings.Join(r.answers, " ")
 	if _, err := again.try(t, nil, flags); err != nil || writtenSpec(t) != text || again.lookups.Load() != 0 {
 		t.Errorf("the flags %v give another file, or ask for the address: %v", r.answers, err)
 	}
@@ -522,7 +522,7 @@ func TestInitSaysHowToGetAWorker(t *testing.T) {
 	s := startServer(t)
 	t.Chdir(t.TempDir())
 	args := []string{"init", "shop", "--cloud", "cloudscale", "--admin-cidrs", "192.0.2.1"}
-	s.ichor(t, args...).wants(t, exitUnavailable, "no worker is running", "ichor up")
+	s.ichor(t, args...).wants(t, exitUnavailable, "no worker is running", "ichor-worker --task-queue ichor")
 	_, stderr := ichor(t, exitUnavailable, append(args, "--address", proc.Refusing(t))...)
 	wantText(t, stderr, "reach Temporal at")
 	wantFolder(t)

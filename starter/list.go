@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -141,7 +142,7 @@ func (i *listedCluster) setProblems(all []problem) {
 		texts = append(texts, p.String())
 	}
 	if more := len(all) - problemsListed; more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more: ichor status %s", more, i.Name))
+		texts = append(texts, fmt.Sprintf("and %d more: %s", more, remedy.Status(i.Name)))
 	}
 	i.Problems, i.Problem = all, strings.Join(texts, " | ")
 }

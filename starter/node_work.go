@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -117,9 +118,9 @@ func nodeWorkProblems(name string, all []nodeWork) (out []problem) {
 		case w.Canceled:
 			out = append(out, problem{What: what + "; that work stops at its next safe point"})
 		case w.Waits:
-			out = append(out, problem{what + ", and that work is blocked", "let it try again: ichor resume " + name + "; or stop it: ichor cancel " + name})
+			out = append(out, problem{what + ", and that work is blocked", "let it try again: " + remedy.Resume(name) + "; or stop it: " + remedy.Cancel(name)})
 		default:
-			out = append(out, problem{what + "; it may be drained and rebooted", "let it finish, or stop it at a safe point: ichor cancel " + name})
+			out = append(out, problem{what + "; it may be drained and rebooted", "let it finish, or stop it at a safe point: " + remedy.Cancel(name)})
 		}
 	}
 	return out

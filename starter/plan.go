@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -182,7 +183,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 				return p, err
 			}
 		}
-		advice, p.Unchangeable = changeAdvice(rec, l.Cluster.Spec, shellWord(a.specFile)+a.strategyWords)
+		advice, p.Unchangeable = changeAdvice(rec, l.Cluster.Spec, a.specFile, a.strategyWords...)
 	}
 	p.wanted = l.WithDigests()
 	p.Digest = p.wanted.Digest()
@@ -228,7 +229,7 @@ func (p *planAnswer) decide(c cluster.Cluster, rec cluster.Record, recorded bool
 	case p.Exists == cluster.PhaseReady:
 		p.Verdict = "no changes: the cluster exists and its spec is the same"
 	case p.Exists == cluster.PhaseDeleting:
-		p.Verdict = "apply refuses: the deletion of the cluster has not finished; run ichor delete " + p.Cluster
+		p.Verdict = "apply refuses: the deletion of the cluster has not finished; run " + string(remedy.FinishDeletion(p.Cluster))
 	default:
 		p.Create = createdBy(c)
 		p.Verdict = "apply continues an earlier run that did not finish"

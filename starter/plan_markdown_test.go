@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // planWith returns a plan with all parts, which has a text wherever users can put one.
@@ -38,7 +39,7 @@ func planWith(text string) planAnswer {
 		},
 		Removed: []string{"ConfigMap " + text},
 		specReview: specReview{
-			NotAsked: text, Lacks: []cloud.AccountProblem{{Problem: text, Remedy: text, Later: true}},
+			NotAsked: text, Lacks: []cloud.AccountProblem{{Problem: text, Remedy: remedy.Remedy(text), Later: true}},
 			Warnings: []plan.Refusal{{Field: "spec.network", Reason: text}},
 		},
 	}

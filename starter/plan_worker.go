@@ -134,7 +134,7 @@ func printDrift(out io.Writer, found []plan.Difference) {
 		if isCorrected(d) {
 			corrected = append(corrected, plan.Refusal{Field: d.Where, Reason: d.What})
 		} else {
-			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + plan.CurrentAdvice(d.Remedy)})
+			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + string(plan.CurrentAdvice(d.Remedy))})
 		}
 	}
 	printRefusals(out, "Drift that apply corrects", corrected)

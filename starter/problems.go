@@ -9,13 +9,15 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // problem is a problem and its remedy.
 type problem struct {
-	What string `json:"what"`
-	Do   string `json:"do,omitempty"`
+	What string        `json:"what"`
+	Do   remedy.Remedy `json:"do,omitempty"`
 }
 
 // String returns the problem and its remedy on one line.
@@ -23,7 +25,7 @@ func (t problem) String() string {
 	if t.Do == "" {
 		return t.What
 	}
-	return t.What + "; " + t.Do
+	return t.What + "; " + string(t.Do)
 }
 
 // printProblems prints the problems at the beginning of a report.
@@ -31,7 +33,7 @@ func printProblems(out io.Writer, all []problem) {
 	for _, t := range all {
 		fmt.Fprintf(out, "✘ %s\n", printable(t.What))
 		if t.Do != "" {
-			fmt.Fprintf(out, "  → %s\n", printable(t.Do))
+			fmt.Fprintf(out, "  → %s\n", printable(string(t.Do)))
 		}
 	}
 	if len(all) > 0 {
@@ -56,17 +58,13 @@ func (s state) problems(now time.Time) []problem {
 	switch {
 	case s.Upgrade != nil:
 		if s.Upgrade.Blocked != "" {
-			do := fmt.Sprintf("retry: ichor resume %[1]s; skip the node: ichor skip-node %[1]s NODE; stop the upgrade: ichor cancel %[1]s", name)
-			if s.Upgrade.Work == api.WorkReplace { // the cloud may not have the new machines
-				do += fmt.Sprintf("; keep the previous machines: ichor cancel %s, then ichor apply -f FILE with their settings", name)
-			}
-			out = append(out, problem{"Blocked: " + s.Upgrade.Blocked, do})
+			out = append(out, problem{"Blocked: " + s.Upgrade.Blocked, unblockAdvice(name, *s.Upgrade)})
 		}
 		for _, t := range awaitsOperator(*s.Upgrade, name) {
 			out = append(out, problem{"upgrade: " + t.What, t.Do})
 		}
 	case s.Progress != nil && s.Progress.Blocked != "" && (s.Lifecycle == nil || s.Lifecycle.Running):
-		out = append(out, problem{"Blocked: " + s.Progress.Blocked, "resume it with: ichor resume " + name})
+		out = append(out, problem{"Blocked: " + s.Progress.Blocked, "resume it with: " + remedy.Resume(name)})
 	}
 	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), s.leftWork(), s.cutOff, s.backupProblem(now))
 	silent := false // for all groups alike
@@ -89,13 +87,48 @@ func (s state) problems(now time.Time) []problem {
 	return out
 }
 
+// unblockAdvice lists the ways out of a blocked upgrade, the cheapest first.
+func unblockAdvice(name string, s api.UpgradeStatus) remedy.Remedy {
+	do := "retry: " + remedy.Resume(name)
+	if node, ok := nodeToSkip(s); ok {
+		do += "; skip the node: " + remedy.SkipNode(name, node)
+	}
+	do += "; stop the upgrade: " + remedy.Cancel(name)
+	if s.Work == api.WorkReplace { // the cloud may not have the new machines
+		do += "; keep the previous machines: " + remedy.Cancel(name) + ", then " + remedy.ApplyEdited(remedy.File) + " with their settings"
+	}
+	return do
+}
+
+// nodeToSkip returns the first blocked node of an upgrade, else the first failed one, else a placeholder. It reports whether the upgrade
+// would skip it: no kubelet may get ahead of a control plane's API server.
+func nodeToSkip(s api.UpgradeStatus) (string, bool) {
+	i := slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == plan.RolloutRunning && n.Blocked })
+	if i < 0 {
+		i = slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == plan.RolloutFailed })
+	}
+	if i < 0 {
+		return remedy.Node, true
+	}
+	next := max(s.Stage-1, 0)
+	if s.Work == api.WorkKubelet { // the API servers of this stage are done
+		next++
+	}
+	follows := slices.ContainsFunc(s.Plan.Stages[min(next, len(s.Plan.Stages)):], func(p plan.StagePlan) bool { return p.Kind == plan.StageKubernetes })
+	return s.Nodes[i].Name, s.Nodes[i].Role != cluster.RoleControlPlane || !follows
+}
+
 // lastRun tells of the failure of the last run.
 func (s state) lastRun() []problem {
 	switch l, p := s.Lifecycle, s.Progress; {
 	case l != nil && l.failed():
 		return []problem{s.failedRun()}
 	case l != nil && l.Running && p != nil && p.Failure != nil:
-		return []problem{{What: fmt.Sprintf("%s has failed and is ending: %s (%s)", l.Type, p.Failure.Message, p.Failure.Kind)}}
+		ending := problem{What: fmt.Sprintf("%s has failed and is ending: %s (%s)", l.Type, p.Failure.Message, p.Failure.Kind)}
+		if p.Failure.Remedy != "" {
+			ending.Do = "when it has ended, " + api.AdviceAfter(l.Type, s.Cluster.Name, p.Failure.Remedy)
+		}
+		return []problem{ending}
 	case l == nil && s.Failure != "" && s.record.Recovery == nil: // Temporal has forgotten the run, or cannot be asked
 		return []problem{lifecycle{Type: api.TypeProvisionCluster, Failure: s.Failure}.problem(s.Cluster.Name)}
 	}
@@ -106,10 +139,10 @@ func (s state) lastRun() []problem {
 func (s state) failedRun() problem {
 	p := s.Lifecycle.problem(s.Cluster.Name)
 	if s.Lifecycle.Type == api.TypeDeleteCluster && s.Phase != cluster.PhaseDeleting && s.Phase != cluster.PhaseDeleted {
-		p.Do = "the cluster is unchanged; if you do want to delete it, run: ichor delete " + s.Cluster.Name
+		p.Do = "the cluster is unchanged; if you do want to delete it, run: " + remedy.Delete(s.Cluster.Name)
 	}
 	if s.Lifecycle.Type == api.TypeRotateSecrets && s.Lifecycle.Status == terminated { // no error names a command
-		p.Do = "run the same command again"
+		p.Do = remedy.Repeat()
 	}
 	return p
 }
@@ -126,7 +159,7 @@ func (s state) lostGroups() []problem {
 func withoutWorkflows(groups []string) problem {
 	return problem{
 		"Temporal does not have the workflows of these node groups, so Ichor neither scales nor repairs them: " + strings.Join(groups, ", "),
-		"start them with the cluster's file: ichor apply -f FILE",
+		"start them with the cluster's file: " + remedy.StartGroups(remedy.File),
 	}
 }
 
@@ -138,7 +171,7 @@ func nodesUnreadable(s api.GroupStatus) problem {
 	}
 	return problem{
 		"the Kubernetes API has not answered since " + since + ", so the state of the nodes is unknown",
-		"check its control planes: ichor group " + s.Cluster.Name + "/" + cluster.ControlPlaneGroup,
+		"check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup),
 	}
 }
 
@@ -148,22 +181,54 @@ func (l lifecycle) problem(name string) problem {
 	if l.Status == canceled || l.Status == terminated {
 		verdict = " has ended: "
 	}
-	return problem{l.Type + verdict + l.Failure, api.FailureAdvice(l.Type, name)}
+	kind := l.Type
+	if l.runsAs() == api.TypeProvisionCluster { // also an apply that creates, whose machines people may not want to keep
+		kind = api.TypeProvisionCluster
+	}
+	return problem{l.Type + verdict + l.Failure, api.AdviceAfter(kind, name, l.Remedy)}
 }
 
 // recoveryAdvice is the remedy for a machine that was ready. No command replaces machines of a
 // stand-alone group.
-func recoveryAdvice(s api.GroupStatus, m api.GroupMember) string {
-	replace := fmt.Sprintf("replace it: ichor replace %s %s", s.Cluster.Name, m.Name)
-	switch stopped := m.CloudState == cloud.MachineStopped; {
-	case s.Standalone && stopped:
-		return "start it in the cloud"
+func recoveryAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
+	var last remedy.Remedy
+	switch {
 	case s.Standalone:
-		return ""
-	case stopped:
-		return "start it in the cloud, or " + replace
+	case s.Role != cluster.RoleControlPlane:
+		last = "replace it: " + remedy.Replace(s.Cluster.Name, m.Name)
+	default:
+		last = controlPlaneAdvice(s, m)
 	}
-	return "if it does not come back, " + replace
+	switch stopped := m.CloudState == cloud.MachineStopped; {
+	case stopped && last == "":
+		return remedy.StartMachine()
+	case stopped:
+		return remedy.StartMachine() + ", or " + last
+	case last == "":
+		return ""
+	}
+	return "if it does not come back, " + last
+}
+
+// controlPlaneAdvice is the remedy for a control plane that does not come back. A replacement needs the quorum of the others, and a restore
+// needs proof that it is lost, which only the cloud gives. The only control plane has neither while its machine runs.
+func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
+	voters, down := 0, 0
+	for _, o := range s.Members {
+		if o.Counted() && (o.Phase == api.MemberReady || o.Lost) {
+			voters++
+			if o.Lost || o.CloudState == cloud.MachineStopped {
+				down++
+			}
+		}
+	}
+	switch {
+	case down > 0 && (down == voters || voters > 2 && 2*down >= voters):
+		return "restore etcd from a backup, which loses later changes: " + remedy.Restore(s.Cluster.Name)
+	case voters == 1 && m.Phase == api.MemberReady:
+		return ""
+	}
+	return "replace it: " + remedy.Replace(s.Cluster.Name, m.Name)
 }
 
 // groupProblems are the reasons why a group does not have its size, each with a remedy.
@@ -178,7 +243,7 @@ func groupProblems(s api.GroupStatus, now time.Time) []problem {
 			out = append(out, problem{m.Name + ": " + m.Note, recoveryAdvice(s, m)})
 		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
 			// Only a command takes a control plane out of etcd; the group makes no other.
-			out = append(out, problem{failureText(m), fmt.Sprintf("replace it: ichor replace %s %s", s.Cluster.Name, m.Name)})
+			out = append(out, problem{failureText(m), controlPlaneAdvice(s, m)})
 			s.Failure = nil // which is this one's
 		default:
 			others = append(others, m)
@@ -193,18 +258,18 @@ func groupProblems(s api.GroupStatus, now time.Time) []problem {
 		s.Backoff = nil // what could not be created is not wanted any more
 	}
 	if rest := groupConditions(s, now); len(rest) > 0 {
-		do := "show its machines with: ichor group " + g.String()
+		do := "show its machines with: " + remedy.Group(g.cluster, g.group)
 		switch {
 		case s.PausedWatch != "":
-			do = unpauseAdvice(g.workflowID(), s.PausedWatch)
+			do = s.PausedWatch
 		case s.Paused != nil || s.Blocked != "":
-			do = "resume it with: ichor resume " + g.String()
+			do = "resume it with: " + remedy.ResumeGroup(g.cluster, g.group)
 		case s.Backoff != nil && !s.Ending:
 			do = growth
 		case s.Store != "":
 			do = api.StoreAdvice
 		case s.Silent.IsZero() && readTooOld(s, now):
-			do = "check the workers: ichor doctor"
+			do = "check the workers: " + remedy.Doctor()
 		}
 		out = append(out, problem{"group " + s.Group + ": " + strings.Join(rest, "; "), do})
 	}

@@ -83,7 +83,8 @@ func TestWhatCountsAsTrouble(t *testing.T) {
 	}
 	// Groups end during a deletion. Otherwise each of them has to run.
 	lost := state{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Phase: cluster.PhaseReady, lost: []string{"cp", "worker"}}
-	if got := lost.problems(t0); len(got) != 1 || !strings.HasSuffix(got[0].What, ": cp, worker") || !strings.Contains(got[0].Do, "ichor apply -f FILE") {
+	if got := lost.problems(t0); len(got) != 1 || !strings.HasSuffix(got[0].What, ": cp, worker") ||
+		!strings.Contains(string(got[0].Do), "ichor apply -f FILE") {
 		t.Errorf("groups without a workflow: %q", got)
 	}
 	lost.Lifecycle = &lifecycle{Type: api.TypeDeleteCluster, Running: true}
@@ -91,7 +92,8 @@ func TestWhatCountsAsTrouble(t *testing.T) {
 		t.Errorf("groups that end: %q", got)
 	}
 	soldOut := state{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Upgrade: &api.UpgradeStatus{Blocked: "flex-8-2 is sold out", Work: api.WorkReplace}}
-	if got := soldOut.problems(t0); len(got) != 1 || !strings.Contains(got[0].Do, "keep the previous machines: ichor cancel demo, then ichor apply -f FILE") {
+	if got := soldOut.problems(t0); len(got) != 1 ||
+		!strings.Contains(string(got[0].Do), "keep the previous machines: ichor cancel demo, then ichor apply -f FILE") {
 		t.Errorf("a flavor that is sold out: %q", got)
 	}
 	gone := workerGroup("demo", "cp", 1)

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -106,7 +107,7 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 	if more := len(changed) - most; more > 0 {
 		changed = append(changed[:most], fmt.Sprintf("and %d more", more))
 	}
-	advice, cannot := changeAdvice(rec, l.Cluster.Spec, shellWord(a.specFile))
+	advice, cannot := changeAdvice(rec, l.Cluster.Spec, a.specFile, a.strategyWords...)
 	return fault.New(fault.Conflict, "provision cluster "+name,
 		"it exists (uid %s, phase %s) with another spec, and provisioning never changes a cluster; %s\n  %s",
 		rec.Ref.UID, rec.Phase, advice, strings.Join(append(changed, cannot...), "\n  "))
@@ -121,7 +122,7 @@ func (ui *console) provisioned(name string, r api.ProvisionResult, warnings []pl
 	if r.Endpoint != "" {
 		fmt.Fprintf(ui.out, "  endpoint:     %s\n", r.Endpoint)
 	}
-	fmt.Fprintf(ui.out, "  status:       ichor status %s\n  credentials:  ichor kubeconfig %s --write kubeconfig\n", name, name)
+	fmt.Fprintf(ui.out, "  status:       %s\n  credentials:  %s --write kubeconfig\n", remedy.Status(name), remedy.Kubeconfig(name))
 	printRefusals(ui.out, "Warnings", warnings)
 	return nil
 }
@@ -135,7 +136,7 @@ func missingNodesError(name string, missing []api.MissingNode) error {
 	for _, m := range missing {
 		text += fmt.Sprintf("\n  group %s: %s", m.Group, m.Reason)
 	}
-	return &runError{Message: fmt.Sprintf("%s\nIchor keeps trying new machines; to see them: ichor status %s. To try at once: ichor apply -f FILE", text, name)}
+	return failRun("", "%s\nIchor keeps trying new machines; to see them: %s. To try at once: %s", text, remedy.Status(name), remedy.ContinueApply(remedy.File))
 }
 
 // summary is the title of the run in the Temporal UI.

@@ -3,7 +3,6 @@ package starter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -123,13 +123,8 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 	uid := ""
 	if key != newestSnapshot {
 		ref, ok := store.BackupOf(key)
-		switch {
-		case !ok || ref.Name != name:
-			return chosen{}, rec, usageError{errors.New("--backup: is not the key of a backup of this cluster; ichor backups " + name + " lists them")}
-		case !missing && ref != rec.Ref:
-			return chosen{}, rec,
-				fault.New(fault.Conflict, "recover the cluster", "the backup belongs to a deleted cluster, and another one now has its name; delete that "+
-					"first, with: ichor delete %s", name)
+		if !ok || ref.Name != name {
+			return chosen{}, rec, usageError{fmt.Errorf("--backup: is not the key of a backup of this cluster; %s lists them", remedy.ListBackups(name))}
 		}
 		uid = ref.UID
 	}
@@ -140,6 +135,9 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 	backups, err := a.backupStore(ctx, st, rec)
 	if err != nil {
 		return chosen{}, rec, err
+	}
+	if !missing && uid != "" && uid != rec.Ref.UID {
+		return chosen{}, rec, nameIsTaken(ctx, backups, name, uid, key)
 	}
 	if missing {
 		c, err := backups.Backups().CopiedCluster(ctx, name, uid)
@@ -156,4 +154,20 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 	}
 	found, err := newestOf(ctx, backups, rec)
 	return found, rec, err
+}
+
+// nameIsTaken refuses the backup of a deleted cluster. It advises deleting the cluster that has its name only if the backup could be used then.
+func nameIsTaken(ctx context.Context, backups *store.Store, name, uid, key string) error {
+	const op, taken = "recover the cluster", "the backup belongs to a deleted cluster, and another one now has its name"
+	found, err := named(ctx, backups, key)
+	if err == nil {
+		_, err = backups.Backups().CopiedCluster(ctx, name, uid)
+	}
+	switch {
+	case err != nil:
+		return fault.New(fault.Conflict, op, "%s; the backup cannot be read either: %v", taken, err)
+	case found.damaged:
+		return fault.New(fault.Conflict, op, "%s; the backup was also damaged at its last check", taken)
+	}
+	return fault.New(fault.Conflict, op, "%s; delete that first, with: %s", taken, remedy.Delete(name))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // takeOver records that this Temporal namespace manages a cluster. The workers of any other one stop their work on it.
@@ -38,7 +39,7 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 		return err
 	}
 	if rec.Phase == cluster.PhaseDeleted {
-		return fault.New(fault.Conflict, "take over cluster "+name, "it is deleted; to bring it back, run: ichor recover %s", name)
+		return fault.New(fault.Conflict, "take over cluster "+name, "it is deleted; to bring it back, run: %s", remedy.Recover(name))
 	}
 	if rec.MoveTo(own.GetNamespaceInfo().GetId(), time.Now()) {
 		if _, err := st.PutRecord(ctx, rec, rev); err != nil {
@@ -48,6 +49,6 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 	if a.ui.isJSON() {
 		return a.ui.printResult(map[string]any{"cluster": rec.Ref})
 	}
-	fmt.Fprintf(a.ui.out, "This Temporal namespace manages cluster %q. Start its workflows with: ichor apply -f FILE\n", name)
+	fmt.Fprintf(a.ui.out, "This Temporal namespace manages cluster %q. Start its workflows with: %s\n", name, remedy.StartGroups(remedy.File))
 	return nil
 }

@@ -94,6 +94,19 @@ func TestRecoverWithoutARecord(t *testing.T) {
 	if err != nil || found.Key != key || rec.Ref != lost {
 		t.Errorf("found %s of %+v, %v", found.Key, rec.Ref, err)
 	}
+
+	// The cluster that now has the name is to be deleted only for a backup that can be used.
+	held.Record.Ref = cluster.Ref{Name: "demo", UID: "u1"}
+	if err := st.Backups().CopyCluster(t.Context(), time.Now(), held); err != nil {
+		t.Fatal(err)
+	}
+	sound, damaged := storedBackup(t, st, held.Record.Ref, 1, ""), storedBackup(t, st, held.Record.Ref, 2, "a page is missing")
+	for _, key := range []string{sound, damaged, store.BackupKey(held.Record.Ref, "asked-20260103T000000.000Z")} {
+		_, _, err := access.lostCluster(t.Context(), "demo", key, remote)
+		if !fault.Is(err, fault.Conflict) || (fault.RemedyOf(err) == "ichor delete demo") != (key == sound) {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
 }
 
 // Before a restore people see how old a snapshot is, also one that an upgrade has stored.

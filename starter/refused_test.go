@@ -42,7 +42,7 @@ func TestRefusedDeletionIsNotAdvisedAgain(t *testing.T) {
 			Cluster: cluster.Ref{Name: "demo", UID: "u"}, Phase: phase,
 			Lifecycle: &lifecycle{Type: api.TypeDeleteCluster, Failure: "the request is for another cluster"},
 		}
-		if got := s.problems(t0); len(got) != 1 || strings.HasPrefix(got[0].Do, "the cluster is unchanged") != unchanged {
+		if got := s.problems(t0); len(got) != 1 || strings.HasPrefix(string(got[0].Do), "the cluster is unchanged") != unchanged {
 			t.Errorf("%s: problems: %q", phase, got)
 		}
 	}

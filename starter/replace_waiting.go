@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -31,12 +32,14 @@ func (a upgradeCommands) replaceThrough(ctx context.Context, t client.Client, l 
 	req := api.UpgradeRequest{RequestID: newRequestID(), Node: node, By: currentUser()}
 	_, err := a.requestUpgrade(ctx, t, name, l.RunID, api.SignalReplaceNode, req, requestTimeout)
 	if _, silent := errors.AsType[unanswered](err); silent {
-		return fault.New(fault.Unavailable, "replace "+node, "no answer within %s; check that ichor-worker runs, then run the command again", requestTimeout)
+		return fault.New(fault.Unavailable, "replace "+node, "no answer within %s; check the workers with: %s; then run the command again",
+			requestTimeout, remedy.Doctor())
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "%s is waiting and holds the cluster's lock. It will replace the node and then continue to wait; ichor cancel stops both.\n", l.Type)
+	fmt.Fprintf(a.err, "%s is waiting and holds the cluster's lock. It will replace the node and then continue to wait; %s stops both.\n",
+		l.Type, remedy.Cancel(name))
 	if detach {
 		return a.started(name, l.RunID)
 	}
@@ -69,7 +72,7 @@ func (r replacingRun) Get(ctx context.Context, result any) error {
 			return nil
 		case i >= 0 && (s.Replacements[i].Failure != nil || s.Replacements[i].Blocked != nil):
 			f := cmp.Or(s.Replacements[i].Failure, s.Replacements[i].Blocked)
-			return &runError{Kind: f.Kind, Canceled: f.Kind == "", Message: f.Message}
+			return &runError{Kind: f.Kind, Canceled: f.Kind == "", Message: f.Message, Remedy: f.Remedy}
 		case err == nil && lerr == nil && (l == nil || !l.Running || l.RunID != r.GetRunID()):
 			return &runError{Message: "the change was terminated; run the command again to continue the replacement"}
 		case !sleep(ctx, pollEvery):

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -83,7 +84,7 @@ func (a storeAccess) snapshot(ctx context.Context, name, key string) (chosen, er
 	case strings.HasPrefix(key, store.BackupPrefix(rec.Ref)):
 		return a.backup(ctx, st, rec, key)
 	case !strings.HasPrefix(key, folder):
-		return chosen{}, usageError{fmt.Errorf("--snapshot: %q is not the key of a backup of this cluster; ichor backups %s lists them", key, name)}
+		return chosen{}, usageError{fmt.Errorf("--snapshot: %q is not the key of a backup of this cluster; %s lists them", key, remedy.ListBackups(name))}
 	}
 	found, at, err := st.Streams().GetWithTime(ctx, key)
 	return chosen{Stream: found, at: at}, err

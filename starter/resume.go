@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -112,10 +114,10 @@ func printResumed(w io.Writer, name string, result map[string]any, paused []stri
 		fmt.Fprintf(w, "The upgrade: %s\n", printable(fmt.Sprint(answer)))
 	}
 	if result["unpaused"] != nil {
-		fmt.Fprintf(w, "The pause has ended. See what is left to do with: ichor status %s\n", name)
+		fmt.Fprintf(w, "The pause has ended. See what is left to do with: %s\n", remedy.Status(name))
 	}
 	for _, g := range paused {
-		fmt.Fprintf(w, "%s stays paused; resume it with: ichor resume %s\n", g, g)
+		fmt.Fprintf(w, "%s stays paused; resume it with: %s\n", g, remedy.ResumeGroup(name, path.Base(g)))
 	}
 }
 
@@ -136,7 +138,7 @@ func (rc *runControl) endPause(ctx context.Context, t client.Client, st *store.S
 			return true, false, nil
 		}
 	case !ended:
-		fmt.Fprintf(rc.ui.err, "Changes stay paused while %s runs; afterwards run again: ichor resume %s\n", l.Type, name)
+		fmt.Fprintf(rc.ui.err, "Changes stay paused while %s runs; afterwards run again: %s\n", l.Type, remedy.EndPause(name))
 	}
 	return false, ended, nil
 }

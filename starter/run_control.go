@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -49,7 +50,7 @@ func (rc *runControl) start(ctx context.Context, c client.Client, name, kind, su
 	case errors.As(err, &started):
 		return nil, rc.locked(ctx, c, name, started.RunId)
 	case connect.Code(err) == codes.DeadlineExceeded, connect.Code(err) == codes.Unavailable:
-		return nil, fmt.Errorf("%w; the run may have started anyway, see: ichor watch %s", connect.CLI.Fault("start "+kind, err), name)
+		return nil, fmt.Errorf("%w; the run may have started anyway, see: %s", connect.CLI.Fault("start "+kind, err), remedy.Watch(name))
 	}
 	return nil, connect.CLI.Fault("start "+kind, err)
 }
@@ -63,14 +64,14 @@ func (rc *runControl) locked(ctx context.Context, c client.Client, name, runID s
 	if l, err := describe(ctx, c, name); err == nil && l != nil && l.RunID == runID {
 		who = fmt.Sprintf("%s, running since %s,", l.Type, l.Started.Local().Format(time.DateTime))
 	}
-	blocked := ""
+	var blocked remedy.Remedy
 	if s, err := upgradeOf(ctx, c, name, ""); err == nil && s.Blocked != "" {
-		blocked = "; it is blocked; stop it at a safe point with: ichor cancel " + name
+		blocked = "; it is blocked; stop it at a safe point with: " + remedy.Cancel(name)
 	} else if err == nil && s.OnlyWaits() {
-		blocked = "; it is waiting; stop it with: ichor cancel " + name
+		blocked = "; it is waiting; stop it with: " + remedy.Cancel(name)
 	}
 	return fault.New(fault.Conflict, "lock cluster "+name,
-		"%s holds the lock (workflow %s, run %s); watch it with: ichor watch %s%s", who, cluster.LifecycleID(name), runID, name, blocked)
+		"%s holds the lock (workflow %s, run %s); watch it with: %s%s", who, cluster.LifecycleID(name), runID, remedy.Watch(name), blocked)
 }
 
 // checkUnlocked refuses early when another run holds the cluster's lock; the start would

@@ -9,6 +9,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -39,11 +40,8 @@ func (rc *runControl) follow(ctx context.Context, c client.Client, name, kind st
 	err := watchRun(ctx, question(c, name, kind, run.GetRunID()), run, result, v, watched{rc.queue, c, run.GetID()})
 	v.end()
 	if err != nil && ctx.Err() != nil {
-		end := "ichor cancel " + name
-		if kind == api.TypeProvisionCluster {
-			end = "ichor delete " + name
-		}
-		fmt.Fprintf(rc.ui.err, "\nStopped watching; the run continues.\n  watch it again:  ichor watch %s\n  stop it:         %s\n", name, end)
+		fmt.Fprintf(rc.ui.err, "\nStopped watching; the run continues.\n  watch it again:  %s\n  stop it:         %s\n",
+			remedy.Watch(name), remedy.Cancel(name))
 		return interrupted{}
 	}
 	return err
@@ -53,7 +51,7 @@ func (rc *runControl) follow(ctx context.Context, c client.Client, name, kind st
 func (a upgradeCommands) followQuietly(ctx context.Context, c client.Client, name string, run client.WorkflowRun, result any) error {
 	err := watchRun(ctx, question(c, name, api.TypeRollingUpgrade, run.GetRunID()), run, result, &quietView{out: a.err}, watched{a.queue, c, run.GetID()})
 	if err != nil && ctx.Err() != nil {
-		fmt.Fprintf(a.err, "\nStopped waiting; the run continues, and changes nothing.\n  watch it:  ichor watch %s\n", name)
+		fmt.Fprintf(a.err, "\nStopped waiting; the run continues, and changes nothing.\n  watch it:  %s\n", remedy.Watch(name))
 		return interrupted{}
 	}
 	return err

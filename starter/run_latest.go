@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -26,6 +27,8 @@ type lifecycle struct {
 	Running bool      `json:"running"`
 	// Failure is why it ended without success.
 	Failure string `json:"failure,omitempty"`
+	// Remedy is the first remedy that Failure advises, if it advises one.
+	Remedy remedy.Remedy `json:"remedy,omitempty"`
 	// ChangedNothing says that it has ended before it began, or was refused since it comes from a reset.
 	ChangedNothing bool `json:"changedNothing,omitempty"`
 	// Origin is where the spec of a run of ApplyCluster comes from.
@@ -92,6 +95,7 @@ func (l *lifecycle) readEnd(ctx context.Context, c client.Client, name string) e
 	}
 	began := beginningOf(ctx, c, id, l.RunID)
 	l.Failure, l.ChangedNothing = failure.Error(), began.never || began.reset && failure.Kind == fault.Conflict
+	l.Remedy = failure.Remedy
 	if began.never {
 		l.Failure = "no worker began it on task queue " + l.queue
 	}

@@ -8,8 +8,10 @@ import (
 	"go.temporal.io/sdk/client"
 	"google.golang.org/grpc/codes"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // outcome waits for the end of a run and reads its result, however long Temporal is away: the SDK gives up after about a minute.
@@ -21,8 +23,7 @@ func outcome(ctx context.Context, run client.WorkflowRun, result any) error {
 		case codes.OK:
 			return err
 		case codes.NotFound, codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument, codes.FailedPrecondition:
-			return fault.New(fault.Unavailable, "wait for workflow "+run.GetID(),
-				"cannot read the run's result from Temporal (%v); it may still be running, see: ichor status", connect.Message(err))
+			return unreadable(run.GetID(), err)
 		}
 		select {
 		case <-ctx.Done():
@@ -30,6 +31,15 @@ func outcome(ctx context.Context, run client.WorkflowRun, result any) error {
 		case <-time.After(pollEvery):
 		}
 	}
+}
+
+// unreadable is the error for a run whose result Temporal refuses to tell. Only the operations of a cluster are in its status.
+func unreadable(id string, err error) error {
+	const text = "cannot read the run's result from Temporal (%v); it may still be running"
+	if name := clusterOfID(id); id == cluster.LifecycleID(name) {
+		return fault.New(fault.Unavailable, "wait for workflow "+id, text+", see: %s", connect.Message(err), remedy.Status(name))
+	}
+	return fault.New(fault.Unavailable, "wait for workflow "+id, text, connect.Message(err))
 }
 
 // outcomeWithin is outcome for a run that Temporal ends after a time. Silence that lasts longer is Unavailable.

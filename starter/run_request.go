@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -37,6 +38,11 @@ type groupName struct{ cluster, group string }
 
 func (g groupName) String() string     { return g.cluster + "/" + g.group }
 func (g groupName) workflowID() string { return cluster.GroupID(g.cluster, g.group) }
+
+// notRunning is the error for a group without a workflow.
+func (g groupName) notRunning() error {
+	return fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; %s lists the groups and their problems", remedy.Groups())
+}
 
 var dnsLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
 
@@ -108,7 +114,7 @@ func (a groupCommands) request(ctx context.Context, t client.Client, g groupName
 			if isRunning(ctx, t, g) {
 				return nil
 			}
-			return fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; ichor groups lists the groups and their problems")
+			return g.notRunning()
 		},
 	}, wait)
 	if err == nil && !res.Accepted {
@@ -150,7 +156,7 @@ func (rc *runControl) sendUpdate(ctx context.Context, t client.Client, u updateR
 		case errors.As(err, &refusal) && refusal.Type() == "":
 			// Every refusal of Ichor has a kind. This one is the SDK's, for a run that has not registered the update yet.
 		case errors.As(err, &refusal):
-			return &runError{Kind: fault.Kind(refusal.Type()), Message: u.refused + ": " + refusal.Message()}
+			return &runError{Kind: fault.Kind(refusal.Type()), Message: u.refused + ": " + refusal.Message(), Remedy: storedRemedy(refusal)}
 		case ended(err):
 			if why := u.noRun(waiting); why != nil {
 				return why

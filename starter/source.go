@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -142,7 +143,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if a.isJSON() {
 		return a.printJSON(src)
 	}
-	fmt.Fprintf(a.out, "Source %s syncs from branch %s of %s; check it with: ichor source show %s\n", src.Name, src.Branch, src.Repository, src.Name)
+	fmt.Fprintf(a.out, "Source %s syncs from branch %s of %s; check it with: %s\n", src.Name, src.Branch, src.Repository, remedy.ShowSource(src.Name))
 	return nil
 }
 
@@ -253,7 +254,7 @@ func (a sourceCommands) named(ctx context.Context, st *store.Store, name string)
 	}
 	src, err := st.Sources().Get(ctx, name)
 	if fault.Is(err, fault.NotFound) {
-		return src, fault.New(fault.NotFound, "find source "+name, "the store %s has no such source; ichor source list shows its sources", st.Location())
+		return src, fault.New(fault.NotFound, "find source "+name, "the store %s has no such source; %s shows its sources", st.Location(), remedy.ListSources())
 	}
 	return src, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -18,7 +19,7 @@ func (a sourceCommands) pauseCluster(ctx context.Context, source, name string) e
 		if err := setPaused(ctx, st, src, name, true); err != nil {
 			return err
 		}
-		return a.done(source, "Cluster %s of source %s is paused. A change in progress continues; to stop it: ichor cancel %s", name, source, name)
+		return a.done(source, "Cluster %s of source %s is paused. A change in progress continues; to stop it: %s", name, source, remedy.Cancel(name))
 	})
 }
 
@@ -32,9 +33,9 @@ func (a sourceCommands) resumeCluster(ctx context.Context, source, name string) 
 			return err
 		}
 		if a.schedule(ctx, t, source).Paused {
-			return a.done(source, "Cluster %s is resumed, but all of source %s is paused; resume it with: ichor source resume %s", name, source, source)
+			return a.done(source, "Cluster %s is resumed, but all of source %s is paused; resume it with: %s", name, source, remedy.ResumeSource(source))
 		}
-		return a.done(source, "Cluster %s syncs from source %s; check it with: ichor source show %s", name, source, source)
+		return a.done(source, "Cluster %s syncs from source %s; check it with: %s", name, source, remedy.ShowSource(source))
 	})
 }
 
@@ -48,7 +49,7 @@ func setPaused(ctx context.Context, st *store.Store, src cluster.GitSource, name
 	case err != nil:
 		return err
 	case !src.Pauses(name) && !slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.Name == name }):
-		return fault.New(fault.NotFound, "find cluster "+name, "source %s has no such cluster; ichor source show %s lists them", src.Name, src.Name)
+		return fault.New(fault.NotFound, "find cluster "+name, "source %s has no such cluster; %s lists them", src.Name, remedy.ShowSource(src.Name))
 	case src.Pauses(name) == paused:
 		return nil
 	case paused:
@@ -72,6 +73,6 @@ func (a sourceCommands) tellHeld(ctx context.Context, st *store.Store, source st
 		} else if c.State != cluster.FollowStopped {
 			continue
 		}
-		fmt.Fprintf(a.err, "%s stays %s; resume it with: ichor source resume %s --cluster %s\n", c.Name, state, source, c.Name)
+		fmt.Fprintf(a.err, "%s stays %s; resume it with: %s\n", c.Name, state, remedy.ResumeSourceCluster(source, c.Name))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -108,7 +109,7 @@ func newSourceResume(a sourceCommands) *cobra.Command {
 				return err
 			}
 			a.tellHeld(ctx, st, name)
-			return a.done(name, "Source %s is syncing; check it with: ichor source show %s", name, name)
+			return a.done(name, "Source %s is syncing; check it with: %s", name, remedy.ShowSource(name))
 		})
 	}
 	return c
@@ -196,7 +197,7 @@ func (a sourceCommands) approveCommit(ctx context.Context, args []string, commit
 	defer t.Close()
 	found, err := a.approveRemovals(ctx, t, name, commit)
 	if err == nil && !found {
-		return fault.New(fault.NotFound, "approve cluster "+name, "no source is waiting for approval; see: ichor source list")
+		return fault.New(fault.NotFound, "approve cluster "+name, "no source is waiting for approval; see: %s", remedy.ListSources())
 	}
 	return err
 }

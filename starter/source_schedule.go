@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -68,7 +69,7 @@ func (a sourceCommands) schedule(ctx context.Context, t client.Client, name stri
 	defer cancel()
 	d, err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Describe(ctx)
 	if missing(err) {
-		return schedule{Unknown: "Temporal has no schedule for it; make one with: ichor source resume " + name}
+		return schedule{Unknown: "Temporal has no schedule for it; make one with: " + string(remedy.ScheduleSource(name))}
 	}
 	if err != nil {
 		return schedule{Unknown: connect.CLI.Fault("read the schedule", err).Error()}

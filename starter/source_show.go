@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -173,7 +174,7 @@ func (v sourceView) trouble() string {
 	case s.Refused != "":
 		return s.Refused
 	case v.Schedule.Paused:
-		return "paused; resume it with: ichor source resume " + v.Source.Name
+		return "paused; resume it with: " + string(remedy.ResumeSource(v.Source.Name))
 	}
 	return v.Schedule.Unknown
 }
@@ -220,11 +221,11 @@ func (v sourceView) write(out io.Writer) error {
 	if t := v.trouble(); t != "" {
 		fmt.Fprintf(out, "  problem:  %s\n", printable(t))
 	}
-	if len(src.Paused) > 0 {
-		fmt.Fprintf(out, "  paused:   %s; resume it with: ichor source resume %s --cluster NAME\n", strings.Join(src.Paused, ", "), src.Name)
+	for _, name := range src.Paused {
+		fmt.Fprintf(out, "  paused:   %s; resume it with: %s\n", name, remedy.ResumeSourceCluster(src.Name, name))
 	}
 	if s.Rewritten {
-		fmt.Fprintf(out, "  remedy:   if that commit is correct, accept it with: ichor source resume %s --commit %s\n", src.Name, s.Head)
+		fmt.Fprintf(out, "  remedy:   if that commit is correct, accept it with: %s\n", remedy.AcceptCommit(src.Name, s.Head))
 	}
 	for _, w := range s.Warnings {
 		fmt.Fprintf(out, "  warning:  %s\n", printable(w))

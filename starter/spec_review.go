@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -40,13 +41,13 @@ func (r *specReview) addAccount(spec cluster.Spec, answer api.CheckAccountResult
 }
 
 // credentialsRemedy says how to give a worker the credentials of a reference.
-func credentialsRemedy(ref string) string {
-	up := "ichor up"
+func credentialsRemedy(ref string) remedy.Remedy {
+	up := remedy.Up()
 	if variable, ok := strings.CutPrefix(ref, "env:"); ok {
-		up += " --env " + shellWord(variable)
+		up = remedy.SaveVariables(variable)
 	}
-	return fmt.Sprintf("check that the credential (%s) is set where ichor-worker runs and that the cloud accepts it; "+
-		"for a local worker, provide it in this shell and run: %s", ref, up)
+	return "check that the credential (" + remedy.Remedy(ref) + ") is set where ichor-worker runs and that the cloud accepts it; " +
+		"for a local worker, provide it in this shell and run: " + up
 }
 
 const untestedTalos = "has not run on real nodes in Ichor's tests"

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -66,6 +67,8 @@ type state struct {
 	// Unknown lists what could not be read, with the reasons.
 	Unknown []string `json:"unknown,omitempty"`
 
+	// cli has the settings for advised commands of temporal.
+	cli remedy.Temporal
 	// lost are the node groups of the record that Temporal does not have.
 	lost []string
 	// record is the cluster's. unlocked says that Temporal has answered, and no operation runs.
@@ -146,6 +149,7 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 		return state{}, missing
 	}
 	s := stateOf(name, rec)
+	s.cli = a.cfg.temporalCLI()
 	if s.Owner, err = ownerOf(ctx, st, rec); err != nil {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
@@ -266,7 +270,7 @@ func (s state) print(out io.Writer, now time.Time) error {
 	}
 	if p := s.Progress; p != nil {
 		if len(p.Remaining) > 0 {
-			fmt.Fprintf(out, "\nResources that the failed run left (remove them with: ichor delete %s):\n", s.Cluster.Name)
+			fmt.Fprintf(out, "\nResources that the failed run left (remove them with: %s):\n", remedy.FinishDeletion(s.Cluster.Name))
 			for _, r := range p.Remaining {
 				fmt.Fprintf(out, "  %s\n", printable(r))
 			}

@@ -10,12 +10,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // addLastRead asks Temporal when a group's watch has last found its nodes unchanged. Without an answer the group's own time stays,
 // which is older. It also learns whether the watch is paused.
-func addLastRead(ctx context.Context, t client.Client, id string, g *api.GroupStatus) {
+func addLastRead(ctx context.Context, t client.Client, at remedy.Temporal, id string, g *api.GroupStatus) {
 	if g.Read.IsZero() {
 		return
 	}
@@ -26,11 +27,11 @@ func addLastRead(ctx context.Context, t client.Client, id string, g *api.GroupSt
 		if p.GetActivityType().GetName() != api.ActivityWatchNodes {
 			continue
 		}
-		if at := p.GetLastAttemptCompleteTime().AsTime(); g.Silent.IsZero() && endedNotYet(p) && at.After(g.Read) {
-			g.Read = at
+		if read := p.GetLastAttemptCompleteTime().AsTime(); g.Silent.IsZero() && endedNotYet(p) && read.After(g.Read) {
+			g.Read = read
 		}
 		if p.GetPaused() {
-			g.PausedWatch = p.GetActivityId()
+			g.PausedWatch = unpauseAdvice(at, id, p.GetActivityId())
 		}
 	}
 }
@@ -41,9 +42,8 @@ func endedNotYet(p *workflowpb.PendingActivityInfo) bool {
 }
 
 // unpauseAdvice is the remedy for an activity that is paused in Temporal.
-func unpauseAdvice(workflowID, activityID string) string {
-	return "unpause it in the Temporal UI, or with: temporal activity unpause --workflow-id " + shellWord(workflowID) +
-		" --activity-id " + shellWord(activityID)
+func unpauseAdvice(at remedy.Temporal, workflowID, activityID string) remedy.Remedy {
+	return "unpause it in the Temporal UI, or with: " + remedy.UnpauseActivity(at, workflowID, activityID)
 }
 
 // readTooOld reports whether the nodes of a group should have been read again long ago.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -38,7 +39,9 @@ func TestUnknownIsNeverReady(t *testing.T) {
 		},
 		"the API is silent": {func(_ *state, g *api.GroupStatus) { g.Silent = t0 }, stateUnknown, []string{unknown, "the Kubernetes API has not answered"}},
 		"the watch is paused": {
-			func(_ *state, g *api.GroupStatus) { g.PausedWatch = "7" }, stateUnknown,
+			func(_ *state, g *api.GroupStatus) {
+				g.PausedWatch = unpauseAdvice(remedy.Temporal{}, "cluster/demo/group/worker", "7")
+			}, stateUnknown,
 			[]string{unknown, "WatchNodes is paused in Temporal", "temporal activity unpause --workflow-id cluster/demo/group/worker --activity-id 7"},
 		},
 		"the workers lack the store": {
@@ -104,7 +107,7 @@ func TestLastReadComesFromTemporal(t *testing.T) {
 			return len(d.GetPendingActivities()) == 1 && d.GetPendingActivities()[0].GetLastFailure() != nil
 		})
 		g := api.GroupStatus{Read: time.Unix(1, 0)}
-		if addLastRead(t.Context(), s.client, id, &g); (g.Read.Unix() > 1) != read {
+		if addLastRead(t.Context(), s.client, remedy.Temporal{}, id, &g); (g.Read.Unix() > 1) != read {
 			t.Errorf("after %s the last read is of %s", kind, g.Read)
 		}
 		if doing, err := (workReader{t: s.client}).activities(t.Context(), id, work{}); len(doing) > 0 || err != nil || g.PausedWatch != "" {
@@ -116,7 +119,7 @@ func TestLastReadComesFromTemporal(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if addLastRead(t.Context(), s.client, id, &g); g.PausedWatch == "" {
+		if addLastRead(t.Context(), s.client, remedy.Temporal{}, id, &g); g.PausedWatch == "" {
 			t.Errorf("after %s the pause is not seen", kind)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -93,7 +94,8 @@ func (s state) backupProblem(now time.Time) []problem {
 	if !plan.BackupsStopped(times, now) {
 		if b.Last != nil && b.Last.Proof.Refused != "" {
 			return []problem{{
-				"the latest backup failed its restore test: " + b.Last.Proof.Refused, "update the workers or their etcd binary, then run: ichor backup " + name,
+				"the latest backup failed its restore test: " + b.Last.Proof.Refused,
+				"update the workers or their etcd binary, then run: " + remedy.Backup(name),
 			}}
 		}
 		// The workers may lack the access that this command has, and remember missing backups when a schedule is created anew.
@@ -102,7 +104,7 @@ func (s state) backupProblem(now time.Time) []problem {
 		}
 		return nil
 	}
-	stopped := api.BackupsStopped(name, last, b.Paused)
+	stopped := api.BackupsStopped(s.cli, name, last, b.Paused)
 	return []problem{{stopped.What, stopped.Do}}
 }
 
@@ -110,7 +112,7 @@ func (s state) backupProblem(now time.Time) []problem {
 func (s state) backupsSeen() []problem {
 	for _, g := range s.Groups {
 		if g.Backups != nil {
-			n := api.BackupsNotice(s.Cluster.Name, *g.Backups)
+			n := api.BackupsNotice(s.cli, s.Cluster.Name, *g.Backups)
 			return []problem{{n.What, n.Do}}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -40,7 +41,7 @@ func (h clusterHolds) pauseProblem(name string) []problem {
 	}
 	return []problem{{
 		fmt.Sprintf("changes are paused%s: no change starts on a node, also after a new commit, apply or upgrade", api.PauseOf(*h.Pause)),
-		"resume them with: ichor resume " + name,
+		"resume them with: " + remedy.EndPause(name),
 	}}
 }
 

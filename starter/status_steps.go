@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -21,7 +22,7 @@ func (s *state) querySteps(ctx context.Context, t client.Client) {
 			if kind := child.GetWorkflowTypeName(); (kind == api.TypeUpgradeNode || kind == api.TypeHoldImage) && lostChild(ctx, t, child) {
 				s.cutOff = append(s.cutOff, problem{
 					"the operation is stuck: resetting an earlier run terminated its step " + child.GetWorkflowId(),
-					"end it with: temporal workflow terminate --workflow-id " + cluster.LifecycleID(name) + "; then run its command again",
+					"end it with: " + remedy.Terminate(s.cli, cluster.LifecycleID(name)) + "; then run its command again",
 				})
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -28,10 +29,10 @@ func (s state) leftWork() []problem {
 		if plan.WorkersAhead(*r) {
 			text += ": " + plan.WorkersAheadHarm
 		}
-		out = append(out, problem{text, fmt.Sprintf("continue it with: ichor rotate %s %s", s.Cluster.Name, r.Secret)})
+		out = append(out, problem{text, "continue it with: " + remedy.ContinueRotation(s.Cluster.Name, string(r.Secret))})
 	}
 	for _, text := range s.record.FailedAddons() {
-		out = append(out, problem{text, "fix the cause, then run: ichor apply -f FILE"})
+		out = append(out, problem{text, "fix the cause, then run: " + remedy.ContinueApply(remedy.File)})
 	}
 	return slices.Concat(out, s.leftChange(), s.leftNodes())
 }
@@ -41,7 +42,7 @@ func recordedWork(rec cluster.Record) (out []problem) {
 	if rec.Phase != cluster.PhaseReady {
 		return nil // the phase says it
 	}
-	do := "its operation, if it still has one, continues when Temporal and a worker run; then see: ichor status " + rec.Ref.Name
+	do := "its operation, if it still has one, continues when Temporal and a worker run; then see: " + remedy.Status(rec.Ref.Name)
 	if r := rec.Rotation; r != nil {
 		out = append(out, problem{fmt.Sprintf("the rotation of the %s has not finished", r.Secret), do})
 	}
@@ -61,12 +62,13 @@ func (s state) leftPhase() []problem {
 	}
 	switch creating := s.Phase == cluster.PhaseCreating || s.Phase == cluster.PhaseFailed; {
 	case s.Phase == cluster.PhaseDeleting && failed != api.TypeDeleteCluster:
-		return []problem{{"the deletion has not finished, and no operation is running", "continue it with: ichor delete " + name}}
+		return []problem{{"the deletion has not finished, and no operation is running", "continue it with: " + remedy.FinishDeletion(name)}}
 	case creating && s.record.Recovery != nil:
-		return []problem{{"the recovery has not finished, and no operation is running", "continue it with: ichor recover " + name}}
+		return []problem{{"the recovery has not finished, and no operation is running", "continue it with: " + remedy.Recover(name)}}
 	case creating && failed != api.TypeProvisionCluster:
 		return []problem{{
-			"the creation has not finished, and no operation is running", "continue it with: ichor apply -f FILE; or remove the cluster: ichor delete " + name,
+			"the creation has not finished, and no operation is running",
+			"continue it with: " + remedy.ContinueApply(remedy.File) + "; or remove the cluster: " + remedy.Delete(name),
 		}}
 	}
 	return nil
@@ -99,13 +101,7 @@ func (s state) leftChange() []problem {
 	if len(left) == 0 {
 		return nil
 	}
-	do := "continue it with: ichor upgrade " + s.Cluster.Name
-	if v := rec.Ahead.APIServer; v != "" {
-		do += " --kubernetes " + v
-	}
-	if rec.Spec.ControlPlane.Replicas == 1 {
-		do += " --single-control-plane"
-	}
+	do := "continue it with: " + remedy.FinishChange(s.Cluster.Name, rec.Ahead.APIServer, rec.Spec.ControlPlane.Replicas == 1)
 	return []problem{{"a change has not finished, and no operation is running: " + strings.Join(left, "; "), do}}
 }
 
@@ -142,7 +138,7 @@ func (s state) leftControlPlanes() []problem {
 		if !slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.ID == n.MachineID }) {
 			out = append(out, problem{
 				"the record and the endpoint still have control plane " + n.Name + ", whose machine is gone",
-				"finish its replacement: ichor replace " + name + " " + n.Name,
+				"finish its replacement: " + remedy.ReplaceMember(name, n.Name),
 			})
 		}
 	}
@@ -150,11 +146,12 @@ func (s state) leftControlPlanes() []problem {
 	case slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.Kept }), len(out) > 0 && len(out) == len(s.record.ControlPlanes):
 		return []problem{{
 			"a restore has not finished, and no operation is running",
-			"continue it, with the key of its snapshot if that was not the latest: ichor restore " + name + " --snapshot latest",
+			"continue it, with the key of its snapshot if that was not the latest: " + remedy.Restore(name),
 		}}
 	case len(out) == 0 && len(members) != want:
 		return []problem{{
-			fmt.Sprintf("the cluster has %s, and its spec has %d", count(len(members), "control plane"), want), "finish the change with: ichor apply -f FILE",
+			fmt.Sprintf("the cluster has %s, and its spec has %d", count(len(members), "control plane"), want),
+			"finish the change with: " + remedy.ContinueApply(remedy.File),
 		}}
 	}
 	return out
@@ -175,12 +172,12 @@ func (s state) leftNodes() []problem {
 				if !released {
 					out = append(out, problem{
 						"node " + h.Node + " is cordoned for a removal that has not finished",
-						"finish or revert it with the cluster's file: ichor apply -f FILE",
+						"finish or revert it with the cluster's file: " + remedy.ReleaseNodes(remedy.File),
 					})
 				}
 			case h.Holder == "":
 				out = append(out, problem{
-					"node " + h.Node + " is cordoned for a deletion that has stopped", "replace it: ichor replace " + s.Cluster.Name + " " + h.Node,
+					"node " + h.Node + " is cordoned for a deletion that has stopped", "replace it: " + remedy.Replace(s.Cluster.Name, h.Node),
 				})
 			case !released:
 				what := "kept from the autoscaler"
@@ -188,7 +185,8 @@ func (s state) leftNodes() []problem {
 					what = "cordoned and " + what
 				}
 				out = append(out, problem{
-					fmt.Sprintf("node %s is %s by work that has ended (%s)", h.Node, what, h.Holder), "release it with the cluster's file: ichor apply -f FILE",
+					fmt.Sprintf("node %s is %s by work that has ended (%s)", h.Node, what, h.Holder),
+					"release it with the cluster's file: " + remedy.ReleaseNodes(remedy.File),
 				})
 			}
 		}

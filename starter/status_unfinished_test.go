@@ -75,7 +75,7 @@ func TestLeftWorkIsNamed(t *testing.T) {
 			s := settled()
 			tc.leave(&s)
 			got := s.problems(t0)
-			if tc.do == "" && len(got) > 0 || tc.do != "" && (len(got) != 1 || !strings.Contains(got[0].Do, tc.do)) {
+			if tc.do == "" && len(got) > 0 || tc.do != "" && (len(got) != 1 || !strings.Contains(string(got[0].Do), tc.do)) {
 				t.Errorf("problems %q, want the remedy %q", got, tc.do)
 			}
 			s.unlocked = false

@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -41,7 +42,7 @@ type work struct {
 	// Paused says that a person has paused the activity in Temporal.
 	Paused bool `json:"paused,omitempty"`
 	// Do is what a person can do if the wait does not end by itself.
-	Do string `json:"do,omitempty"`
+	Do remedy.Remedy `json:"do,omitempty"`
 }
 
 // queryWork adds what is under way: the steps of the running operation, and the activities of it, of its
@@ -49,7 +50,7 @@ type work struct {
 func (s *state) queryWork(ctx context.Context, t client.Client, payloads converter.DataConverter) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	r := workReader{t, payloads}
+	r := workReader{t, payloads, s.cli}
 	type owner struct {
 		id string
 		of work
@@ -99,6 +100,7 @@ func (s *state) queryWork(ctx context.Context, t client.Client, payloads convert
 type workReader struct {
 	t        client.Client
 	payloads converter.DataConverter
+	cli      remedy.Temporal
 }
 
 // activities returns the pending activities of a workflow, each as a copy of the given work. Their summaries and
@@ -125,7 +127,7 @@ func (r workReader) activities(ctx context.Context, id string, of work) ([]work,
 	for _, p := range pending {
 		w := r.describe(of, p, scheduled[p.GetActivityId()])
 		if w.Paused = p.GetPaused(); w.Paused {
-			w.Do = unpauseAdvice(id, p.GetActivityId())
+			w.Do = unpauseAdvice(r.cli, id, p.GetActivityId())
 		}
 		out = append(out, w)
 	}
@@ -148,7 +150,7 @@ func (r workReader) describe(w work, p *workflowpb.PendingActivityInfo, schedule
 	}
 	var last api.Observation
 	if details := p.GetHeartbeatDetails(); details != nil && r.payloads.FromPayloads(details, &last) == nil && last.String() != "" {
-		w.Waits, w.Seen, w.Do = last.String(), p.GetLastHeartbeatTime().AsTime(), last.Advice()
+		w.Waits, w.Seen, w.Do = last.String(), p.GetLastHeartbeatTime().AsTime(), remedy.Remedy(last.Advice())
 	}
 	if failure := p.GetLastFailure(); failure != nil {
 		w.Retried = "its worker did not report in time"
@@ -199,7 +201,7 @@ func printWork(out io.Writer, all []work, now time.Time) {
 		if !w.Seen.IsZero() {
 			w.Waits = w.Seen.Local().Format(time.TimeOnly) + " " + w.Waits
 		}
-		for _, more := range [][2]string{{"", w.Waits}, {"the last attempt failed: ", w.Retried}, {"→ ", w.Do}} {
+		for _, more := range [][2]string{{"", w.Waits}, {"the last attempt failed: ", w.Retried}, {"→ ", string(w.Do)}} {
 			if more[1] != "" {
 				fmt.Fprintf(out, "    %s%s\n", more[0], printable(more[1]))
 			}

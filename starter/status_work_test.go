@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +21,6 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -192,13 +190,5 @@ Now:
 	printWork(&out, all, at(6))
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
-	}
-}
-
-func TestRemediesAreForActivities(t *testing.T) {
-	for name := range remedies {
-		if _, ok := reflect.TypeFor[*activities.Kube]().MethodByName(name); !ok {
-			t.Errorf("there is no activity %s", name)
-		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -103,5 +104,5 @@ func (a storeAccess) withWorkerStore(ctx context.Context, t client.Client, own s
 	if storeErr != nil || len(theirs) == 0 || slices.Contains(theirs, own) {
 		return err
 	}
-	return fmt.Errorf("%w. The workers use the store %s, and this command uses %s: set ICHOR_STORE to that of the workers", err, theirs[0], own)
+	return fmt.Errorf("%w. The workers use the store %s, and this command uses %s: %s", err, theirs[0], own, remedy.UseWorkersStore())
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -38,7 +39,8 @@ func record(ctx context.Context, st *store.Store, name string) (cluster.Record, 
 	}
 	rec, _, err := st.Record(ctx, name)
 	if fault.Is(err, fault.NotFound) {
-		return rec, fault.New(fault.NotFound, "find cluster "+name, "the store %s has no such cluster; ichor list shows its clusters", st.Location())
+		return rec, fault.New(fault.NotFound, "find cluster "+name, "the store %s has no such cluster; %s shows its clusters",
+			st.Location(), remedy.ListClusters())
 	}
 	return rec, err
 }

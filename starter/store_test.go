@@ -10,6 +10,8 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/workflows/api"
 	lifecycles "github.com/ichor-project/ichor/workflows/lifecycle"
 )
@@ -52,6 +54,8 @@ func TestForgottenStore(t *testing.T) {
 	if _, err := os.Stat(own); err == nil {
 		t.Error("a second store was made")
 	}
-	s.ichor(t, "store", "create").wants(t, exitOK, "Created the store file://"+own)
+	t.Setenv("ICHOR_STORE", "")
+	advice.Follow(t, s.person(t, "list", "--store", "file://"+own), "there is no store", remedy.CreateStore("file://"+own))
+	t.Setenv("ICHOR_STORE", "file://"+own)
 	s.ichor(t, "kubeconfig", "demo").wants(t, exitNotFound, "file://"+own+" has no such cluster", "The workers use the store file:///var/lib/ichor/store")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -30,6 +31,8 @@ type stranded struct {
 	id, runID, kind, queue string
 	// foreign says that the task queue is another than that of this command.
 	foreign bool
+	// start starts a worker for the run, and terminate ends it.
+	start, terminate remedy.Remedy
 	// refused says that the task queue has workers, which cannot begin the run.
 	refused bool
 	// unbegun says that the history proves that the workflow has done nothing.
@@ -60,6 +63,7 @@ func (q *taskQueue) strandedOn(ctx context.Context, t client.Client, id string, 
 	}
 	s := &stranded{id: id, runID: info.GetExecution().GetRunId(), kind: info.GetType().GetName(), queue: info.GetTaskQueue()}
 	s.foreign = s.queue != q.name()
+	s.start, s.terminate = q.cfg.startWorker("", s.queue), remedy.Terminate(q.cfg.temporalCLI(), id)
 	idle := (own || s.foreign) && isIdle(ctx, t, s.queue)
 	if !idle && d.GetPendingWorkflowTask().GetAttempt() <= 1 {
 		return nil
@@ -107,12 +111,12 @@ func (s *stranded) problem() problem {
 	if s.refused {
 		what = fmt.Sprintf("%s (workflow %s) waits on task queue %s, whose workers cannot run it", s.kind, s.id, s.queue)
 	}
-	start, end := "start a worker with: ichor-worker --task-queue "+shellWord(s.queue), "temporal workflow terminate --workflow-id "+shellWord(s.id)
+	start, end := "start a worker with: "+s.start, s.terminate
 	if !s.unbegun {
 		return problem{what + "; it may have changed something", start + "; or end it with: " + end}
 	}
 	if name := clusterOfID(s.id); s.id == cluster.LifecycleID(name) {
-		end = "ichor cancel " + shellWord(name)
+		end = remedy.Cancel(name)
 	}
 	p := problem{what + "; it has changed nothing", "end it with: " + end}
 	if !s.misplaced() {
@@ -124,14 +128,6 @@ func (s *stranded) problem() problem {
 // err is the error of a command that the run keeps from working.
 func (s *stranded) err(kind fault.Kind, op string) error {
 	return fault.New(kind, op, "%s", printable(s.problem().String()))
-}
-
-// shellWord quotes a word for a command line, where that is needed.
-func shellWord(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._:-%") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // clusterOfID returns the cluster that a workflow id belongs to; empty if there is none.

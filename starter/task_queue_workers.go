@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // A worker that waits for tasks asks at least once a minute.
@@ -88,7 +89,7 @@ func (w watched) silence(ctx context.Context, err error) string {
 	if _, err := w.t.DescribeWorkflowExecution(asking, w.id, ""); err != nil && !ended(err) {
 		why := "Temporal does not answer (" + connect.Message(err).Error() + ")"
 		if l := w.queue.cfg.local; l != nil && !l.folder.State(local.Temporal).Running {
-			why = "Ichor is stopped; the operation continues after: ichor up"
+			why = "Ichor is stopped; the operation continues after: " + string(remedy.Up())
 		}
 		return why + "; this command waits until it is back, and Ctrl-C only stops waiting"
 	}
@@ -105,7 +106,7 @@ func (w watched) obstacles(ctx context.Context) ([]string, error) {
 	case s.misplaced():
 		out = append(out, s.problem().String())
 	case s != nil && s.unbegun && s.id == cluster.LifecycleID(clusterOfID(s.id)): // the task queue of this command may be the wrong one
-		out = append(out, "no worker runs on task queue "+s.queue+"; the run has changed nothing; "+s.problem().Do)
+		out = append(out, "no worker runs on task queue "+s.queue+"; the run has changed nothing; "+string(s.problem().Do))
 	}
 	for _, s := range w.queue.misplacedRuns(ctx, w.t, idsOf(clusterOfID(w.id))) {
 		if s.id != w.id {

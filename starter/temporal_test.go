@@ -297,7 +297,7 @@ func TestConversationsWithTemporal(t *testing.T) {
 		c := s.ichor(t, "provision", "-f", specNamed(t, "long"))
 		c.says(t, "first step: doing")
 		c.stop()
-		c.wants(t, exitInterrupted, "the run continues", "ichor watch long", "ichor delete long")
+		c.wants(t, exitInterrupted, "the run continues", "ichor watch long", "ichor cancel long")
 		l, err := describe(t.Context(), s.client, "long")
 		if err != nil || l == nil || !l.Running {
 			t.Fatalf("the run has ended: %+v, %v", l, err)

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -67,7 +68,8 @@ func (a storeAccess) unprotect(ctx context.Context, name string, nodes []string)
 		}
 		if i := slices.IndexFunc(ended, func(n string) bool { return !rec.Survivors.Has(n) }); i >= 0 {
 			return rec, nil, fault.New(fault.NotFound, "unprotect "+ended[i],
-				"it is not protected as the survivor of a restore; nothing was changed. Protected nodes are listed by: ichor status %s -o json", name)
+				"it is not protected as the survivor of a restore; nothing was changed. Protected nodes: %s",
+				cmp.Or(strings.Join(rec.Survivors.Nodes, ", "), "none"))
 		}
 		if len(ended) == 0 {
 			return rec, ended, nil

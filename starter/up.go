@@ -12,18 +12,20 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // upCommand is one call of ichor up.
 type upCommand struct {
-	app     *app
-	folder  local.Folder
-	changed func(flag string) bool
+	app    *app
+	folder local.Folder
+	flags  *pflag.FlagSet
 
 	service, foreground, adoptStore, supervise bool
 	port                                       int
@@ -50,7 +52,7 @@ operations in progress continue. Once clusters exist, only --env replaces a save
 		Args: cobra.NoArgs,
 	}
 	f := c.Flags()
-	u := &upCommand{app: a, changed: f.Changed}
+	u := &upCommand{app: a, flags: f}
 	f.BoolVar(&u.service, "service", false, "run as a systemd user service that starts at boot; --service=false removes it")
 	f.BoolVar(&u.foreground, "foreground", false, "stay in the foreground, for service managers")
 	f.BoolVar(&u.adoptStore, "adopt-store", false, "switch stores, or take over the store of another installation whose workers you have stopped")
@@ -82,7 +84,7 @@ func (u *upCommand) validate() error {
 		return fmt.Errorf("your Temporal settings have %s, so other commands would not use ichor up; "+
 			"remove it from the flags, the TEMPORAL_* variables and the configuration files", other)
 	}
-	if u.changed("port") && (u.port < 1 || u.port > local.MaxPort) {
+	if u.flags.Changed("port") && (u.port < 1 || u.port > local.MaxPort) {
 		return fmt.Errorf("--port: must be between 1 and %d", local.MaxPort)
 	}
 	if u.service && u.foreground {
@@ -93,7 +95,7 @@ func (u *upCommand) validate() error {
 	for i, name := range u.env {
 		if shell[name] == "" { // the text may be NAME=SECRET, so it is not repeated
 			return fmt.Errorf("--env: entry %d is not the name of an exported variable that the worker can use; "+
-				"run: export NAME=VALUE; ichor up --env NAME", i+1)
+				"run: %s", i+1, remedy.SetVariable("NAME", "VALUE"))
 		}
 	}
 	return u.source.Validate()
@@ -131,7 +133,7 @@ func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *l
 			return nil, err
 		}
 	}
-	if u.changed("service") {
+	if u.flags.Changed("service") {
 		c.Service = u.service
 	}
 	if c.Service && u.foreground {
@@ -191,7 +193,8 @@ func (u *upCommand) checkStore(ctx context.Context, previous, c *local.Config) (
 	known := previous != nil && sameStore(previous.Store, c.Store)
 	if previous != nil && !known && !u.adoptStore {
 		return false, fault.New(fault.Conflict, op, "it uses the store %s, and your settings name %s. "+
-			"Unset ICHOR_STORE, or switch stores with: ichor up --adopt-store", store.Location(store.Options{URL: previous.Store}), store.Location(o))
+			"Leave out --store and unset ICHOR_STORE, or switch stores with: %s",
+			store.Location(store.Options{URL: previous.Store}), store.Location(o), u.switchStores(ctx, o))
 	}
 	st, err := store.Open(ctx, o)
 	if err == nil {
@@ -208,14 +211,44 @@ func (u *upCommand) checkStore(ctx context.Context, previous, c *local.Config) (
 	switch {
 	case inUse && !known && !u.adoptStore:
 		return true, fault.New(fault.Conflict, op, "the store %s has clusters of another installation. If you run your own Temporal and workers, "+
-			"you do not need ichor up. To replace them, stop the workers and run: ichor up --adopt-store", store.Location(o))
+			"you do not need ichor up. To replace them, stop the workers and run: %s", store.Location(o), remedy.AdoptStore(u.typedFlags("adopt-store")...))
 	case inUse && previous != nil && previous.TaskQueue != c.TaskQueue:
 		return true, fault.New(fault.Conflict, op, "the task queue cannot change to %s while clusters exist, since their workflows run on %s; "+
-			"run: ichor up --task-queue %s", c.TaskQueue, previous.TaskQueue, shellWord(previous.TaskQueue))
+			"run: %s", c.TaskQueue, previous.TaskQueue, remedy.KeepTaskQueue(previous.TaskQueue, u.typedFlags("task-queue")...))
 	case inUse:
 		return true, c.CheckKeys(previous, err, u.env)
 	}
 	return false, nil
+}
+
+// switchStores is the remedy for a call that names another store. The worker would not create it, since Temporal knows the previous one.
+func (u *upCommand) switchStores(ctx context.Context, o store.Options) remedy.Remedy {
+	adopt := remedy.AdoptStore(u.typedFlags("adopt-store")...)
+	st, err := store.Open(ctx, o)
+	if errors.Is(err, store.ErrNoStore) {
+		return remedy.CreateStore(store.Location(o)) + " && " + adopt
+	}
+	if err == nil {
+		_ = st.Close() // nothing is buffered
+	}
+	return adopt
+}
+
+// typedFlags returns the flags of this call but one, for a command that repeats it. What may contain a credential is a placeholder.
+func (u *upCommand) typedFlags(except string) (words []string) {
+	u.flags.Visit(func(f *pflag.Flag) {
+		value := f.Value.String()
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			value = strings.Join(list.GetSlice(), ",")
+		}
+		if f.Name == "store-key" || strings.Contains(value, "://") && strings.Contains(value, "@") {
+			value = "URL"
+		}
+		if f.Name != except {
+			words = append(words, "--"+f.Name+"="+value)
+		}
+	})
+	return words
 }
 
 func (u *upCommand) print(r local.Result, c *local.Config, updated []string) error {
@@ -239,7 +272,7 @@ func (u *upCommand) print(r local.Result, c *local.Config, updated []string) err
 		fmt.Fprintf(a.out, "Updated the worker's environment: %s\n", strings.Join(updated, ", "))
 	}
 	if u.adoptStore {
-		fmt.Fprintln(a.out, "For each cluster that another Temporal has managed, run: ichor recover NAME --take-over && ichor apply -f FILE")
+		fmt.Fprintf(a.out, "For each cluster that another Temporal has managed, run: %s && %s\n", remedy.TakeOver("NAME"), remedy.StartGroups(remedy.File))
 	}
 	if u.service {
 		fmt.Fprintln(a.out, "Installed the systemd user unit "+local.Unit+". To run it while you are logged out, type: loginctl enable-linger")

@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -82,7 +83,7 @@ func (l *localInstallation) address() (string, error) {
 	s := l.folder.State(local.Temporal)
 	if !s.Running || s.Address == "" {
 		return "", fault.New(fault.Unavailable, "reach Temporal",
-			"the local installation is not running. To use your own Temporal, set TEMPORAL_ADDRESS; otherwise start it with: ichor up")
+			"the local installation is not running. To use your own Temporal, set TEMPORAL_ADDRESS; otherwise start it with: %s", remedy.Up())
 	}
 	return s.Address, nil
 }
@@ -94,8 +95,8 @@ func (l *localInstallation) warnIfOutdated(w io.Writer, hasSpec bool) {
 	}
 	l.warned = true
 	if l.saved.Version != build.Version() {
-		fmt.Fprintf(w, "Warning: the local worker was started by ichor %s, and this is %s. To restart it, run: ichor up\n",
-			l.saved.Version, build.Version())
+		fmt.Fprintf(w, "Warning: the local worker was started by ichor %s, and this is %s. To restart it, run: %s\n",
+			l.saved.Version, build.Version(), remedy.Up())
 	}
 	if hasSpec {
 		warnOfOtherValues(w, l.saved.Env.Outdated(local.Shell()))
@@ -104,8 +105,8 @@ func (l *localInstallation) warnIfOutdated(w io.Writer, hasSpec bool) {
 
 func warnOfOtherValues(w io.Writer, names []string) {
 	if len(names) > 0 {
-		fmt.Fprintf(w, "Warning: the local worker does not use this shell's %s. To save them for all clusters, run: ichor up --env %s\n",
-			strings.Join(names, ", "), strings.Join(names, ","))
+		fmt.Fprintf(w, "Warning: the local worker does not use this shell's %s. To save them for all clusters, run: %s\n",
+			strings.Join(names, ", "), remedy.SaveVariables(names...))
 	}
 }
 
@@ -139,8 +140,8 @@ func (l *localInstallation) passCredentials(ctx context.Context, w io.Writer, st
 	if len(changed) == 0 {
 		return nil
 	}
-	fmt.Fprintf(w, "Saving %s in %s and restarting the local worker. To remove them, run: ichor up --unset %s\n",
-		strings.Join(changed, ", "), l.folder.ConfigFile(), strings.Join(changed, ","))
+	fmt.Fprintf(w, "Saving %s in %s and restarting the local worker. To remove them, run: %s\n",
+		strings.Join(changed, ", "), l.folder.ConfigFile(), remedy.ForgetVariables(changed...))
 	_, err = l.folder.Up(ctx, false, func(previous *local.Config) (*local.Config, error) {
 		c := *cmp.Or(previous, l.saved)
 		c.Env = update(c.Env, shell, names...)
@@ -151,9 +152,26 @@ func (l *localInstallation) passCredentials(ctx context.Context, w io.Writer, st
 }
 
 // startHint says how to get a Temporal server, after none was reached.
-func (c *config) startHint() string {
+func (c *config) startHint() remedy.Remedy {
 	if f, err := localFolder(); err == nil && c.otherTemporal(f) != "" {
-		return "Check that Temporal is running there, or remove that setting and run Ichor on this machine with: ichor up"
+		return "Check that Temporal is running there, or remove that setting and run Ichor on this machine with: " + remedy.Up()
 	}
-	return "To run Ichor on this machine, type: ichor up"
+	return "To run Ichor on this machine, type: " + remedy.Up()
+}
+
+// startWorker is the command that starts a worker on a task queue. The location of its store may be empty.
+func (c *config) startWorker(location, queue string) remedy.Remedy {
+	if c.local != nil && c.local.saved.TaskQueue == queue {
+		return remedy.Up()
+	}
+	return remedy.StartWorker(location, queue)
+}
+
+// temporalCLI returns the settings of this command that the temporal CLI does not find by itself.
+func (c *config) temporalCLI() remedy.Temporal {
+	at := remedy.Temporal{Address: c.Address, Namespace: c.Namespace, Profile: c.Profile}
+	if c.local != nil {
+		at.Address = c.local.folder.State(local.Temporal).Address
+	}
+	return at
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/local"
@@ -17,7 +19,7 @@ func TestUpChecksTheStore(t *testing.T) {
 	otherQueue := &local.Config{Store: c.Store, TaskQueue: "old"}
 	want := func(what string, previous *local.Config, adopt, inUse, refused bool) {
 		t.Helper()
-		got, err := (&upCommand{adoptStore: adopt}).checkStore(t.Context(), previous, c)
+		got, err := (&upCommand{adoptStore: adopt, flags: new(pflag.FlagSet)}).checkStore(t.Context(), previous, c)
 		if got != inUse || refused != fault.Is(err, fault.Conflict) || !refused && err != nil {
 			t.Errorf("%s: in use: %v, error: %v", what, got, err)
 		}

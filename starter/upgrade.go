@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -340,7 +341,7 @@ func (a upgradeCommands) planOnly(ctx context.Context, t client.Client, rec clus
 	}
 	// Workers of earlier releases plan under the cluster's lock.
 	if err := a.runs.checkUnlocked(ctx, t, in.Cluster); err != nil {
-		return api.UpgradeResult{}, fmt.Errorf("%w; check its progress with: ichor status %s", err, in.Cluster)
+		return api.UpgradeResult{}, fmt.Errorf("%w; check its progress with: %s", err, remedy.Status(in.Cluster))
 	}
 	run, err := a.startUpgrade(ctx, t, rec, in)
 	if err != nil {
@@ -388,6 +389,6 @@ func (a upgradeCommands) upgraded(r api.UpgradeResult) error {
 	for _, w := range r.Warnings {
 		fmt.Fprintf(a.out, "  warning: %s\n", printable(w.Field+": "+w.Reason))
 	}
-	fmt.Fprintf(a.out, "  compare: ichor status %s --drift\n", r.Cluster.Name)
+	fmt.Fprintf(a.out, "  compare: %s\n", remedy.Drift(r.Cluster.Name))
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -89,8 +90,8 @@ func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node 
 	case s.mistaken():
 		return s.err(fault.Unavailable, op+" cluster "+name)
 	case l.runsAs() != api.TypeRollingUpgrade && (l.Type != api.TypeRotateSecrets || op != api.SignalPause):
-		return fault.New(fault.Conflict, op+" cluster "+name, "%s runs (run %s), and only upgrades accept this request; watch it with: ichor watch %s", l.Type,
-			l.RunID, name)
+		return fault.New(fault.Conflict, op+" cluster "+name, "%s runs (run %s), and only upgrades accept this request; watch it with: %s", l.Type,
+			l.RunID, remedy.Watch(name))
 	}
 	run, req := "", api.UpgradeRequest{RequestID: flags.id, Node: node, Reason: flags.reason, By: currentUser()}
 	if op == api.SignalApprove {
@@ -128,7 +129,8 @@ func askedStep(ctx context.Context, t client.Client, name, runID string, wait ti
 				return nil, interrupted{}
 			}
 			return nil, fault.New(fault.Unavailable, "approve cluster "+name,
-				"could not read within %s which step is waiting, so nothing was approved; check that ichor-worker runs, then run the command again", wait)
+				"could not read within %s which step is waiting, so nothing was approved; check the workers with: %s; then run the command again",
+				wait, remedy.Doctor())
 		case <-time.After(pollEvery):
 		}
 	}
@@ -142,7 +144,7 @@ func (a upgradeCommands) requestUpgrade(
 	var answer api.UpgradeAnswer
 	err := a.runs.sendUpdate(ctx, t, updateRequest{
 		workflowID: cluster.LifecycleID(name), runID: runID, op: op, id: req.RequestID, request: req, answer: &answer,
-		receiver: "cluster " + name, refused: name + ": " + op, afterInterrupt: "check with: ichor status " + name,
+		receiver: "cluster " + name, refused: name + ": " + op, afterInterrupt: "check with: " + string(remedy.Status(name)),
 		noRun: func(ctx context.Context) error {
 			l, err := describe(ctx, t, name)
 			if err == nil && (l == nil || !l.Running) {
@@ -150,7 +152,7 @@ func (a upgradeCommands) requestUpgrade(
 			}
 			if err == nil && runID != "" && l.RunID != runID {
 				return fault.New(fault.Conflict, op+" cluster "+name,
-					"the upgrade continued in a new run; see what it waits for with: ichor status %s", name)
+					"the upgrade continued in a new run; see what it waits for with: %s", remedy.Status(name))
 			}
 			return nil // the request is repeated
 		},
@@ -180,15 +182,17 @@ operation, as after a reset in the Temporal UI, is stopped too.`,
 	return c
 }
 
+var toContinue = "; to continue, " + remedy.Repeat()
+
 // cancelEffects describes what a run does after its cancellation.
-var cancelEffects = map[string]string{
+var cancelEffects = map[string]remedy.Remedy{
 	api.TypeRollingUpgrade:   "no other node is started; a node that was not rebooted yet keeps its system, a rebooted one is finished",
 	api.TypeProvisionCluster: "it stops at the next safe point and rolls back or keeps its resources, as the spec says",
-	api.TypeApplyCluster:     "it stops at the next safe point; ichor apply continues it",
-	api.TypeDeleteCluster:    "it stops at the next safe point; ichor delete continues it",
+	api.TypeApplyCluster:     "it stops at the next safe point" + toContinue,
+	api.TypeDeleteCluster:    "it stops at the next safe point" + toContinue,
 	api.TypeRollbackNode:     "the rollback is finished if the node is already rebooting, and dropped otherwise",
-	api.TypeRestoreCluster:   "it stops before its next step; ichor restore continues it",
-	api.TypeReplaceNode:      "it stops before its next step; ichor replace continues it",
+	api.TypeRestoreCluster:   "it stops before its next step" + toContinue,
+	api.TypeReplaceNode:      "it stops before its next step" + toContinue,
 	api.TypeRotateSecrets:    "it stops before its next step, and says how to continue",
 }
 

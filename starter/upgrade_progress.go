@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -96,11 +97,11 @@ func nonEmpty(texts ...string) []string {
 func awaitsOperator(s api.UpgradeStatus, name string) []problem {
 	var out []problem
 	if s.Asks != "" {
-		out = append(out, problem{"waits for approval of " + s.Asks, "approve it with: ichor approve " + name})
+		out = append(out, problem{"waits for approval of " + s.Asks, "approve it with: " + remedy.Approve(name)})
 	}
 	if s.Paused {
 		out = append(out,
-			problem{fmt.Sprintf("paused%s: nodes in progress are finished, no other is started", s.State.Pause), "resume it with: ichor resume " + name})
+			problem{fmt.Sprintf("paused%s: nodes in progress are finished, no other is started", s.State.Pause), "resume it with: " + remedy.EndPause(name)})
 	}
 	return out
 }

@@ -134,7 +134,7 @@ func (s *server) controlsTheUpgrade(t *testing.T) {
 	c.says(t, "blocked: demo-a-aaaa1: drain: a budget allows none")
 	machine.says(t, `"event":"parked"`)
 	s.ichor(t, "status", "demo").wants(t, exitOK, "stage 1 of 2, Talos v1.13.5 to v1.14.1", "1 of 3 done, 1 blocked, 1 failed",
-		"Blocked: demo-a-aaaa1: drain", "ichor resume demo", "ichor skip-node demo NODE", "ichor cancel demo")
+		"Blocked: demo-a-aaaa1: drain", "ichor resume demo", "ichor skip-node demo demo-a-aaaa1", "ichor cancel demo")
 	s.ichor(t, "skip-node", "demo", "unheard-of").wants(t, exitInvalid, `there is no node "unheard-of" (Invalid)`)
 	s.ichor(t, "skip-node", "demo", "demo-a-aaaa1").wants(t, exitOK, "demo: demo-a-aaaa1 is skipped")
 

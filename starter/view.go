@@ -40,9 +40,18 @@ func (v *lineView) progress(p api.Progress) {
 		})}
 	}
 	for _, e := range changes(v.last, p, time.Now()) {
+		if e.Event == "failed" && !v.json && endsWithItsFailure(p) {
+			e.Detail = "" // the command's error follows
+		}
 		v.print(e)
 	}
 	v.last = p
+}
+
+// endsWithItsFailure reports whether a failed run has nothing left to do. A creation may roll back for minutes.
+func endsWithItsFailure(p api.Progress) bool {
+	return p.Failure.Kind != "" && p.Kind != api.TypeProvisionCluster &&
+		!slices.ContainsFunc(p.Steps, func(s api.StepStatus) bool { return s.State == api.StepDoing })
 }
 
 func (v *lineView) print(e event) {

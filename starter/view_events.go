@@ -68,7 +68,7 @@ func newWaits(old, now []api.Wait) []api.Wait {
 }
 
 // waitText is a cause with its remedy.
-func waitText(w api.Wait) string { return strings.Join(nonEmpty(w.String(), w.Advice()), "; ") }
+func waitText(w api.Wait) string { return strings.Join(nonEmpty(w.String(), string(w.Advice())), "; ") }
 
 // eventList collects events.
 type eventList struct {

@@ -175,7 +175,7 @@ test-presets: ## Apply the presets of addons; CHARTS=folder has the archives of 
 
 .PHONY: test-releases
 test-releases: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
-test-releases: $(RUNNER) $(DEMO_TOOLS) $(TOOLBIN)/helm ## Compare the releases of addons with helm's, and interrupt them; CHARTS=folder has real charts
+test-releases: $(RUNNER) $(DEMO_TOOLS) $(TOOLBIN)/helm $(TOOLBIN)/kubectl ## Compare the releases of addons with helm's, and interrupt them; CHARTS=folder has real charts
 	$(call suite,-parallel 4 ./testsuite/releases)
 
 test-peers: ## Reference clients check devcloud: the cloudscale SDK's suite, talosctl

@@ -11,6 +11,7 @@ define deps
 $(server_targets) lint image real-talos: modules . -test ./...
 $(call server,temporalio-cli,tools/temporal $(temporal))
 $(call server,kubernetes-server,tools/kubernetes tool)
+$(call server,kubernetes-client,tools/kubernetes tool)
 $(server_targets): modules tools/kine -test .
 $(system_targets): modules tools/aws-cloud-controller-manager tool
 $(system_targets): modules tools/talosctl tool

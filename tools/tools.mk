@@ -39,9 +39,11 @@ conda_kubernetes-server  := 1.34.3=h6950dcc_0
 sha256_kubernetes-server := 05062aeefc3ba1cd7cf8cbd5c8a69f03655f3b034c35a61f3e2fddc20993e5bb kube-apiserver \
 	ad5d27036dbfc02ba7b512ff7e3b924e38702a2366ca0dc2628de195ef8d77d9 kube-controller-manager \
 	2a1ceda5d5bb23ff2c63c7a0fbd955bb5d4efa7446a0bf7170fbd07db63d86fa kube-scheduler
+conda_kubernetes-client  := 1.34.3=h6950dcc_0
+sha256_kubernetes-client := 2b517868691cbf8eb1d628969c6233f8d82ea30397e9ccac92d5cf680e8ea83a kubectl
 
 # The file is missing afterwards if the package could not be had.
-conda_packages := $(patsubst %,$(TOOLBIN)/conda/%/checked,temporalio-cli kubernetes-server)
+conda_packages := $(patsubst %,$(TOOLBIN)/conda/%/checked,temporalio-cli kubernetes-server kubernetes-client)
 $(conda_packages): $(TOOLBIN)/conda/%/checked: tools/tools.mk
 	@mkdir -p $(TOOLBIN) && rm -f $@
 	@printf '%s\n' '  fetch   $*'
@@ -95,6 +97,14 @@ else
 $(foreach program,$(KUBE),$(eval $(program): $(call linked,$(program))))
 $(KUBE): tools/kubernetes/go.mod
 	$(call build-tool,kubernetes,k8s.io/kubernetes/cmd/$(@F),$(kube_ldflags))
+endif
+
+ifeq ($(SERVERS),conda)
+$(TOOLBIN)/kubectl: $(call conda-for,kubernetes-client,$(TOOLBIN)/kubectl)
+	$(call from-conda,kubernetes-client,$@)
+else
+$(TOOLBIN)/kubectl: tools/kubernetes/go.mod $(call linked,$(TOOLBIN)/kubectl)
+	$(call build-tool,kubernetes,k8s.io/kubernetes/cmd/kubectl,$(kube_ldflags))
 endif
 
 $(TOOLBIN)/kine: tools/kine/go.mod tools/kine/main.go
@@ -173,7 +183,7 @@ $(TOOLBIN)/ichor-image: $(wildcard deploy/image/*.go deploy/image/go.*)
 # The tools of a demo and of make test, those that further suites add, and those that check source code.
 DEMO_TOOLS   := $(addprefix $(TOOLBIN)/,temporal kine) $(KUBE)
 AWS_TOOLS    := $(TOOLBIN)/aws-cloud-controller-manager
-TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl helm)
+TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl helm kubectl)
 PROTO_TOOLS  := $(addprefix $(TOOLBIN)/,protoc protoc-gen-go protoc-gen-go-grpc)
 LINT_TOOLS   := $(addprefix $(TOOLBIN)/,golangci-lint workflowcheck actionlint gofumpt) $(PROTO_TOOLS)
 DEPLOY_TOOLS := $(addprefix $(TOOLBIN)/,helm ichor-image kine kube-apiserver temporal cluster-autoscaler)

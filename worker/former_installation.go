@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -62,8 +63,8 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 	if err != nil || own == rec.Temporal.ID {
 		return rec, rev, err
 	}
-	refusal := fault.New(fault.Unsafe, "read the cluster record", "cluster %[1]q was recovered or taken over in another Temporal namespace, "+
-		"which manages it now. If that one is lost, run: ichor recover %[1]s --take-over", name)
+	refusal := fault.New(fault.Unsafe, "read the cluster record", "cluster %q was recovered or taken over in another Temporal namespace, "+
+		"which manages it now. If that one is lost, run: %s", name, remedy.TakeOver(name))
 	if run.ID != cluster.LifecycleID(name) { // an operation fails, and shows why
 		activity.GetLogger(ctx).Warn("a workflow is terminated", "reason", refusal.Message)
 		if err := s.stop(ctx, rec.Ref, info, refusal.Message); err != nil {

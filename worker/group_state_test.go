@@ -62,7 +62,7 @@ func TestGroupState(t *testing.T) {
 		return s
 	}
 	members := []activities.GroupMember{{ID: "a", Name: "a", Phase: "failed", MadeOf: "flex-4-2"}, {ID: "b", Name: "b", Phase: "ready", MadeOf: "flex-4-2"}}
-	leaving := []activities.GroupMember{{ID: "c", Name: "c"}}
+	leaving := []activities.GroupMember{{ID: "c", Name: "c", Phase: "deleting"}}
 	for name, tc := range map[string]struct {
 		server stateServer
 		want   activities.GroupState

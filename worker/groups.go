@@ -173,7 +173,9 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 	}
 	for _, m := range s.Members {
 		if m.Leaving() {
-			out.Leaving = append(out.Leaving, activities.GroupMember{ID: m.ID, Name: m.Name, CloudID: m.CloudID})
+			out.Leaving = append(out.Leaving, activities.GroupMember{
+				ID: m.ID, Name: m.Name, Role: m.Role, Phase: string(m.Phase), Address: m.Address, Private: m.Private, CloudID: m.CloudID,
+			})
 			continue
 		}
 		holder := ""

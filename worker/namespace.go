@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -88,8 +89,7 @@ func prepareNamespace(ctx context.Context, c client.Client, namespace string, lo
 	is, err := c.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: namespace})
 	switch {
 	case absent(err):
-		return fault.New(fault.NotYet, op, "there is no namespace %[1]q; make it: temporal operator namespace create --namespace %[1]s --retention 72h",
-			namespace)
+		return fault.New(fault.NotYet, op, "there is no namespace %q; make it: %s", namespace, remedy.CreateNamespace(remedy.Temporal{Namespace: namespace}))
 	case refused(err):
 		return fault.New(fault.Unauthorized, op, "Temporal refuses these credentials for namespace %q; they need a role with write permission in it: %v",
 			namespace, err)
@@ -137,8 +137,8 @@ func ensureSearchAttributes(ctx context.Context, c client.Client, namespace stri
 	case errors.As(err, &invalid):
 		// With an SQL database a namespace has ten attributes of a type.
 		return fault.New(fault.NotYet, op,
-			"namespace %[1]q has no room for %[2]d more of type Keyword (%[3]v); give Ichor a namespace of its own by TEMPORAL_NAMESPACE, "+
-				"or remove unused ones: temporal operator search-attribute remove --namespace %[1]s --name NAME", namespace, len(names), err)
+			"namespace %q has no room for %d more of type Keyword (%v); give Ichor a namespace of its own, and name it in TEMPORAL_NAMESPACE: %s",
+			namespace, len(names), err, remedy.CreateNamespace(remedy.Temporal{Namespace: namespace + "-ichor"}))
 	}
 	return fmt.Errorf("add search attributes: %w", err)
 }
@@ -160,15 +160,15 @@ func triedSearchAttributes(ctx context.Context, c client.Client, namespace strin
 	case temporary(err):
 		return err
 	}
-	log.WarnContext(ctx, "it is not known whether the namespace has Ichor's search attributes; if workflows do not start, "+howToAdd(namespace, names),
+	log.WarnContext(ctx, "it is not known whether the namespace has Ichor's search attributes; if workflows do not start, "+string(howToAdd(namespace, names)),
 		"refused", why, "error", err)
 	return nil
 }
 
-func howToAdd(namespace string, names []string) string {
-	return fmt.Sprintf("add them: temporal operator search-attribute create --namespace %[1]s --type Keyword --name %[2]s (on Temporal Cloud: tcld namespace "+
-		"search-attributes add --namespace %[1]s --sa %[3]s=Keyword)",
-		namespace, strings.Join(names, " --type Keyword --name "), strings.Join(names, "=Keyword --sa "))
+func howToAdd(namespace string, names []string) remedy.Remedy {
+	inCloud := fmt.Sprintf(" (on Temporal Cloud: tcld namespace search-attributes add --namespace %s --sa %s=Keyword)",
+		namespace, strings.Join(names, "=Keyword --sa "))
+	return "add them: " + remedy.AddSearchAttributes(remedy.Temporal{Namespace: namespace}, names) + remedy.Remedy(inCloud)
 }
 
 // absent reports whether the namespace does not exist.

@@ -133,7 +133,7 @@ func TestPrepareNamespace(t *testing.T) {
 		},
 		"no attribute is free": {
 			f: frontend{errs: map[string]error{"AddSearchAttributes": invalid("cannot have more than 10")}}, added: all,
-			want: fault.NotYet, says: "search-attribute remove --namespace shop",
+			want: fault.NotYet, says: "namespace create --namespace shop-ichor",
 		},
 		"updates are off": {f: frontend{have: all, old: true}, says: "frontend.enableUpdateWorkflowExecution"},
 		"another worker's turn": {f: frontend{errs: map[string]error{

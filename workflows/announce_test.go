@@ -26,7 +26,7 @@ func (w *fakeWorld) news() []string {
 			if i == 0 {
 				text = ""
 			}
-			text += n.What + " → " + n.Do
+			text += n.What + " → " + string(n.Do)
 		}
 		out = append(out, text)
 	}

@@ -186,7 +186,7 @@ func TestStoppedBackupsArePublished(t *testing.T) {
 		}
 		text := "over"
 		for _, n := range u.Notices {
-			text = n.ID + ": " + n.What + " → " + n.Do
+			text = n.ID + ": " + n.What + " → " + string(n.Do)
 		}
 		got = append(got, text+"; keeps "+u.Keeps)
 	}

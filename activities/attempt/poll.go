@@ -105,7 +105,7 @@ func stillWaiting(op string, last wire.Observation, err error) error {
 		out.Kind = fault.Unavailable
 	}
 	if out.Remedy = last.Remedy; last.Advice() != "" {
-		out.Message += "; " + last.Advice()
+		out.Message += "; " + string(last.Advice())
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -56,8 +57,8 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	out.FromCopy = err != nil || deleted
 	if !out.FromCopy && rec.Ref != ref {
 		return out, fault.New(fault.Conflict, op,
-			"the backup belongs to a deleted cluster (uid %s), and another cluster now has its name (uid %s); delete that one first: "+
-				"ichor delete %s", ref.UID, rec.Ref.UID, ref.Name)
+			"the backup belongs to a deleted cluster (uid %s), and another cluster now has its name (uid %s); delete that one first: %s",
+			ref.UID, rec.Ref.UID, remedy.Delete(ref.Name))
 	}
 	backups, err := b.Stores.Open(ctx, cmp.Or(in.Where, rec.RestoresFrom()))
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -148,9 +149,8 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 	case fault.Is(err, fault.Unsafe):
 		return false, "",
 			fault.New(fault.Unsafe, op,
-				"%s failed while it read the snapshot, so its data is incomplete. Wipe it, then run the same command again: talosctl -n %s reset "+
-					"--system-labels-to-wipe EPHEMERAL --graceful=false --reboot",
-				node.Name, node.Address)
+				"%s failed while it read the snapshot, so its data is incomplete. Wipe it, then run the same command again: %s",
+				node.Name, remedy.WipeEtcd(node.Address))
 	}
 	return false, "", err
 }

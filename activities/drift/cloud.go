@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // CompareCloudInput names a cluster, with the machines that its groups have.
@@ -134,7 +135,7 @@ func (n *networkComparison) addExisting(ctx context.Context, s cloud.Step) (bool
 	}
 	found, err := n.infra.EnsureResource(ctx, cloud.EnsureResourceRequest{Owner: n.owner(), Step: s, Have: n.out.Have})
 	if fault.Is(err, fault.Invalid) {
-		n.out.Differences = append(n.out.Differences, plan.Difference{Where: s.Title, What: fault.MessageOf(err), Remedy: "its owner"})
+		n.out.Differences = append(n.out.Differences, plan.Difference{Where: s.Title, What: fault.MessageOf(err), Remedy: remedy.RestoreExisting()})
 		return true, nil
 	}
 	if err == nil && found.Resource != nil {
@@ -146,7 +147,7 @@ func (n *networkComparison) addExisting(ctx context.Context, s cloud.Step) (bool
 // missing adds a resource that was deleted. One that only needs others is made again; another load balancer would have
 // another address, and another network none of the machines.
 func (n *networkComparison) missing(s cloud.Step, balanced bool) {
-	d := plan.Difference{Where: s.Title, What: "was deleted", Remedy: "create a second cluster, and move there"}
+	d := plan.Difference{Where: s.Title, What: "was deleted", Remedy: remedy.SecondCluster}
 	if len(s.Needs) > 0 && (!balanced || n.infra.EndpointHost(n.out.Have) != "") {
 		d.Remedy, d.Correctable = plan.RemedyApply, true
 		n.out.Steps = append(n.out.Steps, s)

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // delivery is a message on its way to a receiver, with the resolved URL and key.
@@ -55,13 +56,13 @@ type NoticeDocument struct {
 	State string             `json:"state"`
 	Type  cluster.NoticeType `json:"type"`
 	// Info says that there is nothing to do.
-	Info    bool      `json:"info,omitempty"`
-	What    string    `json:"what"`
-	Means   string    `json:"means,omitempty"`
-	Do      string    `json:"do,omitempty"`
-	Outcome string    `json:"outcome,omitempty"`
-	Since   time.Time `json:"since"`
-	Ended   time.Time `json:"ended,omitzero"`
+	Info    bool          `json:"info,omitempty"`
+	What    string        `json:"what"`
+	Means   string        `json:"means,omitempty"`
+	Do      remedy.Remedy `json:"do,omitempty"`
+	Outcome string        `json:"outcome,omitempty"`
+	Since   time.Time     `json:"since"`
+	Ended   time.Time     `json:"ended,omitzero"`
 }
 
 // Values of NoticeDocument.State.
@@ -164,7 +165,7 @@ func (d delivery) alertmanager() (PostRequest, error) {
 		Annotations: map[string]string{"summary": d.What},
 		StartsAt:    notAfter(d.Since, d.now), EndsAt: d.now.Add(alertLife),
 	}
-	for name, text := range map[string]string{"description": d.Means, "command": d.Do, "outcome": d.Outcome} {
+	for name, text := range map[string]string{"description": d.Means, "command": string(d.Do), "outcome": d.Outcome} {
 		if text != "" {
 			a.Annotations[name] = text
 		}
@@ -222,7 +223,7 @@ func (d delivery) pagerDuty() (PostRequest, error) {
 		e.Action, e.Client = "trigger", "Ichor"
 		e.Payload = &pagerDutyPayload{
 			Summary: shortened(d.headline(), pagerDutySummary), Source: d.Cluster, Severity: "critical", Timestamp: d.Since,
-			Component: d.Subject, Class: string(d.Type), Details: map[string]string{"meaning": d.Means, "command": d.Do},
+			Component: d.Subject, Class: string(d.Type), Details: map[string]string{"meaning": d.Means, "command": string(d.Do)},
 		}
 	}
 	to := pagerDutyURL

@@ -29,7 +29,7 @@ func (d delivery) text() string {
 		lines = append(lines, d.Means)
 	}
 	if !d.over() && d.Do != "" {
-		lines = append(lines, "→ "+d.Do)
+		lines = append(lines, "→ "+string(d.Do))
 	}
 	return strings.Join(lines, "\n")
 }

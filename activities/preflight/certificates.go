@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // authorityLife is how long the cluster's certificate authorities must still be valid, so that nodes
@@ -17,7 +18,7 @@ const authorityLife = 30 * 24 * time.Hour
 // authorities checks when the certificate authorities expire. Ichor's own client certificates are
 // signed by them for each call.
 func (c *findings) authorities(context.Context) {
-	const field, do = "certificates", "before then, replace it with ichor rotate, or move to a new cluster if it cannot be rotated"
+	const field = "certificates"
 	list, err := c.Inspect.Authorities(c.bundle)
 	if err != nil {
 		c.problem(field, "the cluster's CAs cannot be read: %v; check that the worker's store has this cluster's secrets", err)
@@ -27,8 +28,12 @@ func (c *findings) authorities(context.Context) {
 		switch {
 		case a.NotAfter.Before(now):
 			c.problem(field, "the %s expired on %s; no certificate of this cluster is trusted any more", a.Name, day(a.NotAfter))
-		case a.NotAfter.Before(now.Add(authorityLife)):
-			c.problem(field, "the %s expires on %s; %s", a.Name, day(a.NotAfter), do)
+		case !a.NotAfter.Before(now.Add(authorityLife)):
+		case a.Secret == "":
+			c.problem(field, "the %s expires on %s and cannot be rotated; before then, move to a new cluster", a.Name, day(a.NotAfter))
+		default:
+			c.problem(field, "the %s expires on %s; before then, replace it with: %s", a.Name, day(a.NotAfter),
+				remedy.RotateAuthority(c.in.Ref.Name, string(a.Secret)))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // flags checks that the machine configs set no flag that a new Kubernetes version has removed: a
@@ -65,7 +66,7 @@ func (c *findings) flagSteps() []flagStep {
 		if s.Kind == plan.StageKubernetes && s.To != activities.VersionsOf(c.in.Last.Pinned) {
 			out = append(out, flagStep{
 				from: s.From.Kubernetes, to: s.To.Kubernetes,
-				do: "remove it first, by an upgrade without a new Kubernetes version: ichor upgrade " + c.in.Ref.Name + " -f SPEC",
+				do: "remove it first, by a change that keeps the Kubernetes version: " + string(remedy.ApplyEdited(remedy.File)),
 			})
 		}
 	}

@@ -3,7 +3,6 @@ package preflight
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -11,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -85,7 +85,8 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 	c := &findings{Preflight: p, in: in, rec: rec, bundle: bundle}
 	c.out.Problems = append(c.out.Problems, in.Groups...)
 	if r := rec.Rotation; r != nil && plan.WorkersAhead(*r) && (in.Drained == nil || len(in.Drained) > 0) {
-		c.problem(string(r.Secret), "its replacement is not finished, so %s; first run: ichor rotate %s %s", plan.WorkersAheadHarm, in.Ref.Name, r.Secret)
+		c.problem(string(r.Secret), "its replacement is not finished, so %s; first run: %s", plan.WorkersAheadHarm,
+			remedy.ContinueRotation(in.Ref.Name, string(r.Secret)))
 	}
 	for _, step := range []struct {
 		name  string
@@ -125,15 +126,14 @@ func (c *findings) nodes(ctx context.Context) {
 		name, f := t.Node.Name, read[i].facts
 		switch {
 		case read[i].err != nil:
-			c.unhealthy(name, "cannot be reached: %v; repair it, or replace it with: ichor replace %s %s", read[i].err, c.in.Ref.Name, name)
+			c.unhealthy(name, "cannot be reached: %v; repair it, or replace it with: %s", read[i].err, remedy.Replace(c.in.Ref.Name, name))
 			continue
 		case f.Stage == activities.StageMaintenance:
-			c.problem(name, "is in maintenance mode, waiting for a config, so it is not a node of the cluster; replace it with: "+
-				"ichor replace %s %s", c.in.Ref.Name, name)
+			c.problem(name, "is in maintenance mode, waiting for a config, so it is not a node of the cluster; replace it with: %s",
+				remedy.Replace(c.in.Ref.Name, name))
 			continue
 		case f.Version == "":
-			c.unhealthy(name, "does not report its version; check whether it is still booting (talosctl -n %s dmesg), and reboot it if not",
-				t.Node.Address)
+			c.unhealthy(name, "does not report its version; check whether it is still booting (%s), and reboot it if not", remedy.KernelLog(t.Node.Address))
 			continue
 		}
 		if _, known := rules.UpgradeableFrom(f.Version, f.Version); rulesErr == nil && !known {
@@ -144,25 +144,24 @@ func (c *findings) nodes(ctx context.Context) {
 			if t.Role == cluster.RoleControlPlane {
 				report = c.unhealthy
 			}
-			report(name, "is not ready: stage %s, missing %s; wait until it is, or find the cause (talosctl -n %s services)", f.Stage, wire.Listed(f.Unmet),
-				t.Node.Address)
+			report(name, "is not ready: stage %s, missing %s; wait until it is, or find the cause (%s)", f.Stage, wire.Listed(f.Unmet),
+				remedy.Services(t.Node.Address))
 		}
 		if images := c.unsigned(t, f); len(images) > 0 {
-			c.problem(name, "boots only signed images (Secure Boot), and the installers of this upgrade are not signed; upgrade it yourself first: "+
-				"talosctl -n %s upgrade --image %s",
-				t.Node.Address, strings.Join(images, ", then --image "))
+			c.problem(name, "boots only signed images (Secure Boot), and the installers of this upgrade are not signed; upgrade it yourself first: %s",
+				remedy.UpgradeSigned(t.Node.Address, images...))
 		}
 		c.inspected(t, read[i])
 		o, found := objects[name]
 		switch {
 		case unseen != "":
 		case !found:
-			c.unhealthy(name, "has no Node object: its kubelet has not joined, or the object was deleted; restart the kubelet "+
-				"(talosctl -n %s service kubelet restart)", t.Node.Address)
+			c.unhealthy(name, "has no Node object: its kubelet has not joined, or the object was deleted; restart the kubelet (%s)",
+				remedy.RestartKubelet(t.Node.Address))
 		case o.Cordoned && !o.HolderCordoned && !o.RemovalCordoned: // Ichor ends its own cordons
-			c.warning(name, "is cordoned and will stay cordoned; nothing is scheduled there after the upgrade, unless you run: kubectl uncordon %s", name)
+			c.warning(name, "is cordoned and will stay cordoned; nothing is scheduled there after the upgrade, unless you run: %s", remedy.Uncordon(name))
 		case !o.Ready:
-			c.warning(name, "its node is not Ready: %s; see: kubectl describe node %s", o.Reason, name)
+			c.warning(name, "its node is not Ready: %s; see: %s", o.Reason, remedy.Describe(remedy.Object{Type: "node", Name: name}))
 		}
 	}
 	if unseen != "" {
@@ -187,10 +186,7 @@ func (c *findings) etcd(ctx context.Context) {
 		c.problem("etcd", "cannot be checked: %v; check that the worker's store has this cluster's secrets", err)
 		return
 	}
-	for _, name := range plan.SortedKeys(v.Silent) {
-		c.unhealthy("etcd", "%s: %s; repair its etcd (talosctl service etcd), or replace it with: ichor replace %s %s", name, v.Silent[name],
-			c.in.Ref.Name, name)
-	}
+	c.silentMembers(v, nodes)
 	if len(v.Seen) == 0 {
 		return
 	}
@@ -199,22 +195,20 @@ func (c *findings) etcd(ctx context.Context) {
 	if len(v.Voters)+len(v.Learners) > 0 { // without a leader the members are not known
 		unknown, absent = v.Compare(activities.NodeNames(nodes))
 	}
-	for _, name := range unknown {
-		c.problem("etcd", "member %s is not a control plane of this cluster; remove it (talosctl etcd remove-member), or bring its machine back", name)
-	}
+	c.strangeMembers(v, nodes, unknown)
 	for _, name := range absent {
-		c.problem("etcd", "%s is not a member; replace it with: ichor replace %s %s", name, c.in.Ref.Name, name)
+		c.problem("etcd", "%s is not a member; replace it with: %s", name, remedy.ReplaceMember(c.in.Ref.Name, name))
 	}
 	for _, name := range v.Learners {
 		c.unhealthy("etcd",
-			"%s does not vote yet. A learner normally catches up within ten minutes; after that it stops trying, even if restarted, so replace it with: "+
-				"ichor replace %s %s", name, c.in.Ref.Name, name)
+			"%s does not vote yet. A learner normally catches up within ten minutes; after that it stops trying, even if restarted, so replace it with: %s",
+			name, remedy.ReplaceMember(c.in.Ref.Name, name))
 	}
 	for _, alarm := range v.Alarms {
-		c.unhealthy("etcd", "%s; resolve its cause, then clear the alarm (for NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)", alarm)
+		c.unhealthy("etcd", "%s; resolve its cause, then clear the alarm (for NOSPACE: %s)", alarm, remedy.FreeEtcdSpace(answering(v, nodes)...))
 	}
 	for _, name := range v.Broken("") {
-		c.unhealthy("etcd", "%s; replace that control plane with: ichor replace %s %s", v.Errors(name), c.in.Ref.Name, name)
+		c.unhealthy("etcd", "%s; replace that control plane with: %s", v.Errors(name), remedy.ReplaceMember(c.in.Ref.Name, name))
 	}
 	if v.Split != "" {
 		c.unhealthy("etcd", "%s; check that the control planes can reach each other, and wait until they agree", v.Split)

@@ -126,7 +126,8 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		},
 		{
 			name: "secure boot", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) { s.Nodes["192.0.2.11"].Facts.SecureBoot = true }, field: "demo-worker-1",
-			words: "upgrade --image factory/fake-installer-secureboot/" + fixture.SchematicA + ":v1.13.9, then --image factory/fake-installer-secureboot/" +
+			words: "upgrade --image factory/fake-installer-secureboot/" + fixture.SchematicA + ":v1.13.9 && talosctl -n 192.0.2.11 upgrade --image " +
+				"factory/fake-installer-secureboot/" +
 				fixture.SchematicA + ":v1.14.1",
 		},
 		{
@@ -167,7 +168,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		}, field: "images", words: ":v1.13.9: look for the installer"},
 		{name: "authorities", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			s.Inspected.Authorities[1].NotAfter = time.Date(2026, 11, 9, 0, 0, 0, 0, time.UTC)
-		}, field: "certificates", words: "the etcd CA expires on 2026-11-09; before then, replace it with ichor rotate"},
+		}, field: "certificates", words: "the etcd CA expires on 2026-11-09 and cannot be rotated"},
 		{name: "removed API", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			s.Removed = []plan.Refusal{{Field: "Ingress apps/web", Reason: "extensions/v1beta1 is not served any more"}}
 		}, field: "Ingress apps/web", words: "not served any more"},

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -47,9 +48,8 @@ func (a *Rotations) PlanRotation(ctx context.Context, in PlanRotationInput) (Pla
 	wanted := in.Secrets
 	if r := rec.Rotation; r != nil && len(wanted) == 0 {
 		return out, fault.New(fault.Conflict, "check the rotation",
-			"the replacement of %[1]s is not finished; continue it with: ichor rotate %[2]s %[1]s, and name other secrets only if you want to replace them, "+
-				"too",
-			r.Secret, in.Name)
+			"the replacement of %s is not finished; continue it with: %s, and name other secrets only if you want to replace them, too",
+			r.Secret, remedy.ContinueRotation(in.Name, string(r.Secret)))
 	}
 	if len(wanted) == 0 {
 		wanted = cluster.SecretNames()

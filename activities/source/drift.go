@@ -78,7 +78,7 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 		report.Unknown = append(report.Unknown, err.Error())
 	}
 	for _, x := range report.Differences {
-		d.Found = append(d.Found, x.String()+" ("+x.Remedy+")")
+		d.Found = append(d.Found, x.String()+" ("+string(x.Remedy)+")")
 	}
 	spec, err := f.spec(ctx)
 	if err != nil {

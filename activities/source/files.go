@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // compareFiles brings the clusters of a status up to the files of its commit. Clusters whose specs have changed wait
@@ -51,7 +52,7 @@ func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, statu
 			if c.State != cluster.FollowMissing || c.Changed == "" {
 				c.Changed = status.Commit.ID
 			}
-			withoutSpec(&c, cluster.FollowMissing, "its file is gone, and the cluster stays; to delete it: ichor delete "+c.Name)
+			withoutSpec(&c, cluster.FollowMissing, "its file is gone, and the cluster stays; to delete it: "+string(remedy.Delete(c.Name)))
 		}
 		kept = append(kept, c)
 	}

@@ -3,10 +3,10 @@ package source
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // owns reports whether there is a cluster, and it belongs to the source.
@@ -62,13 +62,11 @@ func (f *follower) refuse() {
 		why = "the cluster belongs to " + o.String()
 	}
 	others := slices.DeleteFunc(slices.Clone(f.src.Adopt), func(name string) bool { return name == f.c.Name })
-	add, without, with := "ichor source add "+f.src.Name, strings.Join(others, ","), strings.Join(append(others, f.c.Name), ",")
 	if f.src.Adopts(f.c.Name) {
-		f.set(cluster.FollowRefused, "%s, which got it after --adopt was given here; to take it: %s --adopt=%s && %s --adopt=%s",
-			why, add, without, add, with)
+		f.set(cluster.FollowRefused, "%s, which got it after --adopt was given here; to take it: %s", why, remedy.AdoptAgain(f.src.Name, f.c.Name, others...))
 		return
 	}
-	f.set(cluster.FollowRefused, "%s; to let the source change it: %s --adopt %s", why, add, with)
+	f.set(cluster.FollowRefused, "%s; to let the source change it: %s", why, remedy.Adopt(f.src.Name, f.c.Name, others...))
 }
 
 // writeOwner names the source in the record. That is no change of the cluster, so the time of the record stays. Errors: Conflict

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 const (
@@ -219,8 +220,8 @@ func (f *follower) begin(ctx context.Context, latest ClusterRun) (*SourceChange,
 		return nil, nil
 	case f.rec.Phase != cluster.PhaseReady && f.rec.Recovery == nil && f.rec.SpecDigest != c.Digest:
 		c.New, c.UID, c.Before = true, "", "" // so that its deletion does not keep the source from creating it
-		f.set(cluster.FollowRefused, "a creation with another spec has not finished, and has left its resources; first run: ichor delete %s%s",
-			c.Name, f.resume())
+		f.set(cluster.FollowRefused, "a creation with another spec has not finished, and has left its resources; first run: %s%s",
+			remedy.Delete(c.Name), f.resume())
 		return nil, nil
 	case f.rec.Phase != cluster.PhaseReady:
 		return f.change(ctx, nil)
@@ -271,8 +272,8 @@ func (f *follower) permitted(ctx context.Context) (removed []string, ok bool, er
 		return nil, false, nil
 	case len(ask) > 0:
 		c.Removes = removed
-		f.set(cluster.FollowApproval, "the file deletes parts of the cluster: %s; to approve that: ichor approve %s --commit %s",
-			strings.Join(ask, ", "), c.Name, cluster.GitCommit{ID: c.Commit}.Short())
+		f.set(cluster.FollowApproval, "the file deletes parts of the cluster: %s; to approve that: %s",
+			strings.Join(ask, ", "), remedy.ApproveCommit(c.Name, cluster.GitCommit{ID: c.Commit}.Short()))
 		return nil, false, nil
 	}
 	return removed, true, nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // resume is the command that lets the source go on with the cluster. Cluster objects say their own.
@@ -12,7 +13,7 @@ func (f *follower) resume() string {
 	if _, object := (cluster.Owner{Source: f.src.Name}).Object(); object {
 		return ""
 	}
-	return fmt.Sprintf("; to go on: ichor source resume %s --cluster %s", f.src.Name, f.c.Name)
+	return fmt.Sprintf("; to go on: %s", remedy.ResumeSourceCluster(f.src.Name, f.c.Name))
 }
 
 // onHold reports whether the source begins and cancels nothing for the cluster now, and sets the state that says why.
@@ -38,7 +39,7 @@ func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 		f.set(cluster.FollowApplying, "%s", run.Blocked)
 	case f.onHold():
 	case own && run.Paused && !f.rec.Pause.Active(): // the next run would not inherit the pause
-		f.set(cluster.FollowWaiting, "the run for an earlier commit is paused; to go on: ichor resume %[1]s, or: ichor cancel %[1]s", f.c.Name)
+		f.set(cluster.FollowWaiting, "the run for an earlier commit is paused; to go on: %s, or: %s", remedy.EndPause(f.c.Name), remedy.Cancel(f.c.Name))
 	case run.ID == f.c.Drift.Correcting && run.Idle() && ready:
 		f.set(cluster.FollowWaiting, "the run that corrects drift %s, and ends at its next safe point", idleText(run))
 		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
@@ -47,10 +48,10 @@ func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 	case run.Idle() && ready:
 		return f.supersede(ctx, run)
 	case run.Replaces:
-		f.set(cluster.FollowWaiting, "the run for an earlier commit replaces a node first; see: ichor status %s", f.c.Name)
+		f.set(cluster.FollowWaiting, "the run for an earlier commit replaces a node first; see: %s", remedy.Status(f.c.Name))
 	case run.Blocked != "": // its cancellation may delete the cluster, which nothing in a file does
-		f.set(cluster.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: ichor cancel %s",
-			run.Blocked, f.c.Name)
+		f.set(cluster.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: %s",
+			run.Blocked, remedy.Cancel(f.c.Name))
 	default:
 		f.set(cluster.FollowWaiting, "an earlier commit is being applied")
 	}

@@ -36,9 +36,9 @@ func (o Observation) String() string {
 }
 
 // Advice returns the remedy, unless the last error has it in its text.
-func (o Observation) Advice() string {
+func (o Observation) Advice() remedy.Remedy {
 	if o.LastError != "" {
 		return ""
 	}
-	return string(o.Remedy)
+	return o.Remedy
 }

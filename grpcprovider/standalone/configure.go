@@ -17,6 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -163,11 +164,11 @@ func (e runningGroup) refuse(id string, want api.GroupInput) error {
 	}
 	message := fmt.Sprintf("the running group differs from the file in its %s, and cannot change it. Restore the old value in the file",
 		strings.Join(changed, ", "))
-	if e.started.Cluster == want.Cluster {
-		message += fmt.Sprintf("; or, to use the value of the file (the machines stay, and are found again by their tags), run\n"+
-			"  temporal workflow terminate --workflow-id %s --reason 'new configuration'\nand start the provider again", id)
+	if e.started.Cluster != want.Cluster {
+		return fault.New(fault.Conflict, "start "+id, "%s", message)
 	}
-	return fault.New(fault.Conflict, "start "+id, "%s", message)
+	return fault.New(fault.Conflict, "start "+id, "%s; or, to use the value of the file (the machines stay, and are found again by their tags), run\n"+
+		"  %s\nand start the provider again", message, remedy.Terminate(remedy.Temporal{}, id))
 }
 
 // differences names the fields of the file in which two inputs differ. Fields that workflows change by

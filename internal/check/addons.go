@@ -7,6 +7,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // checkValues checks that values for a chart are one mapping.
@@ -27,7 +28,7 @@ func checkRendered(addons []cluster.Addon, p *cluster.Problems) {
 	for i, a := range addons {
 		if r := a.Rendered; r.From == "" || r.Archive.SHA256+r.Manifest.SHA256 == "" {
 			p.Add(at("spec.addons", i),
-				"its chart is not in the store; use `ichor apply -f FILE`, or the output of `ichor spec publish -f FILE`")
+				"its chart is not in the store; use `%s`, or the output of `%s`", remedy.CreateCluster(remedy.File), remedy.PublishSpec(remedy.File))
 		}
 	}
 }

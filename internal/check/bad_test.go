@@ -100,7 +100,7 @@ func edit(t *testing.T, pairs []string) string {
 	return doc
 }
 
-const remedy = "create the cluster with `ichor apply -f FILE`, or use the output of `ichor spec publish -f FILE`"
+const publishFirst = "create the cluster with `ichor apply -f FILE`, or use the output of `ichor spec publish -f FILE`"
 
 func TestBadSpecs(t *testing.T) {
 	long := func(n int) string { return strings.Repeat("a", n) }
@@ -541,16 +541,16 @@ func TestBadSpecs(t *testing.T) {
 		},
 		{
 			name: "file through Temporal", opt: check.Options{FromTemporal: true},
-			want: cluster.Problems{problem("spec.manifests[0].file", "the worker cannot read files of your machine; "+remedy)},
+			want: cluster.Problems{problem("spec.manifests[0].file", "the worker cannot read files of your machine; "+publishFirst)},
 		},
 		{
 			name: "inline through Temporal", edit: []string{"file: ccm.yaml", "inline: " + canary}, opt: check.Options{FromTemporal: true},
-			want: cluster.Problems{problem("spec.manifests[0].inline", "documents are not sent through Temporal; "+remedy)},
+			want: cluster.Problems{problem("spec.manifests[0].inline", "documents are not sent through Temporal; "+publishFirst)},
 		},
 		{
 			name: "URL through Temporal", edit: []string{"file: ccm.yaml", "url: https://example.com/" + canary}, opt: check.Options{FromTemporal: true},
 			want: cluster.Problems{problem("spec.manifests[0].url",
-				"the worker does not download documents, since they could change between two attempts; "+remedy)},
+				"the worker does not download documents, since they could change between two attempts; "+publishFirst)},
 		},
 		{
 			name: "inline patch through Temporal",
@@ -558,7 +558,7 @@ func TestBadSpecs(t *testing.T) {
 				"file: ccm.yaml", "ref: clusters/demo/bodies/" + strings.Repeat("a", 64) + "\n    sha256: " + strings.Repeat("a", 64), "max: 4",
 				"max: 4\n    patches: [{inline: " + canary + "}]",
 			}, opt: check.Options{FromTemporal: true},
-			want: cluster.Problems{problem("spec.nodeGroups[1].patches[0].inline", "documents are not sent through Temporal; "+remedy)},
+			want: cluster.Problems{problem("spec.nodeGroups[1].patches[0].inline", "documents are not sent through Temporal; "+publishFirst)},
 		},
 		{
 			name: "user data too large", edit: []string{"max: 4", "max: 4\n    patches: [{file: big}]"},

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Options say where the spec comes from and what it is checked against.
@@ -92,16 +93,16 @@ func (k Checker) Check(_ context.Context, c cluster.Cluster) (normalised cluster
 // checkPublished refuses documents that are not in the store. It never repeats their values, which may be
 // secrets.
 func checkPublished(c cluster.Cluster, p *cluster.Problems) {
-	const remedy = "create the cluster with `ichor apply -f FILE`, or use the output of `ichor spec publish -f FILE`"
+	do := "create the cluster with `" + remedy.CreateCluster(remedy.File) + "`, or use the output of `" + remedy.PublishSpec(remedy.File) + "`"
 	for _, s := range c.Sources() {
 		if s.Source.Inline != "" {
-			p.Add(s.Field+".inline", "documents are not sent through Temporal; %s", remedy)
+			p.Add(s.Field+".inline", "documents are not sent through Temporal; %s", do)
 		}
 		if s.Source.File != "" {
-			p.Add(s.Field+".file", "the worker cannot read files of your machine; %s", remedy)
+			p.Add(s.Field+".file", "the worker cannot read files of your machine; %s", do)
 		}
 		if s.Source.URL != "" {
-			p.Add(s.Field+".url", "the worker does not download documents, since they could change between two attempts; %s", remedy)
+			p.Add(s.Field+".url", "the worker does not download documents, since they could change between two attempts; %s", do)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // advice collects the documents that replace the older forms of a patch. Settings of one document are advised together, since a patch
@@ -89,7 +91,7 @@ func (all advice) texts() (out []string) {
 		if strings.Contains(patch, hiddenValue) {
 			notes = append(notes, "replace each placeholder with the value that your patch has there")
 		}
-		out = append(out, strings.Join(append([]string{fmt.Sprintf("%s %s in Ichor's configs: write the patch as %s", paths, has, patch)}, notes...), "; "))
+		out = append(out, strings.Join(append([]string{fmt.Sprintf("%s %s in Ichor's configs: %s", paths, has, remedy.WritePatch(patch))}, notes...), "; "))
 	}
 	return out
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/talos"
+	person "github.com/ichor-project/ichor/testsuite/advice"
 )
 
 // olderForms has values for the paths of movedSettings, in which BOOL stands for both true and false.
@@ -165,6 +167,23 @@ func followed(advice cluster.Problems) (patches []string) {
 	return append(patches, strings.Join(docs, "\n---\n"))
 }
 
+// rewrite requires that the last of the advised patches is shown as a remedy, and needs no advice itself.
+func rewrite(t *testing.T, patch string, advised []string) {
+	t.Helper()
+	if len(advised) == 0 {
+		return
+	}
+	last := advised[len(advised)-1]
+	document, _, _ := strings.Cut(last, "\n")
+	person.Follow(t, person.Person{
+		Sees: func() string { return adviceFor(patch).Error() },
+		Types: func([]string) string {
+			patch = last
+			return ""
+		},
+	}, "in Ichor's configs", remedy.WritePatch(document))
+}
+
 func TestAdvisedPatchesRenderTheSameSettings(t *testing.T) {
 	older, newer := renderer(t, "v1.13"), renderer(t, "v1.14")
 	for _, m := range movedSettings {
@@ -175,6 +194,7 @@ func TestAdvisedPatchesRenderTheSameSettings(t *testing.T) {
 			for _, value := range slices.Compact([]string{strings.ReplaceAll(value, "BOOL", "true"), strings.ReplaceAll(value, "BOOL", "false")}) {
 				patch := strings.ReplaceAll(m.path, ".", ": {") + ": " + value + strings.Repeat("}", strings.Count(m.path, "."))
 				advice := adviceFor(patch)
+				rewrite(t, patch, followed(advice))
 				var got, want []string
 				if advised := newer(followed(advice)...); m.always { // no base config takes the older form
 					got, want = timeOf(advised), timeOf(load(t, "version: v1alpha1\n"+patch))

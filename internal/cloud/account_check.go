@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // AccountChecker is implemented by clouds that can check whether an account has what a cluster
@@ -56,7 +57,7 @@ type AccountProblem struct {
 	// Problem is one sentence that says what is missing, with numbers.
 	Problem string `json:"problem"`
 	// Remedy is the command to run, or the request to the cloud.
-	Remedy string `json:"remedy,omitempty"`
+	Remedy remedy.Remedy `json:"remedy,omitempty"`
 	// Later says that the cluster can be created. Only growth to the max of its groups will fail.
 	Later bool `json:"later,omitempty"`
 	// Uncertain says that the cluster may work nevertheless. Commands get such a problem as a warning.
@@ -64,4 +65,6 @@ type AccountProblem struct {
 }
 
 // Text returns the problem and its remedy in one line.
-func (p AccountProblem) Text() string { return strings.TrimSuffix(p.Problem+"; "+p.Remedy, "; ") }
+func (p AccountProblem) Text() string {
+	return strings.TrimSuffix(p.Problem+"; "+string(p.Remedy), "; ")
+}

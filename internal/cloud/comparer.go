@@ -1,6 +1,10 @@
 package cloud
 
-import "context"
+import (
+	"context"
+
+	"github.com/ichor-project/ichor/internal/remedy"
+)
 
 // Comparer is implemented by clouds that can say how a cluster's resources differ from what it needs. Its methods change
 // nothing.
@@ -16,5 +20,5 @@ type Deviation struct {
 	// Text describes it, beginning with a verb: "does not admit 192.0.2.0/24".
 	Text string
 	// ByHand says what a person has to do; empty if the provider corrects it.
-	ByHand string
+	ByHand remedy.Remedy
 }

@@ -3,6 +3,8 @@ package cloud
 import (
 	"context"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Roles is implemented by clouds on which the programs on a machine have the rights of the machine's role. A policy is a
@@ -36,7 +38,7 @@ func MissingRole() AccountProblem {
 		Field: "spec.cloudControllerManager",
 		Problem: "nodes will not become ready: the built-in cloud controller manager needs an instance profile with a role, and " +
 			"the worker's settings name none, or one that does not exist or has no role",
-		Remedy: "create one as docs/guides/aws.md describes, then run: ICHOR_AWS_INSTANCE_PROFILE=NAME ichor up --env ICHOR_AWS_INSTANCE_PROFILE; " +
-			"or start ichor-worker with --aws-instance-profile=NAME",
+		Remedy: "create one as docs/guides/aws.md describes, then run: " + remedy.SetVariable("ICHOR_AWS_INSTANCE_PROFILE", "NAME") +
+			"; or start ichor-worker with --aws-instance-profile=NAME",
 	}
 }

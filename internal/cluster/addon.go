@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Addon is a Helm release that belongs to the cluster. The worker installs and upgrades it, waits until its
@@ -334,13 +336,13 @@ type ObjectProblem struct {
 	Object  string `json:"object,omitempty"`
 	Problem string `json:"problem"`
 	// Command shows more.
-	Command string `json:"command,omitempty"`
+	Command remedy.Remedy `json:"command,omitempty"`
 }
 
 func (p ObjectProblem) String() string {
 	out := strings.TrimPrefix(p.Object+": "+p.Problem, ": ")
 	if p.Command != "" {
-		out += " (see: " + p.Command + ")"
+		out += " (see: " + string(p.Command) + ")"
 	}
 	return out
 }

@@ -1,6 +1,10 @@
 package cluster
 
-import "time"
+import (
+	"time"
+
+	"github.com/ichor-project/ichor/internal/remedy"
+)
 
 // Notice is something that people should know about a cluster: what has happened, what that means, and the command to
 // type. It stands until it is over.
@@ -10,8 +14,8 @@ type Notice struct {
 	Type NoticeType `json:"type"`
 	What string     `json:"what"`
 	// Means says what that means for the cluster. Do is what to type.
-	Means string `json:"means,omitempty"`
-	Do    string `json:"do,omitempty"`
+	Means string        `json:"means,omitempty"`
+	Do    remedy.Remedy `json:"do,omitempty"`
 	// Info says that it is good to know, and that there is nothing to do.
 	Info bool `json:"info,omitempty"`
 	// Passing says that it may pass by itself. People get a message only if it lasts.

@@ -169,6 +169,8 @@ type Certificate struct {
 	// RenewedBy is the time by which the node should have renewed it; zero for certificates that are not
 	// renewed automatically.
 	RenewedBy time.Time
+	// Secret is the one whose rotation replaces a CA; empty if none does.
+	Secret SecretName
 }
 
 // Inspection has the properties of a node that are only checked before an upgrade.

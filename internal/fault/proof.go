@@ -1,6 +1,11 @@
 package fault
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/remedy"
+)
 
 // Answer is the answer to a question on which a destructive step depends. The zero value is no answer, so a
 // question that was never asked proves nothing.
@@ -25,8 +30,15 @@ type Proof struct {
 	// Source is the system that answers, for example "demo-cp-a1b2c (192.0.2.10:50000)".
 	Source string
 	Answer Answer
-	// Remedy says what to do when the answer is not Yes.
-	Remedy string
+	// Detail explains an answer that is not Yes. Remedy is the first remedy that it advises; see Advising.
+	Detail string
+	Remedy remedy.Remedy
+}
+
+// Advising returns the proof with a formatted detail, and with the first remedy among the arguments.
+func (p Proof) Advising(format string, args ...any) Proof {
+	p.Detail, p.Remedy = fmt.Sprintf(format, args...), RemedyAmong(args...)
+	return p
 }
 
 // Prove returns nil only when every statement was answered with Yes. Every step that
@@ -39,12 +51,12 @@ func Prove(op string, proofs ...Proof) error {
 	}
 	for _, p := range proofs {
 		if p.Answer == No {
-			return New(Unsafe, op, "precondition failed: according to %s", p.refusal(", it is not true that "))
+			return &Error{Kind: Unsafe, Op: op, Message: "precondition failed: according to " + p.refusal(", it is not true that "), Remedy: p.Remedy}
 		}
 	}
 	for _, p := range proofs {
 		if p.Answer != Yes {
-			return New(Unavailable, op, "%s", p.refusal(" is unreachable, so Ichor cannot verify that "))
+			return &Error{Kind: Unavailable, Op: op, Message: p.refusal(" is unreachable, so Ichor cannot verify that "), Remedy: p.Remedy}
 		}
 	}
 	return nil
@@ -53,8 +65,8 @@ func Prove(op string, proofs ...Proof) error {
 func (p Proof) refusal(text string) string {
 	var b strings.Builder
 	b.WriteString(p.Source + text + p.Statement)
-	if p.Remedy != "" {
-		b.WriteString(". " + p.Remedy)
+	if p.Detail != "" {
+		b.WriteString(". " + p.Detail)
 	}
 	return b.String()
 }

@@ -4,12 +4,17 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 func TestProve(t *testing.T) {
 	dead := Proof{Statement: "etcd has no leader", Source: "a", Answer: Yes}
-	alive := Proof{Statement: "etcd has no leader", Source: "b", Answer: No, Remedy: "run: ichor status demo"}
-	silent := Proof{Statement: "etcd has no leader", Source: "c", Remedy: "open port 50000"}
+	alive := Proof{Statement: "etcd has no leader", Source: "b", Answer: No}.Advising("run: %s", remedy.Status("demo"))
+	silent := Proof{Statement: "etcd has no leader", Source: "c", Detail: "open port 50000"}
+	if got := RemedyOf(Prove("restore", silent, alive)); got != remedy.Status("demo") {
+		t.Errorf("the remedy is %q", got)
+	}
 	for _, tc := range []struct {
 		name   string
 		proofs []Proof

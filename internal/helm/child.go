@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // childName is the name under which a program starts itself to run Helm.
@@ -57,6 +58,7 @@ type reply struct {
 	Changes []cluster.ObjectChange
 	Chart   cluster.RenderedChart
 	Kind    fault.Kind
+	Remedy  remedy.Remedy
 	Error   string
 }
 
@@ -89,7 +91,7 @@ func call(ctx context.Context, req request, env []string, hook func(string)) (re
 		if err = lines.Decode(&r); err == nil && r.Hook == "" {
 			_ = cmd.Wait() // it exits after its result
 			if r.Kind != "" {
-				return r, &fault.Error{Kind: r.Kind, Message: r.Error}
+				return r, &fault.Error{Kind: r.Kind, Message: r.Error, Remedy: r.Remedy}
 			}
 			return r, nil
 		}
@@ -145,7 +147,7 @@ func (c *child) report(hook string) {
 func (c *child) end(r reply, err error) {
 	c.mu.Lock()
 	if err != nil {
-		r.Kind, r.Error = fault.KindOf(err), err.Error()
+		r.Kind, r.Error, r.Remedy = fault.KindOf(err), err.Error(), fault.RemedyOf(err)
 	}
 	_ = json.NewEncoder(os.Stdout).Encode(r) // the parent notices a missing result
 	os.Exit(0)

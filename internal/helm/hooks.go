@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // hookTracker follows the hooks of a release across attempts: which have run, which still run, and which have failed.
@@ -73,8 +74,8 @@ func (t *hookTracker) settleUninstall(ctx context.Context) error {
 func (t *hookTracker) settleHooks(ctx context.Context, await bool) error {
 	if t.history.last.Info.Status.IsPending() && !has(t.history.last, revisionLabel) {
 		return fault.New(fault.Invalid, "change the release",
-			"helm has begun its revision %d, which is %s; if that has stopped, run: kubectl -n %s delete secret sh.helm.release.v1.%s.v%[1]d",
-			t.history.last.Version, t.history.last.Info.Status, t.inventory.owner.namespace, t.inventory.owner.name)
+			"helm has begun its revision %d, which is %s; if that has stopped, run: %s", t.history.last.Version, t.history.last.Info.Status,
+			remedy.DropRevision(t.inventory.owner.namespace, t.inventory.owner.name, t.history.last.Version))
 	}
 	for _, h := range t.history.last.Hooks {
 		if h.LastRun.Phase != release.HookPhaseRunning && h.LastRun.Phase != release.HookPhaseUnknown {
@@ -165,7 +166,7 @@ func (t *hookTracker) noteHooks(r *release.Release, events ...release.HookEvent)
 // runs says that a hook runs.
 func (t *hookTracker) runs(h *release.Hook) string {
 	obj := t.inventory.hookObject(h)
-	return fmt.Sprintf("hook %s runs (see: %s)", kube.ChangeOf(obj), kube.Command("describe", obj))
+	return fmt.Sprintf("hook %s runs (see: %s)", kube.ChangeOf(obj), remedy.Describe(kube.Named(obj)))
 }
 
 // failed returns the hook of the current revision that has failed in this action; nil if none has.
@@ -198,9 +199,12 @@ func (t *hookTracker) failedHook(ctx context.Context) error {
 		way = "it reports " + kube.Failure(live) + "; " + way
 	}
 	if t.uninstalling {
-		way += fmt.Sprintf("; to go without it, run: helm -n %s uninstall %s --no-hooks, which also deletes claims and definitions",
-			t.inventory.owner.namespace, t.inventory.owner.name)
+		way += fmt.Sprintf("; to go without it, run: %s, which also deletes claims and definitions",
+			remedy.UninstallWithoutHooks(t.inventory.owner.namespace, t.inventory.owner.name))
 	}
-	return fault.New(fault.Invalid, "", "hook %s has failed (see: kubectl -n %s logs %s/%s); %s", kube.ChangeOf(obj), obj.GetNamespace(),
-		strings.ToLower(h.Kind), h.Name, way)
+	see := remedy.Describe(kube.Named(obj))
+	if cluster.RunsOnce(h.Kind) { // other kinds have no log
+		see = remedy.HookLog(remedy.Object{Namespace: obj.GetNamespace(), Type: strings.ToLower(h.Kind), Name: h.Name})
+	}
+	return fault.New(fault.Invalid, "", "hook %s has failed (see: %s); %s", kube.ChangeOf(obj), see, way)
 }

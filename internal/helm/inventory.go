@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // inventory is the objects of a release in the cluster. It decides which of them may be taken over, applied and deleted.
@@ -97,8 +98,8 @@ func (inv *inventory) existing(ctx context.Context, objects []*unstructured.Unst
 			why = "it exists, and is not of this addon"
 		}
 		if why != "" {
-			return nil, fault.New(fault.Invalid, op, "%s; to let the addon overwrite it, run: %s --overwrite %s=%s %s=%s", why, kube.Command("annotate", obj),
-				releaseName, inv.owner.name, releaseNamespace, inv.owner.namespace)
+			return nil, fault.New(fault.Invalid, op, "%s; to let the addon overwrite it, run: %s", why,
+				remedy.GiveToAddon(kube.Named(obj), inv.owner.namespace, inv.owner.name))
 		}
 		if !kube.IsHook(obj) {
 			out = append(out, live)

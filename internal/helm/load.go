@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // loaded is a chart with its values.
@@ -82,7 +83,7 @@ func installable(c *chart.Chart) error {
 	}
 	for _, d := range c.Metadata.Dependencies {
 		if !slices.ContainsFunc(c.Dependencies(), func(o *chart.Chart) bool { return o.Name() == d.Name }) {
-			return fault.New(fault.Invalid, opRender, "its archive lacks the chart %s; run helm dependency build before helm package", d.Name)
+			return fault.New(fault.Invalid, opRender, "its archive lacks the chart %s; in the chart's folder, run: %s", d.Name, remedy.PackageDependencies())
 		}
 	}
 	return nil

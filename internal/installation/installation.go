@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -106,10 +107,11 @@ func (s Installation) refuse(location string) error {
 	default:
 		return nil
 	}
+	create := remedy.CreateStore(location)
 	return &fault.Error{
-		Kind: fault.Unavailable, Op: "open the store", Err: store.ErrNoStore,
+		Kind: fault.Unavailable, Op: "open the store", Err: store.ErrNoStore, Remedy: create,
 		Message: fmt.Sprintf("there is no store at %s, and none is created there, because %s. Check the URL (--store, ICHOR_STORE), "+
-			"and that its volume is mounted; if you do want another store, create it with: ichor store create", location, why),
+			"and that its volume is mounted; if you do want another store, create it with: %s", location, why, create),
 	}
 }
 

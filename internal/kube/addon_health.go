@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // AddonHealth returns the objects of an addon that are not healthy: workloads without all their pods, Jobs that have failed,
@@ -156,20 +157,16 @@ func (h *Health) refusedPod(ctx context.Context, live *unstructured.Unstructured
 
 // problemOf names an object with its problem, and with the command that shows more.
 func problemOf(obj *unstructured.Unstructured, why string) cluster.ObjectProblem {
-	return cluster.ObjectProblem{Object: describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()), Problem: why, Command: Command("describe", obj)}
+	return cluster.ObjectProblem{Object: describe(obj.GetKind(), obj.GetNamespace(), obj.GetName()), Problem: why, Command: remedy.Describe(Named(obj))}
 }
 
-// Command returns a command of kubectl for an object.
-func Command(verb string, obj *unstructured.Unstructured) string {
-	command := "kubectl "
-	if obj.GetNamespace() != "" {
-		command += "-n " + obj.GetNamespace() + " "
-	}
+// Named returns an object as kubectl names it.
+func Named(obj *unstructured.Unstructured) remedy.Object {
 	kind := strings.ToLower(obj.GetKind())
 	if group := obj.GroupVersionKind().Group; group != "" && group != appsv1.GroupName {
 		kind += "." + group
 	}
-	return command + verb + " " + kind + " " + obj.GetName()
+	return remedy.Object{Namespace: obj.GetNamespace(), Type: kind, Name: obj.GetName()}
 }
 
 // condition is one of an object's status.

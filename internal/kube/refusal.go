@@ -18,6 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Refusal is the error for a valid object that the API server refuses as a change of the one in the cluster.
@@ -25,11 +26,19 @@ type Refusal struct {
 	Err error
 	// Immutable says that the object could not be replaced, either. Otherwise the cause is a field that the apply does not remove.
 	Immutable bool
-	// Remedy says what to do. Each command in it has passed a dry run.
-	Remedy string
+	// Advice says what to do. Each command in it has passed a dry run, and is the remedy of Err.
+	Advice string
 }
 
-func (r *Refusal) Error() string { return r.Err.Error() + "; " + r.Remedy }
+// refuse returns the Refusal whose advice is some words and a command, which may be empty.
+func refuse(err error, immutable bool, words string, r remedy.Remedy) error {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
+		f.Remedy = r
+	}
+	return &Refusal{Err: err, Immutable: immutable, Advice: words + string(r)}
+}
+
+func (r *Refusal) Error() string { return r.Err.Error() + "; " + r.Advice }
 
 // Unwrap returns the answer of the API server, which is Invalid.
 func (r *Refusal) Unwrap() error { return r.Err }
@@ -66,19 +75,23 @@ func (m *Manifests) refusal(ctx context.Context, op string, resource dynamic.Res
 	}
 	switch {
 	case replaced == nil:
-		return &Refusal{Err: err, Remedy: removeLeftover(ctx, resource, obj, answer)}
+		words, r := removeLeftover(ctx, resource, obj, answer)
+		return refuse(err, false, "the object in the cluster has a field that conflicts with this change; "+words, r)
 	case apierrors.IsInvalid(replaced):
-		return &Refusal{Err: err, Immutable: true, Remedy: "revert the change of that field" + orRecreate(live, m.Keeps(ctx))}
+		words, r := "revert the change of that field", recreate(live, m.Keeps(ctx))
+		if r != "" {
+			words += ", or delete the object so that it is created again; to delete it, run: "
+		}
+		return refuse(err, true, words, r)
 	}
 	return err
 }
 
-// orRecreate says how an object is deleted so that it can be created again; empty if that may lose data. An operator may delete data with a
+// recreate says how an object is deleted so that it can be created again; empty if that may lose data. An operator may delete data with a
 // custom resource.
-func orRecreate(live *unstructured.Unstructured, keeps Keeper) string {
-	text := ", or delete the object so that it is created again; to delete it, run: " + Command("delete", live)
+func recreate(live *unstructured.Unstructured, keeps Keeper) remedy.Remedy {
 	if live.GetKind() == "StatefulSet" && live.GetAPIVersion() == "apps/v1" {
-		return text + " --cascade=orphan"
+		return remedy.RecreateStatefulSet(Named(live))
 	}
 	if live.GetKind() == "Secret" || !scheme.Scheme.Recognizes(live.GroupVersionKind()) {
 		return ""
@@ -86,13 +99,12 @@ func orRecreate(live *unstructured.Unstructured, keeps Keeper) string {
 	if why, err := keeps(live); why != "" || err != nil {
 		return ""
 	}
-	return text
+	return remedy.Recreate(Named(live))
 }
 
 // removeLeftover says how to remove fields that are defaults or of another client. Most belong to another value of a field "type" beside
 // them, which has to change with them. No other value is shown, since it may be secret.
-func removeLeftover(ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, answer error) string {
-	const cause = "the object in the cluster has a field that conflicts with this change; "
+func removeLeftover(ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, answer error) (string, remedy.Remedy) {
 	patch := map[string]any{}
 	var status apierrors.APIStatus
 	if errors.As(answer, &status) && status.Status().Details != nil {
@@ -107,10 +119,10 @@ func removeLeftover(ctx context.Context, resource dynamic.ResourceInterface, obj
 	}
 	if body, _ := json.Marshal(patch); len(patch) > 0 { // texts always encode
 		if _, err := resource.Patch(ctx, obj.GetName(), types.MergePatchType, body, metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}}); err == nil {
-			return fmt.Sprintf("%sto remove it, run: %s --type merge -p '%s'", cause, Command("patch", obj), body)
+			return "to remove it, run: ", remedy.PatchLeftover(Named(obj), string(body))
 		}
 	}
-	return cause + "make the change there, and remove that field: " + Command("edit", obj)
+	return "make the change there, and remove that field: ", remedy.EditLeftover(Named(obj))
 }
 
 // dryRunProblem describes the refusal of an object's dry run, which is Invalid.

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // restartedAt is the annotation with which kubectl restarts the pods of a workload.
@@ -44,6 +46,7 @@ func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster
 	}
 	var out []cluster.WorkloadRef
 	var held []string
+	var first cluster.WorkloadRef
 	for _, w := range turns.workloads {
 		if !may(w.ref.Namespace, w.pods.Spec.ServiceAccountName) || tier != "" && tier != w.tier() {
 			continue
@@ -54,6 +57,7 @@ func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster
 				return out, err
 			}
 			if why != "" && !w.restartedAfter(at) {
+				first = cmp.Or(first, w.ref)
 				held = append(held, w.ref.String()+" "+why)
 				continue
 			}
@@ -62,7 +66,8 @@ func (r Rotation) RestartClients(ctx context.Context, at time.Time, tier cluster
 	}
 	if len(held) > 0 {
 		return out, fault.New(fault.NotYet, op, "%s (workloads left: %d). Make the budget's pods ready, relax the budget, or restart the "+
-			"workload yourself with: kubectl rollout restart", held[0], len(held))
+			"workload yourself with: %s", held[0], len(held),
+			remedy.RestartWorkload(remedy.Object{Namespace: first.Namespace, Type: strings.ToLower(first.Kind), Name: first.Name}))
 	}
 	return out, nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // CodecKeysVariable is the environment variable that Config.CodecKeys is saved from.
@@ -20,7 +21,7 @@ func (c *Config) CheckKeys(previous *Config, storeErr error, replace []string) e
 	if storeErr != nil && c.StoreKey != previous.StoreKey { // neither is shown, since the URL may contain the key
 		return fault.New(fault.Conflict, op, "the saved store key is not replaced, since the store could not be read with the new one (%v). "+
 			"If the new key is right, try again with access to the store. Otherwise remove store-key from your flags and your configuration file, "+
-			"and run: unset ICHOR_STORE_KEY; ichor up", storeErr)
+			"and run: %s", storeErr, remedy.KeepStoreKey())
 	}
 	saved, wanted := keyReferences(previous.CodecKeys), keyReferences(c.CodecKeys)
 	removed := slices.DeleteFunc(slices.Clone(saved), func(ref string) bool { return slices.Contains(wanted, ref) })
@@ -30,8 +31,8 @@ func (c *Config) CheckKeys(previous *Config, storeErr error, replace []string) e
 	// The saved order stays, since the first key encrypts.
 	added := slices.DeleteFunc(wanted, func(ref string) bool { return slices.Contains(saved, ref) })
 	return fault.New(fault.Conflict, op, "your codec keys lack %s, which the workflow histories of your clusters may need. "+
-		"Set %[2]s=%[3]s (or --codec-keys) and run ichor up again. If no history needs it, run: ichor up --env %[2]s",
-		strings.Join(removed, ","), CodecKeysVariable, strings.Join(slices.Concat(saved, added), ","))
+		"Run: %s. If no history needs it, run: %s",
+		strings.Join(removed, ","), remedy.KeepCodecKeys(slices.Concat(saved, added)), remedy.SaveVariables(CodecKeysVariable))
 }
 
 func keyReferences(list string) []string {

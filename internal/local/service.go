@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Unit is the name of the systemd user unit.
@@ -73,10 +76,11 @@ func (s service) install(ctx context.Context, c *Config) error {
 		return err
 	}
 	if _, err := os.Lstat(name); err == nil && !s.ownsUnit() {
-		return fmt.Errorf("%s belongs to another installation than %s; remove that unit first, or run: ichor up --service=false", name, s.folder)
+		return fault.New(fault.Unavailable, "", "%s belongs to another installation than %s; run: %s, or remove that unit first",
+			name, s.folder, remedy.UpWithoutService())
 	}
 	if err := systemctl(ctx, "daemon-reload"); err != nil { // nothing is written without a systemd user session
-		return fmt.Errorf("%w; without a systemd user session, run: ichor up --service=false", err)
+		return fault.New(fault.Unavailable, "", "%v; without a systemd user session, run: %s", err, remedy.UpWithoutService())
 	}
 	if err := writeFile(name, []byte(s.unit(c))); err != nil {
 		return err

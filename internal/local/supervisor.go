@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // The pause before a restart doubles from firstPause to longestPause, and is reset by a process that has run for that long.
@@ -54,7 +55,7 @@ func (c *Config) workerEnv() Env {
 func (f Folder) savedConfig() (*Config, error) {
 	c, err := f.Config()
 	if err == nil && c == nil {
-		err = fault.New(fault.Unavailable, "read "+f.path(configFile), "the file does not exist; run: ichor up")
+		err = fault.New(fault.Unavailable, "read "+f.path(configFile), "the file does not exist; run: %s", remedy.Up())
 	}
 	return c, err
 }

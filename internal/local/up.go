@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // processes are in the order in which they start.
@@ -44,7 +45,7 @@ func (f Folder) Up(ctx context.Context, foreground bool, configure func(previous
 	}
 	r, worker := Result{WasRunning: f.State(Supervisor).Running}, f.State(Worker)
 	if foreground && r.WasRunning {
-		return r, fault.New(fault.Conflict, op, "it is already running; stop it first with: ichor down")
+		return r, fault.New(fault.Conflict, op, "it is already running; stop it first with: %s", remedy.Down())
 	}
 	c, err := configure(previous)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Difference is something about a cluster that is not as Ichor has recorded it.
@@ -14,7 +15,7 @@ type Difference struct {
 	Where string `json:"where"`
 	What  string `json:"what"`
 	// Remedy says what puts it right.
-	Remedy string `json:"remedy"`
+	Remedy remedy.Remedy `json:"remedy"`
 	// Correctable says that ApplyCluster puts it right, without any consent.
 	Correctable bool `json:"correctable,omitempty"`
 	// Blocks says that a Git source puts nothing right while it is there: people may have wanted it, such as a node that
@@ -35,10 +36,10 @@ type Difference struct {
 
 func (d Difference) String() string { return d.Where + ": " + d.What }
 
-// Remedies that several differences have in common.
-const (
-	RemedyApply   = "ichor apply -f FILE"
-	RemedyRestore = "ichor apply -f FILE --restore"
+// Remedies that several differences have in common. They are stored, and programs of all releases compare them.
+var (
+	RemedyApply   = remedy.CorrectDrift(remedy.File)
+	RemedyRestore = RemedyApply + " --restore"
 )
 
 // Correctable returns the differences that a Git source may put right.
@@ -69,7 +70,7 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 		case have == "":
 			d.What = fmt.Sprintf("%s has no known version, and is to have %s", what, want)
 		case Newer(have, want):
-			d.Remedy = fmt.Sprintf("nothing is downgraded; bring all nodes to it with: ichor upgrade %s --%s %s", name, flag, have)
+			d.Remedy = "nothing is downgraded; bring all nodes to it with: " + remedy.RecordVersion(name, flag, have)
 		}
 		out = append(out, d)
 	}
@@ -96,7 +97,7 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 		d := Difference{Where: "node " + n.Name, What: "is cordoned for a removal that has not finished", Remedy: RemedyApply, Blocks: true}
 		if n.LeftEtcd {
 			d.What = "has left etcd for a removal that has not finished"
-			d.Remedy = fmt.Sprintf("to finish that: %s; to keep the number of control planes: ichor replace %s %s", RemedyApply, name, n.Name)
+			d.Remedy = "to finish that: " + RemedyApply + "; to keep the number of control planes: " + remedy.ReplaceMember(name, n.Name)
 		}
 		out = append(out, d)
 	}
@@ -115,7 +116,7 @@ func LackingDrift(rec cluster.Record, n UpgradeNode) []Difference {
 	if slices.Contains(rec.Due, cluster.DueRenewal(n.Group)) {
 		d.Remedy, d.Blocks, d.Replaces = RemedyApply, true, true
 	} else {
-		d.Remedy, d.Tolerated = fmt.Sprintf("ichor replace %s %s", rec.Ref.Name, n.Name), true
+		d.Remedy, d.Tolerated = remedy.Renew(rec.Ref.Name, n.Name), true
 	}
 	return []Difference{d}
 }
@@ -132,7 +133,7 @@ func NodeObjectDrift(node string, s cluster.Spec, group string, labels map[strin
 		text := taintsText([]cluster.Taint{t})
 		d := Difference{Where: "node " + node, What: "lacks the taint " + text, Remedy: RemedyApply, Correctable: true}
 		if !IsRestored(t) {
-			d.Correctable, d.Tolerated, d.Remedy = false, true, fmt.Sprintf("unless a controller has removed it: kubectl taint node %s %s", node, text)
+			d.Correctable, d.Tolerated, d.Remedy = false, true, "unless a controller has removed it: "+remedy.Taint(node, text)
 		}
 		out = append(out, d)
 	}
@@ -199,7 +200,7 @@ func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupM
 		if size[m.Group]++; m.Joined {
 			joined[m.Group]++
 		}
-		d := Difference{Where: "node " + m.Name, Remedy: fmt.Sprintf("ichor replace %s %s", name, m.Name)}
+		d := Difference{Where: "node " + m.Name, Remedy: remedy.Replace(name, m.Name)}
 		i := slices.IndexFunc(machines, func(c CloudMachine) bool { return c.ID == m.ID })
 		switch {
 		case !m.Joined:
@@ -217,6 +218,7 @@ func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupM
 			d.Blocks, d.Remedy = true, RemedyApply
 		case !MayHave(s, m.Group, machines[i].Flavor, ""): // people resize machines; zones may have applied to new ones only
 			d.What = fmt.Sprintf("its machine is a %s, which its group does not have", machines[i].Flavor)
+			d.Remedy = remedy.Renew(name, m.Name)
 		default:
 			continue
 		}
@@ -239,21 +241,21 @@ func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Di
 	case group == cluster.ControlPlaneGroup && size != want:
 		d.What, d.Correctable = fmt.Sprintf("%s instead of %d", countOf(size, "control plane"), want), true
 	case group == cluster.ControlPlaneGroup && joined < want:
-		d.What, d.Remedy = fmt.Sprintf("%s instead of %d", countOf(joined, "joined control plane"), want), "see: ichor status "+name
+		d.What, d.Remedy = fmt.Sprintf("%s instead of %d", countOf(joined, "joined control plane"), want), "see: "+remedy.Status(name)
 	case group == cluster.ControlPlaneGroup:
 		return nil
 	case size > g.Max:
 		d.What, d.Remedy = fmt.Sprintf("%s, more than its max of %d", countOf(size, "machine"), g.Max), RemedyApply+", which asks before it deletes any"
 	case joined < g.Min:
 		d.What = fmt.Sprintf("%s, fewer than its min of %d", countOf(joined, "machine"), g.Min)
-		d.Remedy = "its group creates them; if it cannot, see why: ichor status " + name
+		d.Remedy = "its group creates them; if it cannot, see why: " + remedy.Status(name)
 	default:
 		return nil
 	}
 	return []Difference{d}
 }
 
-// CurrentAdvice returns a text with the current flag in place of RemedyRestore. That is stored, and programs of all releases compare it.
-func CurrentAdvice(text string) string {
-	return strings.ReplaceAll(text, RemedyRestore, RemedyApply+" --reapply")
+// CurrentAdvice returns a text with the current flag in place of RemedyRestore.
+func CurrentAdvice[T ~string](text T) T {
+	return T(strings.ReplaceAll(string(text), string(RemedyRestore), string(remedy.Reapply(remedy.File))))
 }

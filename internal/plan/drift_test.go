@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -133,7 +132,7 @@ func TestNewerNodesBlock(t *testing.T) {
 	if got := Correctable([]Difference{correctable, {Where: "b", Blocks: true}}); len(got) != 0 {
 		t.Errorf("%+v", got)
 	}
-	if !strings.Contains(RemedyRestore, RemedyApply) {
-		t.Error("one command has two forms")
+	if RemedyApply != "ichor apply -f FILE" || RemedyRestore != "ichor apply -f FILE --restore" {
+		t.Error("released programs compare other texts")
 	}
 }

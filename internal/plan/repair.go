@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 const (
@@ -46,7 +48,7 @@ func NextRepair(s RepairState, v RepairView, at time.Time, t RepairTimes) (Repai
 	measures := s.choose(v, at, &step)
 	if w := s.Work; w != nil && !w.Draining.IsZero() && at.Sub(w.Draining) >= t.Drain {
 		step.Notes = append(step.Notes, RepairNote{
-			Group: w.Group, Node: w.Node.Name, Text: "replaced by " + w.By + ", but some of its pods may not be evicted", Do: v.groupCommand(w.Group),
+			Group: w.Group, Node: w.Node.Name, Text: "replaced by " + w.By + ", but some of its pods may not be evicted", Do: remedy.Group(v.Cluster, w.Group),
 		})
 	}
 	step.Over = len(s.Nodes) == 0 && s.Work == nil
@@ -158,7 +160,7 @@ func (c repairCase) action() RepairAction {
 }
 
 // sparedOrPinned is spared for a node that may have pinned volumes. Each advice to replace it names them.
-func (c repairCase) sparedOrPinned() (why, do string) {
+func (c repairCase) sparedOrPinned() (why string, do remedy.Remedy) {
 	why, do = c.spared()
 	loss := "a replacement would delete the local volumes of " + c.node.Volumes
 	if c.node.Off {
@@ -179,8 +181,8 @@ func (c repairCase) needsHold() bool {
 	return c.node.Volumes != "" && !c.group.ControlPlanes && !c.record.Held && c.node.Held == "" && c.view.Busy == ""
 }
 
-func (c repairCase) replaceCommand() string {
-	return "ichor replace " + c.view.Cluster + " " + c.node.Name
+func (c repairCase) replaceCommand() remedy.Remedy {
+	return remedy.Replace(c.view.Cluster, c.node.Name)
 }
 
 // forecast says what happens to a node that has still time.
@@ -201,9 +203,9 @@ func (c repairCase) forecast(spared string) string {
 
 // spared returns why a node is not repaired, and a command if that needs a person. Others solve the remaining cases.
 // People have to know when a group has no ready node left, whatever else is going on there.
-func (c repairCase) spared() (why, do string) {
+func (c repairCase) spared() (why string, do remedy.Remedy) {
 	g, down := c.group, len(c.group.NotReady)
-	replace, cancel, examine := c.replaceCommand(), "ichor cancel "+c.view.Cluster, c.view.groupCommand(g.Name)
+	replace, cancel, examine := c.replaceCommand(), remedy.Cancel(c.view.Cluster), remedy.Group(c.view.Cluster, g.Name)
 	switch {
 	case !g.ControlPlanes && g.Size > 1 && down == g.Size:
 		return fmt.Sprintf("all %d nodes of its group are not ready, so check the network first", g.Size), examine
@@ -214,9 +216,9 @@ func (c repairCase) spared() (why, do string) {
 	case c.view.Busy != "":
 		return c.view.Busy + " is changing the cluster", ""
 	case c.view.Waiting != "" && !c.view.Replaces && g.ControlPlanes:
-		return c.view.Waiting + " holds the lock, and no control plane is replaced until it ends, so first run: " + cancel, cancel
+		return c.view.Waiting + " holds the lock, and no control plane is replaced until it ends, so first run: " + string(cancel), cancel
 	case c.changed() && (!g.ControlPlanes || !c.view.Replaces): // a control plane has passed its checks before the first worker is drained
-		return c.view.Waiting + " has changed it, which may be the cause; to revert that or to replace it, first run: " + cancel, cancel
+		return c.view.Waiting + " has changed it, which may be the cause; to revert that or to replace it, first run: " + string(cancel), cancel
 	case g.Held != "":
 		return "its group " + g.Held, ""
 	case c.record.Attempts >= maxRepairAttempts:
@@ -263,11 +265,6 @@ func (v RepairView) Extent(g RepairGroup) RepairExtent {
 		return RepairMany
 	}
 	return RepairFew
-}
-
-// groupCommand shows the nodes of a group, with what they wait for.
-func (v RepairView) groupCommand(group string) string {
-	return "ichor group " + v.Cluster + "/" + group
 }
 
 // workersDown reports whether the cluster has several worker nodes and none of them is ready. A group that does not answer

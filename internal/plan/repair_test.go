@@ -313,7 +313,7 @@ func TestNextRepair(t *testing.T) {
 			if c.note == "" {
 				return
 			}
-			if len(notes) == 0 || !strings.Contains(notes[0].Text, c.note) || notes[0].Do != c.do {
+			if len(notes) == 0 || !strings.Contains(notes[0].Text, c.note) || string(notes[0].Do) != c.do {
 				t.Errorf("notes %+v, want %q with %q", notes, c.note, c.do)
 			}
 		})

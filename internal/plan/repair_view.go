@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // RepairView is what one look at the nodes of a cluster has found.
@@ -132,7 +134,7 @@ type RepairNote struct {
 	Node  string `json:"node"`
 	Text  string `json:"text"`
 	// Do is a command for a person, if nothing happens without one.
-	Do string `json:"do,omitempty"`
+	Do remedy.Remedy `json:"do,omitempty"`
 	// Extent is that of the group, if the node is left alone.
 	Extent RepairExtent `json:"extent,omitempty"`
 }

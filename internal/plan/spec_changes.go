@@ -55,7 +55,7 @@ func ChangedFields(was, want cluster.Spec, sizes map[string]int) []FieldChange {
 		c := FieldChange{SettingChange: d.SettingChange, Effect: d.rule.effect, Note: d.rule.note}
 		switch {
 		case d.key == "talos.version" && Newer(d.From, d.To):
-			c.Effect, c.Note = EffectRefused, talosStays(d.From)
+			c.Effect, c.Note = EffectRefused, talosStays(d.From, d.To)
 		case d.key == "kubernetes.version" && Newer(d.From, d.To):
 			c.Effect, c.Note = EffectRefused, kubernetesStays(d.From)
 		case d.key == "secrets":

@@ -159,7 +159,7 @@ func nodeRefusals(nodes []UpgradeNode, at, to Versions) []Refusal {
 			add(n, RefusedUnknown, "its version of Talos is not known (%q)", n.Talos)
 		}
 		if Newer(n.Talos, to.Talos) && !Newer(at.Talos, to.Talos) {
-			add(n, RefusedDowngrade, "it runs Talos %s and %s is older: %s", n.Talos, to.Talos, talosStays(n.Talos))
+			add(n, RefusedDowngrade, "it runs Talos %s and %s is older: %s", n.Talos, to.Talos, talosStays(n.Talos, to.Talos))
 		}
 		var unknown, ahead []string
 		for _, name := range Components(n.Role) {

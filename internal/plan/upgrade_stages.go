@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // StageKind is what a stage of an upgrade changes.
@@ -32,9 +33,10 @@ type Stage struct {
 }
 
 // talosStays is why an older Talos than a cluster has is refused, and what to do instead. Most often the spec is only out of date.
-func talosStays(has string) string {
-	return "never downgraded automatically; set spec.talos.version to " + has + ". To go back instead, ichor rollback NAME NODE boots the other slot " +
-		"of a node, and once no node runs the newer version, ichor upgrade NAME --talos VERSION records the older one"
+func talosStays(has, older string) string {
+	return fmt.Sprintf("never downgraded automatically; set spec.talos.version to %s. To go back instead, %s boots the other slot "+
+		"of a node, and once no node runs the newer version, %s records the older one",
+		has, remedy.RollBack("NAME", remedy.Node), remedy.RecordVersion("NAME", "talos", older))
 }
 
 // kubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
@@ -135,7 +137,7 @@ func talosRefusals(from, to Versions, rules VersionRules) []Refusal {
 	case !okFrom:
 		return refuse(RefusedUnknown, "the running version of Talos is not known (%q)", from.Talos)
 	case b.LT(a):
-		return refuse(RefusedDowngrade, "Talos %s runs and %s is older: %s", from.Talos, to.Talos, talosStays(from.Talos))
+		return refuse(RefusedDowngrade, "Talos %s runs and %s is older: %s", from.Talos, to.Talos, talosStays(from.Talos, to.Talos))
 	}
 	var out []Refusal
 	for _, v := range []string{from.Talos, to.Talos} {

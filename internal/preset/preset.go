@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 //go:embed *.yaml
@@ -150,7 +151,7 @@ func Expand(c *cluster.Cluster, contract string) cluster.Problems {
 			continue
 		}
 		if !ok {
-			text := "does not exist; ichor addons list shows all"
+			text := fmt.Sprintf("does not exist; %s shows all", remedy.ListPresets())
 			if meant := cluster.Closest(a.Preset, all); meant != "" {
 				text = "does not exist; did you mean " + meant + "?"
 			}

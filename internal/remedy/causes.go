@@ -13,3 +13,9 @@ func Watch(cluster string) Remedy { return ichor("watch", cluster) }
 
 // Doctor shows why workers, Temporal or the store cannot be used.
 func Doctor() Remedy { return ichor("doctor") }
+
+// Drift shows how a cluster differs from its record.
+func Drift(cluster string) Remedy { return ichor("status", cluster, "--drift") }
+
+// Groups shows which node groups there are, and which of them do not run.
+func Groups() Remedy { return ichor("groups") }

@@ -9,5 +9,7 @@ func Restore(cluster string) Remedy { return ichor("restore", cluster, "--snapsh
 // Recover creates a cluster again from its backups, or continues to.
 func Recover(cluster string) Remedy { return ichor("recover", cluster) }
 
-// ContinueRotation finishes the replacement of a secret.
-func ContinueRotation(cluster, secret string) Remedy { return ichor("rotate", cluster, secret) }
+// ContinueRotation finishes the replacement of a secret. The arguments are the secrets that are left, then the flags of the first attempt.
+func ContinueRotation(cluster string, args ...string) Remedy {
+	return ichor(append([]string{"rotate", cluster}, args...)...)
+}

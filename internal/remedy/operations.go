@@ -18,8 +18,10 @@ func Approve(cluster string) Remedy { return ichor("approve", cluster) }
 // ContinueApply finishes a creation or a change that has failed or was stopped.
 func ContinueApply(file string) Remedy { return ichor("apply", "-f", file) }
 
-// ApplyEdited applies a spec after the edit that the message names.
-func ApplyEdited(file string) Remedy { return ichor("apply", "-f", file) }
+// ApplyEdited applies a spec after an edit, with the strategy flags that the user has given.
+func ApplyEdited(file string, flags ...string) Remedy {
+	return ichor(append([]string{"apply", "-f", file}, flags...)...)
+}
 
 // Delete deletes a cluster that is not wanted any more, or whose creation has failed.
 func Delete(cluster string) Remedy { return ichor("delete", cluster) }

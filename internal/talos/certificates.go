@@ -51,13 +51,14 @@ func Authorities(bundle secrets.Value) ([]cluster.Certificate, error) {
 	}
 	var out []cluster.Certificate
 	for _, a := range []struct {
-		name string
-		pair *x509.PEMEncodedCertificateAndKey
+		name   string
+		secret cluster.SecretName
+		pair   *x509.PEMEncodedCertificateAndKey
 	}{
-		{TalosAuthority, b.Certs.OS},
-		{KubernetesAuthority, b.Certs.K8s},
-		{EtcdAuthority, b.Certs.Etcd},
-		{AggregationAuthority, b.Certs.K8sAggregator},
+		{TalosAuthority, cluster.TalosCA, b.Certs.OS},
+		{KubernetesAuthority, cluster.KubernetesCA, b.Certs.K8s},
+		{EtcdAuthority, "", b.Certs.Etcd},
+		{AggregationAuthority, cluster.AggregatorCA, b.Certs.K8sAggregator},
 	} {
 		if a.pair == nil {
 			continue
@@ -66,7 +67,9 @@ func Authorities(bundle secrets.Value) ([]cluster.Certificate, error) {
 		if err != nil {
 			return nil, fault.New(fault.Internal, op, "the %s of the bundle cannot be read", a.name)
 		}
-		out = append(out, certificate(a.name, cert))
+		found := certificate(a.name, cert)
+		found.Secret = a.secret
+		out = append(out, found)
 	}
 	return out, nil
 }

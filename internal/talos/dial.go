@@ -215,3 +215,11 @@ func withPort(address string) string {
 	}
 	return net.JoinHostPort(address, strconv.Itoa(constants.ApidPort))
 }
+
+// withoutPort returns an address as talosctl takes it for a node.
+func withoutPort(address string) string {
+	if host, _, err := net.SplitHostPort(address); err == nil {
+		return host
+	}
+	return address
+}

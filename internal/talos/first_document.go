@@ -12,6 +12,7 @@ import (
 	resources "github.com/siderolabs/talos/pkg/machinery/resources/config"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -36,7 +37,7 @@ func firstDocument(cfg coreconfig.Provider) (coreconfig.Provider, error) {
 	if has(k8s.KubeClusterConfig) {
 		return nil, fault.New(fault.Invalid, op,
 			"spec.talos.contract: must be %s for a machine to boot with one document; start the worker without --cloudscale-user-data=first-document "+
-				"(locally: ichor up --unset ICHOR_CLOUDSCALE_USER_DATA), or make a new cluster", FirstContract)
+				"(locally: %s), or make a new cluster", FirstContract, remedy.ForgetVariables("ICHOR_CLOUDSCALE_USER_DATA"))
 	}
 	if has(block.VolumeConfigKind) {
 		return nil, fault.New(fault.Invalid, op,

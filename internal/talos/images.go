@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 func namespaceOf(s cluster.ImageSpace) (common.ContainerdNamespace, error) {
@@ -66,7 +67,7 @@ func (n *system) Pull(ctx context.Context, image string, space cluster.ImageSpac
 			//nolint:staticcheck // nothing else exists before Talos 1.13
 			return n.api.MachineClient.ImagePull(ctx, &machine.ImagePullRequest{Namespace: namespace, Reference: image})
 		})
-		return pullError(image, err)
+		return pullError(n.address, image, err)
 	}
 	layers := pullProgress{layers: map[string]*machine.ImageServicePullLayerProgress{}}
 	err = receive(ctx, n, op, repeatable, stallTimeout,
@@ -79,7 +80,7 @@ func (n *system) Pull(ctx context.Context, image string, space cluster.ImageSpac
 			}
 			return nil
 		})
-	return pullError(image, err)
+	return pullError(n.address, image, err)
 }
 
 // removeImage removes an image from a node of Talos 1.13 or later. Its files go with the last of its names, and a pull adds two
@@ -124,7 +125,7 @@ func containerd(namespace common.ContainerdNamespace) *common.ContainerdInstance
 
 // pullError sharpens the error of a pull: Talos passes most of what its
 // container runtime says on without a code.
-func pullError(image string, err error) error {
+func pullError(address, image string, err error) error {
 	return refineKind(err, func(f *fault.Error) {
 		text := strings.ToLower(f.Message)
 		has := func(parts ...string) bool { return containsAny(text, parts...) }
@@ -133,7 +134,8 @@ func pullError(image string, err error) error {
 			f.Kind, f.Message = fault.Invalid, "there is no image "+image
 		case errors.Is(f, errSilent):
 			// Talos 1.13 repeats a pull that fails for 20 minutes, and writes the cause only to its log.
-			f.Message += "; check that it can reach the registry of " + image + " and may pull from it: talosctl dmesg shows why a pull fails"
+			f.Remedy = remedy.KernelLog(withoutPort(address))
+			f.Message += fmt.Sprintf("; check that it can reach the registry of %s and may pull from it: %s shows why a pull fails", image, f.Remedy)
 		case f.Kind != fault.Internal:
 		case has("401 unauthorized", "403 forbidden", "insufficient_scope", "access denied"):
 			f.Kind = fault.Unauthorized

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // wholeTimeout bounds the answer to an upgrade of Talos before 1.13: the node
@@ -57,7 +58,7 @@ func (n *system) Install(ctx context.Context, image, bootID string, progress fun
 	if err != nil {
 		err = installError(image, err)
 	} else {
-		err = exitError("install of "+n.address, code, last)
+		err = exitError(n.address, code, last)
 	}
 	if f, ok := errors.AsType[*fault.Error](err); ok && (f.Kind == fault.Unsafe || f.Kind == fault.Ambiguous && f.Code == codes.Internal.String()) {
 		if kept := n.removeImage(ctx, image, common.ContainerdNamespace_NS_SYSTEM); kept != nil {
@@ -127,21 +128,22 @@ var exits = map[int32]string{
 
 // exitError maps the end of an installer; code -1 stands for none, which is Ambiguous. The installer refuses the
 // machine config or the image with Invalid. Anything else is Unsafe: the cause is on the node, and a person has to remove it.
-func exitError(op string, code int32, last string) error {
-	kind, advice := fault.Unsafe, "remove the cause on the node, such as a full or failing disk, or replace the node; talosctl logs machined has all output"
+func exitError(address string, code int32, last string) error {
+	op, log := "install of "+address, remedy.InstallerLog(withoutPort(address))
+	kind, advice := fault.Unsafe, fmt.Sprintf("remove the cause on the node, such as a full or failing disk, or replace the node; %s has all output", log)
 	switch code {
 	case constants.ExitSuccess:
 		return nil
 	case -1:
 		return fault.New(fault.Ambiguous, op, "the installer's stream ended without an exit code")
 	case constants.ExitInvalidInput, constants.ExitUnsupported:
-		kind, advice = fault.Invalid, "correct the machine config, or choose another version"
+		kind, advice, log = fault.Invalid, "correct the machine config, or choose another version", ""
 	}
 	message := fmt.Sprintf("the installer ended with exit code %d%s", code, exits[code])
 	if last != "" {
 		message += ": " + oneLine(explainText(last))
 	}
-	return &fault.Error{Kind: kind, Op: op, Message: message + "; " + advice, Code: fmt.Sprintf("exit %d", code)}
+	return &fault.Error{Kind: kind, Op: op, Message: message + "; " + advice, Remedy: log, Code: fmt.Sprintf("exit %d", code)}
 }
 
 // UpgradeWhole is the upgrade of Talos before 1.13: the node checks etcd, drains

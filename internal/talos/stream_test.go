@@ -101,10 +101,10 @@ func TestPullProgress(t *testing.T) {
 // Talos 1.13 repeats a pull that fails for 20 minutes, and reports nothing before it has reached the registry.
 func TestSilentPullNamesWhereTheCauseIs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		err := pullError("img", receive(t.Context(), &system{address: "node"}, "pull image", repeatable, stallTimeout,
+		err := pullError("node:50000", "img", receive(t.Context(), &system{address: "node"}, "pull image", repeatable, stallTimeout,
 			func(ctx context.Context) (*script, error) { return &script{ctx: ctx}, nil },
 			func(*string) error { return nil }))
-		for _, want := range []string{"sent nothing for 5m0s", "registry of img", "talosctl dmesg"} {
+		for _, want := range []string{"sent nothing for 5m0s", "registry of img", "talosctl -n node dmesg"} {
 			if !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), want) {
 				t.Errorf("want %q in an error of the kind Unavailable: %v", want, err)
 			}

@@ -32,7 +32,7 @@ func TestSharpenedErrors(t *testing.T) {
 	type sharpener func(error) error
 	install := func(err error) error { return installError("img", err) }
 	whole := func(err error) error { return wholeError("img", err) }
-	pull := func(err error) error { return pullError("img", err) }
+	pull := func(err error) error { return pullError("node", "img", err) }
 	for name, tc := range map[string]struct {
 		by   sharpener
 		e    effect

@@ -3,6 +3,7 @@
 package advice
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,7 +24,7 @@ type Person struct {
 func Follow(t testing.TB, p Person, problem string, r remedy.Remedy) {
 	t.Helper()
 	p.advised(t, problem, r)
-	p.Types(Words(r))
+	p.typesAll(r)
 	gone := func() bool { return !strings.Contains(p.Sees(), problem) }
 	if p.Waits != nil {
 		p.Waits("the problem is gone: "+problem, gone)
@@ -36,9 +37,19 @@ func Follow(t testing.TB, p Person, problem string, r remedy.Remedy) {
 func Look(t testing.TB, p Person, problem string, r remedy.Remedy, cause string) {
 	t.Helper()
 	p.advised(t, problem, r)
-	if out := p.Types(Words(r)); !strings.Contains(out, cause) {
+	if out := p.typesAll(r); !strings.Contains(out, cause) {
 		t.Fatalf("%s does not show %q:\n%s", r, cause, out)
 	}
+}
+
+// typesAll types the commands that && joins, one after the other.
+func (p Person) typesAll(r remedy.Remedy) (out string) {
+	words := Words(r)
+	for i := slices.Index(words, "&&"); i >= 0; i = slices.Index(words, "&&") {
+		out += p.Types(words[:i:i])
+		words = words[i+1:]
+	}
+	return out + p.Types(words)
 }
 
 func (p Person) advised(t testing.TB, problem string, r remedy.Remedy) {

@@ -1,8 +1,10 @@
 package lives
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 )
 
 func TestAdoptionTakesAClusterOnce(t *testing.T) {
@@ -30,13 +32,7 @@ func TestAdoptionTakesAClusterOnce(t *testing.T) {
 
 		l.addSource(fleet, "--adopt", demo+",staging") // that asks for the new name only
 		commit(fleet, later)
-		const advice = "ichor source add fleet --adopt=staging && ichor source add fleet --adopt=staging,demo"
-		if out := l.run("source", "show", fleet).out; !strings.Contains(out, "belongs to source later") || !strings.Contains(out, advice) {
-			l.t.Fatalf("the source names no owner, or no command:\n%s", out)
-		}
-		for command := range strings.SplitSeq(advice, "&&") {
-			l.ichor(strings.Fields(command)[1:]...)
-		}
+		advice.Follow(l.t, l.person("source", "show", fleet), "belongs to source later", remedy.AdoptAgain(fleet, demo, "staging"))
 		commit(fleet, fleet)
 		commit(later, fleet)
 	})

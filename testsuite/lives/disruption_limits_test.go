@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -22,7 +24,9 @@ func TestEveryChangeAwaitsItsTurn(t *testing.T) {
 			f.waits = forApproval + "\n    " + windowIn(3*time.Hour)
 			since := l.applyDetached(f.String())
 			l.wantNoneOf(since, disruptiveKinds...)
-			l.ichor("approve", demo)
+			p := l.person("status", demo)
+			p.Waits = l.soon // the invariants do not know this file
+			advice.Follow(l.t, p, "waits for approval of "+l.progress().Asks, remedy.Approve(demo))
 			l.wantNoneOf(since, disruptiveKinds...)
 			l.ichor("pause", demo)
 			time.Sleep(10 * time.Minute)

@@ -249,14 +249,22 @@ func (l *life) leavesEtcdFirst(args ...string) {
 	since := len(l.world.Events())
 	l.world.CutOff("-" + planes + "-")
 	l.ichor(append(args, "--detach")...)
-	var silent string
+	var silent, note string
 	var fate []world.Kind
 	for end := time.Now().Add(time.Hour); l.busy() && time.Now().Before(end); time.Sleep(5 * time.Second) {
 		if silent, fate = l.firstControlPlane(since); slices.Contains(fate, world.MemberAdded) && !l.world.Quorum(demo) {
 			l.t.Fatalf("etcd has no quorum after %s was %v", silent, fate)
 		}
+		if note == "" && slices.Contains(fate, world.Deleted) {
+			for _, m := range l.statusOfGroup(planes).Members {
+				note += m.BootNote
+			}
+		}
 	}
 	l.succeeds()
+	if !strings.Contains(note, "its restart was refused") {
+		l.t.Errorf("%s was not restarted, and its replacement has the note %q", silent, note)
+	}
 	if want := []world.Kind{world.Created, world.MemberAdded, world.MemberRemoved, world.Deleted}; !slices.Equal(fate, want) {
 		l.t.Fatalf("%s was %v, want %v", silent, fate, want)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -40,7 +41,7 @@ func TestPauseOutlivesItsRun(t *testing.T) {
 		l.says("(incident)", "status", demo)
 		l.supersede(former)
 		l.wantUntouched(since)
-		l.ichor("resume", demo)
+		l.follow("upgrade: paused", remedy.EndPause(demo))
 		l.await("the source has applied the revert", l.arrived)
 		if l.wantEvents(since, world.Rebooted, 1); l.record().Pause.Active() || l.unhealthy() != "" {
 			l.t.Fatalf("%+v; %s", l.record().Pause, l.unhealthy())

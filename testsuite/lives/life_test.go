@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"pgregory.net/rapid"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/starter"
@@ -50,6 +52,8 @@ type life struct {
 	dial []grpc.DialOption
 	// workerFlags are further settings of the next worker.
 	workerFlags []string
+	// configs, if set, take the place of the world's in the next worker.
+	configs activities.MachineConfigs
 
 	// file is the newest one, and good the last one that the cluster has got.
 	file, good file
@@ -114,7 +118,7 @@ func (l *life) startWorker() {
 	w, store := l.world, l.world.StoreOptions()
 	systems := worker.Systems{
 		Clouds: w.Clouds(), Machines: w.Talos(), Kube: w.Kube(), Factory: w.Factory(), Inspect: w.Inspector(), Files: w.Files(),
-		Configs: w.Configs(), Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(),
+		Configs: cmp.Or(l.configs, w.Configs()), Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(),
 	}
 	l.worker = l.temporal.StartWorker(l.options, func(c client.Client, life context.Context) sdk.Worker {
 		flags := append([]string{"--poll", "5s", "--sweep", "delete", "--store", store.URL, "--store-key", store.Key}, l.workerFlags...)

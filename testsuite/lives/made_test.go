@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -91,7 +92,7 @@ func TestDeleteWhatControllersMade(t *testing.T) {
 		l.worker.Kill()
 		l.startWorker()
 		l.world.Heal()
-		l.ichor("resume", demo)
+		l.follow(string(world.MayNotDeleteMade), remedy.Resume(demo))
 		if got := <-code; got != 0 {
 			l.t.Fatalf("exit code %d", got)
 		}

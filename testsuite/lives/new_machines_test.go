@@ -9,6 +9,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -118,7 +120,7 @@ func TestCancelledPatchReplacesWhatIsLeft(t *testing.T) {
 	tellOfVolumes(t, file{planes: 3, max: 3}, func(v volumes) {
 		text := withEncryption(v.file)
 		made := v.cancelAfterOne(text)
-		v.with("", 1, "status demo --drift", "needs a new machine for machine.systemDiskEncryption", plan.RemedyApply)
+		v.with("", 1, "status demo --drift", "needs a new machine for machine.systemDiskEncryption", string(plan.RemedyApply))
 		v.with(text, 2, "apply -f -", "It replaces machines")
 		v.with("", 0, "rotate demo talos-ca --yes --detach")
 		v.watch(v.idle)
@@ -147,6 +149,9 @@ func TestRecordedPatchOfAnOlderReleaseReplacesNothing(t *testing.T) {
 		if did := v.effectsSince(before); did != (effects{Rebooted: 2}) {
 			v.t.Errorf("the change did %+v", did)
 		}
+		names := v.names(workers)
+		node := names[slices.IndexFunc(names, func(n string) bool { return !v.born[n] })]
+		advice.Follow(v.t, v.consenting("status", demo, "--drift"), "node "+node, remedy.Renew(demo, node))
 	})
 }
 

@@ -19,9 +19,12 @@ func TestOnlyControlPlaneNeedsConsentForRestartsOnly(t *testing.T) {
 			{talosVersions[0], talosVersions[1]},
 		} {
 			a := l.runWith(strings.Replace(spec, restarts[0], restarts[1], 1), "apply", "-f", "-", "--yes")
-			if a.code != exitConflict || !strings.Contains(a.errOut, "allow this with --single-control-plane") {
+			if a.code != exitConflict || !strings.Contains(a.errOut, "allow this with --single-control-plane") || strings.Contains(a.out, "will be down") {
 				t.Fatalf("with %s, it exits with %d:\n%s%s", restarts[1], a.code, a.out, a.errOut)
 			}
+		}
+		if a := l.runWith(spec, "upgrade", demo, "-f", "-", "--talos", talosVersions[1]); strings.Count(a.out+a.errOut, "will be down") != 1 {
+			t.Fatalf("the refusal is not shown once:\n%s%s", a.out, a.errOut)
 		}
 		l.wantUntouched(since)
 		if a := l.runWith(spec, "apply", "-f", "-", "--yes"); a.code != 0 || strings.Contains(a.out+a.errOut, "will be down") {

@@ -118,7 +118,7 @@ func TestRecoveryWithoutTheLoadBalancer(t *testing.T) {
 		since, a := len(l.world.Events()), l.run("recover", demo, "--yes")
 		l.wantEvents(since, world.Created, 0)
 		for _, id := range l.record().GroupWorkflows {
-			if a.code != exitConflict || !strings.Contains(a.errOut, "temporal workflow terminate -w "+id) {
+			if a.code != exitConflict || !strings.Contains(a.errOut, "temporal workflow terminate --workflow-id "+id) {
 				l.t.Fatalf("exit code %d, without advice about %s:\n%s", a.code, id, a.errOut)
 			}
 			l.must(l.client.TerminateWorkflow(l.t.Context(), id, "", "as advised"))

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -148,7 +150,10 @@ func TestRemovalOfControlPlaneIsTakenBack(t *testing.T) {
 	f := file{planes: 3, max: 3}
 	byHand(t, f, func(l *life) {
 		l.terminateShrinking(func(m world.Machine) bool { return m.Cordoned })
-		l.takeBack(f, "is cordoned for a removal")
+		l.file, l.forecast = f, nil
+		l.says("is cordoned for a removal", "plan", "-f", "-")
+		advice.Follow(l.t, l.agreeing("status", demo), "is cordoned for a removal", remedy.ReleaseNodes(remedy.File))
+		l.takeBack(f)
 	})
 }
 
@@ -161,7 +166,8 @@ func TestRemovalFromEtcdFailsTheFormerFile(t *testing.T) {
 			l.t.Fatalf("ichor apply exits with %d:\n%s%s", a.code, a.out, a.errOut)
 		}
 		all := l.machines(planes)
-		l.ichor("replace", demo, all[slices.IndexFunc(all, func(m world.Machine) bool { return !m.EtcdMember })].Name)
+		left := all[slices.IndexFunc(all, func(m world.Machine) bool { return !m.EtcdMember })].Name
+		advice.Follow(l.t, l.consenting("status", demo, "--drift"), "has left etcd", remedy.ReplaceMember(demo, left))
 		l.takeBack(f)
 	})
 }

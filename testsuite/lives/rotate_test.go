@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -68,16 +70,20 @@ func TestRotateMachineToken(t *testing.T) {
 		old := l.machineTokens()
 		l.world.Crash(l.rotateUntilTwoTokens())
 		l.pass(time.Hour)
-		l.says("ichor rotate demo machine-token --control-planes-first", "status", demo)
-		l.cancel()
-		l.says("reboots every 70 minutes", "status", demo)
-		f := l.file
-		f.env++
-		a := l.runWith(f.String(), "apply", "-f", "-", "--yes")
-		if a.code == 0 || !strings.Contains(a.out+a.errOut, "first run: ichor rotate demo machine-token") {
-			l.t.Fatalf("a change with reboots exits with %d:\n%s%s", a.code, a.out, a.errOut)
+		p := l.consenting("status", demo)
+		types := p.Types
+		p.Types = func(words []string) string {
+			l.cancel()
+			l.says("reboots every 70 minutes", "status", demo)
+			f := l.file
+			f.env++
+			a := l.runWith(f.String(), "apply", "-f", "-", "--yes")
+			if a.code == 0 || !strings.Contains(a.out+a.errOut, "first run: ichor rotate demo machine-token") {
+				l.t.Fatalf("a change with reboots exits with %d:\n%s%s", a.code, a.out, a.errOut)
+			}
+			return types(words)
 		}
-		l.ichor("rotate", demo, "machine-token", "--control-planes-first", "--yes")
+		advice.Follow(l.t, p, "may be unreachable until", remedy.RotateControlPlanesFirst(demo, "machine-token"))
 		l.wantOtherMachineToken(old)
 	})
 

@@ -30,6 +30,7 @@ const (
 var endpoints = map[string]string{
 	"ec2": "AWS_ENDPOINT_URL_EC2", "elbv2": "AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2", "sts": "AWS_ENDPOINT_URL_STS",
 	"iam": "AWS_ENDPOINT_URL_IAM", "s3": "AWS_ENDPOINT_URL_S3", "s3api": "AWS_ENDPOINT_URL_S3",
+	"service-quotas": "AWS_ENDPOINT_URL_SERVICE_QUOTAS",
 }
 
 // awsCLI runs the command line with the account's keys.
@@ -91,6 +92,8 @@ func (cli awsCLI) run(t *testing.T, args ...string) (stdout, stderr string, code
 	t.Helper()
 	if url := cli.cloud[endpoints[args[0]]]; url != "" {
 		args = append(args, "--endpoint-url", url)
+	} else if args[0] != "--version" {
+		t.Fatalf("the simulator has no endpoint for %s", args[0])
 	}
 	env := []string{}
 	for k, v := range cli.cloud {

@@ -195,7 +195,12 @@ func (p *plane) wantRuns(t *testing.T, namespace string, want map[string]int) {
 // helm runs the real helm.
 func (p *plane) helm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), filepath.Join(p.tools, "helm"), args...)
+	return p.helmUntil(t.Context(), args...)
+}
+
+// helmUntil kills helm when ctx ends.
+func (p *plane) helmUntil(ctx context.Context, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, filepath.Join(p.tools, "helm"), args...)
 	cmd.Env = []string{"KUBECONFIG=" + p.kubeconfig, "HOME=" + filepath.Dir(p.kubeconfig)}
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {

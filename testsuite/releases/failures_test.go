@@ -137,8 +137,8 @@ func nothingEarly(t *testing.T, p *plane) {
 var withEnv = chartOf(strings.NewReplacer(`"example.com/c:1"`, `"example.com/c:1", env: {{ toJson .Values.env }}`,
 	"spec:\n", "spec:\n  strategy: {{ toJson (.Values.strategy | default dict) }}\n").Replace(web))
 
-// advice offers a deletion only for an object that can be created again.
-func advice(t *testing.T, p *plane) {
+// offersDeletion: the advice offers a deletion only for an object that can be created again.
+func offersDeletion(t *testing.T, p *plane) {
 	must(finish(t, p.InstallRelease, releaseOf("advice", withEnv, "{app: shop, env: []}")))(t)
 	for values, want := range map[string]string{
 		"{app: shop, env: [{name: A, value: a}, {name: A, value: b}]}": "correct the values",

@@ -26,7 +26,8 @@ func TestReleases(t *testing.T) {
 		"kills": kills, "two at once": twoAtOnce, "long hook": longHook, "failed hook": failedHook, "definitions": definitions, "of others": ofOthers,
 		"of helm": ofHelm, "refused object": refusedObject, "dry run": dryRun, "removal": removal, "adoption": adoption, "refused pods": refusedPods,
 		"large chart": largeChart, "behind": behind, "adopted definitions": adoptedDefinitions, "leftovers": leftovers, "nothing early": nothingEarly,
-		"advice": advice, "client-side": clientSide, "reapplied": reapplied,
+		"advice": offersDeletion, "client-side": clientSide, "reapplied": reapplied, "refused changes": refusedChanges, "taken object": takenObject,
+		"pending revision": pendingRevision, "failing hooks": failingHooks, "missing dependency": missingDependency,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,9 +1,10 @@
 package controller
 
 import (
-	"fmt"
+	"strconv"
 
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Annotations of Cluster objects with which people stop and resume changes.
@@ -26,7 +27,9 @@ const (
 	deleteCluster = "ichor.dev/delete-cluster"
 )
 
-// annotate is the beginning of the command that annotates an object. Flux takes back what other field managers have set.
-func annotate(o *kube.ClusterObject) string {
-	return fmt.Sprintf("kubectl -n %s annotate --overwrite --field-manager=flux-client-side-apply clusters.ichor.dev %s ", o.Namespace, o.Name)
+// tryAgain returns the command that sets retry to a number that is neither its value nor the last one that was handled.
+func tryAgain(o *kube.ClusterObject, is found) remedy.Remedy {
+	has, _ := strconv.ParseInt(o.Annotations[retry], 10, 64) // other texts count as 0
+	handled, _ := strconv.ParseInt(is.retried, 10, 64)
+	return remedy.RetryObject(o.Namespace, o.Name, max(has, handled, 0)+1)
 }

@@ -23,7 +23,7 @@ func TestOnlyANewValueRetries(t *testing.T) {
 		for _, annotations := range [][]string{nil, {retry + "=1"}, {removeGroups + "=db"}} {
 			w.apply(w.spec(largerMax), annotations...)
 			w.follow()
-			w.wants(metav1.ConditionFalse, reason, "demo ichor.dev/retry=$(date +%s)", 2)
+			w.wants(metav1.ConditionFalse, reason, "demo ichor.dev/retry=2", 2)
 		}
 		w.apply(w.spec(largerMax), retry+"=2")
 		w.follow()

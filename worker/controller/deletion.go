@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -30,7 +31,7 @@ func (r *reconciler) forget(ctx context.Context, name string) error {
 		return err
 	}
 	if exists {
-		r.log.InfoContext(ctx, "a Cluster object is gone, and its cluster stays; to delete it: ichor delete "+name, "cluster", name)
+		r.log.InfoContext(ctx, "a Cluster object is gone, and its cluster stays; to delete it: "+string(remedy.Delete(name)), "cluster", name)
 		return nil
 	}
 	return r.sources.Sources().Delete(ctx, objectSource+name)
@@ -91,12 +92,12 @@ func (r *reconciler) end(ctx context.Context, o *kube.ClusterObject) (time.Durat
 		_, err := r.release(ctx, o)
 		return 0, err
 	}
-	v := verdict{reason: reasonDeleting, message: "the cluster is being deleted; to see the progress: ichor watch " + o.Name}
+	v := verdict{reason: reasonDeleting, message: "the cluster is being deleted; to see the progress: " + string(remedy.Watch(o.Name))}
 	switch {
 	case run.Running && run.Type == api.TypeDeleteCluster:
 	case is.suspended():
 		v = verdict{reason: reasonSuspended, stuck: true, message: "the cluster is deleted once the object is no longer " +
-			"suspended: " + annotate(o) + suspend + "-"}
+			"suspended: " + string(remedy.ResumeObject(o.Namespace, o.Name))}
 	case run.Running:
 		v.message = run.Type + " is cancelled and ends at its next safe point; then the cluster is deleted"
 		if err := r.announce(ctx, o, v); err != nil {

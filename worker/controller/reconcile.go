@@ -53,6 +53,8 @@ type found struct {
 	progress api.Progress
 	// behind says that the newest version of the object has to be read, or its documents again.
 	behind bool
+	// retried is the last value of the annotation retry that was handled.
+	retried string
 }
 
 func (f found) exists() bool {
@@ -131,7 +133,7 @@ func (r *reconciler) find(ctx context.Context, o *kube.ClusterObject) (found, er
 		return is, err
 	}
 	again := status.Retry.Commit != "" && !r.now().Before(status.Retry.After)
-	is.behind = status.Head != r.sources.head(o) || again
+	is.behind, is.retried = status.Head != r.sources.head(o) || again, status.Retried
 	if len(status.Clusters) > 0 {
 		is.FollowedCluster = status.Clusters[0]
 	}

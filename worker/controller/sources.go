@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -14,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
@@ -213,5 +213,5 @@ type noFiles struct{}
 
 // Open implements fs.FS.
 func (noFiles) Open(string) (fs.File, error) {
-	return nil, errors.New("a custom resource cannot refer to files; put the text into inline, or apply the output of: ichor spec publish -f FILE")
+	return nil, fmt.Errorf("a custom resource cannot refer to files; put the text into inline, or apply the output of: %s", remedy.PublishSpec(remedy.File))
 }

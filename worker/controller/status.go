@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -99,7 +100,7 @@ func drifted(name string, is found) (c metav1.Condition, known bool) {
 		return c, false
 	case len(d.Found) > 0:
 		c.Status, c.Reason = metav1.ConditionTrue, reasonDifferences
-		c.Message = plan.CurrentAdvice(strings.Join(d.Found, "; ")) + "; to compare again: ichor status " + name + " --drift"
+		c.Message = plan.CurrentAdvice(strings.Join(d.Found, "; ")) + "; to compare again: " + string(remedy.Drift(name))
 	case len(d.Unknown) > 0:
 		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, reasonNotCompared, strings.Join(d.Unknown, "; ")
 	default:

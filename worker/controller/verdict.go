@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -20,7 +21,6 @@ type verdict struct {
 // explain says how far the cluster of an object is, and which command helps.
 func explain(o *kube.ClusterObject, is found) verdict {
 	name := o.Name
-	tryAgain := annotate(o) + retry + "=$(date +%s)"
 	stuck := func(reason, format string, args ...any) verdict {
 		return verdict{reason: reason, message: fmt.Sprintf(format, args...), stuck: true}
 	}
@@ -36,31 +36,31 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		return verdict{reason: reasonApplied, message: cmp.Or(is.Message, "the cluster matches the spec"), ready: true}
 	case cluster.FollowApplying:
 		if blocked := cmp.Or(is.progress.Blocked, is.Message); blocked != "" {
-			return stuck(reasonBlocked, "%s; for the remedy: ichor status %s", blocked, name)
+			return stuck(reasonBlocked, "%s; for the remedy: %s", blocked, remedy.Status(name))
 		}
-		return verdict{reason: reasonApplying, message: stepText(is.progress) + "to see more: ichor watch " + name}
+		return verdict{reason: reasonApplying, message: stepText(is.progress) + "to see more: " + string(remedy.Watch(name))}
 	case cluster.FollowApproval:
-		return stuck(reasonApproval, "the spec deletes parts of the cluster; to approve that: %s%s=%s",
-			annotate(o), removeGroups, strings.Join(is.Removes, ","))
+		return stuck(reasonApproval, "the spec deletes parts of the cluster; to approve that: %s",
+			remedy.ApproveObject(o.Namespace, name, strings.Join(is.Removes, ",")))
 	case cluster.FollowRefused:
 		if is.exists() && !is.source.Owns(is.record, is.FollowedCluster) {
 			return stuck(reasonRefused, "%s", notOwned(name, is))
 		}
 		if is.record.Phase != cluster.PhaseReady {
-			return stuck(reasonRefused, "%s; to continue: %s", is.Message, tryAgain)
+			return stuck(reasonRefused, "%s; to continue: %s", is.Message, tryAgain(o, is))
 		}
 		return stuck(reasonRefused, "%s", is.Message)
 	case cluster.FollowStopped:
-		return stuck(reasonStopped, "%s; to continue: %s", is.Message, tryAgain)
+		return stuck(reasonStopped, "%s; to continue: %s", is.Message, tryAgain(o, is))
 	case cluster.FollowFailed:
-		return stuck(reasonFailed, "%s; for the remedy: ichor status %s; to try again: %s", is.Message, name, tryAgain)
+		return stuck(reasonFailed, "%s; for the remedy: %s; to try again: %s", is.Message, remedy.Status(name), tryAgain(o, is))
 	case cluster.FollowInvalid:
 		return stuck(reasonInvalid, "%s", is.Message)
 	case cluster.FollowDeleted, cluster.FollowMissing:
 		return stuck(reasonDeleted, "the cluster was deleted; %s", again)
 	}
 	if is.suspended() {
-		return stuck(reasonSuspended, "the spec is applied once the object is no longer suspended: %s%s-", annotate(o), suspend)
+		return stuck(reasonSuspended, "the spec is applied once the object is no longer suspended: %s", remedy.ResumeObject(o.Namespace, name))
 	}
 	return verdict{reason: reasonWaiting, message: cmp.Or(is.Message, "the change will start soon")}
 }

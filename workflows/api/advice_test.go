@@ -34,6 +34,10 @@ func TestGrowthAdvice(t *testing.T) {
 			why: &Failure{Kind: fault.NotYet}, change: func(s *GroupStatus) { s.Max = 0 },
 			want: "fix the cause, then retry: ichor resume demo/general",
 		},
+		"the error has a remedy": {
+			why: &Failure{Kind: fault.Quota, Remedy: "aws raise it"}, change: func(s *GroupStatus) { s.Max = 0 },
+			want: "aws raise it; then retry: ichor resume demo/general",
+		},
 		"not known": {want: "show its machines with: ichor group demo/general"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +47,7 @@ func TestGrowthAdvice(t *testing.T) {
 			if tc.change != nil {
 				tc.change(&s)
 			}
-			if got := GrowthAdvice(s); got != tc.want {
+			if got := GrowthAdvice(s); string(got) != tc.want {
 				t.Errorf("%q, want %q", got, tc.want)
 			}
 		})

@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Names of workflow types for backups.
@@ -52,28 +53,28 @@ const (
 
 // BackupsStopped tells that a cluster is not backed up any more. last is the time of the newest complete backup as people read it,
 // empty for none, and paused says that the schedule is paused.
-func BackupsStopped(name, last, paused string) cluster.Notice {
+func BackupsStopped(at remedy.Temporal, name, last, paused string) cluster.Notice {
 	n := cluster.Notice{
 		ID: NoticeNoBackups, Type: cluster.NoticeBackup, What: "there is no complete backup of etcd", Means: BackupsMissed,
-		Do: "run a backup to see the cause: ichor backup " + name, Passing: true, // after an outage the next one is under way
+		Do: "run a backup to see the cause: " + remedy.Backup(name), Passing: true, // after an outage the next one is under way
 	}
 	if last != "" {
 		n.What = "the last complete backup of etcd is of " + last
 	}
 	if paused != "" {
 		n.What += "; backups are " + paused
-		n.Do = "resume them: temporal schedule toggle --unpause --schedule-id " + cluster.SnapshotID(name)
+		n.Do = "resume them: " + remedy.UnpauseSchedule(at, cluster.SnapshotID(name))
 	}
 	return n
 }
 
 // BackupsNotice tells what the group of the control planes has seen of the backups of a cluster.
-func BackupsNotice(name string, s cluster.StoppedBackups) cluster.Notice {
+func BackupsNotice(at remedy.Temporal, name string, s cluster.StoppedBackups) cluster.Notice {
 	last := ""
 	if !s.Last.IsZero() {
 		last = s.Last.UTC().Format(Minutes)
 	}
-	n := BackupsStopped(name, last, s.Paused)
+	n := BackupsStopped(at, name, last, s.Paused)
 	if s.Unread != "" {
 		n.What = "the workers cannot read the backups of etcd or their schedule: " + s.Unread
 	}

@@ -183,6 +183,8 @@ type MemberStatus struct {
 	Note string `json:"note,omitempty"`
 	// BootNote says what was done about a new machine that did not answer, and why. Note begins with it until the node joins.
 	BootNote string `json:"bootNote,omitempty"`
+	// NoRestart says that the restart of such a machine was refused, or not confirmed. BootNote has the cause.
+	NoRestart bool `json:"noRestart,omitempty"`
 	// Silent says that a new control plane has not answered after its restart either. The workflow that waits for it replaces it.
 	Silent bool `json:"silent,omitempty"`
 	// Overdue says why the creation of the cluster has stopped waiting for this worker node. Replacements have it until one is ready.

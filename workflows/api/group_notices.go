@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // IDs of the notices about node groups.
@@ -27,11 +28,11 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 		return nil
 	}
 	var out []cluster.Notice
-	name, group := s.Cluster.Name, s.Cluster.Name+"/"+s.Group
+	name := s.Cluster.Name
 	if s.Blocked != "" {
 		out = append(out, cluster.Notice{
 			ID: "blocked", Type: cluster.NoticeGroupBlocked, What: fmt.Sprintf("node group %s is blocked: %s", s.Group, s.Blocked),
-			Means: "It cannot create, repair or delete machines until it is resumed.", Do: "ichor resume " + group,
+			Means: "It cannot create, repair or delete machines until it is resumed.", Do: remedy.ResumeGroup(name, s.Group),
 		})
 	}
 	out = append(out, groupWaitNotices(s, standing)...)
@@ -56,13 +57,13 @@ func nodeNotices(s GroupStatus, standing []string) []cluster.Notice {
 		out = append(out, cluster.Notice{
 			ID: noticeNodes, Type: cluster.NoticeNodes, What: fmt.Sprintf("%d of %d nodes of group %s are not ready: %s", len(down), s.Target, s.Group,
 				listed(down)),
-			Means: "Kubernetes moves their pods if other nodes have room.", Do: "ichor group " + s.Cluster.Name + "/" + s.Group, Passing: true,
+			Means: "Kubernetes moves their pods if other nodes have room.", Do: remedy.Group(s.Cluster.Name, s.Group), Passing: true,
 		})
 	}
 	if all {
 		out = append(out, cluster.Notice{
 			ID: noticeAllNodes, Type: cluster.NoticeNodes, What: fmt.Sprintf("no node of group %s is ready: %s", s.Group, listed(down)),
-			Means: "Their pods have no other node in the group. Check the network first.", Do: "ichor group " + s.Cluster.Name + "/" + s.Group, Passing: true,
+			Means: "Their pods have no other node in the group. Check the network first.", Do: remedy.Group(s.Cluster.Name, s.Group), Passing: true,
 		})
 	}
 	return out
@@ -134,7 +135,7 @@ func growthNotices(s GroupStatus, stands bool, now time.Time) []cluster.Notice {
 }
 
 // StoreAdvice is the remedy for a store that the workers cannot read.
-const StoreAdvice = "give the workers access to their store again, then check it: ichor doctor"
+var StoreAdvice = "give the workers access to their store again, then check it: " + remedy.Doctor()
 
 // planeNotices tell of control planes that are down, and of a Kubernetes API or a store that does not answer.
 func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
@@ -157,10 +158,13 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 		if m.Failure != nil {
 			why = m.Failure.Message
 		}
+		do := "if it does not come back: " + remedy.Replace(name, m.Name) + "; if a change is blocked, first: " + remedy.Cancel(name)
+		if m.Degraded() && ready < plan.Quorum(s.Target) { // no member can be removed from an etcd without quorum
+			do = "start the machines that are stopped; if they are lost: " + remedy.Restore(name)
+		}
 		out = append(out, cluster.Notice{
 			ID: "node " + m.Name, Type: cluster.NoticeControlPlane, What: "control plane " + m.Name + " is down: " + why,
-			Means: means, Passing: true, Since: m.NotReady,
-			Do: "if it does not come back: ichor replace " + name + " " + m.Name + "; if a change is blocked, first: ichor cancel " + name,
+			Means: means, Passing: true, Since: m.NotReady, Do: do,
 		})
 	}
 	if s.Store != "" {
@@ -173,7 +177,7 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 	if !s.Silent.IsZero() && (s.Store == "" || slices.Contains(standing, noticeSilent)) {
 		out = append(out, cluster.Notice{
 			ID: noticeSilent, Type: cluster.NoticeKubernetes, What: "the Kubernetes API is unreachable",
-			Means: "Pods keep running; scheduling and node repair have stopped.", Do: "ichor status " + name, Passing: true, Since: s.Silent,
+			Means: "Pods keep running; scheduling and node repair have stopped.", Do: remedy.Status(name), Passing: true, Since: s.Silent,
 		})
 	}
 	return out
@@ -186,14 +190,14 @@ func EtcdNotices(name string, problems []cluster.EtcdProblem) []cluster.Notice {
 		if p.Node != "" {
 			out = append(out, cluster.Notice{
 				ID: "member " + p.Node, Type: cluster.NoticeEtcdMember, What: "control plane " + p.Node + " is not a member of etcd",
-				Means: "etcd has one member less, so it tolerates fewer failures.", Do: "ichor replace " + name + " " + p.Node, Passing: true,
+				Means: "etcd has one member less, so it tolerates fewer failures.", Do: remedy.ReplaceMember(name, p.Node), Passing: true,
 			})
 			continue
 		}
 		out = append(out, cluster.Notice{
 			ID: "alarm " + p.Alarm, Type: cluster.NoticeEtcdAlarm, What: "etcd has raised an alarm: " + p.Alarm,
 			Means: "With a NOSPACE alarm, etcd rejects writes.",
-			Do:    "resolve its cause, then clear it (for NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)",
+			Do:    "resolve its cause, then clear it; for NOSPACE: " + remedy.FreeEtcdSpace(),
 		})
 	}
 	return out

@@ -54,9 +54,15 @@ func TestGroupNotices(t *testing.T) {
 			s.Members[0].NotReady, s.Members[0].Note = since, "the machine was stopped"
 		}, []string{"ControlPlaneDown: control plane demo-0 is down: the machine was stopped → if it does not come back: ichor replace demo demo-0" +
 			"; if a change is blocked, first: ichor cancel demo"}},
+		"etcd has no quorum": {cluster.RoleControlPlane, func(s *GroupStatus) {
+			s.Members, s.Target = s.Members[:1], 1
+			s.Members[0].NotReady, s.Members[0].Note = since, "the machine was stopped"
+		}, []string{"ControlPlaneDown: control plane demo-0 is down: the machine was stopped → start the machines that are stopped; " +
+			"if they are lost: ichor restore demo --snapshot latest"}},
 		"etcd": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Etcd = []cluster.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE"}} }, []string{
 			"EtcdMemberMissing: control plane demo-2 is not a member of etcd → ichor replace demo demo-2",
-			"EtcdAlarm: etcd has raised an alarm: NOSPACE → resolve its cause, then clear it (for NOSPACE: talosctl etcd defrag, talosctl etcd alarm disarm)",
+			"EtcdAlarm: etcd has raised an alarm: NOSPACE → resolve its cause, then clear it; for NOSPACE: " +
+				"talosctl -n NODE etcd defrag && talosctl -n NODE etcd alarm disarm",
 		}},
 		"the Kubernetes API is silent": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Silent = since }, []string{
 			"KubernetesSilent: the Kubernetes API is unreachable → ichor status demo",

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Signals that scale a node group. Each is also an update of the same name, which returns the result.
@@ -211,8 +212,8 @@ type GroupStatus struct {
 	ReadLife time.Duration `json:"readLife,omitempty"`
 	// Watched is when the last watch of the nodes began. The times of earlier attempts are lost then, so it has ReadLife for a read.
 	Watched time.Time `json:"watched,omitzero"`
-	// PausedWatch is the id of that activity while a person has paused it in Temporal. The workflow cannot know that; commands add it.
-	PausedWatch string `json:"pausedWatch,omitempty"`
+	// PausedWatch unpauses that activity while a person has paused it in Temporal. The workflow cannot know that; commands add it.
+	PausedWatch remedy.Remedy `json:"pausedWatch,omitempty"`
 	// Backups says that the cluster is not backed up any more; only in the group of the control planes.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Etcd are the problems of etcd; only in the group of the control planes.

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/lifecycle"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -104,7 +105,7 @@ func (a *application) find(ctx workflow.Context) error {
 	a.record = rec
 	switch reviewed := a.in.From; {
 	case rec.Phase == cluster.PhaseDeleting:
-		return runbook.Fail(fault.Conflict, "cluster %q is partially deleted; run: ichor delete %s", name, name)
+		return runbook.Fail(fault.Conflict, "cluster %q is partially deleted; run: %s", name, remedy.FinishDeletion(name))
 	case reviewed != "" && reviewed != rec.SpecDigest && a.in.State == nil: // the run itself changes the record later
 		return runbook.Fail(fault.Conflict, "the cluster's spec has changed since the plan was made; make and review a new plan")
 	}

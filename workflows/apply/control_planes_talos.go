@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
@@ -69,7 +70,7 @@ func (m *membership) talosRefusals(ctx workflow.Context) []plan.Refusal {
 	}
 	return []plan.Refusal{{
 		Field: "controlPlane",
-		Reason: fmt.Sprintf("new control planes would get the recorded Talos %s instead of %s; first run: ichor upgrade %s --talos %s",
-			m.cluster.Resolved.Record.Pinned.TalosVersion, talos, m.book.Ref().Name, talos),
+		Reason: fmt.Sprintf("new control planes would get the recorded Talos %s instead of %s; first run: %s",
+			m.cluster.Resolved.Record.Pinned.TalosVersion, talos, remedy.RecordVersion(m.book.Ref().Name, "talos", talos)),
 	}}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -170,8 +171,8 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	}
 	p.complete(ctx)
 	if p.driftOnly && len(p.course.Plan.Stages) > 0 {
-		return runbook.Fail(fault.Conflict, "drift correction does not change nodes, but they need: %s; to do that: ichor apply -f FILE",
-			upgrade.DescribeStage(p.course.Plan.Stages[0].Stage))
+		return runbook.Fail(fault.Conflict, "drift correction does not change nodes, but they need: %s; to do that: %s",
+			upgrade.DescribeStage(p.course.Plan.Stages[0].Stage), remedy.CorrectDrift(remedy.File))
 	}
 	// Problems of single nodes are reported together with those of the pre-flight.
 	if len(p.course.Plan.Stages) == 0 {
@@ -307,13 +308,13 @@ func (p *planner) groupProblems() []plan.Refusal {
 		changes := name == cluster.ControlPlaneGroup && p.members.changesControlPlanes() // which may be the cure
 		switch {
 		case v.Failure != nil && !changes:
-			add("the group fails: %s (%s); fix the cause and run: ichor resume %s/%s, or reduce its size",
-				v.Failure.Message, v.Failure.Kind, p.book.Ref().Name, name)
+			add("the group fails: %s (%s); fix the cause and run: %s, or reduce its size",
+				v.Failure.Message, v.Failure.Kind, remedy.ResumeGroup(p.book.Ref().Name, name))
 			out[len(out)-1].Kind = plan.RefusedUnhealthy
 		case v.Blocked != "":
 			add("the group is blocked: %s", v.Blocked)
 		case v.Paused != "":
-			add("the group is paused (%s); resume it first: ichor resume %s/%s", v.Paused, p.book.Ref().Name, name)
+			add("the group is paused (%s); resume it first: %s", v.Paused, remedy.ResumeGroup(p.book.Ref().Name, name))
 		}
 	}
 	return out
@@ -333,7 +334,7 @@ func (p *planner) failingMachines() []plan.Refusal {
 		if n > 0 {
 			out = append(out, plan.Refusal{
 				Field:  name,
-				Reason: fmt.Sprintf("%s of the group failed: %s; see: ichor group %s/%s", upgrade.Count(n, "machine"), why, p.book.Ref().Name, name),
+				Reason: fmt.Sprintf("%s of the group failed: %s; see: %s", upgrade.Count(n, "machine"), why, remedy.Group(p.book.Ref().Name, name)),
 			})
 		}
 	}

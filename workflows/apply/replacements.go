@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -59,8 +60,8 @@ func (r *replacements) awaitLeaving(ctx workflow.Context) error {
 	for _, g := range r.cluster.Resolved.Spec.NodeGroups {
 		if view := r.book.Groups[g.Name]; view != nil && view.Paused != "" && len(view.FormerLeaving) > 0 {
 			r.outcome.warnings = append(r.outcome.warnings, plan.Refusal{Field: g.Name, Reason: fmt.Sprintf(
-				"the group is paused (%s), and has not deleted %s; resume it with: ichor resume %s/%s",
-				view.Paused, someNames(view.FormerLeaving), r.book.Ref().Name, g.Name)})
+				"the group is paused (%s), and has not deleted %s; resume it with: %s",
+				view.Paused, someNames(view.FormerLeaving), remedy.ResumeGroup(r.book.Ref().Name, g.Name))})
 		}
 	}
 	return nil
@@ -81,8 +82,8 @@ func (r *replacements) poll(ctx workflow.Context, step string, which selection) 
 		}
 		r.cluster.Awaited = append(slices.DeleteFunc(r.cluster.Awaited, func(m api.MemberStatus) bool { return !r.isSkipped(m.ID) }), machines...)
 		if workflow.Now(ctx).After(until) {
-			return runbook.Fail(fault.Conflict, "still in progress: %s; for the cause, run: ichor group %s/%s",
-				someNames(machines), r.book.Ref().Name, runbook.GroupOf(groups[0]))
+			return runbook.Fail(fault.Conflict, "still in progress: %s; for the cause, run: %s",
+				someNames(machines), remedy.Group(r.book.Ref().Name, runbook.GroupOf(groups[0])))
 		}
 		r.book.SetDetail(ctx, step, "%s", someNames(machines))
 		if err := runbook.Sleep(ctx, pause, step); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -66,7 +67,7 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 		r.book.Progress.Failure = &api.Failure{Message: r.report()}
 		err = temporal.NewCanceledError(r.report())
 	case r.state.Begun:
-		err = runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), r.report())
+		err = runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.Cause(err), r.report())
 	}
 	if r.book.Ref().UID != "" {
 		r.book.Phase(ctx, cluster.PhaseReady)
@@ -160,7 +161,7 @@ func (r *reporter) report() string {
 		out += "; control planes: " + left
 	}
 	if node := r.control.Unreplaced; node != "" {
-		out += "; the replacement of " + node + " has not ended, see: ichor status " + r.book.Ref().Name
+		out += "; the replacement of " + node + " has not ended, see: " + string(remedy.Status(r.book.Ref().Name))
 	}
 	if open := r.cluster.Resolved.Record.FormerAdmins; len(open) > 0 {
 		out += "; previous administrators keep access until the next upgrade ends: " + strings.Join(open, ", ")

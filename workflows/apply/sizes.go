@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -97,11 +98,11 @@ func (s *sizes) shrink(ctx workflow.Context, x *runbook.Disruption, g cluster.No
 	for try := 1; s.sizeOf(g.Name) > g.Max; try++ {
 		switch why := s.book.Group(g.Name).Paused; {
 		case why != "":
-			return runbook.Fail(fault.Conflict, "the group has more machines than its max of %d, and is paused (%s); resume it first: ichor resume %s/%s",
-				g.Max, why, s.book.Ref().Name, g.Name)
+			return runbook.Fail(fault.Conflict, "the group has more machines than its max of %d, and is paused (%s); resume it first: %s",
+				g.Max, why, remedy.ResumeGroup(s.book.Ref().Name, g.Name))
 		case try > maxRequests:
-			return runbook.Fail(fault.Conflict, "the group keeps %s, more than its max of %d; see: ichor group %s/%s",
-				upgrade.Count(s.sizeOf(g.Name), "machine"), g.Max, s.book.Ref().Name, g.Name)
+			return runbook.Fail(fault.Conflict, "the group keeps %s, more than its max of %d; see: %s",
+				upgrade.Count(s.sizeOf(g.Name), "machine"), g.Max, remedy.Group(s.book.Ref().Name, g.Name))
 		}
 		if err := s.setTarget(ctx, x, g); err != nil {
 			return err
@@ -133,7 +134,7 @@ func (s *sizes) awaitRemovals(ctx workflow.Context, g cluster.NodeGroup, before 
 	hasLeft := func(m api.MemberStatus) bool {
 		return !slices.ContainsFunc(s.book.Group(g.Name).Members, func(o api.MemberStatus) bool { return o.ID == m.ID })
 	}
-	why := fmt.Sprintf("see: ichor group %s/%s", s.book.Ref().Name, g.Name)
+	why := fmt.Sprintf("see: %s", remedy.Group(s.book.Ref().Name, g.Name))
 	for {
 		var rest []api.MemberStatus
 		for _, m := range before {
@@ -175,7 +176,7 @@ func (s *sizes) setTarget(ctx workflow.Context, x *runbook.Disruption, g cluster
 		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name).Request(), Removal: true,
 	})
 	if runbook.IsNotRunning(err) {
-		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: ichor apply -f FILE", g.Name)
+		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: %s", g.Name, remedy.StartGroups(remedy.File))
 	}
 	return err
 }

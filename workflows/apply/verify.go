@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/drift"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -78,7 +79,7 @@ func (a *application) withChangedBack(all []plan.Difference) []plan.Difference {
 		had := slices.ContainsFunc(a.record.Spec.Manifests, func(m cluster.Manifest) bool { return named(m) && m.SHA256 == a.in.Spec.Manifests[now].SHA256 })
 		if !had || a.in.Restore {
 			all[i].Tolerated = false
-			all[i].Remedy = "another client has changed it after it was applied; remove these fields from the manifest, or stop that client"
+			all[i].Remedy = "another client has changed it after it was applied; " + remedy.YieldFields()
 		}
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -21,7 +22,7 @@ func (b *job) tell(ctx workflow.Context, out api.BackupResult, err error) {
 		u.Notices = []cluster.Notice{{
 			ID: api.NoticeBackupsRefused, Type: cluster.NoticeBackup, What: "the latest backup failed its restore test: " + why,
 			Means: "The backup is readable, but a restore may fail.",
-			Do:    "update the workers, or the etcd program that they use, then: ichor backup " + b.in.Cluster,
+			Do:    "update the workers, or the etcd program that they use, then: " + remedy.Backup(b.in.Cluster),
 		}}
 	case b.in.Scheduled && !failedBefore && !refusedBefore(ctx) && !tellsAlways(ctx):
 		return
@@ -32,7 +33,7 @@ func (b *job) tell(ctx workflow.Context, out api.BackupResult, err error) {
 		u.Notices = []cluster.Notice{{
 			ID: api.NoticeNoBackups, Type: cluster.NoticeBackup, What: "the last two backups of etcd have failed: " + runbook.MessageOf(err),
 			Means: api.BackupsMissed,
-			Do:    "run a backup to see the cause: ichor backup " + b.in.Cluster,
+			Do:    "run a backup to see the cause: " + remedy.Backup(b.in.Cluster),
 		}}
 	default:
 		u.Outcome = out.Message

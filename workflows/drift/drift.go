@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -48,7 +49,8 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 		return c.out, err
 	}
 	if rec.Phase != cluster.PhaseReady {
-		return c.out, runbook.Fail(fault.Conflict, "cluster %q is %s, so there is nothing to compare; see: ichor status %s", in.Cluster, rec.Phase, in.Cluster)
+		return c.out, runbook.Fail(fault.Conflict, "cluster %q is %s, so there is nothing to compare; see: %s", in.Cluster, rec.Phase,
+			remedy.Status(in.Cluster))
 	}
 	c.rec, c.out.Cluster, c.out.Want = rec, rec.Ref, activities.VersionsOf(rec.Pinned)
 	c.unfinished()

@@ -50,7 +50,7 @@ func (m missingAddons) explain(p *api.Progress, err error) error {
 		return err
 	}
 	m.removeNotes(p)
-	return runbook.FailFor(runbook.KindOf(err), runbook.ReasonOf(err), "%s; before that, %s", runbook.MessageOf(err), strings.Join(m, "; "))
+	return runbook.FailFor(runbook.KindOf(err), runbook.ReasonOf(err), "%s; before that, %s", runbook.Cause(err), strings.Join(m, "; "))
 }
 
 func (m missingAddons) removeNotes(p *api.Progress) {

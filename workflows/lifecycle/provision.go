@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -118,7 +119,7 @@ type provision struct {
 	undo     []undo
 	// creates are the attempts for the infrastructure. rolledBack is the outcome of a rollback, if the list of resources does not tell it.
 	creates    []*plan.CreateAttempt
-	rolledBack string
+	rolledBack runbook.Advised
 }
 
 // openRecord checks the spec and creates the record. If the cluster is ready with the same spec,
@@ -247,7 +248,7 @@ func (p *provision) publish(ctx workflow.Context) error {
 			}
 		}
 	}
-	p.result.Message = fmt.Sprintf("cluster %q is ready: %s; run: ichor kubeconfig %s", p.Ref().Name, p.nodesText(), p.Ref().Name)
+	p.result.Message = fmt.Sprintf("cluster %q is ready: %s; run: %s", p.Ref().Name, p.nodesText(), remedy.Kubeconfig(p.Ref().Name))
 	p.Phase(ctx, cluster.PhaseReady)
 	return nil
 }
@@ -271,9 +272,9 @@ func (p *provision) recover(ctx workflow.Context, err error) error {
 		outcome = p.leave(detached, refusal)
 	}
 	if temporal.IsCanceledError(err) {
-		return temporal.NewCanceledError(outcome, p.Progress.Remaining)
+		return temporal.NewCanceledError(outcome.Text, p.Progress.Remaining)
 	}
-	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), outcome)
+	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.Cause(err), outcome)
 }
 
 // accountCheckTimeout is short because a person waits for the result.
@@ -288,7 +289,7 @@ func CheckAccount(ctx workflow.Context, in api.CheckAccountInput) (api.CheckAcco
 	var out api.CheckAccountResult
 	err := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.ACloud.CheckAccount, in).Get(ctx, &out)
 	if err != nil {
-		return out, runbook.Fail(runbook.KindOf(err), "%s", runbook.MessageOf(err))
+		return out, runbook.Fail(runbook.KindOf(err), "%s", runbook.Cause(err))
 	}
 	out.Workflows = api.LaterTypes
 	return out, nil

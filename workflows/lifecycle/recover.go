@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -55,10 +56,11 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	}
 	r.finishAddons(ctx) // the backup may be older than those of the spec
 	out := api.RecoverResult{ProvisionResult: r.result, Moved: r.endpoint != "" && r.endpoint != r.result.Endpoint}
-	out.Message = fmt.Sprintf("cluster %q is back: %s, with the data of %s; run: ichor kubeconfig %s", in.Cluster, r.nodesText(),
-		r.backup.Backup.At.Format(time.RFC3339), in.Cluster)
+	out.Message = fmt.Sprintf("cluster %q is back: %s, with the data of %s; run: %s", in.Cluster, r.nodesText(),
+		r.backup.Backup.At.Format(time.RFC3339), remedy.Kubeconfig(in.Cluster))
 	if left := r.backup.Record.Rotation; left != nil {
-		out.Message += fmt.Sprintf(". The replacement of its %[1]s is not finished; continue it with: ichor rotate %[2]s %[1]s", left.Secret, in.Cluster)
+		out.Message += fmt.Sprintf(". The replacement of its %s is not finished; continue it with: %s", left.Secret,
+			remedy.ContinueRotation(in.Cluster, string(left.Secret)))
 	}
 	if r.backup.Outdated {
 		out.Message += ". The store had an older record, so the spec and secrets come from the copy kept with the backups"
@@ -147,12 +149,13 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 }
 
 func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
+	restore := remedy.RestoreFrom(r.in.Cluster, r.backup.Backup.Key)
 	for _, id := range rec.GroupWorkflows {
 		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAsk, api.GroupMessage{Cluster: rec.Ref}).Get(ctx, nil)
 		switch {
 		case err == nil:
-			return runbook.Fail(fault.Conflict, "the node group %s runs and replaces its machines; restore only etcd, with: ichor restore %s --snapshot latest",
-				runbook.GroupOf(id), r.in.Cluster)
+			return runbook.Fail(fault.Conflict, "the node group %s runs and replaces its machines; restore only etcd, with: %s",
+				runbook.GroupOf(id), restore)
 		case !runbook.IsNotRunning(err):
 			return err
 		}
@@ -169,8 +172,8 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 	}
 	for _, m := range machines {
 		if m.Role == cluster.RoleControlPlane && m.State != cloud.MachineDeleting {
-			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists. Start its groups again with: ichor provision -f FILE; "+
-				"then restore etcd with: ichor restore %s --snapshot latest", m.Name, r.in.Cluster)
+			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists. Start its groups again with: %s; "+
+				"then restore etcd with: %s", m.Name, remedy.AdoptMachines(remedy.File), restore)
 		}
 	}
 	r.left.Find(machines)
@@ -198,8 +201,9 @@ func (r *recovery) restore(ctx workflow.Context) error {
 		return m.Ref.ID == rec.BootstrapMachine && m.State != cloud.MachineDeleting
 	}) {
 		return runbook.Fail(fault.Unsafe,
-			"etcd was restored on machine %s, which exists and does not answer. Delete it in the cloud, then run: ichor recover %s",
-			rec.BootstrapMachine, r.in.Cluster)
+			"etcd was restored on machine %s, which exists and does not answer. "+
+				"Restart it in the cloud, or delete it there if that does not help; then run: %s",
+			rec.BootstrapMachine, remedy.Recover(r.in.Cluster))
 	}
 	// One of the others may have joined that etcd. It refuses a restore on those that have not.
 	before := rec.BootstrapMachine
@@ -254,5 +258,5 @@ func (r *recovery) failed(ctx workflow.Context, err error) error {
 	if temporal.IsCanceledError(err) {
 		return temporal.NewCanceledError("what was created stays; run the same command to continue")
 	}
-	return runbook.Fail(runbook.KindOf(err), "%s; what was created is kept; run the same command to continue", runbook.MessageOf(err))
+	return runbook.Fail(runbook.KindOf(err), "%s; what was created is kept; run the same command to continue", runbook.Cause(err))
 }

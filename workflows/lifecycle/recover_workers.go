@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -36,7 +37,7 @@ func (r *recovery) restoreLeft(ctx workflow.Context) error {
 	}
 	_, err := runbook.Call(ctx, &r.Caller, r.Short("labels and taints"), runbook.ADrift.RestoreNodes, drift.RestoreNodesInput{Ref: r.Ref(), AllTaints: true})
 	if err != nil && ctx.Err() == nil {
-		r.Note(ctx, "worker nodes may have the labels and taints of the backup (%s); run: ichor apply -f FILE --reapply", runbook.MessageOf(err))
+		r.Note(ctx, "worker nodes may have the labels and taints of the backup (%s); run: %s", runbook.MessageOf(err), remedy.Reapply(remedy.File))
 	}
 	return ctx.Err()
 }

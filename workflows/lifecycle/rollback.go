@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -85,13 +86,13 @@ func (p *provision) deleteCluster(ctx workflow.Context, cause error) {
 		err = d.run(ctx, list, remove, end)
 	}
 	if err == nil {
-		p.rolledBack = d.leftText()
+		p.rolledBack = runbook.Advised{Text: d.leftText()}
 		return
 	}
 	p.Note(ctx, "the rollback failed: %s", runbook.MessageOf(err))
 	p.listRemaining(ctx)
 	if len(p.Progress.Remaining) == 0 { // those of the cluster's controllers have no tags, and may be left
-		p.rolledBack = "the rollback is not complete; finish it with: ichor delete " + p.Ref().Name
+		p.rolledBack = runbook.Advise("the rollback is not complete; finish it with: %s", remedy.FinishDeletion(p.Ref().Name))
 	}
 	_ = p.recordFailure(ctx, cluster.PhaseDeleting, cause) // it is noted
 	p.Phase(ctx, cluster.PhaseFailed)
@@ -147,14 +148,14 @@ func (p *provision) recordFailure(ctx workflow.Context, phase cluster.Phase, cau
 }
 
 // leave ends a run whose failure the record did not take, and says what that means.
-func (p *provision) leave(ctx workflow.Context, refusal error) string {
+func (p *provision) leave(ctx workflow.Context, refusal error) runbook.Advised {
 	if runbook.ReasonOf(refusal) == fault.WasReady {
 		p.Phase(ctx, cluster.PhaseReady)
-		return "the cluster is ready, so nothing was deleted; to delete it, run: ichor delete " + p.Ref().Name
+		return runbook.Advise("the cluster is ready, so nothing was deleted; to delete it, run: %s", remedy.Delete(p.Ref().Name))
 	}
 	p.Phase(ctx, cluster.PhaseFailed)
-	return fmt.Sprintf("nothing was deleted, since the record could not be changed (%s); see what is left with: ichor status %s",
-		runbook.MessageOf(refusal), p.Ref().Name)
+	return runbook.Advise("nothing was deleted, since the record could not be changed (%s); see what is left with: %s",
+		runbook.Cause(refusal), remedy.Status(p.Ref().Name))
 }
 
 // awaitCreates waits until the groups have created their machines, which the end of this run does not
@@ -198,14 +199,15 @@ func (p *provision) attempt(ctx workflow.Context, what string, f func(workflow.C
 }
 
 // outcome describes in one sentence which resources are left.
-func (p *provision) outcome() string {
+func (p *provision) outcome() runbook.Advised {
 	switch {
-	case p.rolledBack != "":
+	case p.rolledBack.Text != "":
 		return p.rolledBack
 	case p.Progress.Phase == cluster.PhaseDeleted:
-		return allRemoved
+		return runbook.Advised{Text: allRemoved}
 	case len(p.Progress.Remaining) == 0:
-		return "no resources remain in the account"
+		return runbook.Advised{Text: "no resources remain in the account"}
 	}
-	return fmt.Sprintf("%d resources remain (listed in the progress); remove them with: ichor delete %s", len(p.Progress.Remaining), p.Ref().Name)
+	return runbook.Advise("%d resources remain (listed in the progress); remove them with: %s", len(p.Progress.Remaining),
+		remedy.FinishDeletion(p.Ref().Name))
 }

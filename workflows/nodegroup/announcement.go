@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -62,7 +63,7 @@ func (a *announcement) publish(ctx workflow.Context) {
 func (a *announcement) backupsUpdate(stopped *cluster.StoppedBackups) plan.NoticesUpdate {
 	u := plan.NoticesUpdate{Cluster: a.in.Cluster.Name, Subject: api.SubjectBackups, Keeps: api.NoticeBackupsRefused}
 	if stopped != nil {
-		u.Notices = []cluster.Notice{api.BackupsNotice(u.Cluster, *stopped)}
+		u.Notices = []cluster.Notice{api.BackupsNotice(remedy.Temporal{}, u.Cluster, *stopped)}
 	}
 	return u
 }

@@ -154,7 +154,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 		if create && runbook.KindOf(err) == fault.NotFound {
 			// The machine that this request created was deleted. Attempt makes the next request a new one.
 			m.Attempt++
-			err = runbook.Fail(fault.Unavailable, "%s", runbook.MessageOf(err))
+			err = runbook.Fail(fault.Unavailable, "%s", runbook.Cause(err))
 		}
 		if err != nil {
 			m.Tried = true

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -56,5 +57,5 @@ func (p changePause) Hold(ctx workflow.Context, binding plan.DisruptionLimits) (
 
 // Await implements runbook.Limits. It fails instead of waiting, and the group tries the removal again from its beginning.
 func (p changePause) Await(workflow.Context, plan.DisruptionLimits) error {
-	return runbook.Fail(fault.Conflict, "the change that removes it is paused; continue with: ichor resume %s", p.group.in.Cluster.Name)
+	return runbook.Fail(fault.Conflict, "the change that removes it is paused; continue with: %s", remedy.EndPause(p.group.in.Cluster.Name))
 }

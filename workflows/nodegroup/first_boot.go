@@ -95,7 +95,8 @@ func (b *firstBoot) giveUp(now time.Time, m *api.Member) {
 	case m.Replaces < b.maxReplacements():
 		b.replacer.createReplacement(now, m, true).BootNote = replacesSilent(m)
 	default:
-		b.replacer.failFirst(now, m, &api.Failure{Kind: fault.Unavailable, Message: "no answer on " + m.Address + ":50000, even after a restart"})
+		why := "no answer on " + m.Address + ":50000, " + runbook.AfterRestart(m.MemberStatus)
+		b.replacer.failFirst(now, m, &api.Failure{Kind: fault.Unavailable, Message: why})
 	}
 }
 
@@ -104,7 +105,10 @@ func staysSilent(m *api.Member) bool { return m.Boot.Restarted && !m.Boot.Answer
 
 // replacesSilent is the note of the member that replaces such a one.
 func replacesSilent(m *api.Member) string {
-	return "replaces " + m.Name + ", which did not answer even after a restart"
+	if m.NoRestart {
+		return "replaces " + m.Name + ", which did not answer, " + runbook.AfterRestart(m.MemberStatus)
+	}
+	return "replaces " + m.Name + ", which did not answer " + runbook.AfterRestart(m.MemberStatus)
 }
 
 // askMachines records which machines answer within a time. A watch that fails proves nothing.
@@ -165,6 +169,7 @@ func (b *firstBoot) restartMachine(ctx workflow.Context, m *api.Member) error {
 	default:
 		m.BootNote = "restarted: " + why
 	}
+	m.NoRestart = err != nil
 	workflow.GetLogger(ctx).Warn("a new machine does not answer", "cluster", b.in.Cluster.Name, "node", m.Name, "action", m.BootNote)
 	if m.Phase == api.MemberBooting {
 		b.setPhase(workflow.Now(ctx), m.ID, m.Phase, "")

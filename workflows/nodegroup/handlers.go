@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -134,7 +135,8 @@ func (r *run) handleEnd(ctx workflow.Context, req api.EndGroup) {
 		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, "cluster.name: is not that of this group's cluster")
 	case req.Cluster.UID != r.in.Cluster.UID && r.in.Standalone == nil && r.inbox.Strict(ctx):
 		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID,
-			"cluster.uid: is required for a group of a cluster; to remove a node group, take it out of the spec and run: ichor apply -f FILE")
+			"cluster.uid: is required for a group of a cluster; to remove a node group, take it out of the spec and run: "+
+				string(remedy.ApplyEdited(remedy.File)))
 	default:
 		r.state.Ending, r.state.Reason, r.dirty = true, req.Reason, true
 		r.endsWithCluster, r.endedBy = req.Whole, req

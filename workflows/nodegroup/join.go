@@ -167,7 +167,7 @@ func (w *joinWatch) slowDownPolling(ctx workflow.Context, known, now []wire.Memb
 func (w *joinWatch) handleNodeReady(now time.Time, m *api.Member) {
 	w.setPhase(now, m.ID, api.MemberReady, "")
 	m.Failure, m.Node, m.Adopted = nil, true, false
-	m.Boot, m.BootNote, m.Silent, m.Overdue = api.FirstBoot{}, "", false, ""
+	m.Boot, m.BootNote, m.NoRestart, m.Silent, m.Overdue = api.FirstBoot{}, "", false, false, ""
 	if b := w.state.Backoff; b != nil && m.Begun.After(b.Since) {
 		w.state.Backoff = nil // machines can be created again
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -42,7 +43,9 @@ func (r *replacer) failMember(now time.Time, id string, err error) {
 	}
 	r.setPhase(now, id, api.MemberFailed, runbook.MessageOf(err))
 	if r.state.Failure == nil {
-		r.state.Failure = &api.Failure{Kind: runbook.KindOf(err), Message: m.Name + ": " + runbook.MessageOf(err), Machine: m.Name}
+		r.state.Failure = &api.Failure{
+			Kind: runbook.KindOf(err), Message: m.Name + ": " + runbook.MessageOf(err), Remedy: runbook.RemedyOf(err), Machine: m.Name,
+		}
 	}
 }
 
@@ -64,7 +67,7 @@ func (r *replacer) replaceFirst(ctx workflow.Context, m *api.Member, err error) 
 func (r *replacer) failFirst(now time.Time, m *api.Member, why *api.Failure) {
 	noneReady := r.findMember(func(o *api.Member) bool { return o.Phase == api.MemberReady }) == nil
 	if !r.mindsSilence || r.in.Role != cluster.RoleWorker || r.state.APISeen.IsZero() || m.Node && noneReady || m.Found {
-		r.failMember(now, m.ID, runbook.Fail(why.Kind, "%s", withCauses(m, why.Message)))
+		r.failMember(now, m.ID, runbook.Fail(why.Kind, "%s", runbook.Advised{Text: withCauses(m, why.Message), Remedy: why.Remedy}))
 		return
 	}
 	why.Message = m.Name + ": " + why.Message
@@ -293,8 +296,8 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 	case m == nil && !in.Lost:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
 	case !in.Out:
-		return out, runbook.Fail(fault.Unsafe, "a control plane is replaced only after its removal from etcd; run: ichor replace %s %s", r.in.Cluster.Name,
-			in.Machine)
+		return out, runbook.Fail(fault.Unsafe, "a control plane is replaced only after its removal from etcd; run: %s",
+			remedy.Replace(r.in.Cluster.Name, in.Machine))
 	case r.state.Ending:
 		return out, runbook.Fail(fault.Conflict, "group %s is being deleted: %s", r.in.Group, r.state.Reason)
 	case r.state.Paused != nil:

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -35,8 +36,8 @@ func (r *run) restart(ctx workflow.Context) error {
 		gone, err := r.readRecord(ctx)
 		if gone != "" {
 			return runbook.Fail(fault.Conflict, "the workflow of group %s was %s, but %s; no machine was changed. "+
-				"A reset terminates the run that is open under the same id; see what is left to do with: ichor status %s",
-				r.in.Group, how, gone, r.in.Cluster.Name)
+				"A reset terminates the run that is open under the same id; see what is left to do with: %s",
+				r.in.Group, how, gone, remedy.Status(r.in.Cluster.Name))
 		}
 		if err == nil {
 			r.state.Failure = nil

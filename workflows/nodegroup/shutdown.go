@@ -40,7 +40,7 @@ func (r *run) shutDown(ctx workflow.Context) error {
 			if err == nil {
 				break
 			}
-			r.state.Failure = &api.Failure{Kind: runbook.KindOf(err), Message: "placement groups: " + runbook.MessageOf(err)}
+			r.state.Failure = &api.Failure{Kind: runbook.KindOf(err), Message: "placement groups: " + runbook.MessageOf(err), Remedy: runbook.RemedyOf(err)}
 		}
 		// Some deletions failed: report them and retry until all succeed.
 		r.fullReportDue = true

@@ -229,7 +229,7 @@ func (p *replacement) waitDeleted(ctx workflow.Context) error {
 func (r *repair) awaitMember(ctx workflow.Context, name string, ok func(api.MemberStatus) bool) (api.MemberStatus, error) {
 	m, err := r.controlPlanes().Await(ctx, name, ok)
 	if err != nil && m.Phase == api.MemberFailed {
-		err = runbook.Fail(runbook.KindOf(err), "%s; run the same command again to retry", runbook.MessageOf(err))
+		err = runbook.Fail(runbook.KindOf(err), "%s; run the same command again to retry", runbook.Cause(err))
 	}
 	return m, err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -108,7 +109,7 @@ func (s *restoration) withOldMachines(err error) error {
 		s.Progress.Notes = append(s.Progress.Notes, text)
 		return err
 	}
-	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), text)
+	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.Cause(err), text)
 }
 
 // readSnapshot fails if the snapshot is damaged or of another cluster.
@@ -131,7 +132,7 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 	if err := s.AskGroups(ctx, s.record.GroupWorkflows); err != nil {
 		return err
 	}
-	in := activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost}
+	in := activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
 	for _, n := range s.old {
 		s.replaced = append(s.replaced, n.MachineID)
 		if m, ok := s.FindMember(n.MachineID); ok && m.Kept {
@@ -152,8 +153,8 @@ func (s *restoration) proveGone(ctx workflow.Context) error {
 	}
 	for _, m := range owned.Machines {
 		if m.State != cloud.MachineDeleting && slices.ContainsFunc(s.old, func(n cluster.NodeAddress) bool { return n.MachineID == m.Ref.ID }) {
-			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists; to replace it and restore etcd, run: "+
-				"ichor restore %s --snapshot latest", m.Name, s.in.Cluster)
+			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists; to replace it and restore etcd, run: %s",
+				m.Name, remedy.RestoreFrom(s.in.Cluster, s.in.Snapshot.Key))
 		}
 	}
 	if s.Spec.Endpoint.Address != "" {
@@ -164,9 +165,15 @@ func (s *restoration) proveGone(ctx workflow.Context) error {
 	if runbook.KindOf(err) != fault.Internal {
 		return err
 	}
-	const terminate = "temporal workflow terminate -w "
-	return runbook.Fail(fault.Conflict, "the load balancer is gone, too, and the node groups still run; end them, and run ichor recover %s again: %s",
-		s.in.Cluster, terminate+strings.Join(s.record.GroupWorkflows, "; "+terminate))
+	var terminate remedy.Remedy
+	for i, id := range s.record.GroupWorkflows {
+		if i > 0 {
+			terminate += "; "
+		}
+		terminate += remedy.Terminate(runbook.Here(ctx), id)
+	}
+	return runbook.Fail(fault.Conflict, "the load balancer is gone, too, and the node groups still run; end them, and run the same command again: %s",
+		terminate)
 }
 
 // targets are the old machines, with the addresses that their group knows.
@@ -195,7 +202,7 @@ func (s *restoration) machines(ctx workflow.Context) error {
 		case err != nil:
 			return err
 		case res.By == "":
-			return runbook.Fail(fault.Conflict, "%s was removed without a replacement; run: ichor status %s", n.Name, s.in.Cluster)
+			return runbook.Fail(fault.Conflict, "%s was removed without a replacement; run: %s", n.Name, remedy.Status(s.in.Cluster))
 		}
 		s.oldKept = s.keepsOld
 		s.result.ControlPlanes = append(s.result.ControlPlanes, res.By)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -20,7 +21,7 @@ func (s *restoration) acceptFormerKeys(ctx workflow.Context) error {
 		return err
 	}
 	s.record = rec
-	s.Note(ctx, "Kubernetes Secrets in the snapshot may be encrypted with a previous key, which is accepted until you complete: ichor rotate %s %s",
-		s.in.Cluster, cluster.EncryptionKey)
+	s.Note(ctx, "Kubernetes Secrets in the snapshot may be encrypted with a previous key, which is accepted until you complete: %s",
+		remedy.ContinueRotation(s.in.Cluster, string(cluster.EncryptionKey)))
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -91,5 +92,5 @@ func (s *restoration) missingText() string {
 	if len(s.missing) == 0 {
 		return ""
 	}
-	return ". Not applied again: " + strings.Join(s.missing, "; ") + "; run: ichor apply -f FILE --reapply"
+	return ". Not applied again: " + strings.Join(s.missing, "; ") + "; run: " + string(remedy.Reapply(remedy.File))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -34,8 +35,8 @@ func RollbackNode(ctx workflow.Context, in api.RollbackInput) (api.RollbackResul
 	if err := b.Sequential(ctx, steps); err != nil {
 		return b.result, b.finish(ctx, err)
 	}
-	b.result.Message = fmt.Sprintf("node %s runs %s again, instead of %s; ichor upgrade %s brings it back to the recorded version",
-		b.result.Node, upgrade.SystemOf(b.result.Runs), upgrade.SystemOf(b.result.From), in.Cluster)
+	b.result.Message = fmt.Sprintf("node %s runs %s again, instead of %s; %s brings it back to the recorded version",
+		b.result.Node, upgrade.SystemOf(b.result.Runs), upgrade.SystemOf(b.result.From), remedy.UndoRollback(in.Cluster))
 	return b.result, b.finish(ctx, nil)
 }
 
@@ -75,8 +76,9 @@ func (b *rollback) observe(ctx workflow.Context) (plan.UpgradeNode, error) {
 	case err != nil:
 		return plan.UpgradeNode{}, err
 	case len(out.Nodes) != 1 || out.Nodes[0].Problem != "":
-		return plan.UpgradeNode{}, runbook.Fail(fault.Unavailable, "%s does not answer, so it cannot be rolled back: %s; replace it with: ichor replace %s %s",
-			b.target.Node.Name, upgrade.ProblemOf(out.Nodes), b.in.Cluster, b.target.Node.Name)
+		return plan.UpgradeNode{}, runbook.Fail(fault.Unavailable, "%s does not answer, so it cannot be rolled back: %s; "+
+			"restart its machine in the cloud, and if it does not come back, replace it with: %s",
+			b.target.Node.Name, upgrade.ProblemOf(out.Nodes), remedy.Replace(b.in.Cluster, b.target.Node.Name))
 	}
 	return out.Nodes[0], nil
 }
@@ -97,7 +99,7 @@ func (b *rollback) bootOther(ctx workflow.Context) error {
 	case out.Cancelled:
 		return temporal.NewCanceledError(b.target.Node.Name + ": " + out.Note)
 	case out.Failure != nil:
-		return runbook.Fail(out.Failure.Kind, "%s; %s", out.Failure.Message, out.Note)
+		return runbook.Fail(out.Failure.Kind, "%s; %s", runbook.Reported(out.Failure), out.Note)
 	}
 	return nil
 }

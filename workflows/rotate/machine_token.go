@@ -1,10 +1,9 @@
 package rotate
 
 import (
-	"fmt"
-
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -29,7 +28,7 @@ func (r *rotation) withWayOut(s plan.RotationStep, err error) error {
 	if err == nil || !r.givesWorkersToken(s) {
 		return err
 	}
-	return runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), fmt.Sprintf("a node with the new token may be unreachable until the control "+
-		"planes have it, too; to change them first, run: ichor cancel %[1]s, then: ichor rotate %[1]s machine-token --control-planes-first",
-		r.in.Cluster))
+	return runbook.Fail(runbook.KindOf(err), "%s; a node with the new token may be unreachable until the control planes have it, too; "+
+		"to change them first, run: %s, then: %s", runbook.MessageOf(err), remedy.Cancel(r.in.Cluster),
+		remedy.RotateControlPlanesFirst(r.in.Cluster, r.arguments()...))
 }

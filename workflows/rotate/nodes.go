@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -100,11 +101,14 @@ func (r *rotation) members(ctx workflow.Context) ([]runbook.AnsweredMember, erro
 		case err != nil:
 			return err
 		case len(groups.Lost) > 0:
-			return runbook.Fail(fault.Unavailable, "node groups do not run: %s; start them with: ichor apply -f FILE", strings.Join(groups.Lost, ", "))
+			return runbook.Fail(fault.Unavailable, "node groups do not run: %s; start them with: %s", strings.Join(groups.Lost, ", "),
+				remedy.StartGroups(remedy.File))
 		case len(groups.Silent) > 0:
 			return runbook.Fail(fault.Unavailable, "no answer from %s", strings.Join(groups.Silent, "; "))
 		}
 		out = slices.DeleteFunc(groups.Members, func(m runbook.AnsweredMember) bool { return m.Kept }) // turned off until a restored cluster is ready
+		// A pause or a budget can hold a worker node in its drain, with its pods.
+		out = append(out, slices.DeleteFunc(groups.Leaving, func(m runbook.AnsweredMember) bool { return m.Role != cluster.RoleWorker })...)
 		return nil
 	})
 	return out, err
@@ -142,7 +146,7 @@ func (r *rotation) awaitBooting(ctx workflow.Context, s plan.RotationStep, membe
 	err := r.RetryWhenResumed(ctx, "machines that boot", func(ctx workflow.Context) error {
 		for end := workflow.Now(ctx).Add(r.Timing().Joined); len(waits) > 0; {
 			if workflow.Now(ctx).After(end) {
-				return r.withWayOut(s, runbook.Fail(fault.NotYet, "%s did not join; see ichor status %s", strings.Join(waits, ", "), r.in.Cluster))
+				return r.withWayOut(s, runbook.Fail(fault.NotYet, "%s did not join; see %s", strings.Join(waits, ", "), remedy.Status(r.in.Cluster)))
 			}
 			r.SetDetail(ctx, r.stepName(s), "waits until %s has joined", strings.Join(waits, ", "))
 			if err := runbook.Sleep(ctx, 10*r.Timing().Poll, "wait for machines that boot"); err != nil {

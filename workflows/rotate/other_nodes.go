@@ -38,7 +38,7 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 			return err
 		}
 		if !goesOn {
-			return runbook.Fail(runbook.KindOf(err), "%s; a rotation with --lock-out-other-nodes needs no list of the nodes", runbook.MessageOf(err))
+			return runbook.Fail(runbook.KindOf(err), "%s; a rotation with --lock-out-other-nodes needs no list of the nodes", runbook.Cause(err))
 		}
 		// talos-ca can be replaced while the Kubernetes API is down.
 		r.Note(ctx, "the nodes cannot be listed, and any that are in no node group do not get the new secrets: %s", runbook.MessageOf(err))

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -60,7 +61,7 @@ func (p *pauses) handle(ctx workflow.Context) error {
 	validate := func(workflow.Context, api.UpgradeRequest) error {
 		switch name := p.book.Ref().Name; {
 		case !runbook.Since(ctx, runbook.Release1):
-			return runbook.Fail(fault.Conflict, "an older release has begun this rotation, which cannot be paused; stop it with: ichor cancel %s", name)
+			return runbook.Fail(fault.Conflict, "an older release has begun this rotation, which cannot be paused; stop it with: %s", remedy.Cancel(name))
 		case p.holds():
 			return runbook.Fail(fault.Conflict, "the rotation of %s is paused already", name)
 		}

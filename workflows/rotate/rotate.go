@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
@@ -15,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -93,7 +95,7 @@ func (r *rotation) pause(ctx workflow.Context, s plan.RotationStep) error {
 		return nil
 	}
 	return r.AwaitResume(ctx, "sign with the new service-account-key",
-		"paused as asked; give both keys to the verifiers outside the cluster: kubectl get --raw /openid/v1/jwks")
+		"paused as asked; give both keys to the verifiers outside the cluster: "+string(remedy.SigningKeys()))
 }
 
 // stepName is the name of a step in the progress.
@@ -233,7 +235,7 @@ func (r *rotation) lastSnapshot(ctx workflow.Context) error {
 		store = r.backUp
 	}
 	if err := store(ctx); err != nil && ctx.Err() == nil {
-		r.Note(ctx, "there is no snapshot of etcd with the new secrets: %s; take one with: ichor backup %s", runbook.MessageOf(err), r.in.Cluster)
+		r.Note(ctx, "there is no snapshot of etcd with the new secrets: %s; take one with: %s", runbook.MessageOf(err), remedy.Backup(r.in.Cluster))
 	}
 	return ctx.Err()
 }
@@ -289,11 +291,11 @@ func (r *rotation) finish(ctx workflow.Context, err error) (api.RotateResult, er
 	if workflow.IsContinueAsNewError(err) {
 		return r.result, err
 	}
-	if text := r.rest(); err != nil && text != "" {
+	if rest := r.rest(); err != nil && rest.Text != "" {
 		if temporal.IsCanceledError(err) {
-			r.Progress.Notes = append(r.Progress.Notes, text)
+			r.Progress.Notes = append(r.Progress.Notes, rest.Text)
 		} else {
-			err = runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.MessageOf(err), text)
+			err = runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.Cause(err), rest)
 		}
 	}
 	r.Progress.Failure = runbook.FailureOf(err)
@@ -311,10 +313,10 @@ func (r *rotation) finish(ctx workflow.Context, err error) (api.RotateResult, er
 
 // rest says what a run leaves that has ended early, with the command that continues it. Without names, or with all of them, the command would
 // replace once more what is replaced, and end the credentials that people have just got.
-func (r *rotation) rest() string {
+func (r *rotation) rest() runbook.Advised {
 	begun := r.record.Rotation
 	if begun == nil && len(r.result.Secrets) == 0 || len(r.left) == 0 {
-		return ""
+		return runbook.Advised{}
 	}
 	var text string
 	switch {
@@ -323,17 +325,28 @@ func (r *rotation) rest() string {
 	case begun != nil:
 		text = fmt.Sprintf("the replacement of %s is not finished, and both the old and the new one may be accepted; ", begun.Secret)
 	}
-	command := "ichor rotate " + r.in.Cluster
+	again := remedy.ContinueRotation
+	if r.in.ControlPlanesFirst && begun != nil && begun.Secret == cluster.MachineToken {
+		again = remedy.RotateControlPlanesFirst
+	}
+	return runbook.Advise("%sto continue: %s", text, again(r.in.Cluster, r.arguments()...))
+}
+
+// arguments are the secrets that are left, and the flags that the user has given for them.
+func (r *rotation) arguments() (out []string) {
 	for _, name := range r.left {
-		command += " " + string(name)
+		out = append(out, string(name))
+	}
+	if r.in.OldTokens != nil {
+		out = append(out, "--old-tokens", time.Duration(*r.in.OldTokens).String())
 	}
 	if r.in.PauseBeforeSigning {
-		command += " --pause-before-signing"
+		out = append(out, "--pause-before-signing")
 	}
 	if r.in.LockOutOtherNodes {
-		command += " --lock-out-other-nodes"
+		out = append(out, "--lock-out-other-nodes")
 	}
-	return text + "to continue: " + command
+	return out
 }
 
 // message says what is new and what to do.
@@ -344,10 +357,10 @@ func (r *rotation) message() string {
 	}
 	var create []string
 	if slices.Contains(r.result.Secrets, cluster.KubernetesCA) {
-		create = append(create, "ichor kubeconfig "+r.in.Cluster)
+		create = append(create, string(remedy.Kubeconfig(r.in.Cluster)))
 	}
 	if slices.Contains(r.result.Secrets, cluster.TalosCA) {
-		create = append(create, "ichor talosconfig "+r.in.Cluster)
+		create = append(create, string(remedy.Talosconfig(r.in.Cluster)))
 	}
 	if len(create) > 0 {
 		text += "; create new credentials with: " + strings.Join(create, ", ")

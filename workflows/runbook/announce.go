@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -178,7 +179,7 @@ func (a *announcer) end(ctx workflow.Context, outcome string, err error) {
 	default:
 		u.Notices = []cluster.Notice{{
 			ID: failed, Type: cluster.NoticeFailed, What: kind + " has failed: " + MessageOf(err),
-			Means: "It stays stopped until it is run again.", Do: api.FailureAdvice(kind, a.cluster),
+			Means: "It stays stopped until it is run again.", Do: api.AdviceAfter(kind, a.cluster, RemedyOf(err)),
 		}}
 	}
 	Announce(detached, u)
@@ -213,18 +214,18 @@ func runNotices(ctx workflow.Context, name string, s RunState) []cluster.Notice 
 	kind := workflow.GetInfo(ctx).WorkflowType.Name
 	if s.Announces != "" {
 		out = append(out,
-			cluster.Notice{ID: "change", Type: cluster.NoticeChange, What: s.Announces, Info: true, Do: "ichor watch " + name + " shows the progress"})
+			cluster.Notice{ID: "change", Type: cluster.NoticeChange, What: s.Announces, Info: true, Do: remedy.Watch(name) + " shows the progress"})
 	}
 	if s.Asks != "" {
 		out = append(out, cluster.Notice{
 			ID: "approval " + s.Asks, Type: cluster.NoticeApproval, What: kind + " waits for the approval of " + s.Asks,
-			Means: "The cluster stays as it is until then.", Do: "ichor approve " + name,
+			Means: "The cluster stays as it is until then.", Do: remedy.Approve(name),
 		})
 	}
 	if s.Blocked != "" {
 		out = append(out, cluster.Notice{
 			ID: "blocked", Type: cluster.NoticeBlocked, What: kind + " is blocked: " + s.Blocked,
-			Means: "The cluster stays as it is until you resume or cancel the operation.", Do: "ichor status " + name + ", then ichor resume " + name,
+			Means: "The cluster stays as it is until you resume or cancel the operation.", Do: remedy.Status(name) + ", then " + remedy.Resume(name),
 		})
 	}
 	if s.Wait.What != "" {

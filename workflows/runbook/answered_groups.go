@@ -28,6 +28,8 @@ type AnsweredGroups struct {
 	Members []AnsweredMember
 	Names   []string
 	Paused  []string
+	// Leaving are the machines that are being drained or deleted, which are no members.
+	Leaving []AnsweredMember
 	// Failed are those that wait until their failed machines are tried again.
 	Failed []string
 	// Removals are those that are paused for their removal.
@@ -76,14 +78,19 @@ func ReadAllGroups(ctx workflow.Context, d *Caller, rec cluster.Record) (Answere
 		for _, m := range s.Members {
 			out.Members = append(out.Members, AnsweredMember{m, name})
 		}
+		for _, m := range s.Leaving {
+			out.Leaving = append(out.Leaving, AnsweredMember{m, name})
+		}
 		return nil
 	})
 	for _, list := range []*[]string{&out.Names, &out.Paused, &out.Failed, &out.Removals, &out.Lost, &out.Silent} {
 		slices.Sort(*list)
 	}
-	slices.SortFunc(out.Members, func(a, b AnsweredMember) int {
-		return cmp.Or(strings.Compare(a.Group, b.Group), strings.Compare(a.Name, b.Name))
-	})
+	for _, list := range [][]AnsweredMember{out.Members, out.Leaving} {
+		slices.SortFunc(list, func(a, b AnsweredMember) int {
+			return cmp.Or(strings.Compare(a.Group, b.Group), strings.Compare(a.Name, b.Name))
+		})
+	}
 	return out, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -127,8 +128,8 @@ func GroupPage(ref cluster.Ref, title string, s api.GroupState, blocked string, 
 	}
 	if len(degraded) > 0 {
 		first := degraded[0]
-		b.WriteString(fmt.Sprintf("**%d not ready:** %s — if it does not come back: `ichor replace %s %s`\n\n", len(degraded), Cell(first.Name+": "+first.Note),
-			ref.Name, first.Name))
+		b.WriteString(fmt.Sprintf("**%d not ready:** %s — if it does not come back: `%s`\n\n", len(degraded), Cell(first.Name+": "+first.Note),
+			remedy.Replace(ref.Name, first.Name)))
 	}
 	b.WriteString(membersTable(nodes))
 	otherwise := machinesLine(nodes)

@@ -229,7 +229,7 @@ func (l *Runbook) WaitGroups(ctx workflow.Context, step string, names []string, 
 		}
 	}
 	if failure != nil {
-		return Fail(failure.Kind, "%s", failure.Message)
+		return Fail(failure.Kind, "%s", Reported(failure))
 	}
 	var counts []string
 	for _, name := range names {

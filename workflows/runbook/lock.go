@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -25,7 +26,6 @@ func CheckID(ctx workflow.Context, want, kind string) error {
 		held = "Nothing was changed; run " + holder.RunID + " (" + holder.Type + ") holds that lock."
 	}
 	return Fail(fault.Invalid,
-		"this %s must run under the workflow id %q, which is its lock, not %q. %s Start it with: temporal workflow start --type %s --task-queue %s "+
-			"--workflow-id %s --fail-existing --input-file FILE",
-		kind, want, got, held, kind, api.TaskQueue, want)
+		"this %s must run under the workflow id %q, which is its lock, not %q. %s Start it with: %s",
+		kind, want, got, held, remedy.StartUnderLock(Here(ctx), kind, api.TaskQueue, want))
 }

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // comesFromReset reports whether a reset has made this run. That is true also while the events from before the reset are
@@ -41,9 +42,9 @@ func unlessReset(ctx workflow.Context, f func(workflow.Context), beside func(wor
 // endOfReset is the error with which a run ends that comes from a reset.
 func endOfReset(ctx workflow.Context) error {
 	info := workflow.GetInfo(ctx)
-	advice := "start it again if it is needed"
+	advice := Advise("start it again if it is needed")
 	if name := clusterOf(info.WorkflowExecution.ID); name != "" {
-		advice = "see what is left to do with: ichor status " + name
+		advice = Advise("see what is left to do with: %s", remedy.Status(name))
 	}
 	return Fail(fault.Conflict, "this run of %s comes from a reset, so its history is out of date; it has changed nothing since. "+
 		"A reset terminates the run that is open under the same id; %s", info.WorkflowType.Name, advice)
@@ -56,12 +57,12 @@ func StartedByHand(ctx workflow.Context) bool {
 }
 
 // RefuseByHand fails a workflow that is one step of another, unless that one has started it.
-func RefuseByHand(ctx workflow.Context, instead string) error {
+func RefuseByHand(ctx workflow.Context, instead string, args ...any) error {
 	if !StartedByHand(ctx) {
 		return nil
 	}
 	return Fail(fault.Invalid, "%s is started only by other workflows, which give it an up-to-date input; nothing was changed. %s",
-		workflow.GetInfo(ctx).WorkflowType.Name, instead)
+		workflow.GetInfo(ctx).WorkflowType.Name, Advise(instead, args...))
 }
 
 // dropState takes the state of an earlier run out of an input that was copied from a run which continued it. What is left is the request.

@@ -9,6 +9,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -27,8 +28,9 @@ type Page struct {
 type Line struct {
 	// Label is a word such as Blocked; the default is Waiting.
 	Label string
-	// Text and Do are plain text.
-	Text, Do string
+	// Text is plain text, and so is Do.
+	Text string
+	Do   remedy.Remedy
 	// Since defaults to the time at which the run first showed the line.
 	Since time.Time
 }
@@ -39,7 +41,7 @@ const moment = "2006-01-02 15:04:05 UTC"
 func (l Line) markdown() string {
 	out := fmt.Sprintf("**%s since %s:** %s", cmp.Or(l.Label, "Waiting"), l.Since.UTC().Format(moment), Cell(l.Text))
 	if l.Do != "" {
-		out += " — " + Cell(l.Do)
+		out += " — " + Cell(string(l.Do))
 	}
 	return out + "\n\n"
 }

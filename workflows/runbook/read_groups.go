@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -29,7 +30,7 @@ func (l *Runbook) readGroups(ctx workflow.Context, ids []string) error {
 
 // groupLost is the error for a group whose workflow does not run.
 func groupLost(name string) error {
-	return Fail(fault.NotFound, "group %s does not run; start it with: ichor apply -f FILE", name)
+	return Fail(fault.NotFound, "group %s does not run; start it with: %s", name, remedy.StartGroups(remedy.File))
 }
 
 // viewOf returns a group that was read in the form of one that has reported all its members.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // revokeWithin limits each part of RedoRotations. A webhook may need worker nodes that are still broken.
@@ -29,7 +30,7 @@ func renewTokens(ctx workflow.Context, l *Runbook) string {
 	switch {
 	case err != nil:
 		return ". The tokens in Secrets of service accounts could not be checked (" + MessageOf(err) + "); if the backup is older than the " +
-			`service-account-key, renew each with: kubectl -n NAMESPACE patch secret NAME -p '{"data":{"token":null}}'`
+			"service-account-key, renew each with: " + string(remedy.RenewToken("NAMESPACE", "NAME"))
 	case len(renewed) > 0:
 		return ". The backup is older than the service-account-key, so these Secrets have new tokens, which their clients need: " + strings.Join(renewed, ", ")
 	}
@@ -45,12 +46,12 @@ func revokeAgain(ctx workflow.Context, l *Runbook, revoked cluster.Revoked) stri
 	if err == nil {
 		return ""
 	}
-	command := "kubectl -n kube-system delete --ignore-not-found"
+	var objects []string
 	for _, id := range revoked.Tokens {
-		command += " secret/" + cluster.TokenSecretPrefix + id
+		objects = append(objects, "secret/"+cluster.TokenSecretPrefix+id)
 	}
 	if revoked.Authorities {
-		command += " configmap/" + cluster.ExtensionTrust
+		objects = append(objects, "configmap/"+cluster.ExtensionTrust)
 	}
-	return ". Secrets that a rotation has revoked may be accepted again (" + MessageOf(err) + "); run: " + command
+	return ". Secrets that a rotation has revoked may be accepted again (" + MessageOf(err) + "); run: " + string(remedy.RevokeAgain(objects...))
 }

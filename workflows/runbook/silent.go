@@ -19,7 +19,15 @@ const SilenceCauses = "Either Talos does not start (read the console of a new ma
 
 // SilentText says that a machine has not answered after its restart.
 func SilentText(m api.MemberStatus) string {
-	return m.Name + " does not answer on " + m.Address + ":50000, even after a restart"
+	return m.Name + " does not answer on " + m.Address + ":50000, " + AfterRestart(m)
+}
+
+// AfterRestart follows the statement that a machine is silent, and says whether it was restarted.
+func AfterRestart(m api.MemberStatus) string {
+	if m.NoRestart {
+		return "and its restart was refused or not confirmed"
+	}
+	return "even after a restart"
 }
 
 // AwaitBoot runs wait for a new control plane. If its group reports that it stays silent, AwaitBoot calls replace and waits for
@@ -101,7 +109,7 @@ func (c ControlPlanes) keepOutOfEtcd(ctx workflow.Context, x *Disruption, m api.
 		activities.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: m.Name, New: true})
 	if KindOf(err) == fault.Unsafe {
 		return FailFor(fault.Unsafe, ReasonOf(err), "%s has joined etcd, but does not answer on %s:50000 (check spec.network.adminCIDRs, "+
-			"and the route to private nodes). While it is unreachable it counts as unhealthy: %s", m.Name, m.Address, MessageOf(err))
+			"and the route to private nodes). While it is unreachable it counts as unhealthy: %s", m.Name, m.Address, Cause(err))
 	}
 	return err
 }

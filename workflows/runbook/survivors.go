@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -63,8 +64,8 @@ func (s *Survivors) Accepts(m api.MemberStatus) bool {
 func (s *Survivors) Text(rec cluster.Record) string {
 	out := ""
 	for _, n := range s.Lost {
-		out += fmt.Sprintf(". The worker node %[1]s does not answer, and its machine stays; to give it up with its disk, run: ichor replace %[2]s %[1]s",
-			n.Name, rec.Ref.Name)
+		out += fmt.Sprintf(". The worker node %s does not answer, and its machine stays; to give it up with its disk, run: %s",
+			n.Name, remedy.Replace(rec.Ref.Name, n.Name))
 	}
 	var protected []string
 	for _, t := range s.Nodes {

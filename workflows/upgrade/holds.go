@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -108,7 +109,7 @@ func (h *Holds) outlives() string {
 	if !h.on {
 		return ""
 	}
-	return "; the pause also holds after a new commit, apply or cancel, until: ichor resume " + h.book.Ref().Name
+	return "; the pause also holds after a new commit, apply or cancel, until: " + string(remedy.EndPause(h.book.Ref().Name))
 }
 
 // Succeeded ends the soak of a change that has reached all nodes.
@@ -127,7 +128,7 @@ func (h *Holds) Flush(ctx workflow.Context) bool {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	if ok, _ := runbook.Await(detached, runbook.CancelGrace, "record the pause and the soak", saved); !ok {
-		h.book.Note(ctx, "the store does not answer, so the next run may not know the pause or the soak; see: ichor status %s", h.book.Ref().Name)
+		h.book.Note(ctx, "the store does not answer, so the next run may not know the pause or the soak; see: %s", remedy.Status(h.book.Ref().Name))
 	}
 	return true
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -23,7 +24,7 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	if err := runbook.CheckID(ctx, cluster.NodeWorkID(in.Ref.Name, in.Target.Node.Name), api.TypeUpgradeNode); err != nil {
 		return api.NodeUpgradeResult{}, err
 	}
-	if err := runbook.RefuseByHand(ctx, "To upgrade nodes, run: ichor apply -f FILE"); err != nil {
+	if err := runbook.RefuseByHand(ctx, "To upgrade nodes, run: %s", remedy.ApplyEdited(remedy.File)); err != nil {
 		return api.NodeUpgradeResult{}, err
 	}
 	n := &nodeUpgrade{nodeSteps: nodeSteps{leasedNode: leasedNode{in: in, note: "nothing was changed", stopped: ctx.Err}}}

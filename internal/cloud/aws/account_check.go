@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 var _ cloud.AccountChecker = (*Provider)(nil)
@@ -197,16 +198,17 @@ func problemOf(d dryRun, answer error) (p cloud.AccountProblem, err error) {
 	case code == "VPCIdNotSpecified", code == "MissingInput": // a launch without a subnet needs a default VPC, which Ichor does not
 	case fault.Is(answer, fault.Unauthorized):
 		p.Problem = "the credentials lack permission to create " + d.creates + " (ec2:" + d.action + ")"
-		p.Remedy = "attach the policy in docs/reference/aws-iam-policy.json to their user or role"
+		p.Remedy = remedy.AttachWorkerPolicy()
 		if d.profile != "" && !strings.HasPrefix(lastPart(d.profile), "ichor-") {
-			p.Remedy += "; it allows iam:PassRole only for roles named ichor-*, so add the role of the instance profile " + d.profile
+			p.Remedy += "; it allows iam:PassRole only for roles named ichor-*, so add the role of the instance profile " + remedy.Remedy(d.profile)
 		}
-		p.Remedy += "; AWS answered: " + answer.Error() // an organization's policy or a blocked account has the same effect
+		p.Remedy += "; AWS answered: " + remedy.Remedy(answer.Error()) // an organization's policy or a blocked account has the same effect
 	case fault.Is(answer, fault.NotYet) && d.profile != "" && code == "InvalidParameterValue":
 		p.Problem = "the instance profile " + d.profile + ", which is configured for machines, does not exist or has no role"
-		p.Remedy = "aws iam list-instance-profiles --query InstanceProfiles[].InstanceProfileName"
+		p.Remedy = remedy.ListInstanceProfiles()
 	case excludedByFreePlan(answer):
-		p.Field, p.Problem, p.Remedy = d.machines.Field+".flavor", "the account is on the Free plan, which excludes "+d.machines.Flavor, remedyFreePlan
+		p.Field, p.Problem = d.machines.Field+".flavor", "the account is on the Free plan, which excludes "+d.machines.Flavor
+		p.Remedy = remedy.ChooseFreeFlavor()
 	case fault.HTTPStatusOf(answer) == http.StatusBadRequest && !fault.Is(answer, fault.RateLimited):
 		p.Field, p.Problem, p.Uncertain = d.machines.Field, "AWS refuses a dry run, so it may not create "+d.creates+": "+answer.Error(), true
 	case fault.Is(answer, fault.RateLimited, fault.Unavailable):
@@ -223,7 +225,7 @@ func (c *accountCheck) checkMachines(ctx context.Context, machines []cloud.Machi
 		if f := slices.IndexFunc(flavors, func(f cloud.Flavor) bool { return f.Name == m.Flavor }); f < 0 {
 			out = append(out, cloud.AccountProblem{
 				Field: m.Field + ".flavor", Problem: fmt.Sprintf("the region %s has no instance type %s on which Talos boots", c.region, m.Flavor),
-				Remedy: "aws ec2 describe-instance-types --region " + c.region + " --filters Name=supported-boot-mode,Values=uefi",
+				Remedy: remedy.ListInstanceTypes(c.region),
 			})
 		} else {
 			arch = flavors[f].Arch
@@ -231,7 +233,7 @@ func (c *accountCheck) checkMachines(ctx context.Context, machines []cloud.Machi
 				out = append(out, cloud.AccountProblem{
 					Field:   m.Field + ".flavor",
 					Problem: fmt.Sprintf("%s is not offered in %s", m.Flavor, strings.Join(m.Zones, ", ")),
-					Remedy:  "choose another type, or one of the zones " + strings.Join(flavors[f].Zones, ", "),
+					Remedy:  remedy.ChooseZone(flavors[f].Zones),
 				})
 			}
 		}

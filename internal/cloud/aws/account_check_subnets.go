@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/inventory"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // lbAddresses is the number of free addresses that a load balancer needs in a subnet.
@@ -70,7 +71,7 @@ func (c *accountCheck) checkSubnet(ctx context.Context, n cloud.Needs, want name
 	case notReadable(err) || err == nil && len(found) == 0:
 		return []cloud.AccountProblem{{
 			Field: want.field, Problem: fmt.Sprintf("the account has no subnet %s in the region %s", want.id, c.region),
-			Remedy: "aws ec2 describe-subnets --region " + c.region,
+			Remedy: remedy.ListSubnets(c.region),
 		}}, nil
 	case err != nil:
 		return nil, err
@@ -86,14 +87,14 @@ func (c *accountCheck) checkSubnet(ctx context.Context, n cloud.Needs, want name
 	case err != nil:
 		return nil, err
 	default:
-		if problem, remedy := want.wrongRoute(n, gateway, sdk.ToBool(s.MapPublicIpOnLaunch)); problem != "" {
-			out = append(out, cloud.AccountProblem{Field: want.field, Problem: "the subnet " + want.id + " " + problem, Remedy: remedy})
+		if problem, do := want.wrongRoute(n, c.region, gateway, sdk.ToBool(s.MapPublicIpOnLaunch)); problem != "" {
+			out = append(out, cloud.AccountProblem{Field: want.field, Problem: "the subnet " + want.id + " " + problem, Remedy: do})
 		}
 	}
 	now, most := want.addresses(n)
 	if free := int(sdk.ToInt32(s.AvailableIpAddressCount)); free < most {
 		out = append(out, cloud.AccountProblem{
-			Field: want.field, Later: now <= free, Remedy: "use a larger subnet",
+			Field: want.field, Later: now <= free, Remedy: remedy.UseLargerSubnet(most),
 			Problem: fmt.Sprintf("the subnet %s has %d free addresses; the cluster needs %d, and %d with all groups at their max", want.id, free, now, most),
 		})
 	}
@@ -106,12 +107,13 @@ func (s namedSubnet) differences(has types.Subnet) []cloud.AccountProblem {
 	case vpc != s.vpc:
 		return []cloud.AccountProblem{{
 			Field: "spec.network.existing.network", Problem: fmt.Sprintf("the subnet %s is in the VPC %s, not in %s", s.id, vpc, s.vpc),
+			Remedy: remedy.WriteOneOf(vpc),
 		}}
 	case s.zone != "" && zone != s.zone:
 		return []cloud.AccountProblem{{Field: s.field, Problem: fmt.Sprintf("the subnet %s is in the zone %s, not in %s", s.id, zone, s.zone)}}
 	case s.cidr != "" && !inventory.Covers(s.cidr, cidr):
 		return []cloud.AccountProblem{{
-			Field: s.field, Problem: fmt.Sprintf("the subnet %s is %s, which is outside of %s", s.id, cidr, s.cidr), Remedy: "write a cidr that contains it",
+			Field: s.field, Problem: fmt.Sprintf("the subnet %s is %s, which is outside of %s", s.id, cidr, s.cidr), Remedy: remedy.WidenCIDR(cidr),
 		}}
 	}
 	return nil
@@ -119,26 +121,24 @@ func (s namedSubnet) differences(has types.Subnet) []cloud.AccountProblem {
 
 // wrongRoute returns why the default route of a subnet does not serve the cluster, or nothing. givesPublic says that the subnet
 // gives machines public addresses. Targets other than the two kinds of gateways, such as a transit gateway, count as right.
-func (s namedSubnet) wrongRoute(n cloud.Needs, gateway string, givesPublic bool) (problem, remedy string) {
-	const viaNAT = "use a subnet whose route table has a route for 0.0.0.0/0 to a NAT gateway"
+func (s namedSubnet) wrongRoute(n cloud.Needs, region, gateway string, givesPublic bool) (problem string, do remedy.Remedy) {
 	private, nat := n.Infrastructure.PrivateNodes, strings.HasPrefix(gateway, "nat-")
 	switch {
 	case s.public && (gateway == "" || nat):
-		return "has no route to an internet gateway, so no client would reach the load balancer", "use a public subnet"
+		return "has no route to an internet gateway, so no client would reach the load balancer", remedy.UsePublicSubnet()
 	case s.public:
 	case gateway == "" && private:
-		return "has no NAT, which private nodes need to fetch images", viaNAT
+		return "has no NAT, which private nodes need to fetch images", remedy.UseSubnetWithNAT()
 	case gateway == "":
-		return "has no route to the internet, which machines need to fetch images",
-			"add a route for 0.0.0.0/0 to an internet gateway or a NAT gateway to its route table"
+		return "has no route to the internet, which machines need to fetch images", remedy.AddDefaultRoute()
 	case private && isInternetGateway(gateway):
-		return "has no NAT: its route leads to the internet gateway " + gateway + ", which serves only machines with a public address", viaNAT
+		return "has no NAT: its route leads to the internet gateway " + gateway + ", which serves only machines with a public address",
+			remedy.UseSubnetWithNAT()
 	case private || n.Exists:
 	case nat && givesPublic:
-		return "gives machines public addresses, which the worker cannot reach behind the NAT gateway " + gateway, "set spec.network.privateNodes: true"
+		return "gives machines public addresses, which the worker cannot reach behind the NAT gateway " + gateway, remedy.MakeNodesPrivate()
 	case isInternetGateway(gateway) && !givesPublic:
-		return "gives machines no public addresses, which they need for the internet gateway " + gateway,
-			"aws ec2 modify-subnet-attribute --map-public-ip-on-launch --subnet-id " + s.id
+		return "gives machines no public addresses, which they need for the internet gateway " + gateway, remedy.GivePublicAddresses(region, s.id)
 	}
 	return "", ""
 }

@@ -11,10 +11,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // thenApply ends the remedy for something that another owner has put in the place of the cluster's.
-const thenApply = ", then: ichor apply -f FILE"
+func thenApply(first remedy.Remedy) remedy.Remedy {
+	return first + ", then: " + remedy.CorrectDrift(remedy.File)
+}
 
 func (n *network) compareVPC(ctx context.Context, _ cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error) {
 	if named, err := n.givesHostNames(ctx, i); named || err != nil {
@@ -29,11 +32,11 @@ func (n *network) compareGateway(ctx context.Context, req cloud.EnsureResourceRe
 	case vpc == "" || i.Parent == vpc:
 		return nil, nil
 	case i.Parent != "":
-		return []cloud.Deviation{{Text: "is attached to the VPC " + i.Parent, ByHand: "detach it" + thenApply}}, nil
+		return []cloud.Deviation{{Text: "is attached to the VPC " + i.Parent, ByHand: thenApply(remedy.DetachGateway(i.ID, i.Parent))}}, nil
 	}
 	other, err := n.foreignGateway(ctx, req.Owner, vpc)
 	if other != "" {
-		return []cloud.Deviation{{Text: "is detached, and the VPC has the gateway " + other, ByHand: "detach " + other + thenApply}}, nil
+		return []cloud.Deviation{{Text: "is detached, and the VPC has the gateway " + other, ByHand: thenApply(remedy.DetachGateway(other, vpc))}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -56,7 +59,8 @@ func (n *network) foreignGateway(ctx context.Context, owner cloud.Owner, vpc str
 func (n *network) explainOtherGateway(ctx context.Context, req cloud.EnsureResourceRequest, vpc, own string, refusal error) error {
 	if v, err := n.vpcs().Get(ctx, vpc); err == nil && time.Since(v.CreatedAt) > n.calls.Waits.AbsenceWindow {
 		if other, _ := n.foreignGateway(ctx, req.Owner, vpc); other != "" { // without an answer the call is repeated
-			return fault.New(fault.Invalid, "attach internet-gateway", "the VPC has the gateway %s, which is not the cluster's; detach it%s", other, thenApply)
+			return fault.New(fault.Invalid, "attach internet-gateway", "the VPC has the gateway %s, which is not the cluster's; %s",
+				other, thenApply(remedy.DetachGateway(other, vpc)))
 		}
 	}
 	return fault.New(fault.Conflict, "", "%v; if the other gateway is not Ichor's, detach it and attach %s", refusal, own)
@@ -69,7 +73,7 @@ func compareRouteTable(_ context.Context, req cloud.EnsureResourceRequest, i *it
 	case cloud.IDOf(req.Have, kindGateway):
 		return nil, nil
 	default:
-		return []cloud.Deviation{{Text: fmt.Sprintf("routes %s to %s", defaultDestination, has), ByHand: "delete that route" + thenApply}}, nil
+		return []cloud.Deviation{{Text: fmt.Sprintf("routes %s to %s", defaultDestination, has), ByHand: thenApply(remedy.DeleteRoute())}}, nil
 	}
 }
 
@@ -83,7 +87,7 @@ func (n *network) compareSubnet(ctx context.Context, req cloud.EnsureResourceReq
 		out = append(out, cloud.Deviation{Text: "does not use the cluster's route table"})
 	} else if has := sdk.ToString(tables[0].RouteTableId); has != cloud.IDOf(req.Have, kindRouteTable) {
 		// No setting of the subnet can be corrected meanwhile.
-		return []cloud.Deviation{{Text: "uses the route table " + has, ByHand: "remove that association" + thenApply}}, nil
+		return []cloud.Deviation{{Text: "uses the route table " + has, ByHand: thenApply(remedy.RemoveAssociation())}}, nil
 	}
 	if !i.Detail.public {
 		out = append(out, cloud.Deviation{Text: "gives no public addresses"})

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
 
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // class is a family of instance types with a common quota of vCPUs. Spot instances have a quota
@@ -108,8 +109,7 @@ func (c *accountCheck) checkQuotas(ctx context.Context, n cloud.Needs, flavors [
 			Field: d.field, Later: d.now <= free,
 			Problem: fmt.Sprintf("the quota for %s instances in %s is %d vCPUs, of which %d are in use; the cluster needs %d",
 				d.name, c.region, limit, used[d.code], d.now),
-			Remedy: fmt.Sprintf("aws service-quotas request-service-quota-increase --region %s --service-code ec2 --quota-code %s --desired-value %d",
-				c.region, d.code, used[d.code]+d.max),
+			Remedy: remedy.RaiseQuota(c.region, d.code, used[d.code]+d.max),
 		}
 		if d.max > d.now {
 			problem.Problem += fmt.Sprintf(", and %d with all groups at their max", d.max)

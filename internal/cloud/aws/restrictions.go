@@ -5,12 +5,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/fault"
-)
-
-// Remedies for the restrictions of new accounts. Of the types that are eligible for the Free Tier, only these two suit a control plane.
-const (
-	remedyFreePlan       = "choose the flavor c7i-flex.large or m7i-flex.large, or upgrade the account to a paid plan"
-	remedyNoLoadBalancer = "ask AWS Support to allow load balancers in this account, or use your own with spec.endpoint.address"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // excludedByFreePlan reports whether a launch was refused since the account's plan excludes the instance type.
@@ -25,8 +20,11 @@ func excludedByFreePlan(err error) bool {
 func explainRestriction(action string, f *fault.Error) {
 	switch {
 	case excludedByFreePlan(f):
-		f.Message = strings.TrimSuffix(f.Message, ".") + "; " + remedyFreePlan
+		f.Remedy = remedy.ChooseFreeFlavor()
 	case action == "CreateLoadBalancer" && f.Code == "OperationNotPermitted":
-		f.Message = strings.TrimSuffix(f.Message, ".") + "; " + remedyNoLoadBalancer
+		f.Remedy = remedy.AllowLoadBalancers()
+	default:
+		return
 	}
+	f.Message = strings.TrimSuffix(f.Message, ".") + "; " + string(f.Remedy)
 }

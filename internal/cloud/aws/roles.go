@@ -8,15 +8,13 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 var _ cloud.Roles = (*Provider)(nil)
 
 // machineRoles are the roles in the instance profiles of machines, by their ARNs.
 type machineRoles struct{ *account }
-
-// remedyRights is for accounts in which the worker still has the policy of an earlier Ichor.
-const remedyRights = "update the policy of their user or role from docs/reference/aws-iam-policy.json, and repeat ichor apply"
 
 // call makes one call to IAM, as queryClient.do does.
 func (r *machineRoles) call(ctx context.Context, verb httpcall.Verb, op string, out any, action string, parameters ...string) error {
@@ -40,21 +38,20 @@ func (r *machineRoles) MachineRoles(ctx context.Context) ([]string, error) {
 		err := r.call(ctx, httpcall.Read, op, &got, "GetInstanceProfile", "InstanceProfileName", name)
 		switch {
 		case fault.Is(err, fault.Unauthorized):
-			return nil, refused(op, "GetInstanceProfile", remedyRights, err)
+			return nil, refused(op, "GetInstanceProfile", remedy.AttachWorkerPolicy(), err)
 		case fault.Is(err, fault.NotFound):
 			return nil, fault.New(fault.Invalid, op, "it does not exist; the worker's setting for it is ICHOR_AWS_INSTANCE_PROFILE or "+
 				"ICHOR_AWS_CONTROL_PLANE_PROFILE")
 		case err != nil:
 			return nil, err
 		case len(got.Roles) == 0: // EC2 launches no machine with it
-			return nil, fault.New(fault.Invalid, op,
-				"it has no role; run: aws iam add-role-to-instance-profile --instance-profile-name %s --role-name ROLE", name)
+			return nil, fault.New(fault.Invalid, op, "it has no role; run: %s", remedy.AddRole(name))
 		}
 		out = append(out, got.Roles...)
 	}
 	if len(out) == 0 {
 		return nil, fault.New(fault.Invalid, "read the role of machines",
-			"machines have no role; set the worker's ICHOR_AWS_INSTANCE_PROFILE to an instance profile with a role, and repeat ichor apply")
+			"machines have no role, since the worker's settings name no instance profile; %s", cloud.MissingRole().Remedy)
 	}
 	slices.Sort(out)
 	return slices.Compact(out), nil
@@ -72,7 +69,7 @@ func (r *machineRoles) HasPolicy(ctx context.Context, role, policy string) (bool
 		err := r.call(ctx, httpcall.Read, op, &page, "ListAttachedRolePolicies", "RoleName", lastPart(role), "Marker", next)
 		switch {
 		case fault.Is(err, fault.Unauthorized):
-			return false, refused(op, "ListAttachedRolePolicies", remedyRights, err)
+			return false, refused(op, "ListAttachedRolePolicies", remedy.AttachWorkerPolicy(), err)
 		case err != nil:
 			return false, err
 		case slices.Contains(page.Policies, policyARN(role, policy)):
@@ -90,9 +87,10 @@ func (r *machineRoles) AttachPolicy(ctx context.Context, role, policy string) er
 	err := r.call(ctx, httpcall.Change, op, nil, "AttachRolePolicy", "RoleName", lastPart(role), "PolicyArn", policyARN(role, policy))
 	switch {
 	case fault.Is(err, fault.Unauthorized):
-		return refused(op, "AttachRolePolicy", remedyRights, err)
+		return refused(op, "AttachRolePolicy", remedy.AttachWorkerPolicy(), err)
 	case codeOf(err) == codeNoneSuch && strings.HasPrefix(policy, cloud.OwnPolicy):
-		return fault.New(fault.Invalid, op, "the account has no such policy; create it as docs/guides/aws.md says, and repeat ichor apply")
+		return fault.New(fault.Invalid, op, "the account has no such policy; create it from the document that docs/guides/aws.md names: %s",
+			remedy.CreatePolicy(policy))
 	}
 	return err
 }
@@ -105,16 +103,16 @@ func (r *machineRoles) DetachPolicy(ctx context.Context, role, policy string) er
 	case fault.Is(err, fault.NotFound):
 		return nil
 	case fault.Is(err, fault.Unauthorized):
-		return refused(op, "DetachRolePolicy", "run: aws iam detach-role-policy --role-name "+lastPart(role)+" --policy-arn "+arn, err)
+		return refused(op, "DetachRolePolicy", "run: "+remedy.DetachPolicy(lastPart(role), arn), err)
 	}
 	return err
 }
 
 // refused names the right that the worker lacks, and what to do about it.
-func refused(op, action, remedy string, err error) error {
+func refused(op, action string, do remedy.Remedy, err error) error {
 	return &fault.Error{
-		Kind: fault.Unauthorized, Op: op, Code: codeOf(err), Err: err,
-		Message: "the worker's credentials lack the permission iam:" + action + "; " + remedy,
+		Kind: fault.Unauthorized, Op: op, Code: codeOf(err), Err: err, Remedy: do,
+		Message: "the worker's credentials lack the permission iam:" + action + "; " + string(do),
 	}
 }
 

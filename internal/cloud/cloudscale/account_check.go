@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 var _ cloud.AccountChecker = (*Provider)(nil)
@@ -54,12 +55,15 @@ func (c *accountCheck) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud
 const unknownSlug = "none-ichor-only-asks"
 
 // useFirstDocument is the remedy if the API accepts only one YAML document.
-const useFirstDocument = "run: ICHOR_CLOUDSCALE_USER_DATA=first-document ichor up; or start ichor-worker with --cloudscale-user-data=first-document"
+func useFirstDocument() remedy.Remedy {
+	return "run: " + remedy.SetVariable("ICHOR_CLOUDSCALE_USER_DATA", "first-document") + "; or start ichor-worker with --cloudscale-user-data=first-document"
+}
 
 // explainUserData adds the remedy to an error that may be about the number of YAML documents.
 func (m *machines) explainUserData(err error) error {
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Code == codeUserData && !m.firstDocument {
-		f.Message += "; if the API rejects multi-document user data, " + useFirstDocument
+		f.Remedy = useFirstDocument()
+		f.Message += "; if the API rejects multi-document user data, " + string(f.Remedy)
 	}
 	return err
 }
@@ -84,13 +88,13 @@ func (c *accountCheck) checkServer(ctx context.Context) ([]cloud.AccountProblem,
 	case fault.Is(err, fault.Unauthorized):
 		return []cloud.AccountProblem{{
 			Field: "spec.cloud.credentials", Problem: "the API token is read-only",
-			Remedy: "create one with write access in the control panel",
+			Remedy: remedy.UseWritableToken(),
 		}}, nil
 	case refused && refusal.Code == codeUserData && !c.firstDocument:
 		return []cloud.AccountProblem{{
 			Field: "spec.talos", Problem: "cloudscale.ch accepts one YAML document as user data, but the machine config of Talos has several: " +
 				refusal.Message,
-			Remedy: useFirstDocument,
+			Remedy: useFirstDocument(),
 		}}, nil
 	}
 	return nil, nil // refused for the unknown flavor, or no answer: the other checks find that out
@@ -106,7 +110,7 @@ func (c *accountCheck) checkSubnet(ctx context.Context, s cloud.InfrastructureSp
 	if fault.Is(err, fault.NotFound, fault.Invalid) {
 		return []cloud.AccountProblem{{
 			Field: field + ".subnet", Problem: fmt.Sprintf("the account has no subnet %q", s.Existing.Subnet),
-			Remedy: "list them: curl -H \"Authorization: Bearer $CLOUDSCALE_API_TOKEN\" " + DefaultBaseURL + "v1/subnets",
+			Remedy: oneOf(ctx, c.calls, "subnets", c.sdk.Subnets, func(s sdk.Subnet) string { return s.UUID + " (" + s.CIDR + ")" }),
 		}}, nil
 	}
 	if err != nil {
@@ -116,13 +120,14 @@ func (c *accountCheck) checkSubnet(ctx context.Context, s cloud.InfrastructureSp
 	if want := s.Existing.CIDR; want != "" && subnet.CIDR != want {
 		out = append(out, cloud.AccountProblem{
 			Field: field + ".cidr", Problem: fmt.Sprintf("the subnet %s is %s, not %s", subnet.UUID, subnet.CIDR, want),
-			Remedy: "write " + subnet.CIDR,
+			Remedy: remedy.WriteOneOf(subnet.CIDR),
 		})
 	}
 	if want := s.Existing.Network; want != "" && subnet.Network.UUID != want {
 		out = append(out, cloud.AccountProblem{
 			Field:   field + ".network",
 			Problem: fmt.Sprintf("the subnet %s is in the network %s, not in %s", subnet.UUID, subnet.Network.UUID, want),
+			Remedy:  remedy.WriteOneOf(subnet.Network.UUID),
 		})
 	}
 	if s.PrivateNodes {
@@ -138,7 +143,7 @@ func (c *accountCheck) checkSubnet(ctx context.Context, s cloud.InfrastructureSp
 			Field: field + ".subnet",
 			Problem: fmt.Sprintf("the subnet %s has the gateway %s, so machines would have two default routes, through it and through their public interface",
 				subnet.UUID, subnet.GatewayAddress),
-			Remedy: "use a subnet without a gateway (gateway_address null), or set spec.network.privateNodes: true",
+			Remedy: remedy.UseSubnetWithoutGateway() + ", or " + remedy.MakeNodesPrivate(),
 		})
 	}
 	network, err := get(ctx, c.calls, kindNetwork, c.sdk.Networks, subnet.Network.UUID)
@@ -154,13 +159,35 @@ func (c *accountCheck) checkSubnet(ctx context.Context, s cloud.InfrastructureSp
 	return out, err
 }
 
+// mostChoices limits the resources that a remedy names.
+const mostChoices = 10
+
+// oneOf names resources of the account, for a field that names none of them. It is empty if they cannot be listed.
+func oneOf[T any](ctx context.Context, c *httpcall.Caller, what string, s lister[T], name func(T) string) remedy.Remedy {
+	var all []T
+	if c.Call(ctx, httpcall.Request{Op: "list " + what}, func(ctx context.Context) (err error) {
+		all, err = s.List(ctx)
+		return err
+	}) != nil {
+		return ""
+	}
+	var names []string
+	for _, v := range all[:min(len(all), mostChoices)] {
+		names = append(names, name(v))
+	}
+	if len(all) > mostChoices {
+		names = append(names, "or another from the control panel")
+	}
+	return remedy.WriteOneOf(names...)
+}
+
 // checkImage checks an image of the user.
 func (c *accountCheck) checkImage(ctx context.Context, m cloud.MachineNeeds) (cloud.AccountProblem, error) {
 	im, err := get(ctx, c.calls, "image", c.sdk.CustomImages, m.Image)
 	if fault.Is(err, fault.NotFound, fault.Invalid) {
 		return cloud.AccountProblem{
 			Problem: fmt.Sprintf("the account has no image %q", m.Image),
-			Remedy:  "list them: curl -H \"Authorization: Bearer $CLOUDSCALE_API_TOKEN\" " + DefaultBaseURL + "v1/custom-images",
+			Remedy:  oneOf(ctx, c.calls, "images", c.sdk.CustomImages, func(im sdk.CustomImage) string { return im.UUID + " (" + im.Name + ")" }),
 		}, nil
 	}
 	if err != nil {
@@ -174,13 +201,13 @@ func (c *accountCheck) checkImage(ctx context.Context, m cloud.MachineNeeds) (cl
 		if !slices.Contains(zones, z) {
 			return cloud.AccountProblem{
 				Problem: fmt.Sprintf("the image %s is in %s, not in %s", im.UUID, strings.Join(zones, ", "), z),
-				Remedy:  "import it into " + z + " as well",
+				Remedy:  remedy.ImportImage(m.Zones),
 			}, nil
 		}
 	}
 	if im.UserDataHandling != sdk.UserDataHandlingPassThrough {
 		return cloud.AccountProblem{Problem: fmt.Sprintf("the image %s has the user data handling %q, which changes the machine config of Talos", im.UUID,
-			im.UserDataHandling), Remedy: "import it with user_data_handling pass-through"}, nil
+			im.UserDataHandling), Remedy: remedy.ImportImage(m.Zones)}, nil
 	}
 	return cloud.AccountProblem{}, nil
 }

@@ -8,6 +8,7 @@ import (
 	sdk "github.com/cloudscale-ch/cloudscale-go-sdk/v8"
 
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // compareAllowed returns the ranges of the step that the cluster's listener does not admit. Others may be there: they are
@@ -26,7 +27,7 @@ func (e *endpoint) compareAllowed(ctx context.Context, req cloud.EnsureResourceR
 
 func rangeDeviations(have, allowed []string) []cloud.Deviation {
 	if len(have) == 0 {
-		return []cloud.Deviation{{Text: "admits every address", ByHand: "set the ranges of the listener in the cloud's control panel"}}
+		return []cloud.Deviation{{Text: "admits every address", ByHand: remedy.RestrictListener()}}
 	}
 	var out []cloud.Deviation
 	for _, c := range allowed {

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // router has the fields of a router that matter for NAT. The SDK knows routers from version 10 on.
@@ -79,7 +80,7 @@ func (c *accountCheck) checkNAT(ctx context.Context, subnet *sdk.Subnet) ([]clou
 	lacks := func(why string) ([]cloud.AccountProblem, error) {
 		return []cloud.AccountProblem{{
 			Field: "spec.network.existing.subnet", Problem: "the subnet " + subnet.UUID + " has no NAT, which private nodes need to fetch images: " + why,
-			Remedy: "attach a router with internet_gateway to it, and set the subnet's gateway_address to the router's address; see docs/guides/private.md",
+			Remedy: remedy.AttachRouter() + "; see docs/guides/private.md",
 		}}, nil
 	}
 	if subnet.GatewayAddress == "" {

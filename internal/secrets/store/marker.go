@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // ErrNoStore says that there is no store at the place that was named. Its kind is
@@ -83,10 +84,11 @@ func (w *markerGuard) checkMarker(ctx context.Context) error {
 }
 
 func (w *markerGuard) noStore() error {
+	create := remedy.CreateStore(w.location)
 	return &fault.Error{
-		Kind: fault.Unavailable, Op: opOpen, Err: ErrNoStore,
+		Kind: fault.Unavailable, Op: opOpen, Err: ErrNoStore, Remedy: create,
 		Message: "there is no store at " + w.location +
-			". Check the URL (--store, ICHOR_STORE), and that its volume is mounted; a new store is made with: ichor store create",
+			". Check the URL (--store, ICHOR_STORE), and that its volume is mounted; a new store is made with: " + string(create),
 	}
 }
 

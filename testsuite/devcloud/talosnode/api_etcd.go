@@ -244,6 +244,15 @@ func (a *machineAPI) EtcdAlarmDisarm(ctx context.Context, _ *emptypb.Empty) (*ma
 	return &machine.EtcdAlarmDisarmResponse{Messages: []*machine.EtcdAlarmDisarm{{MemberAlarms: alarms(data.cluster.Alarms(true))}}}, nil
 }
 
+// EtcdDefragment implements the machine service. It needs the node's own member, and no quorum.
+func (a *machineAPI) EtcdDefragment(ctx context.Context, _ *emptypb.Empty) (*machine.EtcdDefragmentResponse, error) {
+	if _, err := a.member(ctx, "defragment"); err != nil {
+		return nil, err
+	}
+
+	return &machine.EtcdDefragmentResponse{Messages: []*machine.EtcdDefragment{{}}}, nil
+}
+
 // EtcdForfeitLeadership implements the machine service.
 func (a *machineAPI) EtcdForfeitLeadership(ctx context.Context, _ *machine.EtcdForfeitLeadershipRequest) (*machine.EtcdForfeitLeadershipResponse, error) {
 	data, err := a.member(ctx, "forfeit leadership")

@@ -264,7 +264,10 @@ func (a *lifecycleAPI) Upgrade(in *machine.LifecycleServiceUpgradeRequest, out g
 		}
 	}
 
-	code := s.images.install(next, say)
+	code := s.images.install(next, func(msg string) {
+		s.logf("[machined] upgrade progress: %s", msg)
+		say(msg)
+	})
 
 	if s.node.takeFault(func(f *Faults) *bool { return &f.BreakInstallStream }) {
 		return s.changes.breakConnections()

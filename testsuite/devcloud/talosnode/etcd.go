@@ -20,6 +20,7 @@ type etcdState struct {
 	joined  time.Time // as a learner
 	begun   time.Time // as the first one: the process runs some time later
 	failure string
+	failed  bool // before its process ran, which Talos does not repeat
 }
 
 // etcdService runs this node's etcd member.
@@ -97,6 +98,15 @@ func (e *etcdService) reconcile() {
 
 // keep runs the member that the data directory holds.
 func (e *etcdService) keep(data etcdData) {
+	if data.partial {
+		e.s.mu.Lock()
+		e.state.failed = true
+		e.s.mu.Unlock()
+		e.setFailure("Failed to run pre stage: error recovering from the snapshot")
+
+		return
+	}
+
 	m, ok := data.cluster.Member(data.id)
 	if !ok {
 		data.cluster.SetAlive(data.id, false)
@@ -242,7 +252,8 @@ func (e *etcdService) bootstrap(config *nodeConfig, recovery *etcdsim.Recovery) 
 	}
 
 	e.s.logf("[etcd] bootstrapped cluster %s, member %x", cluster.Name(), id)
-	e.own(etcdData{cluster: cluster, id: id}, false)
+	partial := recovery != nil && e.s.node.takeFault(func(f *Faults) *bool { return &f.RecoveryBreaksOff })
+	e.own(etcdData{cluster: cluster, id: id, partial: partial}, false)
 
 	return nil
 }

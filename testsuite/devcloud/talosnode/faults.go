@@ -46,6 +46,8 @@ type Faults struct {
 	LoseApplyResponse bool `json:"loseApplyResponse,omitempty"`
 	// LoseBootstrapResponse does the same to Bootstrap. Once.
 	LoseBootstrapResponse bool `json:"loseBootstrapResponse,omitempty"`
+	// RecoveryBreaksOff lets the next Bootstrap from a snapshot write only a part of etcd's data, with which the service fails. Once.
+	RecoveryBreaksOff bool `json:"recoveryBreaksOff,omitempty"`
 	// InstallExitCode, when not zero, is what the installer ends with.
 	InstallExitCode int32 `json:"installExitCode,omitempty"`
 	// InstallHangs keeps the installer busy and silent, until the fault is

@@ -66,6 +66,8 @@ type disk struct {
 type etcdData struct {
 	cluster *etcdsim.Cluster
 	id      uint64
+	// partial says that the directory has only a part of a snapshot.
+	partial bool
 }
 
 func (e etcdData) empty() bool { return e.cluster == nil }

@@ -148,6 +148,8 @@ func (m *machineStatus) serviceStatuses() []serviceStatus {
 
 func (e *etcdService) status(etcd etcdState) serviceStatus {
 	switch {
+	case etcd.failed:
+		return serviceStatus{id: "etcd", state: stateFailed, unknown: true, message: etcd.failure}
 	case etcd.left:
 		return serviceStatus{id: "etcd", state: stateFinished, unknown: true, message: etcd.failure}
 	case !etcd.running && !etcd.begun.IsZero() && etcd.failure == "":

@@ -74,7 +74,7 @@ func TestDrift(t *testing.T) {
 
 	// What people delete in Kubernetes stays deleted until they want it back.
 	r := s.Ichor(e2e.OK, []string{"ConfigMap default/kept", "--reapply"}, "status", name, "--drift")
-	if strings.Count(r.Stdout, plan.RemedyApply) != 1 {
+	if strings.Count(r.Stdout, string(plan.RemedyApply)) != 1 {
 		t.Errorf("there is more: %s", r)
 	}
 	s.Ichor(e2e.OK, []string{"corrected: manifests"}, "apply", "-f", file, "--restore")

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -21,6 +22,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -29,8 +32,9 @@ import (
 // objects are the custom resources in a cluster called admin, whose API is a real kube-apiserver.
 type objects struct {
 	*e2e.System
-	client  kubernetes.Interface
-	dynamic dynamic.Interface
+	client     kubernetes.Interface
+	dynamic    dynamic.Interface
+	kubeconfig string
 }
 
 var clusterResource = schema.GroupVersionResource{Group: "ichor.dev", Version: "v1alpha1", Resource: "clusters"}
@@ -173,7 +177,7 @@ func adminCluster(t *testing.T, s *e2e.System) (*objects, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := &objects{System: s}
+	o := &objects{System: s, kubeconfig: kubeconfig}
 	if o.client, err = kubernetes.NewForConfig(config); err != nil {
 		t.Fatal(err)
 	}
@@ -235,6 +239,7 @@ func TestCustomResource(t *testing.T) {
 	stack.Step(t, "other-repository", func(t *testing.T) { o.on(t).otherRepository(demo) })
 	stack.Step(t, "removed-group", func(t *testing.T) { o.on(t).removedGroup(demo) })
 	wantReleases(s, "demo", deployed)
+	stack.Step(t, "cancelled-change", func(t *testing.T) { o.on(t).cancelledChange(demo) })
 	stack.Step(t, "deleted-object", func(t *testing.T) { o.on(t).deleted(demo) })
 
 	s.Ichor(e2e.OK, nil, "delete", "--yes", "admin")
@@ -246,23 +251,51 @@ func (o *objects) removedGroup(c cluster.Cluster) {
 	o.T.Helper()
 	without, group := e2e.Copied(c), c.Spec.NodeGroups[0].Name
 	without.Spec.NodeGroups = nil
-	o.cluster(without, nil)
+	o.cluster(without, map[string]any{"ichor.dev/suspend": "true"})
+	o.follow("no longer suspended", remedy.ResumeObject("default", "demo"))
 	o.ready("demo", "ApprovalNeeded")
 	if n := o.NodesOf("demo", group); len(n) != 1 {
 		o.T.Fatalf("without consent there are %v", n)
 	}
-	o.cluster(without, map[string]any{"ichor.dev/remove-groups": group})
+	o.follow("deletes parts of the cluster", remedy.ApproveObject("default", "demo", group))
 	o.ready("demo", "Applied")
 	if n := o.NodesOf("demo", group); len(n) != 0 {
 		promise.NoLeak.Errorf(o.T, "of the removed group there are %v", n)
 	}
 }
 
+// cancelledChange brings the node group back, by a change that is cancelled and tried again.
+func (o *objects) cancelledChange(c cluster.Cluster) {
+	o.T.Helper()
+	o.Fault(map[string]any{"route": o.Provider.Routes.Machine, "effect": "hold-after", "count": -1})
+	o.cluster(c, nil)
+	o.Until("the change runs", func() bool { return strings.Contains(o.message("demo"), "step ") })
+	o.Ichor(e2e.OK, nil, "cancel", "demo")
+	o.ClearFaults()
+	o.ready("demo", "Stopped")
+	o.follow("to continue", remedy.RetryObject("default", "demo", 1))
+	o.ready("demo", "Applied")
+}
+
+// message is that of the condition Ready.
+func (o *objects) message(name string) string {
+	if c := meta.FindStatusCondition(o.get(name).Status.Conditions, "Ready"); c != nil {
+		return c.Message
+	}
+	return ""
+}
+
+// follow types the command that the object demo shows for a problem.
+func (o *objects) follow(problem string, r remedy.Remedy) {
+	o.T.Helper()
+	advice.Follow(o.T, advice.Person{
+		Sees: func() string { return o.message("demo") }, Types: advice.Programs(o.T, o.T.TempDir(), "KUBECONFIG="+o.kubeconfig), Waits: o.Until,
+	}, problem, r)
+}
+
 // deleted deletes the object, at first without consent to delete the cluster.
 func (o *objects) deleted(c cluster.Cluster) {
 	o.T.Helper()
-	c = e2e.Copied(c)
-	c.Spec.NodeGroups = nil
 	remove := func() {
 		o.T.Helper()
 		if err := o.dynamic.Resource(clusterResource).Namespace("default").Delete(o.T.Context(), "demo", metav1.DeleteOptions{}); err != nil {

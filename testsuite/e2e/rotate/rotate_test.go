@@ -61,6 +61,10 @@ func TestRotate(t *testing.T) {
 				t.Errorf("the Secret from before: %v", err)
 			}
 
+			if tc.keys {
+				pauseForVerifiers(s, tc.name)
+			}
+
 			// A new machine joins with the new secrets.
 			s.Ichor(e2e.OK, nil, "scale", tc.name+"/"+spec.Spec.NodeGroups[0].Name, "--to", "2", "--wait")
 			s.WantNodes(tc.name, tc.planes+2)

@@ -76,7 +76,9 @@ func (k kubeAPI) apply(ctx context.Context, name string, manifest []byte, dry bo
 		by = k.read
 	}
 	err = by(ctx, func(s *kubeState) (err error) {
-		out, err = s.apply(name, manifest, dry)
+		if out, err = s.apply(name, manifest, dry); !dry && k.w.faults[ClientOverwrites] {
+			s.overwrite(out)
+		}
 		return err
 	})
 	return out, err
@@ -141,4 +143,18 @@ func (k kubeAPI) Prune(ctx context.Context, former, current [][]byte) (out []clu
 		return err
 	})
 	return out, err
+}
+
+// ClientOverwrites gives each ConfigMap other data as soon as it is applied.
+const ClientOverwrites Fault = "another client overwrites ConfigMaps"
+
+func (s *kubeState) overwrite(applied []cluster.ObjectChange) {
+	for _, o := range applied {
+		fields := s.objects[o.String()]
+		for path := range fields {
+			if o.Kind == "ConfigMap" && strings.Contains(path, "data.") && !strings.Contains(path, "metadata.") {
+				fields[path] = "of another client"
+			}
+		}
+	}
 }
