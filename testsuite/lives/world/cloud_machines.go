@@ -204,6 +204,9 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 
 func (w *World) add(by Caller, m *machine) {
 	w.machines = append(w.machines, m)
+	if m.controlPlane() {
+		w.planes = append(w.planes, m)
+	}
 	w.note(by, Created, m)
 	w.onlyMachine(m)
 	m.hangs, m.cutOff = w.hangs.take(m.Name), w.takeCutOff(m.Name)
@@ -260,7 +263,7 @@ func (a account) remove(ctx context.Context, which cloud.Machine) error {
 
 // reaches reports whether the worker's connections to an address arrive at a machine.
 func (w *World) reaches(m *machine, address string) bool {
-	return address != "" && !m.isCutOff() && (address == m.Public || address == m.Private && !w.faults[NoRoute])
+	return address != "" && (address == m.Public || address == m.Private && !w.faults[NoRoute]) && !m.isCutOff()
 }
 
 func (w *World) existing() []*machine {

@@ -53,7 +53,7 @@ func (s *kubeState) setToken(token string, exists bool) {
 
 // apiServers returns the control planes of a cluster whose API server works.
 func (w *World) apiServers(of cluster.Ref) (out []*machine) {
-	for _, m := range w.machines {
+	for _, m := range w.planes {
 		if m.cluster() == of && m.services != nil && m.serves() {
 			out = append(out, m)
 		}
@@ -69,9 +69,18 @@ func (w *World) nodeObject(m *machine) *nodeObject {
 	return nil
 }
 
+func (w *World) runKubelets() {
+	var servers []*machine
+	for i, m := range w.machines {
+		if i == 0 || m.cluster() != w.machines[i-1].cluster() {
+			servers = w.apiServers(m.cluster())
+		}
+		w.runKubelet(m, servers)
+	}
+}
+
 // runKubelet does for a machine what its kubelet, the scheduler and the controllers of nodes and of the cloud do.
-func (w *World) runKubelet(m *machine) {
-	servers := w.apiServers(m.cluster())
+func (w *World) runKubelet(m *machine, servers []*machine) {
 	if len(servers) == 0 {
 		return
 	}

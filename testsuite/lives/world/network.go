@@ -14,11 +14,24 @@ func (m *machine) isCutOff() bool {
 	if m.cutOff || !m.up() {
 		return m.cutOff
 	}
+	if now := (network{m.active, m.Public, m.Private}); m.judged != now { // every change of the world asks this of every machine
+		m.judged, m.unreachable = now, now.cutsOff()
+	}
+	return m.unreachable
+}
+
+// network is what decides whether a machine that runs can be reached.
+type network struct {
+	config          *config
+	public, private string
+}
+
+func (n network) cutsOff() bool {
 	var own []netip.Addr
-	for _, text := range []string{m.Public, m.Private} {
+	for _, text := range []string{n.public, n.private} {
 		if a, err := netip.ParseAddr(text); err == nil {
 			own = append(own, a)
 		}
 	}
-	return talosnode.CutsOff(m.active.provider, own, workerAddress)
+	return talosnode.CutsOff(n.config.provider, own, workerAddress)
 }

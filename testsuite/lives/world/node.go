@@ -1,8 +1,8 @@
 package world
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -27,6 +27,9 @@ type machine struct {
 	hangs int
 	// cutOff is the fault of World.CutOff.
 	cutOff bool
+	// unreachable is what isCutOff has found for the network judged.
+	judged      network
+	unreachable bool
 	// struck is when a fault has last hit it.
 	struck time.Time
 }
@@ -70,7 +73,7 @@ func (m *machine) controlPlane() bool   { return m.Role == cluster.RoleControlPl
 func (m *machine) running() bool        { return m.State == cloud.MachineRunning }
 func (m *machine) up() bool             { return !m.since.IsZero() }
 func (m *machine) healthy() bool        { return m.services != nil && !m.services.broken }
-func (m *machine) bootID() string       { return fmt.Sprintf("%s-boot-%d", m.Ref.ID, m.boots) }
+func (m *machine) bootID() string       { return m.Ref.ID + "-boot-" + strconv.Itoa(m.boots) }
 
 func (m *machine) of(o cloud.Owner) bool {
 	return m.cluster().UID == o.Cluster.UID && (o.Group == "" || o.Group == m.Ref.Owner.Group)

@@ -25,6 +25,7 @@ type World struct {
 	serial       int
 	cloud        cloudState
 	machines     []*machine // oldest first, with those that are gone
+	planes       []*machine // those of them that Ichor has created as control planes
 	resources    []*resource
 	made         []made
 	images       []*image
@@ -88,9 +89,7 @@ func (w *World) change(f func()) {
 		w.runTrustd(m)
 		w.runEtcd(m)
 	}
-	for _, m := range w.machines {
-		w.runKubelet(m)
-	}
+	w.runKubelets()
 }
 
 // after changes the world later.
