@@ -17,6 +17,10 @@ func (c *findings) kubernetes(ctx context.Context) {
 		c.unhealthy("kubernetes", "cannot be reached: %v; check that a control plane runs and that the worker reaches the cluster's endpoint", err)
 		return
 	}
+	if c.in.OnlyNodes {
+		c.budgets(ctx, api)
+		return
+	}
 	c.removedAPIs(ctx, api)
 	c.budgets(ctx, api)
 	c.autoscaler(ctx, api)

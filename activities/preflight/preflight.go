@@ -65,6 +65,8 @@ type CheckUpgradeInput struct {
 	Leaving []string `json:"leaving,omitempty"`
 	// Groups are problems of node groups that the caller found.
 	Groups []plan.Refusal `json:"groups,omitempty"`
+	// OnlyNodes leaves out the checks that depend on neither Nodes nor Drained: a call for other nodes has made them.
+	OnlyNodes bool `json:"onlyNodes,omitempty"`
 }
 
 // CheckUpgradeResult lists all problems and warnings. Problems prevent the upgrade, warnings do not.
@@ -89,17 +91,21 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 			remedy.ContinueRotation(in.Ref.Name, string(r.Secret)))
 	}
 	for _, step := range []struct {
-		name  string
-		check func(context.Context)
+		name    string
+		check   func(context.Context)
+		ofNodes bool
 	}{
-		{"images", c.images},
-		{"nodes", c.nodes},
-		{"etcd", c.etcd},
-		{"store", c.store},
-		{"authorities", c.authorities},
-		{"flags", c.flags},
-		{"Kubernetes", c.kubernetes},
+		{"images", c.images, true},
+		{"nodes", c.nodes, true},
+		{"etcd", c.etcd, false},
+		{"store", c.store, false},
+		{"authorities", c.authorities, false},
+		{"flags", c.flags, true},
+		{"Kubernetes", c.kubernetes, true},
 	} {
+		if in.OnlyNodes && !step.ofNodes {
+			continue
+		}
 		report(step.name)
 		step.check(ctx)
 		if err := ctx.Err(); err != nil {

@@ -265,7 +265,7 @@ func (p *planner) check(ctx workflow.Context) error {
 	}
 	nodes := p.cluster.Targets(func(m api.MemberStatus) bool { return !p.cluster.IsLeftOut(m.ID) })
 	_, leaving := p.members.failedAdditions()
-	out, err := runbook.Call(ctx, &p.book.Caller, p.book.Waiting("pre-flight checks", p.book.Timing().Joined), runbook.APreflight.CheckUpgrade,
+	out, err := p.book.CheckUpgrade(ctx, p.book.Waiting("pre-flight checks", p.book.Timing().Joined),
 		preflight.CheckUpgradeInput{
 			Ref: p.book.Ref(), Nodes: nodes, Stages: stages, Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
 			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Drained: drained,

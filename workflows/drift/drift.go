@@ -181,8 +181,7 @@ func (c *check) nodes(ctx workflow.Context) part {
 	if len(targets) == 0 {
 		return part{}
 	}
-	seen, err := runbook.Call(ctx, &c.Caller, c.reading("read the versions of every node"), runbook.ATalos.ObserveNodes,
-		activities.ObserveNodesInput{Ref: c.rec.Ref, Nodes: targets})
+	seen, err := c.ObserveNodes(ctx, c.reading("read the versions of every node"), activities.ObserveNodesInput{Ref: c.rec.Ref, Nodes: targets})
 	if err != nil {
 		return failed("the versions of all nodes", err)
 	}

@@ -23,11 +23,15 @@ func (d *Caller) Departed(ctx workflow.Context, ref cluster.Ref, nodes []wire.Up
 	own := &Caller{CloudContext: d.CloudContext} // a refused credential blocks nothing here
 	opts := own.Short("check whether nodes have left the cluster")
 	opts.RetryPolicy.MaximumAttempts, opts.WaitForCancellation = departureAttempts, false
-	out, err := Call(ctx, own, opts, AWatch.FindDeparted, watch.FindDepartedInput{Ref: ref, Nodes: nodes})
-	if err != nil && ctx.Err() == nil {
-		workflow.GetLogger(ctx).Warn("it is not known whether nodes have left", "cluster", ref.Name, "error", MessageOf(err))
+	var all watch.FindDepartedResult
+	for _, some := range batches(ctx, nodes) {
+		out, err := Call(ctx, own, opts, AWatch.FindDeparted, watch.FindDepartedInput{Ref: ref, Nodes: some})
+		if err != nil && ctx.Err() == nil {
+			workflow.GetLogger(ctx).Warn("it is not known whether nodes have left", "cluster", ref.Name, "error", MessageOf(err))
+		}
+		all.Gone, all.Leaving = append(all.Gone, out.Gone...), append(all.Leaving, out.Leaving...)
 	}
-	return out
+	return all
 }
 
 func mayDepart(ctx workflow.Context, nodes []wire.UpgradeTarget) []wire.UpgradeTarget {

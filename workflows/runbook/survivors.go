@@ -83,8 +83,7 @@ func (s *Survivors) Text(rec cluster.Record) string {
 func (s *Survivors) Rejoin(ctx workflow.Context) ([]wire.UpgradeTarget, error) {
 	r, silent, unseen := s.Book, s.Nodes, 0
 	for read := 1; len(silent) > 0; read++ {
-		seen, err := Call(ctx, &r.Caller, r.Short("read the worker nodes that are left"), ATalos.ObserveNodes,
-			activities.ObserveNodesInput{Ref: r.Ref(), Nodes: silent})
+		seen, err := r.ObserveNodes(ctx, r.Short("read the worker nodes that are left"), activities.ObserveNodesInput{Ref: r.Ref(), Nodes: silent})
 		if err != nil {
 			return nil, err
 		}

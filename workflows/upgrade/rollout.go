@@ -88,7 +88,7 @@ func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedSt
 		if err != nil {
 			return err
 		}
-		r.course.nodes, r.course.work = r.outdated(stage, work, seen), work
+		r.course.nodes, r.course.work = r.outdated(ctx, stage, work, seen), work
 		r.serves = slices.ContainsFunc(seen, func(n plan.UpgradeNode) bool { return n.NodeReady })
 		if len(r.course.nodes) == 0 {
 			return nil
@@ -121,7 +121,7 @@ var controlPlaneWork = []api.NodeWork{api.WorkAPIServer, api.WorkControllerManag
 const maxRollouts = 5
 
 // outdated are the nodes that still need the work, in order.
-func (r *rollout) outdated(stage plan.Stage, work api.NodeWork, seen []plan.UpgradeNode) []*rollingNode {
+func (r *rollout) outdated(ctx workflow.Context, stage plan.Stage, work api.NodeWork, seen []plan.UpgradeNode) []*rollingNode {
 	need := slices.DeleteFunc(slices.Clone(plan.StageNodes(stage, seen, r.cluster.Resolved.Pinned.KubernetesVersion)), func(n plan.UpgradeNode) bool {
 		return slices.Contains(r.state.Skipped, n.Machine) || slices.Contains(r.state.Behind, n.Machine) || !needsWork(n, stage, work)
 	})
@@ -132,8 +132,15 @@ func (r *rollout) outdated(stage plan.Stage, work api.NodeWork, seen []plan.Upgr
 	if r.proven != nil {
 		items = plan.WithTrials(items, r.trials)
 	}
+	sizes := map[string]int{}
+	for _, n := range seen {
+		sizes[n.Group]++
+	}
 	var out []*rollingNode
 	for _, item := range items {
+		if runbook.Since(ctx, runbook.Release1) { // a percentage is of the whole group, also in a run that continues an earlier one
+			item.GroupSize = sizes[item.Group]
+		}
 		i := slices.IndexFunc(need, func(n plan.UpgradeNode) bool { return n.Machine == item.Machine })
 		out = append(out, &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: item}, observed: need[i]})
 	}
@@ -303,7 +310,6 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 	nodeCtx, stop := workflow.WithCancel(ctx)
 	n.State, n.Began, n.Note, n.Blocked, n.stop = plan.RolloutRunning, workflow.Now(ctx), "", false, stop
 	n.Workflow = cluster.NodeWorkID(r.book.Ref().Name, n.Name)
-	r.control.Page(ctx)
 	workflow.GoNamed(nodeCtx, "node "+n.Name, func(ctx workflow.Context) {
 		out, err := RunNode(ctx, &r.book.Caller, r.disruptionOf(n), n.Workflow, in)
 		detached, cancel := workflow.NewDisconnectedContext(ctx)
