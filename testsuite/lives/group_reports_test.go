@@ -22,7 +22,8 @@ func (l *life) fullReports() (n int) {
 	return n
 }
 
-func TestDeletionsDuringALeaseShareAReport(t *testing.T) {
+// A deletion reaches the running operation without the members that stay.
+func TestDeletionsNeedNoFullReport(t *testing.T) {
 	byHand(t, file{planes: 1, max: 3}, func(l *life) {
 		l.ichor("scale", demo+"/"+workers, "--to", "3", "--wait")
 		draining, _ := l.blockDrain(0)
@@ -34,8 +35,12 @@ func TestDeletionsDuringALeaseShareAReport(t *testing.T) {
 			}
 		}
 		time.Sleep(15 * time.Minute)
-		if left, got := len(l.machines(workers)), l.fullReports()-before; left != 1 || got != 1 {
-			t.Errorf("%d nodes are left, and %d full reports were sent; want one of each", left, got)
+		var p api.Progress
+		answer, err := l.client.QueryWorkflow(l.t.Context(), l.latest().ID, "", api.QueryProgress)
+		l.must(err)
+		l.must(answer.Get(&p))
+		if got := l.fullReports() - before; len(p.Nodes) != 2 || got != 0 {
+			l.t.Errorf("%d full reports were sent, and the operation knows of %+v", got, p.Nodes)
 		}
 	})
 }

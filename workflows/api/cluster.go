@@ -257,6 +257,8 @@ type GroupReport struct {
 	FormerLeaving []MemberStatus `json:"formerLeaving,omitempty"`
 	// SurgeFor has, by the id of each surge machine, the id of the machine that it will replace.
 	SurgeFor map[string]string `json:"surgeFor,omitempty"`
+	// Left are, in a report that is not full, the ids of reported members that are deleted or being deleted.
+	Left []string `json:"left,omitempty"`
 	// Ended says that all machines are deleted and the group has ended. No report follows.
 	Ended bool `json:"ended,omitempty"`
 	// Removed counts the machines that were deleted; only with Ended.

@@ -23,7 +23,7 @@ type memberList struct {
 	dirty bool
 	// fullReportDue says that the next report has all members, not the changed ones.
 	fullReportDue bool
-	// forgot says that a member was deleted since the last full report. No other kind of report tells of that.
+	// forgot says that a member was deleted since the last report.
 	forgot bool
 	// inProgress are the ids of members that a coroutine works on.
 	inProgress map[string]bool
@@ -225,10 +225,9 @@ func (l *memberList) allReady() bool {
 	return !slices.ContainsFunc(l.state.Members, func(m *api.Member) bool { return m.Phase != api.MemberReady })
 }
 
-// samePhase reports whether all members are in the same phase or the group has failed. Both
-// are reported at once.
+// samePhase reports whether all members are in the same phase.
 func (l *memberList) samePhase() bool {
-	return l.state.Failure != nil || !slices.ContainsFunc(l.state.Members, func(m *api.Member) bool {
+	return !slices.ContainsFunc(l.state.Members, func(m *api.Member) bool {
 		return m.Phase != l.state.Members[0].Phase || m.CloudState != l.state.Members[0].CloudState
 	})
 }

@@ -21,45 +21,51 @@ type reporter struct {
 	reportedWaits []api.Wait
 	// reportTimerRuns says that a timer for the next report runs.
 	reportTimerRuns bool
-	// collectsSince is when the first deletion was seen that is not reported yet.
-	collectsSince time.Time
 }
 
-// collectDeletions is how long deletions are collected while worker nodes are leased. Each report of them stores all members in the
-// history, and the upgrade that holds the leases finds out by itself that a node has left.
-const collectDeletions = 5 * time.Minute
+// sparing reports whether the reports are kept short and few, since two histories store each: a group of worker nodes names the
+// members that have left instead of all that stay, and collects the changes of leases.
+func (p *reporter) sparing(ctx workflow.Context) bool {
+	return p.in.Role == cluster.RoleWorker && !p.state.Ending && runbook.Since(ctx, runbook.Release1)
+}
 
-// deletionsDue reports whether deleted members call for a full report now. It needs no timer, since leases are returned or checked.
-func (p *reporter) deletionsDue(ctx workflow.Context) bool {
-	if !p.forgot {
-		return false
+// isUrgent reports whether changes are sent without waiting for more.
+func (p *reporter) isUrgent(ctx workflow.Context) bool {
+	if p.fullReportDue || p.forgot || p.state.Failure != nil {
+		return true
 	}
-	now := workflow.Now(ctx)
-	if p.collectsSince.IsZero() {
-		p.collectsSince = now
+	return p.samePhase() && (!p.sparing(ctx) || p.findMember(func(m *api.Member) bool { return m.Lease != nil }) == nil)
+}
+
+// takeLeft returns the ids of reported members that are deleted or being deleted, and forgets that they were reported.
+func (p *reporter) takeLeft() (ids []string) {
+	for _, id := range workflow.DeterministicKeys(p.reported) {
+		if m := p.member(id); m == nil || m.Leaving() {
+			ids = append(ids, id)
+			delete(p.reported, id)
+		}
 	}
-	leased := p.in.Role == cluster.RoleWorker && p.findMember(func(m *api.Member) bool { return m.Lease != nil }) != nil
-	return !leased || p.state.Ending || now.Sub(p.collectsSince) >= collectDeletions || !runbook.Since(ctx, runbook.Release1)
+	return ids
 }
 
 // report sends the changes since the last report to the workflow that provisions or
 // upgrades the cluster. If none runs, it sends nothing until one attaches. Changes are
-// collected for two polls, unless all members have reached the same phase.
+// collected for two polls, unless they are urgent.
 func (p *reporter) report(ctx workflow.Context) {
 	if p.state.Detached && p.state.Settled || p.adopting {
 		p.updateDetails(ctx)
 		return
 	}
-	if p.deletionsDue(ctx) {
+	if p.forgot && !p.sparing(ctx) {
 		p.fullReportDue = true
 	}
 	r := p.nextReport()
-	if len(r.Members) == 0 && !p.fullReportDue && slices.Equal(r.Waits, p.reportedWaits) {
+	if len(r.Members) == 0 && !p.fullReportDue && !p.forgot && slices.Equal(r.Waits, p.reportedWaits) {
 		p.updateDetails(ctx) // machines that leave are in no report
 		return
 	}
 	pause := 2 * p.Timing().Poll
-	if wait := pause - workflow.Now(ctx).Sub(p.reportedAt); wait > 0 && !p.fullReportDue && !p.samePhase() {
+	if wait := pause - workflow.Now(ctx).Sub(p.reportedAt); wait > 0 && !p.isUrgent(ctx) {
 		if !p.reportTimerRuns {
 			p.reportTimerRuns = true
 			workflow.GoNamed(ctx, "report", func(ctx workflow.Context) {
@@ -72,10 +78,10 @@ func (p *reporter) report(ctx workflow.Context) {
 	for _, m := range r.Members {
 		p.reported[m.ID] = m
 	}
-	if r.Full {
-		p.forgot, p.collectsSince = false, time.Time{}
+	if p.forgot && !r.Full {
+		r.Left = p.takeLeft()
 	}
-	p.fullReportDue, p.reportedAt, p.reportedWaits = false, workflow.Now(ctx), r.Waits
+	p.fullReportDue, p.forgot, p.reportedAt, p.reportedWaits = false, false, workflow.Now(ctx), r.Waits
 	p.updateDetails(ctx)
 	p.sendReport(ctx, r)
 }

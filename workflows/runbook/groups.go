@@ -125,6 +125,7 @@ func (l *Runbook) merge(r api.GroupReport) {
 	if r.Full {
 		v.Full, v.Members = true, nil
 	}
+	v.Members = slices.DeleteFunc(v.Members, func(m api.MemberStatus) bool { return slices.Contains(r.Left, m.ID) })
 	for _, m := range r.Members {
 		i := slices.IndexFunc(v.Members, func(o api.MemberStatus) bool { return o.ID == m.ID })
 		if i < 0 {
