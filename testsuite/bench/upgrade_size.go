@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +24,9 @@ type sizedUpgrade struct {
 	// Bytes are those of all histories, by the type of the workflow.
 	Bytes         map[string]int
 	Runs, Largest int
+	// Inputs has the bytes of the largest input, by the type of the activity, and Payload those of the largest event.
+	Inputs  map[string]int
+	Payload int
 }
 
 // perNode returns the kilobytes of history for each node; of all workflows if no type is named.
@@ -34,6 +38,16 @@ func (u sizedUpgrade) perNode(types ...string) float64 {
 		}
 	}
 	return float64(sum) / 1e3 / float64(u.Nodes)
+}
+
+func (u sizedUpgrade) largestInput() string {
+	largest := ""
+	for _, name := range slices.Sorted(maps.Keys(u.Inputs)) {
+		if u.Inputs[name] > u.Inputs[largest] {
+			largest = name
+		}
+	}
+	return fmt.Sprintf("%.0f KB, `%s`", float64(u.Inputs[largest])/1e3, largest)
 }
 
 // upgradesAtSize measures the histories of large upgrades. Simulated time exists only within a test, so it runs one.
@@ -89,6 +103,8 @@ func upgradesAtSizeText(s settings, all []sizedUpgrade) string {
 	}
 	t.row("Runs of the upgrade", func(u sizedUpgrade) string { return strconv.Itoa(u.Runs) })
 	t.row("Largest history of a run", func(u sizedUpgrade) string { return fmt.Sprintf("%.1f MB", float64(u.Largest)/1e6) })
+	t.row("Largest payload (Temporal's limit is 2 MB)", func(u sizedUpgrade) string { return fmt.Sprintf("%.0f KB", float64(u.Payload)/1e3) })
+	t.row("Largest input of an activity", sizedUpgrade.largestInput)
 	t.row("Nodes that the autoscaler removed", func(u sizedUpgrade) string { return strconv.Itoa(u.Removed) })
 	t.row("Times blocked", func(u sizedUpgrade) string { return strconv.Itoa(u.Blocked) })
 	t.row("Recorded spec", func(u sizedUpgrade) string { return fmt.Sprintf("%.1f KB", float64(u.SpecBytes)/1e3) })

@@ -59,6 +59,9 @@ type sized struct {
 	// Bytes are those of the histories of all workflows, by their type. Runs and Largest are those of the upgrade itself.
 	Bytes         map[string]int
 	Runs, Largest int
+	// Inputs has the bytes of the largest input, by the type of the activity. Payload are those of the largest event of any workflow.
+	Inputs  map[string]int
+	Payload int
 
 	runs []temporal.Run
 	// ofNode has the bytes of each worker node's own workflow and inputs.
@@ -137,14 +140,19 @@ func (l *life) upgradeSized(what string, removals int) sized {
 // weigh adds up the events since a time.
 func (l *life) weigh(out *sized, since time.Time) {
 	out.Bytes, out.ofNode, out.calls, out.Runs = map[string]int{}, map[string]int{}, map[string]int{}, len(out.runs)
+	out.Inputs = map[string]int{}
 	for _, r := range l.temporal.Runs() {
 		bytes := 0
 		for _, e := range l.temporal.History(r.RunID) {
 			if e.GetEventTime().AsTime().Before(since) {
 				continue
 			}
-			bytes += proto.Size(e)
-			out.calls[e.GetActivityTaskScheduledEventAttributes().GetActivityType().GetName()]++
+			bytes, out.Payload = bytes+proto.Size(e), max(out.Payload, proto.Size(e))
+			if a := e.GetActivityTaskScheduledEventAttributes(); a != nil {
+				name := a.GetActivityType().GetName()
+				out.calls[name]++
+				out.Inputs[name] = max(out.Inputs[name], proto.Size(a.GetInput()))
+			}
 			if node := nodeOf(r, e); strings.Contains(node, "-pool") {
 				out.ofNode[node] += proto.Size(e)
 			}
@@ -179,6 +187,12 @@ func (s sized) mostOfANode() (most int) {
 		most = max(most, bytes)
 	}
 	return most
+}
+
+// largeInputs are the activities that get the spec or its manifests, to plan or record a change, and those that get the members of one group.
+var largeInputs = []string{
+	"ResolveUpgrade", "FreezeLeg", "ObserveNodes", "CheckUpgrade", "DiffUpgradeManifests", "CommitLeg", "ApplyUpgradeManifests",
+	"InspectGroup", "WatchNodes",
 }
 
 // TestUpgradeAtSize upgrades a cluster with a spec of 20 KB while the autoscaler removes nodes. The history of a node is as long as in
@@ -217,6 +231,14 @@ func TestUpgradeAtSize(t *testing.T) {
 		}
 		if got, least := s.mostOfANode(), small[i].mostOfANode(); least == 0 || got > least*11/10 {
 			t.Errorf("%s: a node has %d bytes of history, and %d in the smallest cluster", s.Upgrade, got, least)
+		}
+		for name, got := range s.Inputs {
+			if least := small[i].Inputs[name]; got > least+s.SpecBytes/4 && !slices.Contains(largeInputs, name) {
+				t.Errorf("%s: an input of %s has %d bytes, and at most %d in the smallest cluster", s.Upgrade, name, got, least)
+			}
+		}
+		if s.Payload > 1<<20 {
+			t.Errorf("%s: a payload has %d bytes, more than half of what Temporal takes", s.Upgrade, s.Payload)
 		}
 	}
 }
