@@ -15,6 +15,7 @@ const nodePatience = 2 * time.Minute
 // unlessLeft runs the change of a node, and ends it with success when the node has left, also while it waits for an operator.
 func (r *rotation) unlessLeft(ctx workflow.Context, t wire.UpgradeTarget, change func(workflow.Context) error) error {
 	d := runbook.Departure{Caller: &r.Caller, Ref: r.Ref(), Nodes: []wire.UpgradeTarget{t}, Patience: nodePatience}
+	d.OnlyGone = r.pauses.holds // a node in its drain has not failed to answer while a pause holds its change
 	left, err := d.Watch(ctx, change)
 	if left && r.Blocked != "" {
 		r.Blocked = ""
