@@ -203,6 +203,9 @@ func TestKeepNamesWhatRemains(t *testing.T) {
 	if err := env.GetWorkflowError(); runbook.KindOf(err) != fault.Invalid {
 		t.Errorf("error: %v", err)
 	}
+	if r := runbook.RemedyOf(env.GetWorkflowError()); r.Subcommand() != "apply" {
+		t.Errorf("the first remedy for kept resources is %q", r)
+	}
 	if len(w.machines) != 5 || w.record.Phase != cluster.PhaseFailed {
 		t.Errorf("%d machines, phase %s", len(w.machines), w.record.Phase)
 	}

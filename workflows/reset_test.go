@@ -243,6 +243,9 @@ func TestFailedCreationAsksTheRecord(t *testing.T) {
 			len(w.machines) < 3 || len(w.resources) < 3 || len(w.images) != 1 {
 			t.Errorf("%s: %v; phase %s, left: %v %v %v", onFailure, err, w.record.Phase, w.machines, w.resources, w.images)
 		}
+		if r := runbook.RemedyOf(err); r != "" {
+			t.Errorf("%s: the remedy for a ready cluster is %s", onFailure, r)
+		}
 	}
 }
 

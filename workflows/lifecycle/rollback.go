@@ -151,7 +151,8 @@ func (p *provision) recordFailure(ctx workflow.Context, phase cluster.Phase, cau
 func (p *provision) leave(ctx workflow.Context, refusal error) runbook.Advised {
 	if runbook.ReasonOf(refusal) == fault.WasReady {
 		p.Phase(ctx, cluster.PhaseReady)
-		return runbook.Advise("the cluster is ready, so nothing was deleted; to delete it, run: %s", remedy.Delete(p.Ref().Name))
+		// The deletion is no remedy, so status and notifications do not advise it.
+		return runbook.Advised{Text: "the cluster is ready, so nothing was deleted; to delete it, run: " + string(remedy.Delete(p.Ref().Name))}
 	}
 	p.Phase(ctx, cluster.PhaseFailed)
 	return runbook.Advise("nothing was deleted, since the record could not be changed (%s); see what is left with: %s",
@@ -207,6 +208,9 @@ func (p *provision) outcome() runbook.Advised {
 		return runbook.Advised{Text: allRemoved}
 	case len(p.Progress.Remaining) == 0:
 		return runbook.Advised{Text: "no resources remain in the account"}
+	case p.Spec.OnFailure == cluster.OnFailureKeep:
+		return runbook.Advise("%d resources remain (listed in the progress); fix the cause and continue with: %s; or remove them with: %s",
+			len(p.Progress.Remaining), remedy.ContinueApply(remedy.File), remedy.Delete(p.Ref().Name))
 	}
 	return runbook.Advise("%d resources remain (listed in the progress); remove them with: %s", len(p.Progress.Remaining),
 		remedy.FinishDeletion(p.Ref().Name))
