@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -194,7 +195,11 @@ func (x *trial) wantRefusal(all []trouble) {
 	if len(all) != 1 || !strings.Contains(all[0].What, x.kind) {
 		x.T.Fatalf("want the failure of %s, got %v", x.kind, all)
 	}
-	c := x.begin(x.advice(all, x.op.command)...)
+	args := x.advice(all, x.op.command)
+	if slices.Contains(args, remedy.Node) { // it is for broken nodes, and there is none
+		args = x.op.command
+	}
+	c := x.begin(args...)
 	x.settle()
 	x.CheckResult(*c.result, e2e.Conflict, nil, "the advice")
 }
