@@ -26,6 +26,8 @@ type Versions struct {
 	Clouds   Clouds
 	Secrets  secrets.Resolver
 	Timing   wire.Timing
+	// StartedByCLI reports whether the command ichor has started a run. Errors: Unavailable.
+	StartedByCLI func(ctx context.Context, workflowID, runID string) (bool, error)
 }
 
 // ResolveUpgradeInput is a change of a cluster.
@@ -70,6 +72,8 @@ type ResolveUpgradeResult struct {
 	Trials map[string]string `json:"trials,omitempty"`
 	// Back says how the change takes back an earlier one.
 	Back plan.WayBack `json:"back,omitempty"`
+	// Merged says that the strategy of the input is complete after all, since an older CLI has merged it.
+	Merged bool `json:"merged,omitempty"`
 
 	Account      string             `json:"account"`
 	Capabilities cloud.Capabilities `json:"capabilities"`
@@ -92,6 +96,11 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if from := in.Change.From; from != "" && from != rec.SpecDigest {
 		return out, fault.New(fault.Conflict, "check the reviewed plan", "the cluster's spec has changed since the plan was made; make and review a new plan")
 	}
+	merged, err := v.isMerged(ctx, rec, in)
+	if err != nil {
+		return out, err
+	}
+	in.Merges = in.Merges && !merged
 	spec, digest, err := v.resolveSpec(ctx, rec, in)
 	if err != nil {
 		return out, err
@@ -121,7 +130,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	out = ResolveUpgradeResult{
 		Record: rec, Spec: spec, SpecDigest: digest, ConfigChanged: !sameConfig(rec.Spec, spec), Changes: plan.SettingChanges(rec.Spec, spec),
 		Former: formerMachines(rec, spec, machines), Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed,
-		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec), Trials: patches.trials,
+		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec), Trials: patches.trials, Merged: merged,
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {
 		return out, err

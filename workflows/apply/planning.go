@@ -68,6 +68,7 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
+	p.override.Replace = p.override.Replace || out.Merged
 	out.ConfigChanged = out.ConfigChanged || p.cluster.Resolved.ConfigChanged // nodes may still lack what the record has
 	p.cluster.Resolved, p.book.Progress.Cluster, p.book.Progress.Endpoint = out, out.Record.Ref, out.Record.Endpoint
 	p.book.Spec, *p.strategy = out.Record.Spec, p.override.Over(out.Spec, out.Record)
