@@ -51,7 +51,7 @@ func (a upgradeCommands) pauseCluster(ctx context.Context, name string, flags re
 		if err := a.sendUpgradeRequest(ctx, name, api.SignalPause, "", flags); kindOf(err) != fault.NotFound && kindOf(err) != fault.Conflict {
 			return err
 		}
-	} else if l != nil && l.Running {
+	} else if l != nil && l.Running && l.runsAs() != api.TypeApplyCluster { // a change that no worker has begun inherits it
 		text = l.Type + " cannot be paused and continues; changes are " + text
 	}
 	if a.isJSON() {
@@ -76,6 +76,8 @@ func recordPause(ctx context.Context, st *store.Store, name string, pause cluste
 		switch {
 		case err != nil:
 			return err
+		case rec.Phase == cluster.PhaseDeleted:
+			return fault.New(fault.NotFound, "pause cluster "+name, "it is deleted")
 		case rec.Phase != cluster.PhaseReady:
 			return fault.New(fault.Conflict, "pause cluster "+name, "it is %s, and only the changes of a ready cluster can be paused", rec.Phase)
 		case rec.Pause.Active():

@@ -48,7 +48,7 @@ resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 }
 
 // resume retries all blocked workflows of a cluster. Only an upgrade answers, so the flags are
-// refused without one; given is one of them that was set.
+// refused without one or a pause; given is one of them that was set.
 func (a *app) resume(ctx context.Context, name string, flags requestFlags, given string) error {
 	if err := flags.complete(); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (a *app) resume(ctx context.Context, name string, flags requestFlags, given
 		return err
 	}
 	upgrading := l != nil && l.Running && l.runsAs() == api.TypeRollingUpgrade
-	if given != "" && !upgrading {
+	if given != "" && !upgrading && !rec.Pause.Active() {
 		return usageError{fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", given)}
 	}
 	unpaused := false

@@ -21,6 +21,8 @@ func TestPauseNeedsNoRunningChange(t *testing.T) {
 			l.wantUntouched(since)
 		}
 		l.exits(5, "", "", "pause", "typo")
+		l.ichor("pause", demo, "--timeout", "1m")
+		l.says("The pause has ended", "resume", demo, "--timeout", "1m")
 		l.says("the next change or rotation starts paused", "pause", demo, "--reason", "freeze")
 		l.ichor("pause", demo, "--reason", "again")
 		holds("freeze")
@@ -37,5 +39,13 @@ func TestPauseNeedsNoRunningChange(t *testing.T) {
 		holds("incident")
 		l.follow("(incident)", remedy.EndPause(demo))
 		l.finishes()
+	})
+}
+
+func TestPauseOfADeletedCluster(t *testing.T) {
+	afterCreation(t, "a pause holds no deletion", file{planes: 1, max: 3}, func(l *life) {
+		l.ichor("pause", demo)
+		l.delete()
+		l.exits(5, "", "", "pause", demo)
 	})
 }
