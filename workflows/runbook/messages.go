@@ -94,10 +94,11 @@ func (d *Caller) HandleResume(ctx workflow.Context) {
 // OnUpdate registers an update. If it is not understood, or validate returns an error, its sender gets the cause, and the
 // history has no trace of it.
 func OnUpdate[In, Out any](ctx workflow.Context, name string, apply func(workflow.Context, In) (Out, error), validate func(workflow.Context, In) error) error {
-	inbox := InboxOf(ctx)
+	inbox, waits := InboxOf(ctx), WaitsOf(ctx)
 	return workflow.SetUpdateHandlerWithOptions(ctx, name, func(ctx workflow.Context, payload, _ converter.RawValue) (Out, error) {
 		in, _ := api.Decode[In](payload, true) // it is accepted, perhaps by an older worker
-		return apply(workflow.WithValue(ctx, inboxKey{}, inbox), in)
+		// The handler writes the page of the run, but the run does not wait for its calls.
+		return apply(InBackground(workflow.WithValue(workflow.WithValue(ctx, inboxKey{}, inbox), waitsKey{}, waits)), in)
 	}, workflow.UpdateHandlerOptions{Validator: func(ctx workflow.Context, payload, second converter.RawValue) error {
 		if comesFromReset(ctx) { // this run ends now, and no validator runs in a replay
 			return Fail(fault.Conflict, "the workflow was reset; nothing was changed, so send the request again if it is still wanted")
