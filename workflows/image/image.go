@@ -24,6 +24,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	}
 	d := &runbook.Caller{CloudContext: in.CloudContext, BlocksOnRefusal: true}
 	d.HandleResume(ctx)
+	d.ShowBlocks(in.User.Name)
 	runbook.TellParent(ctx)
 	user := cloud.Owner{Cluster: in.User}
 	if in.Release {

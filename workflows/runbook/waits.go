@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -17,6 +18,8 @@ type Waits struct {
 	pending []*pendingCall
 	calls   int
 	page    shownPage
+	// block is why a child workflow waits for an operator.
+	block api.Observation
 }
 
 // pendingCall has the ID, the summary and the start of a call, and its cause if that has an observation.
@@ -134,7 +137,18 @@ func (w *Waits) CauseOf(id string) (api.Wait, bool) {
 	return api.Wait{}, false
 }
 
-// TellParent passes the first cause of a child workflow on to its parent, which has started it within Waiting.
+// ShowBlocks puts the blocks of a child workflow that has no page or report of its own on its page, and gives them to TellParent.
+func (d *Caller) ShowBlocks(clusterName string) {
+	d.Show = func(ctx workflow.Context) {
+		w := WaitsOf(ctx)
+		if w.block = (api.Observation{}); d.Blocked != "" {
+			w.block = api.Observation{Saw: "blocked: " + d.Blocked, Remedy: remedy.Resume(clusterName)}
+		}
+		ShowPage(ctx, Page{Holds: BlockedLines(d.Blocked)})
+	}
+}
+
+// TellParent passes the block or the first cause of a child workflow on to its parent, which has started it within Waiting.
 func TellParent(ctx workflow.Context) {
 	info, w := workflow.GetInfo(ctx), WaitsOf(ctx)
 	parent := info.ParentWorkflowExecution
@@ -142,15 +156,18 @@ func TellParent(ctx workflow.Context) {
 		return
 	}
 	first := func() (cause api.Wait) {
-		if all := w.Causes(); len(all) > 0 {
+		if all := w.Causes(); w.block.Saw != "" {
+			cause.Observation = w.block
+		} else if len(all) > 0 {
 			cause = all[0]
 		}
 		cause.ID = info.WorkflowExecution.ID
 		return cause
 	}
+	told := first()
 	detached, _ := workflow.NewDisconnectedContext(ctx) // a cancelled child goes on to a safe point
 	workflow.GoNamed(detached, "waits", func(ctx workflow.Context) {
-		for told := first(); workflow.Await(ctx, func() bool { return first() != told }) == nil; {
+		for workflow.Await(ctx, func() bool { return first() != told }) == nil {
 			told = first()
 			_ = workflow.SignalExternalWorkflow(ctx, parent.ID, parent.RunID, api.SignalWait, told).Get(ctx, nil) // the parent may have ended
 		}
