@@ -83,6 +83,9 @@ func (l *Runbook) AskGroups(ctx workflow.Context, ids []string) error {
 func (l *Runbook) AskGroup(ctx workflow.Context, name string) error {
 	err := workflow.SignalExternalWorkflow(ctx, cluster.GroupID(l.Ref().Name, name), "", api.SignalAsk, api.GroupMessage{Cluster: l.Ref()}).Get(ctx, nil)
 	if IsNotRunning(err) {
+		if v := l.Groups[name]; v != nil {
+			v.Waits = nil // it takes none back
+		}
 		return groupLost(name)
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // A group whose workflow was terminated fails the workflow that waits for it. That is no NotFound, which
@@ -27,7 +28,12 @@ func testWaitForATerminatedGroup(t *testing.T) {
 		Return(&temporal.UnknownExternalWorkflowExecutionError{})
 	wait := func(ctx workflow.Context) error {
 		l := &Runbook{Groups: map[string]*GroupView{}, Spec: cluster.Spec{ControlPlane: cluster.ControlPlane{Replicas: 1}}}
-		return l.WaitGroups(ctx, "nodes ready", []string{cluster.ControlPlaneGroup}, Ready)
+		l.Group(cluster.ControlPlaneGroup).Waits = []api.Wait{{What: "create a machine"}}
+		err := l.WaitGroups(ctx, "nodes ready", []string{cluster.ControlPlaneGroup}, Ready)
+		if causes := l.GroupCauses(); len(causes) > 0 {
+			t.Errorf("its causes are still shown: %v", causes)
+		}
+		return err
 	}
 	env.RegisterWorkflow(wait)
 	env.ExecuteWorkflow(wait)
