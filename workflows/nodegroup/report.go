@@ -113,7 +113,16 @@ func (p *reporter) updateDetails(ctx workflow.Context) {
 	for _, m := range p.state.Members {
 		all = append(all, m.MemberStatus)
 	}
-	runbook.ShowPage(ctx, runbook.GroupPage(p.in.Cluster, "Group "+p.in.Group+" of cluster "+p.in.Cluster.Name, p.state, p.Blocked, all))
+	title := "Group " + p.in.Group + " of cluster " + p.in.Cluster.Name
+	runbook.ShowPage(ctx, runbook.GroupPage(p.in.Cluster, title, shownState(p.state, workflow.Now(ctx)), p.Blocked, all))
+}
+
+// shownState leaves out a back-off that is over. The group keeps it until a machine joins, to count its failures.
+func shownState(s api.GroupState, now time.Time) api.GroupState {
+	if s.Backoff != nil && !now.Before(s.Backoff.Until) {
+		s.Backoff = nil
+	}
+	return s
 }
 
 // sendReport signals the cluster's lifecycle workflow. If none runs, it records that and
