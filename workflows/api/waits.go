@@ -28,6 +28,9 @@ func WaitNotice(clusterName, who string, kind cluster.NoticeType, w Wait) cluste
 
 // groupWaitNotices tell of a wait of a group. One that people know stands while a node is drained: the group begins a drain again whose time is over.
 func groupWaitNotices(s GroupStatus, standing []string) []cluster.Notice {
+	if !slices.ContainsFunc(s.Members, GroupMember.changing) {
+		return nil // a periodic read that fails holds up nothing, and would fire again in each period
+	}
 	w, needs := NeedsPerson(s.Waits)
 	if i := slices.IndexFunc(s.Members, func(m GroupMember) bool { return m.Phase == MemberDraining }); !needs && i >= 0 {
 		w, needs = Wait{What: "drain " + s.Members[i].Name}, slices.Contains(standing, noticeWaiting)
@@ -36,4 +39,9 @@ func groupWaitNotices(s GroupStatus, standing []string) []cluster.Notice {
 		return nil
 	}
 	return []cluster.Notice{WaitNotice(s.Cluster.Name, "node group "+s.Group, cluster.NoticeGroupBlocked, w)}
+}
+
+// changing reports whether the machine is being created or removed.
+func (m GroupMember) changing() bool {
+	return m.Phase != MemberReady && m.Phase != MemberFailed && m.Phase != MemberGone
 }
