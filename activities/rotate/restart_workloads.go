@@ -53,7 +53,7 @@ func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) 
 			}
 		}
 		if fault.Is(err, fault.NotYet) {
-			return false, fault.MessageOf(err), nil
+			return false, fault.MessageOf(err), attempt.Advise(fault.RemedyOf(err))
 		}
 		return err == nil, "restarting clients", err
 	})

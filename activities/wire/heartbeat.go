@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -35,9 +36,9 @@ func (o Observation) String() string {
 	return fmt.Sprintf("%s (last error: %s)", o.Saw, o.LastError)
 }
 
-// Advice returns the remedy, unless the last error has it in its text.
+// Advice returns the remedy, unless the last error or what was seen has it in its text.
 func (o Observation) Advice() remedy.Remedy {
-	if o.LastError != "" {
+	if o.LastError != "" || strings.HasSuffix(o.Saw, string(o.Remedy)) {
 		return ""
 	}
 	return o.Remedy
