@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/kube"
@@ -38,7 +39,7 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		if blocked := cmp.Or(is.progress.Blocked, is.Message); blocked != "" {
 			return stuck(reasonBlocked, "%s; for the remedy: %s", blocked, remedy.Status(name))
 		}
-		return verdict{reason: reasonApplying, message: stepText(is.progress) + "to see more: " + string(remedy.Watch(name))}
+		return verdict{reason: reasonApplying, message: stepText(is.progress) + waitText(is.progress) + "to see more: " + string(remedy.Watch(name))}
 	case cluster.FollowApproval:
 		return stuck(reasonApproval, "the spec deletes parts of the cluster; to approve that: %s",
 			remedy.ApproveObject(o.Namespace, name, strings.Join(is.Removes, ",")))
@@ -90,4 +91,17 @@ func stepText(p api.Progress) string {
 		text += ", " + s.Detail
 	}
 	return text + "; "
+}
+
+// waitText names the first cause for which an operation takes long, with its remedy.
+func waitText(p api.Progress) string {
+	if len(p.Waits) == 0 {
+		return ""
+	}
+	w := p.Waits[0]
+	text := fmt.Sprintf("waiting since %s: %s; ", w.Since.UTC().Format(time.RFC3339), w)
+	if w.Advice() != "" {
+		text += string(w.Advice()) + "; "
+	}
+	return text
 }
