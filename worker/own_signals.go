@@ -1,9 +1,13 @@
 package worker
 
 import (
+	"context"
+
+	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -33,4 +37,11 @@ func (o *ownSignalsOutbound) SignalExternalWorkflow(ctx workflow.Context, id, ru
 		message = api.Own{Message: message}
 	}
 	return o.Next.SignalExternalWorkflow(ctx, id, runID, signal, message)
+}
+
+// signalWait sends the signals of activities as api.Own, too.
+func signalWait(temporal client.Client) attempt.Signal {
+	return func(ctx context.Context, workflowID, runID string, w api.Wait) error {
+		return temporal.SignalWorkflow(ctx, workflowID, runID, api.SignalWait, api.Own{Message: w})
+	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"go.temporal.io/sdk/activity"
-	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/interceptor"
 
 	"github.com/ichor-project/ichor/activities/wire"
@@ -29,21 +28,24 @@ const (
 	signalTimeout = 3 * time.Second
 )
 
+// Signal sends wire.SignalWait to a run.
+type Signal func(ctx context.Context, workflowID, runID string, w wire.Wait) error
+
 // Waits is the interceptor by which an activity signals its workflow why it takes long. Workflows cannot read heartbeats or failed attempts.
 // It must be inside Boundary.
 type Waits struct {
 	interceptor.WorkerInterceptorBase
-	Temporal client.Client
+	Signal Signal
 }
 
 // InterceptActivity implements interceptor.WorkerInterceptor.
 func (w *Waits) InterceptActivity(_ context.Context, next interceptor.ActivityInboundInterceptor) interceptor.ActivityInboundInterceptor {
-	return &waitsInbound{ActivityInboundInterceptorBase: interceptor.ActivityInboundInterceptorBase{Next: next}, temporal: w.Temporal}
+	return &waitsInbound{ActivityInboundInterceptorBase: interceptor.ActivityInboundInterceptorBase{Next: next}, signal: w.Signal}
 }
 
 type waitsInbound struct {
 	interceptor.ActivityInboundInterceptorBase
-	temporal client.Client
+	signal Signal
 }
 
 func (i *waitsInbound) ExecuteActivity(ctx context.Context, in *interceptor.ExecuteActivityInput) (any, error) {
@@ -55,7 +57,7 @@ func (i *waitsInbound) ExecuteActivity(ctx context.Context, in *interceptor.Exec
 		ctx, cancel := context.WithTimeout(ctx, signalTimeout)
 		defer cancel()
 		run := info.WorkflowExecution
-		return i.temporal.SignalWorkflow(ctx, run.ID, run.RunID, wire.SignalWait, wire.Wait{ID: info.ActivityID, Observation: o.Clipped()}) == nil
+		return i.signal(ctx, run.ID, run.RunID, wire.Wait{ID: info.ActivityID, Observation: o.Clipped()}) == nil
 	}}
 	out, err := i.Next.ExecuteActivity(context.WithValue(ctx, reporterKey{}, r), in)
 	if n := info.Attempt; fault.Retryable(err) && ctx.Err() == nil && n >= firstFailure && n&(n-1) == 0 {
@@ -76,6 +78,8 @@ type reporter struct {
 	// sent is what the workflow has, and tried how long after begun the last signal was tried.
 	sent  wire.Observation
 	tried time.Duration
+	// fine is how long after begun the last observation without an error or a remedy was made.
+	fine time.Duration
 }
 
 // observed tells the workflow of an activity what that has seen, if a signal is due.
@@ -86,7 +90,17 @@ func observed(ctx context.Context, o wire.Observation) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if waited := time.Since(r.begun); signalDue(r.sent, o, r.tried, waited) {
+	r.observe(o, time.Since(r.begun))
+}
+
+// observe sends an observation that is due. An error or an obstacle that has just begun may pass, and waits for its turn.
+func (r *reporter) observe(o wire.Observation, waited time.Duration) {
+	if o.LastError == "" && o.Remedy == "" {
+		r.fine = waited
+	} else if waited-r.fine < obstacleAfter {
+		return
+	}
+	if signalDue(r.sent, o, r.tried, waited) {
 		if r.tried = waited; r.send(o) {
 			r.sent = o
 		}

@@ -12,12 +12,10 @@ import (
 
 // signalsIn returns the times at which an activity signals that observes something every second.
 func signalsIn(total time.Duration, sees func(time.Duration) wire.Observation) (at []time.Duration) {
-	var sent wire.Observation
-	var tried time.Duration
-	for waited := time.Second; waited <= total; waited += time.Second {
-		if o := sees(waited); signalDue(sent, o, tried, waited) {
-			sent, tried, at = o, waited, append(at, waited)
-		}
+	var waited time.Duration
+	r := reporter{send: func(wire.Observation) bool { at = append(at, waited); return true }}
+	for waited = time.Second; waited <= total; waited += time.Second {
+		r.observe(sees(waited), waited)
 	}
 	return at
 }
@@ -43,7 +41,9 @@ func TestFirstSignal(t *testing.T) {
 func TestSignalsAreFewAndNeverOld(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		every := time.Duration(rapid.IntRange(1, 3600).Draw(t, "seconds between changes")) * time.Second
-		at := signalsIn(4*time.Hour, func(d time.Duration) wire.Observation { return wire.Observation{Saw: fmt.Sprint(d / every), Remedy: "relax it"} })
+		at := signalsIn(4*time.Hour, func(d time.Duration) wire.Observation {
+			return wire.Observation{Saw: fmt.Sprint(d / every), Remedy: "relax it"}
+		})
 		for i := 1; i < len(at); i++ {
 			if gap := at[i] - at[i-1]; gap < obstacleAfter || gap > longestGap {
 				t.Fatalf("a gap of %s in %v", gap, at)
@@ -53,4 +53,16 @@ func TestSignalsAreFewAndNeverOld(t *testing.T) {
 			t.Fatalf("more than 25 signals in the first hour: %v", at)
 		}
 	})
+}
+
+func TestPassingErrorIsNotSignalled(t *testing.T) {
+	at := signalsIn(slowAfter+time.Minute, func(d time.Duration) wire.Observation {
+		if d >= slowAfter && d < slowAfter+5*time.Second {
+			return wire.Observation{Saw: "importing", LastError: "502"}
+		}
+		return wire.Observation{Saw: "importing"}
+	})
+	if len(at) != 1 || at[0] != slowAfter+5*time.Second {
+		t.Errorf("signals at %v, want one after the error", at)
+	}
 }
