@@ -153,10 +153,9 @@ func details(c cluster.Cluster) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Talos %s, Kubernetes %s, spec digest `%s`, on failure: %s\n\n", n.Spec.Talos.Version, n.Spec.Kubernetes.Version, n.Digest()[:12],
 		n.Spec.OnFailure)
-	b.WriteString("| Group | Machines | Flavor | Zone |\n|---|---|---|---|\n")
-	fmt.Fprintf(&b, "| %s | %d | %s | %s |\n", cluster.ControlPlaneGroup, n.Spec.ControlPlane.Replicas, n.Spec.ControlPlane.Flavor, n.Spec.ControlPlane.Zone)
+	fmt.Fprintf(&b, "- %s: %d × %s in %s\n", cluster.ControlPlaneGroup, n.Spec.ControlPlane.Replicas, n.Spec.ControlPlane.Flavor, n.Spec.ControlPlane.Zone)
 	for _, g := range n.Spec.NodeGroups {
-		fmt.Fprintf(&b, "| %s | %d (%d to %d) | %s | %s |\n", g.Name, g.InitialCount(), g.Min, g.Max, g.Flavor, g.Zone)
+		fmt.Fprintf(&b, "- %s: %d × %s in %s (%d to %d)\n", g.Name, g.InitialCount(), g.Flavor, g.Zone, g.Min, g.Max)
 	}
 	return b.String()
 }

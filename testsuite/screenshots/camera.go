@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
@@ -24,7 +25,24 @@ const settleMillis = 12000
 // frame is the size of the window and how much of its top is cut off, in pixels.
 type frame struct{ width, height, top int }
 
-func (c camera) shoot(ctx context.Context, name, url string, f frame) error {
+// Chromium sometimes does not end, so each try has a limit.
+const (
+	tries    = 3
+	tryLimit = 45 * time.Second
+)
+
+func (c camera) shoot(ctx context.Context, name, url string, f frame) (err error) {
+	for range tries {
+		if err = c.try(ctx, name, url, f); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+func (c camera) try(ctx context.Context, name, url string, f frame) error {
+	ctx, cancel := context.WithTimeout(ctx, tryLimit)
+	defer cancel()
 	raw := filepath.Join(c.dir, name+".png")
 	cmd := exec.CommandContext(ctx, c.program,
 		"--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-background-networking",
@@ -33,6 +51,7 @@ func (c camera) shoot(ctx context.Context, name, url string, f frame) error {
 		"--window-size="+strconv.Itoa(f.width)+","+strconv.Itoa(f.height),
 		"--virtual-time-budget="+strconv.Itoa(settleMillis), "--screenshot="+raw, url)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.dir, "TZ=UTC", "LANG=C.UTF-8"}
+	cmd.WaitDelay = time.Second
 	var log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := proc.Run(cmd); err != nil {

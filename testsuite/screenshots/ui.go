@@ -46,6 +46,10 @@ func dressed(ctx context.Context, ui string) (*proxy, error) {
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
 			r.Out.Header.Del("Accept-Encoding")
+			// The page of a running workflow polls for events, and Chromium's time stands still during a request.
+			query := r.Out.URL.Query()
+			query.Del("waitNewEvent")
+			r.Out.URL.RawQuery = query.Encode()
 		},
 		ModifyResponse: dress,
 	}

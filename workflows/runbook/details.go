@@ -143,19 +143,20 @@ func GroupPage(ref cluster.Ref, title string, s api.GroupState, blocked string, 
 	return Page{Holds: groupHolds(s, blocked), Otherwise: otherwise, Body: b.String()}
 }
 
-// membersTable is a Markdown table of machines.
+// membersTable is a Markdown table of machines. The Temporal UI has room for four columns.
 func membersTable(nodes []api.MemberStatus) string {
-	return Table([]string{"Node", "Role", "Phase", "Since", "Address", "Note"}, nodes, api.MemberStatus.Ready, func(n api.MemberStatus) []string {
-		return []string{n.Name, string(n.Role), string(n.Phase), n.Since.UTC().Format(time.TimeOnly), n.Address, n.Note}
+	return Table([]string{"Node", "Phase", "Since", "Note"}, nodes, api.MemberStatus.Ready, func(n api.MemberStatus) []string {
+		return []string{n.Name, string(n.Phase), n.Since.UTC().Format(time.TimeOnly), cmp.Or(n.Note, n.Address)}
 	})
 }
 
+// stepMarks have spaces at which no line breaks.
 var stepMarks = map[api.StepState]string{
-	api.StepDone:    "✔ done",
-	api.StepDoing:   "▶ doing",
-	api.StepFailed:  "✘ failed",
-	api.StepSkipped: "– skipped",
-	api.StepPaused:  "⏸ paused",
+	api.StepDone:    "✔\u00a0done",
+	api.StepDoing:   "▶\u00a0doing",
+	api.StepFailed:  "✘\u00a0failed",
+	api.StepSkipped: "–\u00a0skipped",
+	api.StepPaused:  "⏸\u00a0paused",
 	api.StepPending: "next",
 }
 

@@ -32,8 +32,8 @@ func (c *Control) Page(ctx workflow.Context) {
 	}
 	if len(c.Course.nodes) > 0 {
 		steady := func(n *rollingNode) bool { return n.State == plan.RolloutDone || n.State == plan.RolloutPending }
-		page.Body += "\n\n" + runbook.Table([]string{"Node", "Role", "State", "Note"}, c.Course.nodes, steady, func(n *rollingNode) []string {
-			return []string{n.Name, string(n.Role), string(n.State), c.shown(n).Note}
+		page.Body += "\n\n" + runbook.Table([]string{"Node", "State", "Note"}, c.Course.nodes, steady, func(n *rollingNode) []string {
+			return []string{n.Name, string(n.State), c.shown(n).Note}
 		})
 	}
 	runbook.ShowPage(ctx, page)
