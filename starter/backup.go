@@ -100,6 +100,20 @@ The text output also names the latest snapshot taken by an upgrade.`,
 	return c
 }
 
+// listedBackups are the backups in the cluster's store, and then those in its previous stores.
+func listedBackups(here []cluster.StoredBackup, moved []formerStore) []listedBackup {
+	all := []listedBackup{}
+	for _, b := range here {
+		all = append(all, listedBackup{StoredBackup: b})
+	}
+	for _, p := range moved {
+		for _, b := range p.backups {
+			all = append(all, listedBackup{b, p.location})
+		}
+	}
+	return all
+}
+
 func (a *app) listBackups(ctx context.Context, name, from string) error {
 	st, err := a.store.openStore(ctx)
 	if err != nil {
@@ -137,16 +151,7 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 	}
 	moved := a.store.movedBackups(ctx, st, rec)
 	if a.isJSON() {
-		all := []listedBackup{}
-		for _, b := range slices.Concat(former, own) {
-			all = append(all, listedBackup{StoredBackup: b})
-		}
-		for _, p := range moved {
-			for _, b := range p.backups {
-				all = append(all, listedBackup{b, p.location})
-			}
-		}
-		return a.printJSON(all)
+		return a.printJSON(listedBackups(slices.Concat(former, own), moved))
 	}
 	if len(own) == 0 {
 		fmt.Fprintf(a.out, "%s has no backups of cluster %q.", backups.Location(), name)

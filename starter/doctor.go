@@ -139,7 +139,7 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 	e.temporal(ctx, t, st)
 	for _, s := range e.app.queue.misplacedRuns(ctx, t, []string{"cluster/", "image/", cluster.GitSourceID("")}) {
 		p := s.problem()
-		e.problem("task queue", p.What, remedy.Remedy(p.Do))
+		e.problem("task queue", p.What, p.Do)
 	}
 	if !e.worker(ctx, t, st) {
 		e.unknown("cloud credentials", "not checked: no worker answered")

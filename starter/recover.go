@@ -120,13 +120,9 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 			key, continues = rec.Recovery.Key, true
 		}
 	}
-	uid := ""
-	if key != newestSnapshot {
-		ref, ok := store.BackupOf(key)
-		if !ok || ref.Name != name {
-			return chosen{}, rec, usageError{fmt.Errorf("--backup: is not the key of a backup of this cluster; %s lists them", remedy.ListBackups(name))}
-		}
-		uid = ref.UID
+	uid, err := uidOfBackup(name, key)
+	if err != nil {
+		return chosen{}, rec, err
 	}
 	if from != "" {
 		rec.Spec.Backup = &cluster.Backup{Where: from}
@@ -154,6 +150,18 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 	}
 	found, err := newestOf(ctx, backups, rec)
 	return found, rec, err
+}
+
+// uidOfBackup returns the uid of the cluster in the key of a backup; it is empty for the newest backup.
+func uidOfBackup(name, key string) (string, error) {
+	if key == newestSnapshot {
+		return "", nil
+	}
+	ref, ok := store.BackupOf(key)
+	if !ok || ref.Name != name {
+		return "", usageError{fmt.Errorf("--backup: is not the key of a backup of this cluster; %s lists them", remedy.ListBackups(name))}
+	}
+	return ref.UID, nil
 }
 
 // nameIsTaken refuses the backup of a deleted cluster. It advises deleting the cluster that has its name only if the backup could be used then.

@@ -150,7 +150,7 @@ func (r workReader) describe(w work, p *workflowpb.PendingActivityInfo, schedule
 	}
 	var last api.Observation
 	if details := p.GetHeartbeatDetails(); details != nil && r.payloads.FromPayloads(details, &last) == nil && last.String() != "" {
-		w.Waits, w.Seen, w.Do = last.String(), p.GetLastHeartbeatTime().AsTime(), remedy.Remedy(last.Advice())
+		w.Waits, w.Seen, w.Do = last.String(), p.GetLastHeartbeatTime().AsTime(), last.Advice()
 	}
 	if failure := p.GetLastFailure(); failure != nil {
 		w.Retried = "its worker did not report in time"

@@ -17,5 +17,5 @@ func UninstallWithoutHooks(namespace, release string) Remedy {
 	return command("helm", "-n", namespace, "uninstall", release, "--no-hooks")
 }
 
-// PackageDependencies, in the folder of a chart, makes an archive that has the chart's dependencies.
+// PackageDependencies makes an archive that has a chart's dependencies. It is typed in the chart's folder.
 func PackageDependencies() Remedy { return "helm dependency build && helm package ." }

@@ -129,7 +129,9 @@ func (r *nodeRepairs) show(ctx workflow.Context, unknown string, notes []plan.Re
 	if unknown != "" {
 		b.WriteString("Their state is not known: " + runbook.Cell(unknown) + "\n\n")
 	}
-	b.WriteString(runbook.Table([]string{"Node", "State", "Action"}, notes, nil, func(n plan.RepairNote) []string { return []string{n.Node, n.Text, string(n.Do)} }))
+	b.WriteString(runbook.Table([]string{"Node", "State", "Action"}, notes, nil, func(n plan.RepairNote) []string {
+		return []string{n.Node, n.Text, string(n.Do)}
+	}))
 	runbook.ShowPage(ctx, runbook.Page{Otherwise: runbook.Line{Text: "for the nodes to be ready, or for the time to repair them"}, Body: b.String()})
 }
 

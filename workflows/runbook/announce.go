@@ -102,8 +102,8 @@ func Watch(ctx workflow.Context, state func() RunState) {
 
 // current is the state of the operation with its wait. That is not over if a block has followed it.
 func (a *announcer) current(ctx workflow.Context) RunState {
-	s, needs := a.state(), false
-	if s.Wait, needs = api.NeedsPerson(WaitsOf(ctx).Causes()); !needs && s.Blocked != "" {
+	s := a.state()
+	if s.Wait, _ = api.NeedsPerson(WaitsOf(ctx).Causes()); s.Wait.What == "" && s.Blocked != "" {
 		s.Wait = a.published.Wait
 	}
 	return s

@@ -105,7 +105,8 @@ func FailFor(kind fault.Kind, reason fault.Reason, format string, args ...any) e
 }
 
 func failure(kind fault.Kind, reason fault.Reason, r remedy.Remedy, message string) error {
-	return temporal.NewApplicationErrorWithOptions(message, string(kind), temporal.ApplicationErrorOptions{NonRetryable: true, Details: fault.Details(reason, r)})
+	opts := temporal.ApplicationErrorOptions{NonRetryable: true, Details: fault.Details(reason, r)}
+	return temporal.NewApplicationErrorWithOptions(message, string(kind), opts)
 }
 
 // Failed adds the step to the error that ended a workflow. A cancellation is not changed.

@@ -154,7 +154,9 @@ func (k kubeAPI) DrainRound(ctx context.Context, d cluster.Drain) (out cluster.D
 		case protected:
 			out.Pods = []cluster.RemainingPod{{Namespace: "default", Name: "web-" + n.Name, Why: "has an emptyDir"}}
 		case n.Ready && (k.w.faults[BudgetBlocks] || k.w.faults[BudgetIsStuck] || time.Now().Before(s.disrupted)):
-			out.Pods = []cluster.RemainingPod{{Namespace: "default", Name: "web-" + n.Name, Why: "PodDisruptionBudget default/web allows no eviction", Budget: "web"}}
+			out.Pods = []cluster.RemainingPod{
+				{Namespace: "default", Name: "web-" + n.Name, Why: "PodDisruptionBudget default/web allows no eviction", Budget: "web"},
+			}
 		default:
 			k.note(ctx, Evicted, n.Name)
 			n.pod, s.disrupted = false, time.Now().Add(podTime)
