@@ -138,7 +138,7 @@ func (s *session) afterwards(ctx context.Context) error {
 		return err
 	}
 	// Input and result stand above the timeline.
-	return s.lifecycle(ctx, "temporal-history", "/history", frame{width: 1360, height: 1560, top: 690})
+	return s.lifecycle(ctx, "temporal-history", "/timeline", frame{width: 1360, height: 1560, top: 690})
 }
 
 func (s *session) command(ctx context.Context, args ...string) *exec.Cmd {

@@ -97,7 +97,7 @@ func TestTableKeepsCellsApartAndShowsWhatChanges(t *testing.T) {
 	numbers[999] = 7
 	got := Table([]string{"A", "B"}, numbers, func(n int) bool { return n == 0 }, func(n int) []string { return []string{strconv.Itoa(n), "a|b"} })
 	lines := strings.Split(strings.TrimSpace(got), "\n")
-	if want := "| 7" + gap + ` | a\|b` + gap + " |"; lines[2] != want || len(lines) != mostRows+4 || lines[len(lines)-1] != "and 900 more" {
+	if want := "| 7" + gap + `a\|b |`; lines[2] != want || len(lines) != mostRows+4 || lines[len(lines)-1] != "and 900 more" {
 		t.Errorf("the table does not have %q first, and %d rows:\n%s", want, mostRows, got)
 	}
 }

@@ -119,8 +119,8 @@ func (w *Waits) markdown() string {
 	return b.String() + w.page.Body
 }
 
-// gap follows the text of each cell, since the tables of the Temporal UI have no padding. Markdown would drop ordinary spaces.
-const gap = "\u00a0\u00a0\u00a0"
+// gap is an empty column between two others, since the tables of the Temporal UI have no padding. Markdown would drop ordinary spaces.
+const gap = " |\u00a0\u00a0| "
 
 // mostRows limits a table. The page of a large group is written at each change of a machine.
 const mostRows = 100
@@ -129,13 +129,15 @@ const mostRows = 100
 func Table[T any](head []string, items []T, steady func(T) bool, row func(T) []string) string {
 	var b strings.Builder
 	write := func(cells []string) {
+		before := "| "
 		for _, c := range cells {
-			b.WriteString("| " + Cell(c) + gap + " ")
+			b.WriteString(before + Cell(c))
+			before = gap
 		}
-		b.WriteString("|\n")
+		b.WriteString(" |\n")
 	}
 	write(head)
-	b.WriteString(strings.Repeat("|:--", len(head)) + "|\n")
+	b.WriteString(strings.Repeat("|:--", 2*len(head)-1) + "|\n")
 	rows := 0
 	for _, first := range []bool{true, false} {
 		for _, item := range items {
