@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -99,7 +100,7 @@ func objectID(o cluster.ObjectChange) string {
 	return strings.Join([]string{group, o.Kind, namespace, o.Name}, "/")
 }
 
-const removedTitle = "Objects removed from the manifests, which ichor apply --prune deletes unless another client manages them"
+var removedTitle = "Objects removed from the manifests, which " + string(remedy.Prune()) + " deletes unless another client manages them"
 
 // printRemoved lists objects that only former manifests have.
 func printRemoved(out io.Writer, objects []string) {

@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -61,6 +64,26 @@ func TestRotateWithOtherNodes(t *testing.T) {
 		} else if err != nil || strings.Contains(out.Message, "by-hand") != tc.named {
 			t.Errorf("%s: %s, %v", name, out.Message, err)
 		}
+	}
+}
+
+func TestAdviceForOtherNodes(t *testing.T) {
+	var in api.RotateInput
+	var err error
+	advice.Follow(t, advice.Person{
+		Sees: func() string {
+			r := newRotating()
+			r.others = rotate.FindOtherNodesResult{Nodes: []string{"by-hand"}, Ready: []string{"by-hand"}}
+			_, err = r.run(t, in)
+			return fmt.Sprint(err)
+		},
+		Types: func(words []string) string {
+			in.LockOutOtherNodes = slices.Contains(words, "--lock-out-other-nodes")
+			return ""
+		},
+	}, "would be locked out", remedy.LockOutOtherNodes())
+	if err != nil {
+		t.Error(err)
 	}
 }
 

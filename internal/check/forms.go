@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // splitContract is the minor of the contract since which most settings have documents of their own.
@@ -152,7 +153,7 @@ func takeMoved(contract uint64, d *yaml.Node, all []*yaml.Node) []string {
 	if len(older) > 0 {
 		d.Content = nil
 		return []string{fmt.Sprintf("document %s needs Talos v1.14 and the config contract v1.14, and a cluster keeps its contract; "+
-			"with v1.%d, write %s", kind, contract, strings.Join(older, " and "))}
+			"with v1.%d, %s", kind, contract, remedy.WriteOlderSettings(older...))}
 	}
 	return newer.texts()
 }

@@ -221,9 +221,18 @@ func TestAdviceRepeatsNoSecret(t *testing.T) {
 }
 
 func TestAdviceForTheOlderContractTurnsTheValueRound(t *testing.T) {
-	patch := []byte("{apiVersion: v1alpha1, kind: KubeProxyConfig, enabled: false}")
-	got := adviseForms(oldestTalos, map[string][]byte{"patch": patch}, cluster.Problems{{Field: "patch"}}).Error()
-	if !strings.HasSuffix(got, "write cluster.proxy.disabled: true") {
-		t.Error(got)
+	patch := "{apiVersion: v1alpha1, kind: KubeProxyConfig, enabled: false}"
+	want := settingsOf(renderer(t, "v1.14")(patch))
+	person.Follow(t, person.Person{
+		Sees: func() string {
+			return adviseForms(oldestTalos, map[string][]byte{"patch": []byte(patch)}, cluster.Problems{{Field: "patch"}}).Error()
+		},
+		Types: func(words []string) string {
+			patch = strings.ReplaceAll(words[1], ".", ": {") + " " + words[2] + strings.Repeat("}", strings.Count(words[1], "."))
+			return ""
+		},
+	}, "needs Talos v1.14", remedy.WriteOlderSettings("cluster.proxy.disabled: true"))
+	if got := settingsOf(renderer(t, "v1.13")(patch)); !slices.Equal(got, want) {
+		t.Errorf("%s gives %v, want %v", patch, except(got, want), except(want, got))
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // chartAnnotation has the name and the version of the chart from whose folder crds a definition was applied.
@@ -117,7 +118,7 @@ func (o owner) keepsCRD(c loaded, live, next *unstructured.Unstructured) string 
 		return ""
 	}
 	if lost := lacks(schemasOf(live), schemasOf(next), ""); lost != "" {
-		return "the chart's lacks " + lost + ", and may be older; to take it, apply it with kubectl"
+		return "the chart's lacks " + lost + ", and may be older; to take it, " + string(remedy.ApplyDefinition())
 	}
 	return ""
 }

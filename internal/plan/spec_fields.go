@@ -1,5 +1,7 @@
 package plan
 
+import "github.com/ichor-project/ichor/internal/remedy"
+
 // Effect is what a changed field of a spec does to a cluster that exists.
 type Effect string
 
@@ -114,7 +116,7 @@ var (
 	groupAdded      = fieldRule{effect: EffectCreate}
 	groupRemoved    = fieldRule{effect: EffectDelete}
 	manifestApplied = fieldRule{effect: EffectNow, staged: true}
-	manifestRemoved = fieldRule{effect: EffectNone, note: "its objects stay, unless ichor apply --prune deletes them", staged: true}
+	manifestRemoved = fieldRule{effect: EffectNone, note: "its objects stay, unless " + string(remedy.Prune()) + " deletes them", staged: true}
 	// unknownField is for a field without a rule, which a test prevents.
 	unknownField = fieldRule{effect: EffectRefused, note: "this version of Ichor does not know how to change it"}
 )

@@ -22,3 +22,6 @@ func RollBack(cluster, node string) Remedy { return ichor("rollback", cluster, n
 
 // UndoRollback brings a node back to the recorded Talos.
 func UndoRollback(cluster string) Remedy { return ichor("upgrade", cluster) }
+
+// Prune deletes the objects that only former manifests have. It takes the file as any apply does.
+func Prune() Remedy { return ichor("apply", "--prune") }

@@ -19,3 +19,6 @@ func UninstallWithoutHooks(namespace, release string) Remedy {
 
 // PackageDependencies makes an archive that has a chart's dependencies. It is typed in the chart's folder.
 func PackageDependencies() Remedy { return "helm dependency build && helm package ." }
+
+// ApplyDefinition replaces a CustomResourceDefinition with that of a chart, which lacks some of its fields.
+func ApplyDefinition() Remedy { return "apply it with kubectl" }

@@ -11,3 +11,6 @@ func Kubeconfig(cluster string) Remedy { return ichor("kubeconfig", cluster) }
 
 // Talosconfig prints credentials for Talos, for those who have none of the current CA.
 func Talosconfig(cluster string) Remedy { return ichor("talosconfig", cluster) }
+
+// LockOutOtherNodes lets a rotation go on although nodes outside the node groups lose their access.
+func LockOutOtherNodes() Remedy { return "add --lock-out-other-nodes" }

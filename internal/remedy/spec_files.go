@@ -1,6 +1,9 @@
 package remedy
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // InitAgain writes a spec without asking the questions that were answered. The flags have the answers.
 func InitAgain(cluster string, flags ...string) Remedy {
@@ -27,3 +30,8 @@ func ListClusters() Remedy { return ichor("list") }
 
 // WritePatch replaces settings of a config patch with the document that Talos has for them. The document is YAML on one line.
 func WritePatch(document string) Remedy { return "write the patch as " + Remedy(document) }
+
+// WriteOlderSettings replaces a document that a cluster's config contract lacks with the settings that it has for it.
+func WriteOlderSettings(settings ...string) Remedy {
+	return Remedy("write " + strings.Join(settings, " and "))
+}

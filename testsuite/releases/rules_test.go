@@ -15,6 +15,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/charts"
 )
 
@@ -126,6 +128,19 @@ func definitions(t *testing.T, p *plane) {
 	if !hasColour() {
 		t.Error("the definition has lost a field")
 	}
+	dir := t.TempDir()
+	older := strings.ReplaceAll(string(must(os.ReadFile("testdata/charts/kind-old/crds/widgets.yaml"))(t)), "example.com", group)
+	if err := os.WriteFile(filepath.Join(dir, "widgets.yaml"), []byte(older), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	advice.Follow(t, advice.Person{
+		Sees: func() string {
+			return fmt.Sprint(must(finish(t, p.InstallRelease, releaseOf("kind-old", packed(t, "kind-old", group), "")))(t))
+		},
+		Types: func([]string) string {
+			return advice.Programs(t, dir, "KUBECONFIG="+p.kubeconfig)([]string{"kubectl", "apply", "-f", "widgets.yaml"})
+		},
+	}, "the chart's lacks", remedy.ApplyDefinition())
 }
 
 // adoptedDefinitions have no known version, so an older chart does not replace them.

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -49,5 +50,6 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 		return err
 	}
 	return runbook.Fail(fault.Unsafe, "these nodes are in no node group, and would be locked out without the new %s: %s; nothing was changed; "+
-		"remove them from the cluster, or add --lock-out-other-nodes", names(ofWorkers), strings.Join(out.Ready, ", "))
+		"remove them from the cluster, or %s", names(ofWorkers), strings.Join(out.Ready, ", "),
+		string(remedy.LockOutOtherNodes())) // as text: it is not the first choice
 }
