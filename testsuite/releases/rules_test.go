@@ -129,18 +129,24 @@ func definitions(t *testing.T, p *plane) {
 		t.Error("the definition has lost a field")
 	}
 	dir := t.TempDir()
-	older := strings.ReplaceAll(string(must(os.ReadFile("testdata/charts/kind-old/crds/widgets.yaml"))(t)), "example.com", group)
-	if err := os.WriteFile(filepath.Join(dir, "widgets.yaml"), []byte(older), 0o600); err != nil {
+	definition := strings.ReplaceAll(string(must(os.ReadFile("testdata/charts/kind-old/crds/widgets.yaml"))(t)), "example.com", group)
+	if err := os.WriteFile(filepath.Join(dir, "widgets.yaml"), []byte(definition), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	upgrades := 0
 	advice.Follow(t, advice.Person{
 		Sees: func() string {
-			return fmt.Sprint(must(finish(t, p.InstallRelease, releaseOf("kind-old", packed(t, "kind-old", group), "")))(t))
+			upgrades++ // only an upgrade looks at definitions
+			older := releaseOf("kind-old", packed(t, "kind-old", group), fmt.Sprint("upgrade: ", upgrades))
+			return fmt.Sprintf("%#v", must(finish(t, p.InstallRelease, older))(t))
 		},
 		Types: func([]string) string {
 			return advice.Programs(t, dir, "KUBECONFIG="+p.kubeconfig)([]string{"kubectl", "apply", "-f", "widgets.yaml"})
 		},
 	}, "the chart's lacks", remedy.ApplyDefinition())
+	if hasColour() {
+		t.Error("kubectl has not applied the chart's definition")
+	}
 }
 
 // adoptedDefinitions have no known version, so an older chart does not replace them.
