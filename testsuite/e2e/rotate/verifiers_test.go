@@ -2,7 +2,6 @@ package rotate
 
 import (
 	"path/filepath"
-	"strings"
 
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
@@ -23,8 +22,5 @@ func pauseForVerifiers(s *e2e.System, name string) {
 		Types: advice.Programs(s.T, s.T.TempDir(), "KUBECONFIG="+file), Waits: s.Until,
 	}, "give both keys", remedy.SigningKeys(), `},{"use":"sig"`)
 	s.Ichor(e2e.OK, nil, "resume", name)
-	s.Until("the rotation has ended", func() bool {
-		r, err := s.Stack.Ichor(s.T.Context(), "status", name)
-		return err == nil && r.Code == 0 && !strings.Contains(r.Stdout, "RotateSecrets")
-	})
+	s.Ichor(e2e.OK, nil, "watch", name)
 }
