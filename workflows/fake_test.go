@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -70,6 +71,8 @@ type fakeWorld struct {
 	// madeOf are the images of the created machines, asked the create requests, in order.
 	madeOf []string
 	asked  []cloud.MachineSpec
+	// poll is the time between two reads, for tests that wait for hours.
+	poll time.Duration
 	// brief says that the cloud shows a created machine at once, for tests without simulated time.
 	brief bool
 	// hides says that searches for one machine do not find it.
@@ -414,7 +417,7 @@ func (w *fakeWorld) Publish(_ context.Context, u plan.NoticesUpdate) error {
 
 func (w *fakeWorld) activities() Activities {
 	t := wire.DefaultTiming()
-	t.Poll = 10 * time.Millisecond
+	t.Poll = cmp.Or(w.poll, 10*time.Millisecond)
 	kube := &activities.KubeClients{Store: fakeStore{w}, Kube: fakeKube{w: w}, Secrets: w}
 	etcd := &activities.Etcd{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t}
 	return Activities{

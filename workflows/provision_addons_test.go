@@ -20,9 +20,10 @@ import (
 func TestCreationSaysWhyItsNetworkPluginIsMissing(t *testing.T) {
 	const why = `no matches for kind "ServiceMonitor"`
 	w := newFakeWorld()
-	w.silent = func(cloud.Machine) bool { return true }
+	w.silent, w.poll = func(cloud.Machine) bool { return true }, 5*time.Second
 	var meanwhile api.Progress
 	mocks := func(env *testsuite.TestWorkflowEnvironment) {
+		env.SetTestTimeout(24 * time.Hour) // of simulated time
 		env.OnActivity("InstallAddons", mock.Anything, mock.Anything).Return(
 			addons.InstallAddonsResult{Problems: []wire.AddonProblem{wire.FailedAddon("cni", why)}}, nil)
 		env.RegisterDelayedCallback(func() {
