@@ -3,6 +3,7 @@ package starter
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	workflowpb "go.temporal.io/api/workflow/v1"
@@ -56,15 +57,15 @@ func nodesUnknown(g api.GroupStatus, now time.Time) bool {
 	return !g.Silent.IsZero() || g.PausedWatch != "" || readTooOld(g, now)
 }
 
-// asKnown returns a group for display: its nodes are ready only while that is known.
+// asKnown returns a group for display: its nodes are ready only while that is known, and new machines have their deadlines in their notes.
 func asKnown(g api.GroupStatus, now time.Time) api.GroupStatus {
-	if !nodesUnknown(g, now) {
-		return g
-	}
 	g.Members = slices.Clone(g.Members)
 	for i := range g.Members {
-		if m := &g.Members[i]; m.Ready() {
+		switch m := &g.Members[i]; {
+		case m.Ready() && nodesUnknown(g, now):
 			m.Phase, m.Since = phaseUnknown, g.Silent
+		case m.Deadline.After(now):
+			m.Note = strings.TrimSpace(m.Note + " [deadline " + m.Deadline.Local().Format(time.TimeOnly) + "]")
 		}
 	}
 	return g

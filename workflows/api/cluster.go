@@ -181,6 +181,8 @@ type MemberStatus struct {
 	ProviderID string             `json:"providerID,omitempty"`
 	// Note says what the machine waits for, or is the last error.
 	Note string `json:"note,omitempty"`
+	// Deadline is the earliest time at which a machine without a ready node counts as failed. Only QueryGroup sets it.
+	Deadline time.Time `json:"deadline,omitzero"`
 	// BootNote says what was done about a new machine that did not answer, and why. Note begins with it until the node joins.
 	BootNote string `json:"bootNote,omitempty"`
 	// NoRestart says that the restart of such a machine was refused, or not confirmed. BootNote has the cause.

@@ -72,17 +72,32 @@ func (j *joinTimeouts) failOverdueInitialMembers(now time.Time) {
 			m.Helped = true
 			j.tasks.startMemberTask(j.tasks.workCtx, m.ID, j.checkMachineAPI)
 		}
-		limit, problem := t.Joined, "the node was not ready"
-		if m.Phase == api.MemberBooting {
-			limit, problem = t.Running+t.Joined, "no node"
-			if j.beforeAPI() {
-				limit += t.Running + t.Joined + t.Bootstrap // of the control plane
-			}
-		}
-		if (m.Phase == api.MemberBooting || m.Phase == api.MemberJoined) && j.exceedsTimeout(now, m, limit) {
+		if limit, problem := j.initialLimit(m); limit > 0 && j.exceedsTimeout(now, m, limit) {
 			j.replacer.failFirst(now, m, &api.Failure{Kind: fault.NotYet, Message: fmt.Sprintf("%s after %s: %s", problem, limit, m.Note)})
 		}
 	}
+}
+
+// initialLimit is how long one of the first members may stay in its phase, and what it lacks after that. It is zero for phases without a limit.
+func (g *group) initialLimit(m *api.Member) (time.Duration, string) {
+	switch t := g.Timing(); {
+	case m.Phase == api.MemberJoined:
+		return t.Joined, "the node was not ready"
+	case m.Phase != api.MemberBooting:
+		return 0, ""
+	case g.beforeAPI():
+		return 2*(t.Running+t.Joined) + t.Bootstrap, "no node" // with the time of the control plane
+	default:
+		return t.Running + t.Joined, "no node"
+	}
+}
+
+// shownDeadline is MemberStatus.Deadline. A member fails later if no worker has watched it for a while.
+func (g *group) shownDeadline(m *api.Member) time.Time {
+	if limit, _ := g.initialLimit(m); limit > 0 && !g.autoRepairs(m) {
+		return m.Since.Add(limit)
+	}
+	return g.deadline(m)
 }
 
 // checkMachineAPI looks at a late node through the Talos API and records the result as a

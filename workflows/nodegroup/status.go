@@ -21,7 +21,9 @@ func (g *group) status() api.GroupStatus {
 		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,
 	}
 	for _, m := range g.state.Members {
-		s.Members = append(s.Members, m.GroupMember)
+		shown := m.GroupMember
+		shown.Deadline = g.shownDeadline(m)
+		s.Members = append(s.Members, shown)
 	}
 	slices.SortFunc(s.Members, func(a, b api.GroupMember) int { return cmp.Compare(a.ID, b.ID) })
 	return s
