@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -259,12 +260,12 @@ func groupProblems(s api.GroupStatus, now time.Time) []problem {
 	}
 	if rest := groupConditions(s, now); len(rest) > 0 {
 		do := "show its machines with: " + remedy.Group(g.cluster, g.group)
-		switch {
+		switch why := api.GrowthFailure(s); {
 		case s.PausedWatch != "":
 			do = s.PausedWatch
 		case s.Paused != nil || s.Blocked != "":
 			do = "resume it with: " + remedy.ResumeGroup(g.cluster, g.group)
-		case s.Backoff != nil && !s.Ending:
+		case !s.Ending && (s.Backoff != nil || why != nil && why.Reason == fault.BeyondMax):
 			do = growth
 		case s.Store != "":
 			do = api.StoreAdvice

@@ -179,7 +179,7 @@ func programs(worker, previous string) (ichor, found string, err error) {
 	}
 	if err != nil {
 		return "", "", fault.New(fault.Unavailable, "find ichor-worker", "it is neither in %s nor in PATH; copy it there from the archive, "+
-			"or run: go install github.com/ichor-project/ichor/cmd/...@latest", filepath.Dir(ichor))
+			"or run: %s", filepath.Dir(ichor), remedy.InstallCommands())
 	}
 	found, err = filepath.Abs(found)
 	return ichor, found, err

@@ -16,3 +16,6 @@ func StartGroups(file string) Remedy { return ichor("apply", "-f", file) }
 func RelaxBudget(namespace, budget string) Remedy {
 	return command("kubectl", "-n", namespace, "edit", "pdb", budget)
 }
+
+// RaiseMax lets a group create the machines that were requested beyond its max. The place is the file that has the setting.
+func RaiseMax(place Remedy) Remedy { return "raise its max in " + place }

@@ -50,3 +50,6 @@ func AddSearchAttributes(at Temporal, names []string) Remedy {
 	}
 	return Temporal{Address: at.Address, Profile: at.Profile}.command(words...)
 }
+
+// SendSignal is for the pages of the Temporal UI, whose menu sends a signal to the workflow that it shows.
+func SendSignal(name string) Remedy { return Remedy("send the signal " + name) }

@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 )
 
 // TestGoInstall runs go install with an empty home directory and a Git URL.
@@ -17,8 +20,12 @@ func TestGoInstall(t *testing.T) {
 	// The command with which a user replaces the URL of a module.
 	run(t, home, []string{"HOME=" + home}, "git", "config", "--global", "url.file://"+repository+".insteadOf", "https://github.com/ichor-project/ichor")
 	env := append(caches(t, home), "HOME="+home, "GOPRIVATE=github.com/ichor-project/*")
-	run(t, home, env, "go", "install", "github.com/ichor-project/ichor/cmd/...@latest")
+	run(t, home, env, "go", "install", "github.com/ichor-project/ichor/cmd/ichor@latest")
 	installed := filepath.Join(home, "go", "bin")
+	// The store cannot be opened, so ichor up ends as soon as it has found the worker.
+	person := newUser(t, installed).reading("", "up", "--store", "unknown://store")
+	person.Types = func(words []string) string { return run(t, home, env, words[0], words[1:]...) }
+	advice.Follow(t, person, "find ichor-worker", remedy.InstallCommands())
 	wantInstalled(t, installed)
 	c := firstCluster(t, installed, cloud)
 	c.moveToSharedTemporal()

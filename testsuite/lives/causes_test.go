@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -86,7 +88,7 @@ func TestCauseOfAnUpgradeReachesPeople(t *testing.T) {
 		told(5*time.Minute, "OperationBlocked begun") // the wait is not resolved by the block
 		l.wantFirstLine(upgrade, "**Blocked since ", blockedByBudget, relax)
 
-		l.ichor("resume", demo)
+		advice.Follow(l.t, l.inTheUI(cluster.NodeWorkID(demo, node)), "**Blocked since ", remedy.SendSignal(api.SignalResume))
 		watched := l.watching(demo)
 		time.Sleep(time.Minute)
 		l.heal()
@@ -139,5 +141,36 @@ func TestFailedAttemptsReachPlan(t *testing.T) {
 		l.world.Heal()
 		a := <-planned
 		l.wantTexts("plan", a.out+a.errOut, "waiting: ")
+	})
+}
+
+// The autoscaler asks for two machines, of which the group may have one.
+func TestRequestBeyondMaxIsShown(t *testing.T) {
+	byHand(t, file{planes: 1, max: 3}, func(l *life) {
+		l.must(l.client.SignalWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", api.SignalIncreaseSize,
+			api.ScaleRequest{RequestID: "two", Origin: api.OriginAutoscaler, Delta: 2}))
+		time.Sleep(10 * time.Second)
+		coming := slices.IndexFunc(l.statusOfGroup(workers).Members, func(m api.GroupMember) bool { return !m.Ready() && m.Failure == nil })
+		due := l.statusOfGroup(workers).Members[coming].Deadline
+		if !due.After(time.Now()) {
+			l.t.Fatalf("the new machine has the deadline %s", due)
+		}
+		l.wantTexts("status", l.run("status", demo).out, "[deadline "+due.Local().Format(time.TimeOnly)+"]")
+
+		p := l.person("status", demo)
+		types := p.Types
+		p.Waits = func(what string, done func() bool) {
+			if time.Sleep(5 * time.Minute); !done() { // the invariants do not know the request
+				l.t.Fatalf("not so: %s\n%s", what, p.Sees())
+			}
+		}
+		p.Types = func([]string) string {
+			l.file.max++
+			return types(append(advice.Words(remedy.ApplyEdited(remedy.File)), "--yes"))
+		}
+		advice.Follow(l.t, p, "raise its max", remedy.RaiseMax("the cluster's file, then: "+remedy.ApplyEdited(remedy.File)))
+		if got := l.names(workers); len(got) != 4 {
+			l.t.Fatalf("the group has the machines %v", got)
+		}
 	})
 }

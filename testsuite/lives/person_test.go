@@ -35,3 +35,15 @@ func (l *life) follow(problem string, r remedy.Remedy) {
 	l.t.Helper()
 	advice.Follow(l.t, l.person("status", demo), problem, r)
 }
+
+// inTheUI reads the page of a workflow, and sends it the signal that an instruction ends with.
+func (l *life) inTheUI(id string) advice.Person {
+	return advice.Person{
+		Sees: func() string { return l.page(id) },
+		Types: func(words []string) string {
+			l.must(l.client.SignalWorkflow(l.t.Context(), id, "", words[len(words)-1], nil))
+			return ""
+		},
+		Waits: l.await,
+	}
+}

@@ -85,7 +85,7 @@ func GrowthAdvice(s GroupStatus) remedy.Remedy {
 	case why == nil:
 		return "show its machines with: " + remedy.Group(s.Cluster.Name, s.Group)
 	case why.Reason == fault.BeyondMax:
-		return "raise its max in " + file
+		return remedy.RaiseMax(file)
 	case why.Kind == fault.Capacity:
 		do = "it retries automatically; add other flavors or zones to its alternatives in " + file
 	case why.Remedy != "" && !slices.Contains([]string{"resume", "status", "group"}, why.Remedy.Subcommand()):

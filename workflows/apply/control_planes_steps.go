@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -184,7 +185,7 @@ func (m *membership) awaitLoadBalancer(ctx workflow.Context, to []plan.ControlPl
 		what += "; remove " + strings.Join(removed, ", ")
 	}
 	seen := m.book.Resumed
-	m.book.Blocked = what + " — then send the signal " + api.SignalResume + ", or cancel"
+	m.book.Blocked = fmt.Sprintf("%s — then %s, or cancel", what, remedy.SendSignal(api.SignalResume))
 	m.control.Page(ctx)
 	err := workflow.Await(ctx, func() bool { return m.book.Resumed > seen })
 	if m.book.Blocked = ""; err == nil {

@@ -91,7 +91,7 @@ func (r *repair) handleNode(ctx workflow.Context) {
 	runbook.OnSignal(ctx, api.SignalNode, func(ctx workflow.Context, report api.NodeReport) {
 		r.Blocked = ""
 		if report.Blocked {
-			r.Blocked = report.Note + " — send the signal " + api.SignalResume + " to try again, or cancel"
+			r.Blocked = runbook.RetryOrCancel(report.Note)
 		}
 		r.Details(ctx)
 	})

@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -88,7 +89,7 @@ func (d *Caller) Timing() wire.Timing {
 // BlockUntil blocks the workflow until it gets the signal resume, or until over is true.
 func (d *Caller) BlockUntil(ctx workflow.Context, what string, err error, over func() bool) error {
 	seen := d.Resumed + d.Retried
-	d.Blocked = what + ": " + MessageOf(err) + " — fix the credentials, then send the signal " + api.SignalResume
+	d.Blocked = what + ": " + MessageOf(err) + " — fix the credentials, then " + string(remedy.SendSignal(api.SignalResume))
 	d.refresh(ctx)
 	werr := workflow.Await(ctx, func() bool {
 		if d.Listen != nil {

@@ -57,7 +57,7 @@ func TestPageOfAGroupBeginsWithWhatIsWrong(t *testing.T) {
 		{Name: "demo-w-4", Phase: api.MemberFailed, Note: "the account is full"},
 	}
 	s := api.GroupState{Target: 4, Paused: &api.PauseStatus{Since: at, By: "ada@laptop", Reason: "a|b"}, Backoff: &api.BackoffStatus{Until: at.Add(time.Hour)}}
-	w := Waits{page: shownPage{}.next(GroupPage(cluster.Ref{Name: "demo"}, "Group w of cluster demo", s, "token refused", nodes), at.Add(time.Minute))}
+	w := Waits{page: Page{}.next(GroupPage(cluster.Ref{Name: "demo"}, "Group w of cluster demo", s, "token refused", nodes), at.Add(time.Minute))}
 	above, _, _ := strings.Cut(w.markdown(), "| Node")
 	want := `**Blocked since 2026-01-02 03:05:05 UTC:** token refused
 

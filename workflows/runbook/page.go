@@ -48,7 +48,7 @@ func (l Line) markdown() string {
 
 // PausedLine is the line of a pause, which may be nil.
 func PausedLine(p *api.PauseStatus, effect string) Line {
-	l := Line{Label: "Paused", Text: effect, Do: "to go on, send the signal " + api.SignalResume}
+	l := Line{Label: "Paused", Text: effect, Do: "to go on, " + remedy.SendSignal(api.SignalResume)}
 	if p != nil {
 		who := *p
 		l.Since, who.Since = p.Since, time.Time{}
@@ -59,6 +59,11 @@ func PausedLine(p *api.PauseStatus, effect string) Line {
 	return l
 }
 
+// RetryOrCancel adds to the cause of a block how a person ends it.
+func RetryOrCancel(why string) string {
+	return fmt.Sprintf("%s — %s to try again, or cancel", why, remedy.SendSignal(api.SignalResume))
+}
+
 // BlockedLines has the line of a block, if there is one.
 func BlockedLines(why string) []Line {
 	if why == "" {
@@ -66,9 +71,6 @@ func BlockedLines(why string) []Line {
 	}
 	return []Line{{Label: "Blocked", Text: why}}
 }
-
-// shownPage is the last page of a run, with the times of all its lines.
-type shownPage struct{ Page }
 
 // ShowPage replaces the details of the run. It makes no command.
 func ShowPage(ctx workflow.Context, p Page) {
@@ -79,7 +81,8 @@ func ShowPage(ctx workflow.Context, p Page) {
 
 func (w *Waits) draw(ctx workflow.Context) { workflow.SetCurrentDetails(ctx, w.markdown()) }
 
-func (s shownPage) next(p Page, now time.Time) shownPage {
+// next returns p with the times of all its lines. Those that s has keep theirs.
+func (s Page) next(p Page, now time.Time) Page {
 	timed := func(l Line) Line {
 		for _, old := range append(slices.Clip(s.Holds), s.Otherwise) {
 			if l.Since.IsZero() && old.Label == l.Label && old.Text == l.Text {
@@ -93,7 +96,7 @@ func (s shownPage) next(p Page, now time.Time) shownPage {
 	for i, l := range p.Holds {
 		p.Holds[i] = timed(l)
 	}
-	return shownPage{p}
+	return p
 }
 
 func (w *Waits) markdown() string {

@@ -220,7 +220,7 @@ func (l *Runbook) RetryWhenResumed(ctx workflow.Context, what string, f func(wor
 // AwaitResume blocks the workflow until it gets the signal resume.
 func (l *Runbook) AwaitResume(ctx workflow.Context, what, why string) error {
 	seen := l.Resumed + l.Retried
-	l.Blocked = what + ": " + why + " — send the signal " + api.SignalResume + " to try again, or cancel"
+	l.Blocked = RetryOrCancel(what + ": " + why)
 	l.Details(ctx)
 	if err := workflow.Await(ctx, func() bool { return l.Resumed+l.Retried > seen }); err != nil {
 		return err

@@ -17,7 +17,7 @@ type Waits struct {
 	OnCause func(workflow.Context)
 	pending []*pendingCall
 	calls   int
-	page    shownPage
+	page    Page
 	// block is why a child workflow waits for an operator.
 	block api.Observation
 }

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -296,7 +298,7 @@ func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
 	if failed := c.Course.FailedNodes(); failed != "" {
 		why += " (" + failed + ")"
 	}
-	c.Book.Blocked = why + " — send the signal " + api.SignalResume + " to try again, " + api.SignalSkipNode + " to skip a node, or cancel"
+	c.Book.Blocked = fmt.Sprintf("%s — %s to try again, %s to skip a node, or cancel", why, remedy.SendSignal(api.SignalResume), api.SignalSkipNode)
 	c.Page(ctx)
 	skipped := len(c.State.Skipped)
 	err := workflow.Await(ctx, func() bool {

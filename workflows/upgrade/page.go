@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -22,7 +23,7 @@ func (c *Control) Page(ctx workflow.Context) {
 		page.Holds = append(page.Holds, runbook.PausedLine(c.State.Pause, c.pauseEffect()))
 	}
 	if c.approvalFor.text != "" {
-		page.Holds = append(page.Holds, runbook.Line{Text: "for the approval of " + c.approvalFor.text, Do: "send the signal " + api.SignalApprove})
+		page.Holds = append(page.Holds, runbook.Line{Text: "for the approval of " + c.approvalFor.text, Do: remedy.SendSignal(api.SignalApprove)})
 	}
 	if wait := c.waitReason; wait != "" && c.Course.running() == 0 {
 		if !c.waitUntil.IsZero() {
@@ -54,7 +55,7 @@ func (c *Control) shown(n *rollingNode) api.NodeRoll {
 func (n *leasedNode) page(ctx workflow.Context) {
 	page := runbook.Page{Holds: runbook.BlockedLines(n.Blocked), Body: fmt.Sprintf("## %s on `%s`\n\n%s", n.in.Work, n.name(), runbook.StepsTable(n.stepLog))}
 	if n.Blocked != "" {
-		page.Holds[0].Do = "send the signal " + api.SignalResume + ", or skip the node with the signal " + api.SignalSkipNode + " to the upgrade"
+		page.Holds[0].Do = remedy.SendSignal(api.SignalResume) + ", or skip the node with the signal " + api.SignalSkipNode + " to the upgrade"
 	}
 	if last := len(n.stepLog) - 1; last >= 0 && n.stepLog[last].State == api.StepDoing {
 		page.Otherwise = runbook.Line{Text: n.stepLog[last].Name, Since: n.stepLog[last].Started}
