@@ -72,14 +72,14 @@ func (j *joinTimeouts) failOverdueInitialMembers(now time.Time) {
 			m.Helped = true
 			j.tasks.startMemberTask(j.tasks.workCtx, m.ID, j.checkMachineAPI)
 		}
-		if limit, problem := j.initialLimit(m); limit > 0 && j.exceedsTimeout(now, m, limit) {
+		if limit, problem := initialLimit(j.group, m); limit > 0 && j.exceedsTimeout(now, m, limit) {
 			j.replacer.failFirst(now, m, &api.Failure{Kind: fault.NotYet, Message: fmt.Sprintf("%s after %s: %s", problem, limit, m.Note)})
 		}
 	}
 }
 
 // initialLimit is how long one of the first members may stay in its phase, and what it lacks after that. It is zero for phases without a limit.
-func (g *group) initialLimit(m *api.Member) (time.Duration, string) {
+func initialLimit(g *group, m *api.Member) (time.Duration, string) {
 	switch t := g.Timing(); {
 	case m.Phase == api.MemberJoined:
 		return t.Joined, "the node was not ready"
@@ -93,8 +93,8 @@ func (g *group) initialLimit(m *api.Member) (time.Duration, string) {
 }
 
 // shownDeadline is MemberStatus.Deadline. A member fails later if no worker has watched it for a while.
-func (g *group) shownDeadline(m *api.Member) time.Time {
-	if limit, _ := g.initialLimit(m); limit > 0 && !g.autoRepairs(m) {
+func shownDeadline(g *group, m *api.Member) time.Time {
+	if limit, _ := initialLimit(g, m); limit > 0 && !g.autoRepairs(m) {
 		return m.Since.Add(limit)
 	}
 	return g.deadline(m)

@@ -22,7 +22,7 @@ func (g *group) status() api.GroupStatus {
 	}
 	for _, m := range g.state.Members {
 		shown := m.GroupMember
-		shown.Deadline = g.shownDeadline(m)
+		shown.Deadline = shownDeadline(g, m)
 		s.Members = append(s.Members, shown)
 	}
 	slices.SortFunc(s.Members, func(a, b api.GroupMember) int { return cmp.Compare(a.ID, b.ID) })
