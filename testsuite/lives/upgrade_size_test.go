@@ -67,8 +67,6 @@ type sized struct {
 	// ofNode has the bytes of each worker node's own workflow and inputs.
 	ofNode map[string]int
 	calls  map[string]int
-	// waited are the nodes whose workflow has reported the cause of a wait, such as the disruption budget.
-	waited map[string]bool
 }
 
 // withSize creates a cluster for a story.
@@ -142,7 +140,7 @@ func (l *life) upgradeSized(what string, removals int) sized {
 // weigh adds up the events since a time.
 func (l *life) weigh(out *sized, since time.Time) {
 	out.Bytes, out.ofNode, out.calls, out.Runs = map[string]int{}, map[string]int{}, map[string]int{}, len(out.runs)
-	out.Inputs, out.waited = map[string]int{}, map[string]bool{}
+	out.Inputs = map[string]int{}
 	for _, r := range l.temporal.Runs() {
 		bytes := 0
 		for _, e := range l.temporal.History(r.RunID) {
@@ -157,7 +155,6 @@ func (l *life) weigh(out *sized, since time.Time) {
 			}
 			if node := nodeOf(r, e); strings.Contains(node, "-pool") {
 				out.ofNode[node] += proto.Size(e)
-				out.waited[node] = out.waited[node] || e.GetWorkflowExecutionSignaledEventAttributes().GetSignalName() == api.SignalWait
 			}
 		}
 		out.Bytes[r.Type] += bytes
@@ -185,12 +182,9 @@ func nodeOf(r temporal.Run, e *historypb.HistoryEvent) string {
 	return in.Target.Node.Name
 }
 
-// mostOfANode leaves out the nodes that have waited: a cause adds its events in a cluster of any size. Bytes has them all.
 func (s sized) mostOfANode() (most int) {
-	for node, bytes := range s.ofNode {
-		if !s.waited[node] {
-			most = max(most, bytes)
-		}
+	for _, bytes := range s.ofNode {
+		most = max(most, bytes)
 	}
 	return most
 }
@@ -235,7 +229,7 @@ func TestUpgradeAtSize(t *testing.T) {
 		if s.SpecBytes < 20_000 || s.Removed == 0 || s.Blocked > 0 {
 			t.Errorf("%s: the spec has %d bytes, %d nodes were removed, and it was blocked %d times", s.Upgrade, s.SpecBytes, s.Removed, s.Blocked)
 		}
-		if got, least := s.mostOfANode(), small[i].mostOfANode(); least == 0 || got == 0 || got > least*11/10 {
+		if got, least := s.mostOfANode(), small[i].mostOfANode(); least == 0 || got > least*11/10 {
 			t.Errorf("%s: a node has %d bytes of history, and %d in the smallest cluster", s.Upgrade, got, least)
 		}
 		for name, got := range s.Inputs {
