@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -29,16 +28,16 @@ import (
 // taints. What the config leaves open is as Talos and the kubelet have it. Error:
 // Invalid, without content, when a setting cannot be read.
 func ReadNode(userData secrets.Value) (plan.NodeSettings, error) {
+	cfg, err := readConfig(userData.Reveal())
+	if err != nil {
+		return plan.NodeSettings{}, err
+	}
+	return nodeSettings(cfg)
+}
+
+func nodeSettings(cfg coreconfig.Provider) (plan.NodeSettings, error) {
 	const op = "read node settings"
 	var out settings
-	raw, err := plainConfig(userData.Reveal())
-	if err != nil {
-		return out.NodeSettings, fault.New(fault.Internal, op, "the machine config cannot be decompressed")
-	}
-	cfg, err := configloader.NewFromBytes(raw)
-	if err != nil {
-		return out.NodeSettings, fault.New(fault.Internal, op, "the machine config cannot be read")
-	}
 	role := cluster.RoleWorker
 	if m := cfg.Machine(); m != nil && m.Type().IsControlPlane() {
 		role = cluster.RoleControlPlane

@@ -11,7 +11,6 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // inspectPatches finds what Talos accepts in a config, and what breaks a rule of the spec or fails later on the node. Only
@@ -140,11 +139,7 @@ func (n *inspection) registration() {
 
 // labels holds labels and taints against the rules of the spec, and finds amounts that the kubelet cannot read.
 func (n *inspection) labels() {
-	raw, err := encode(n.cfg)
-	if err != nil {
-		return // rendering reports it
-	}
-	node, err := ReadNode(secrets.NewValue(raw))
+	node, err := nodeSettings(n.cfg)
 	if fault.Is(err, fault.Invalid) {
 		n.flaw("%s, so the kubelet would not start", fault.MessageOf(err))
 	}

@@ -91,7 +91,7 @@ func Preview(rec cluster.Record, bundle secrets.Value, sets []PatchSet) ([]Sampl
 		if err != nil {
 			return nil, err
 		}
-		shown, err := redacted(r.UserData)
+		_, shown, err := Texts(r.UserData)
 		if err != nil {
 			return nil, err
 		}
@@ -111,19 +111,9 @@ func Texts(config secrets.Value) (whole secrets.Value, shown []byte, err error) 
 	if err != nil {
 		return whole, nil, err
 	}
-	shown, err = redacted(config)
-	return secrets.NewValue(raw), shown, err
-}
-
-// redacted is a config with every secret that Talos knows as one taken out.
-func redacted(config secrets.Value) ([]byte, error) {
-	cfg, err := readConfig(config.Reveal())
+	shown, err = cfg.RedactSecrets("-").EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
-		return nil, err
+		return whole, nil, fault.New(fault.Internal, "redact machine config", "%s", explain(err))
 	}
-	out, err := cfg.RedactSecrets("-").EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
-	if err != nil {
-		return nil, fault.New(fault.Internal, "redact machine config", "%s", explain(err))
-	}
-	return out, nil
+	return secrets.NewValue(raw), shown, nil
 }
