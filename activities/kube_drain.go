@@ -117,6 +117,9 @@ func (k *Kube) drain(
 				activity.GetLogger(ctx).Debug("the replacement was not held", "node", extras.replacement, "error", err)
 			}
 		}
+		if left.Queued {
+			attempt.Progressed(ctx)
+		}
 		if attached = left.Volumes; len(attached) == 0 {
 			emptied.Broken()
 			terminating = extras.early && left.Terminating

@@ -71,10 +71,10 @@ type reporterKey struct{}
 // reporter sends the observations of one attempt.
 type reporter struct {
 	// send reports whether the workflow has the observation.
-	send  func(wire.Observation) bool
-	begun time.Time
+	send func(wire.Observation) bool
 
-	mu sync.Mutex
+	mu    sync.Mutex
+	begun time.Time
 	// sent is what the workflow has, and tried how long after begun the last signal was tried.
 	sent  wire.Observation
 	tried time.Duration
@@ -91,6 +91,19 @@ func observed(ctx context.Context, o wire.Observation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.observe(o, time.Since(r.begun))
+}
+
+// Progressed tells that what an activity waits for is moving, as a queue does. The time until its first signal begins again.
+func Progressed(ctx context.Context) {
+	r, ok := ctx.Value(reporterKey{}).(*reporter)
+	if !ok {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.tried == 0 {
+		r.begun, r.fine = time.Now(), 0
+	}
 }
 
 // observe sends an observation that is due. An error or an obstacle that has just begun may pass, and waits for its turn.

@@ -1,8 +1,11 @@
 package attempt
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -65,4 +68,29 @@ func TestPassingErrorIsNotSignalled(t *testing.T) {
 	if len(at) != 1 || at[0] != slowAfter+5*time.Second {
 		t.Errorf("signals at %v, want one after the error", at)
 	}
+}
+
+// A queue that moves is no obstacle, however long it is. Once the workflow has a cause, that is kept current.
+func TestProgressDefersTheFirstSignal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at []time.Duration
+		start := time.Now()
+		r := &reporter{begun: start, send: func(wire.Observation) bool { at = append(at, time.Since(start)); return true }}
+		ctx := context.WithValue(t.Context(), reporterKey{}, r)
+		wait := func(total time.Duration, moves bool) {
+			for range total / time.Second {
+				time.Sleep(time.Second)
+				if moves {
+					Progressed(ctx)
+				}
+				observed(ctx, wire.Observation{Saw: "a budget", Remedy: "relax it"})
+			}
+		}
+		wait(time.Hour, true)
+		wait(obstacleAfter, false)
+		wait(obstacleAfter, true)
+		if want := []time.Duration{time.Hour + obstacleAfter, time.Hour + 2*obstacleAfter}; !slices.Equal(at, want) {
+			t.Errorf("signals at %v, want %v", at, want)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -71,6 +73,31 @@ func (dr *Drainer) StuckBudgets(ctx context.Context) ([]plan.StuckBudget, error)
 		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Reason, b.Reason))
 	})
 	return out, nil
+}
+
+// queued reports whether budgets hold some of the pods, and each of them is letting evictions through. One that cannot be read is not.
+func (dr *Drainer) queued(ctx context.Context, left []cluster.RemainingPod) bool {
+	asked := map[types.NamespacedName]bool{}
+	for _, p := range left {
+		name := types.NamespacedName{Namespace: p.Namespace, Name: p.Budget}
+		if p.Budget == "" || asked[name] {
+			continue
+		}
+		asked[name] = true
+		b, err := dr.all.PolicyV1().PodDisruptionBudgets(p.Namespace).Get(ctx, p.Budget, metav1.GetOptions{})
+		if err != nil || !takesTurns(b, dr.now()) {
+			return false
+		}
+	}
+	return len(asked) > 0
+}
+
+// takesTurns reports whether a budget has lately allowed an eviction, and will again when its pods are healthy. The API server sets
+// the condition to false with the eviction that uses the budget up, and the controller sets it back.
+func takesTurns(b *policyv1.PodDisruptionBudget, now time.Time) bool {
+	c := meta.FindStatusCondition(b.Status.Conditions, policyv1.DisruptionAllowedCondition)
+	return c != nil && syncFailure(b) == nil && b.Status.DesiredHealthy < b.Status.ExpectedPods &&
+		now.Sub(c.LastTransitionTime.Time).Abs() < cluster.BudgetTurn
 }
 
 // exempts reports whether a budget lets a pod be evicted whatever it allows.

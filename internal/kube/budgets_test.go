@@ -3,6 +3,7 @@ package kube
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -215,6 +217,34 @@ func TestStuckBudgetsDoNotHideErrors(t *testing.T) {
 		})
 		if _, err := holding(api).Drainer.StuckBudgets(t.Context()); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("%s: %v", resource, err)
+		}
+	}
+}
+
+func TestQueued(t *testing.T) {
+	closed := func(name string, ago time.Duration, reason string, status policyv1.PodDisruptionBudgetStatus) runtime.Object {
+		status.Conditions = []metav1.Condition{{
+			Type: policyv1.DisruptionAllowedCondition, Status: metav1.ConditionFalse, Reason: reason, LastTransitionTime: metav1.NewTime(drainStart.Add(-ago)),
+		}}
+		return budget(name, "", "1", status)
+	}
+	c := holding(fake.NewClientset(
+		closed("moves", time.Minute, policyv1.InsufficientPodsReason, healthy(2, 2, 3, 0)),
+		closed("stands", cluster.BudgetTurn, policyv1.InsufficientPodsReason, healthy(2, 2, 3, 0)),
+		closed("never", 0, policyv1.InsufficientPodsReason, healthy(3, 3, 3, 0)),
+		closed("failed", 0, policyv1.SyncFailedReason, healthy(2, 2, 3, 0)),
+		budget("new", "", "1", healthy(2, 2, 3, 0)),
+	))
+	c.Drainer.now = func() time.Time { return drainStart }
+	for budgets, want := range map[string]bool{
+		"moves": true, "moves,,moves": true, "": false, "moves,stands": false, "never": false, "failed": false, "new": false, "absent": false,
+	} {
+		var left []cluster.RemainingPod
+		for name := range strings.SplitSeq(budgets, ",") {
+			left = append(left, cluster.RemainingPod{Namespace: "apps", Budget: name})
+		}
+		if got := c.Drainer.queued(t.Context(), left); got != want {
+			t.Errorf("pods of the budgets %q: queued is %t", budgets, got)
 		}
 	}
 }

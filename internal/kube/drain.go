@@ -62,6 +62,7 @@ func (dr *Drainer) DrainRound(ctx context.Context, d cluster.Drain) (cluster.Dra
 		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
 	})
 	out.Terminating = len(chosen)+len(protected) == 0 && len(out.Pods) > 0 && readiness(n) == corev1.ConditionTrue && dr.endSoon(ending)
+	out.Queued = dr.queued(ctx, out.Pods)
 	silent := readiness(n) == corev1.ConditionUnknown
 	if silent && !d.Final {
 		for i := range out.Pods {

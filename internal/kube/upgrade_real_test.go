@@ -241,8 +241,8 @@ func rounds(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 			t.Errorf("%+v", p)
 		}
 	}
-	if held != 1 {
-		t.Errorf("the budget holds up %d pods, not 1: %+v", held, left)
+	if held != 1 || !left.Queued {
+		t.Errorf("the budget holds up %d pods, not 1 that waits for its turn: %+v", held, left)
 	}
 
 	for range 2 {

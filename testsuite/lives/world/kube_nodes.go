@@ -157,6 +157,7 @@ func (k kubeAPI) DrainRound(ctx context.Context, d cluster.Drain) (out cluster.D
 			out.Pods = []cluster.RemainingPod{
 				{Namespace: "default", Name: "web-" + n.Name, Why: "PodDisruptionBudget default/web allows no eviction", Budget: "web"},
 			}
+			out.Queued = !k.w.faults[BudgetIsStuck] && time.Since(s.disrupted.Add(-podTime)) < cluster.BudgetTurn
 		default:
 			k.note(ctx, Evicted, n.Name)
 			n.pod, s.disrupted = false, time.Now().Add(podTime)
