@@ -234,7 +234,6 @@ func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 
 // groupProblems are the reasons why a group does not have its size, each with a remedy.
 func groupProblems(s api.GroupStatus, now time.Time) []problem {
-	g := groupName{s.Cluster.Name, s.Group}
 	lacks, growth := s.LacksMachines(), api.GrowthAdvice(s)
 	var out []problem
 	var others []api.GroupMember
@@ -259,20 +258,28 @@ func groupProblems(s api.GroupStatus, now time.Time) []problem {
 		s.Backoff = nil // what could not be created is not wanted any more
 	}
 	if rest := groupConditions(s, now); len(rest) > 0 {
-		do := "show its machines with: " + remedy.Group(g.cluster, g.group)
-		switch why := api.GrowthFailure(s); {
-		case s.PausedWatch != "":
-			do = s.PausedWatch
-		case s.Paused != nil || s.Blocked != "":
-			do = "resume it with: " + remedy.ResumeGroup(g.cluster, g.group)
-		case !s.Ending && (s.Backoff != nil || why != nil && why.Reason == fault.BeyondMax):
-			do = growth
-		case s.Store != "":
-			do = api.StoreAdvice
-		case s.Silent.IsZero() && readTooOld(s, now):
-			do = "check the workers: " + remedy.Doctor()
-		}
-		out = append(out, problem{"group " + s.Group + ": " + strings.Join(rest, "; "), do})
+		out = append(out, problem{"group " + s.Group + ": " + strings.Join(rest, "; "), groupAdvice(s, lacks, growth, now)})
 	}
 	return out
+}
+
+// groupAdvice is the remedy for the conditions of a group. The workers and their store come before growth, whose remedies need both.
+// A machine stays failed after the back-off, which ends when another one joins.
+func groupAdvice(s api.GroupStatus, lacks bool, growth remedy.Remedy, now time.Time) remedy.Remedy {
+	failed := slices.ContainsFunc(s.Members, func(m api.GroupMember) bool {
+		return m.Failure != nil && (lacks || m.Failure.Reason == fault.BeyondMax)
+	})
+	switch {
+	case s.PausedWatch != "":
+		return s.PausedWatch
+	case s.Paused != nil || s.Blocked != "":
+		return "resume it with: " + remedy.ResumeGroup(s.Cluster.Name, s.Group)
+	case s.Store != "":
+		return api.StoreAdvice
+	case s.Silent.IsZero() && readTooOld(s, now):
+		return "check the workers: " + remedy.Doctor()
+	case !s.Ending && (s.Backoff != nil || failed):
+		return growth
+	}
+	return "show its machines with: " + remedy.Group(s.Cluster.Name, s.Group)
 }

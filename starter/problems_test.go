@@ -110,6 +110,31 @@ func TestWhatCountsAsTrouble(t *testing.T) {
 	}
 }
 
+func TestAdviceForAGroupThatDoesNotGrow(t *testing.T) {
+	beyond, full := &api.Failure{Kind: fault.Quota, Reason: fault.BeyondMax}, &api.Failure{Kind: fault.Quota}
+	for name, tc := range map[string]struct {
+		why    *api.Failure
+		change func(*api.GroupStatus)
+		want   string
+	}{
+		"beyond max":             {beyond, func(*api.GroupStatus) {}, "raise its max"},
+		"the back-off has ended": {full, func(*api.GroupStatus) {}, "ask the cloud for a higher quota"},
+		"no longer wanted":       {full, func(s *api.GroupStatus) { s.Target = 1 }, "show its machines"},
+		"being deleted":          {full, func(s *api.GroupStatus) { s.Ending = true }, "show its machines"},
+		"no worker reads nodes":  {beyond, func(s *api.GroupStatus) { s.Read, s.ReadLife = t0, time.Second }, "check the workers"},
+		"the store is away": {full, func(s *api.GroupStatus) {
+			s.Backoff, s.Silent, s.Store = &api.BackoffStatus{Until: t0}, t0, "connection refused"
+		}, string(api.StoreAdvice)},
+	} {
+		s := workerGroup("demo", "worker", 1)
+		s.Target, s.Members = 2, append(s.Members, member("demo-worker-bbbbb", api.MemberFailed, tc.why))
+		tc.change(&s)
+		if got := groupProblems(s, at(100)); len(got) != 1 || !strings.HasPrefix(string(got[0].Do), tc.want) {
+			t.Errorf("%s: %q, want the advice %q", name, got, tc.want)
+		}
+	}
+}
+
 // Watching a group with a stopped machine ends with a failure that names it.
 func TestStoppedMachineIsNotReady(t *testing.T) {
 	s := sick()
