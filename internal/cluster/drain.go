@@ -169,7 +169,7 @@ type DrainState struct {
 	Pods []RemainingPod
 	// Terminating says that pods are left, and that none can hold up the drain: all are evicted, and their kubelet ends them soon.
 	Terminating bool
-	// Queued says that budgets refuse evictions, and that each has allowed one within BudgetTurn: the pods wait for their turn.
+	// Queued says that budgets refuse evictions, and that each still allowed one less than BudgetTurn ago: the pods wait for their turn.
 	Queued bool
 	// Volumes are attached to the node although their pods are gone, sorted. They are read only when no pod is left.
 	Volumes []string

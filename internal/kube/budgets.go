@@ -92,8 +92,8 @@ func (dr *Drainer) queued(ctx context.Context, left []cluster.RemainingPod) bool
 	return len(asked) > 0
 }
 
-// takesTurns reports whether a budget has lately allowed an eviction, and will again when its pods are healthy. The API server sets
-// the condition to false with the eviction that uses the budget up, and the controller sets it back.
+// takesTurns reports whether a budget allowed evictions until lately, or is new, and will again when its pods are healthy. The API
+// server sets the condition to false with the eviction that uses the budget up, and the controller follows the health of the pods.
 func takesTurns(b *policyv1.PodDisruptionBudget, now time.Time) bool {
 	c := meta.FindStatusCondition(b.Status.Conditions, policyv1.DisruptionAllowedCondition)
 	return c != nil && syncFailure(b) == nil && b.Status.DesiredHealthy < b.Status.ExpectedPods &&
