@@ -47,6 +47,8 @@ type Record struct {
 	GroupWorkflows []string `json:"entities,omitempty"`
 	// ControlPlanes are the addresses of the machine API of the control planes.
 	ControlPlanes []NodeAddress `json:"controlPlanes,omitempty"`
+	// Nodes has by name the nodes that are or were machines of a pool.
+	Nodes map[string]NodeRecord `json:"nodes,omitempty"`
 	// Accounts are the names of the cloud accounts, by their credentials, in which resources of the
 	// cluster were found or are created: one, and one more for each renewed credential.
 	Accounts []string `json:"accounts,omitempty"`

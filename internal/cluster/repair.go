@@ -10,6 +10,8 @@ import (
 const (
 	RepairAuto  = "auto"
 	RepairNever = "never"
+	// RepairReboot is RepairAuto without the replacement.
+	RepairReboot = "reboot"
 )
 
 // MinRepairAfter is the shortest time that a spec may give. A node that reboots for an update is not ready for some

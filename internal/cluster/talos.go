@@ -54,6 +54,8 @@ type NodeFacts struct {
 	Extensions []string `json:"extensions,omitempty"`
 	// SecureBoot is true when the firmware only starts signed systems.
 	SecureBoot bool `json:"secureBoot,omitempty"`
+	// Hostname is the name that the node has.
+	Hostname string `json:"hostname,omitempty"`
 	// BootID changes with every boot.
 	BootID string   `json:"bootID"`
 	Stage  string   `json:"stage"`

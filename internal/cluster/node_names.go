@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+)
+
+// NodeRecord has the facts about a node whose machine has a name of its own. They are stored before its first config is rendered.
+type NodeRecord struct {
+	Group string `json:"group"`
+	// Disk is the identifier of its system disk.
+	Disk string `json:"disk,omitempty"`
+	// Link is the name of its interface in the cluster's network when it was taken, and LinkMAC the permanent address of that.
+	Link    string `json:"link,omitempty"`
+	LinkMAC string `json:"linkMAC,omitempty"`
+	// SAN is the address at which it is dialled, if no interface has that, as behind NAT.
+	SAN string `json:"san,omitempty"`
+	// WasControlPlane says that a snapshot of etcd may have it as a member.
+	WasControlPlane bool `json:"wasControlPlane,omitempty"`
+}
+
+// GroupOfNode returns the group for which a node was last made, also if the node or the group is gone. It is empty for a node of other origin.
+// Names that the record lacks are those of MachineName, whose machine ids have no dash.
+func (r Record) GroupOfNode(node string) string {
+	if n, ok := r.Nodes[node]; ok {
+		return n.Group
+	}
+	rest, ok := strings.CutPrefix(node, r.Ref.Name+"-")
+	if end := strings.LastIndexByte(rest, '-'); ok && end > 0 {
+		return rest[:end]
+	}
+	return ""
+}
+
+// HadControlPlane reports whether any of some nodes is or was a control plane of a cluster with this name.
+func (r Record) HadControlPlane(nodes []string) bool {
+	return slices.ContainsFunc(nodes, func(n string) bool { return r.Nodes[n].WasControlPlane || r.GroupOfNode(n) == ControlPlaneGroup })
+}
