@@ -161,6 +161,8 @@ type UserDataRequest struct {
 	First bool
 	// Gzip compresses the config, for clouds that accept that.
 	Gzip bool
+	// Held renders a config with which the node joins neither Kubernetes nor etcd.
+	Held bool
 	// Components are versions that differ from the record's Kubernetes version.
 	Components cluster.Components
 }

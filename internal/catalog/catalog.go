@@ -81,6 +81,8 @@ type Cloud struct {
 	// NeedsController says that nodes stay tainted until a cloud controller manager has run,
 	// either the built-in one of package preset or one of the spec.
 	NeedsController bool
+	// Pool says that the machines exist already, and spec.cloud.pool lists them. There are no credentials, images or infrastructure.
+	Pool bool
 	// Adopts says that existing machines can become members of a node group.
 	Adopts bool
 	// Params are the parameters that machines of a standalone node group may have, sorted. In

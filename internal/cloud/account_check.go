@@ -29,6 +29,8 @@ type Clocked interface {
 type Needs struct {
 	Infrastructure InfrastructureSpec `json:"infrastructure"`
 	Machines       []MachineNeeds     `json:"machines"`
+	// Targets has by the field of each group what its machines have to run, for a Pool.
+	Targets map[string]Target `json:"-"`
 	// Exists says that the cluster exists and Machines are to be added to it, so only those are checked.
 	Exists bool `json:"exists,omitempty"`
 }

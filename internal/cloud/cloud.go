@@ -100,6 +100,9 @@ type Capabilities struct {
 	// NodesByProviderID says that the cloud's controller does not find a node by the name of its
 	// machine, so that Ichor has to set the node's provider ID.
 	NodesByProviderID bool `json:"nodesByProviderID,omitempty"`
+	// Pool says that the provider implements Pool. StartTimeout is how long its machines may take to install Talos or to reset, with the reboot.
+	Pool         bool          `json:"pool,omitempty"`
+	StartTimeout time.Duration `json:"startTimeout,omitempty"`
 	// Spot says that the cloud has spot machines.
 	Spot bool `json:"spot,omitempty"`
 	// Firewall says that the cloud filters traffic. Otherwise nodes get ingress rules of their own.
@@ -151,6 +154,8 @@ type MachineSpec struct {
 type EnsureMachineRequest struct {
 	Spec     MachineSpec
 	UserData secrets.Value
+	// Target takes the place of UserData for a Pool.
+	Target Target
 	// Create is set only when no earlier create of this machine can still take effect.
 	Create bool
 }
@@ -182,6 +187,8 @@ const (
 	MachineDeleting MachineState = "deleting"
 	MachineFailed   MachineState = "failed"
 	MachineUnknown  MachineState = "unknown"
+	// MachineUnreturned is a deleted machine of a Pool that has not been reset yet.
+	MachineUnreturned MachineState = "unreturned"
 )
 
 // Machine is a machine as the cloud shows it.

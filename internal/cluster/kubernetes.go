@@ -21,6 +21,8 @@ type KubeNode struct {
 	BootID string            `json:"-"`
 	Labels map[string]string `json:"-"`
 	Taints []Taint           `json:"-"`
+	// Address is its first internal IP address.
+	Address string `json:"-"`
 	// Holder is who keeps the node from the autoscaler for some work; empty if it is not held. Deleting says that Ichor has cordoned it for good.
 	Holder   string `json:"-"`
 	Deleting bool   `json:"-"`

@@ -76,6 +76,8 @@ type Cloud struct {
 	// resolves, never the credential itself. Default: env:CLOUDSCALE_API_TOKEN on
 	// cloudscale.ch, "chain:" on AWS.
 	Credentials string `json:"credentials,omitempty"`
+	// Pool is the file that lists the machines, for the provider "machines".
+	Pool Source `json:"pool,omitzero"`
 }
 
 // Talos is the operating system of the nodes.
@@ -153,6 +155,9 @@ type Endpoint struct {
 	// Address is a host name or IP address that forwards port 6443 to the control
 	// planes.
 	Address string `json:"address,omitempty"`
+	// VIP is an unused IP address in spec.network.cidr that the control planes
+	// share, for the provider "machines". Address defaults to it.
+	VIP string `json:"vip,omitempty"`
 }
 
 // LoadBalancer is a load balancer of the cloud.

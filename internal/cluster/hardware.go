@@ -1,0 +1,139 @@
+package cluster
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// Hardware is what a machine reports of itself, in maintenance mode or as a node. Fields that it does not report are empty.
+type Hardware struct {
+	// Maintenance says that it waits for a config. Fingerprint is then that of its certificate, as its console shows it.
+	Maintenance bool   `json:"maintenance,omitempty"`
+	Fingerprint string `json:"fingerprint,omitempty"`
+	// Version and Schematic are those of the Talos that runs. BootID changes with every boot; only nodes report it.
+	Version   string `json:"version"`
+	Schematic string `json:"schematic,omitempty"`
+	BootID    string `json:"bootID,omitempty"`
+	// Stage is that of NodeProbe.
+	Stage string `json:"stage,omitempty"`
+	// Platform is Talos' name for the image that runs, such as "metal".
+	Platform   string `json:"platform"`
+	SecureBoot bool   `json:"secureBoot,omitempty"`
+	Arch       string `json:"arch"`
+	UUID       string `json:"uuid,omitempty"`
+	Serial     string `json:"serial,omitempty"`
+	CPUs       int    `json:"cpus"`
+	MemoryMiB  int    `json:"memoryMiB"`
+	Links      []Link `json:"links"`
+	// Disks are whole devices, without loop devices and those of the device mapper.
+	Disks []Disk `json:"disks"`
+}
+
+// Link is a network interface.
+type Link struct {
+	Name string `json:"name"`
+	// MAC is the permanent address in lower case with colons. It is empty for a bond, a bridge or a VLAN.
+	MAC string `json:"mac,omitempty"`
+	// Addresses have their prefix lengths. A shared address of control planes is not among them.
+	Addresses []netip.Prefix `json:"addresses,omitempty"`
+}
+
+// Disk is a block device.
+type Disk struct {
+	// Device is its name in this boot, such as /dev/sda.
+	Device  string `json:"device"`
+	Bytes   uint64 `json:"bytes"`
+	Model   string `json:"model,omitempty"`
+	WWID    string `json:"wwid,omitempty"`
+	Serial  string `json:"serial,omitempty"`
+	BusPath string `json:"busPath,omitempty"`
+	USB     bool   `json:"usb,omitempty"`
+	// ReadOnly is also set for optical drives.
+	ReadOnly bool `json:"readOnly,omitempty"`
+	// Contents are the partition table, file systems and other formats that Talos has found on it. A blank disk has none.
+	Contents []string `json:"contents,omitempty"`
+	// System says that it has a META partition, so that Talos counts as installed on it.
+	System bool `json:"system,omitempty"`
+}
+
+// Prefixes of the identifiers of disks.
+const (
+	DiskByWWID   = "wwid:"
+	DiskBySerial = "serial:"
+	DiskByPath   = "path:"
+)
+
+// IDs returns the identifiers of a disk that outlast a boot, the most reliable first.
+func (d Disk) IDs() []string {
+	all := []string{DiskByWWID + d.WWID, DiskBySerial + d.Serial, DiskByPath + d.BusPath}
+	return slices.DeleteFunc(all, func(id string) bool { return id == DiskByWWID || id == DiskBySerial || id == DiskByPath })
+}
+
+// DisksWith returns the disks that have an identifier.
+func (h Hardware) DisksWith(id string) []Disk {
+	return slices.DeleteFunc(slices.Clone(h.Disks), func(d Disk) bool { return !slices.Contains(d.IDs(), id) })
+}
+
+// DiskID returns the first identifier of a disk that no other disk of the machine has, empty if there is none.
+func (h Hardware) DiskID(d Disk) string {
+	for _, id := range d.IDs() {
+		if len(h.DisksWith(id)) == 1 {
+			return id
+		}
+	}
+	return ""
+}
+
+// LinkIn returns the first link with an address in a range, and that address.
+func (h Hardware) LinkIn(subnet netip.Prefix) (Link, netip.Addr, bool) {
+	for _, l := range h.Links {
+		for _, a := range l.Addresses {
+			if subnet.Contains(a.Addr()) {
+				return l, a.Addr(), true
+			}
+		}
+	}
+	return Link{}, netip.Addr{}, false
+}
+
+// Identity is what tells a machine from others.
+type Identity struct {
+	MAC    string `json:"mac"`
+	UUID   string `json:"uuid,omitempty"`
+	Serial string `json:"serial,omitempty"`
+}
+
+// Identity returns that of the entry.
+func (m PoolMachine) Identity() Identity {
+	return Identity{MAC: strings.ToLower(m.MAC), UUID: strings.ToLower(m.UUID), Serial: m.Serial}
+}
+
+func (i Identity) String() string {
+	out := "MAC " + i.MAC
+	if i.UUID != "" {
+		out += ", UUID " + i.UUID
+	}
+	if i.Serial != "" {
+		out += fmt.Sprintf(", serial %q", i.Serial)
+	}
+	return out
+}
+
+// Is reports whether the machine has an identity. A UUID or serial number only excludes machines, since a product line may share one.
+func (h Hardware) Is(i Identity) bool {
+	return i.MAC != "" && slices.ContainsFunc(h.Links, func(l Link) bool { return l.MAC == i.MAC }) &&
+		(i.UUID == "" || strings.EqualFold(i.UUID, h.UUID)) && (i.Serial == "" || i.Serial == h.Serial)
+}
+
+// Identity describes the machine for people, with all its MAC addresses.
+func (h Hardware) Identity() Identity {
+	var all []string
+	for _, l := range h.Links {
+		if l.MAC != "" {
+			all = append(all, l.MAC)
+		}
+	}
+	return Identity{MAC: strings.Join(all, " and "), UUID: h.UUID, Serial: h.Serial}
+}
