@@ -70,8 +70,13 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 	for _, problem := range slices.Concat(sizes, c.newlyTooSmall(ctx, in, flavors)) {
 		out = append(out, cloud.AccountProblem{Field: problem.Field, Problem: problem.Reason})
 	}
+	pinned, unresolved := resolveVersions(ctx, c.Factory, spec, p.Capabilities(), flavors)
 	if asker, ok := p.(cloud.AccountChecker); ok && len(sizes) == 0 { // the needs of an unknown flavor are not known
-		lacks, err := asker.CheckAccount(ctx, needsOf(in.Name, spec))
+		needs := needsOf(in.Name, spec)
+		if p.Capabilities().Pool {
+			needs.Targets = targetsOf(spec, pinned)
+		}
+		lacks, err := asker.CheckAccount(ctx, needs)
 		if err != nil {
 			return nil, err
 		}
@@ -82,8 +87,8 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 		lack.Uncertain = !c.awaitsControlPlanes(ctx, in.Name)
 		out = append(out, lack)
 	}
-	if _, err := resolveVersions(ctx, c.Factory, spec, p.Capabilities(), flavors); err != nil {
-		out = append(out, lackOf("spec.talos", err))
+	if unresolved != nil {
+		out = append(out, lackOf("spec.talos", unresolved))
 	}
 	inUse, _ := secretsInUse(ctx, c.Store, in.Name, spec) // without the record, all are checked as new
 	for i, s := range spec.Secrets {

@@ -274,6 +274,11 @@ func (c *Cloud) WaitDeleted(ctx context.Context, in ListOwnedInput) (ListOwnedRe
 		return ListOwnedResult{}, err
 	}
 	var left ListOwnedResult
+	if pool, ok := p.(cloud.Pool); ok {
+		if left.Unreturned, err = c.awaitReturned(ctx, pool, in.Owner); err != nil || len(left.Unreturned) > 0 {
+			return left, err
+		}
+	}
 	known := Accounts{Store: c.Store}
 	first := true
 	until := time.Now().Add(p.Capabilities().Settle)

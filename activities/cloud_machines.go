@@ -54,6 +54,10 @@ func (c *Cloud) EnsureMachine(ctx context.Context, in EnsureMachineInput) (Ensur
 		return out, err
 	}
 	defer attempt.Heartbeat(ctx, "ensuring machine "+in.Machine.Name)()
+	if in.Create && p.Capabilities().Pool {
+		out.MachineResult, err = c.takeMachine(ctx, in.Machine)
+		return out, err
+	}
 	begun := time.Now()
 	req := cloud.EnsureMachineRequest{Spec: in.Machine, Create: in.Create}
 	if in.Create {

@@ -91,7 +91,11 @@ func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want 
 		return nil
 	}
 	infrastructure.LoadBalancer = nil // which the cluster has
-	lacks, err := asker.CheckAccount(ctx, cloud.Needs{Infrastructure: infrastructure, Machines: more, Exists: true})
+	needs := cloud.Needs{Infrastructure: infrastructure, Machines: more, Exists: true}
+	if p.Capabilities().Pool {
+		needs.Targets = targetsOf(want, cluster.Pinned{}) // the stage decides which version they get
+	}
+	lacks, err := asker.CheckAccount(ctx, needs)
 	if err != nil {
 		return err
 	}

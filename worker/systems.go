@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/etcd"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -29,6 +30,7 @@ type Systems struct {
 	Machines interface {
 		activities.Machines
 		activities.Completer
+		registry.PoolNodes
 	}
 	Kube interface {
 		activities.Kubernetes

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/gitsource"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
@@ -49,7 +50,8 @@ func settingsResolver(st *store.Store) secrets.Resolver {
 // newActivities creates the activities with clients of all outside systems.
 func newActivities(c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client) workflows.Activities {
 	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, temporal), newBackupStores(c, st), sys.Configs
-	accounts, resolver, files, factory, machines := sys.Clouds, sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
+	resolver, files, factory, machines := sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
+	accounts := registry.WithPools(sys.Clouds, &poolStore{bodies: st, claims: st.Claims(), clusters: kept}, machines)
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}}
 	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
 	notices := newNotices(c, st, sys, temporal)

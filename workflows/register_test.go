@@ -38,7 +38,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"FindLocalVolumes",
 		"FindOrphans", "FindOtherNodes", "FindReceivers", "FindUnreadyNodes", "FinishRotation", "FollowCluster", "ForfeitLeadership", "ForgetCluster",
 		"FreezeLeg", "FreezeVersions", "GetEndpointHost", "GetNodeTemplate", "GetPlacementStep", "GetRecord", "HoldNode", "InspectGroup",
-		"InstallAddons", "InstallTalos", "JoinControlPlane", "LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned",
+		"InstallAddons", "InstallMachine", "InstallTalos", "JoinControlPlane", "LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned",
 		"ObserveNodes", "OpenAccount", "OpenRecord", "PlanNetworkChange", "PlanRotation", "ProveEtcdLost", "ProveRotation", "PruneAddons",
 		"PruneBackups", "PruneManifests", "PublishNotices", "PullComponentImages", "PullImage", "ReadGroup", "ReadSource", "RebootNode",
 		"ReleaseImage", "ReleaseNode", "RemoveEtcdMember", "RenewRestoredTokens", "RenewTokens", "ReopenRecord",

@@ -18,7 +18,7 @@ type InspectGroupInput struct {
 	Owner cloud.Owner     `json:"owner"`
 	Kube  wire.KubeTarget `json:"kube"`
 	// Known are the members with a machine, sorted by id. Only ID, CloudID, Name and
-	// NodeReady are used.
+	// NodeReady are used, and the addresses if they are set.
 	Known []wire.MemberFact `json:"known"`
 	// Account is the first account of an owner without a record, if known.
 	Account string `json:"account,omitempty"`
@@ -34,6 +34,8 @@ type InspectGroupResult struct {
 	Stopped []string `json:"stopped,omitempty"`
 	// NotReady are ids of members that were ready and whose node is not ready or absent.
 	NotReady []string `json:"notReady,omitempty"`
+	// Moved are the members whose addresses differ from the known ones.
+	Moved []cluster.NodeAddress `json:"moved,omitempty"`
 	// Unseen is the reason why the nodes could not be read; NotReady is empty then.
 	Unseen string `json:"unseen,omitempty"`
 	// Duplicates are machines with a member's id that are not its machine. EnsureMachine
@@ -49,7 +51,7 @@ type InspectGroupResult struct {
 }
 
 // InspectGroup compares the known members of a node group with the cloud and with Kubernetes,
-// once. It changes nothing. When the Kubernetes API cannot be read, the result has the reason
+// once. It changes nothing but what ReconcilePool does. When the Kubernetes API cannot be read, the result has the reason
 // and the differences from the cloud. Errors: those of the cloud; Unauthorized when machines are
 // missing and the account may be another one than the cluster's.
 func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (InspectGroupResult, error) {
@@ -58,6 +60,12 @@ func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (Inspect
 	p, account, err := w.Clouds.Open(ctx, in.Cloud)
 	if err != nil {
 		return out, err
+	}
+	if owner := in.Owner; p.Capabilities().Pool {
+		if owner.Group == cluster.ControlPlaneGroup {
+			owner.Group = "" // for the machines of groups that are gone
+		}
+		w.Kube.ReconcilePool(ctx, p, owner)
 	}
 	machines, err := p.ListMachines(cloud.ForComparison(ctx), in.Owner)
 	if err != nil {
@@ -82,6 +90,9 @@ func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (Inspect
 		case cloud.MachineRunning:
 			f.ProviderID = machines[at].ProviderID
 			running = append(running, f)
+			if m := machines[at]; f.Private != "" && (f.Public != m.Public || f.Private != m.Private) {
+				out.Moved = append(out.Moved, cluster.NodeAddress{MachineID: f.ID, Name: f.Name, Address: m.Address(), Private: m.Private})
+			}
 		case cloud.MachineCreating, cloud.MachineUnknown: // the next comparison decides
 		}
 	}

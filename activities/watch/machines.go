@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -257,7 +258,7 @@ func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, fa
 		facts[i].ProviderID = m.ProviderID
 		facts[i].Detail = ""
 		if m.State != cloud.MachineRunning {
-			facts[i].Detail = "the cloud reports " + string(m.State)
+			facts[i].Detail = cmp.Or(m.Note, "the cloud reports "+string(m.State))
 		}
 	}
 	return missing, nil

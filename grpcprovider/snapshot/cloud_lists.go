@@ -56,6 +56,9 @@ func (l *cloudLists) start(groups []*groupState, older time.Duration) []chan str
 	}
 	asks := map[string]*ask{}
 	for _, v := range groups {
+		if v.facts.Cloud.Pool != (cluster.Source{}) {
+			continue // only workers read the claims of a pool
+		}
 		k := accountOf(v)
 		if asks[k] == nil {
 			asks[k] = &ask{cloud: v.facts.Cloud}

@@ -187,8 +187,6 @@ const (
 	MachineDeleting MachineState = "deleting"
 	MachineFailed   MachineState = "failed"
 	MachineUnknown  MachineState = "unknown"
-	// MachineUnreturned is a deleted machine of a Pool that has not been reset yet.
-	MachineUnreturned MachineState = "unreturned"
 )
 
 // Machine is a machine as the cloud shows it.
@@ -205,6 +203,8 @@ type Machine struct {
 	Public    string    `json:"public,omitempty"`
 	Private   string    `json:"private,omitempty"`
 	CreatedAt time.Time `json:"createdAt"`
+	// Note says what a machine waits for that does not run, if the provider knows.
+	Note string `json:"note,omitempty"`
 }
 
 // Flavor is a size of machines.

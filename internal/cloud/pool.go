@@ -10,18 +10,27 @@ import (
 
 // Pool is implemented by providers whose machines exist before they are requested (Capabilities.Pool). EnsureMachine takes one, without user
 // data, and returns it under its own name as MachineCreating. DeleteMachine gives it back. A machine that does not answer counts as gone after
-// a while, and stays in ListMachines as MachineUnreturned.
+// a while, and only Reconcile still names it.
 type Pool interface {
 	// InstallMachine takes the next step towards MachineRunning, and returns what it waits for. That is empty when nothing is left to do, also for
-	// a machine that is being deleted. Errors: NotFound.
+	// a machine that is being deleted or gone. Errors: Invalid when Talos refuses the config or the installer.
 	InstallMachine(ctx context.Context, req InstallRequest) (waits string, err error)
-	// Reconcile follows the owner's machines to the addresses that their nodes report, by name, and resets unreturned ones that answer.
-	// It returns the names of those that it has reset.
-	Reconcile(ctx context.Context, owner Owner, addresses map[string]string) (reset []string, err error)
+	// Reconcile follows the owner's machines to the addresses that their nodes report, by name, and takes the next step for those
+	// whose deletion has begun. The result is complete only without an error.
+	Reconcile(ctx context.Context, owner Owner, addresses map[string]string) (Reconciled, error)
+}
+
+// Reconciled has the deleted machines that may still have the secrets of their cluster.
+type Reconciled struct {
+	// Releasing are about to be free. Unreturned count as gone: they were silent for too long.
+	Releasing, Unreturned []Machine
+	// Reset are those of them that this call has asked to reset.
+	Reset []Machine
 }
 
 // Target is what a machine of a pool has to run, and where.
 type Target struct {
+	Group string
 	// Pinned has the contract, the version, the schematic and the installer of its group.
 	Pinned cluster.Pinned
 	// Subnet is the cluster's network.

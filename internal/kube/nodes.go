@@ -58,6 +58,9 @@ func nodeOf(n *corev1.Node) cluster.KubeNode {
 	if held, err := heldBy("read node "+n.Name, n); err == nil && held != nil {
 		out.Holder, out.HolderCordoned = held.Holder, held.Cordoned
 	}
+	if i := slices.IndexFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP }); i >= 0 {
+		out.Address = n.Status.Addresses[i].Address
+	}
 	for _, taint := range n.Spec.Taints {
 		out.Taints = append(out.Taints, taintOf(taint))
 		out.Uninitialized = out.Uninitialized || taint.Key == uninitializedTaint

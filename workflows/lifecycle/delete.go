@@ -382,8 +382,13 @@ func remaining(ctx workflow.Context, l *runbook.Runbook, atOnce bool) (*activiti
 	if !atOnce {
 		return nil, nil
 	}
-	return someOf(runbook.Call(ctx, &l.Caller, l.Waiting("confirm that nothing remains", l.Timing().Delete), runbook.ACloud.WaitDeleted,
-		activities.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()}))
+	for {
+		out, err := runbook.Call(ctx, &l.Caller, l.Waiting("confirm that nothing remains", l.Timing().Delete), runbook.ACloud.WaitDeleted,
+			activities.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
+		if err != nil || len(out.Unreturned) == 0 { // a reset needs the cluster's keys
+			return someOf(out, err)
+		}
+	}
 }
 
 // someOf returns nil for an empty list.

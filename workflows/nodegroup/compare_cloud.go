@@ -42,7 +42,11 @@ func (c *comparison) compareWithCloud(now time.Time) {
 	workflow.GoNamed(c.tasks.untilNewRun, "inspect", func(ctx workflow.Context) {
 		defer func() { c.comparing, c.dirty = false, true }()
 		known := c.memberFacts(func(m *api.Member) wire.MemberFact {
-			return wire.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true}
+			f := wire.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true}
+			if c.onPool() {
+				f.Public, f.Private = m.Address, m.Private
+			}
+			return f
 		}, api.MemberReady)
 		members := slices.Clone(c.state.Members)
 		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup,
@@ -71,6 +75,7 @@ func (c *comparison) deletedSince(ctx workflow.Context, members []*api.Member, m
 // unknown ones.
 func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGroupResult, looked time.Time) {
 	c.replacer.replaceMissing(workflow.Now(ctx), out.Missing, looked)
+	c.followMoved(out.Moved)
 	c.updateNotReady(ctx, out)
 	c.forgetSpared(looked)
 	if out.Unseen == "" && looked.After(c.state.Read) {

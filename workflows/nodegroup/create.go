@@ -109,6 +109,7 @@ func (c *creator) createMachine(ctx workflow.Context, id string) (*cloud.Machine
 func (c *creator) handleCreated(now time.Time, id string, machine cloud.Machine) {
 	m := c.member(id)
 	m.CloudID, m.CloudState = machine.Ref.Cloud, machine.State
+	c.takeName(m, machine)
 	m.Address, m.Private, m.ProviderID = c.addressOf(machine), machine.Private, machine.ProviderID
 	m.Begun = now // the machine's time does not include waiting for its create
 	m.Looked, m.Watched = time.Time{}, 0

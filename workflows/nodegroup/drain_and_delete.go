@@ -226,6 +226,7 @@ func (r *remover) findUnansweredMachine(ctx workflow.Context, m *api.Member) err
 		return err
 	}
 	m.CloudID = machine.Ref.Cloud
+	r.takeName(m, *machine)
 	if r.requiresEvidence { // older runs do not set it, and would write their memo once more
 		m.ProviderID = machine.ProviderID
 	}

@@ -81,6 +81,7 @@ type run struct {
 	joins         *joinWatch
 	boots         *firstBoot
 	creator       *creator
+	installer     *installer
 	remover       *remover
 	comparison    *comparison
 	readiness     *readiness
@@ -165,6 +166,7 @@ func newParts(g *group) *run {
 	r.joins = &joinWatch{group: g, replacer: r.replacer, template: r.template}
 	r.boots = &firstBoot{group: g, joins: r.joins, replacer: r.replacer, tasks: r.tasks}
 	r.creator = &creator{group: g, joins: r.joins, shards: map[int]workflow.Mutex{}}
+	r.installer = &installer{group: g, tasks: r.tasks, installed: map[string]bool{}}
 	r.remover = &remover{group: g, creator: r.creator}
 	r.readiness = &readiness{group: g, joins: r.joins, tasks: r.tasks}
 	r.comparison = &comparison{group: g, creator: r.creator, readiness: r.readiness, replacer: r.replacer, tasks: r.tasks, template: r.template}
@@ -244,6 +246,7 @@ func (r *run) startWork(ctx workflow.Context) {
 		return
 	}
 	r.boots.watchBoots(ctx)
+	r.installer.installMachines()
 	held := r.state.Paused != nil
 	for _, m := range r.state.Members {
 		switch {

@@ -83,6 +83,10 @@ func (d *Caller) Timing() wire.Timing {
 	t.Provision, t.GroupBackoff = cmp.Or(t.Provision, defaults.Provision), cmp.Or(t.GroupBackoff, defaults.GroupBackoff)
 	t.Drain, t.Nodes = cmp.Or(t.Drain, defaults.Drain), cmp.Or(t.Nodes, defaults.Nodes)
 	t.Boot = cmp.Or(t.Boot, defaults.Boot)
+	// A machine has half of Provision to run. Where that takes long, there is no time for a second one.
+	if start := d.CloudContext.Capabilities.StartTimeout; start > 0 {
+		t.Running, t.Delete, t.Provision, t.Replacements = max(t.Running, start), max(t.Delete, 2*start), max(t.Provision, 2*start), 0
+	}
 	return t
 }
 

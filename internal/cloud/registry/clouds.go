@@ -31,7 +31,7 @@ type Account struct {
 // Clouds returns all clouds by name. A new cloud is added here and to the catalog.
 func Clouds() map[string]Cloud {
 	out := map[string]Cloud{}
-	for _, k := range []Cloud{{catalog.AWS(), openAWS}, {catalog.Cloudscale(), openCloudscale}} {
+	for _, k := range []Cloud{{catalog.AWS(), openAWS}, {catalog.Cloudscale(), openCloudscale}, {catalog.Machines(), openMachines}} {
 		out[k.Name] = k
 	}
 	return out

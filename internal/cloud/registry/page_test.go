@@ -75,6 +75,11 @@ func examples(t *testing.T) map[string]spec {
 
 var controllerImage = regexp.MustCompile(`image: (\S*cloud-controller-manager\S*)`)
 
+// realClouds leaves out pools, which have a page of their own.
+func realClouds() []catalog.Cloud {
+	return slices.DeleteFunc(catalog.Clouds(), func(k catalog.Cloud) bool { return k.Pool })
+}
+
 // columns opens an account of each cloud. Their requests go to a counter.
 func columns(t *testing.T) []column {
 	t.Helper()
@@ -84,7 +89,7 @@ func columns(t *testing.T) []column {
 	accounts := requests.accounts(t)
 	var out []column
 	specs := examples(t)
-	for _, k := range catalog.Clouds() {
+	for _, k := range realClouds() {
 		s, ok := specs[k.Name]
 		if !ok {
 			t.Fatalf("no demo.yaml among the examples is for %s", k.Name)
@@ -214,6 +219,7 @@ func TestPageIsGenerated(t *testing.T) {
 // TestPageLeavesNothingOut checks that there is a row for every field.
 func TestPageLeavesNothingOut(t *testing.T) {
 	about := map[string]bool{"Name": true, "Specifics": true, "Fields": true} // headings and the last table
+	about["Pool"], about["StartTimeout"] = true, true                         // of pools only
 	for _, s := range sections {
 		for _, r := range s.rows {
 			for _, field := range strings.Fields(r.about) {
@@ -234,7 +240,7 @@ func page(t *testing.T, clouds []column) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	b.WriteString(intro)
-	for _, s := range slices.Concat(sections, []section{{"Fields of machine configs that depend on the cloud", cloudFields(catalog.Clouds())}}) {
+	for _, s := range slices.Concat(sections, []section{{"Fields of machine configs that depend on the cloud", cloudFields(realClouds())}}) {
 		fmt.Fprintf(&b, "\n## %s\n\n|", s.title)
 		for _, c := range clouds {
 			fmt.Fprintf(&b, " | [%[1]s](../guides/%[1]s.md)", c.limits.Name)

@@ -163,6 +163,9 @@ func (r *Registry) account(ctx context.Context, known Cloud, spec cluster.Cloud)
 	if r.o.Observe != nil {
 		a.Observe = r.o.Observe(spec.Provider)
 	}
+	if known.Pool {
+		return a, nil
+	}
 	if known.Regional {
 		if why := known.RefuseZone(spec.Zone); why != "" {
 			return a, fault.New(fault.Invalid, op, "spec.cloud.zone: %s", why)

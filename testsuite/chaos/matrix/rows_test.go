@@ -37,6 +37,8 @@ var notHere = map[string]string{
 	"FollowCluster": "for clusters that follow Git",
 	"ReportSource":  "for clusters that follow Git",
 
+	"InstallMachine": "for machines of a pool, see TestPoolLosesResults of testsuite/lives",
+
 	"RestartSilentMachine": "for machines whose first boot hangs, see TestFirstBootHangs of testsuite/lives",
 
 	"FindUnreadyNodes": "for nodes that are not ready any more, see TestRepairs of testsuite/autoscaler",

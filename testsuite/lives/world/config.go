@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
 )
 
 // config is what a node reads from a machine config. It never changes.
@@ -23,8 +24,10 @@ type config struct {
 	trust
 	text, digest string
 	broken       bool
-	provider     coreconfig.Provider
-	images       cluster.Images
+	// held says that the node joins neither Kubernetes nor etcd.
+	held     bool
+	provider coreconfig.Provider
+	images   cluster.Images
 	// versions are those of the kubelet and of the static pods, by component.
 	versions      map[string]string
 	settings      plan.NodeSettings
@@ -50,6 +53,9 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 		out := &config{text: string(text.Reveal()), provider: cfg, versions: map[string]string{}, encrypts: map[string]bool{}}
 		out.broken = strings.Contains(out.text, Broken)
 		if out.digest, err = c.Digest(text); err != nil {
+			return nil, err
+		}
+		if out.held, err = talos.IsHeld(text); err != nil {
 			return nil, err
 		}
 		if out.images, err = c.Images(text); err != nil {

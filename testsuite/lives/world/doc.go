@@ -25,6 +25,9 @@
 //   - Only the mistakes that talosnode.CutsOff knows cut a node off, and its etcd member stays connected. Firewall rules block nobody.
 //   - etcd is always 3.6, its snapshots have 1 MiB, and it removes a member also within five seconds after one has connected.
 //
+// Machines of a pool (pool.go) are called through the product's provider. They have one link, and find their disk by its serial number
+// anywhere in their config; testsuite/devcloud/talosnode evaluates selectors. The shared address of control planes always works.
+//
 // A Helm release has its values and no objects, so it has no hooks and is always healthy.
 //
 // A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these

@@ -54,7 +54,7 @@ func (w *World) join(e *etcd, m *machine) {
 
 // runEtcd elects, promotes and joins. As etcd does, it takes one learner at a time, and only while all voters are connected.
 func (w *World) runEtcd(m *machine) {
-	if !m.up() || !m.controlPlane() || m.left {
+	if !m.up() || !m.controlPlane() || m.left || m.active.held {
 		return
 	}
 	if e := m.etcd; e != nil {

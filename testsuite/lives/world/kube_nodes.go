@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -16,7 +17,7 @@ const podTime = 4 * time.Second
 // node returns a Node object. Its provider ID serves as its uid.
 func (s *kubeState) node(id cluster.NodeID) (*nodeObject, error) {
 	n := s.nodes[id.Name]
-	if n == nil || len(id.Machines) > 0 && !slices.Contains(id.Machines, n.ProviderID) {
+	if n == nil || len(id.Machines) > 0 && n.ProviderID != "" && !slices.Contains(id.Machines, n.ProviderID) {
 		return nil, fault.New(fault.NotFound, "read node "+id.Name, "there is none")
 	}
 	return n, nil
@@ -68,9 +69,11 @@ func (k kubeAPI) GetNode(ctx context.Context, name string) (out cluster.KubeNode
 	return out, err
 }
 
-// SetProviderID changes nothing, since every node has one.
-func (k kubeAPI) SetProviderID(ctx context.Context, name, _ string) error {
-	return k.readNode(ctx, name, func(*nodeObject) {})
+func (k kubeAPI) SetProviderID(ctx context.Context, name, id string) error {
+	return k.changeNode(ctx, cluster.NodeID{Name: name}, func(_ *kubeState, n *nodeObject) error {
+		n.ProviderID = cmp.Or(n.ProviderID, id)
+		return nil
+	})
 }
 
 func (k kubeAPI) DeleteNode(ctx context.Context, id cluster.NodeID) error {

@@ -92,7 +92,7 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 	}
 	n := state.nodes[m.Name]
 	switch {
-	case m.isCutOff():
+	case m.isCutOff(), m.services != nil && m.services.held:
 	case m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]: // it gets no certificate
 	case m.services != nil && (!m.controlPlane() || m.etcd != nil):
 		if !slices.Contains(m.services.kubeCAs, m.kubeletCA) {
@@ -105,8 +105,8 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 		if version := m.services.versions[plan.ComponentAPIServer]; version != "" && (state.newest == "" || plan.Newer(version, state.newest)) {
 			state.newest = version
 		}
-	case n == nil || n.ProviderID != m.ProviderID || time.Since(m.halted) < nodeGrace:
-	case m.gone:
+	case n == nil || n.ProviderID != m.ProviderID && (n.ProviderID != "" || m.gone) || time.Since(m.halted) < nodeGrace:
+	case m.gone && m.box == nil:
 		delete(state.nodes, m.Name)
 	default:
 		n.Ready, n.Reason = false, "NodeStatusUnknown: Kubelet stopped posting node status."
@@ -123,13 +123,16 @@ func (w *World) register(state *kubeState, m *machine) *nodeObject {
 			n.Capacity = cluster.NodeResources{MilliCPU: int64(f.VCPUs) * 1000, MemoryBytes: int64(f.MemoryMiB) << 20, StorageBytes: diskBytes, Pods: 110}
 		}
 	}
+	if m.box != nil {
+		n.ProviderID, n.Capacity = "", cluster.NodeResources{MilliCPU: 4000, MemoryBytes: 8 << 30, StorageBytes: diskBytes, Pods: 110}
+	}
 	n.Allocatable = n.Capacity
 	state.nodes[m.Name] = n
 	return n
 }
 
 func (n *nodeObject) report(m *machine) {
-	n.Ready, n.Reason = m.healthy(), ""
+	n.Ready, n.Reason, n.Address = m.healthy(), "", m.Private
 	if !n.Ready {
 		n.Reason = "KubeletNotReady: its config breaks it"
 	}

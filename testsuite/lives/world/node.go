@@ -23,6 +23,8 @@ type machine struct {
 	cloud.Machine
 	node
 	gone bool
+	// box is set for a machine of a pool. No controller knows such a one.
+	box *box
 	// hangs is in how many of its next boots it hangs.
 	hangs int
 	// cutOff is the fault of World.CutOff.

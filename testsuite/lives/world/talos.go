@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -16,6 +17,7 @@ import (
 type Talos interface {
 	activities.Machines
 	activities.Completer
+	registry.PoolNodes
 }
 
 // Talos returns a client of it.

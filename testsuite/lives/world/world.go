@@ -26,6 +26,7 @@ type World struct {
 	cloud        cloudState
 	machines     []*machine // oldest first, with those that are gone
 	planes       []*machine // those of them that Ichor has created as control planes
+	boxes        []*box
 	resources    []*resource
 	made         []made
 	images       []*image

@@ -1,0 +1,47 @@
+package machines
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// CheckAccount implements cloud.AccountChecker. It reads the free machines, and shares them out among the groups in their order.
+func (p *Provider) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud.AccountProblem, error) {
+	claims, err := p.claims(ctx)
+	if err != nil {
+		return nil, err
+	}
+	offer, err := p.offer(ctx, claims, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	name := n.Infrastructure.Owner.Cluster.Name
+	var out []cloud.AccountProblem
+	for _, m := range n.Machines {
+		target, missing := n.Targets[m.Field], m.Now
+		for _, c := range claims { // of a creation that is continued, or of a cluster that is checked again
+			has := c.State == cluster.ClaimTaken || c.State == cluster.ClaimMember
+			if has && !n.Exists && c.Use.Cluster.Name == name && c.Use.Group == target.Group {
+				missing--
+			}
+		}
+		fit, unfit := offer.judge(name, m.Flavor, m.Zones, target)
+		if len(fit) < missing {
+			out = append(out, cloud.AccountProblem{
+				Field:   m.Field,
+				Problem: fmt.Sprintf("needs %d free machines of flavor %q, and the pool has %d%s", missing, m.Flavor, len(fit), reasons(unfit)),
+			})
+		}
+		taken := fit[:max(0, min(missing, len(fit)))]
+		offer.free = slices.DeleteFunc(offer.free, func(f freeMachine) bool {
+			return slices.ContainsFunc(taken, func(c plan.Candidate) bool { return c.Entry.Name == f.Entry.Name })
+		})
+	}
+	return out, nil
+}

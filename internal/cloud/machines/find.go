@@ -1,0 +1,155 @@
+package machines
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// sighting is what has answered at an address.
+type sighting struct {
+	address  string
+	hardware cluster.Hardware
+	err      error
+	at       time.Time
+}
+
+func (s sighting) is(i cluster.Identity) bool { return s.err == nil && s.hardware.Is(i) }
+
+// instead says what answers in the place of a machine.
+func (s sighting) instead(i cluster.Identity) string {
+	switch {
+	case s.err == nil:
+		return fmt.Sprintf("it has %s, but the machine at %s has %s", i, s.address, s.hardware.Identity())
+	case fault.Is(s.err, fault.Unauthorized):
+		return fmt.Sprintf("it has %s, and is not in maintenance mode at its address: %s", i, fault.MessageOf(s.err))
+	case fault.Is(s.err, fault.NotYet):
+		return "it is starting, and has not yet found all its disks"
+	}
+	return "it does not answer on " + s.address + ":50000"
+}
+
+// sightings keeps many creates at once from reading each machine many times.
+type sightings struct {
+	mu sync.Mutex
+	// at has the last answer of each address to a call without credentials.
+	at map[string]sighting
+	// searched is when a machine was last looked for at all addresses, by its MAC address.
+	searched map[string]time.Time
+}
+
+const (
+	// surveyLife is how long a sighting serves to choose a machine. It is read again before it gets a config.
+	surveyLife = 30 * time.Second
+	// searchEvery is the least time between two searches for one machine at the addresses of others.
+	searchEvery = time.Minute
+	// concurrentReads limits the machines that are read at the same time.
+	concurrentReads = 64
+)
+
+// look reads the machines at some addresses.
+func (p *Provider) look(ctx context.Context, bundle secrets.Value, addresses []string) []sighting {
+	out := make([]sighting, len(addresses))
+	concurrently(len(addresses), func(i int) {
+		h, err := p.nodes.Hardware(ctx, bundle, addresses[i])
+		out[i] = sighting{addresses[i], h, err, time.Now()}
+	})
+	return out
+}
+
+// concurrently calls f for the numbers below n, and returns when all calls have.
+func concurrently(n int, f func(int)) {
+	slots := make(chan struct{}, concurrentReads)
+	var all sync.WaitGroup
+	for i := range n {
+		slots <- struct{}{}
+		all.Go(func() {
+			defer func() { <-slots }()
+			f(i)
+		})
+	}
+	all.Wait()
+}
+
+// survey returns what answers in maintenance mode at the addresses of a pool, by address. None is older than since.
+func (p *Provider) survey(ctx context.Context, pool cluster.Pool, since time.Time) (map[string]sighting, error) {
+	out := map[string]sighting{}
+	var due []string
+	p.seen.mu.Lock()
+	for _, m := range pool.Spec.Machines {
+		if s, ok := p.seen.at[m.Address]; ok && !s.at.Before(since) {
+			out[m.Address] = s
+		} else {
+			due = append(due, m.Address)
+		}
+	}
+	p.seen.mu.Unlock()
+	seen := p.look(ctx, secrets.Value{}, due)
+	if ctx.Err() != nil {
+		return nil, fault.Wrap(fault.Unavailable, "read the machines of the pool", ctx.Err())
+	}
+	p.seen.mu.Lock()
+	defer p.seen.mu.Unlock()
+	for _, s := range seen {
+		out[s.address], p.seen.at[s.address] = s, s
+	}
+	return out, nil
+}
+
+// locate finds a claimed machine: at its own addresses, and now and then at those of the others. If it is not found, the result is
+// that of its last address. pool may be empty.
+func (p *Provider) locate(ctx context.Context, bundle secrets.Value, pool cluster.Pool, c cluster.Claim) (s sighting, found bool) {
+	entry, _ := pool.Named(c.Name)
+	own := distinct([]string{c.Use.Address, entry.StaticAddress, entry.Address}, nil)
+	seen := p.look(ctx, bundle, own)
+	is := func(s sighting) bool { return s.is(c.Identity) }
+	if !slices.ContainsFunc(seen, is) && p.seen.searchDue(c.MAC) {
+		var others []string
+		for _, m := range pool.Spec.Machines {
+			others = append(others, m.Address)
+		}
+		seen = append(seen, p.look(ctx, bundle, distinct(others, own))...)
+	}
+	i := slices.IndexFunc(seen, is)
+	if i >= len(own) {
+		p.seen.foundElsewhere(c.MAC)
+	}
+	return seen[max(i, 0)], i >= 0
+}
+
+func (s *sightings) searchDue(mac string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	due := time.Since(s.searched[mac]) >= searchEvery
+	if due {
+		s.searched[mac] = time.Now()
+	}
+	return due
+}
+
+// foundElsewhere lets the next call search again, since this one may not store the address.
+func (s *sightings) foundElsewhere(mac string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.searched, mac)
+}
+
+// distinct returns each of some addresses once, without empty ones and the exceptions.
+func distinct(all, except []string) (out []string) {
+	taken := map[string]bool{"": true}
+	for _, a := range except {
+		taken[a] = true
+	}
+	for _, a := range all {
+		if !taken[a] {
+			out, taken[a] = append(out, a), true
+		}
+	}
+	return out
+}

@@ -1,0 +1,211 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// installation is one step of InstallMachine.
+type installation struct {
+	*Provider
+	cloud.InstallRequest
+	claim  cluster.Claim
+	bundle secrets.Value
+	seen   sighting
+}
+
+// InstallMachine implements cloud.Pool. A machine in maintenance mode gets its config, and one with the cluster's certificate has it.
+// Silence means that it installs. What it waits for is also the note of its claim.
+func (p *Provider) InstallMachine(ctx context.Context, req cloud.InstallRequest) (string, error) {
+	claims, err := p.claims(ctx)
+	if err != nil {
+		return "", err
+	}
+	own := named(claims, req.Ref)
+	if len(own) == 0 || own[0].State != cluster.ClaimTaken {
+		return "", nil
+	}
+	i := &installation{Provider: p, InstallRequest: req, claim: own[0]}
+	waits, err := i.step(ctx, claims)
+	if err == nil && waits != "" && waits != i.claim.Note {
+		i.claim.Note = waits
+		_, err = p.store.PutClaim(ctx, i.claim)
+	}
+	return waits, err
+}
+
+func (i *installation) step(ctx context.Context, claims []cluster.Claim) (string, error) {
+	pool, err := i.pool(ctx)
+	if err != nil {
+		return "", err
+	}
+	if i.bundle, err = i.store.Bundle(ctx, i.claim.Use.Cluster); err != nil {
+		return "", err
+	}
+	var found bool
+	switch i.seen, found = i.locate(ctx, i.bundle, pool, i.claim); {
+	case ctx.Err() != nil:
+		return "", fault.Wrap(fault.Unavailable, "read "+i.claim.Name, ctx.Err())
+	case !found && i.claim.Use.Sent.IsZero():
+		return i.seen.instead(i.claim.Identity), nil
+	case !found:
+		return "it has got its config, and has not answered since; if that lasts, check on its console that it boots from its disk, not from the ISO", nil
+	case i.seen.hardware.Maintenance:
+		return i.configure(ctx, pool, claims)
+	case !slices.Contains([]string{"booting", "running"}, i.seen.hardware.Stage) || !i.isInstalled():
+		return "it installs Talos", nil
+	case i.claim.Use.Held && !i.runsTarget():
+		return i.upgrade(ctx)
+	}
+	return i.admit(ctx)
+}
+
+func (i *installation) isInstalled() bool {
+	return slices.ContainsFunc(i.seen.hardware.Disks, func(d cluster.Disk) bool { return d.System })
+}
+
+func (i *installation) runsTarget() bool {
+	h, want := i.seen.hardware, i.Target.Pinned
+	return h.Version == want.TalosVersion && h.Schematic == want.Schematic
+}
+
+const configSent = "it has got its config"
+
+// configure sends a machine in maintenance mode its config, after it has judged the machine again.
+func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims []cluster.Claim) (string, error) {
+	if time.Since(i.claim.Use.Sent) < settle {
+		return cmp.Or(i.claim.Note, configSent), nil
+	}
+	if why := i.refusal(pool, claims); why != "" {
+		return why, nil
+	}
+	if err := i.inTurn(ctx, func() error { return i.Record(ctx, i.claim.Name, i.nodeRecord(pool)) }); err != nil {
+		return "", err
+	}
+	// An installed Talos ignores the version in its config.
+	held := i.isInstalled() && !i.runsTarget()
+	config, err := i.Config(ctx, i.claim.Name, held)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	next := i.claim
+	next.Use.Sent, next.Use.Held, next.Use.Address, next.LastCluster, next.Note = time.Now().UTC(), held, i.seen.address, next.Use.Cluster.Name, configSent
+	if i.claim, err = i.store.PutClaim(ctx, next); err != nil {
+		return "", err
+	}
+	if err := i.nodes.Configure(ctx, i.seen.address, i.seen.hardware.Fingerprint, config); fault.Is(err, fault.Invalid) {
+		return "", err
+	}
+	return configSent, nil // after any other error, the next steps show whether it has
+}
+
+// refusal returns why a machine must not get its config now.
+func (i *installation) refusal(pool cluster.Pool, claims []cluster.Claim) string {
+	h, use := i.seen.hardware, i.claim.Use
+	for _, other := range claims {
+		if other.MAC != i.claim.MAC && !other.Free() && slices.Contains(macsOf(h), other.MAC) {
+			return fmt.Sprintf("cluster %q has claimed it, too, as %s with the MAC %s; list it with the same one in all pools",
+				other.Use.Cluster.Name, other.Name, other.MAC)
+		}
+	}
+	entry, listed := pool.Named(i.claim.Name)
+	if !listed || entry.Identity().MAC != i.claim.MAC {
+		return "the pool does not list it any more"
+	}
+	c := plan.Candidate{Entry: entry, Claim: i.claim, Hardware: h, Address: i.seen.address}
+	if !use.Sent.IsZero() { // what is on the disk is from the installation that has failed
+		c.Entry.Disk, c.Entry.Erase, c.Claim.Erased = use.Disk, use.Disk, ""
+	}
+	if disk, why := plan.SystemDisk(c.Entry, h, c.Claim.Erased); why == "" && h.DiskID(disk) != use.Disk {
+		return fmt.Sprintf("its system disk was %q when it was taken, and is %q now", use.Disk, h.DiskID(disk))
+	}
+	return c.Unfit(plan.Taker{Cluster: use.Cluster.Name, Pinned: i.Target.Pinned, Subnet: i.Target.Subnet, TrustNetwork: pool.Spec.TrustNetwork}, time.Now())
+}
+
+func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {
+	h, use := i.seen.hardware, i.claim.Use
+	out := cluster.NodeRecord{Group: use.Group, Disk: use.Disk, WasControlPlane: use.Role == cluster.RoleControlPlane}
+	link, _, ok := h.LinkIn(i.Target.Subnet)
+	if !ok { // its patches give it the address
+		link = h.Links[slices.IndexFunc(h.Links, func(l cluster.Link) bool { return l.MAC == i.claim.MAC })]
+	}
+	out.Link, out.LinkMAC = link.Name, link.MAC
+	if entry, _ := pool.Named(i.claim.Name); entry.StaticAddress == "" && !hasAddress(h, i.seen.address) {
+		out.SAN = i.seen.address
+	}
+	return out
+}
+
+func hasAddress(h cluster.Hardware, address string) bool {
+	a, err := netip.ParseAddr(address)
+	if err != nil {
+		return false
+	}
+	_, _, ok := h.LinkIn(netip.PrefixFrom(a, a.BitLen()))
+	return ok
+}
+
+// upgrade installs the cluster's Talos on a machine that its config keeps out of the cluster, and reboots it.
+func (i *installation) upgrade(ctx context.Context) (string, error) {
+	address, boot, image := i.seen.address, i.seen.hardware.BootID, i.Target.Pinned.InstallerImage
+	waits := fmt.Sprintf("it has Talos %s from earlier, and gets the cluster's before it joins", i.seen.hardware.Version)
+	if i.claim.Note != waits {
+		return waits, nil // people see the note while the next step lasts
+	}
+	if err := i.nodes.Pull(ctx, i.bundle, address, image, cluster.SystemImage, func(string) {}); err != nil {
+		return waits, err
+	}
+	if _, err := i.nodes.Install(ctx, i.bundle, address, image, boot, func(string) {}); err != nil {
+		return waits, unlessUnanswered(err)
+	}
+	// Minutes have passed, in which another worker may have made it a member.
+	h, err := i.nodes.Hardware(ctx, i.bundle, address)
+	if err != nil || h.BootID != boot {
+		return waits, unlessUnanswered(err)
+	}
+	if i.claim, err = i.store.PutClaim(ctx, i.claim); err != nil {
+		return waits, err
+	}
+	return waits, unlessUnanswered(i.nodes.Reboot(ctx, i.bundle, address, cluster.RebootDefault))
+}
+
+// unlessUnanswered drops the error of a call whose effect the next step sees.
+func unlessUnanswered(err error) error {
+	if fault.Is(err, fault.Ambiguous, fault.Unavailable) {
+		return nil
+	}
+	return err
+}
+
+// admit makes a machine a member that runs the system and the config of its cluster.
+func (i *installation) admit(ctx context.Context) (string, error) {
+	_, private, ok := i.seen.hardware.LinkIn(i.Target.Subnet)
+	if !ok {
+		return fmt.Sprintf("with its config it has no address in spec.network.cidr, %s", i.Target.Subnet), nil
+	}
+	c := i.claim
+	if c.Use.Held {
+		config, err := i.Config(ctx, c.Name, false)
+		if err != nil {
+			return "", err
+		}
+		if err := i.nodes.Apply(ctx, i.bundle, i.seen.address, config, false); err != nil {
+			return configSent, unlessUnanswered(err)
+		}
+	}
+	c.Use.Address, c.Use.Private, c.Use.Held = i.seen.address, private.String(), false
+	c.Erased, c.Trusted, c.TrustedAt = cmp.Or(c.Use.Erase, c.Erased), "", time.Time{}
+	return "", i.enter(ctx, c, cluster.ClaimMember, "")
+}

@@ -1,0 +1,164 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// mostResets is in how many boots a machine is reset. One that still has its config gets it from elsewhere, such as the user data of a VM.
+const mostResets = 2
+
+// DeleteMachine implements cloud.Provider. A machine is gone when it is free or dirty.
+func (p *Provider) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (bool, error) {
+	all, err := p.claims(ctx)
+	if err != nil {
+		return false, err
+	}
+	ref.Cloud = "" // duplicates go, too
+	gone := true
+	for _, c := range named(all, ref) {
+		out, err := p.release(ctx, c)
+		if err != nil {
+			return false, err
+		}
+		gone = gone && out.state != cluster.ClaimReleasing
+	}
+	return gone, nil
+}
+
+// released is the result of one step: the state of the claim, and whether the machine was asked to reset.
+type released struct {
+	state cluster.ClaimState
+	reset bool
+}
+
+// release takes the next step to give a machine back. If another process has written the claim meanwhile, it is still releasing.
+func (p *Provider) release(ctx context.Context, c cluster.Claim) (released, error) {
+	out, err := p.releaseOnce(ctx, c)
+	if fault.Is(err, fault.Conflict) {
+		return released{state: cluster.ClaimReleasing}, nil
+	}
+	return out, err
+}
+
+func (p *Provider) releaseOnce(ctx context.Context, c cluster.Claim) (out released, err error) {
+	if c.Use.Sent.IsZero() {
+		return p.free(ctx, c)
+	}
+	if c.State != cluster.ClaimReleasing && c.State != cluster.ClaimDirty {
+		c.State, c.Since, c.Note = cluster.ClaimReleasing, time.Now().UTC(), ""
+		if c, err = p.store.PutClaim(ctx, c); err != nil {
+			return out, err
+		}
+	}
+	bundle, err := p.store.Bundle(ctx, c.Use.Cluster)
+	if err != nil {
+		return out, err
+	}
+	pool, _ := p.pool(ctx) // it only adds addresses, and a cluster can be deleted without it
+	began := time.Now()
+	seen, found := p.locate(ctx, bundle, pool, c)
+	out.state = c.State
+	switch h, use := seen.hardware, c.Use; {
+	case ctx.Err() != nil:
+		return out, fault.Wrap(fault.Unavailable, "read "+c.Name, ctx.Err())
+	case !found && c.State == cluster.ClaimReleasing && began.After(silentUntil(c)):
+		return released{state: cluster.ClaimDirty}, p.enter(ctx, c, cluster.ClaimDirty, seen.instead(c.Identity))
+	case !found, h.Maintenance && use.Private == "" && began.Sub(use.Sent) < settle,
+		!h.Maintenance && h.BootID == use.ResetBoot && began.Sub(use.Reset) < settle:
+		return out, nil
+	case h.Maintenance:
+		return p.free(ctx, c)
+	case h.BootID != use.ResetBoot && use.Resets >= mostResets:
+		const why = "it has a config again after each reset; remove that from its user data or boot options, and reset it"
+		if c.Note != why {
+			err = p.enter(ctx, c, cluster.ClaimDirty, why)
+		}
+		return released{state: cluster.ClaimDirty}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if c.Use.ResetBoot != seen.hardware.BootID {
+		c.Use.Resets++
+	}
+	c.Use.Reset, c.Use.ResetBoot, c.Use.Address, c.Note = time.Now().UTC(), seen.hardware.BootID, seen.address, "it is being reset"
+	if _, err := p.store.PutClaim(ctx, c); err != nil {
+		return out, err
+	}
+	if err := unlessUnanswered(p.nodes.Reset(ctx, bundle, seen.address, seen.hardware.BootID)); err != nil {
+		return out, fault.New(fault.Unavailable, "reset "+c.Name, "%s", fault.MessageOf(err))
+	}
+	out.reset = true
+	return out, nil
+}
+
+func (p *Provider) free(ctx context.Context, c cluster.Claim) (released, error) {
+	_, err := p.store.PutClaim(ctx, c.Freed(time.Now()))
+	return released{state: cluster.ClaimFree}, err
+}
+
+// silentUntil is for how long a machine that is given back may be silent. An installation and a reset end with a reboot.
+func silentUntil(c cluster.Claim) time.Time {
+	until := c.Since.Add(silentTimeout)
+	began := c.Use.Reset
+	if began.IsZero() && c.Use.Private == "" { // it has never been a member
+		began = c.Use.Sent
+	}
+	if end := began.Add(startTimeout); end.After(until) {
+		return end
+	}
+	return until
+}
+
+// Reconcile implements cloud.Pool.
+func (p *Provider) Reconcile(ctx context.Context, owner cloud.Owner, addresses map[string]string) (out cloud.Reconciled, err error) {
+	claims, err := p.owned(ctx, owner)
+	if err != nil {
+		return out, err
+	}
+	results, errs := make([]released, len(claims)), make([]error, len(claims))
+	concurrently(len(claims), func(i int) {
+		switch c := claims[i]; {
+		case c.State == cluster.ClaimReleasing || c.State == cluster.ClaimDirty:
+			results[i], errs[i] = p.release(ctx, c)
+		case c.State == cluster.ClaimMember && addresses[c.Name] != "" && addresses[c.Name] != c.Use.Private:
+			errs[i] = p.follow(ctx, c, addresses[c.Name])
+		}
+	})
+	for i, r := range results {
+		m := machineOf(claims[i])
+		if r.reset {
+			out.Reset = append(out.Reset, m)
+		}
+		switch r.state {
+		case cluster.ClaimReleasing:
+			out.Releasing = append(out.Releasing, m)
+		case cluster.ClaimDirty:
+			out.Unreturned = append(out.Unreturned, m)
+		}
+	}
+	return out, cmp.Or(errs...)
+}
+
+// follow stores the new address of a member if the machine that answers there has its identity.
+func (p *Provider) follow(ctx context.Context, c cluster.Claim, address string) error {
+	bundle, err := p.store.Bundle(ctx, c.Use.Cluster)
+	if err != nil {
+		return err
+	}
+	dial := address
+	if c.Use.Address != c.Use.Private { // it is dialled at another interface, or through NAT
+		dial = c.Use.Address
+	}
+	if s := p.look(ctx, bundle, []string{dial})[0]; !s.is(c.Identity) || s.hardware.Maintenance || !hasAddress(s.hardware, address) {
+		return nil
+	}
+	c.Use.Address, c.Use.Private = dial, address
+	_, err = p.store.PutClaim(ctx, c)
+	return err
+}

@@ -1,0 +1,45 @@
+package registry
+
+import (
+	"context"
+
+	"github.com/ichor-project/ichor/internal/catalog"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/machines"
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// PoolStore and PoolNodes are what the provider of pools calls in place of a cloud.
+type (
+	PoolStore = machines.Store
+	PoolNodes = machines.Nodes
+)
+
+// Opener opens accounts, as a Registry does.
+type Opener interface {
+	Open(ctx context.Context, spec cluster.Cloud) (cloud.Provider, string, error)
+}
+
+// WithPools returns accounts among which pools work. A Registry alone opens them without store and machine API, so that all their requests fail.
+func WithPools(clouds Opener, store PoolStore, nodes PoolNodes) Opener {
+	return withPools{clouds, machines.New(store, nodes)}
+}
+
+type withPools struct {
+	clouds Opener
+	pools  *machines.Pools
+}
+
+// poolAccount names all pools: their claims are in one store, whichever files list the machines.
+const poolAccount = "pool"
+
+func (w withPools) Open(ctx context.Context, spec cluster.Cloud) (cloud.Provider, string, error) {
+	if spec.Provider == catalog.Machines().Name {
+		return w.pools.Open(spec.Pool), poolAccount, nil
+	}
+	return w.clouds.Open(ctx, spec)
+}
+
+func openMachines(context.Context, Account, Options) (cloud.Provider, error) {
+	return machines.New(nil, nil).Open(cluster.Source{}), nil
+}

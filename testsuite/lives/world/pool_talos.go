@@ -1,0 +1,141 @@
+package world
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// boxAt returns the machine that is switched on at an address, or nil.
+func (w *World) boxAt(address string) *box {
+	return firstOf(w.boxes, func(b *box) bool { return b.Address == address && !b.off })
+}
+
+func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address string) (out cluster.Hardware, err error) {
+	const op = "read the hardware"
+	var node string
+	err = a.w.read(ctx, func() error {
+		if b := a.w.boxAt(address); b != nil && b.waits {
+			out = b.hardware()
+			out.Maintenance, out.Fingerprint, out.Stage = true, b.fingerprint(), "maintenance"
+		} else if b != nil && b.node != nil && b.node.certified {
+			node = b.node.Name
+		}
+		return nil
+	})
+	switch {
+	case err != nil || out.Maintenance:
+		return out, err
+	case node == "":
+		_ = sleep(ctx, dialTime) // the result is the same
+		return out, fault.New(fault.Unavailable, op, "%s does not answer", address)
+	case !bundle.Empty():
+		out, err = readNode(ctx, a, bundle, address, func(m *machine) cluster.Hardware {
+			h := m.box.hardware()
+			h.Version, h.Schematic, h.BootID, h.Stage = m.system.version, m.system.schematic, m.bootID(), "running"
+			return h
+		})
+		if !fault.Is(err, fault.Unauthorized) {
+			return out, err
+		}
+	}
+	return out, fault.New(fault.Unauthorized, op, "%s is the node %s of a cluster", address, node)
+}
+
+// installerImage finds the installer in a config.
+var installerImage = regexp.MustCompile(`[^\s"]+installer/[0-9a-f]{64}:v[0-9.]+`)
+
+// Configure overwrites the first disk whose serial number is in the config, or else the first of all. An installed Talos ignores the disk and
+// the installer of its config (v1alpha1_state.go of machined).
+func (a machineAPI) Configure(ctx context.Context, address, fingerprint string, config secrets.Value) error {
+	const op = "send a config"
+	c, err := a.w.configs.parse(config)
+	if err != nil {
+		return err
+	}
+	return a.w.write(ctx, func() error {
+		b := a.w.boxAt(address)
+		switch {
+		case b == nil || !b.waits:
+			return fault.New(fault.Unavailable, op, "%s does not answer", address)
+		case fingerprint != b.fingerprint():
+			return fault.New(fault.Conflict, op, "%s has another certificate", address)
+		case strings.Contains(c.text, Refused):
+			return fault.New(fault.Invalid, op, "the config is not valid")
+		}
+		b.waits = false
+		b.configs++
+		m := a.w.nodeOf(b, c)
+		a.w.note(callerOf(ctx), Created, m)
+		if b.installed() {
+			a.w.restart(m)
+			return nil
+		}
+		d := &b.Disks[max(0, slices.IndexFunc(b.Disks, func(d Disk) bool { return strings.Contains(c.text, d.Serial) }))]
+		d.Data = talosData
+		d.Installs++
+		m.system = systemOf(installerImage.FindString(c.text))
+		a.w.later(m, writeTime+firmwareTime, func() { a.w.restart(m) })
+		return nil
+	})
+}
+
+// Refused marks a config that a machine in maintenance mode refuses.
+const Refused = "refused-by-talos"
+
+// nodeOf adds the machine that a box is with a config. The store must have its claim.
+func (w *World) nodeOf(b *box, c *config) *machine {
+	claims, err := w.stores.observed.Claims().All(context.Background())
+	w.must(err)
+	var use cluster.MachineUse
+	if i := slices.IndexFunc(claims, func(c cluster.Claim) bool { return c.MAC == b.MAC }); i >= 0 {
+		use = claims[i].Use
+	}
+	id := b.Name + "/" + use.MachineID
+	m := &machine{
+		Machine: cloud.Machine{
+			Ref:  cloud.MachineRef{Owner: cloud.Owner{Cluster: use.Cluster, Group: use.Group}, ID: use.MachineID, Cloud: id},
+			Name: c.provider.NetworkHostnameConfig().Hostname(), ProviderID: "ichor://" + id, Role: use.Role, Flavor: use.Flavor, State: cloud.MachineRunning,
+			Public: b.Address, Private: b.Address,
+		},
+		node: node{system: b.system, first: c, booted: c, active: c, saved: c, pulled: map[string]bool{}},
+		box:  b,
+	}
+	if use.Sent.IsZero() || m.Name != b.Name {
+		w.violate(m, "%s gets a config that no claim announces", b.Name)
+	}
+	b.node, w.machines = m, append(w.machines, m)
+	if m.controlPlane() {
+		w.planes = append(w.planes, m)
+	}
+	w.onlyMachine(m)
+	return m
+}
+
+// Reset leaves Talos installed, and all other disks as they are.
+func (a machineAPI) Reset(ctx context.Context, bundle secrets.Value, address, bootID string) error {
+	return a.write(ctx, bundle, address, func(m *machine) error {
+		if m.bootID() != bootID {
+			return fault.New(fault.Conflict, "reset "+address, "it has rebooted")
+		}
+		if n := a.w.nodeObject(m); n != nil && n.ProviderID == "" {
+			n.pod = false // it has registered again after its deletion, and gets no drain
+		}
+		a.w.stops(ctx, Deleted, m)
+		a.w.keepsData(ctx, m)
+		if b := m.box; b.ignoresResets {
+			a.w.restart(m)
+		} else {
+			a.w.halt(m)
+			m.gone, b.node, b.system = true, nil, m.system
+			a.w.bootToMaintenance(b)
+		}
+		return nil
+	})
+}
