@@ -74,7 +74,7 @@ func (a *machineAPI) Version(context.Context, *emptypb.Empty) (*machine.VersionR
 			Os:        "linux",
 			Arch:      arch,
 		},
-		Platform: &machine.PlatformInfo{Name: a.s.node.platform(), Mode: cloudMode{}.String()},
+		Platform: &machine.PlatformInfo{Name: a.s.node.platform(), Mode: a.s.node.mode().String()},
 		Features: &machine.FeaturesInfo{Rbac: true},
 	}}}, nil
 }

@@ -95,8 +95,9 @@ func (c *configChanges) applyInMaintenance(ctx context.Context, in *machine.Appl
 	pending := c.s.boot.pending != nil
 	c.s.mu.Unlock()
 
+	// With a complete config, a reader may apply no other.
 	if pending {
-		return nil, status.Error(codes.FailedPrecondition, "another apply configuration is already in progress")
+		return nil, status.Error(codes.PermissionDenied, "not authorized")
 	}
 
 	if in.GetMode() == machine.ApplyConfigurationRequest_TRY || in.GetMode() == machine.ApplyConfigurationRequest_STAGED {
@@ -105,7 +106,7 @@ func (c *configChanges) applyInMaintenance(ctx context.Context, in *machine.Appl
 		}
 	}
 
-	config, err := parseConfig(ctx, in.GetData(), c.s.version, c.s.cosi)
+	config, err := parseConfig(ctx, in.GetData(), c.s)
 	if errors.Is(err, errIncomplete) {
 		return &machine.ApplyConfiguration{Mode: in.GetMode(), ModeDetails: "Applied partial configuration; the machine stays in maintenance mode"}, nil
 	}
@@ -166,7 +167,7 @@ func (c *configChanges) applyRunning(ctx context.Context, in *machine.ApplyConfi
 		c.endTrial()
 	}
 
-	next, err := parseConfig(ctx, in.GetData(), c.s.version, c.s.cosi)
+	next, err := parseConfig(ctx, in.GetData(), c.s)
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}

@@ -19,6 +19,21 @@ func (a *machineAPI) Memory(context.Context, *emptypb.Empty) (*machine.MemoryRes
 	}}}}, nil
 }
 
+// SystemStat implements the machine service: the processors and the time of boot.
+func (a *machineAPI) SystemStat(context.Context, *emptypb.Empty) (*machine.SystemStatResponse, error) {
+	// Older versions serve maintenance mode with a few calls only.
+	if _, err := a.s.running(); err != nil && !a.s.version.atLeast(13) {
+		return nil, err
+	}
+
+	stat := &machine.SystemStat{BootTime: uint64(a.s.booted.Unix())}
+	for range a.s.node.server.VCPUs {
+		stat.Cpu = append(stat.Cpu, &machine.CPUStat{})
+	}
+
+	return &machine.SystemStatResponse{Messages: []*machine.SystemStat{stat}}, nil
+}
+
 // Mounts implements the machine service.
 func (a *machineAPI) Mounts(context.Context, *emptypb.Empty) (*machine.MountsResponse, error) {
 	size := uint64(guest.EphemeralBytes(a.s.node.server.DiskGiB))

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
 
 // request requests the end of the session. Talos answers before it knows whether the
@@ -73,25 +71,12 @@ func (a *machineAPI) Rollback(context.Context, *machine.RollbackRequest) (*machi
 	return &machine.RollbackResponse{Messages: []*machine.Rollback{{}}}, nil
 }
 
-// wipeable are the partitions that Reset knows.
-var wipeable = []string{
-	constants.EFIPartitionLabel, constants.BIOSGrubPartitionLabel, constants.BootPartitionLabel,
-	constants.MetaPartitionLabel, constants.StatePartitionLabel, constants.EphemeralPartitionLabel,
-}
-
 // Reset implements the machine service: leave etcd when graceful, wipe, then
 // reboot or stop. A wiped machine reads its user data again.
-func (a *machineAPI) Reset(_ context.Context, in *machine.ResetRequest) (*machine.ResetResponse, error) {
-	labels := []string{}
-
-	for _, p := range in.GetSystemPartitionsToWipe() {
-		if !slices.Contains(wipeable, p.GetLabel()) {
-			return nil, fmt.Errorf("failed to get volume status with label %q: not found", p.GetLabel())
-		}
-
-		if p.GetWipe() {
-			labels = append(labels, p.GetLabel())
-		}
+func (a *machineAPI) Reset(ctx context.Context, in *machine.ResetRequest) (*machine.ResetResponse, error) {
+	labels, err := a.s.sequencer.resetLabels(ctx, in)
+	if err != nil {
+		return nil, err
 	}
 
 	d := sequence{
@@ -104,39 +89,11 @@ func (a *machineAPI) Reset(_ context.Context, in *machine.ResetRequest) (*machin
 
 	a.s.sequencer.request(d)
 
+	if err := a.s.loseResponse(); err != nil {
+		return nil, err
+	}
+
 	return &machine.ResetResponse{Messages: []*machine.Reset{{ActorId: d.actor}}}, nil
-}
-
-func (q *sequencer) wipe(in *machine.ResetRequest, labels []string) error {
-	if in.GetGraceful() {
-		if err := q.s.etcd.leave(); err != nil {
-			return fmt.Errorf("leaving etcd: %w", err)
-		}
-	}
-
-	if in.GetMode() == machine.ResetRequest_USER_DISKS {
-		return nil
-	}
-
-	all := len(labels) == 0
-
-	if all || slices.Contains(labels, constants.EphemeralPartitionLabel) {
-		q.s.etcd.stop()
-
-		var lost etcdData
-
-		q.s.node.write(func(d *disk) {
-			lost = d.etcd
-			d.etcd, d.recovery, d.images, d.damaged, d.kubelet = etcdData{}, nil, nil, "", nil
-		})
-		q.s.fleet.etcdDataLost(lost)
-	}
-
-	if all || slices.Contains(labels, constants.StatePartitionLabel) {
-		q.s.node.write(func(d *disk) { d.config, d.staged, d.encryption, d.nodeID = nil, nil, nil, newID() })
-	}
-
-	return nil
 }
 
 // Upgrade implements the machine service's own upgrade, which checks etcd,

@@ -83,7 +83,7 @@ func (a *apidService) reconcile() {
 		return
 	}
 
-	a.s.node.console.onChange("apid", "serving on %s, maintenance %v", net.JoinHostPort(a.s.node.server.Loopback.String(), strconv.Itoa(PortAPID)),
+	a.s.node.console.onChange("apid", "serving on %s, maintenance %v", net.JoinHostPort(a.s.node.loopback().String(), strconv.Itoa(PortAPID)),
 		config == nil)
 }
 
@@ -113,10 +113,15 @@ func sameIdentity(a, b *nodeConfig) bool {
 }
 
 func (a *apidService) startMaintenance() error {
-	conf, err := maintenanceTLS(a.reachable())
+	conf, fingerprint, err := maintenanceTLS(a.reachable(), a.s.hostname())
 	if err != nil {
 		return err
 	}
+
+	a.s.logf("[talos] server certificate issued, fingerprint %s", fingerprint)
+	a.s.node.mu.Lock()
+	a.s.node.fingerprint = fingerprint
+	a.s.node.mu.Unlock()
 
 	return a.serve(apid.Config{TLS: conf, Maintenance: true, Local: a.s.local, IsLocal: a.isLocal}, nil)
 }
@@ -146,7 +151,7 @@ func (a *apidService) identity(config *nodeConfig) (*tls.Config, error) {
 
 // reachable returns all addresses of this node that clients may use.
 func (a *apidService) reachable() []netip.Addr {
-	return append([]netip.Addr{a.s.node.server.Loopback}, a.s.node.server.Private...)
+	return append([]netip.Addr{a.s.node.loopback()}, a.s.node.server.Private...)
 }
 
 func (a *apidService) startRunning(config *nodeConfig, conf *tls.Config) error {

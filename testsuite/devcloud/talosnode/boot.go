@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -20,6 +21,8 @@ import (
 type bootProcess struct {
 	s       *session
 	pending *nodeConfig // accepted in maintenance, the next config; guarded by the session's mu
+	// installing says that the machine has a config, and its services wait for the installation.
+	installing atomic.Bool
 }
 
 // run brings the machine to the point where its machine API exists: running,
@@ -80,6 +83,10 @@ func (b *bootProcess) firmware() bool {
 		b.s.logf("[firmware] booting image %s: not Talos Linux, no machine API on this machine", image.UUID)
 
 		return false
+	case !b.s.node.iso && !b.s.node.mode().installed:
+		b.s.logf("[firmware] no bootable device: the disk has no Talos")
+
+		return false
 	case image.Firmware == "bios":
 		b.s.logf("[firmware] SeaBIOS: no bootable device: the machine has firmware type bios, Talos needs uefi")
 
@@ -97,6 +104,11 @@ func (b *bootProcess) chooseSlot() bool {
 	old := b.s.node.takeFault(func(f *Faults) *bool { return &f.BootOldSlot })
 
 	b.s.node.write(func(d *disk) {
+		if image := b.s.node.server.Image; d.drives.system() == nil { // the ISO, and a config was only in memory
+			d.bootLoader = bootLoader{grub: d.grub, slots: [2]slot{{version: image.TalosVersion, schematic: image.Schematic}}}
+			d.config, d.staged = nil, nil
+		}
+
 		if old && d.revert() == nil {
 			b.s.logf("[boot] entry failed, falling back to the previous one")
 		}
@@ -198,7 +210,7 @@ func (b *bootProcess) acquireConfig() (*nodeConfig, error) {
 		raw, source = data, "platform openstack"
 	}
 
-	config, err := parseConfig(b.s.ctx, raw, b.s.version, b.s.cosi)
+	config, err := parseConfig(b.s.ctx, raw, b.s)
 	if errors.Is(err, errIncomplete) {
 		b.s.logf("[talos] machine configuration from %s: %v; going to maintenance", source, err)
 
@@ -248,6 +260,16 @@ func (b *bootProcess) started(config *nodeConfig) {
 	b.s.status.setStage(machine.MachineStatusEvent_BOOTING)
 	b.s.resources.publishConfig(config)
 	b.s.logf("[talos] booting as %s, host name %s", config.machineType, b.s.hostname())
+
+	// Talos that is installed ignores the disk and the installer of a config.
+	if !b.s.node.mode().installed {
+		if config.provider.UnattendedInstallConfig() == nil {
+			b.s.status.setStage(machine.MachineStatusEvent_INSTALLING)
+		}
+
+		b.installing.Store(true)
+		b.s.background(b.install)
+	}
 }
 
 // reconcileTime lets the clock come into sync some time after boot.

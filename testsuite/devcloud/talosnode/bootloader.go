@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
@@ -85,32 +84,23 @@ func (n *Node) Systems() (next, other string) {
 	return d.slots[d.active].version, d.slots[1-d.active].version
 }
 
-// bootPartition is the device with the systems.
-const bootPartition = "vda1"
-
-// publishBootLoader publishes the partition with the systems, and the entry that sd-boot has started.
+// publishBootLoader publishes the entry that sd-boot has started.
 func (p *resourcePublisher) publishBootLoader() {
-	label := constants.BootPartitionLabel
 	if !p.s.node.read().grub {
-		label = constants.EFIPartitionLabel
-
 		publish(p.s, runtime.NewBootedEntrySpec(), func(r *runtime.BootedEntry) { r.TypedSpec().BootedEntry = strings.ToLower(p.s.slot.uki()) })
 	}
-
-	publish(p.s, block.NewDiscoveredVolume(block.NamespaceName, bootPartition), func(r *block.DiscoveredVolume) {
-		spec := r.TypedSpec()
-		spec.Type, spec.DevPath, spec.Parent, spec.PartitionLabel = "partition", "/dev/"+bootPartition, "vda", label
-	})
 }
 
 // addBootFiles adds what the kernel shows of the boot loader: the traffic of its partition in this
 // boot, and sd-boot's default, an EFI variable with four bytes of attributes and a text in UTF-16.
 func (s *session) addBootFiles(files map[string]string) {
-	writes := s.images.writes.Load()
-	files["/sys/class/block/"+bootPartition+"/stat"] = fmt.Sprintf("     212        0     9120       31 %8d        0 %8d 0 0 40 31 0 0 0 0 0 0\n",
-		writes*400, writes*200000)
+	d, writes := s.node.read(), s.images.writes.Load()
+	if system := d.drives.system(); system != nil {
+		files["/sys/class/block/"+system.partition(0)+"/stat"] = fmt.Sprintf("     212        0     9120       31 %8d        0 %8d 0 0 40 31 0 0 0 0 0 0\n",
+			writes*400, writes*200000)
+	}
 
-	if d := s.node.read(); !d.grub && d.chosen {
+	if !d.grub && d.chosen {
 		name := strings.Join(strings.Split(d.slots[d.active].uki()+"\x00", ""), "\x00") + "\x00"
 		files[constants.EFIVarsMountPoint+"/LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"] = "\x07\x00\x00\x00" + name
 	}

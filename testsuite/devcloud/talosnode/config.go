@@ -13,8 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cosi-project/runtime/pkg/state"
-
 	"github.com/siderolabs/crypto/x509"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -23,14 +21,6 @@ import (
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
-
-// cloudMode is the runtime mode of Talos on clouds: already installed, not a
-// container.
-type cloudMode struct{}
-
-func (cloudMode) String() string        { return "cloud" }
-func (cloudMode) RequiresInstall() bool { return false }
-func (cloudMode) InContainer() bool     { return false }
 
 // nodeConfig is a machine config with the values that the simulator reads from it.
 type nodeConfig struct {
@@ -127,9 +117,10 @@ func decodeUserData(data []byte, handling string) ([]byte, error) {
 // that the machine stays in maintenance.
 var errIncomplete = errors.New("machine configuration is incomplete: no v1alpha1 document")
 
-// parseConfig loads and validates a machine config as a node of the given
-// version does.
-func parseConfig(ctx context.Context, raw []byte, version talosVersion, st state.State) (*nodeConfig, error) {
+// parseConfig loads and validates a machine config as the Talos of a session does.
+func parseConfig(ctx context.Context, raw []byte, s *session) (*nodeConfig, error) {
+	version, mode := s.version, s.node.mode()
+
 	provider, err := configloader.NewFromBytes(raw)
 	if err != nil {
 		return nil, fmt.Errorf("failed to parse config: %w", err)
@@ -139,14 +130,19 @@ func parseConfig(ctx context.Context, raw []byte, version talosVersion, st state
 		return nil, err
 	}
 
+	v := provider.RawV1Alpha1()
+	if !version.atLeast(14) && mode.RequiresInstall() && v != nil && v.MachineConfig != nil && v.MachineConfig.MachineInstall == nil {
+		return nil, fmt.Errorf("install instructions are required in %q mode", mode)
+	}
+
 	options := version.validation(provider)
 
-	warnings, err := provider.ValidateAsClient(cloudMode{}, options...)
+	warnings, err := provider.ValidateAsClient(mode, options...)
 	if err != nil {
 		return nil, fmt.Errorf("failed to validate config: %w", err)
 	}
 
-	runtimeWarnings, err := provider.ValidateAtRuntime(ctx, st, cloudMode{}, options...)
+	runtimeWarnings, err := provider.ValidateAtRuntime(ctx, s.cosi, mode, options...)
 	if err != nil {
 		return nil, fmt.Errorf("failed to validate config: %w", err)
 	}

@@ -89,7 +89,7 @@ func (d *discoveryService) reachedBy(p *affiliate, config *nodeConfig, port uint
 
 func (d *discoveryService) canTalk(from, to *Node, config *nodeConfig, port uint16) bool {
 	network := d.s.fleet.opts.Network
-	sources := network.Identities(from.server.Loopback)
+	sources := network.Identities(from.loopback())
 
 	if !to.server.Public && (len(from.server.Private) == 0 || len(to.server.Private) == 0) {
 		return false
@@ -104,5 +104,5 @@ func (d *discoveryService) preferredAddress() netip.Addr {
 		return all[0]
 	}
 
-	return d.s.node.server.Loopback
+	return d.s.node.loopback()
 }

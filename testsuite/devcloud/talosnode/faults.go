@@ -11,6 +11,8 @@ type Faults struct {
 	HangsAtFirstBoot bool `json:"hangsAtFirstBoot,omitempty"`
 	// UserDataDelay is how much later (simulated) the metadata service answers.
 	UserDataDelay time.Duration `json:"userDataDelay,omitempty"`
+	// ProbesHang keeps the discovery of volumes in a boot from ending, until the fault is cleared. The disks are listed all the same.
+	ProbesHang bool `json:"probesHang,omitempty"`
 	// NTPNeverSyncs keeps the time out of sync, which holds up etcd, the
 	// kubelet and Bootstrap.
 	NTPNeverSyncs bool `json:"ntpNeverSyncs,omitempty"`
@@ -60,7 +62,7 @@ type Faults struct {
 	ImagePullFails bool `json:"imagePullFails,omitempty"`
 	// DamagePull leaves the files of the next pulled image empty, as a power loss soon after a pull does. Once.
 	DamagePull bool `json:"damagePull,omitempty"`
-	// LoseRebootResponse breaks the connection after the next Reboot, Rollback
+	// LoseRebootResponse breaks the connection after the next Reboot, Rollback, Reset
 	// or MachineService.Upgrade has been accepted. Once.
 	LoseRebootResponse bool `json:"loseRebootResponse,omitempty"`
 	// BootDelay is how much longer (simulated) a boot takes.

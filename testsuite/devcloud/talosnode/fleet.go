@@ -85,15 +85,19 @@ func New(opts Options) *Fleet {
 // Boot implements guest.Booter: the machine is powered on and boots in the
 // background.
 func (f *Fleet) Boot(s guest.Server) guest.Guest {
-	n := newNode(f, s)
+	n := newNode(f, s, cloudHardware(s))
+	f.add(n)
 
+	return n
+}
+
+// add powers a new machine on.
+func (f *Fleet) add(n *Node) {
 	f.mu.Lock()
-	f.nodes[s.UUID] = n
+	f.nodes[n.server.UUID] = n
 	f.mu.Unlock()
 
 	n.PowerOn()
-
-	return n
 }
 
 // Node returns the machine of a server; nil when there is none.

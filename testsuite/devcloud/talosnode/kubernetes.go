@@ -137,7 +137,7 @@ func (svc *kubernetesService) controlPlaneSpec(config *nodeConfig, data etcdData
 		ClusterName:       config.clusterName,
 		NodeName:          svc.s.nodename(config),
 		KubernetesVersion: imageTag(k.apiServerImage),
-		Listen:            svc.s.node.server.Loopback,
+		Listen:            svc.s.node.loopback(),
 		Endpoint:          config.endpoint,
 		CertSANs:          slices.Compact(names),
 		CACert:            k.caCert,
@@ -187,15 +187,15 @@ func (svc *kubernetesService) kubeletSpec(config *nodeConfig) (guest.Kubelet, bo
 		GPUs:                  svc.drivenGPUs(),
 		Arch:                  svc.s.node.server.Image.Arch,
 		HugePages:             hugePages(config),
-		Source:                svc.s.node.server.Loopback,
+		Source:                svc.s.node.loopback(),
 		ServerUUID:            svc.s.node.server.UUID,
 		BootID:                svc.s.bootID,
 		Booted:                svc.s.booted,
 		PodsHang:              func() bool { return svc.s.node.Faults().PodsHang },
 	}
 
-	if svc.s.node.server.Public && ip != svc.s.node.server.Loopback {
-		spec.ExternalIP = svc.s.node.server.Loopback
+	if svc.s.node.server.Public && ip != svc.s.node.loopback() {
+		spec.ExternalIP = svc.s.node.loopback()
 	}
 
 	if config.controlPlane {

@@ -3,6 +3,7 @@ package talosnode_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -226,7 +227,10 @@ func TestResetReadsUserDataAgain(t *testing.T) {
 	l, _, s, c := single(t, "v1.14", "v1.14.1")
 	before := currentBoot(t, c)
 
-	if err := c.Reset(call(t), false, true); err != nil {
+	err := c.ResetGeneric(call(t), &machine.ResetRequest{
+		Reboot: true, SystemPartitionsToWipe: []*machine.ResetPartitionSpec{{Label: "STATE", Wipe: true}, {Label: "EPHEMERAL", Wipe: true}},
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -249,6 +253,16 @@ func TestResetReadsUserDataAgain(t *testing.T) {
 	if currentBoot(t, c) != before {
 		t.Error("it rebooted")
 	}
+
+	// Without labels the whole disk is wiped. A request is dropped while the failed one has not ended.
+	nodetest.Eventually(t, "a blank disk", func() error {
+		if d := l.Fleet.Node(s.UUID).Disks()[0]; d.Format != "" {
+			return errors.Join(fmt.Errorf("it has %v", d.Partitions), c.Reset(call(t), false, true))
+		}
+
+		return nil
+	})
+	nodetest.Logged(t, l.Fleet.Node(s.UUID), "no bootable device")
 }
 
 func TestEvents(t *testing.T) {

@@ -21,6 +21,12 @@ type Node struct {
 	console console
 	events  eventLog
 
+	// hardware has the disks as they were at first.
+	hardware Hardware
+	// iso says that the machine boots the server's image while no disk has Talos.
+	iso     bool
+	address atomic.Pointer[netip.Addr]
+
 	// power serialises PowerOn, PowerOff, Reboot and Destroy.
 	power     sync.Mutex
 	cancel    context.CancelFunc
@@ -32,6 +38,8 @@ type Node struct {
 	mu     sync.Mutex
 	disk   disk
 	faults Faults
+	// fingerprint is that of the last certificate for maintenance mode.
+	fingerprint string
 }
 
 var (
@@ -41,6 +49,7 @@ var (
 
 // disk is what survives a reboot.
 type disk struct {
+	drives drives
 	// config is the STATE partition.
 	config []byte
 	// staged waits for the next boot.
@@ -72,8 +81,10 @@ type etcdData struct {
 
 func (e etcdData) empty() bool { return e.cluster == nil }
 
-func newNode(f *Fleet, s guest.Server) *Node {
-	n := &Node{fleet: f, server: s}
+func newNode(f *Fleet, s guest.Server, h Hardware) *Node {
+	n := &Node{fleet: f, server: s, hardware: h}
+	n.address.Store(&s.Loopback)
+	n.disk.drives = drives(h.Disks).clone()
 	n.disk.slots[0] = slot{version: s.Image.TalosVersion, schematic: s.Image.Schematic}
 	n.disk.nodeID = newID()
 
@@ -219,7 +230,7 @@ func (n *Node) read() disk {
 	defer n.mu.Unlock()
 
 	d := n.disk
-	d.images = slices.Clone(d.images)
+	d.images, d.drives = slices.Clone(d.images), d.drives.clone()
 
 	return d
 }

@@ -1,19 +1,16 @@
 package talosnode
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
 	stdx509 "crypto/x509"
-	"crypto/x509/pkix"
 	"errors"
-	"math/big"
 	"net"
 	"net/netip"
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/role"
 )
 
@@ -24,34 +21,25 @@ const certTTL = x509.DefaultCertificateValidityDuration
 // protocol is what gRPC speaks; its clients refuse servers that do not offer it.
 const protocol = "h2"
 
-// maintenanceTLS returns the TLS settings for maintenance, with a self-signed certificate.
-func maintenanceTLS(addresses []netip.Addr) (*tls.Config, error) {
-	public, key, err := ed25519.GenerateKey(rand.Reader)
+// maintenanceTLS returns the TLS settings for maintenance mode and their fingerprint. The key and its CA are new each time.
+//
+// Source: reconcileMaintenance of Talos' APIController.
+func maintenanceTLS(addresses []netip.Addr, hostname string) (*tls.Config, string, error) {
+	ca, err := x509.NewSelfSignedCertificateAuthority()
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 
-	template := &stdx509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()),
-		Subject:      pkix.Name{CommonName: "maintenance-service.talos.dev"},
-		DNSNames:     []string{"maintenance-service.talos.dev"},
-		IPAddresses:  netIPs(addresses),
-		NotBefore:    time.Now().Add(-time.Minute),
-		NotAfter:     time.Now().Add(certTTL),
-		KeyUsage:     stdx509.KeyUsageDigitalSignature,
-		ExtKeyUsage:  []stdx509.ExtKeyUsage{stdx509.ExtKeyUsageServerAuth},
-	}
+	options := append(serverOptions(addresses, []string{hostname}), x509.CommonName(constants.MaintenanceServiceCommonName))
 
-	der, err := stdx509.CreateCertificate(rand.Reader, template, template, public, key)
+	pair, pem, err := issue(x509.NewCertificateAndKeyFromCertificateAuthority(ca), options...)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 
-	return &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
-		MinVersion:   tls.VersionTLS13,
-		NextProtos:   []string{protocol},
-	}, nil
+	fingerprint, err := x509.SPKIFingerprintFromPEM(pem.Crt)
+
+	return &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS13, NextProtos: []string{protocol}}, fingerprint.String(), err
 }
 
 // mutualTLS serves with pair and demands a client certificate of the CAs.

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/resource/meta"
@@ -23,6 +24,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/cluster"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
+	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
@@ -30,7 +32,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/role"
 
-	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/apid"
 )
 
@@ -39,19 +40,21 @@ import (
 var namespaces = []resource.Namespace{
 	v1alpha1.NamespaceName, cluster.NamespaceName, cluster.RawNamespaceName, config.NamespaceName, etcd.NamespaceName,
 	k8s.NamespaceName, k8s.ControlPlaneNamespaceName, network.NamespaceName, runtime.NamespaceName, block.NamespaceName,
+	hardware.NamespaceName,
 }
 
 // types are the resource types a client can ask for. A type without an
 // instance gives an empty list, as on a real machine.
 var types = []meta.ResourceWithRD{
 	&block.SystemDisk{}, &block.Disk{}, &block.DiscoveredVolume{}, &block.VolumeStatus{},
+	&block.Device{}, &block.DiscoveryRefreshRequest{}, &block.DiscoveryRefreshStatus{}, &hardware.SystemInformation{},
 	&cluster.Affiliate{}, &cluster.Config{}, &cluster.Identity{}, &cluster.Info{}, &cluster.Member{},
 	&config.MachineConfig{}, &config.MachineType{},
 	&etcd.Member{}, &etcd.Spec{}, &etcd.Config{},
 	&k8s.KubeletSpec{}, &k8s.Nodename{}, &k8s.NodeStatus{}, &k8s.StaticPod{}, &k8s.StaticPodStatus{}, &k8s.Manifest{},
 	&k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.SchedulerConfig{}, &k8s.SecretsStatus{},
 	&k8s.BootstrapManifestsConfig{}, &k8s.AdmissionControlConfig{}, &k8s.ConfigStatus{},
-	&network.AddressStatus{}, &network.HostnameStatus{}, &network.NodeAddress{}, &network.Status{},
+	&network.AddressStatus{}, &network.HostnameStatus{}, &network.NodeAddress{}, &network.Status{}, &network.LinkStatus{}, &network.OperatorSpec{},
 	&runtime.BootID{}, &runtime.Diagnostic{}, &runtime.ExtensionStatus{}, &runtime.MachineStatus{}, &runtime.PlatformMetadata{},
 	&runtime.BootedEntry{}, &runtime.SecurityState{}, &runtime.Version{}, &runtime.MountStatus{},
 	&timeres.Status{}, &v1alpha1.Service{},
@@ -130,7 +133,11 @@ func publish[R resource.Resource](s *session, r R, set func(R)) {
 }
 
 // resourcePublisher publishes the resources about machine and config.
-type resourcePublisher struct{ s *session }
+type resourcePublisher struct {
+	s *session
+	// probed says that the discovery of volumes has ended.
+	probed atomic.Bool
+}
 
 // publishBoot publishes what is known before any config.
 func (p *resourcePublisher) publishBoot() {
@@ -160,11 +167,9 @@ func (p *resourcePublisher) publishBoot() {
 		})
 	}
 
-	publish(p.s, block.NewSystemDisk(block.NamespaceName, block.SystemDiskID), func(r *block.SystemDisk) {
-		r.TypedSpec().DiskID, r.TypedSpec().DevPath = "vda", "/dev/vda"
-	})
-
-	p.publishVolumes()
+	p.publishHardware()
+	p.publishDisks()
+	p.publishVolumes(false)
 	p.publishBootLoader()
 	publish(p.s, network.NewNodeAddress(network.NamespaceName, network.NodeAddressDefaultID), p.setAddresses)
 	publish(p.s, network.NewNodeAddress(network.NamespaceName, network.NodeAddressCurrentID), p.setAddresses)
@@ -174,25 +179,6 @@ func (p *resourcePublisher) publishBoot() {
 		spec.AddressReady, spec.ConnectivityReady, spec.HostnameReady, spec.EtcFilesReady = true, true, true, true
 	})
 	p.publishHostname()
-}
-
-// publishVolumes publishes the partitions that Talos makes, with the sizes of PartitionSizes in its imager/quirks.
-func (p *resourcePublisher) publishVolumes() {
-	encryption := p.s.node.read().encryption
-	sizes := map[string]uint64{
-		constants.MetaPartitionLabel:      1 << 20,
-		constants.StatePartitionLabel:     100 << 20,
-		constants.EphemeralPartitionLabel: uint64(guest.EphemeralPartitionBytes(p.s.node.server.DiskGiB)),
-	}
-
-	for label, size := range sizes {
-		publish(p.s, block.NewVolumeStatus(block.NamespaceName, label), func(r *block.VolumeStatus) {
-			spec := r.TypedSpec()
-			spec.Phase, spec.Type = block.VolumePhaseReady, block.VolumeTypePartition
-			spec.Location, spec.ParentLocation = "/dev/vda", "/dev/vda"
-			spec.Size, spec.EncryptionProvider = size, encryption[label]
-		})
-	}
 }
 
 // encryptionOf returns how a config encrypts the system volumes.
@@ -237,12 +223,10 @@ func (p *resourcePublisher) replaceConfig(id string, c *nodeConfig) {
 
 // publishConfig publishes what follows from the machine config.
 func (p *resourcePublisher) publishConfig(c *nodeConfig) {
-	p.s.node.write(func(d *disk) {
-		if d.encryption == nil {
-			d.encryption = encryptionOf(c)
-		}
-	})
-	p.publishVolumes()
+	p.s.node.write(func(d *disk) { d.provision(c) })
+	p.publishDisks()
+	p.publishVolumes(true)
+	p.publishSharedAddresses(c)
 	p.replaceConfig(config.ActiveID, c)
 	publish(p.s, config.NewMachineType(), func(r *config.MachineType) { r.SetMachineType(c.machineType) })
 	publish(p.s, k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID), func(r *k8s.Nodename) { r.TypedSpec().Nodename = p.s.nodename(c) })

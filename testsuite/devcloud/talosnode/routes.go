@@ -80,7 +80,7 @@ func linkIsLost(cfg config.Config, own []netip.Addr) bool {
 
 // routes reports whether the node's answers reach a source under one of its addresses.
 func (n *Node) routes(c *nodeConfig, source []netip.Addr) bool {
-	own := append([]netip.Addr{n.server.Loopback}, n.server.Private...)
+	own := append([]netip.Addr{n.loopback()}, n.server.Private...)
 
 	return len(source) == 0 || slices.ContainsFunc(source, func(peer netip.Addr) bool { return !CutsOff(c.provider, own, peer) })
 }

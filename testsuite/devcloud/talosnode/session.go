@@ -143,11 +143,22 @@ func (s *session) run() sequenceEnd {
 func (s *session) reconcile() {
 	s.boot.configure()
 	s.reconcileTime()
+
+	if !s.resources.probed.Load() {
+		s.resources.publishDisks()
+	}
+
 	s.apid.reconcile()
-	s.apid.reconcileTrustd()
-	s.discovery.reconcile()
-	s.etcd.reconcile()
-	s.kube.reconcile()
+
+	if s.boot.installing.Load() {
+		s.discovery.reconcile()
+	} else {
+		s.apid.reconcileTrustd()
+		s.discovery.reconcile()
+		s.etcd.reconcile()
+		s.kube.reconcile()
+	}
+
 	s.status.reconcile()
 }
 
@@ -193,7 +204,7 @@ func (s *session) background(f func()) {
 
 // listen opens a port of the node behind its ingress rules.
 func (s *session) listen(port uint16) (*listener, error) {
-	g, err := newListener(netip.AddrPortFrom(s.node.server.Loopback, port), func(source netip.Addr) bool {
+	g, err := newListener(netip.AddrPortFrom(s.node.loopback(), port), func(source netip.Addr) bool {
 		return s.admits(port, source)
 	})
 	if err != nil {
@@ -237,11 +248,11 @@ func (s *session) admits(port uint16, source netip.Addr) bool {
 // permitted reports whether a connection is accepted by the network's packet filter, by the
 // kind of the node's interfaces and by its ingress rules.
 func (s *session) permitted(port uint16, source netip.Addr) bool {
-	if source == s.node.server.Loopback {
+	if source == s.node.loopback() {
 		return true
 	}
 
-	if f, ok := s.fleet.opts.Network.(guest.PacketFilter); ok && !f.Delivers(source, s.node.server.Loopback, port) {
+	if f, ok := s.fleet.opts.Network.(guest.PacketFilter); ok && !f.Delivers(source, s.node.loopback(), port) {
 		return false
 	}
 
@@ -294,7 +305,7 @@ func (s *session) hostname() string {
 func (s *session) addresses() []netip.Addr {
 	out := append([]netip.Addr{}, s.node.server.Private...)
 	if s.node.server.Public {
-		out = append(out, s.node.server.Loopback)
+		out = append(out, s.node.loopback())
 	}
 
 	return out
@@ -302,7 +313,7 @@ func (s *session) addresses() []netip.Addr {
 
 // dialer connects from the node's own address.
 func (s *session) dialer() *net.Dialer {
-	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: s.node.server.Loopback.AsSlice()}, Timeout: dialTimeout}
+	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: s.node.loopback().AsSlice()}, Timeout: dialTimeout}
 }
 
 // dialTimeout is real time; everything is on this host.

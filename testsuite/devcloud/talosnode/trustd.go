@@ -155,7 +155,7 @@ func (a *apidService) askTrustd(config *nodeConfig, peer *affiliate, addresses [
 	roots := stdx509.NewCertPool()
 	roots.AppendCertsFromPEM(config.acceptedCAs)
 
-	loopback := peer.node.server.Loopback
+	loopback := peer.node.loopback()
 	dialer := a.s.dialer()
 
 	cc, err := grpc.NewClient("passthrough:///"+net.JoinHostPort(loopback.String(), strconv.Itoa(PortTrustd)),

@@ -142,6 +142,26 @@ func (l *Cloud) Boot(s guest.Server) *talosnode.Node {
 	return l.Fleet.Node(s.UUID)
 }
 
+// Metal powers on a machine that boots from Talos' ISO, and returns it with its address.
+func (l *Cloud) Metal(name string, h talosnode.Hardware, change ...func(*guest.Server)) (*talosnode.Node, netip.Addr) {
+	s := l.Server(name, nil, change...)
+
+	return l.Fleet.BootMetal(s, h), s.Loopback
+}
+
+// Move resets a machine, which comes back at a new public address, and returns that.
+func (l *Cloud) Move(n *talosnode.Node, from netip.Addr) netip.Addr {
+	to := l.Server("", nil).Loopback
+
+	l.network.mu.Lock()
+	l.network.known[to] = append([]netip.Addr{to}, l.network.known[from][1:]...)
+	delete(l.network.known, from)
+	l.network.mu.Unlock()
+	n.Move(to)
+
+	return to
+}
+
 // PKI is a cluster's secrets and how to render configs from them.
 type PKI struct {
 	t     *testing.T
