@@ -12,6 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
+	netres "github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -63,7 +64,7 @@ func (n *system) Facts(ctx context.Context) (cluster.NodeFacts, error) {
 		return r.facts, err
 	}
 	for _, read := range []func(context.Context) error{
-		r.readStatus, r.readSecurity, r.readBootID, r.readExtensions, r.readConfig, r.readNextConfig, r.readSpace,
+		r.readStatus, r.readSecurity, r.readHostname, r.readBootID, r.readExtensions, r.readConfig, r.readNextConfig, r.readSpace,
 	} {
 		if err := read(ctx); err != nil && !fault.Is(err, fault.NotYet, fault.NotFound) {
 			return r.facts, err
@@ -90,6 +91,16 @@ func (r *factsReader) readSecurity(ctx context.Context) error {
 	})
 	if res != nil {
 		r.facts.SecureBoot = res.TypedSpec().SecureBoot
+	}
+	return err
+}
+
+func (r *factsReader) readHostname(ctx context.Context) error {
+	res, err := call(ctx, r.node, "read host name", repeatable, readTimeout, func(ctx context.Context) (*netres.HostnameStatus, error) {
+		return getResource[*netres.HostnameStatus](ctx, r.node, netres.HostnameID)
+	})
+	if res != nil {
+		r.facts.Hostname = res.TypedSpec().Hostname
 	}
 	return err
 }

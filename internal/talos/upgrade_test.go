@@ -29,6 +29,9 @@ func TestFacts(t *testing.T) {
 			if got.Version != version || got.Schematic != oldSchematic || got.ConfigSHA256 != digest || len(got.BootID) != 36 || got.FreeBytes <= 0 {
 				t.Errorf("%+v", got)
 			}
+			if got.Hostname != m.name(0) {
+				t.Errorf("its host name is %q", got.Hostname)
+			}
 			want, err := talos.ReadImages(m.config(0))
 			if err != nil {
 				t.Fatal(err)
@@ -51,7 +54,8 @@ func TestFacts(t *testing.T) {
 			m.lab.Boot(signed)
 			await(t, "secure boot", func(ctx context.Context) (bool, string, error) {
 				f, err := machineAPI.Facts(ctx, m.bundle, signed.Loopback.String())
-				return f.SecureBoot && !got.SecureBoot, f.Stage, err
+				// The name in the config counts, not that of the server.
+				return f.SecureBoot && !got.SecureBoot && f.Hostname == m.name(0), f.Stage + " " + f.Hostname, err
 			})
 		})
 	}
