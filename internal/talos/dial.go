@@ -54,6 +54,20 @@ type system struct {
 // Unauthorized when it presents another cluster's certificate, Unavailable when it
 // does not answer.
 func Dial(ctx context.Context, bundle secrets.Value, address string) (*Node, error) {
+	cfg, err := adminTLS(bundle)
+	if err != nil {
+		return nil, err
+	}
+	address = withPort(address)
+	cert, err := handshake(ctx, address, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return connect(ctx, address, cfg, cert)
+}
+
+// adminTLS trusts the cluster of a bundle, and has a new certificate with role os:admin.
+func adminTLS(bundle secrets.Value) (*tls.Config, error) {
 	const op = "dial machine API"
 	now := time.Now()
 	pki, err := loadBundle(bundle, now)
@@ -72,15 +86,14 @@ func Dial(ctx context.Context, bundle secrets.Value, address string) (*Node, err
 	if !roots.AppendCertsFromPEM(pki.Certs.OS.Crt) {
 		return nil, fault.New(fault.Internal, op, "the bundle's Talos CA cannot be read")
 	}
-	address = withPort(address)
-	cfg := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{pair}}
-	cert, err := handshake(ctx, address, cfg)
-	if err != nil {
-		return nil, err
-	}
+	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{pair}}, nil
+}
+
+// connect makes the client of a machine that has shown a certificate.
+func connect(ctx context.Context, address string, cfg *tls.Config, cert *x509.Certificate) (*Node, error) {
 	api, err := client.New(ctx, client.WithTLSConfig(cfg), client.WithEndpoints(address))
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, op, "%s: %s", address, err)
+		return nil, fault.New(fault.Unavailable, "dial machine API", "%s: %s", address, err)
 	}
 	s := &system{api: api, address: address, cert: cert, tls: cfg}
 	return &Node{system: s, etcd: etcd{s}}, nil

@@ -1,0 +1,149 @@
+package talos
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/cosi-project/runtime/pkg/controller/generic"
+	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// Hardware reads a machine in maintenance mode, for which the bundle may be empty, or a node of the bundle's cluster. All of it comes from
+// the peer whose fingerprint it returns. MemoryMiB is what Linux has, a little less than is installed.
+// Errors: Unavailable when nothing answers; Unauthorized when the machine has another config; NotYet until Talos has discovered its links,
+// disks and volumes, and while it leaves maintenance mode.
+func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error) {
+	var r hardwareReader
+	err := onPinned(ctx, bundle, address, func(n *system) error {
+		r = hardwareReader{node: n, out: cluster.Hardware{Maintenance: isMaintenance(n.cert), Fingerprint: fingerprintOf(n.cert)}}
+		// When the disks are discovered, udev has also loaded the drivers of the links.
+		for _, read := range []func(context.Context) error{r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readBoot} {
+			if err := read(ctx); err != nil {
+				return refineKind(err, func(f *fault.Error) {
+					// A control plane may show its new certificate a moment before it takes roles from those of clients.
+					if !r.out.Maintenance && f.Code == codes.PermissionDenied.String() {
+						f.Kind = fault.NotYet
+					}
+				})
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return cluster.Hardware{}, err
+	}
+	return r.out, nil
+}
+
+// hardwareReader collects what a machine reports. In maintenance mode it has the role os:reader, which reads no files and no sensitive resources.
+type hardwareReader struct {
+	node *system
+	out  cluster.Hardware
+}
+
+// listResources returns all resources of a type, sorted by id.
+func listResources[R generic.ResourceWithRD](ctx context.Context, n *system, op string) ([]R, error) {
+	return call(ctx, n, op, repeatable, readTimeout, func(ctx context.Context) ([]R, error) {
+		list, err := safe.StateListAll[R](ctx, n.api.COSI)
+		return slices.Collect(list.All()), err
+	})
+}
+
+func (r *hardwareReader) readVersion(ctx context.Context) error {
+	resp, err := call(ctx, r.node, "read version", repeatable, readTimeout, func(ctx context.Context) (*machine.VersionResponse, error) {
+		return r.node.api.MachineClient.Version(ctx, &emptypb.Empty{})
+	})
+	for _, m := range resp.GetMessages() {
+		r.out.Version, r.out.Arch = machineText(m.GetVersion().GetTag()), machineText(m.GetVersion().GetArch())
+		r.out.Platform = machineText(m.GetPlatform().GetName())
+	}
+	return err
+}
+
+// readSize asks Linux, since the firmware's tables may lack processors and memory.
+func (r *hardwareReader) readSize(ctx context.Context) error {
+	stat, err := call(ctx, r.node, "count processors", repeatable, readTimeout, func(ctx context.Context) (*machine.SystemStatResponse, error) {
+		return r.node.api.MachineClient.SystemStat(ctx, &emptypb.Empty{})
+	})
+	if r.out.Maintenance && fault.Is(err, fault.Invalid) {
+		return nil // the maintenance mode of older versions lacks both calls; the caller can still name the version that it needs
+	} else if err != nil {
+		return err
+	}
+	for _, m := range stat.GetMessages() {
+		r.out.CPUs = len(m.GetCpu())
+	}
+	memory, err := call(ctx, r.node, "read memory", repeatable, readTimeout, func(ctx context.Context) (*machine.MemoryResponse, error) {
+		return r.node.api.MachineClient.Memory(ctx, &emptypb.Empty{})
+	})
+	for _, m := range memory.GetMessages() {
+		r.out.MemoryMiB = int(m.GetMeminfo().GetMemtotal() >> 10)
+	}
+	return err
+}
+
+func (r *hardwareReader) readBoot(ctx context.Context) error {
+	f := factsReader{node: r.node}
+	reads := []func(context.Context) error{f.readSecurity, f.readExtensions, f.readStatus}
+	if !r.out.Maintenance {
+		reads = append(reads, f.readBootID)
+	}
+	for _, read := range reads {
+		if err := read(ctx); err != nil {
+			return err
+		}
+	}
+	r.out.SecureBoot, r.out.Stage = f.facts.SecureBoot, f.facts.Stage
+	r.out.Schematic, r.out.BootID = machineText(f.facts.Schematic), machineText(f.facts.BootID)
+	if r.out.Maintenance && r.out.Stage != MaintenanceStage {
+		return fault.New(fault.NotYet, "read machine status", "%s has the certificate of maintenance mode, but is in stage %s", r.node.address, r.out.Stage)
+	}
+	return nil
+}
+
+// readFirmware reads SMBIOS, which some boards do not have.
+func (r *hardwareReader) readFirmware(ctx context.Context) error {
+	list, err := listResources[*hardware.SystemInformation](ctx, r.node, "read system information")
+	for _, info := range list {
+		r.out.UUID, r.out.Serial = plausibleUUID(info.TypedSpec().UUID), plausibleSerial(info.TypedSpec().SerialNumber)
+	}
+	return err
+}
+
+var (
+	uuidForm = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	// sampleUUIDs are left in firmware by many makers; the first two are one value in both byte orders.
+	sampleUUIDs = []string{"03000200-0400-0500-0006-000700080009", "00020003-0004-0005-0006-000700080009", "12345678-1234-5678-90ab-cddeefaabbcc"}
+	// sampleSerial matches their placeholders for serial numbers, in lower case and without punctuation.
+	sampleSerial = regexp.MustCompile(`^(0*|f+|x+|0?1234567(8|89|890)?|na|none|null|oem|empty|unknown|invalid|undefined|default(string)?|` +
+		`not(specified|applicable|available|set|present)|tobefilled.*|.*serial(number|num|no)?)$`)
+	notAlphanumeric = regexp.MustCompile(`[^\pL\pN]`)
+)
+
+// plausibleUUID returns a UUID in lower case, or nothing for one that the maker has not set.
+func plausibleUUID(uuid string) string {
+	uuid = strings.ToLower(uuid)
+	if !uuidForm.MatchString(uuid) || strings.Trim(uuid, "0f-") == "" || strings.Trim(uuid, uuid[:1]+"-") == "" || slices.Contains(sampleUUIDs, uuid) {
+		return ""
+	}
+	return uuid
+}
+
+// plausibleSerial returns a serial number, or nothing for a placeholder.
+func plausibleSerial(serial string) string {
+	serial = machineText(serial)
+	if sampleSerial.MatchString(notAlphanumeric.ReplaceAllString(strings.ToLower(serial), "")) {
+		return ""
+	}
+	return serial
+}
