@@ -56,6 +56,12 @@ func (*virtual) StepTimeout() time.Duration     { return 6 * time.Minute }
 func (*virtual) ResponseTimeout() time.Duration { return 90 * time.Second }
 func (*virtual) PollInterval() time.Duration    { return 2 * time.Second }
 
+// diskBytes is the size of a machine's sparse disk.
+const diskBytes = 12 << 30
+
+// Hardware has the MAC address that qemu gives to the first card.
+func (*virtual) Hardware() (string, uint64) { return "52:54:00:12:34:56", diskBytes }
+
 // Patch sends the node to the registry here, and lets its clock be, since no time
 // server can be reached.
 func (*virtual) Patch() string {
@@ -184,8 +190,7 @@ func bootedByItself(log string) error {
 }
 
 func (v *virtual) makeDisk(path string) error {
-	const size = 12 << 30 // sparse
-	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size)); err != nil {
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, diskBytes)); err != nil {
 		return err
 	}
 	cmd := exec.CommandContext(v.t.Context(), filepath.Join(v.system, "run"), "sfdisk", "--quiet", path)

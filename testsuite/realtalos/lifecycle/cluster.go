@@ -44,6 +44,8 @@ type Environment interface {
 	Address() string
 	// Patch is a config patch that only machines of this environment need.
 	Patch() string
+	// Hardware is the MAC address of the machines, and the size of their disk.
+	Hardware() (mac string, diskBytes uint64)
 	// Boot ends the machine that there is and starts another with an empty disk.
 	Boot(name string, userData []byte) error
 	// LoseQuorum leaves the member of etcd that runs without a majority.

@@ -43,6 +43,7 @@ func Run(t *testing.T, env Environment) {
 		c.WaitVoters("c1")
 	})
 	ask(running)
+	step("its hardware is read", c.readHardware)
 
 	step("another config, without a reboot", func() { c.reconfigure() })
 	objects, _ := env.(Objects)

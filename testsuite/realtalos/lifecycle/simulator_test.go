@@ -2,6 +2,7 @@ package lifecycle_test
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"testing"
 	"time"
@@ -32,6 +33,11 @@ func (e *emulated) Elapsed() time.Duration       { return time.Since(e.begun) }
 func (*emulated) StepTimeout() time.Duration     { return 5 * time.Minute }
 func (*emulated) ResponseTimeout() time.Duration { return 5 * time.Minute }
 func (*emulated) PollInterval() time.Duration    { return 50 * time.Millisecond }
+
+func (e *emulated) Hardware() (string, uint64) {
+	ip := e.first.Loopback.As4()
+	return fmt.Sprintf("52:54:00:%02x:%02x:%02x", ip[1], ip[2], ip[3]), uint64(e.first.DiskGiB) << 30
+}
 
 func (e *emulated) Boot(name string, userData []byte) error {
 	if e.node != nil {
