@@ -68,11 +68,7 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 		if err != nil {
 			return out, err
 		}
-		data, _, err := r.Config(ctx, in.Role, in.Group, cluster.MachineName(in.Ref.Name, in.Group, "template"), cluster.Components{})
-		if err != nil {
-			return out, err
-		}
-		if settings, err = c.Configs.NodeSettings(data); err != nil {
+		if settings, out.Mixed, err = r.nextNode(ctx, in.Role, in.Group); err != nil {
 			return out, err
 		}
 		g, _ := nodeGroup(r.Rec.Spec, in.Group)
@@ -94,7 +90,7 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 	guest := plan.MachineSize{VCPUs: f.VCPUs, MemoryMiB: known.GuestMemoryMiB(f.MemoryMiB), DiskGiB: in.DiskGiB, GPUs: f.GPUs, GPUResource: gpuResource(f)}
 	out.Capacity, out.Allocatable = plan.EstimateNodeResources(guest, settings.Kubelet)
 	out.Labels = templateLabels(p, in, f, append(own, settings.Labels...))
-	out.Taints, out.Further, out.Mixed = slices.Clone(settings.Taints), settings.Kubelet.Further, in.Mixed
+	out.Taints, out.Further, out.Mixed = slices.Clone(settings.Taints), settings.Kubelet.Further, in.Mixed || out.Mixed
 	pages := slices.DeleteFunc(slices.Clone(out.Further), func(a cluster.Amount) bool { return !a.IsHugePages() })
 	out.Hardware = shortDigest(in.Cloud.Provider, f.Name, in.System, out.Capacity.MemoryBytes, out.Capacity.StorageBytes, settings.VolumesDigest)
 	out.Basis = shortDigest(out.Hardware, extensions, out.Capacity, out.Allocatable, pages, settings.KubeletDigest)

@@ -155,7 +155,7 @@ type UserDataRequest struct {
 	Role    cluster.Role
 	Group   string
 	Machine string
-	// Bodies are the patches for all nodes, the role and the group, in this order.
+	// Bodies are the patches for all nodes, the role, the group and the machine, in this order.
 	Bodies []cluster.Patch
 	// First renders only the first document, for clouds that accept no more.
 	First bool

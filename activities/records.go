@@ -91,6 +91,9 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 		Schema: 1, Ref: cluster.Ref{Name: name, UID: in.UID}, Phase: cluster.PhaseCreating, Owner: cluster.Owner{Source: in.Source},
 		Spec: spec.Spec, SpecDigest: digest, Repair: cluster.RepairAuto, CreatedAt: now, UpdatedAt: now,
 	}
+	if rec.Spec.Cloud.HasPool() { // a replacement destroys local data, and most pools have no spare machine
+		rec.Repair, rec.PodsOnControlPlanes = cluster.RepairReboot, len(rec.Spec.NodeGroups) == 0
+	}
 	switch _, err := r.Store.PutRecord(ctx, rec, rev); {
 	case fault.Is(err, fault.Conflict): // not Conflict, which would end the workflow
 		return out, fault.New(fault.NotYet, op, "another workflow changed the record of cluster %q at the same time", name)

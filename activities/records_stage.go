@@ -120,7 +120,7 @@ func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
 // dueRenewals returns the entries of a record's Due for the renewed groups whose patches a stage changes.
 func dueRenewals(was cluster.Spec, in CommitStageInput) (out []string) {
 	for _, group := range in.Renewed {
-		if !samePatches(was, in.Spec, group) {
+		if !samePatches(was, in.Spec, group) || !samePool(was, in.Spec) {
 			out = append(out, cluster.DueRenewal(group))
 		}
 	}

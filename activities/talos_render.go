@@ -33,6 +33,7 @@ type Renderer struct {
 	mu    sync.Mutex
 	Bases map[cluster.Role]secrets.Value
 	have  map[string]secrets.Value // files by key
+	pool  *cluster.Pool
 }
 
 // NewRenderer returns a renderer for a record and the PKI bundle of its cluster.
@@ -63,15 +64,19 @@ func (r *Renderer) Config(ctx context.Context, role cluster.Role, group, name st
 
 // render adds the cluster's data to a request, and renders it.
 func (r *Renderer) render(ctx context.Context, req UserDataRequest) (secrets.Value, string, error) {
+	return r.renderFor(ctx, r.Rec, req)
+}
+
+func (r *Renderer) renderFor(ctx context.Context, rec cluster.Record, req UserDataRequest) (secrets.Value, string, error) {
 	if err := groupOf(r.Rec, req.Role, req.Group); err != nil {
 		return secrets.Value{}, "", err
 	}
-	req.Record, req.Bundle = r.Rec, r.bundle
+	req.Record, req.Bundle = rec, r.bundle
 	var err error
 	if req.Base, err = r.Base(ctx, req.Role); err != nil {
 		return secrets.Value{}, "", err
 	}
-	if req.Bodies, err = r.Patches(ctx, req.Role, req.Group); err != nil {
+	if req.Bodies, err = r.PatchesOfNode(ctx, req.Role, req.Group, req.Machine); err != nil {
 		return secrets.Value{}, "", err
 	}
 	return r.configs.UserData(req)
@@ -96,7 +101,18 @@ func (r *Renderer) Base(ctx context.Context, role cluster.Role) (secrets.Value, 
 	return secrets.Value{}, fault.New(fault.Internal, "read base config", "the record has none for role %s", role)
 }
 
-// Patches reads the patches for a machine: those for all nodes, the role and the group, in this order.
+// PatchesOfNode returns Patches, and after them those that the pool has for the machine with a name.
+func (r *Renderer) PatchesOfNode(ctx context.Context, role cluster.Role, group, name string) ([]cluster.Patch, error) {
+	pool, err := r.Pool(ctx)
+	if err != nil {
+		return nil, err
+	}
+	machine, _ := pool.Named(name)
+	out, err := r.Patches(ctx, role, group)
+	return append(out, machine.OwnPatches()...), err
+}
+
+// Patches reads the patches for every machine of a group: those for all nodes, the role and the group, in this order.
 func (r *Renderer) Patches(ctx context.Context, role cluster.Role, group string) ([]cluster.Patch, error) {
 	var out []cluster.Patch
 	if install := r.Rec.Pinned.InstallPatch(group); install != nil {

@@ -25,6 +25,7 @@ type Versions struct {
 	Machines Machines
 	Clouds   Clouds
 	Secrets  secrets.Resolver
+	Claims   PoolClaims
 	Timing   wire.Timing
 	// StartedByCLI reports whether the command ichor has started a run. Errors: Unavailable.
 	StartedByCLI func(ctx context.Context, workflowID, runID string) (bool, error)
@@ -68,7 +69,7 @@ type ResolveUpgradeResult struct {
 	Replaces bool `json:"replaces,omitempty"`
 	// Renewed are the groups whose machines are replaced if they lack a setting that only new ones get; see cluster.DueRenewal.
 	Renewed []string `json:"renewed,omitempty"`
-	// Trials has the groups whose patches can cut nodes off, with their cluster.GroupConfig.Trial.
+	// Trials has the groups and nodes whose patches can cut nodes off, with their cluster.GroupConfig.Trial.
 	Trials map[string]string `json:"trials,omitempty"`
 	// Back says how the change takes back an earlier one.
 	Back plan.WayBack `json:"back,omitempty"`
@@ -105,6 +106,10 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if err != nil {
 		return out, err
 	}
+	patchesMachines, err := v.checkPool(ctx, rec, spec)
+	if err != nil {
+		return out, err
+	}
 	p, account, err := v.Clouds.Open(ctx, spec.Cloud)
 	if err != nil {
 		return out, err
@@ -128,8 +133,9 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		rec.SpecDigest = "" // a worker of an older release recorded a part of this spec; the run records it again
 	}
 	out = ResolveUpgradeResult{
-		Record: rec, Spec: spec, SpecDigest: digest, ConfigChanged: !sameConfig(rec.Spec, spec), Changes: plan.SettingChanges(rec.Spec, spec),
-		Former: formerMachines(rec, spec, machines), Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed,
+		Record: rec, Spec: spec, SpecDigest: digest, Changes: plan.SettingChanges(rec.Spec, spec),
+		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: formerMachines(rec, spec, machines),
+		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed,
 		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec), Trials: patches.trials, Merged: merged,
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {
@@ -231,7 +237,7 @@ func (v *Versions) pin(ctx context.Context, rec cluster.Record, spec cluster.Spe
 		}
 		out.TalosVersion, out.Schematic, out.InstallerImage, out.Arch = fresh.TalosVersion, fresh.Schematic, fresh.InstallerImage, fresh.Arch
 		out.Image, out.ImageID, out.Variants = fresh.Image, fresh.ImageID, fresh.Variants
-		if rec.Pinned.Image != fresh.Image {
+		if rec.Pinned.Image != fresh.Image || fresh.Image == "" {
 			out.ImageURL = fresh.ImageURL
 		}
 	}

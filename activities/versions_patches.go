@@ -17,7 +17,7 @@ import (
 type patchEffects struct {
 	// renewed are the groups that the spec or an unfinished change renews, and replaced those in which it may replace a machine.
 	renewed, replaced []string
-	// trials has the cluster.GroupConfig.Trial of the groups that have one.
+	// trials has the cluster.GroupConfig.Trial of the groups and nodes that have one.
 	trials map[string]string
 }
 
@@ -43,7 +43,7 @@ func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cl
 			if out.trials == nil {
 				out.trials = map[string]string{}
 			}
-			out.trials[g.Group] = g.Trial
+			out.trials[g.Subject()] = g.Trial
 		}
 	}
 	out.renewed = plan.SortedSet(out.renewed)

@@ -62,6 +62,11 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (wire.PinnedS
 	spec := in.Spec
 	if to := VersionsOf(final); to != in.To {
 		spec = stageSpec(rec, in.Spec, final, in.To)
+		if patches, err := v.patchesMachines(ctx, rec, in.Spec); err != nil {
+			return out, err
+		} else if patches { // as all patches, they come with the last versions
+			spec.Cloud.Pool = rec.Spec.Cloud.Pool
+		}
 	}
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: in.Ref.Name}, Spec: spec}.Normalise()
 	out.Spec, out.SpecDigest = c.Spec, c.Digest()
@@ -146,11 +151,15 @@ func (v *Versions) rebase(ctx context.Context, rec, view cluster.Record) ([]clus
 	return out, nil
 }
 
-// tryConfigs renders a config for each role and group, so that errors in patches are found before
+// tryConfigs renders a config for each kind of node, so that errors in patches are found before
 // anything changes.
 func (v *Versions) tryConfigs(ctx context.Context, r *Renderer) error {
-	try := func(role cluster.Role, group string) error {
-		config, _, err := r.Config(ctx, role, group, cluster.MachineName(r.Rec.Ref.Name, group, "check"), cluster.Components{})
+	kinds, err := r.Kinds(ctx)
+	if err != nil {
+		return err
+	}
+	for _, k := range kinds {
+		config, err := r.Sample(ctx, k)
 		if err != nil {
 			return err
 		}
@@ -158,13 +167,7 @@ func (v *Versions) tryConfigs(ctx context.Context, r *Renderer) error {
 		if err != nil {
 			return err
 		}
-		return pinned(images, group, r.Rec.Pinned.KubernetesVersion)
-	}
-	if err := try(cluster.RoleControlPlane, cluster.ControlPlaneGroup); err != nil {
-		return err
-	}
-	for _, g := range r.Rec.Spec.NodeGroups {
-		if err := try(cluster.RoleWorker, g.Name); err != nil {
+		if err := pinned(images, strings.TrimSuffix(k.Group+" on "+k.Machine.Name, " on "), r.Rec.Pinned.KubernetesVersion); err != nil {
 			return err
 		}
 	}

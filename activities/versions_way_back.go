@@ -18,6 +18,9 @@ func nodeSettings(s cluster.Spec) map[string]string {
 	digest := func(group string, own ...any) string {
 		shared, talos := configs.Talos, s.TalosOf(group)
 		shared.Schematic, shared.Extensions = talos.Schematic, talos.Extensions
+		if s.Cloud.HasPool() { // it has the patches of single machines
+			own = append(own, s.Cloud.Pool.SHA256)
+		}
 		text, _ := json.Marshal([]any{shared, configs.Network, own}) // a spec can always be encoded
 		return cluster.Digest(text)[:12]
 	}

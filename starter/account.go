@@ -99,15 +99,19 @@ func (r planTemporal) reach(ctx context.Context, a *app) (t client.Client, done 
 }
 
 // askAccount adds to a plan what the account lacks.
-func (p *planAnswer) askAccount(ctx context.Context, a *app, c cluster.Cluster, via planTemporal) {
+func (p *planAnswer) askAccount(ctx context.Context, a *app, l loaded, via planTemporal) {
 	t, done, err := via.reach(ctx, a)
 	if err != nil {
 		p.NotAsked = err.Error()
 		return
 	}
 	defer done()
-	answer, err := a.queue.askAccount(ctx, t, p.Cluster, c.Spec)
-	p.addAccount(c.Spec, answer.CheckAccountResult, err)
+	if err := a.store.storePool(ctx, l); err != nil {
+		p.NotAsked = err.Error()
+		return
+	}
+	answer, err := a.queue.askAccount(ctx, t, p.Cluster, p.wanted.Spec)
+	p.addAccount(p.wanted.Spec, answer.CheckAccountResult, err)
 }
 
 // refused reports whether the cloud refused the credentials, as opposed to an account that was not checked.

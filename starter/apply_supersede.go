@@ -140,7 +140,7 @@ func (p planAnswer) extent() map[string]int {
 	}
 	for _, c := range p.Configs {
 		if c.Reboots {
-			out["reboot "+c.Group] = 1
+			out["reboot "+c.Subject()] = 1
 		}
 	}
 	for _, d := range p.Drift {

@@ -257,7 +257,11 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 		}
 	}
 	if l != nil {
-		add(l.WithDigests()) // bodies of documents stay here
+		if err := e.app.store.storePool(ctx, *l); err != nil {
+			e.unknown("the pool", err.Error())
+		} else {
+			add(l.WithDigests()) // bodies of other documents stay here
+		}
 	}
 	recorded, unread := records(ctx, st)
 	for _, rec := range recorded {
@@ -273,17 +277,20 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 		e.unknown("cloud credentials", unread)
 	}
 	for _, c := range order {
-		name := fmt.Sprintf("credentials of %s in %s", c.Provider, c.Zone)
+		name, fine := fmt.Sprintf("credentials of %s in %s", c.Provider, c.Zone), "are accepted ("+c.Credentials+")"
+		if c.HasPool() {
+			name, fine = "pool of cluster "+specs[c].Metadata.Name, "can be read by the worker"
+		}
 		answer, err := e.app.queue.askAccount(ctx, t, specs[c].Metadata.Name, specs[c].Spec)
 		if err != nil {
 			do := remedy.Remedy("check the log of ichor-worker and its connection to the cloud")
-			if refused(err) {
+			if refused(err) && !c.HasPool() {
 				do = credentialsRemedy(c.Credentials)
 			}
 			e.problem(name, err.Error(), do)
 			continue
 		}
-		e.ok(name, "are accepted (%s)", c.Credentials)
+		e.ok(name, "%s", fine)
 		var found specReview
 		found.addAccount(specs[c].Spec, answer.CheckAccountResult, nil)
 		e.report(found)

@@ -190,7 +190,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	p.decide(p.wanted, rec, recorded, advice)
 	switch {
 	case len(p.Create) > 0:
-		p.askAccount(ctx, a, p.wanted, via)
+		p.askAccount(ctx, a, l, via)
 	case p.Exists == cluster.PhaseReady:
 		p.compare(ctx, a, rec, l, via)
 		p.Changes = slices.DeleteFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == "spec.onFailure" }) // only for creations
@@ -244,6 +244,9 @@ func holds(rec cluster.Record, c cluster.Cluster, digest string) bool {
 // createdBy lists the resources of a new cluster.
 func createdBy(c cluster.Cluster) []planned {
 	c = c.Normalise()
+	if c.Spec.Cloud.HasPool() {
+		return append(takenBy(c.Spec), objectsOf(c.Spec)...)
+	}
 	s, name := c.Spec, c.Metadata.Name
 	var out []planned
 	image := s.Talos.Version + " with schematic " + s.Talos.Schematic
@@ -298,6 +301,11 @@ func createdBy(c cluster.Cluster) []planned {
 	for _, g := range s.NodeGroups {
 		machines("worker", g.Name, g.Zone, g.Flavor, g.DiskGiB, g.InitialCount(), g.AntiAffinity, scales(g))
 	}
+	return append(out, objectsOf(s)...)
+}
+
+// objectsOf lists what a new cluster gets in Kubernetes.
+func objectsOf(s cluster.Spec) (out []planned) {
 	for _, k := range s.Secrets {
 		out = append(out, planned{Kind: "secret", Name: k.Namespace + "/" + k.Name, Count: 1, Detail: "key " + k.Key + " from " + k.From})
 	}

@@ -28,7 +28,7 @@ func (p *planAnswer) compareConfigs(ctx context.Context, via Systems, rec cluste
 		p.Unchangeable = append(p.Unchangeable, r.String())
 		p.Verdict = "the cluster exists with another spec: it cannot take these patches"
 	}
-	return nil
+	return p.explainPool(ctx, rec, from)
 }
 
 // replacements are the changes of machine configs that replace machines, one for each group.
@@ -158,7 +158,7 @@ func configTitle(g cluster.GroupConfig, updates *cluster.UpgradeStrategy) (title
 	if g.Trial != "" && what != "refused" {
 		what += "; one node tries the network settings first"
 	}
-	return "Machine config of " + groupText(g.Group) + ": " + what, disrupts
+	return "Machine config of " + nodesText(g) + ": " + what, disrupts
 }
 
 func groupText(group string) string {
@@ -189,7 +189,7 @@ func printChangedConfigs(out io.Writer, groups []cluster.GroupConfig) {
 			paths = append(paths, c.Path)
 		}
 		if len(paths) > 0 {
-			fmt.Fprintf(out, "  config:  %s: %s\n", groupText(g.Group), printable(someNames(paths)))
+			fmt.Fprintf(out, "  config:  %s: %s\n", nodesText(g), printable(someNames(paths)))
 		}
 	}
 }

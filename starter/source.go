@@ -73,7 +73,7 @@ kube:namespace/name#key or store:secrets/name.`,
 	flags.StringVar(&f.Login, "login", "", "reference to a token or private SSH key")
 	flags.StringVar(&f.knownHosts, "known-hosts", "", "file with the SSH server's keys, from ssh-keyscan")
 	flags.StringVar(&f.signers, "signers", "", "file with OpenPGP or SSH public keys; only commits signed by them are synced")
-	flags.StringSliceVar(&f.References, "allow", nil, "secret references that specs may use; an entry ending in / is a prefix")
+	flags.StringSliceVar(&f.References, "allow", nil, "secret references that specs may use, and pool:CIDR for machines; an entry ending in / is a prefix")
 	flags.StringSliceVar(&f.URLs, "allow-url", nil, "URL prefixes that specs may use for documents and health gates")
 	flags.StringSliceVar(&f.Adopt, "adopt", nil, "existing clusters that the source may take over")
 	flags.BoolVar(&f.Removals, "allow-removals", false, "delete node groups, machines and objects removed from Git, without approval")
@@ -192,7 +192,7 @@ func (f sourceFlags) settings(src *cluster.GitSource, changed func(flag string) 
 	for _, ref := range src.References {
 		if !allowable(ref) {
 			problems.Add("allow", "has an entry that is not a reference (its value is not repeated here); use env:NAME, file:/path, kube:namespace/name#key "+
-				"or store:secrets/name, or a prefix that ends with a slash")
+				"or store:secrets/name, or a prefix that ends with a slash; for the machines of a pool, a range such as pool:192.168.1.0/24")
 		}
 	}
 	if len(problems) == 0 {
@@ -223,8 +223,8 @@ func given(list []string) []string {
 // allowable reports whether a text is a reference, or the beginning of one up to a slash.
 func allowable(ref string) bool {
 	r := secrets.Ref(ref)
-	if r.Scheme() == "chain" {
-		return true // the worker's own identity in the cloud
+	if _, isRange := cluster.AllowedRange(ref); isRange || r.Scheme() == "chain" {
+		return true // the machines of a pool, or the worker's own identity in the cloud
 	}
 	beginning := strings.HasSuffix(ref, "/") && r.Path() != "" && (r.Scheme() == "file" || r.Scheme() == "kube" || r.Scheme() == "store")
 	return beginning || r.Validate() == nil

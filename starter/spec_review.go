@@ -33,6 +33,8 @@ func reviewSpec(l loaded, rec cluster.Record, tested []string) specReview {
 func (r *specReview) addAccount(spec cluster.Spec, answer api.CheckAccountResult, err error) {
 	r.Lacks, r.Warnings = answer.Lacks, append(r.Warnings, answer.Warnings...)
 	switch {
+	case refused(err) && spec.Cloud.HasPool():
+		r.Lacks = []cloud.AccountProblem{{Field: cluster.PoolField, Problem: err.Error()}}
 	case refused(err):
 		r.Lacks = []cloud.AccountProblem{{Field: "spec.cloud", Problem: err.Error(), Remedy: credentialsRemedy(spec.Cloud.Credentials)}}
 	case err != nil:

@@ -36,7 +36,7 @@ func (u *upgradeFlags) consentPatches(ctx context.Context, a *app, t client.Clie
 	var groups []string
 	for _, g := range p.Configs {
 		if g.Replaces.Any() {
-			groups = append(groups, groupText(g.Group))
+			groups = append(groups, nodesText(g))
 		}
 	}
 	if len(groups) == 0 {

@@ -21,6 +21,9 @@ func (f factoryAdapter) Pin(ctx context.Context, spec cluster.Spec, os cluster.T
 		Platform: caps.TalosPlatform, Arch: cmp.Or(arch, cluster.DefaultArch), Format: caps.ImageFormat,
 	})
 	out.Arch = arch
+	if caps.Pool {
+		out.Image = "" // nothing is imported: people boot the ISO, and machines pull the installer
+	}
 	return out, err
 }
 

@@ -81,7 +81,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Restores:  &backup.Restores{Store: kept, Stores: stores, Files: files, Machines: machines, Etcd: etcd, Timing: c.Timing, Now: time.Now},
 		Versions: &activities.Versions{
 			Store: kept, Checker: checker{st}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
-			Secrets: resolver, Timing: c.Timing, StartedByCLI: runs{temporal}.startedByCLI,
+			Secrets: resolver, Claims: adapter.PoolClaims{Store: st.Claims()}, Timing: c.Timing, StartedByCLI: runs{temporal}.startedByCLI,
 		},
 		Preflight: &preflight.Preflight{
 			Store: kept, Configs: configs, Machines: machines, Kube: kube, Factory: factory, Releases: factory, Inspect: sys.Inspect, Now: time.Now,

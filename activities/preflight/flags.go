@@ -28,15 +28,18 @@ func (c *findings) flags(ctx context.Context) {
 			c.problem("flags", "the configs cannot be rendered: %v; try again", err)
 			continue
 		}
-		for _, kind := range oneOfEach(c.in.Nodes) {
+		pool, err := r.Pool(ctx)
+		if err != nil {
+			c.problem("flags", "the pool cannot be read: %v; try again", err)
+			continue
+		}
+		for _, same := range byKind(c.in.Nodes, pool) {
+			kind := same.kind
 			found, err := c.flagsOf(ctx, r, step, kind)
 			if err != nil {
 				c.problem("flags", "the config of group %s cannot be checked: %v; try again", kind.Group, err)
 			}
-			for _, t := range c.in.Nodes {
-				if t.Role != kind.Role || t.Group != kind.Group {
-					continue
-				}
+			for _, t := range same.nodes {
 				for _, f := range found {
 					h := hit{t.Node.Name, f.Component, f.Name}
 					if told[h] {
@@ -79,10 +82,30 @@ func (c *findings) flagSteps() []flagStep {
 // oneOfEach returns one node of each role and group, in their order.
 func oneOfEach(nodes []wire.UpgradeTarget) []wire.UpgradeTarget {
 	var out []wire.UpgradeTarget
+	for _, same := range byKind(nodes, cluster.Pool{}) {
+		out = append(out, same.nodes[0])
+	}
+	return out
+}
+
+// sameNodes are nodes with the same patches.
+type sameNodes struct {
+	kind  cluster.NodeKind
+	nodes []wire.UpgradeTarget
+}
+
+// byKind sorts nodes by role, group and the patches of their machines, and keeps their order.
+func byKind(nodes []wire.UpgradeTarget, pool cluster.Pool) []sameNodes {
+	var out []sameNodes
 	for _, t := range nodes {
-		if !slices.ContainsFunc(out, func(o wire.UpgradeTarget) bool { return o.Role == t.Role && o.Group == t.Group }) {
-			out = append(out, t)
+		m, _ := pool.Named(t.Node.Name)
+		i := slices.IndexFunc(out, func(o sameNodes) bool {
+			return o.kind.Role == t.Role && o.kind.Group == t.Group && slices.Equal(o.kind.Machine.Patches, m.Patches)
+		})
+		if i < 0 {
+			i, out = len(out), append(out, sameNodes{kind: cluster.NodeKind{Role: t.Role, Group: t.Group, Machine: m}})
 		}
+		out[i].nodes = append(out[i].nodes, t)
 	}
 	return out
 }
@@ -93,9 +116,8 @@ type setFlag struct {
 	where string
 }
 
-func (c *findings) flagsOf(ctx context.Context, r *activities.Renderer, step flagStep, kind wire.UpgradeTarget) ([]setFlag, error) {
-	name := cluster.MachineName(c.in.Ref.Name, kind.Group, "check")
-	config, _, err := r.Config(ctx, kind.Role, kind.Group, name, cluster.Components{})
+func (c *findings) flagsOf(ctx context.Context, r *activities.Renderer, step flagStep, kind cluster.NodeKind) ([]setFlag, error) {
+	config, err := r.Sample(ctx, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +129,7 @@ func (c *findings) flagsOf(ctx context.Context, r *activities.Renderer, step fla
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
-	patches, err := r.Patches(ctx, kind.Role, kind.Group)
+	patches, err := r.PatchesOfNode(ctx, kind.Role, kind.Group, kind.Machine.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -114,32 +114,33 @@ func (a *Rotations) hindered(ctx context.Context, rec cluster.Record, name clust
 				return "", err
 			}
 		}
-		group, err := eachConfig(ctx, r, func(config secrets.Value) (bool, error) { return a.Secrets.Has(config, name, v, order) })
+		nodes, err := eachConfig(ctx, r, func(config secrets.Value) (bool, error) { return a.Secrets.Has(config, name, v, order) })
 		if err != nil {
 			return "", err
 		}
-		if group != "" {
-			return "a config patch for group " + group + " also sets it, and would keep the old value", nil
+		if nodes != "" {
+			return "a config patch for " + nodes + " also sets it, and would keep the old value", nil
 		}
 	}
 	return "", nil
 }
 
-// eachConfig renders a config for each group, and returns the first group for which ok is false.
+// eachConfig renders a config for each kind of node, and names the first one for which ok is false.
 func eachConfig(ctx context.Context, r *activities.Renderer, ok func(secrets.Value) (bool, error)) (string, error) {
-	try := func(role cluster.Role, group string) (bool, error) {
-		config, _, err := r.Config(ctx, role, group, cluster.MachineName(r.Rec.Ref.Name, group, "check"), cluster.Components{})
+	kinds, err := r.Kinds(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, k := range kinds {
+		config, err := r.Sample(ctx, k)
 		if err != nil {
-			return false, err
+			return "", err
 		}
-		return ok(config)
-	}
-	if fine, err := try(cluster.RoleControlPlane, cluster.ControlPlaneGroup); err != nil || !fine {
-		return cluster.ControlPlaneGroup, err
-	}
-	for _, g := range r.Rec.Spec.NodeGroups {
-		if fine, err := try(cluster.RoleWorker, g.Name); err != nil || !fine {
-			return g.Name, err
+		switch fine, err := ok(config); {
+		case !fine && k.Machine.Name != "":
+			return "machine " + k.Machine.Name, err
+		case !fine || err != nil:
+			return "group " + k.Group, err
 		}
 	}
 	return "", nil

@@ -1,5 +1,5 @@
-# One of two files that ask for the same cluster; cloudscale.yaml is the other one,
-# and says more.
+# One of three files that ask for the same cluster; cloudscale.yaml, beside
+# machines.yaml, says more.
 # yaml-language-server: $schema=../../docs/reference/cluster.schema.json
 apiVersion: ichor.dev/v1alpha1
 kind: Cluster

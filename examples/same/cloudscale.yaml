@@ -1,5 +1,5 @@
-# One of two files that ask for the same cluster; aws.yaml is the other one. Copy and
-# change both, and see that they still do:
+# One of three files that ask for the same cluster, with aws.yaml and machines.yaml.
+# Copy and change two, and see that they still do:
 #
 #   ichor compare examples/same/cloudscale.yaml examples/same/aws.yaml
 # yaml-language-server: $schema=../../docs/reference/cluster.schema.json

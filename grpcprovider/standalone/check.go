@@ -57,7 +57,12 @@ func (f File) resolve() (settings, cluster.Problems) {
 	}
 	known, ok := catalog.Named(s.cloud)
 	if !ok {
-		p.Add("cloud", "%s", catalog.Unknown(catalog.Clouds()))
+		p.Add("cloud", "%s", catalog.Unknown(slices.DeleteFunc(catalog.Clouds(), func(k catalog.Cloud) bool { return k.Pool })))
+	}
+	if known.Pool {
+		p.Add("cloud", "cannot be %s: a machine of a pool needs a config of its own, which Ichor renders only for its own clusters; "+
+			"write a cluster spec with spec.cloud.pool", known.Name)
+		return s, p
 	}
 	s.credentials = f.credentials(known, &p)
 	if s.kubeconfig != KubeconfigNone && s.kubeconfig != KubeconfigInCluster {

@@ -95,7 +95,7 @@ type Cloud struct {
 
 // Clouds returns all clouds, sorted by name. A new cloud is added here and to
 // internal/cloud/registry.
-func Clouds() []Cloud { return []Cloud{AWS(), Cloudscale()} }
+func Clouds() []Cloud { return []Cloud{AWS(), Cloudscale(), Machines()} }
 
 // Named returns the cloud with a name.
 func Named(name string) (Cloud, bool) { return In(Clouds(), name) }

@@ -54,6 +54,8 @@ const (
 	ValuePlatform Value = "platform"
 	// ValueEndpoint is the host of the load balancer.
 	ValueEndpoint Value = "endpoint"
+	// ValueWhole says that the field, with all below it, depends on the cloud.
+	ValueWhole Value = "whole"
 )
 
 // commonFields are the fields that depend on every cloud. Paths that begin with the kind of a

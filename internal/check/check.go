@@ -29,6 +29,14 @@ type Options struct {
 	// Patches checks config patches by rendering machine configs; nil skips that. It gets a normalised spec
 	// in which what is wrong is replaced or left out. What it finds must not quote a document.
 	Patches func(c cluster.Cluster, bodies map[string][]byte) (cluster.Review, error)
+
+	// machines are the patches of the machines in the pool among Bodies.
+	machines []cluster.NamedSource
+}
+
+// sources returns the documents of a spec, with those in its pool.
+func (o Options) sources(c cluster.Cluster) []cluster.NamedSource {
+	return append(c.Sources(), o.machines...)
 }
 
 func (o Options) clouds() []catalog.Cloud {
@@ -49,7 +57,7 @@ func Spec(c cluster.Cluster, opt Options) cluster.Problems { return Review(c, op
 // Review returns the problems as Spec does, and with them flaws and warnings.
 func Review(c cluster.Cluster, opt Options) cluster.Review {
 	refs := References(c.Spec, opt)
-	p := append(c.Validate(), refs.Problems...)
+	p := withPoolRules(c.Spec, opt, append(c.Validate(), refs.Problems...))
 	checkVersions(c.Spec, &p)
 	if opt.FromTemporal {
 		checkPublished(c, &p)
@@ -58,11 +66,13 @@ func Review(c cluster.Cluster, opt Options) cluster.Review {
 	checkDocumentRefs(c, &p)
 	checkCloudLimits(c, opt, &p)
 	checkUpdates(c.Spec, &p)
-	checkBodies(c, opt.Bodies, &p)
+	pool, opt := reviewPool(c, opt, p)
+	p = append(p, pool.Problems...)
+	checkBodies(c, opt, &p)
 	if size := encodedSize(c, opt.FromTemporal); size > MaxSpec {
 		p.Add("spec", "has %d bytes as JSON; the limit is %d; move documents into files", size, MaxSpec)
 	}
-	out := cluster.Review{Problems: p, Flaws: refs.Flaws}
+	out := cluster.Review{Problems: p, Flaws: append(refs.Flaws, pool.Flaws...)}
 	out.Add(reviewRelease(c.Spec, p))
 	out.Add(reviewContents(c, opt))
 	out.Add(reviewRendered(c, opt, p))

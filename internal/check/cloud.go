@@ -33,6 +33,9 @@ func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
 		}
 		return
 	}
+	if known.Pool {
+		return // it has no limits, and withPoolRules refuses the settings of clouds
+	}
 	k := cloudLimits{known}
 	k.zones(s, p)
 	k.network(s, p)

@@ -14,9 +14,12 @@ import (
 // reviewContents holds the text of documents against the rules of the spec.
 func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
 	var out cluster.Review
-	patches := patchesOf(c, opt.Bodies)
+	patches := patchesOf(opt.sources(c), opt.Bodies)
 	controller := len(c.Spec.Manifests)+len(c.Spec.Addons) > 0 || !hasPatches(c.Spec) // the last is a problem of its own
-	for _, s := range c.Sources() {
+	for _, s := range opt.sources(c) {
+		if s.Pool {
+			continue
+		}
 		if why := cluster.ForeignFile(opt.Bodies[s.Field]); why != "" {
 			out.Flaws.Add(s.Field, "%s", why)
 		}

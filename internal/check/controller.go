@@ -98,7 +98,7 @@ func RunsUnknownSoftware(c cluster.Cluster, bodies map[string][]byte) bool {
 			return true
 		}
 	}
-	for _, docs := range patchesOf(c, bodies) {
+	for _, docs := range patchesOf(c.Sources(), bodies) {
 		if slices.ContainsFunc(docs, bringsManifests) {
 			return true
 		}

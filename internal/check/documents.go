@@ -18,9 +18,9 @@ const MaxBody = 8 << 20
 
 // checkBodies checks the digests and the content of the documents that the caller has. Its problems never
 // quote them.
-func checkBodies(c cluster.Cluster, have map[string][]byte, p *cluster.Problems) {
-	for _, s := range c.Sources() {
-		body, ok := have[s.Field]
+func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) {
+	for _, s := range opt.sources(c) {
+		body, ok := opt.Bodies[s.Field]
 		if !ok || s.Archive {
 			continue
 		}
@@ -33,6 +33,7 @@ func checkBodies(c cluster.Cluster, have map[string][]byte, p *cluster.Problems)
 		}
 		switch {
 		case cluster.ForeignFile(body) != "": // reviewContents names the cause of all that is wrong with it
+		case s.Pool: // reviewPool has checked it
 		case s.Chart:
 			checkValues(s.Field, body, p)
 		case len(bytes.TrimSpace(body)) == 0:

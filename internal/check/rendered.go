@@ -11,13 +11,16 @@ import (
 // reviewRendered tries the patches, also if the rest of the spec has problems, so that one answer has them all.
 func reviewRendered(c cluster.Cluster, opt Options, known cluster.Problems) cluster.Review {
 	bodies := map[string][]byte{}
-	for field, docs := range patchesOf(c, opt.Bodies) {
+	for field, docs := range patchesOf(opt.sources(c), opt.Bodies) {
 		if len(docs) > 0 {
 			bodies[field] = opt.Bodies[field]
 		}
 	}
 	if opt.Patches == nil || len(bodies) == 0 || slices.ContainsFunc([]string{"spec.talos.version", "spec.talos.contract", "spec.kubernetes"}, known.Has) {
 		return cluster.Review{}
+	}
+	if len(opt.machines) > 0 {
+		bodies[cluster.PoolField] = opt.Bodies[cluster.PoolField]
 	}
 	c = renderable(c, known)
 	out, err := opt.Patches(c, bodies)
@@ -32,10 +35,10 @@ func reviewRendered(c cluster.Cluster, opt Options, known cluster.Problems) clus
 }
 
 // patchesOf returns the documents of each patch; none for one that is not at hand, or that checkBodies refuses for its form.
-func patchesOf(c cluster.Cluster, bodies map[string][]byte) map[string][]*yaml.Node {
+func patchesOf(all []cluster.NamedSource, bodies map[string][]byte) map[string][]*yaml.Node {
 	out := map[string][]*yaml.Node{}
-	for _, s := range c.Sources() {
-		if s.Manifest || s.Chart {
+	for _, s := range all {
+		if !s.IsPatch() {
 			continue
 		}
 		out[s.Field] = nil
@@ -61,6 +64,9 @@ func renderable(c cluster.Cluster, known cluster.Problems) cluster.Cluster {
 	}
 	if known.Has("spec.endpoint.loadBalancer") {
 		c.Spec.Endpoint.LoadBalancer = &cluster.LoadBalancer{}
+	}
+	if known.Has("spec.endpoint.vip") {
+		c.Spec.Endpoint.VIP = ""
 	}
 	if known.Has("spec.network.adminCIDRs") {
 		n.AdminCIDRs = nil

@@ -24,11 +24,13 @@ import (
 
 var update = flag.Bool("update", false, "write generated files")
 
-const schemaFile = "../../docs/reference/cluster.schema.json"
+const (
+	schemaFile     = "../../docs/reference/cluster.schema.json"
+	poolSchemaFile = "../../docs/reference/pool.schema.json"
+)
 
-// generate makes the schema from the types: descriptions are their comments, and
-// what struct tags cannot say is added here.
-func generate(t *testing.T) []byte {
+// schemaOf makes a schema from types: descriptions are their comments.
+func schemaOf(t *testing.T, root any) *generator.Schema {
 	t.Helper()
 	r := generator.Reflector{ExpandedStruct: true, FieldNameTag: "json"}
 	if err := r.AddGoComments("github.com/ichor-project/ichor/internal/cluster", "../cluster"); err != nil {
@@ -43,7 +45,24 @@ func generate(t *testing.T) []byte {
 		}
 	}
 	r.CommentMap = comments
-	s := r.Reflect(&cluster.Cluster{})
+	return r.Reflect(root)
+}
+
+func generatePool(t *testing.T) []byte {
+	t.Helper()
+	s := schemaOf(t, &cluster.Pool{})
+	s.ID, s.Title = "https://ichor.dev/schemas/v1alpha1/pool.schema.json", "Ichor machine pool"
+	s.Definitions["Source"].Properties.Delete("ref")
+	s.Definitions["Source"].OneOf = []*generator.Schema{{Required: []string{"file"}}, {Required: []string{"url"}}, {Required: []string{"inline"}}}
+	return encodeSchema(t, s)
+}
+
+// generate adds to the schema of specs what struct tags cannot say.
+func generate(t *testing.T) []byte {
+	t.Helper()
+	s := schemaOf(t, &cluster.Cluster{})
+	s.Definitions["Cloud"].Required = []string{"provider"}
+	s.Definitions["Cloud"].AnyOf = []*generator.Schema{{Required: []string{"zone"}}, {Required: []string{"pool"}}}
 	s.ID = "https://ichor.dev/schemas/v1alpha1/cluster.schema.json"
 	s.Title = "Ichor cluster"
 	oneOf := []*generator.Schema{
@@ -63,6 +82,11 @@ func generate(t *testing.T) []byte {
 		{Type: "string", Pattern: "^[^=:]+(=[^=:]*)?:(NoSchedule|PreferNoSchedule|NoExecute)$"},
 	}}
 	s.Definitions["Network"].Not = &generator.Schema{Required: []string{"cidr", "existing"}}
+	return encodeSchema(t, s)
+}
+
+func encodeSchema(t *testing.T, s *generator.Schema) []byte {
+	t.Helper()
 	out, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
 		t.Fatal(err)
@@ -71,15 +95,16 @@ func generate(t *testing.T) []byte {
 }
 
 func TestSchemaIsGenerated(t *testing.T) {
-	want := generate(t)
-	if *update {
-		if err := os.WriteFile(schemaFile, want, 0o644); err != nil {
-			t.Fatal(err)
+	for file, want := range map[string][]byte{schemaFile: generate(t), poolSchemaFile: generatePool(t)} {
+		if *update {
+			if err := os.WriteFile(file, want, 0o644); err != nil {
+				t.Fatal(err)
+			}
 		}
-		return
-	}
-	if diff := cmp.Diff(string(want), string(reference.ClusterSchema)); diff != "" {
-		t.Errorf("docs/reference/cluster.schema.json is out of date; run: go generate ./internal/check\n%s", diff)
+		have, err := os.ReadFile(file)
+		if diff := cmp.Diff(string(want), string(have)); err != nil || diff != "" {
+			t.Errorf("%s is out of date (%v); run: go generate ./internal/check\n%s", file, err, diff)
+		}
 	}
 }
 
@@ -149,6 +174,7 @@ func TestExamples(t *testing.T) {
 	for _, name := range []string{"demo", "autoscale", "upgrade"} {
 		files = append(files, filepath.Join("../../examples", "aws", name+".yaml"))
 	}
+	files = append(files, "../../examples/machines/demo.yaml", "../../examples/same/machines.yaml")
 	// Values of Helm charts are no specs.
 	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "-values.yaml") })
 	if err != nil || len(files) < 2 {

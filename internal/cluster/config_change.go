@@ -27,15 +27,25 @@ type ConfigChange struct {
 
 // GroupConfig is how the machine config of the control planes or of a node group changes.
 type GroupConfig struct {
-	Group   string         `json:"group"`
+	Group string `json:"group"`
+	// Node is set if this is about one of its nodes, whose machine has patches of its own.
+	Node    string         `json:"node,omitempty"`
 	Changes []ConfigChange `json:"changes"`
 	// Reboots says that its nodes are drained and rebooted.
 	Reboots bool `json:"reboots,omitempty"`
-	// Trial is set if the change can cut nodes off. It names the first group with the same change of network settings: one node
+	// Trial is set if the change can cut nodes off. It is the first Subject with the same change of network settings: one node
 	// of these groups gets it before all others, and before new machines.
 	Trial string `json:"trial,omitempty"`
 	// Replaces is set if a change needs new machines.
 	Replaces *Replacement `json:"replaces,omitempty"`
+}
+
+// Subject returns a name that no other group or node has.
+func (g GroupConfig) Subject() string {
+	if g.Node != "" {
+		return "node/" + g.Node
+	}
+	return g.Group
 }
 
 // Replacement says which machines of a group a changed machine config replaces.

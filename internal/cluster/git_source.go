@@ -32,7 +32,8 @@ type GitSource struct {
 	// StatusAPI is the address of the server's API; empty for public servers that Ichor knows.
 	StatusAPI string `json:"statusAPI,omitempty"`
 
-	// References and URLs are what the specs may refer to: secrets, and documents and health gates outside the repository.
+	// References and URLs are what the specs may refer to: secrets and the addresses of pools (AllowPool), and documents and health
+	// gates outside the repository.
 	References []string `json:"references,omitempty"`
 	URLs       []string `json:"urls,omitempty"`
 	// Adopt are the names of clusters that the source may change although it has not created them, as long as they are here.

@@ -76,10 +76,11 @@ func (h Hardware) DisksWith(id string) []Disk {
 	return slices.DeleteFunc(slices.Clone(h.Disks), func(d Disk) bool { return !slices.Contains(d.IDs(), id) })
 }
 
-// DiskID returns the first identifier of a disk that no other disk of the machine has, empty if there is none.
+// DiskID returns the first identifier of a disk that no other disk of the machine has, empty if there is none. Talos reads a *
+// as a wildcard, so an identifier with one does not count.
 func (h Hardware) DiskID(d Disk) string {
 	for _, id := range d.IDs() {
-		if len(h.DisksWith(id)) == 1 {
+		if len(h.DisksWith(id)) == 1 && !strings.Contains(id, "*") {
 			return id
 		}
 	}

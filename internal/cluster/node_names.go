@@ -15,6 +15,11 @@ type NodeRecord struct {
 	LinkMAC string `json:"linkMAC,omitempty"`
 	// SAN is the address at which it is dialled, if no interface has that, as behind NAT.
 	SAN string `json:"san,omitempty"`
+	// Flavor and Zone are those for which it was taken, and the values of its labels. They default to those of its group.
+	Flavor string `json:"flavor,omitempty"`
+	Zone   string `json:"zone,omitempty"`
+	// Installer is the image with which it was to be installed. Its config keeps naming that, so that an upgrade of Talos changes no config.
+	Installer string `json:"installer,omitempty"`
 	// WasControlPlane says that a snapshot of etcd may have it as a member.
 	WasControlPlane bool `json:"wasControlPlane,omitempty"`
 }

@@ -20,6 +20,9 @@ func (c Cluster) Normalise() Cluster {
 func (s Spec) normalise() Spec {
 	s.Datastore = cmp.Or(s.Datastore, DefaultDatastore)
 	s.OnFailure = cmp.Or(s.OnFailure, OnFailureRollback)
+	if s.Cloud.HasPool() {
+		s.Cloud.Zone = cmp.Or(s.Cloud.Zone, DefaultPoolZone)
+	}
 	s.Talos = s.Talos.normalise()
 	s.Network = s.Network.normalise()
 	s.Endpoint = s.Endpoint.normalise()
@@ -81,6 +84,8 @@ func (e Endpoint) normalise() Endpoint {
 		lb.Subnets = copyList(lb.Subnets)
 		slices.SortStableFunc(lb.Subnets, func(a, b PublicSubnet) int { return cmp.Compare(a.Zone, b.Zone) })
 		e.LoadBalancer = &lb
+	case e.VIP != "":
+		e.Address = cmp.Or(e.Address, e.VIP)
 	case e.Address == "":
 		e.LoadBalancer = &LoadBalancer{}
 	}
@@ -153,12 +158,15 @@ type NamedSource struct {
 	Group string
 	Role  Role
 	// Manifest says that this is a Kubernetes manifest, and Chart that it has values for the chart of an addon or, with
-	// Archive, that chart, which is no text. Others are config patches.
-	Manifest, Chart, Archive bool
-	Source                   *Source
+	// Archive, that chart, which is no text. Pool says that it lists machines. Others are config patches.
+	Manifest, Chart, Archive, Pool bool
+	Source                         *Source
 }
 
-// Sources returns every document of the spec in the order in which they apply: patches for all nodes,
+// IsPatch reports whether the document is a config patch.
+func (s NamedSource) IsPatch() bool { return !s.Manifest && !s.Chart && !s.Pool }
+
+// Sources returns every document of the spec in the order in which they apply: the pool, patches for all nodes,
 // for the control plane and for each group, then the manifests, and those of addons. The pointers refer to c, so that a
 // caller can replace files by references; call it on a copy, such as Normalise makes.
 func (c *Cluster) Sources() []NamedSource { return c.Spec.sources() }
@@ -169,6 +177,9 @@ func (s *Spec) sources() []NamedSource {
 		for i := range list {
 			out = append(out, NamedSource{Field: index(field, i), Group: group, Role: role, Source: &list[i]})
 		}
+	}
+	if s.Cloud.HasPool() {
+		out = append(out, NamedSource{Field: PoolField, Pool: true, Source: &s.Cloud.Pool})
 	}
 	add("spec.talos.patches", s.Talos.Patches, "", "")
 	add("spec.controlPlane.patches", s.ControlPlane.Patches, ControlPlaneGroup, RoleControlPlane)
@@ -185,7 +196,7 @@ func (s *Spec) sources() []NamedSource {
 // nodes, then those of the control plane or of its group. The pointers refer to s.
 func (s *Spec) PatchesOf(role Role, group string) []NamedSource {
 	return slices.DeleteFunc(s.sources(), func(n NamedSource) bool {
-		return n.Manifest || n.Chart || n.Role != "" && (n.Role != role || role == RoleWorker && n.Group != group)
+		return !n.IsPatch() || n.Role != "" && (n.Role != role || role == RoleWorker && n.Group != group)
 	})
 }
 

@@ -87,6 +87,9 @@ type Record struct {
 	Soak  Soak  `json:"soak,omitzero"`
 	// Repair is the setting of groups whose spec has none; see RepairOf.
 	Repair string `json:"repair,omitempty"`
+	// PodsOnControlPlanes says that the cluster was created on a pool without node groups. It holds for the life of the cluster, since
+	// pods may have volumes there.
+	PodsOnControlPlanes bool `json:"podsOnControlPlanes,omitempty"`
 	// Recovery is set while the cluster is created again from a backup.
 	Recovery *Recovery `json:"recovery,omitempty"`
 	// Temporal is the namespace whose workers alone may work on the cluster, since it was recovered or taken over there. It is zero for any.
@@ -157,9 +160,9 @@ type Pinned struct {
 	TalosVersion      string `json:"talosVersion,omitempty"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	Schematic         string `json:"schematic,omitempty"`
-	// Image names the image by content (schematic, version, platform, arch).
+	// Image names the image by content (schematic, version, platform, arch). It is empty on a pool, which imports none.
 	Image string `json:"image,omitempty"`
-	// ImageURL is where the cloud imports it from.
+	// ImageURL is where the cloud imports it from; on a pool, the ISO that machines boot.
 	ImageURL string `json:"imageURL,omitempty"`
 	// ImageID is the cloud's own id once it exists.
 	ImageID string `json:"imageID,omitempty"`

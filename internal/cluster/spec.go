@@ -25,7 +25,7 @@ type Cluster struct {
 // Metadata names the cluster.
 type Metadata struct {
 	// Name is a DNS label of at most 30 characters, unique in the installation of
-	// Ichor. Names of nodes begin with it.
+	// Ichor. On a cloud, names of nodes begin with it.
 	Name string `json:"name" jsonschema:"maxLength=30,pattern=^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"`
 }
 
@@ -70,7 +70,8 @@ type Spec struct {
 type Cloud struct {
 	// Provider is the name of a registered cloud, for example "cloudscale".
 	Provider string `json:"provider"`
-	// Zone is the default zone of every machine, for example "lpg1".
+	// Zone is the default zone of every machine, for example "lpg1". Clouds
+	// require it; on a pool it defaults to "default".
 	Zone string `json:"zone"`
 	// Credentials is a reference (env:, file:, kube:, store:) that the worker
 	// resolves, never the credential itself. Default: env:CLOUDSCALE_API_TOKEN on
@@ -106,7 +107,7 @@ type Kubernetes struct {
 // Network is the private network of the cluster, and the addresses with access to it.
 type Network struct {
 	// CIDR of the private subnet to create; default 10.200.0.0/24 on cloudscale.ch,
-	// 10.200.0.0/16 on AWS.
+	// 10.200.0.0/16 on AWS. On a pool it is the network of the machines, and required.
 	CIDR string `json:"cidr,omitempty"`
 	// Existing is a network to use instead of creating one.
 	Existing *ExistingNetwork `json:"existing,omitempty"`

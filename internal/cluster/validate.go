@@ -44,6 +44,7 @@ func (c Cluster) Validate() Problems {
 	s.Network.validate(s.MaxMachines(), &p)
 	s.Endpoint.validate(&p)
 	s.validatePrivate(&p)
+	s.validatePool(&p)
 	switch s.Datastore {
 	case "", DefaultDatastore:
 	case "kine":
@@ -68,6 +69,9 @@ func (c Cluster) Validate() Problems {
 func (c Cloud) validate(p *Problems) {
 	if c.Provider == "" {
 		p.Add("spec.cloud.provider", "is required, for example cloudscale")
+	}
+	if c.HasPool() {
+		return
 	}
 	if c.Zone == "" {
 		p.Add("spec.cloud.zone", "is required, for example lpg1")

@@ -82,7 +82,7 @@ func (f Pinned) WithVariant(group string, runs Pinned) Pinned {
 	}
 	f.Variants = slices.Clone(f.Variants)
 	for i, v := range f.Variants {
-		if v.Image == runs.Image && v.Schematic == runs.Schematic {
+		if v.Image == runs.Image && v.Schematic == runs.Schematic && cmp.Or(v.Arch, DefaultArch) == runs.Architecture() {
 			v.Groups = append(slices.Clone(v.Groups), group)
 			slices.Sort(v.Groups)
 			f.Variants[i] = v

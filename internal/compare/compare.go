@@ -255,7 +255,8 @@ func (d *Difference) explain(list []cause) {
 // two worlds: without the cloud's word, both must say the same.
 func forced(a, b scenario, path string, was, is *value) cause {
 	for _, f := range slices.Concat(a.cloud.Specifics.AllFields(), b.cloud.Specifics.AllFields()) {
-		if f.Field == path && slices.Equal(a.withoutCloudTerm(was, f.Holds), b.withoutCloudTerm(is, f.Holds)) {
+		whole := f.Holds == catalog.ValueWhole && within(path, f.Field)
+		if whole || f.Field == path && slices.Equal(a.withoutCloudTerm(was, f.Holds), b.withoutCloudTerm(is, f.Holds)) {
 			return cause{class: Forced, why: f.Why}
 		}
 	}
@@ -329,7 +330,12 @@ func facts(a, b scenario) []Difference {
 			func(k catalog.Cloud) string { return admitted[k.OpenEndpoint] })
 	}
 	add("machines of a group on hosts of their own", "placement groups have the size that the cloud gives them; large groups get several",
-		func(k catalog.Cloud) string { return "up to " + strconv.Itoa(k.SpreadLimit) + " together" })
+		func(k catalog.Cloud) string {
+			if k.Pool {
+				return "as you have placed them"
+			}
+			return "up to " + strconv.Itoa(k.SpreadLimit) + " together"
+		})
 	add("node.spec.providerID", "each cloud's controller has its own format for provider IDs",
 		func(k catalog.Cloud) string { return k.Specifics.ProviderID })
 	add("user data", "the same config, compressed where the cloud takes few bytes",

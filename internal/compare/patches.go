@@ -28,20 +28,29 @@ type Existing interface {
 // Patches returns what the patches of a wanted spec change in the machine configs of a cluster, for each group in which they change
 // something, the control planes first. Both sides are rendered from the recorded base configs, so what Ichor itself changes is
 // not among it. A change that no machine can get is refused, unless it goes back to what a node runs. Nodes are asked only then, and
-// when machines are replaced. Of a new group only refused changes are listed.
+// when machines are replaced. Of a new group only refused changes are listed. A node with patches of its own follows its group, if it
+// changes in another way.
 // Errors: Invalid when a patch cannot be applied; those of from.
 func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Existing) ([]cluster.GroupConfig, error) {
-	k := patchCheck{rec: rec, want: want, from: from, isRun: map[string]bool{}}
+	k := patchCheck{rec: rec, want: want, from: from, isRun: map[string]bool{}, configs: map[string]map[string]secrets.Value{}}
+	var err error
+	if k.had, k.gets, err = Pools(ctx, rec.Spec, want, from); err != nil {
+		return nil, err
+	}
 	var all []groupChange
 	for _, set := range talos.PatchSets(want, nil) {
 		g, err := k.compare(ctx, set.Role, set.Group)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, g)
+		machines, err := k.machines(ctx, set.Role, g)
+		if err != nil {
+			return nil, err
+		}
+		all = append(append(all, g), machines...)
 	}
 	for i := range all {
-		if err := k.ask(ctx, &all[i]); err != nil {
+		if err := k.ask(ctx, &all[i], all); err != nil {
 			return nil, err
 		}
 	}
@@ -56,19 +65,21 @@ func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Ex
 				changes = append(changes, c)
 			}
 		}
-		if len(changes) > 0 {
-			out = append(out, cluster.GroupConfig{Group: g.group, Changes: changes, Reboots: reboots(changes), Replaces: g.replaces, Trial: g.trial(all)})
+		if len(changes) > 0 && !g.repeats(changes, out) {
+			out = append(out, cluster.GroupConfig{
+				Group: g.group, Node: g.node, Changes: changes, Reboots: reboots(changes), Replaces: g.replaces, Trial: g.trial(all),
+			})
 		}
 	}
 	return out, nil
 }
 
-// trial returns the first group with the same change of network settings; empty if there is no such change.
+// trial returns the first group or node with the same change of network settings; empty if there is no such change.
 func (g groupChange) trial(all []groupChange) string {
 	if g.network == "" {
 		return ""
 	}
-	return all[slices.IndexFunc(all, func(o groupChange) bool { return o.network == g.network })].group
+	return all[slices.IndexFunc(all, func(o groupChange) bool { return o.network == g.network })].subject()
 }
 
 // networkChange identifies what a config changes of the settings that can cut a node off; empty if nothing. It may have secrets.
@@ -94,11 +105,16 @@ type patchCheck struct {
 	from Existing
 	// isRun has the wanted values that nodes were seen to run.
 	isRun map[string]bool
+	// had and gets are the pools of both specs.
+	had, gets cluster.Pool
+	// configs has the answers of from.Running by group.
+	configs map[string]map[string]secrets.Value
 }
 
-// groupChange is the difference for one group.
+// groupChange is the difference for one group, or for one of its nodes.
 type groupChange struct {
 	group   string
+	node    string
 	isNew   bool
 	before  []cluster.Patch
 	after   []cluster.Patch
@@ -121,7 +137,7 @@ func (g groupChange) wish(c cluster.ConfigChange) string {
 	if c.Effect == cluster.ConfigFixed {
 		return fmt.Sprintf("%q %q %q", c.Path, v.text, v.items)
 	}
-	return g.group + " " + c.Path
+	return g.subject() + " " + c.Path
 }
 
 // compare renders both configs of a group, unless its patches stay the same. A new group is compared with what the recorded
@@ -135,30 +151,36 @@ func (k *patchCheck) compare(ctx context.Context, role cluster.Role, group strin
 	if slices.EqualFunc(had, gets, func(a, b cluster.NamedSource) bool { return a.Source.SHA256 == b.Source.SHA256 }) {
 		return g, nil
 	}
+	err = k.diff(ctx, &g, role, nil, nil)
+	return g, err
+}
+
+// diff completes a difference. had and gets are the patches of its machine.
+func (k *patchCheck) diff(ctx context.Context, g *groupChange, role cluster.Role, had, gets []cluster.Patch) error {
 	// Labels and taints are those of one spec on both sides. The recorded patches need not be valid with them, nor for a new group.
-	from, before, err := k.render(ctx, role, group, had, true)
+	from, before, err := k.render(ctx, role, *g, k.rec.Spec.PatchesOf(role, g.group), had, true)
 	if err != nil {
-		return g, err
+		return err
 	}
-	to, after, err := k.render(ctx, role, group, gets, false)
+	to, after, err := k.render(ctx, role, *g, k.want.PatchesOf(role, g.group), gets, false)
 	if err != nil {
-		return g, err
+		return err
 	}
 	if g.was, err = configFields(from); err != nil {
-		return g, err
+		return err
 	}
 	if g.will, err = configFields(to); err != nil {
-		return g, err
+		return err
 	}
 	g.before, g.after, g.changes = before, after, configChanges(g.was, g.will, k.want.Talos.Version)
 	if !g.isNew {
 		g.network, err = networkChange(from, to, g.was)
 	}
-	return g, err
+	return err
 }
 
 // render makes the config of a group with some patches.
-func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string, sources []cluster.NamedSource,
+func (k *patchCheck) render(ctx context.Context, role cluster.Role, g groupChange, sources []cluster.NamedSource, own []cluster.Patch,
 	unchecked bool,
 ) (none secrets.Value, _ []cluster.Patch, err error) {
 	bundle, err := k.from.Object(ctx, k.rec.Pinned.Bundle)
@@ -174,7 +196,7 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string
 	if gets, _ := cluster.ParseVersion(k.want.Talos.Version); gets.Minor > has.Minor { // it knows more kinds of documents
 		req.Pinned.TalosVersion = k.want.Talos.Version
 	}
-	req.Group, req.NodeName, req.Unchecked = group, "check", unchecked
+	req.Group, req.NodeName, req.Unchecked = g.group, g.sampleName(), unchecked
 	for _, b := range k.rec.Pinned.BaseConfig {
 		if b.Role != role {
 			continue
@@ -190,25 +212,22 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, group string
 		}
 		req.Patches = append(req.Patches, cluster.Patch{Field: s.Field, Body: body.Reveal()})
 	}
+	req.Patches = append(req.Patches, own...)
 	config, err := talos.Render(req)
 	return config.UserData, req.Patches, err
 }
 
 // ask finds out which of the refused values of a group its nodes run, and which nodes have to be replaced. For a new group it asks
 // those of the other node groups.
-func (k *patchCheck) ask(ctx context.Context, g *groupChange) error {
+func (k *patchCheck) ask(ctx context.Context, g *groupChange, all []groupChange) error {
 	var r cluster.Replacement
 	if i := slices.IndexFunc(g.changes, replaces); i >= 0 && !g.isNew {
 		r.For, g.replaces = g.changes[i], &r
 	} else if !slices.ContainsFunc(g.changes, g.refuses) {
 		return nil
 	}
-	running := map[string]secrets.Value{}
-	maps.Copy(running, k.from.Running(ctx, g.group))
-	for i := 0; g.isNew && i < len(k.rec.Spec.NodeGroups); i++ {
-		maps.Copy(running, k.from.Running(ctx, k.rec.Spec.NodeGroups[i].Name))
-	}
-	r.Exact = len(running) > 0
+	var running map[string]secrets.Value
+	running, r.Exact = k.nodesOf(ctx, *g, all)
 	for _, name := range slices.Sorted(maps.Keys(running)) {
 		if running[name].Empty() {
 			r.Nodes, r.Exact = append(r.Nodes, name), false

@@ -108,11 +108,12 @@ func (w scenario) record() (cluster.Record, []talos.PatchSet, error) {
 	}
 	rec := cluster.Record{
 		Schema: 1, Ref: cluster.Ref{Name: clusterName}, Spec: w.spec, Pinned: frozen, Endpoint: "https://" + host + ":6443",
+		PodsOnControlPlanes: w.spec.Cloud.HasPool() && len(w.spec.NodeGroups) == 0,
 	}
 	bodies := map[string][]byte{}
 	c := cluster.Cluster{Spec: w.spec}
 	for _, s := range c.Sources() {
-		if s.Source.Inline != "" {
+		if s.Source.Inline != "" && !s.Pool { // single machines have no counterpart
 			bodies[s.Field] = []byte(s.Source.Inline)
 		}
 	}
@@ -178,7 +179,12 @@ const rest = "the rest of the spec"
 
 // steps lead from a to b: first the cloud, last all that no step before has moved.
 func steps(a, b cluster.Spec, kinds []string) []step {
-	out := []step{{"", func(to *cluster.Spec, from cluster.Spec) { to.Cloud = from.Cloud }}}
+	out := []step{{"", func(to *cluster.Spec, from cluster.Spec) {
+		if endpointsFollowClouds(a, b) {
+			to.Endpoint = from.Endpoint
+		}
+		to.Cloud = from.Cloud
+	}}}
 	add := func(field string, part func(*cluster.Spec) any, move func(to *cluster.Spec, from cluster.Spec)) {
 		if !reflect.DeepEqual(part(&a), part(&b)) {
 			out = append(out, step{field, move})
@@ -216,6 +222,12 @@ func steps(a, b cluster.Spec, kinds []string) []step {
 		out = append(out, groupSteps(a, b, name)...)
 	}
 	return append(out, step{rest, func(to *cluster.Spec, from cluster.Spec) { *to = from }})
+}
+
+// endpointsFollowClouds reports whether one spec has the virtual IP address of a pool in place of the other's load balancer.
+func endpointsFollowClouds(a, b cluster.Spec) bool {
+	shared := func(e cluster.Endpoint) bool { return e.VIP != "" && e.Address == e.VIP }
+	return shared(a.Endpoint) && b.Endpoint.LoadBalancer != nil || shared(b.Endpoint) && a.Endpoint.LoadBalancer != nil
 }
 
 // groupSteps are those of a group that both have.

@@ -85,6 +85,13 @@ func (w scenario) manifestOrder(other scenario) []string {
 
 // cloudReason says why clouds force a field of the spec, or nothing.
 func (w scenario) cloudReason(other scenario, path string, d Difference) string {
+	switch {
+	case w.cloud.Pool == other.cloud.Pool:
+	case path == cluster.PoolField || path == "spec.cloud.credentials":
+		return "a pool takes the place of a cloud's credentials"
+	case within(path, "spec.endpoint") && endpointsFollowClouds(w.spec, other.spec):
+		return "a pool has no load balancer, so the control planes share a virtual IP address"
+	}
 	zonal := w.cloud.ZonalNetworks || other.cloud.ZonalNetworks
 	for _, word := range cloudTerms {
 		// A cloud without networks over several zones cannot have a list of them.
@@ -151,6 +158,7 @@ func (w scenario) specFields() fields {
 		documents[element("spec.secrets", s.Namespace+"/"+s.Name+" "+s.Key)] = value{text: s.From}
 	}
 	spec := c.Spec
+	spec.Cloud.Pool = cluster.Source{}
 	spec.Manifests, spec.Addons, spec.Secrets, spec.Talos.Patches, spec.ControlPlane.Patches = nil, nil, nil, nil, nil
 	spec.ControlPlane.Zone, spec.ControlPlane.Zones = "", zones(spec.ControlPlane.Zone, spec.ControlPlane.Zones)
 	for i := range spec.NodeGroups {
@@ -200,7 +208,10 @@ func notCompared(a, b scenario) []string {
 	for _, w := range []scenario{a, b} {
 		c := cluster.Cluster{Spec: w.spec}
 		for _, s := range c.Sources() {
-			if s.Source.Inline == "" && !s.Manifest && !s.Chart {
+			if s.Pool {
+				out = append(out, w.name+": the patches of single machines in "+s.Field)
+			}
+			if s.Source.Inline == "" && s.IsPatch() {
 				out = append(out, w.name+": "+s.Field+" is in the store; it is compared by its digest and left out of the machine configs")
 			}
 		}

@@ -48,6 +48,7 @@ var fieldRules = map[string]fieldRule{
 	"cloud.provider":    {effect: EffectRefused, note: setAtCreation},
 	"cloud.zone":        {effect: EffectRefused, note: setAtCreation},
 	"cloud.credentials": {effect: EffectNow, note: "keep the previous ones valid until the run has ended"},
+	"cloud.pool":        {effect: EffectNow},
 
 	"talos.version":    {effect: EffectReboot, staged: true},
 	"talos.contract":   {effect: EffectRefused, note: setAtCreation},

@@ -32,6 +32,11 @@ func valueText(value any) string {
 		return jsonText(v)
 	case *cluster.Backup:
 		return jsonText(v)
+	case cluster.Source:
+		if v == (cluster.Source{}) {
+			return ""
+		}
+		return sourceText(v)
 	case []cluster.Source:
 		return listText(v, sourceText)
 	case []cluster.KubeSecret:
@@ -47,12 +52,21 @@ func valueText(value any) string {
 		subnets := listText(v.Subnets, func(s cluster.ZoneSubnet) string { return s.ID + " in " + s.Zone })
 		return fmt.Sprintf("network %s, subnet %s, %s", v.Network, v.Subnet+subnets, v.CIDR)
 	case cluster.Endpoint:
-		if v.Address != "" || v.LoadBalancer == nil {
-			return v.Address
-		}
-		return loadBalancerText(*v.LoadBalancer)
+		return endpointText(v)
 	}
 	return fmt.Sprint(value) // a text, number or boolean
+}
+
+func endpointText(e cluster.Endpoint) string {
+	switch {
+	case e.VIP != "" && e.Address != e.VIP:
+		return strings.TrimSpace(e.Address + " VIP " + e.VIP)
+	case e.VIP != "":
+		return "VIP " + e.VIP
+	case e.Address != "" || e.LoadBalancer == nil:
+		return e.Address
+	}
+	return loadBalancerText(*e.LoadBalancer)
 }
 
 func loadBalancerText(l cluster.LoadBalancer) string {

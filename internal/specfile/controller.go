@@ -108,7 +108,7 @@ func (r Reader) needsController(ctx context.Context, l *Loaded) (bool, error) {
 func (r Reader) hasController(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (bool, error) {
 	bodies := map[string][]byte{}
 	for _, s := range c.Sources() {
-		if s.Chart || s.Role == cluster.RoleWorker {
+		if s.Chart || s.Pool || s.Role == cluster.RoleWorker {
 			continue
 		}
 		body, ok := documents[s.Field]

@@ -277,7 +277,7 @@ func TestWarningOfASecondController(t *testing.T) {
 }
 
 func TestEveryCloudHasAShortExample(t *testing.T) {
-	for _, k := range catalog.Clouds() {
+	for _, k := range slices.DeleteFunc(catalog.Clouds(), func(k catalog.Cloud) bool { return k.Pool }) { // a pool has neither defaults nor a controller
 		if _, ok := preset.CloudNamed(k.Name); !ok {
 			t.Fatalf("package preset has no defaults for %s", k.Name)
 		}

@@ -20,6 +20,9 @@ var otherFiles = []struct{ field, what string }{
 
 // noSpec returns the reason if a file is no spec at all; otherwise the user would get a list of missing fields.
 func noSpec(c cluster.Cluster, pos cluster.Positions) string {
+	if c.Kind == cluster.PoolKind {
+		return "is a pool of machines, not a cluster spec; a spec names it in " + cluster.PoolField
+	}
 	foreign := c.APIVersion != "" && !strings.HasPrefix(c.APIVersion, "ichor.dev/")
 	if _, has := pos["spec"]; c.Kind == cluster.Kind || has && !foreign {
 		return ""
@@ -36,10 +39,16 @@ func noSpec(c cluster.Cluster, pos cluster.Positions) string {
 // specVersion finds the first line of a spec in a file that cannot be decoded.
 var specVersion = regexp.MustCompile(`(?m)^[\s{]*"?apiVersion"?\s*:\s*["']?ichor\.dev/`)
 
+// poolKind finds the kind of a pool in a file that cannot be decoded. That of a pool within a spec is indented further.
+var poolKind = regexp.MustCompile(`(?m)^kind\s*:\s*["']?` + cluster.PoolKind)
+
 // IsSpec reports whether a file is meant to be a cluster spec, even if it has mistakes. Other YAML files, such as
-// manifests and patches, may be beside specs.
+// manifests, patches and pools, may be beside specs.
 func IsSpec(data []byte) bool {
 	c, pos, _ := cluster.Decode(data) // its problems come later
+	if c.Kind == cluster.PoolKind || c.Kind == "" && poolKind.Match(data) {
+		return false
+	}
 	if _, has := pos["apiVersion"]; has {
 		return strings.HasPrefix(c.APIVersion, "ichor.dev/")
 	}

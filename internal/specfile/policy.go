@@ -16,7 +16,8 @@ import (
 // policy allows everything.
 type Policy struct {
 	// References are the references to secrets that a spec may have, such as env:CLOUDSCALE_API_TOKEN. One that
-	// ends with a slash allows all below it, such as file:/etc/ichor/fleet/ or kube:fleet/.
+	// ends with a slash allows all below it, such as file:/etc/ichor/fleet/ or kube:fleet/. One that begins with
+	// cluster.AllowPool allows the addresses of a range in pools.
 	References []string
 	// URLs are the beginnings of the URLs of documents and health gates, up to a slash. Redirects of documents have to
 	// begin like that, too. Documents need a digest, so that the spec decides about their content.
@@ -59,18 +60,19 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 		out.Add("spec.backup.where", "is a store that specs from here may not refer to; Ichor's administrator can allow its whole URL")
 	}
 	for _, s := range c.Sources() {
-		if s.Source.URL == "" {
-			continue
-		}
-		u, err := url.Parse(s.Source.URL)
-		switch {
-		case err != nil || !p.allowsURL(u):
-			out.Add(s.Field, "has a URL that specs from here may not refer to; Ichor's administrator can allow it")
-		case s.Source.SHA256 == "":
-			out.Add(s.Field, "needs sha256, the digest of the document behind the URL")
-		}
+		p.checkDocument(s.Field, *s.Source, &out)
 	}
 	return out
+}
+
+func (p *Policy) checkDocument(field string, s cluster.Source, out *cluster.Problems) {
+	switch u, err := url.Parse(s.URL); {
+	case s.URL == "":
+	case err != nil || !p.allowsURL(u):
+		out.Add(field, "has a URL that specs from here may not refer to; Ichor's administrator can allow it")
+	case s.SHA256 == "":
+		out.Add(field, "needs sha256, the digest of the document behind the URL")
+	}
 }
 
 func (p *Policy) checkChart(field string, a cluster.Addon, out *cluster.Problems) {

@@ -16,7 +16,7 @@ func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 	c := l.Cluster
 	found := reviewWith(c, l.Documents)
 	oneContract := c.Spec.Talos.Contract != "" || cluster.MinorOf(c.Spec.Talos.Version) == talos.FirstContract
-	if len(found.Flaws) == 0 && (oneContract || !slices.ContainsFunc(c.Sources(), isPatch)) {
+	if len(found.Flaws) == 0 && (oneContract || !slices.ContainsFunc(c.Sources(), hasPatches)) {
 		return found, nil // the store has nothing to add
 	}
 	has, err := r.existing(ctx, c.Metadata.Name)
@@ -57,7 +57,7 @@ func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Proble
 }
 
 // storedWithFlaws returns the documents of a published spec that can have flaws by their fields, as far as the store has them
-// undamaged: its patches, and files of other tools.
+// undamaged: its patches, its pool, and files of other tools.
 func (r Reader) storedWithFlaws(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, s := range c.Sources() {
@@ -68,14 +68,14 @@ func (r Reader) storedWithFlaws(ctx context.Context, c cluster.Cluster) (map[str
 		if err != nil {
 			return nil, err
 		}
-		if body != nil && (isPatch(s) || cluster.ForeignFile(body) != "") {
+		if body != nil && (hasPatches(s) || cluster.ForeignFile(body) != "") {
 			out[s.Field] = body
 		}
 	}
 	return out, nil
 }
 
-func isPatch(s cluster.NamedSource) bool { return !s.Manifest && !s.Chart }
+func hasPatches(s cluster.NamedSource) bool { return s.IsPatch() || s.Pool }
 
 // reviewWith renders a config of each kind of node with throwaway keys.
 func reviewWith(c cluster.Cluster, documents map[string][]byte) cluster.Review {

@@ -73,6 +73,9 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 			later.Add(s.Field, "%s", why)
 		}
 	}
+	if !structure.Has(cluster.PoolField) && !later.Has(cluster.PoolField) {
+		later = append(later, r.pool(ctx, &l)...)
+	}
 	later = append(later, r.addons(ctx, &l, func(field string) bool { return structure.Has(field) || later.Has(field) })...)
 	first := problems.With(later)
 	var refused cluster.Problems

@@ -63,7 +63,7 @@ var components = []component{
 // generated anew, because a later generator may write something else for the same
 // contract. The same version gives the same bytes. The installer image that older
 // contracts name stays as it is: nodes that boot an installed image never use it,
-// and an upgrade names its own. Errors: Internal when the stored base cannot be
+// and an upgrade and each machine of a pool name their own. Errors: Internal when the stored base cannot be
 // read, Invalid for a version that is none.
 func Rebase(req RenderRequest) (secrets.Value, error) {
 	const op = "move the base config to another version"

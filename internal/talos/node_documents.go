@@ -24,12 +24,17 @@ import (
 
 // addCommonSettings adds to a generated config what all Ichor clusters have in common.
 //
-// All nodes wait for an external cloud controller, because Talos never sets a
+// On a cloud all nodes wait for an external cloud controller, because Talos never sets a
 // provider ID. Kubelet and etcd use the private network only: with public
 // addresses too, Talos might choose one of those.
-func addCommonSettings(cfg coreconfig.Provider, contract *coreconfig.VersionContract, net network, role cluster.Role) (coreconfig.Provider, error) {
+func addCommonSettings(cfg coreconfig.Provider, contract *coreconfig.VersionContract, net network, role cluster.Role,
+	onCloud bool,
+) (coreconfig.Provider, error) {
 	subnets := []string{net.subnet.String()}
-	clusterSection := map[string]any{"externalCloudProvider": map[string]any{"enabled": true}}
+	clusterSection := map[string]any{}
+	if onCloud {
+		clusterSection["externalCloudProvider"] = map[string]any{"enabled": true}
+	}
 	if role == cluster.RoleControlPlane {
 		clusterSection["etcd"] = map[string]any{"advertisedSubnets": subnets}
 	}
@@ -88,11 +93,13 @@ type identity struct {
 	subnet netip.Prefix
 	// unchecked is that of the request.
 	unchecked bool
+	// pool is nil on a cloud.
+	pool *poolNode
 }
 
 func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identity, error) {
 	const op = "render machine config"
-	id := identity{name: req.NodeName, contract: contract, unchecked: req.Unchecked}
+	id := identity{name: req.NodeName, contract: contract, unchecked: req.Unchecked, pool: req.poolNode(contract)}
 	if !dnsLabel(id.name) {
 		return id, fault.New(fault.Invalid, op, "node name %q is not a DNS label: cloud controllers match names without domain", id.name)
 	}
@@ -123,6 +130,9 @@ func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identit
 // a worker to change its taints once it is registered.
 func (id identity) apply(cfg coreconfig.Provider) (coreconfig.Provider, error) {
 	cfg, err := withHostname(cfg, id.name)
+	if err == nil && id.pool != nil {
+		cfg, err = id.pool.apply(cfg)
+	}
 	if err != nil {
 		return nil, err
 	}

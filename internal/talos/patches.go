@@ -31,6 +31,8 @@ type Problem struct {
 type PatchSet struct {
 	Role  cluster.Role
 	Group string // of workers
+	// Machine is the name of a pool's machine whose own patches come last; empty for none.
+	Machine string
 	// Patches in order: all nodes, role, group.
 	Patches []cluster.Patch
 }
@@ -171,7 +173,7 @@ func (id identity) complete(cfg config.Provider) (config.Provider, string) {
 	if id.unchecked {
 		return whole, ""
 	}
-	return whole, validate(whole)
+	return whole, validateIn(runtimeMode{metal: id.pool != nil}, whole)
 }
 
 func applyPatch(cfg config.Provider, p cluster.Patch, talos semver.Version) (config.Provider, *Problem) {
@@ -200,17 +202,19 @@ func applyPatch(cfg config.Provider, p cluster.Patch, talos semver.Version) (con
 	return out, nil
 }
 
-// cloudMode is how nodes run that boot an installed image.
-type cloudMode struct{}
+// runtimeMode is how nodes run: they boot an installed image, or on metal install one.
+type runtimeMode struct{ metal bool }
 
-func (cloudMode) String() string        { return "cloud" }
-func (cloudMode) RequiresInstall() bool { return false }
-func (cloudMode) InContainer() bool     { return false }
+func (m runtimeMode) String() string        { return map[bool]string{false: "cloud", true: "metal"}[m.metal] }
+func (m runtimeMode) RequiresInstall() bool { return m.metal }
+func (runtimeMode) InContainer() bool       { return false }
 
 // validate returns why a node would refuse a config, or nothing. It leaves out the versions of Kubernetes, which machinery would
 // hold against its own version of Talos.
-func validate(cfg config.Provider) string {
-	if _, err := cfg.ValidateAsClient(cloudMode{}, validation.WithLocal()); err != nil {
+func validate(cfg config.Provider) string { return validateIn(runtimeMode{}, cfg) }
+
+func validateIn(mode runtimeMode, cfg config.Provider) string {
+	if _, err := cfg.ValidateAsClient(mode, validation.WithLocal()); err != nil {
 		return explain(err)
 	}
 	return ""

@@ -65,6 +65,8 @@ func (n *inspection) warn(format string, args ...any) { n.found.Warnings.Add(n.f
 
 func (n *inspection) onControlPlane() bool { return n.req.Role == cluster.RoleControlPlane }
 
+func (n *inspection) onPool() bool { return n.req.Spec.Cloud.HasPool() }
+
 func (n *inspection) all() {
 	if n.cfg.Machine() == nil || n.cfg.Machine().Type().IsControlPlane() != n.onControlPlane() {
 		n.flaw("changes machine.type, which follows from spec.controlPlane and spec.nodeGroups; remove it")
@@ -74,7 +76,11 @@ func (n *inspection) all() {
 	n.registration()
 	n.labels()
 	n.versions()
-	n.disk()
+	if n.onPool() {
+		n.installation()
+	} else {
+		n.disk()
+	}
 	n.partitions()
 	n.ranges()
 	n.ports()
@@ -110,14 +116,20 @@ func lastValues(args map[string][]string) map[string]string {
 // name finds what would give all nodes of a kind one name, address or machine.
 func (n *inspection) name() {
 	flags, extra := n.kubeletSettings()
+	names := cluster.OwnNodeNames
+	id, address := "the cloud controller manager sets for each node", "each machine gets its address from the cloud; remove it"
+	if n.onPool() {
+		names = "sets a host name, but a node has the name of its entry in the pool; remove it, and write the name there"
+		id, address = "Ichor sets for each node", "the kubelet takes the machine's address in spec.network.cidr; remove it"
+	}
 	if h := n.cfg.NetworkHostnameConfig(); h != nil && h.Hostname() != "" || flags["hostname-override"] != "" {
-		n.flaw("%s", cluster.OwnNodeNames)
+		n.flaw("%s", names)
 	}
 	if flags["provider-id"] != "" || extra["providerID"] != nil {
-		n.flaw("sets the kubelet's provider ID, which the cloud controller manager sets for each node; remove it")
+		n.flaw("sets the kubelet's provider ID, which %s; remove it", id)
 	}
 	if !slices.Contains([]string{"", "0.0.0.0", "::"}, flags["node-ip"]) {
-		n.flaw("sets the kubelet's flag node-ip, but each machine gets its address from the cloud; remove it")
+		n.flaw("sets the kubelet's flag node-ip, but %s", address)
 	}
 }
 
@@ -128,7 +140,10 @@ func (n *inspection) registration() {
 		n.flaw("keeps the kubelet from registering its node, for which Ichor waits; remove that setting")
 	}
 	provider, given := flags["cloud-provider"]
-	if given && provider != "external" || !given && !n.cfg.Cluster().ExternalCloudProvider().Enabled() {
+	switch external := provider == "external" || !given && n.cfg.Cluster().ExternalCloudProvider().Enabled(); {
+	case external && n.onPool():
+		n.warn("turns the external cloud provider on, so no pod runs on a node until a cloud controller manager of your own has initialised it")
+	case !external && !n.onPool():
 		n.flaw("turns the external cloud provider off, so nodes would get no provider ID, by which their machines are found; remove that setting")
 	}
 	i := slices.IndexFunc(n.req.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == n.req.Group })

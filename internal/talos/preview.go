@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"net/url"
 	"strings"
 
@@ -19,9 +20,13 @@ func RequestOf(rec cluster.Record, bundle secrets.Value, role cluster.Role) (Ren
 	if err != nil || u.Hostname() == "" {
 		return RenderRequest{}, fault.New(fault.Internal, "render machine config", "the record has no endpoint yet")
 	}
+	hosts := []string{u.Hostname()}
+	if vip := rec.Spec.Endpoint.VIP; vip != "" && vip != u.Hostname() {
+		hosts = append(hosts, vip)
+	}
 	return RenderRequest{
-		Bundle: bundle, Cluster: rec.Ref, Spec: rec.Spec, Pinned: rec.Pinned, Role: role,
-		Endpoint: rec.Endpoint, EndpointHosts: []string{u.Hostname()}, EndpointSources: endpointSources(u.Hostname()),
+		Bundle: bundle, Cluster: rec.Ref, Spec: rec.Spec, Pinned: rec.Pinned, Role: role, Nodes: rec.Nodes, PodsOnControlPlanes: rec.PodsOnControlPlanes,
+		Endpoint: rec.Endpoint, EndpointHosts: hosts, EndpointSources: endpointSources(u.Hostname()),
 	}, nil
 }
 
@@ -38,18 +43,24 @@ func endpointSources(host string) []string {
 }
 
 // PatchSets are the kinds of nodes of a spec, the control plane first, with the
-// patches of each as far as bodies, by field path, has them.
+// patches of each as far as bodies, by field path, has them. If it has the pool, machines with patches are kinds, too.
 func PatchSets(spec cluster.Spec, bodies map[string][]byte) []PatchSet {
-	out := []PatchSet{{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup}}
-	for _, g := range spec.NodeGroups {
-		out = append(out, PatchSet{Role: cluster.RoleWorker, Group: g.Name})
-	}
-	for i, set := range out {
-		for _, s := range spec.PatchesOf(set.Role, set.Group) {
-			if body, ok := bodies[s.Field]; ok {
-				out[i].Patches = append(out[i].Patches, cluster.Patch{Field: s.Field, Body: body})
+	pool, _ := cluster.DecodePool(bodies[cluster.PoolField]) // none, or checked elsewhere
+	var out []PatchSet
+	for _, k := range spec.NodeKinds(pool) {
+		set := PatchSet{Role: k.Role, Group: k.Group, Machine: k.Machine.Name}
+		add := func(field string) {
+			if body, ok := bodies[field]; ok {
+				set.Patches = append(set.Patches, cluster.Patch{Field: field, Body: body})
 			}
 		}
+		for _, s := range spec.PatchesOf(k.Role, k.Group) {
+			add(s.Field)
+		}
+		for i := range k.Machine.Patches {
+			add(k.Machine.PatchField(i))
+		}
+		out = append(out, set)
 	}
 	return out
 }
@@ -58,6 +69,8 @@ func PatchSets(spec cluster.Spec, bodies map[string][]byte) []PatchSet {
 type Sample struct {
 	Role  cluster.Role
 	Group string
+	// Machine is that of its PatchSet.
+	Machine string
 	// Config is plain, Shown the same without its secrets.
 	Config secrets.Value
 	Shown  []byte
@@ -82,7 +95,7 @@ func Preview(rec cluster.Record, bundle secrets.Value, sets []PatchSet) ([]Sampl
 				return nil, err
 			}
 		}
-		req.Base, req.Group, req.NodeName = bases[set.Role], set.Group, cluster.MachineName(rec.Ref.Name, set.Group, sampleMachine)
+		req.Base, req.Group, req.NodeName = bases[set.Role], set.Group, cmp.Or(set.Machine, cluster.MachineName(rec.Ref.Name, set.Group, sampleMachine))
 		if install := rec.Pinned.InstallPatch(set.Group); install != nil {
 			req.Patches = append(req.Patches, cluster.Patch{Field: "the image of group " + set.Group, Body: install})
 		}
@@ -95,7 +108,7 @@ func Preview(rec cluster.Record, bundle secrets.Value, sets []PatchSet) ([]Sampl
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, Sample{Role: set.Role, Group: set.Group, Config: r.UserData, Shown: shown})
+		out = append(out, Sample{Role: set.Role, Group: set.Group, Machine: set.Machine, Config: r.UserData, Shown: shown})
 	}
 	return out, nil
 }

@@ -43,7 +43,12 @@ type RenderRequest struct {
 	// Group and NodeName are used by Render only.
 	Group    string
 	NodeName string
-	// Patches in order: all nodes, role, group.
+	// Nodes and PodsOnControlPlanes are those of the record. On a pool, a node that Nodes lacks gets a config that installs nothing.
+	Nodes               map[string]cluster.NodeRecord
+	PodsOnControlPlanes bool
+	// Held keeps the node out of Kubernetes and etcd, while it serves the machine API and can be upgraded.
+	Held bool
+	// Patches in order: all nodes, role, group, machine.
 	Patches []cluster.Patch
 	// Base is what RenderBase returned when the cluster was created; Render
 	// generates one when it is empty.
@@ -86,7 +91,7 @@ func RenderBase(req RenderRequest) (secrets.Value, error) {
 }
 
 // Render applies patches and the identity of a node to the base config and
-// validates the result as a node would in cloud mode. The same request gives the
+// validates the result as a node would. The same request gives the
 // same bytes if it has a Base or, without one, the same bundle. Errors: Invalid
 // naming the field of the patch that is wrong, never repeating its text.
 func Render(req RenderRequest) (Rendered, error) {
@@ -124,6 +129,16 @@ func Render(req RenderRequest) (Rendered, error) {
 	if moved {
 		if message := validate(cfg); message != "" {
 			return out, fault.New(fault.Invalid, op, "%s", message)
+		}
+	}
+	return req.finish(cfg, contract)
+}
+
+// finish gives a complete config the form in which it is sent.
+func (req RenderRequest) finish(cfg config.Provider, contract *config.VersionContract) (out Rendered, err error) {
+	if req.Held {
+		if cfg, err = withoutJoining(cfg, contract); err != nil {
+			return out, fault.New(fault.Internal, "render machine config", "%s", explain(err))
 		}
 	}
 	if req.First {
@@ -178,7 +193,7 @@ func (req RenderRequest) base() (config.Provider, error) {
 		generate.WithSecretsBundle(bundle),
 		generate.WithAdditionalSubjectAltNames(req.EndpointHosts),
 		// Cloud images are installed already: an install section with a disk
-		// would partition one.
+		// would partition one. Each machine of a pool gets its own.
 		generate.WithInstallDisk(""),
 		generate.WithInstallImage(req.Pinned.InstallerImage))
 	if err != nil {
@@ -193,7 +208,7 @@ func (req RenderRequest) base() (config.Provider, error) {
 	if err != nil {
 		return nil, fault.New(fault.Invalid, op, "%s", explain(err))
 	}
-	if cfg, err = addCommonSettings(cfg, contract, net, req.Role); err != nil {
+	if cfg, err = addCommonSettings(cfg, contract, net, req.Role, !req.Spec.Cloud.HasPool()); err != nil {
 		return nil, fault.New(fault.Internal, op, "%s", explain(err))
 	}
 	docs := append(cfg.Documents(), timeSync(talos))

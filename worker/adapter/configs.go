@@ -36,7 +36,7 @@ func (Configs) UserData(in activities.UserDataRequest) (secrets.Value, string, e
 		return secrets.Value{}, "", err
 	}
 	req.Base, req.Group, req.NodeName, req.First, req.Gzip = in.Base, in.Group, in.Machine, in.First, in.Gzip
-	req.Components, req.Patches = in.Components, in.Bodies
+	req.Components, req.Patches, req.Held = in.Components, in.Bodies, in.Held
 	out, err := talos.Render(req)
 	return out.UserData, out.SHA256, err
 }

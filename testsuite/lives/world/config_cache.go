@@ -50,7 +50,7 @@ func (c *configs) UserData(in activities.UserDataRequest) (secrets.Value, string
 	}
 	rec := in.Record
 	rec.UpdatedAt = time.Time{}
-	k := keyOf("render", rec, in.Bundle, in.Base, in.Role, in.Group, in.Machine, in.Bodies, in.First, in.Gzip, in.Components)
+	k := keyOf("render", rec, in.Bundle, in.Base, in.Role, in.Group, in.Machine, in.Bodies, in.First, in.Gzip, in.Held, in.Components)
 	out, err := cached(c, k, func() (r rendered, err error) {
 		r.data, r.sum, err = c.Configs.UserData(in)
 		return r, err

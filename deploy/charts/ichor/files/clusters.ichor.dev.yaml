@@ -60,7 +60,8 @@ spec:
             properties:
               name:
                 description: Name is a DNS label of at most 30 characters, unique
-                  in the installation of Ichor. Names of nodes begin with it.
+                  in the installation of Ichor. On a cloud, names of nodes begin with
+                  it.
                 maxLength: 30
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
@@ -318,6 +319,11 @@ spec:
                     type: string
                 type: object
               cloud:
+                anyOf:
+                - required:
+                  - zone
+                - required:
+                  - pool
                 description: Cloud is the cloud account and the zone of the machines.
                 properties:
                   credentials:
@@ -326,17 +332,51 @@ spec:
                       Default: env:CLOUDSCALE_API_TOKEN on cloudscale.ch, "chain:"
                       on AWS.'
                     type: string
+                  pool:
+                    description: Pool is the file that lists the machines, for the
+                      provider "machines".
+                    oneOf:
+                    - required:
+                      - file
+                    - required:
+                      - url
+                    - required:
+                      - inline
+                    - required:
+                      - ref
+                      - sha256
+                    properties:
+                      file:
+                        description: File is a path, relative to the spec file.
+                        type: string
+                      inline:
+                        description: Inline is the document itself.
+                        type: string
+                      ref:
+                        description: Ref is the key of the document in the store,
+                          as "ichor spec publish" prints it.
+                        type: string
+                      sha256:
+                        description: SHA256 is the digest of the document in hexadecimal.
+                          It is required with Ref; with File and URL another document
+                          is refused.
+                        pattern: ^[0-9a-f]{64}$
+                        type: string
+                      url:
+                        description: URL is downloaded once, by the command ichor;
+                          https, or http with SHA256.
+                        type: string
+                    type: object
                   provider:
                     description: Provider is the name of a registered cloud, for example
                       "cloudscale".
                     type: string
                   zone:
                     description: Zone is the default zone of every machine, for example
-                      "lpg1".
+                      "lpg1". Clouds require it; on a pool it defaults to "default".
                     type: string
                 required:
                 - provider
-                - zone
                 type: object
               cloudControllerManager:
                 description: CloudControllerManager is "builtin" to always install
@@ -485,6 +525,11 @@ spec:
                           type: object
                         type: array
                     type: object
+                  vip:
+                    description: VIP is an unused IP address in spec.network.cidr
+                      that the control planes share, for the provider "machines".
+                      Address defaults to it.
+                    type: string
                 type: object
               kubernetes:
                 description: Kubernetes is the Kubernetes of the cluster.
@@ -568,7 +613,8 @@ spec:
                     type: boolean
                   cidr:
                     description: CIDR of the private subnet to create; default 10.200.0.0/24
-                      on cloudscale.ch, 10.200.0.0/16 on AWS.
+                      on cloudscale.ch, 10.200.0.0/16 on AWS. On a pool it is the
+                      network of the machines, and required.
                     type: string
                   existing:
                     description: Existing is a network to use instead of creating

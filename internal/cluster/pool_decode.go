@@ -1,0 +1,209 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"strings"
+)
+
+// MaxPoolMachines limits a pool, so that it fits into MaxDocument and all its machines can be asked within a minute.
+const MaxPoolMachines = 1000
+
+// mostPoolProblems limits a list of problems, since one mistake may be in every entry.
+const mostPoolProblems = 50
+
+const poolMachines = "spec.machines"
+
+// DecodePool reads the file of a pool as Decode reads a spec, and validates it. MAC addresses, UUIDs and IP addresses are returned in
+// their canonical form. The error is Problems, with paths and lines of that file.
+func DecodePool(body []byte) (Pool, error) {
+	p, _, err := DecodePoolAt(body)
+	return p, err
+}
+
+// DecodePoolAt is DecodePool with the lines of the fields.
+func DecodePoolAt(body []byte) (Pool, Positions, error) {
+	if why := ForeignFile(body); why != "" {
+		return Pool{}, nil, Problems{{Reason: why}}
+	}
+	var p Pool
+	pos, err := DecodeInto(body, &p)
+	problems, _ := errors.AsType[Problems](err)
+	switch n := len(p.Spec.Machines); {
+	case n > MaxPoolMachines:
+		problems = Problems{{Field: poolMachines, Reason: fmt.Sprintf("has %d machines; the limit is %d; split the pool", n, MaxPoolMachines)}}
+	case p.Kind == Kind:
+		problems = Problems{{Field: "kind", Reason: "must be " + PoolKind + "; this is the spec of a cluster, which names its pool in spec.cloud.pool"}}
+	case len(pos) > 0 && len(problems) <= mostPoolProblems:
+		problems = problems.With(p.validate())
+	}
+	if len(problems) == 0 {
+		return p, pos, nil
+	}
+	problems = pos.Locate(problems).ByLine()
+	if more := len(problems) - mostPoolProblems; more > 0 {
+		problems = append(problems[:mostPoolProblems], Problem{Reason: fmt.Sprintf("has %d more problems", more)})
+	}
+	return Pool{}, pos, problems
+}
+
+// validate also brings the values of the entries into their canonical form.
+func (p Pool) validate() Problems {
+	var out Problems
+	if p.APIVersion != APIVersion {
+		out.Add("apiVersion", "must be %s", APIVersion)
+	}
+	if p.Kind != PoolKind {
+		out.Add("kind", "must be %s", PoolKind)
+	}
+	if len(p.Spec.Machines) == 0 {
+		out.Add(poolMachines, "needs at least one machine, with name, address, mac and flavor")
+	}
+	v := poolCheck{problems: &out, first: map[[2]string]string{}, flavors: map[string]PoolMachine{}}
+	names := map[string]int{}
+	for i := range p.Spec.Machines {
+		m, field := &p.Spec.Machines[i], index(poolMachines, i)
+		checkName(&out, poolMachines, i, m.Name, 63, names)
+		v.identity(field, m)
+		v.placement(field, *m)
+		v.disks(field, *m)
+		validateSources(field+".patches", m.Patches, &out)
+		for j, s := range m.Patches {
+			if s.Ref != "" {
+				out.Add(index(field+".patches", j)+".ref", "is not for the patches of a pool, which are stored with it; use file, url or inline")
+			}
+		}
+	}
+	return out
+}
+
+// poolCheck checks the entries of a pool one after the other.
+type poolCheck struct {
+	problems *Problems
+	// first has the field in which each address was seen, by its kind and value.
+	first map[[2]string]string
+	// flavors has the first machine of each.
+	flavors map[string]PoolMachine
+}
+
+// unique replaces a value by its canonical form, and reports it if it has none or was seen before.
+func (v poolCheck) unique(field, kind string, value *string, parse func(string) (canonical, why string)) {
+	canonical, why := parse(*value)
+	key := [2]string{kind, canonical}
+	switch first, twice := v.first[key]; {
+	case why != "":
+		v.problems.Add(field, "%s", why)
+	case twice:
+		v.problems.Add(field, "is used twice, first as %s", first)
+	default:
+		*value, v.first[key] = canonical, field
+	}
+}
+
+func (v poolCheck) identity(field string, m *PoolMachine) {
+	v.unique(field+".address", "IP", &m.Address, machineAddress)
+	if static, _ := machineAddress(m.StaticAddress); static != "" && static == m.Address {
+		m.StaticAddress = static
+	} else if m.StaticAddress != "" {
+		v.unique(field+".staticAddress", "IP", &m.StaticAddress, machineAddress)
+	}
+	v.unique(field+".mac", "MAC", &m.MAC, machineMAC)
+	if m.UUID = strings.ToLower(m.UUID); m.UUID != "" && !uuidForm.MatchString(m.UUID) {
+		v.problems.Add(field+".uuid", "must be a UUID such as 4c4c4544-0042-3510-8052-b4c04f4e3232; or remove it, since mac identifies the machine")
+	}
+}
+
+func (v poolCheck) placement(field string, m PoolMachine) {
+	if m.Flavor == "" {
+		v.problems.Add(field+".flavor", "is required: any name for machines that can replace each other, for example small")
+	}
+	for _, f := range []struct{ name, value string }{{"flavor", m.Flavor}, {"zone", m.Zone}} {
+		if why := badLabelValue(f.value); why != "" {
+			v.problems.Add(field+"."+f.name, "%s", why)
+		}
+	}
+	switch first, known := v.flavors[m.Flavor]; {
+	case m.Arch != "" && m.Arch != DefaultArch && m.Arch != "arm64":
+		v.problems.Add(field+".arch", "must be amd64 (for x86_64) or arm64 (for aarch64)")
+	case !known:
+		v.flavors[m.Flavor] = m
+	case m.Flavor != "" && (first.Arch == "arm64") != (m.Arch == "arm64"):
+		v.problems.Add(field+".arch", "differs from that of %s, which has the same flavor; give each architecture a flavor of its own", first.Name)
+	}
+	for _, f := range []struct {
+		name  string
+		value int
+	}{{"cpus", m.CPUs}, {"memoryMiB", m.MemoryMiB}} {
+		if f.value < 0 {
+			v.problems.Add(field+"."+f.name, "must not be negative")
+		}
+	}
+}
+
+func (v poolCheck) disks(field string, m PoolMachine) {
+	for _, f := range []struct{ name, id string }{{"disk", m.Disk}, {"erase", m.Erase}} {
+		if why := badDiskID(f.id); f.id != "" && why != "" {
+			v.problems.Add(field+"."+f.name, "%s", why)
+		}
+	}
+	if why := BadClusterName(m.DataDisksFor); m.DataDisksFor != "" && why != "" {
+		v.problems.Add(field+".dataDisksFor", "is the name of a cluster, which %s", why)
+	}
+}
+
+func badDiskID(id string) string {
+	const write = `write "` + DiskByWWID + `", "` + DiskBySerial + `" or "` + DiskByPath + `" followed by the disk's WWID, serial number or bus path`
+	kind, value, _ := strings.Cut(id, ":")
+	switch kind += ":"; {
+	case strings.HasPrefix(id, "/dev/") || strings.HasPrefix(value, "/dev/"):
+		return "is the name of a device, which may be another disk after the next boot; " + write
+	case kind != DiskByWWID && kind != DiskBySerial && kind != DiskByPath || value == "":
+		return "must identify one disk; " + write
+	case strings.Contains(value, "*"):
+		return "has a *, with which Talos could match another disk; write the whole identifier, or another one of this disk"
+	case Trim(value) != value:
+		return "has a space after the colon; remove it"
+	}
+	return ""
+}
+
+var (
+	uuidForm = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	// bareMAC is the spelling of labels and BMCs.
+	bareMAC = regexp.MustCompile(`^([0-9a-fA-F]{4})([0-9a-fA-F]{4})([0-9a-fA-F]{4})$`)
+)
+
+func machineMAC(text string) (canonical, why string) {
+	mac, err := net.ParseMAC(bareMAC.ReplaceAllString(text, "$1.$2.$3"))
+	switch {
+	case text == "":
+		return "", "is required: the permanent address of a network interface, such as 52:54:00:12:34:56"
+	case err != nil || len(mac) != 6:
+		return "", "must be a MAC address of six bytes, such as 52:54:00:12:34:56"
+	case mac[0]&1 == 1 || [6]byte(mac) == [6]byte{}:
+		return "", "is a multicast address or zero, which no network interface has; write the permanent address of one"
+	}
+	return mac.String(), ""
+}
+
+func machineAddress(text string) (canonical, why string) {
+	a, err := netip.ParseAddr(text)
+	a = a.Unmap()
+	prefix, notPrefix := netip.ParsePrefix(text)
+	switch {
+	case text == "":
+		return "", "is required: the IP address that the machine's console shows, such as 192.168.1.11"
+	case notPrefix == nil:
+		return "", "must be an IP address without a prefix length; write " + prefix.Addr().String()
+	case err != nil:
+		return "", "must be an IP address such as 192.168.1.11, without a port or leading zeros; host names are not resolved"
+	case a.IsLinkLocalUnicast() || a.Zone() != "":
+		return "", "is a link-local address, which a machine has when DHCP has not answered; give it a routed one"
+	case !a.IsGlobalUnicast() && !a.IsLoopback():
+		return "", "is an unspecified, multicast or broadcast address; write the one that the machine's console shows"
+	}
+	return a.String(), ""
+}

@@ -1,0 +1,182 @@
+package cluster
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// PoolField is the path of the pool among the documents of a spec.
+const PoolField = "spec.cloud.pool"
+
+// DefaultPoolZone is the zone of a cluster on a pool whose spec names none.
+const DefaultPoolZone = "default"
+
+// AllowPool begins an entry of GitSource.References that lets pools list the addresses of a range, as in pool:192.168.1.0/24.
+const AllowPool = "pool:"
+
+// AllowedRange returns the range of such an entry; ok is false for all others.
+func AllowedRange(entry string) (_ netip.Prefix, ok bool) {
+	text, isPool := strings.CutPrefix(entry, AllowPool)
+	p, err := netip.ParsePrefix(text)
+	return p, isPool && err == nil
+}
+
+// HasPool reports whether the machines come from a pool. In a valid spec that is so exactly if the provider needs one.
+func (c Cloud) HasPool() bool { return c.Pool != Source{} }
+
+// PatchField returns the path by which messages name a patch of a machine.
+func (m PoolMachine) PatchField(i int) string { return index(PoolField+"["+m.Name+"].patches", i) }
+
+// OwnPatches returns the patches of a machine of a stored pool, which are inline.
+func (m PoolMachine) OwnPatches() []Patch {
+	var out []Patch
+	for i, s := range m.Patches {
+		out = append(out, Patch{Field: m.PatchField(i), Body: []byte(s.Inline)})
+	}
+	return out
+}
+
+// Placement is a flavor in some zones.
+type Placement struct {
+	Flavor string
+	Zones  []string
+}
+
+// Placements returns where a group takes its machines: first as its own settings say, then as its alternatives do.
+func (s Spec) Placements(group string) []Placement {
+	g := NodeGroup{Flavor: s.ControlPlane.Flavor, Zone: s.ControlPlane.Zone, Zones: s.ControlPlane.Zones}
+	if group != ControlPlaneGroup {
+		i := slices.IndexFunc(s.NodeGroups, func(g NodeGroup) bool { return g.Name == group })
+		if i < 0 {
+			return nil
+		}
+		g = s.NodeGroups[i]
+	}
+	if len(g.Zones) == 0 {
+		g.Zones = []string{cmp.Or(g.Zone, s.Cloud.Zone, DefaultPoolZone)}
+	}
+	out := []Placement{{g.Flavor, g.Zones}}
+	for _, a := range g.Alternatives {
+		p := Placement{cmp.Or(a.Flavor, g.Flavor), g.Zones}
+		if a.Zone != "" {
+			p.Zones = []string{a.Zone}
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// Serves reports whether a machine fits one of some placements.
+func (m PoolMachine) Serves(places []Placement) bool {
+	return slices.ContainsFunc(places, func(p Placement) bool {
+		return p.Flavor == m.Flavor && (m.Zone == "" || slices.Contains(p.Zones, m.Zone))
+	})
+}
+
+// NodeKind stands for the nodes of a group that have the same patches.
+type NodeKind struct {
+	Role  Role
+	Group string
+	// Machine is the first machine of the pool with these patches of its own. It is zero for nodes without any.
+	Machine PoolMachine
+}
+
+// NodeKinds returns each group, the control planes first, and after it the machines with patches that it may take. Of those with equal
+// patches it has the first. The pool is zero on a cloud.
+func (s Spec) NodeKinds(pool Pool) []NodeKind {
+	groups := []NodeKind{{Role: RoleControlPlane, Group: ControlPlaneGroup}}
+	for _, g := range s.NodeGroups {
+		groups = append(groups, NodeKind{Role: RoleWorker, Group: g.Name})
+	}
+	var out []NodeKind
+	for _, k := range groups {
+		out = append(out, k)
+		places, seen := s.Placements(k.Group), map[string]bool{"": true}
+		for _, m := range pool.Spec.Machines {
+			if !m.Serves(places) {
+				continue
+			}
+			if id := m.patchesID(); !seen[id] {
+				seen[id], k.Machine = true, m
+				out = append(out, k)
+			}
+		}
+	}
+	return out
+}
+
+// patchesID is equal for machines with the same patches, and empty without any.
+func (m PoolMachine) patchesID() string {
+	var id strings.Builder
+	for _, s := range m.Patches {
+		id.WriteString(Digest([]byte(s.Inline)))
+	}
+	return id.String()
+}
+
+// PatchedDifferently returns the names of the machines whose patches differ between two stored pools. A machine that a pool lacks has none.
+func PatchedDifferently(a, b Pool) []string {
+	ids := map[string][2]string{}
+	for side, p := range []Pool{a, b} {
+		for _, m := range p.Spec.Machines {
+			both := ids[m.Name]
+			both[side] = m.patchesID()
+			ids[m.Name] = both
+		}
+	}
+	var out []string
+	for _, m := range slices.Concat(a.Spec.Machines, b.Spec.Machines) {
+		if both := ids[m.Name]; both[0] != both[1] {
+			out = append(out, m.Name)
+			delete(ids, m.Name)
+		}
+	}
+	return out
+}
+
+// validatePool checks the settings of a cluster on a pool that need neither the pool nor the provider.
+func (s Spec) validatePool(p *Problems) {
+	if !s.Cloud.HasPool() {
+		return
+	}
+	s.Cloud.Pool.validate(PoolField, p)
+	zone := func(field, zone string, zones ...string) {
+		if why := badLabelValue(zone); why != "" {
+			p.Add(field+".zone", "%s", why)
+		}
+		for i, z := range zones {
+			if why := badLabelValue(z); why != "" {
+				p.Add(index(field+".zones", i), "%s", why)
+			}
+		}
+	}
+	zone("spec.cloud", s.Cloud.Zone)
+	zone("spec.controlPlane", s.ControlPlane.Zone, s.ControlPlane.Zones...)
+	for i, g := range s.NodeGroups {
+		zone(index("spec.nodeGroups", i), g.Zone, g.Zones...)
+		for j, a := range g.Alternatives {
+			zone(index(index("spec.nodeGroups", i)+".alternatives", j), a.Zone)
+		}
+	}
+	if why := s.badVIP(); why != "" {
+		p.Add("spec.endpoint.vip", "%s", why)
+	}
+}
+
+func (s Spec) badVIP() string {
+	vip, err := netip.ParseAddr(s.Endpoint.VIP)
+	subnet, why := parseRange(s.Network.CIDR)
+	switch {
+	case s.Endpoint.VIP == "":
+	case err != nil || !vip.Is4():
+		return "must be an IPv4 address without a prefix length, such as 192.168.1.10; a host name for it belongs in spec.endpoint.address"
+	case why != "": // a problem of its own
+	case !subnet.Contains(vip):
+		return "must be in spec.network.cidr, " + subnet.String() + ", since the control planes announce it in that network"
+	case vip == subnet.Addr() || !subnet.Contains(vip.Next()):
+		return "is the network address or the broadcast address of spec.network.cidr; choose an unused one between them"
+	}
+	return ""
+}

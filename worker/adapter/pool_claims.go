@@ -1,0 +1,14 @@
+package adapter
+
+import (
+	"context"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// PoolClaims implements activities.PoolClaims.
+type PoolClaims struct{ Store *store.Claims }
+
+// Claims implements activities.PoolClaims.
+func (c PoolClaims) Claims(ctx context.Context) ([]cluster.Claim, error) { return c.Store.All(ctx) }
