@@ -160,7 +160,7 @@ func (m *membership) publish(ctx workflow.Context, these runbook.ControlPlanes) 
 // those that will leave still do.
 func (m *membership) awaitLoadBalancer(ctx workflow.Context, to []plan.ControlPlane) error {
 	host := m.book.Spec.Endpoint.Address
-	if host == "" {
+	if host == "" || m.book.Spec.Endpoint.VIP != "" {
 		return nil
 	}
 	var ids, all, added, removed []string

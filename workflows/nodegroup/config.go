@@ -27,13 +27,13 @@ func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest
 			c.state.Paused = nil
 			c.state.Generation++
 		}
-		was, had := runbook.MachineSettings(c.in), c.in.Cloud.Credentials
+		was, had := runbook.MachineSettings(c.in), c.in.Cloud
 		changed := c.applyConfig(req.Input)
 		if changed {
 			c.limits.reconsiderMax(ctx)
 		}
-		if had != c.in.Cloud.Credentials {
-			c.Resumed++ // calls that wait for valid credentials are repeated with these
+		if had.Credentials != c.in.Cloud.Credentials || had.Pool != c.in.Cloud.Pool {
+			c.Resumed++ // calls that wait for valid credentials, or a valid pool, are repeated with these
 		}
 		if was != runbook.MachineSettings(c.in) && workflow.GetVersion(ctx, changeMadeOf, workflow.DefaultVersion, 1) >= 1 {
 			c.rememberSettings(was)
