@@ -50,17 +50,21 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 	c.Flags().BoolVar(&u.restore, "reapply", false, "apply all manifests, addons and Secrets again, overwriting changes in the cluster")
 	olderFlag(c, "restore", "reapply")
 	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")
+	fingerprints := c.Flags().StringSlice("fingerprint", nil, "NAME=FINGERPRINT of a machine in the pool, as its console shows it; repeatable")
 	u.strategyFlags.add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.strategyWords = typedStrategy(cmd)
-		return u.applyFile(cmd.Context(), a, *file, *planFile, *prune)
+		return u.applyFile(cmd.Context(), a, *file, *planFile, *prune, *fingerprints)
 	}
 	return c
 }
 
 // applyFile plans the spec in a file, gets the confirmation and applies it.
-func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile string, prune bool) error {
+func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile string, prune bool, fingerprints []string) error {
 	l, err := a.loadSpec(ctx, file)
+	if err == nil {
+		err = a.store.trustFor(ctx, l, fingerprints)
+	}
 	if err != nil {
 		return err
 	}

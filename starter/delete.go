@@ -23,7 +23,8 @@ func newDelete(a *app) *cobra.Command {
 		Short: "Delete a cluster and its cloud resources",
 		Long: `delete cancels any running operation, deletes every cloud resource with the cluster's tags,
 and verifies that none is left. It is safe to repeat, and also works after a failed creation
-or the loss of Temporal's database.
+or the loss of Temporal's database. Machines of a pool are reset and keep their data disks;
+delete waits for dirty ones until they return or are forgotten.
 
 Volumes are kept unless you pass --delete-volumes, which also works after the cluster is
 deleted.
@@ -44,9 +45,12 @@ name. If the store is unreadable, delete says so and uses only the name.`,
 		}
 		a.store.tellOwner(ctx, name, afterDeletion)
 		meant := a.store.meant(ctx, name) // before the question, which may stay open for long
-		printMade(a.err, meant, *volumes, time.Now())
+		pool := meant.Spec.Cloud.HasPool()
+		if !pool {
+			printMade(a.err, meant, *volumes, time.Now())
+		}
 		if !*yes {
-			if err := a.confirm(name, *volumes); err != nil {
+			if err := a.confirm(name, *volumes, pool); err != nil {
 				return err
 			}
 		}
@@ -71,7 +75,9 @@ name. If the store is unreadable, delete says so and uses only the name.`,
 		}
 		fmt.Fprintln(a.out)
 		printMessage(a.out, fmt.Sprintf("%s (%s, %s)", result.Message, count(result.Machines, "machine"), count(result.Resources, "resource")))
-		printKept(a.out, result, time.Now())
+		if !pool {
+			printKept(a.out, result, time.Now())
+		}
 		return nil
 	}
 	return c
@@ -151,9 +157,12 @@ func (a storeAccess) stillMeant(ctx context.Context, name string, meant cluster.
 }
 
 // confirm asks before a cluster is deleted.
-func (ui *console) confirm(name string, volumes bool) error {
+func (ui *console) confirm(name string, volumes, pool bool) error {
 	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
-	if volumes {
+	switch {
+	case pool:
+		text = "This deletes cluster %q. Its machines are reset, which wipes the data on their system disks, and return to the pool. Their data disks are kept."
+	case volumes:
 		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
 	}
 	return ui.confirmed("delete cluster "+name, fmt.Sprintf(text, name), name)

@@ -52,8 +52,8 @@ func newDoctor(a *app) *cobra.Command {
 		Use:   "doctor [-f FILE]",
 		Short: "Check Temporal, workers, store, credentials and clocks",
 		Long: `doctor checks Temporal, Ichor workers, the store, clocks and every cluster's cloud
-credentials. With -f it also checks the cloud account against the spec, and shows the same
-warnings as ichor plan does for a new cluster.
+credentials or pool. With -f it also checks the cloud account or the machines against the
+spec, and shows the same warnings as ichor plan does for a new cluster.
 
 If it finds problems, it prints remedies and exits with 1. Warnings do not affect the exit code.
 

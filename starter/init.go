@@ -6,11 +6,13 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -29,13 +31,18 @@ the cloud and never overwrites a file. Run ichor up first, because init needs an
 worker to list your account's zones, flavors and versions.
 
 Every question has a flag. With --yes or without a terminal, omitted flags take their
-defaults. You must still specify --cloud and, on AWS, a region.
+defaults. You must still specify --cloud and, on AWS, a region. With --cloud machines, init
+reads your own machines instead, needs no worker, and also writes pool.yaml.
 
 init ends with the checks of ichor doctor -f and ichor plan, and names the next command.
 
-On AWS, init also shows the list prices of machines.`,
+On AWS, init also shows the list prices of machines.
+
+Of your own machines, the first become control planes and the others worker nodes. A disk
+with data is overwritten only if you allow that when asked, or with --erase.`,
 		Example: `  ichor init shop
-  ichor init shop --yes --cloud aws --zone eu-central-1a --control-planes 3 --nodes 2 --admin-cidrs 203.0.113.7`,
+  ichor init shop --yes --cloud aws --zone eu-central-1a --control-planes 3 --nodes 2 --admin-cidrs 203.0.113.7
+  ichor init home --cloud machines --machines 192.168.1.11,192.168.1.12,192.168.1.13 --vip 192.168.1.10`,
 		Args: cobra.ExactArgs(1),
 	}
 	addInitFlags(c.Flags())
@@ -44,11 +51,12 @@ On AWS, init also shows the list prices of machines.`,
 		defer w.close()
 		yes, _ := cmd.Flags().GetBool("yes") // the flag exists
 		s := newSetup(args[0], newInterview(cmd.Flags(), a.in, a.err, a.isInteractive() && !yes), w.ask, a.getenv)
-		a.specFile = s.file
+		a.specFile, s.hardware = s.file, a.systems.hardware
 		if err := s.checkName(); err != nil {
 			return err
 		}
-		if s.interactive { // before a person has answered anything
+		provider, _ := s.given("cloud")
+		if k, _ := catalog.Named(strings.ToLower(provider)); s.interactive && !k.Pool { // before a person has answered anything
 			if err := w.connect(ctx); err != nil {
 				return s.ended(ctx, err)
 			}
@@ -67,19 +75,26 @@ On AWS, init also shows the list prices of machines.`,
 }
 
 func addInitFlags(f *pflag.FlagSet) {
-	f.String("cloud", "", "cloud provider: aws or cloudscale")
+	f.String("cloud", "", "cloud provider: aws, cloudscale, or machines for your own")
 	f.String("credentials", "", "reference to the cloud credentials (default: env:CLOUDSCALE_API_TOKEN; on AWS, \"chain:\")")
 	f.String("region", "", "region on AWS (default: that of --zone, AWS_REGION or AWS_DEFAULT_REGION)")
 	f.String("zone", "", "zone of the machines (default: the account's first zone)")
-	f.String("control-planes", "", "number of control planes: 1, 3 or 5 (default: 1)")
+	f.String("control-planes", "", "number of control planes: 1, 3 or 5 (default: 1; with three or more own machines, 3)")
 	f.String("control-plane-flavor", "", "flavor of the control planes (default: the smallest suitable one)")
 	f.String("nodes", "", "number of worker nodes (default: 1)")
 	f.String("node-flavor", "", "flavor of the worker nodes (default: that of the control planes)")
-	f.String("talos", "", "Talos version (default: the newest that has run on real nodes in Ichor's tests)")
+	f.String("talos", "", "Talos version (default: the newest that has run on real nodes in Ichor's tests, or that your machines run)")
 	f.String("kubernetes", "", "Kubernetes version (default: the newest that the chosen Talos supports)")
-	f.StringSlice("admin-cidrs", nil, "addresses or ranges that may reach the Talos and Kubernetes APIs (default: this machine's public address)")
+	f.StringSlice("admin-cidrs", nil,
+		"addresses or ranges that may reach the Talos and Kubernetes APIs (default: this machine's public address, or its network with your machines)")
 	f.String("ip-service", defaultIPService, "URL that returns this machine's public IPv4 address as text; queried unless you pass --admin-cidrs")
 	f.StringSlice("addons", nil, "presets to install, see ichor addons list (default: none)")
+	f.StringSlice("machines", nil, "IP addresses of your own machines in maintenance mode, control planes first")
+	f.StringArray("disk", nil, "ADDRESS=DISK: the disk for Talos on a machine that has several; repeatable")
+	f.StringArray("erase", nil, "ADDRESS=DISK: install Talos over the data on this disk; repeatable")
+	f.String("cidr", "", "network of your machines (default: the one that they share)")
+	f.String("vip", "", "unused address in that network, which the control planes share for the Kubernetes API")
+	f.String("endpoint", "", "your own address or host name for the Kubernetes API, instead of --vip (default: with one machine, its address)")
 	f.BoolP("yes", "y", false, "ask nothing, and take the defaults")
 }
 
@@ -123,6 +138,8 @@ func (w *initWorker) close() {
 type initResult struct {
 	File string `json:"file"`
 	Name string `json:"name"`
+	// PoolFile is the file of the pool, for people's own machines.
+	PoolFile string `json:"poolFile,omitempty"`
 	// MonthlyPrice is the list price of the machines alone; 0 if the cloud has not told that of each.
 	MonthlyPrice float64        `json:"monthlyPrice,omitempty"`
 	Currency     string         `json:"currency,omitempty"`
@@ -133,7 +150,7 @@ type initResult struct {
 }
 
 func (r initResult) print(out io.Writer) {
-	fmt.Fprintf(out, "Wrote %s.\n", r.File)
+	fmt.Fprintf(out, "Wrote %s.\n", strings.TrimSuffix(r.File+" and "+r.PoolFile, " and "))
 	if r.MonthlyPrice > 0 {
 		fmt.Fprintf(out, "The machines cost about %.0f %s a month at list prices, without disks, addresses, the load balancer and traffic.\n",
 			r.MonthlyPrice, r.Currency)
@@ -156,7 +173,10 @@ func (s *setup) run(ctx context.Context, specs specfile.Reader) (initResult, err
 	if err := s.questions(ctx); err != nil {
 		return initResult{}, s.ended(ctx, err)
 	}
-	text := s.render()
+	text, write := s.render(), func(text []byte) error { return writeNewFile(s.file, text) }
+	if s.pool != nil {
+		specs.Files, write = unwrittenPool(renderPool(s.pool.machines)), s.pool.write
+	}
 	l, err := specs.Read(ctx, text)
 	var result initResult
 	if err == nil {
@@ -164,7 +184,7 @@ func (s *setup) run(ctx context.Context, specs specfile.Reader) (initResult, err
 		err = ctx.Err()
 	}
 	if err == nil {
-		err = writeNewFile(s.file, text)
+		err = write(text)
 	}
 	if err != nil && s.interactive {
 		fmt.Fprintf(s.out, "\nTo try again with the same answers: %s\n", remedy.InitAgain(s.name, s.answers...))
@@ -181,7 +201,7 @@ func (s *setup) ended(ctx context.Context, err error) error {
 	return err
 }
 
-// review returns the price of a valid spec, and what would keep ichor apply from creating its cluster.
+// review returns the warnings about a valid spec, and what would keep ichor apply from creating its cluster.
 func (s *setup) review(ctx context.Context, l loaded, specs specfile.Reader) initResult {
 	var rec cluster.Record
 	if specs.Record != nil {
@@ -189,20 +209,35 @@ func (s *setup) review(ctx context.Context, l loaded, specs specfile.Reader) ini
 			rec = found
 		}
 	}
-	r, spec := reviewSpec(l, rec, s.testedTalos), l.WithDigests().Spec
+	out := initResult{File: s.file, Name: s.name, Warnings: reviewSpec(l, rec, s.testedTalos).Warnings, Exists: rec.Phase != ""}
+	if out.Exists {
+		const reason = "a cluster with this name exists, and applying this file would change it"
+		out.Warnings = append(out.Warnings, plan.Refusal{Field: "metadata.name", Reason: reason})
+	}
+	if s.pool != nil {
+		s.pool.addUnfit(l, &out)
+	} else {
+		s.reviewAccount(ctx, l.WithDigests().Spec, &out)
+	}
+	if s.interactive {
+		fmt.Fprintln(s.out)
+	}
+	return out
+}
+
+// reviewAccount adds what the account lacks, and the price.
+func (s *setup) reviewAccount(ctx context.Context, spec cluster.Spec, out *initResult) {
+	r := specReview{Warnings: out.Warnings}
 	answer, err := s.worker(ctx, api.CheckAccountInput{Name: s.name, Spec: spec})
 	r.addAccount(spec, answer, err)
-	exists, role := rec.Phase != "", cloud.MissingRole()
+	role := cloud.MissingRole()
 	if s.offer.NoRole && !slices.ContainsFunc(answer.Lacks, func(p cloud.AccountProblem) bool { return p.Field == role.Field }) &&
 		!slices.ContainsFunc(answer.Warnings, func(w plan.Refusal) bool { return w.Field == role.Field }) {
 		r.Lacks = append(r.Lacks, role) // workers of earlier releases have it only in the offer
 	}
-	out := initResult{File: s.file, Name: s.name, Warnings: r.Warnings, Exists: exists, Refused: !exists && missingError(r.Lacks) != nil}
+	out.Warnings, out.Refused = r.Warnings, !out.Exists && missingError(r.Lacks) != nil
 	warn := func(field, reason string) {
 		out.Warnings = append(out.Warnings, plan.Refusal{Field: field, Reason: reason})
-	}
-	if exists {
-		warn("metadata.name", "a cluster with this name exists, and applying this file would change it")
 	}
 	if r.NotAsked != "" {
 		warn("", "quotas and permissions were not checked: "+r.NotAsked)
@@ -215,8 +250,4 @@ func (s *setup) review(ctx context.Context, l loaded, specs specfile.Reader) ini
 	if a, b := s.prices[planes.Flavor], s.prices[nodes.Flavor]; a.Hourly > 0 && b.Hourly > 0 && a.Currency == b.Currency {
 		out.MonthlyPrice, out.Currency = math.Round(100*(float64(planes.Replicas)*a.Monthly()+float64(nodes.Min)*b.Monthly()))/100, a.Currency
 	}
-	if s.interactive {
-		fmt.Fprintln(s.out)
-	}
-	return out
 }

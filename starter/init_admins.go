@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/net/http/httpproxy"
+
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // defaultIPService returns the caller's IPv4 address as text.
@@ -22,7 +24,8 @@ const defaultIPService = "https://checkip.amazonaws.com"
 
 const ipServiceTimeout = 10 * time.Second
 
-// askAdmins asks for adminCIDRs. Their default is this machine's public address; if that is unknown, there is none.
+// askAdmins asks for adminCIDRs. Their default is this machine's public address, or the private network that it shares with the machines
+// of a pool. If that is unknown, there is none.
 func (s *setup) askAdmins(ctx context.Context) error {
 	q := initQuestion{
 		flag:  "admin-cidrs",
@@ -43,7 +46,11 @@ func (s *setup) askAdmins(ctx context.Context) error {
 			return s.problemOf("spec.network.adminCIDRs")
 		},
 	}
-	if !s.flags.Changed(q.flag) {
+	switch {
+	case s.flags.Changed(q.flag):
+	case s.pool != nil && !plan.IsPublic(s.pool.machines[0].Address):
+		q.fallback, q.hint = s.pool.ownRange(), "the address from which the machines see the worker's machine, or a range with it"
+	default:
 		var err error
 		if q.fallback, err = s.ownAddress(ctx); err != nil {
 			return err

@@ -48,17 +48,16 @@ func (s *setup) render() []byte {
 		return ", " + key + ": " + yamlList(values)
 	}
 	size := func(flavor string) string {
+		if s.pool != nil {
+			return "takes the machines with this flavor in " + initPoolFile
+		}
 		f, _ := s.flavorIn(s.spec.Cloud.Zone, flavor)
 		return flavorSize(f)
 	}
-	spec, nodes := s.spec, s.spec.NodeGroups[0]
+	spec := s.spec
 	line("", "# Create the cluster, or apply changes to this file, with: ichor apply -f %s", s.file)
 	line("", "apiVersion: %s\nkind: %s\nmetadata: {name: %s}\nspec:", cluster.APIVersion, cluster.Kind, yamlScalar(s.name))
-	credentials := ""
-	if spec.Cloud.Credentials != s.defaults.Credentials {
-		credentials = ", credentials: " + yamlScalar(spec.Cloud.Credentials)
-	}
-	line("", "  cloud: {provider: %s, zone: %s%s}", spec.Cloud.Provider, yamlScalar(spec.Cloud.Zone), credentials)
+	line("", "  cloud: {provider: %s, %s}", spec.Cloud.Provider, s.cloudFields())
 	if len(spec.Talos.Extensions) > 0 {
 		line("", "  # With exactly these extensions, machines boot the image that Talos publishes. Other images are imported first.")
 	}
@@ -68,17 +67,25 @@ func (s *setup) render() []byte {
 	if s.cloud.OpenEndpoint {
 		line("", "  # The load balancer of the Kubernetes API accepts connections from any address.")
 	}
-	line("", "  network: {adminCIDRs: %s}", yamlList(spec.Network.AdminCIDRs))
+	line("", "  network: {adminCIDRs: %s%s}", yamlList(spec.Network.AdminCIDRs), yamlField("cidr", spec.Network.CIDR))
+	if endpoint := yamlField("vip", spec.Endpoint.VIP) + yamlField("address", spec.Endpoint.Address); endpoint != "" {
+		line("of the Kubernetes API; it can never change", "  endpoint: {%s}", strings.TrimPrefix(endpoint, ", "))
+	}
 	line("", "  controlPlane:")
 	line("3 or 5 for high availability", "    replicas: %d", spec.ControlPlane.Replicas)
 	line(size(spec.ControlPlane.Flavor), "    flavor: %s", yamlScalar(spec.ControlPlane.Flavor))
 	if zones := spec.ControlPlane.Zones; len(zones) > 0 {
 		line("", "    zones: %s", yamlList(zones))
 	}
-	line("", "  nodeGroups:\n    - name: %s", nodes.Name)
-	line(size(nodes.Flavor), "      flavor: %s", yamlScalar(nodes.Flavor))
-	line("", "      min: %d", nodes.Min)
-	line("the limit for ichor scale and the autoscaler", "      max: %d", nodes.Max)
+	for i, nodes := range spec.NodeGroups {
+		if i == 0 {
+			line("", "  nodeGroups:")
+		}
+		line("", "    - name: %s", nodes.Name)
+		line(size(nodes.Flavor), "      flavor: %s", yamlScalar(nodes.Flavor))
+		line("", "      min: %d", nodes.Min)
+		line("the limit for ichor scale and the autoscaler", "      max: %d", nodes.Max)
+	}
 	if len(spec.Addons) == 0 {
 		line("", "  # addons: [{preset: cert-manager}] # see: ichor addons list")
 		return []byte(b.String())
@@ -93,6 +100,26 @@ func (s *setup) render() []byte {
 		line(p.Summary, "    - preset: %s", a.Preset)
 	}
 	return []byte(b.String())
+}
+
+// cloudFields returns the fields of spec.cloud that follow the provider.
+func (s *setup) cloudFields() string {
+	c := s.spec.Cloud
+	switch {
+	case s.pool != nil:
+		return "pool: {file: " + yamlScalar(c.Pool.File) + "}"
+	case c.Credentials != s.defaults.Credentials:
+		return "zone: " + yamlScalar(c.Zone) + yamlField("credentials", c.Credentials)
+	}
+	return "zone: " + yamlScalar(c.Zone)
+}
+
+// yamlField is a further field of a mapping in braces, or nothing for an empty value.
+func yamlField(key, value string) string {
+	if value == "" {
+		return ""
+	}
+	return ", " + key + ": " + yamlScalar(value)
 }
 
 // plainYAML matches words and IPv4 ranges, which YAML reads as text without quotes, except for yamlKeywords.

@@ -80,6 +80,16 @@ func (v *interview) ask(ctx context.Context, q initQuestion) error {
 		}
 		return nil
 	}
+	return v.repeat(ctx, q, func(line string) error {
+		if answer := cmp.Or(q.byNumbers(line), q.fallback); answer != "" {
+			return v.take(q, answer)
+		}
+		return errors.New("enter " + q.hint)
+	})
+}
+
+// repeat asks a person until a line is accepted.
+func (v *interview) repeat(ctx context.Context, q initQuestion, accept func(line string) error) error {
 	if err := v.list(q); err != nil {
 		return err
 	}
@@ -88,9 +98,7 @@ func (v *interview) ask(ctx context.Context, q initQuestion) error {
 		if err != nil {
 			return err
 		}
-		if answer := cmp.Or(q.byNumbers(line), q.fallback); answer == "" {
-			err = errors.New("enter " + q.hint)
-		} else if err = v.take(q, answer); err == nil {
+		if err = accept(line); err == nil {
 			return nil
 		}
 		fmt.Fprintf(v.out, "  ✘ %s\n", printable(err.Error()))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,9 @@ type setup struct {
 	name, file string
 	worker     accountAsker
 	getenv     func(string) string
+	hardware   hardwareReader
+	// interfaces returns the addresses of this machine.
+	interfaces func() ([]net.Addr, error)
 	// testedTalos are the minor versions that have run on real nodes.
 	testedTalos []string
 
@@ -35,6 +39,8 @@ type setup struct {
 	defaults preset.Cloud
 	offer    api.Offer
 	spec     cluster.Spec
+	// pool is nil for a cloud.
+	pool *poolSetup
 	// prices has the flavors whose price was requested; it is zero if there is none. noPrices is set once the price list has failed.
 	prices   map[string]cloud.Price
 	noPrices bool
@@ -43,14 +49,25 @@ type setup struct {
 func newSetup(name string, v *interview, worker accountAsker, getenv func(string) string) *setup {
 	return &setup{
 		interview: v, name: name, file: name + ".yaml", worker: worker, getenv: getenv, prices: map[string]cloud.Price{}, testedTalos: catalog.TestedTalos(),
-		spec: cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "general"}}},
+		spec: cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "general"}}}, interfaces: net.InterfaceAddrs,
 	}
 }
 
 func (s *setup) questions(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{
-		s.askCloud, s.askCredentials, s.askRegion, s.readOffer, s.askZone, s.askControlPlanes, s.askNodes, s.askVersions, s.askAdmins, s.askAddons,
-	} {
+	if err := s.askCloud(ctx); err != nil {
+		return err
+	}
+	unused, steps := poolFlags, []func(context.Context) error{
+		s.askCredentials, s.askRegion, s.readOffer, s.askZone, s.askControlPlanes, s.askNodes, s.askVersions, s.askAdmins, s.askAddons,
+	}
+	if s.cloud.Pool {
+		s.pool = &poolSetup{setup: s}
+		unused, steps = cloudFlags, s.pool.steps()
+	}
+	if err := s.refuseFlags(unused); err != nil {
+		return err
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -75,12 +92,13 @@ func (s *setup) askCloud(ctx context.Context) error {
 	for _, k := range catalog.Clouds() {
 		names = append(names, k.Name)
 	}
+	choices := strings.Join(names[:len(names)-1], ", ") + " or " + names[len(names)-1]
 	return s.ask(ctx, initQuestion{
-		flag: "cloud", title: "Cloud provider", options: initOptions(names), hint: strings.Join(names, " or "),
+		flag: "cloud", title: "Cloud provider", options: initOptions(names), hint: choices,
 		accept: func(answer string) error {
 			k, ok := catalog.Named(strings.ToLower(answer))
 			if !ok {
-				return errors.New("must be " + strings.Join(names, " or "))
+				return errors.New("must be " + choices)
 			}
 			s.cloud, s.spec.Cloud.Provider, s.spec.Talos.Extensions = k, k.Name, k.ImageExtensions
 			s.defaults, _ = preset.CloudNamed(k.Name)
@@ -238,7 +256,7 @@ func (s *setup) askVersions(ctx context.Context) error {
 		return answer
 	}
 	talos := s.talosVersions()
-	options, proposed := initOptions(talos), talos[0]
+	options, proposed := initOptions(talos), cmp.Or(talos...)
 	for i, version := range slices.Backward(talos) {
 		if isTested(version, s.testedTalos) {
 			proposed = version
@@ -248,10 +266,11 @@ func (s *setup) askVersions(ctx context.Context) error {
 	}
 	err := s.ask(ctx, initQuestion{
 		flag: "talos", title: "Talos version", options: options, fallback: proposed,
+		hint: "a version that this Ichor supports, since the machines run " + printable(strings.Join(rules.TalosReleases, ", ")),
 		accept: func(answer string) error {
 			s.spec.Talos.Version = complete(answer, talos)
 			err := s.problemOf("spec.talos.version")
-			if err == nil && !slices.Contains(rules.TalosReleases, s.spec.Talos.Version) {
+			if err == nil && s.pool == nil && !slices.Contains(rules.TalosReleases, s.spec.Talos.Version) {
 				return fmt.Errorf("the Image Factory has no release %s; the newest are %s", s.spec.Talos.Version, strings.Join(talos, ", "))
 			}
 			return err

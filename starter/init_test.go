@@ -186,8 +186,8 @@ spec:
 func TestInitAsksAgainAfterBadAnswers(t *testing.T) {
 	var r initTrial
 	dialogue := [][2]string{ // an answer, and why it is refused
-		{"", "enter aws or cloudscale"},
-		{"gcp", "must be aws or cloudscale"},
+		{"", "enter aws, cloudscale or machines"},
+		{"gcp", "must be aws, cloudscale or machines"},
 		{"1"},
 		{"canary-secret", "✘"},
 		{"chain:prod"},
@@ -257,7 +257,7 @@ func TestInitAsksAgainAfterBadAnswers(t *testing.T) {
 func TestInitRefusesBadFlags(t *testing.T) {
 	const cs = "--cloud cloudscale "
 	for flags, want := range map[string]string{
-		"":                                   "--cloud needs a value: aws or cloudscale",
+		"":                                   "--cloud needs a value: aws, cloudscale or machines",
 		"--cloud aws":                        "--region needs a value",
 		"--cloud aws --zone eu-west-1":       "--zone: ",
 		"--cloud aws --zone eu-west-1f":      "--zone: the account has no zone",

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -34,6 +35,8 @@ type Systems struct {
 	Temporal []grpc.DialOption
 	// NodeConfig returns the machine config that a node runs.
 	NodeConfig func(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
+	// Hardware returns what a machine reports of itself. The bundle is empty for one in maintenance mode.
+	Hardware func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
 }
 
 // Run executes one command with these systems, and returns its exit code.

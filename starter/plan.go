@@ -87,9 +87,9 @@ func newPlan(a *app) *cobra.Command {
 		Use:   "plan -f FILE",
 		Short: "Show what a spec would create or change",
 		Long: `plan shows what ichor apply would do, without locking the cluster. For a new cluster it
-lists the resources and checks the account's quotas, flavors, images and credentials. For an
-existing cluster it lists the changes, their effects, drift and pre-flight results. Pass the
-strategy flags that you will pass to ichor apply.
+lists the resources and checks the account's quotas, flavors, images and credentials, or the
+machines of its pool. For an existing cluster it lists the changes, their effects, drift and
+pre-flight results. Pass the strategy flags that you will pass to ichor apply.
 
 Exit codes: 3 if the cloud account fails a check or an immutable field changed; 4 if
 pre-flight checks fail, or a dry run shows that a manifest or an addon would fail. Drift
@@ -356,8 +356,8 @@ func (p planAnswer) printContent(out io.Writer) error {
 // printHead names the cluster and the spec.
 func (p planAnswer) printHead(out io.Writer) {
 	s := p.wanted.Spec
-	fmt.Fprintf(out, "Cluster %s on %s, zone %s: Talos %s (config contract %s), Kubernetes %s\n",
-		p.Cluster, s.Cloud.Provider, s.Cloud.Zone, s.Talos.Version, s.Talos.Contract, s.Kubernetes.Version)
+	fmt.Fprintf(out, "Cluster %s on %s: Talos %s (config contract %s), Kubernetes %s\n",
+		p.Cluster, placeOf(s.Cloud), s.Talos.Version, s.Talos.Contract, s.Kubernetes.Version)
 	onFailure := ""
 	if len(p.Create) > 0 { // a change is never rolled back
 		onFailure = ", on failure: " + s.OnFailure
@@ -391,6 +391,8 @@ func (p planAnswer) printUnknown(out io.Writer) {
 	switch {
 	case p.NotAsked != "" && p.Exists == cluster.PhaseReady:
 		fmt.Fprintf(out, "\nThe numbers of machines are not known: %s\n", printable(p.NotAsked))
+	case p.NotAsked != "" && p.wanted.Spec.Cloud.HasPool():
+		fmt.Fprintf(out, "\nThe machines were not checked: %s\n", printable(p.NotAsked))
 	case p.NotAsked != "":
 		fmt.Fprintf(out, "\nThe account was not checked: %s\n", printable(p.NotAsked))
 	}

@@ -143,8 +143,11 @@ func missingNodesError(name string, missing []api.MissingNode) error {
 func summary(c cluster.Cluster) string {
 	s := c.Spec
 	workers := s.Machines() - s.ControlPlane.Replicas
-	return fmt.Sprintf("%s: %s and %s on %s %s", c.Metadata.Name,
-		count(s.ControlPlane.Replicas, "control plane"), count(workers, "worker"), s.Cloud.Provider, s.Cloud.Zone)
+	place := s.Cloud.Provider + " " + s.Cloud.Zone
+	if s.Cloud.HasPool() {
+		place = placeOf(s.Cloud)
+	}
+	return fmt.Sprintf("%s: %s and %s on %s", c.Metadata.Name, count(s.ControlPlane.Replicas, "control plane"), count(workers, "worker"), place)
 }
 
 // details is the fixed part of the run's page in the Temporal UI.

@@ -324,7 +324,7 @@ func (s state) printRecord(out io.Writer, now time.Time) error {
 		row("Source", "%s", s.Owner)
 	}
 	if s.Cloud.Provider != "" {
-		row("Cloud", "%s, zone %s", s.Cloud.Provider, s.Cloud.Zone)
+		row("Cloud", "%s", placeOf(s.Cloud))
 	}
 	if s.Talos != "" {
 		row("Versions", "Talos %s (config contract %s), Kubernetes %s", s.Talos, s.Contract, s.Kubernetes)

@@ -77,7 +77,9 @@ func wrongArgs(cmd *cobra.Command, args []string, err error) error {
 	case len(wanted) == 0 && len(args) > 0 && cmd.Flags().Lookup("file") != nil:
 		return fmt.Errorf("give the file with -f: %s -f %s", cmd.CommandPath(), args[0])
 	case len(args) < len(wanted):
-		what := map[string]string{"NODE": "node", "FILE": "file", "CLUSTER/GROUP": "node group"}[wanted[len(args)]]
+		what := map[string]string{
+			"NODE": "node", "FILE": "file", "CLUSTER/GROUP": "node group", "MACHINE": "machine", "ADDRESS...": "machines", "NAME=FINGERPRINT...": "machines",
+		}[wanted[len(args)]]
 		if what == "" {
 			what = "cluster"
 		}

@@ -1,0 +1,103 @@
+package starter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+func (p *poolSetup) askDisks(ctx context.Context) error {
+	disks, err := p.disksOfFlag("disk")
+	if err != nil {
+		return err
+	}
+	erased, err := p.disksOfFlag("erase")
+	for i := 0; err == nil && i < len(p.machines); i++ {
+		m := &p.machines[i]
+		if err = p.askDisk(ctx, m, cmp.Or(disks[m.Address], erased[m.Address])); err == nil {
+			err = p.askErase(ctx, m, erased[m.Address])
+		}
+	}
+	return err
+}
+
+// disksOfFlag returns the disks that a flag names, by the addresses of their machines.
+func (p *poolSetup) disksOfFlag(flag string) (map[string]string, error) {
+	pairs, _ := p.flags.GetStringArray(flag) // the flag exists
+	out := map[string]string{}
+	for _, pair := range pairs {
+		address, id, _ := strings.Cut(pair, "=")
+		if id == "" || out[address] != "" || !slices.ContainsFunc(p.machines, func(m inspected) bool { return m.Address == address }) {
+			return nil, usageError{fmt.Errorf("--%s: write ADDRESS=DISK, once for an address of --machines, not %q", flag, pair)}
+		}
+		out[address] = id
+	}
+	return out, nil
+}
+
+// askDisk sets the disk that a flag has given, or asks for it if Talos is not installed and there is a choice.
+func (p *poolSetup) askDisk(ctx context.Context, m *inspected, given string) error {
+	h, candidates := m.Hardware, plan.InstallCandidates(m.Hardware)
+	choose := func(id string) error {
+		if len(h.DisksWith(id)) != 1 {
+			return fmt.Errorf("%q names no single disk of %s, which has %s", id, m.Address, plan.DescribeDisks(h, h.Disks))
+		}
+		m.entry.Disk = id
+		err := checkEntry(m.entry)
+		if err == nil {
+			p.answers = append(p.answers, "--disk", m.Address+"="+id)
+		}
+		return err
+	}
+	switch {
+	case given != "":
+		if err := choose(given); err != nil {
+			return usageError{errors.New(printable(err.Error()))}
+		}
+		return nil
+	case m.entry.Disk != "" || len(candidates) < 2 || slices.ContainsFunc(h.Disks, func(d cluster.Disk) bool { return d.System }):
+		return nil
+	case !p.interactive:
+		return usageError{fmt.Errorf("%s has the disks %s; choose the one for Talos with --disk %[1]s=DISK",
+			m.Address, printable(plan.DescribeDisks(h, candidates)))}
+	}
+	q := initQuestion{flag: "disk", title: fmt.Sprintf("Disk for Talos on %s (%s)", m.entry.Name, m.Address)}
+	for _, d := range candidates {
+		detail := fmt.Sprintf("%s, %d GB, %s %s", d.Device, d.Bytes/1e9, cmp.Or(strings.Join(d.Contents, ", "), "blank"), diskRemarks(d))
+		q.options = append(q.options, initOption{h.DiskID(d), printable(detail)})
+	}
+	return p.repeat(ctx, q, func(line string) error {
+		if len(h.DisksWith(line)) == 0 { // an identifier may have spaces
+			line = q.byNumbers(line)
+		}
+		return choose(line)
+	})
+}
+
+// askErase allows overwriting the data on the chosen disk if a flag names that disk, or a person types the word. No default does.
+func (p *poolSetup) askErase(ctx context.Context, m *inspected, given string) error {
+	h := m.Hardware
+	d, _ := plan.SystemDisk(m.entry, h, "") // the review reports what else is wrong with it
+	switch {
+	case given != "" && !slices.Contains(d.IDs(), given):
+		return usageError{fmt.Errorf("--erase: %q is not the disk for Talos on %s", given, m.Address)}
+	case !hasData(d) || h.DiskID(d) == "" || given == "" && !p.interactive:
+		return nil
+	case given == "":
+		fmt.Fprintf(p.out, "\nThe disk %s of %s is not blank. Installing Talos destroys its data.\n",
+			printable(plan.DescribeDisks(h, []cluster.Disk{d})), m.Address)
+		if answer, err := p.prompt(ctx, `Type "erase" to allow that, or nothing to keep the data`, ""); answer != "erase" {
+			return err
+		}
+	}
+	m.entry.Disk = cmp.Or(m.entry.Disk, h.DiskID(d))
+	m.entry.Erase = m.entry.Disk
+	p.answers = append(p.answers, "--erase", m.Address+"="+m.entry.Erase)
+	return nil
+}

@@ -1,0 +1,69 @@
+package starter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+func newMachines(a *app) *cobra.Command {
+	c := &cobra.Command{Use: "machines", Short: "Inspect and manage your own machines", Args: cobra.NoArgs}
+	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	c.AddCommand(newMachinesInspect(a), newMachinesList(a), newMachinesTrust(a), newMachinesForget(a))
+	return c
+}
+
+// placeOf says where the machines of a cluster are.
+func placeOf(c cluster.Cloud) string {
+	if c.HasPool() {
+		return "your own machines"
+	}
+	return c.Provider + ", zone " + c.Zone
+}
+
+func poolFileFlag(c *cobra.Command) *string {
+	return c.Flags().StringP("file", "f", "", "the pool, or a cluster spec that names it; - for standard input")
+}
+
+// loadPool reads the file of a pool, or the pool that a spec names.
+func (a *app) loadPool(ctx context.Context, file string) (cluster.Pool, error) {
+	if a.specFile = file; file == "" {
+		return cluster.Pool{}, usageError{errors.New("which pool? give its file, or a cluster spec that names it, with -f FILE")}
+	}
+	data, err := a.readSpec(file)
+	if err != nil {
+		return cluster.Pool{}, usageError{err}
+	}
+	if c, _, _ := cluster.Decode(data); c.Kind != cluster.Kind { // only the kind matters here
+		return cluster.DecodePool(data)
+	}
+	r := a.store.specReader(hostFiles(filepath.Dir(file)))
+	r.SkipUnreachable = true
+	l, err := r.Read(ctx, data)
+	if err != nil {
+		return cluster.Pool{}, err
+	}
+	return a.store.poolOf(ctx, l)
+}
+
+// poolOf returns the pool of a valid spec.
+func (a storeAccess) poolOf(ctx context.Context, l loaded) (pool cluster.Pool, err error) {
+	c, body := l.Cluster.Spec.Cloud, l.Documents[cluster.PoolField]
+	switch {
+	case !c.HasPool():
+		err = usageError{fmt.Errorf("%s has no pool: its provider is %s", a.ui.specName(), c.Provider)}
+	case body == nil && c.Pool.Ref != "":
+		body, err = a.specReader(nil).Stored(ctx, c.Pool)
+	case body == nil:
+		err = l.Warnings.Err() // its host has not answered
+	}
+	if err != nil {
+		return pool, err
+	}
+	return cluster.DecodePool(body)
+}

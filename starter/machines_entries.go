@@ -1,0 +1,154 @@
+package starter
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// linksOf returns the links of a machine: first that with its address, then others with addresses. Behind address translation none has it.
+func linksOf(m inspected) []cluster.Link {
+	rank := func(l cluster.Link) int {
+		switch {
+		case slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr().String() == m.Address }):
+			return 0
+		case len(l.Addresses) > 0:
+			return 1
+		}
+		return 2
+	}
+	return slices.SortedStableFunc(slices.Values(m.Hardware.Links), func(a, b cluster.Link) int { return rank(a) - rank(b) })
+}
+
+// entryOf returns the required fields of a machine's entry. Its name comes from its MAC address, so that it is the same at any address.
+func entryOf(m inspected, others []inspected) (cluster.PoolMachine, error) {
+	h, links := m.Hardware, linksOf(m)
+	i := slices.IndexFunc(links, func(l cluster.Link) bool { return l.MAC != "" })
+	if i < 0 {
+		return cluster.PoolMachine{}, errors.New("it reports no permanent MAC address, by which Ichor would identify it")
+	}
+	digits := strings.ReplaceAll(links[i].MAC, ":", "")
+	e := cluster.PoolMachine{
+		Name: "node-" + digits[len(digits)/2:], Address: m.Address, MAC: links[i].MAC, Arch: h.Arch, CPUs: h.CPUs, MemoryMiB: h.MemoryMiB,
+		Flavor: fmt.Sprintf("%dcpu-%dgb", h.CPUs, (h.MemoryMiB+1023)/1024),
+	}
+	if h.Arch != cluster.DefaultArch {
+		e.Flavor += "-" + h.Arch
+	}
+	for _, o := range others {
+		if o.Hardware.Is(cluster.Identity{MAC: e.MAC}) {
+			return e, fmt.Errorf("it has the MAC address %s, as %s has; it is the same machine, or a clone that needs another one", e.MAC, o.Address)
+		}
+		if o.entry.Name == e.Name {
+			e.Name = "node-" + digits
+		}
+	}
+	return e, checkEntry(e)
+}
+
+// addOptional adds to entries the UUIDs and serial numbers that no other machine has, and the disk if the choice is clear. A value that a
+// pool cannot hold is left out.
+func addOptional(all []inspected) {
+	uuids, serials := map[string]int{}, map[string]int{}
+	for _, m := range all {
+		uuids[strings.ToLower(m.Hardware.UUID)]++
+		serials[m.Hardware.Serial]++
+	}
+	for i := range all {
+		h, e := all[i].Hardware, &all[i].entry
+		set := func(field *string, value string) {
+			if *field = value; checkEntry(*e) != nil {
+				*field = ""
+			}
+		}
+		if uuid := strings.ToLower(h.UUID); uuids[uuid] == 1 {
+			set(&e.UUID, uuid)
+		}
+		if serials[h.Serial] == 1 {
+			set(&e.Serial, h.Serial)
+		}
+		if usable := slices.DeleteFunc(plan.InstallCandidates(h), hasData); len(usable) == 1 {
+			set(&e.Disk, h.DiskID(usable[0]))
+		}
+	}
+}
+
+// hasData reports whether installing Talos on a disk needs the setting erase.
+func hasData(d cluster.Disk) bool { return !d.System && len(d.Contents) > 0 }
+
+// checkEntry returns an error unless an entry is valid, and is read back as it was written.
+func checkEntry(e cluster.PoolMachine) error {
+	pool, err := cluster.DecodePool([]byte(poolHead + renderEntry(e)))
+	if err == nil && !reflect.DeepEqual(pool.Spec.Machines, []cluster.PoolMachine{e}) {
+		err = errors.New("it has a value that a pool cannot hold")
+	}
+	return err
+}
+
+const poolHead = "apiVersion: " + cluster.APIVersion + "\nkind: " + cluster.PoolKind + "\nspec:\n  machines:\n"
+
+// renderPool returns the file of a pool, with what else the machines have reported as comments.
+func renderPool(all []inspected) []byte {
+	out := poolHead
+	for _, m := range all {
+		h := m.Hardware
+		out += renderEntry(m.entry) + entryComment("Talos %s, fingerprint %s", h.Version, h.Fingerprint)
+		for _, d := range h.Disks {
+			out += entryComment("disk %s", strings.TrimSpace(plan.DescribeDisks(h, []cluster.Disk{d})+" "+diskRemarks(d)))
+		}
+		if _, why := plan.SystemDisk(m.entry, h, ""); why != "" {
+			out += entryComment("Not usable yet: %s", why)
+		}
+	}
+	return []byte(out)
+}
+
+func diskRemarks(d cluster.Disk) string {
+	var out []string
+	add := func(has bool, remark string) {
+		if has {
+			out = append(out, remark)
+		}
+	}
+	add(d.Model != "", d.Model)
+	add(d.System, "has Talos")
+	add(d.USB, "USB")
+	add(d.ReadOnly, "read-only")
+	return strings.Join(out, ", ")
+}
+
+func renderEntry(e cluster.PoolMachine) string {
+	out := "    - name: " + yamlScalar(e.Name) + "\n"
+	for _, f := range [][2]string{
+		{"address", e.Address},
+		{"mac", e.MAC},
+		{"uuid", e.UUID},
+		{"serial", e.Serial},
+		{"disk", e.Disk},
+		{"erase", e.Erase},
+		{"flavor", e.Flavor},
+		{"arch", e.Arch},
+	} {
+		if f[1] != "" {
+			out += "      " + f[0] + ": " + yamlScalar(f[1]) + "\n"
+		}
+	}
+	return out + fmt.Sprintf("      cpus: %d\n      memoryMiB: %d\n", e.CPUs, e.MemoryMiB)
+}
+
+// entryComment is one line of comment, whatever a machine has reported. YAML refuses more characters than a terminal does.
+func entryComment(format string, args ...any) string {
+	return "      # " + strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, fmt.Sprintf(format, args...)) + "\n"
+}

@@ -1,0 +1,150 @@
+package starter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
+)
+
+func newMachinesInspect(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "inspect ADDRESS...",
+		Short: "Read machines in maintenance mode, and print their pool",
+		Long: `inspect reads the hardware of machines that wait in Talos' maintenance mode, and prints a
+pool that you can save as it is. It changes nothing, and needs neither Temporal nor a store.
+Give the IP address of each machine: Ichor never scans a network.
+
+An entry gets a disk only if exactly one is blank or has Talos. If a machine cannot be read,
+inspect prints the others and exits with 6.
+
+JSON: a list of address and hardware.`,
+		Example: `  ichor machines inspect 192.168.1.11 192.168.1.12 192.168.1.13 > pool.yaml`,
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			addresses, err := machineAddresses(args...)
+			if err != nil {
+				return usageError{err}
+			}
+			found, unread := inspectAll(cmd.Context(), a.systems.hardware, addresses)
+			switch {
+			case cmd.Context().Err() != nil:
+				return interrupted{}
+			case a.isJSON():
+				err = a.printJSON(found)
+			case len(found) > 0:
+				_, err = a.out.Write(renderPool(found))
+			}
+			return errors.Join(err, unread)
+		},
+	}
+}
+
+// hardwareReader is Systems.Hardware.
+type hardwareReader func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
+
+func (s Systems) hardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error) {
+	if s.Hardware != nil {
+		return s.Hardware(ctx, bundle, address)
+	}
+	return talos.Machines{}.Hardware(ctx, bundle, address)
+}
+
+// addressRange matches the ways to write a range of addresses.
+var addressRange = regexp.MustCompile(`^[0-9]+\.[0-9.]*[-/*{\[]|:.*/`)
+
+// machineAddresses returns the addresses in lists, in their order and without repetitions.
+func machineAddresses(lists ...string) ([]string, error) {
+	var out []string
+	for _, list := range lists {
+		for _, word := range answerWords(list) {
+			a, err := netip.ParseAddr(word)
+			switch a = a.Unmap(); {
+			case err != nil && addressRange.MatchString(word):
+				return nil, fmt.Errorf("%q is a range, and Ichor never scans a network; give the address of each machine, as its console shows it", word)
+			case !a.IsGlobalUnicast() && !a.IsLoopback():
+				return nil, fmt.Errorf("%q is not the IP address of a machine, such as 192.168.1.11", word)
+			case !slices.Contains(out, a.String()):
+				out = append(out, a.String())
+			}
+		}
+	}
+	if len(out) == 0 {
+		return nil, errors.New("give the IP address of at least one machine")
+	}
+	return out, nil
+}
+
+// inspected is a machine in maintenance mode.
+type inspected struct {
+	Address  string           `json:"address"`
+	Hardware cluster.Hardware `json:"hardware"`
+
+	entry cluster.PoolMachine
+}
+
+const inspectTimeout = 30 * time.Second
+
+// readBooted reads a machine, and waits while Talos still discovers its hardware.
+func readBooted(ctx context.Context, read hardwareReader, address string) (cluster.Hardware, error) {
+	for {
+		h, err := read(ctx, secrets.Value{}, address)
+		if !fault.Is(err, fault.NotYet) {
+			return h, err
+		}
+		select {
+		case <-ctx.Done():
+			return h, err
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// inspectAll reads machines at the same time, and returns them with their entries in the order of the addresses. The error, Unavailable,
+// has a line for each that is left out.
+func inspectAll(ctx context.Context, read hardwareReader, addresses []string) ([]inspected, error) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	all, errs := make([]inspected, len(addresses)), make([]error, len(addresses))
+	var wg sync.WaitGroup
+	for i, address := range addresses {
+		wg.Go(func() {
+			all[i].Address = address
+			all[i].Hardware, errs[i] = readBooted(ctx, read, address)
+		})
+	}
+	wg.Wait()
+	found, lines := []inspected{}, ""
+	for i, m := range all {
+		err := errs[i]
+		switch {
+		case fault.Is(err, fault.Unauthorized):
+			err = errors.New("it has a machine config, so it is not in maintenance mode")
+		case err != nil:
+			err = fmt.Errorf("%w; check that it has booted Talos, and that its port 50000 is reachable", err)
+		default:
+			m.entry, err = entryOf(m, found)
+		}
+		if err != nil {
+			lines += "\n  " + m.Address + ": " + printable(err.Error())
+			continue
+		}
+		found = append(found, m)
+	}
+	addOptional(found)
+	if lines != "" {
+		return found, failRun(fault.Unavailable, "%d of %s cannot be used:%s", len(all)-len(found), count(len(all), "machine"), lines)
+	}
+	return found, nil
+}
