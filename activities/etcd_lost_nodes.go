@@ -3,7 +3,6 @@ package activities
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -23,7 +22,7 @@ type DeleteLostNodesResult struct {
 }
 
 // DeleteLostNodes deletes the Node objects of a restored cluster whose machines are gone, so that their pods start on
-// other nodes. A complete list of the cluster's account is the proof; nodes that have another name than Ichor gives
+// other nodes. A complete list of the cluster's account is the proof; nodes that Ichor has not made
 // stay. The objects are as old as the backup, so it waits until Kubernetes has noticed that the nodes are silent. One that
 // is still ready after half of the time stays. Safe to repeat.
 func (e *Etcd) DeleteLostNodes(ctx context.Context, in DeleteLostNodesInput) (DeleteLostNodesResult, error) {
@@ -61,7 +60,7 @@ func (e *Etcd) deleteLost(ctx context.Context, ref cluster.Ref, out *DeleteLostN
 	for _, n := range nodes {
 		exists := slices.ContainsFunc(have.machines, func(m cloud.Machine) bool { return m.Name == n.Name })
 		switch {
-		case exists || !strings.HasPrefix(n.Name, rec.Ref.Name+"-"):
+		case exists || rec.GroupOfNode(n.Name) == "":
 			continue
 		case n.Ready:
 			ready = append(ready, n.Name)

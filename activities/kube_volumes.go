@@ -3,7 +3,7 @@ package activities
 import (
 	"context"
 	"maps"
-	"strings"
+	"slices"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -73,11 +73,13 @@ func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (
 	if len(in.Groups) > 0 {
 		var all map[string]cluster.KubeNode
 		all, out.Unseen = k.Clients.NodeObjects(ctx, in.Ref)
+		rec, _, err := ReadRecord(ctx, k.Clients.Store, in.Ref) // after the nodes, so that it has each of them
+		if err != nil {
+			out.Unseen = err.Error()
+		}
 		for name := range all {
-			for _, group := range in.Groups {
-				if id, ok := strings.CutPrefix(name, cluster.MachineName(in.Ref.Name, group, "")); ok && !strings.Contains(id, "-") {
-					groupOf[name] = group
-				}
+			if group := rec.GroupOfNode(name); slices.Contains(in.Groups, group) {
+				groupOf[name] = group
 			}
 		}
 	}

@@ -65,6 +65,8 @@ type ReplaceResult struct {
 type ReplaceProgress struct {
 	// Done means that the member is gone.
 	Done bool `json:"done,omitempty"`
+	// By is then the name that the machine By of the input has now.
+	By string `json:"by,omitempty"`
 	// Unreplaced means that the machine By is gone as well, or is being deleted.
 	Unreplaced bool `json:"unreplaced,omitempty"`
 	// Failed is the reason why the new machine failed; the member is kept then.

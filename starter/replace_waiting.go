@@ -21,7 +21,7 @@ func waitingChange(ctx context.Context, t client.Client, name, node string) *lif
 	if err != nil || l == nil || !l.Running || l.runsAs() != api.TypeRollingUpgrade {
 		return nil
 	}
-	if s, err := upgradeOf(ctx, t, name, l.RunID); err != nil || !s.TakesReplacement && !api.SameNode(s.Replacing(), node) {
+	if s, err := upgradeOf(ctx, t, name, l.RunID); err != nil || !s.TakesReplacement && !api.SameNode(name, s.Replacing(), node) {
 		return nil
 	}
 	return l
@@ -65,7 +65,7 @@ func (r replacingRun) Get(ctx context.Context, result any) error {
 		l, lerr := describe(ctx, r.temporal, r.name)
 		s, err := upgradeOf(ctx, r.temporal, r.name, r.GetRunID())
 		slices.Reverse(s.Replacements)
-		i := slices.IndexFunc(s.Replacements, func(n api.NodeReplacement) bool { return api.SameNode(n.Node, r.node) })
+		i := slices.IndexFunc(s.Replacements, func(n api.NodeReplacement) bool { return api.SameNode(r.name, n.Node, r.node) })
 		switch {
 		case i >= 0 && s.Replacements[i].Result != nil:
 			*result.(*api.ReplaceNodeResult) = *s.Replacements[i].Result

@@ -122,8 +122,11 @@ func replaced(s api.GroupStatus, machine, by string) activities.ReplaceProgress 
 	replacement := find(func(m api.GroupMember) bool { return m.Surge && m.For == machine && !m.Leaving() })
 	switch {
 	case old == nil:
-		successor := find(func(m api.GroupMember) bool { return m.Name == by && m.Counted() })
-		return activities.ReplaceProgress{Done: true, Unreplaced: by != "" && successor == nil}
+		successor := find(func(m api.GroupMember) bool { return m.IsCalled(s.Cluster.Name, by) && m.Counted() })
+		if by == "" || successor == nil {
+			return activities.ReplaceProgress{Done: true, Unreplaced: by != ""}
+		}
+		return activities.ReplaceProgress{Done: true, By: successor.Name}
 	case old.Leaving():
 		return activities.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is %s: %s", old.Name, old.Phase, old.Note)}
 	case replacement != nil:

@@ -27,6 +27,8 @@ type replacing struct {
 	replacements            map[string]string
 	// breaks fails one call by its name.
 	breaks string
+	// returns is the name that the new machine has of its own, if it has one.
+	returns string
 }
 
 func newReplacing(planes int) *replacing {
@@ -91,8 +93,12 @@ func (r *replacing) ReplaceMember(_ context.Context, in activities.ReplaceInput)
 	}
 	r.add("cp", cluster.RoleControlPlane, 10+len(r.replacements), v14)
 	by := r.nodes[len(r.nodes)-1].Name
+	name := by
+	if n := r.nodes[len(r.nodes)-1]; r.returns != "" {
+		by, name, n.Name = cluster.MachineName("demo", "cp", n.Machine), r.returns, r.returns
+	}
 	r.replacements[id] = by
-	r.etcd, r.objects = append(r.etcd, by), append(r.objects, by)
+	r.etcd, r.objects = append(r.etcd, name), append(r.objects, name)
 	return activities.ReplaceResult{By: by}, r.did("replace " + id)
 }
 
@@ -221,6 +227,22 @@ func TestReplaceControlPlane(t *testing.T) {
 		t.Errorf("again: %+v, %v, %v", out, err, r.log)
 	}
 	r.want(t)
+}
+
+// The machine that is given back is taken for the replacement, which gets its name after the group has answered.
+func TestReplacementHasTheSameName(t *testing.T) {
+	for _, at := range []string{"", "sync"} {
+		r := newReplacing(3)
+		r.returns, r.breaks = "node1", at
+		r.nodes[1].Name, r.etcd[1], r.objects[1], r.record.ControlPlanes[1].Name = "node1", "node1", "node1", "node1"
+		out, err := r.run(t, "node1")
+		if at != "" {
+			out, err = r.run(t, "node1")
+		}
+		if err != nil || out.By != "node1" || len(r.replacements) != 1 || !slices.Contains(r.objects, "node1") {
+			t.Errorf("broken at %q: %+v, %v, %v", at, out, err, r.log)
+		}
+	}
 }
 
 // After a failure in any step, the same command continues and creates no second machine.

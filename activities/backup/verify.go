@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -91,8 +90,7 @@ func (b *Backups) prove(ctx context.Context, backups BackupStore, rec cluster.Re
 
 // ofCluster returns an error (Invalid) if the members of etcd in a snapshot are machines of another cluster.
 func ofCluster(rec cluster.Record, members []string) error {
-	own := cluster.MachineName(rec.Ref.Name, cluster.ControlPlaneGroup, "")
-	if len(members) == 0 || slices.ContainsFunc(members, func(m string) bool { return strings.HasPrefix(m, own) }) {
+	if len(members) == 0 || rec.HadControlPlane(members) {
 		return nil
 	}
 	return fault.New(fault.Invalid, "check a backup", "it belongs to another cluster, with the control planes %s", wire.Listed(members))

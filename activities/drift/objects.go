@@ -196,18 +196,11 @@ func (c *objectComparison) bootstrap(ctx context.Context, in CompareObjectsInput
 	c.objects("", plan.Difference{Remedy: plan.RemedyApply, Correctable: true}, changes)
 }
 
-// groupOfNode returns the group of a node by its name, empty for nodes of other origin. Machine ids have no dash.
+// groupOfNode returns the group of a node, empty for nodes of other origin and of groups that the spec lacks.
 func groupOfNode(rec cluster.Record, node string) string {
-	groups := []string{cluster.ControlPlaneGroup}
-	for _, g := range rec.Spec.NodeGroups {
-		groups = append(groups, g.Name)
+	group := rec.GroupOfNode(node)
+	if group == cluster.ControlPlaneGroup || slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == group }) {
+		return group
 	}
-	i := slices.IndexFunc(groups, func(g string) bool {
-		id, ok := strings.CutPrefix(node, cluster.MachineName(rec.Ref.Name, g, ""))
-		return ok && !strings.Contains(id, "-")
-	})
-	if i < 0 {
-		return ""
-	}
-	return groups[i]
+	return ""
 }

@@ -18,7 +18,7 @@ func (w *Watch) seeHolds(ctx context.Context, in WatchNodesInput, all []cluster.
 	defer func() { w.Kube.ReleaseEmptied(ctx, in.Kube, forVolumes) }()
 	for _, n := range all {
 		if n.Holder == "" && !n.Deleting || len(out) == mostHolds ||
-			!slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == n.Name }) {
+			!slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == n.Name || name == n.Name }) {
 			continue
 		}
 		if n.Holder == cluster.VolumesHolder {

@@ -20,7 +20,7 @@ type WatchNodesInput struct {
 	Cluster cluster.Ref     `json:"cluster"`
 	Group   string          `json:"group"`
 	Kube    wire.KubeTarget `json:"kube"`
-	// Nodes are sorted names without their common Prefix.
+	// Nodes are sorted names without the Prefix of generated names. The name of a machine of a pool is whole.
 	Prefix string   `json:"prefix,omitempty"`
 	Nodes  []string `json:"nodes"`
 	// Spot has the cloud's ids of the machines of Nodes, in their order, in a group of spot machines. Cloud has them.
@@ -141,7 +141,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 	}
 	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes), Receivers: receivers}
 	for _, name := range in.Nodes {
-		if !ready[in.Prefix+name] {
+		if !ready[in.Prefix+name] && !ready[name] {
 			out.Down = append(out.Down, name)
 		}
 	}

@@ -28,6 +28,7 @@ func TestWatchNodes(t *testing.T) {
 		kind  fault.Kind // of the error: NotYet is no change
 	}{
 		{name: "all ready", nodes: ready, kind: fault.NotYet},
+		{name: "names of their own", nodes: []cluster.KubeNode{{Name: "a", Ready: true}, {Name: "b"}}, want: NodesSeen{Down: []string{"b"}}},
 		{name: "one stops to be", nodes: down, want: NodesSeen{Down: []string{"b"}}},
 		{name: "that is known", nodes: down, known: NodesSeen{Down: []string{"b"}}, kind: fault.NotYet},
 		{name: "it comes back", nodes: ready, known: NodesSeen{Down: []string{"b"}}},

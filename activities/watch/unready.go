@@ -16,9 +16,10 @@ import (
 // FindUnreadyInput names a cluster and, if one is under way, the replacement of a node.
 type FindUnreadyInput struct {
 	Ref cluster.Ref `json:"ref"`
-	// Group and Machine are those of the member that is being replaced.
+	// Group and Machine are those of the member that is being replaced, and By names the new one.
 	Group   string `json:"group,omitempty"`
 	Machine string `json:"machine,omitempty"`
+	By      string `json:"by,omitempty"`
 }
 
 // FindUnreadyResult has the nodes that are not ready.
@@ -116,11 +117,11 @@ func groupNameOf(id string) string { return id[strings.LastIndex(id, "/")+1:] }
 
 // replacement returns how far a replacement is; nil if that is not known.
 func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *plan.RepairProgress {
-	p, err := w.Replacements.Progress(ctx, activities.ReplaceInput{Ref: in.Ref, Group: in.Group, Machine: in.Machine})
+	p, err := w.Replacements.Progress(ctx, activities.ReplaceInput{Ref: in.Ref, Group: in.Group, Machine: in.Machine, By: in.By})
 	if err != nil {
 		return nil
 	}
-	return &plan.RepairProgress{Gone: p.Done, Draining: p.Draining, Failed: p.Failed}
+	return &plan.RepairProgress{Gone: p.Done, By: p.By, Draining: p.Draining, Failed: p.Failed}
 }
 
 // repairGroup compares the members of a group that have been ready with the Node objects.

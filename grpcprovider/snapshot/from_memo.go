@@ -201,7 +201,7 @@ func fromMachine(m cloud.Machine) api.GroupMember {
 }
 
 // addCloudNames completes members with the provider IDs and names of the cloud's list. It
-// overwrites and removes nothing.
+// removes nothing, and overwrites only generated names: a machine may have a name of its own.
 func (v *groupState) addCloudNames(machines []cloud.Machine) {
 	byID := map[string]cloud.Machine{}
 	for _, m := range machines {
@@ -214,7 +214,9 @@ func (v *groupState) addCloudNames(machines []cloud.Machine) {
 		}
 		v.members[i].ProviderID = cmp.Or(m.ProviderID, c.ProviderID)
 		v.members[i].CloudID = cmp.Or(m.CloudID, c.Ref.Cloud)
-		v.members[i].Name = cmp.Or(m.Name, c.Name)
+		if m.Name == "" || cluster.GeneratedFor(m.Name, v.facts.Cluster.Name, m.ID) {
+			v.members[i].Name = cmp.Or(c.Name, m.Name)
+		}
 	}
 }
 

@@ -301,7 +301,7 @@ func (v *groupState) index(i int) {
 			v.byID[id] = i
 		}
 	}
-	if m.Name != "" {
+	if o, ok := v.byName[m.Name]; m.Name != "" && (!ok || !v.members[o].Counted()) {
 		v.byName[m.Name] = i
 	}
 }

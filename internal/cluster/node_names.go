@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -37,7 +38,23 @@ func (r Record) GroupOfNode(node string) string {
 	return ""
 }
 
+// NoteNode stores the facts of a node whose machine has just been taken. Older snapshots may still have the name as a member of etcd.
+// The disk of a node that has survived a restore is gone with its machine, so the name is not protected any more. Safe to repeat.
+func (r *Record) NoteNode(name string, n NodeRecord) {
+	n.WasControlPlane = n.Group == ControlPlaneGroup || r.HadControlPlane([]string{name})
+	nodes := map[string]NodeRecord{}
+	maps.Copy(nodes, r.Nodes)
+	nodes[name] = n
+	r.Nodes = nodes
+	r.Survivors.Nodes = slices.DeleteFunc(slices.Clone(r.Survivors.Nodes), func(s string) bool { return s == name })
+}
+
 // HadControlPlane reports whether any of some nodes is or was a control plane of a cluster with this name.
 func (r Record) HadControlPlane(nodes []string) bool {
 	return slices.ContainsFunc(nodes, func(n string) bool { return r.Nodes[n].WasControlPlane || r.GroupOfNode(n) == ControlPlaneGroup })
+}
+
+// GeneratedFor reports whether a name is the one that MachineName gives a machine of a cluster, in any group.
+func GeneratedFor(name, cluster, machineID string) bool {
+	return name == MachineName(cluster, Record{Ref: Ref{Name: cluster}}.GroupOfNode(name), machineID)
 }

@@ -20,6 +20,8 @@ type RepairState struct {
 type RepairRecord struct {
 	Group string `json:"group"`
 	Name  string `json:"name"`
+	// Machine is the id of its machine, once it was found not ready. A later machine may have the same name.
+	Machine string `json:"machine,omitempty"`
 	// Since is the first of the looks in a row that found it not ready; zero while it is ready.
 	Since time.Time `json:"since,omitzero"`
 	// Rebooted is when it was rebooted. Answers says that the machine API of a control plane answers although the node
@@ -77,6 +79,10 @@ func (s *RepairState) observe(v RepairView, at time.Time) {
 		for _, n := range g.NotReady {
 			down[n.Name] = true
 			r := s.record(g.Name, n.Name)
+			if r.Machine != "" && r.Machine != n.ID {
+				*r = RepairRecord{Name: n.Name}
+			}
+			r.Group, r.Machine = g.Name, n.ID
 			if anew || r.Since.IsZero() {
 				r.Since, r.Answers, r.Silent = at, false, 0
 			}
@@ -135,7 +141,7 @@ func (s *RepairState) follow(p *RepairProgress, at time.Time) {
 	case p.Gone:
 		s.Work = nil
 		s.Nodes = slices.DeleteFunc(s.Nodes, func(r RepairRecord) bool { return r.Name == w.Node.Name })
-		r := s.record(w.Group, w.By)
+		r := s.record(w.Group, cmp.Or(p.By, w.By))
 		r.Attempts, r.Until = w.Attempts+1, at.Add(repairMemory*w.After)
 	case p.Failed != "" || !p.Draining && at.Sub(w.Since) > replacementTimeout:
 		s.Work = nil

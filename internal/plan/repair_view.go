@@ -75,11 +75,13 @@ func LocalVolumesRefusal(group string, claims []string) string {
 		"or set deleteLocalVolumes for group %s in spec.updates.groups", DescribeClaims(claims), group)
 }
 
-// RepairProgress is the state of a replacement. Of its fields at most one is set.
+// RepairProgress is the state of a replacement. Of Gone, Draining and Failed at most one is set.
 type RepairProgress struct {
 	// Gone says that the old machine is deleted, Draining that the new node is ready and the old one is drained.
 	Gone     bool `json:"gone,omitempty"`
 	Draining bool `json:"draining,omitempty"`
+	// By is the name of the new node once the old machine is gone, if that is known.
+	By string `json:"by,omitempty"`
 	// Failed is why the new machine failed; the old one stays.
 	Failed string `json:"failed,omitempty"`
 }

@@ -210,6 +210,12 @@ func (m MemberStatus) HasNoMachine() bool {
 	return m.Phase == MemberFailed && (m.CloudID == "" || m.Lost)
 }
 
+// IsCalled reports whether the member of a cluster has a name or machine id. It keeps answering to its generated name after it has
+// got that of its machine: a request for a new member is answered before the machine is chosen.
+func (m MemberStatus) IsCalled(clusterName, name string) bool {
+	return m.Name == name || m.ID == name || name == cluster.MachineName(clusterName, m.Group, m.ID)
+}
+
 // Ready reports whether the member's node is ready now.
 func (m MemberStatus) Ready() bool { return m.Phase == MemberReady && m.NotReady.IsZero() }
 

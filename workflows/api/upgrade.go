@@ -2,7 +2,6 @@ package api
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/wire"
@@ -188,9 +187,9 @@ type NodeReplacement struct {
 	Blocked *Failure `json:"blocked,omitempty"`
 }
 
-// SameNode reports whether two names or machine ids are those of one node. A name ends with the id.
-func SameNode(a, b string) bool {
-	return a == b || strings.HasSuffix(a, "-"+b) && b != "" || strings.HasSuffix(b, "-"+a) && a != ""
+// SameNode reports whether two names or machine ids are known to be those of one node of a cluster. Only a generated name tells its id.
+func SameNode(clusterName, a, b string) bool {
+	return a == b || cluster.GeneratedFor(a, clusterName, b) || cluster.GeneratedFor(b, clusterName, a)
 }
 
 // Replacing returns the node that the upgrade replaces on request; empty if there is none.

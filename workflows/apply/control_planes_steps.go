@@ -116,8 +116,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 	if former && !slices.Contains(m.state.Upgraded, id) {
 		m.state.Upgraded = append(m.state.Upgraded, id)
 	}
-	return runbook.Do(ctx, &m.book.Caller, m.book.Short("delete the Node object "+member.Name), runbook.AKube.DeleteNode,
-		activities.DeleteNodeInput{Ref: m.book.Ref(), Name: member.Name})
+	return rest.DeleteNodeObject(ctx, runbook.AddressOf(member))
 }
 
 // relieve drains a control plane and hands over its leadership, once etcd and the API servers of the others can do

@@ -198,7 +198,7 @@ func (l *memberList) deletionCandidates(mindsNotReady bool) []plan.RemovalCandid
 	return out
 }
 
-// memberID returns the id of a member or deleted machine that has this name or id.
+// memberID returns the id of a member, or of the last deleted machine, that has this name or id.
 // Otherwise it returns name.
 func (l *memberList) memberID(name string) string {
 	for _, m := range l.state.Members {
@@ -206,7 +206,7 @@ func (l *memberList) memberID(name string) string {
 			return m.ID
 		}
 	}
-	for _, m := range l.state.Gone {
+	for _, m := range slices.Backward(l.state.Gone) {
 		if m.ID == name || m.Name == name {
 			return m.ID
 		}
@@ -241,7 +241,8 @@ func (l *memberList) hasCreatesInFlight() bool {
 	})
 }
 
-// nodeNamePrefix is the common prefix of the names of the group's nodes.
+// nodeNamePrefix is the common prefix of the group's generated names, which watches leave out to keep the history short.
+// Other names stay whole.
 func (l *memberList) nodeNamePrefix() string {
 	if l.in.Standalone != nil {
 		return "" // machines created by other means have other names

@@ -69,7 +69,7 @@ type nodeRepairs struct {
 func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over string, err error) {
 	in := watch.FindUnreadyInput{Ref: r.in.Cluster}
 	if w := r.state.Work; w != nil {
-		in.Group, in.Machine = w.Group, w.Node.ID
+		in.Group, in.Machine, in.By = w.Group, w.Node.ID, w.By
 	}
 	// The time before the call: its result may have waited for a worker.
 	began := workflow.Now(ctx)

@@ -1,7 +1,7 @@
 package repair
 
 import (
-	"strings"
+	"slices"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -68,14 +68,10 @@ func (r *repair) openRecord(ctx workflow.Context) error {
 	return nil
 }
 
-// groupOfName returns the group of a machine by its name, which consists of the names of cluster,
-// group and machine.
+// groupOfName returns the group for which a node was made, if the cluster still has that group.
 func (r *repair) groupOfName(node string) string {
-	for _, id := range r.record.GroupWorkflows {
-		rest, ok := strings.CutPrefix(node, cluster.MachineName(r.Ref().Name, runbook.GroupOf(id), ""))
-		if ok && !strings.Contains(rest, "-") {
-			return runbook.GroupOf(id)
-		}
+	if group := r.record.GroupOfNode(node); slices.Contains(r.record.GroupWorkflows, cluster.GroupID(r.Ref().Name, group)) {
+		return group
 	}
 	return ""
 }

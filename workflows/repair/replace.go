@@ -101,7 +101,7 @@ func (p *replacement) runbook(ctx workflow.Context) error {
 }
 
 // findNode finds the node by its name or machine id. A deleted node is known by the form of its
-// name, or by the record.
+// name, or by the record. While that lists a control plane, its name means that one, also if its replacement has got the same.
 func (p *replacement) findNode(ctx workflow.Context) error {
 	if err := p.AskGroups(ctx, p.record.GroupWorkflows); err != nil {
 		return err
@@ -110,7 +110,7 @@ func (p *replacement) findNode(ctx workflow.Context) error {
 	if i := slices.IndexFunc(p.record.ControlPlanes, func(n cluster.NodeAddress) bool { return n.Name == p.in.Node || n.MachineID == p.in.Node }); i >= 0 {
 		p.old, p.group, p.inRecord = p.record.ControlPlanes[i], cluster.ControlPlaneGroup, true
 	}
-	if m, ok := p.FindMember(p.in.Node); ok {
+	if m, ok := p.FindMember(cmp.Or(p.old.MachineID, p.in.Node)); ok {
 		switch {
 		case m.Surge:
 			return runbook.Fail(fault.Conflict, "%s is itself the replacement of another machine", m.Name)
@@ -150,6 +150,7 @@ func (p *replacement) replaceWorker(ctx workflow.Context) error {
 				activities.ReplaceInput{Ref: p.Ref(), Group: p.group, Machine: p.old.MachineID, By: p.result.By})
 		})
 	})
+	p.result.By = runbook.CurrentName(p.Runbook, p.result.By)
 	p.result.Message = fmt.Sprintf("worker %s replaces %s", p.result.By, p.old.Name)
 	if p.result.By == "" {
 		p.result.Unchanged = true
@@ -218,11 +219,10 @@ func (p *replacement) nodeReady(ctx workflow.Context) error {
 // waitDeleted waits until the group has proof that the old machine is deleted, and deletes its Node
 // object.
 func (p *replacement) waitDeleted(ctx workflow.Context) error {
-	if err := p.controlPlanes().AwaitGone(ctx, p.old.Name); err != nil {
+	if err := p.controlPlanes().AwaitGone(ctx, p.old); err != nil {
 		return err
 	}
-	return runbook.Do(ctx, &p.Caller, p.Short("delete the Node object "+p.old.Name), runbook.AKube.DeleteNode,
-		activities.DeleteNodeInput{Ref: p.Ref(), Name: p.old.Name})
+	return p.controlPlanes().DeleteNodeObject(ctx, p.old)
 }
 
 // awaitMember waits until ok is true for a control plane, or until it has failed.

@@ -250,7 +250,7 @@ func (s *restoration) deleteOld(ctx workflow.Context) error {
 
 func (s *restoration) awaitOldGone(ctx workflow.Context) error {
 	for _, n := range s.old {
-		if err := s.controlPlanes().AwaitGone(ctx, n.Name); err != nil {
+		if err := s.controlPlanes().AwaitGone(ctx, n); err != nil {
 			return err
 		}
 	}
@@ -307,11 +307,14 @@ func (s *restoration) waitReady(ctx workflow.Context) error { return s.awaitNew(
 
 // awaitNew waits until ok is true for every new control plane.
 func (s *restoration) awaitNew(ctx workflow.Context, ok func(api.MemberStatus) bool) error {
-	for _, name := range s.result.ControlPlanes {
-		if _, err := s.awaitMember(ctx, name, ok); err != nil {
+	for i, name := range s.result.ControlPlanes {
+		m, err := s.awaitMember(ctx, name, ok)
+		if err != nil {
 			return err
 		}
+		s.result.ControlPlanes[i] = m.Name
 	}
+	slices.Sort(s.result.ControlPlanes)
 	return nil
 }
 
@@ -319,9 +322,7 @@ func (s *restoration) awaitNew(ctx workflow.Context, ok func(api.MemberStatus) b
 // snapshot.
 func (s *restoration) deleteNodeObjects(ctx workflow.Context) error {
 	for _, n := range s.old {
-		err := runbook.Do(ctx, &s.Caller, s.Short("delete the Node object "+n.Name), runbook.AKube.DeleteNode,
-			activities.DeleteNodeInput{Ref: s.Ref(), Name: n.Name})
-		if err != nil {
+		if err := s.controlPlanes().DeleteNodeObject(ctx, n); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package runbook
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -57,17 +58,25 @@ func (c ControlPlanes) Await(ctx workflow.Context, name string, ok func(api.Memb
 		return known && (m.Phase == api.MemberFailed || ok(m))
 	})
 	if err == nil && m.Phase == api.MemberFailed {
-		err = Fail(c.kindOfFailure(name), "%s failed: %s", name, m.Note)
+		err = Fail(c.kindOfFailure(m.Name), "%s failed: %s", m.Name, m.Note)
 	}
 	return m, err
 }
 
-// AwaitGone waits until the group has proof that a machine is deleted.
-func (c ControlPlanes) AwaitGone(ctx workflow.Context, name string) error {
+// AwaitGone waits until the group has proof that a machine is deleted. Its name may belong to a new member by then.
+func (c ControlPlanes) AwaitGone(ctx workflow.Context, old cluster.NodeAddress) error {
 	return c.awaitReport(ctx, func() bool {
-		m, known := c.FindMember(name)
+		m, known := c.FindMember(cmp.Or(old.MachineID, old.Name))
 		return c.Group(cluster.ControlPlaneGroup).Full && (!known || m.Phase == api.MemberGone)
 	})
+}
+
+// DeleteNodeObject deletes the Node object of a control plane whose machine is gone, unless a new member has its name.
+func (c ControlPlanes) DeleteNodeObject(ctx workflow.Context, old cluster.NodeAddress) error {
+	if m, ok := c.FindMember(old.Name); ok && m.ID != old.MachineID && !m.Leaving() {
+		return nil
+	}
+	return Do(ctx, &c.Caller, c.Short("delete the Node object "+old.Name), AKube.DeleteNode, activities.DeleteNodeInput{Ref: c.Ref(), Name: old.Name})
 }
 
 // awaitReport waits for reports of the group, and requests one after a long time without any.

@@ -102,16 +102,24 @@ func (l *Runbook) Group(name string) *GroupView {
 // GroupNames are all groups that reported, sorted.
 func (l *Runbook) GroupNames() []string { return workflow.DeterministicKeys(l.Groups) }
 
-// FindMember returns the member of any group with this name or machine id.
-func (l *Runbook) FindMember(node string) (api.MemberStatus, bool) {
+// FindMember returns the member of any group with this name or machine id. Of two with one name, it returns the one that is not leaving.
+func (l *Runbook) FindMember(node string) (found api.MemberStatus, ok bool) {
 	for _, name := range l.GroupNames() {
 		for _, m := range l.Groups[name].Members {
-			if m.Name == node || m.ID == node {
-				return m, true
+			if m.IsCalled(l.Ref().Name, node) && (!ok || found.Leaving()) {
+				found, ok = m, true
 			}
 		}
 	}
-	return api.MemberStatus{}, false
+	return found, ok
+}
+
+// CurrentName returns the name that a new member has by now, which may be that of its machine.
+func CurrentName(l *Runbook, name string) string {
+	if m, ok := l.FindMember(name); ok {
+		return m.Name
+	}
+	return name
 }
 
 func (l *Runbook) merge(r api.GroupReport) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -58,7 +57,7 @@ func (c *Control) validateReplacement(node string) error {
 		return runbook.Fail(fault.Invalid, "node: is required")
 	case c.isInRemovedGroup(node):
 		return runbook.Fail(fault.Conflict, "the upgrade of %s removes the group of %s; cancel it to replace that node", c.Book.Ref().Name, node)
-	case api.SameNode(other, node), c.takesReplacement() && (c.Course.running() == 0 || isControlPlane(c.Cluster, node)):
+	case api.SameNode(c.Book.Ref().Name, other, node), c.takesReplacement() && (c.Course.running() == 0 || isControlPlane(c.Cluster, node)):
 		return nil
 	case other != "":
 		return runbook.Fail(fault.Conflict, "%s is being replaced; ask again when that has ended", other)
@@ -73,12 +72,9 @@ func isControlPlane(c *Cluster, node string) bool {
 	return m.Role == cluster.RoleControlPlane || slices.ContainsFunc(c.Resolved.Record.ControlPlanes, recorded)
 }
 
-// isInRemovedGroup goes by the name of a node, since such a group is not asked for its members.
+// isInRemovedGroup goes by the record, since such a group is not asked for its members.
 func (c *Control) isInRemovedGroup(node string) bool {
-	return slices.ContainsFunc(c.Cluster.RemovedGroups(), func(group string) bool {
-		id, ok := strings.CutPrefix(node, cluster.MachineName(c.Book.Ref().Name, group, ""))
-		return ok && !strings.Contains(id, "-")
-	})
+	return slices.Contains(c.Cluster.RemovedGroups(), c.Cluster.Resolved.Record.GroupOfNode(node))
 }
 
 // requestReplacement leaves the work to handleReplacements. A repeated request retries a replacement that is blocked.

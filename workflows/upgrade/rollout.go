@@ -331,7 +331,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 		default:
 			n.State, n.Note = plan.RolloutDone, out.Note
 			r.warnings.AddDrain(n.Name, out.Note)
-			r.upgraded(n, out.By)
+			r.upgraded(n, runbook.CurrentName(r.book, out.By))
 			*r.advanced = noteFinished(ctx, r.state, r.stage, r.course.work, n.Machine) || *r.advanced
 		}
 		r.course.changed = true
