@@ -58,6 +58,9 @@ func ReadEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []wir
 	}
 	v := EtcdState{Seen: map[string]cluster.EtcdHealth{}, Silent: map[string]string{}}
 	for i, t := range nodes {
+		if other := otherMember(healths[i], t); errs[i] == nil && other != "" {
+			errs[i] = unidentified(t.Node, other)
+		}
 		switch {
 		case fault.Is(errs[i], fault.Unauthorized):
 			return v, errs[i]
@@ -209,6 +212,9 @@ func (e *Etcd) WaitEtcd(ctx context.Context, in WaitEtcdInput) (EtcdView, error)
 		})
 		if i < 0 {
 			return "", v.unanswered
+		}
+		if err := Identify(ctx, e.Machines, bundle, nodes[i].Node); err != nil {
+			return "", err
 		}
 		rebooted = append(rebooted, nodes[i].Node.Name)
 		err := e.Machines.Reboot(ctx, bundle, nodes[i].Node.Address, cluster.RebootDefault)

@@ -55,6 +55,9 @@ func (e *Etcd) BootstrapEtcd(ctx context.Context, in BootstrapEtcdInput) error {
 				return false, "asking the other control planes", err
 			}
 		}
+		if err := Identify(ctx, e.Machines, bundle, in.Node); err != nil {
+			return false, "asking " + in.Node.Name, err
+		}
 		err = e.Machines.Bootstrap(ctx, bundle, in.Node.Address)
 		if fault.Is(err, fault.Unavailable) { // the answer may be lost
 			asked = time.Now()

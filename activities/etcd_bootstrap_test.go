@@ -21,6 +21,10 @@ type beginners struct {
 	begun               []string
 }
 
+func (b *beginners) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
+	return b.fixture.Facts(ctx, bundle, address)
+}
+
 func (b *beginners) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
 	return b.fixture.EtcdHealth(ctx, bundle, address)
 }
@@ -63,6 +67,10 @@ func TestBootstrapEtcd(t *testing.T) {
 		{name: "wrong credential", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) {
 			s.Nodes["192.0.2.52"].Err = fault.New(fault.Unauthorized, "dial", "another cluster")
 		}, want: fault.Unauthorized},
+		{
+			name: "another node has its address", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) { s.Nodes["192.0.2.50"].Name = "node2" },
+			want: fault.Unavailable, words: []string{"node2 answers at 192.0.2.50"},
+		},
 		{name: "alone", begun: 1, set: func(_ *fixture.Cluster, in *activities.BootstrapEtcdInput) { in.Peers = nil }},
 		{name: "it runs already", set: func(s *fixture.Cluster, _ *activities.BootstrapEtcdInput) { s.Nodes["192.0.2.50"].Etcd = running }},
 		{
@@ -94,6 +102,10 @@ type latecomers struct {
 	activities.Machines // panics where a test expects no call
 	fixture             *fixture.Cluster
 	rebooted            []string
+}
+
+func (l *latecomers) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
+	return l.fixture.Facts(ctx, bundle, address)
 }
 
 func (l *latecomers) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {

@@ -118,7 +118,7 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 			p.lost, p.says = fault.Yes, t.Node.Name+" reports that etcd is not running"
 		case healths[i].Leader == 0:
 			p.lost, p.runs, p.says = fault.Yes, true, t.Node.Name+" reports that its etcd member has no leader"
-		case isOther(healths[i], t):
+		case otherMember(healths[i], t) != "":
 			p.other, p.says = true, "another control plane has the address of "+t.Node.Name
 		default:
 			p.lost, p.says = fault.No, t.Node.Name+" has an etcd leader"
@@ -157,11 +157,13 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 	return out, nil
 }
 
-// isOther reports whether a member of etcd belongs to another node than the one that was asked:
-// a replacement may have got its address.
-func isOther(h cluster.EtcdHealth, t wire.UpgradeTarget) bool {
-	i := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return m.ID == h.MemberID })
-	return i >= 0 && h.Members[i].Name != t.Node.Name
+// otherMember returns the name of the member of etcd that has answered, if that is not the node that was asked: a replacement may
+// have got its address.
+func otherMember(h cluster.EtcdHealth, t wire.UpgradeTarget) string {
+	if i := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return m.ID == h.MemberID }); i >= 0 && h.Members[i].Name != t.Node.Name {
+		return h.Members[i].Name
+	}
+	return ""
 }
 
 // accountView is a cloud account and the cluster's machines in it.

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // RemoveEtcdMemberInput names the member of etcd to remove.
@@ -71,7 +72,7 @@ func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) e
 			return true, in.Name + " is not a member", nil
 		}
 		if own, alive := v.Seen[in.Name]; alive && own.Leader != 0 {
-			err := e.Machines.Leave(ctx, bundle, address(in.Nodes, in.Name))
+			err := e.leave(ctx, bundle, cluster.NodeAddress{Name: in.Name, Address: address(in.Nodes, in.Name)})
 			if err == nil || fault.Is(err, fault.Unsafe) {
 				return false, in.Name + " was asked to leave", err
 			}
@@ -87,6 +88,14 @@ func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) e
 		}
 		return false, "its removal was requested through " + peer, err
 	})
+}
+
+// leave identifies the node first, since a learner lists no members by which ReadEtcd could.
+func (e *Etcd) leave(ctx context.Context, bundle secrets.Value, node cluster.NodeAddress) error {
+	if err := Identify(ctx, e.Machines, bundle, node); err != nil {
+		return err
+	}
+	return e.Machines.Leave(ctx, bundle, node.Address)
 }
 
 // spares reports whether the others have quorum without the member to remove, and why not. Without a leader

@@ -124,6 +124,9 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 			calls, fault.MessageOf(err))
 	}
 	err = attempt.Poll(ctx, op, a.Timing.Poll, func(ctx context.Context) (_ bool, _ string, err error) {
+		if err := Identify(ctx, a.Machines, bundle, in.Target.Node); err != nil {
+			return false, "does not answer", err
+		}
 		out, err = a.Machines.Install(ctx, bundle, in.Target.Node.Address, in.Image, in.BootID, report)
 		switch {
 		case fault.Is(err, fault.Conflict):

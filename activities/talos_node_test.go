@@ -44,8 +44,8 @@ func TestInstallTalos(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			s := fixture.New()
-			s.Hook = func(_, _ string, after bool) error {
-				if after || len(tc.errs) == 0 {
+			s.Hook = func(method, _ string, after bool) error {
+				if after || method == "facts" || len(tc.errs) == 0 {
 					return nil
 				}
 				err := tc.errs[0]
@@ -61,7 +61,12 @@ func TestInstallTalos(t *testing.T) {
 	}
 	t.Run("busy for ever", func(t *testing.T) {
 		s := fixture.New()
-		s.Hook = func(string, string, bool) error { return fault.New(fault.Conflict, "install", "busy") }
+		s.Hook = func(method, _ string, _ bool) error {
+			if method == "facts" {
+				return nil
+			}
+			return fault.New(fault.Conflict, "install", "busy")
+		}
 		_, err := fixture.Act(t, s.Activities().InstallTalos, activities.InstallInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0]), Image: "img"})
 		fixture.WantType(t, err, fault.NotYet, "an installer is already running")
 	})

@@ -126,13 +126,6 @@ func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.Upgrad
 	return n, f
 }
 
-// ReadFacts reads the state of one node.
-func ReadFacts(ctx context.Context, m Machines, bundle secrets.Value, t wire.UpgradeTarget) (cluster.NodeFacts, error) {
-	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
-	defer cancel()
-	return m.Facts(ctx, bundle, t.Node.Address)
-}
-
 func nodeOf(t wire.UpgradeTarget, f cluster.NodeFacts) plan.UpgradeNode {
 	return plan.UpgradeNode{
 		Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role,

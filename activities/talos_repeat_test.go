@@ -2,6 +2,7 @@ package activities_test
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -60,8 +61,9 @@ func (n *slowNode) Reboot(ctx context.Context, _ secrets.Value, _ string, _ clus
 	return n.call(ctx)
 }
 
-func (n *slowNode) Facts(context.Context, secrets.Value, string) (cluster.NodeFacts, error) {
-	f := cluster.NodeFacts{BootID: "boot-0", Stage: "booting"}
+func (n *slowNode) Facts(_ context.Context, _ secrets.Value, address string) (cluster.NodeFacts, error) {
+	at := slices.IndexFunc(fixture.All, func(t wire.UpgradeTarget) bool { return t.Node.Address == address })
+	f := cluster.NodeFacts{Hostname: fixture.All[at].Node.Name, BootID: "boot-0", Stage: "booting"}
 	if n.acted() {
 		f.BootID = "boot-1"
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -67,6 +68,8 @@ func (a *Talos) stop(ctx context.Context, bundle secrets.Value, have accountView
 	switch {
 	case ctx.Err() != nil:
 		return "", ctx.Err()
+	case fault.ReasonOf(err) == fault.Unidentified && m.State == cloud.MachineRunning:
+		return t.Node.Name, err // it may run at another address
 	case fault.Is(err, fault.Unavailable):
 		return "", nil // off; other errors are answers
 	case err != nil:

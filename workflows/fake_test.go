@@ -230,16 +230,30 @@ func (m fakeMachines) Bootstrap(ctx context.Context, bundle secrets.Value, addre
 	return m.w.Bootstrap(ctx, bundle, address)
 }
 
-func (m fakeMachines) EtcdHealth(context.Context, secrets.Value, string) (cluster.EtcdHealth, error) {
+func (m fakeMachines) Facts(_ context.Context, _ secrets.Value, address string) (f cluster.NodeFacts, _ error) {
+	m.w.mu.Lock()
+	defer m.w.mu.Unlock()
+	for _, machine := range m.w.machines {
+		if machine.Public == address || machine.Private == address {
+			f.Hostname = machine.Name
+		}
+	}
+	return f, nil
+}
+
+func (m fakeMachines) EtcdHealth(_ context.Context, _ secrets.Value, address string) (cluster.EtcdHealth, error) {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
 	if m.w.objects["etcd"] == "" {
 		return cluster.EtcdHealth{}, nil
 	}
-	h := cluster.EtcdHealth{Running: true, MemberID: 1, Leader: 1}
+	h := cluster.EtcdHealth{Running: true, Leader: 1}
 	for _, machine := range m.w.machines {
 		if machine.Role == cluster.RoleControlPlane {
 			h.Members = append(h.Members, cluster.EtcdMember{ID: uint64(len(h.Members) + 1), Name: machine.Name})
+		}
+		if machine.Public == address || machine.Private == address {
+			h.MemberID = uint64(len(h.Members))
 		}
 	}
 	return h, nil

@@ -158,6 +158,9 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 // send sends the stored snapshot to the node, as SnapshotFiles.Raise prepares it.
 func (r *restore) send(ctx context.Context) error {
 	rs := r.restores
+	if err := activities.Identify(ctx, rs.Machines, r.bundle, r.in.Target.Node); err != nil {
+		return err
+	}
 	read := func(w io.Writer) error {
 		return rs.readSnapshot(ctx, r.in.Ref, r.in.Snapshot, &countingWriter{w: w, report: r.report})
 	}

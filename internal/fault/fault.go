@@ -95,6 +95,8 @@ const (
 	NoCredentials Reason = "NoCredentials"
 	// GroupNotRunning says that the workflow of a node group was not found, which tells nothing about its machines.
 	GroupNotRunning Reason = "GroupNotRunning"
+	// Unidentified says that a node answers at an address, but not with the name of the one that is meant.
+	Unidentified Reason = "Unidentified"
 	// OtherReason is for failures without a reason of their own.
 	OtherReason Reason = "Other"
 )

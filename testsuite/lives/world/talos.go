@@ -95,7 +95,7 @@ func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address str
 		f := cluster.NodeFacts{
 			Version: m.system.version, Schematic: m.system.schematic, BootID: m.bootID(), Stage: "running", FreeBytes: diskBytes / 2,
 			Kubelet: c.images.Kubelet, APIServer: c.images.APIServer, ControllerManager: c.images.ControllerManager, Scheduler: c.images.Scheduler,
-			ConfigSHA256: c.digest, Taints: c.registersWith,
+			Hostname: m.Name, ConfigSHA256: c.digest, Taints: c.registersWith,
 		}
 		if m.savedNow && m.saved.digest != c.digest {
 			f.NextConfigSHA256 = m.saved.digest

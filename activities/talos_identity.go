@@ -1,0 +1,49 @@
+package activities
+
+import (
+	"context"
+	"strings"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// Addresses can move between machines, and all nodes of a cluster accept the same certificates. So only its host name says which
+// node answers. Every config of Ichor sets it, also the first document alone.
+
+// ReadFacts reads the state of one node, and never returns that of another. A machine in maintenance mode has no name, and takes no
+// call with a certificate of the cluster. Errors: Unavailable, with the reason Unidentified, when the node at the address has another
+// name or none yet; those of Machines.Facts.
+func ReadFacts(ctx context.Context, m Machines, bundle secrets.Value, t wire.UpgradeTarget) (cluster.NodeFacts, error) {
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	f, err := m.Facts(ctx, bundle, t.Node.Address)
+	if err != nil || f.Stage == StageMaintenance || f.Hostname == t.Node.Name {
+		return f, err
+	}
+	return cluster.NodeFacts{}, unidentified(t.Node, f.Hostname)
+}
+
+// Identify returns nil when a node may be changed through its address, for callers that need no facts. Errors: those of ReadFacts.
+func Identify(ctx context.Context, m Machines, bundle secrets.Value, node cluster.NodeAddress) error {
+	_, err := ReadFacts(ctx, m, bundle, wire.UpgradeTarget{Node: node})
+	return err
+}
+
+// generatedHostname begins the name that Talos gives a node until its config has set one.
+const generatedHostname = "talos-"
+
+// unidentified is Unavailable, since the node that is meant has not answered: whether it runs is as unknown as after silence.
+func unidentified(want cluster.NodeAddress, hostname string) error {
+	op := "identify " + want.Name
+	err := fault.New(fault.Unavailable, op, "%s answers at %s, the address of %s; check the address reservations of both machines",
+		hostname, want.Address, want.Name)
+	if hostname == "" || strings.HasPrefix(hostname, generatedHostname) {
+		err = fault.New(fault.Unavailable, op, "the node at %s does not have its host name yet (%q)", want.Address, hostname)
+	}
+	err.Reason = fault.Unidentified
+	return err
+}
