@@ -128,6 +128,7 @@ func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *plan.Repa
 func (w *Watch) repairGroup(rec cluster.Record, name string, state activities.GroupState, nodes map[string]cluster.KubeNode) plan.RepairGroup {
 	after, on := cluster.RepairAfter(rec.RepairOf(name))
 	g := plan.RepairGroup{Name: name, ControlPlanes: name == cluster.ControlPlaneGroup, After: cmp.Or(after, w.Timing.Repair), Manual: !on}
+	g.Reboots = rec.RepairOf(name) == cluster.RepairReboot
 	switch {
 	case state.Paused != "":
 		g.Held = "is paused"

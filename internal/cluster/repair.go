@@ -10,7 +10,7 @@ import (
 const (
 	RepairAuto  = "auto"
 	RepairNever = "never"
-	// RepairReboot is RepairAuto without the replacement.
+	// RepairReboot is RepairAuto without the replacement, for worker nodes.
 	RepairReboot = "reboot"
 )
 
@@ -30,10 +30,10 @@ func (r Record) RepairOf(group string) string {
 	return RepairNever
 }
 
-// RepairAfter reads a setting repair: whether nodes are repaired, and after which time. Zero is the worker's own time.
+// RepairAfter reads a setting repair: whether a repair may replace nodes, and after which time it begins. Zero is the worker's own time.
 func RepairAfter(setting string) (after time.Duration, on bool) {
 	switch setting {
-	case "", RepairNever:
+	case "", RepairNever, RepairReboot:
 		return 0, false
 	case RepairAuto:
 		return 0, true
@@ -42,11 +42,16 @@ func RepairAfter(setting string) (after time.Duration, on bool) {
 	return after, err == nil
 }
 
-func validateRepair(field, setting string, p *Problems) {
-	if setting == "" || setting == RepairAuto || setting == RepairNever {
-		return
+func validateRepair(field, setting string, role Role, p *Problems) {
+	values := "auto, never"
+	if role == RoleWorker {
+		values = "auto, reboot, never"
 	}
-	if after, err := time.ParseDuration(setting); err != nil || after < MinRepairAfter {
-		p.Add(field, "must be auto, never, or a time span of at least 5m, for example 20m")
+	switch after, err := time.ParseDuration(setting); {
+	case setting == RepairReboot && role != RoleWorker:
+		p.Add(field, "cannot be reboot, since repair reboots no control plane; use never to be notified, or auto to replace a lost one")
+	case setting == "", setting == RepairAuto, setting == RepairNever, setting == RepairReboot:
+	case err != nil || after < MinRepairAfter:
+		p.Add(field, "must be %s, or a time span of at least 5m, for example 20m", values)
 	}
 }

@@ -27,7 +27,7 @@ func TestRepair(t *testing.T) {
 			t.Errorf("%q, %q: after %s, %v", c.recorded, c.spec, after, on)
 		}
 		var p Problems
-		if validateRepair("repair", c.spec, &p); len(p) > 0 != c.invalid {
+		if validateRepair("repair", c.spec, RoleWorker, &p); len(p) > 0 != c.invalid {
 			t.Errorf("%q: problems %v", c.spec, p)
 		}
 	}

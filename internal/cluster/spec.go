@@ -262,8 +262,9 @@ type NodeGroup struct {
 	// Autoscaling overrides defaults of the Cluster Autoscaler for this group.
 	Autoscaling *Autoscaling `json:"autoscaling,omitempty"`
 	// Repair is "auto" to reboot and then replace nodes that stay not ready, a time
-	// span such as "20m" to do so after another time than 10 minutes, or "never".
-	Repair string `json:"repair,omitempty" jsonschema:"pattern=^(auto|never|([0-9]+[hms])+)$"`
+	// span such as "20m" to do so after another time than 10 minutes, "reboot" to
+	// reboot but never replace them, or "never".
+	Repair string `json:"repair,omitempty" jsonschema:"pattern=^(auto|reboot|never|([0-9]+[hms])+)$"`
 }
 
 // Alternative is another zone or flavor for a machine of a group. An alternative

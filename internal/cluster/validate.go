@@ -155,7 +155,7 @@ func (c ControlPlane) validate(p *Problems) {
 	validateTags(field+".tags", c.Tags, p)
 	validateSources(field+".patches", c.Patches, p)
 	validateZones(field, c.Zone, c.Zones, p)
-	validateRepair(field+".repair", c.Repair, p)
+	validateRepair(field+".repair", c.Repair, RoleControlPlane, p)
 }
 
 func (s Spec) validateGroups(p *Problems) {
@@ -179,7 +179,7 @@ func (g NodeGroup) validate(field string, p *Problems) {
 	validateLabels(field+".labels", g.Labels, p)
 	validateTaints(field+".taints", g.Taints, p)
 	validateSources(field+".patches", g.Patches, p)
-	validateRepair(field+".repair", g.Repair, p)
+	validateRepair(field+".repair", g.Repair, RoleWorker, p)
 }
 
 // validateScaling checks the settings that also hold for groups whose machine configs Ichor does not

@@ -105,7 +105,7 @@ func (s *RepairState) choose(v RepairView, at time.Time, step *RepairStep) (meas
 		default:
 			current = c.node.Name
 			step.Do, step.Group, step.Node, step.After = c.action(), c.group.Name, c.node, c.group.After
-			step.Delegate = step.Do == RepairControlPlane && v.Replaces
+			step.Keep, step.Delegate = c.kept(), step.Do == RepairControlPlane && v.Replaces
 			note.Text = "Ichor repairs it: " + string(step.Do)
 		}
 		if note.Text != "" {
@@ -129,6 +129,9 @@ func (s *RepairState) current(v RepairView) string {
 }
 
 func (c repairCase) rebooted() bool { return !c.record.Rebooted.IsZero() }
+
+// kept reports whether only a person may replace the node.
+func (c repairCase) kept() bool { return c.node.Volumes != "" || c.group.Reboots }
 
 func (c repairCase) changed() bool {
 	return slices.Contains(c.view.Changed, c.node.ID) || slices.Contains(c.view.Changed, c.node.Name)
@@ -159,9 +162,12 @@ func (c repairCase) action() RepairAction {
 	return RepairReboot
 }
 
-// sparedOrPinned is spared for a node that may have pinned volumes. Each advice to replace it names them.
+// sparedOrPinned is spared for a node that may be kept. Each advice to replace it names its pinned volumes.
 func (c repairCase) sparedOrPinned() (why string, do remedy.Remedy) {
 	why, do = c.spared()
+	if why == "" && c.group.Reboots && c.due() && c.action() == RepairReplace {
+		why, do = c.unhelped()+", and its group has repair: reboot, so check its machine before you replace it", c.replaceCommand()
+	}
 	loss := "a replacement would delete the local volumes of " + c.node.Volumes
 	if c.node.Off {
 		loss += ", so first try to start its machine"
@@ -176,9 +182,20 @@ func (c repairCase) sparedOrPinned() (why string, do remedy.Remedy) {
 	return why, do
 }
 
-// needsHold reports whether the autoscaler has to be kept from removing a node with pinned volumes, as it removes others that are not ready.
+// unhelped says why a reboot does not repair a node.
+func (c repairCase) unhelped() string {
+	switch {
+	case c.node.Off:
+		return "its machine is stopped"
+	case c.rebooted():
+		return "a reboot did not help"
+	}
+	return "its machine API does not answer"
+}
+
+// needsHold reports whether the autoscaler has to be kept from removing a kept node, as it removes others that are not ready.
 func (c repairCase) needsHold() bool {
-	return c.node.Volumes != "" && !c.group.ControlPlanes && !c.record.Held && c.node.Held == "" && c.view.Busy == ""
+	return c.kept() && !c.group.ControlPlanes && !c.record.Held && c.node.Held == "" && c.view.Busy == ""
 }
 
 func (c repairCase) replaceCommand() remedy.Remedy {
@@ -191,10 +208,12 @@ func (c repairCase) forecast(spared string) string {
 	switch {
 	case spared != "":
 		return ""
-	case c.rebooted() && c.node.Volumes != "":
+	case c.rebooted() && c.kept():
 		return fmt.Sprintf("rebooted at %s; needs manual action if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
 	case c.node.Volumes != "" && (c.node.Off || c.group.ControlPlanes):
 		return "it has local volumes, and needs manual action if it is not ready by " + when
+	case c.node.Off && c.kept():
+		return "it needs manual action if it is not ready by " + when
 	case c.rebooted():
 		return fmt.Sprintf("rebooted at %s, and replaced if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
 	}
@@ -227,7 +246,7 @@ func (c repairCase) spared() (why string, do remedy.Remedy) {
 		return c.sparedControlPlane(), replace
 	case down > g.spare():
 		return fmt.Sprintf("%d of %d nodes of its group are not ready, more than a fifth, so the cause may not be the node", down, g.Size), examine
-	case g.Manual:
+	case g.Manual && !g.Reboots:
 		return "repair is off for its group", replace
 	case down+c.replaced > g.spare():
 		return fmt.Sprintf("%d of %d nodes of its group have failed one after the other, more than a fifth, so the cause may not be the node",

@@ -136,6 +136,8 @@ func TestNextRepair(t *testing.T) {
 	manual[0].Manual, paused[0].Held = true, "is paused"
 	two := append(workers(1), RepairGroup{Name: "x", Size: 1, After: 10 * time.Minute})
 	twoOfFive := append(workers(5), RepairGroup{Name: "x", Size: 5, After: 10 * time.Minute})
+	rebooted := workers(5)
+	rebooted[0].Manual, rebooted[0].Reboots = true, true
 	byPeople := planes(3)
 	byPeople[0].Manual = true
 	for _, c := range []struct {
@@ -149,6 +151,14 @@ func TestNextRepair(t *testing.T) {
 		{
 			name: "killed: rebooted once, then replaced", minutes: 60, world: repairWorld{groups: workers(5), down: from(3, "w1")},
 			want: []string{"13 reboot w1", "23 replace w1"},
+		},
+		{
+			name: "only reboots", minutes: 600, world: repairWorld{groups: rebooted, down: from(3, "w1")},
+			want: []string{"13 reboot w1"}, note: "a reboot did not help", do: "ichor replace demo w1",
+		},
+		{
+			name: "only reboots, and gets no answer", minutes: 600, world: repairWorld{groups: rebooted, down: from(3, "w1"), deaf: true},
+			want: []string{"13 reboot w1", "14 reboot w1", "15 reboot w1"}, note: "its machine API does not answer", do: "ichor replace demo w1",
 		},
 		{
 			name: "frozen: a reboot helps", minutes: 60, want: []string{"13 reboot w1"},

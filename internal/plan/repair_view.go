@@ -40,6 +40,8 @@ type RepairGroup struct {
 	// After is how long a node must be not ready before it is repaired or, with Manual, before a person is told.
 	After  time.Duration `json:"after"`
 	Manual bool          `json:"manual,omitempty"`
+	// Reboots says that a node is rebooted despite Manual. A worker that does not know this field then replaces nothing.
+	Reboots bool `json:"reboots,omitempty"`
 	// Held says why the group replaces no machine now, for example because it is paused.
 	Held string `json:"held,omitempty"`
 }
@@ -116,6 +118,8 @@ type RepairStep struct {
 	Group string        `json:"group,omitempty"`
 	Node  RepairNode    `json:"node,omitzero"`
 	After time.Duration `json:"after,omitempty"`
+	// Keep says that the node's machine must not be replaced.
+	Keep bool `json:"keep,omitempty"`
 	// Delegate says that the operation with the cluster's lock is asked to do it.
 	Delegate bool `json:"delegate,omitempty"`
 	// Hold names nodes, each with its group, that the autoscaler must not remove.

@@ -48,6 +48,8 @@ type file struct {
 	limits limits
 	// repairsPlanes turns the automatic repair of control planes on.
 	repairsPlanes bool
+	// onlyReboots gives the worker nodes repair: reboot.
+	onlyReboots bool
 	// private makes nodes and endpoint private.
 	private bool
 	flaws
@@ -163,6 +165,9 @@ spec:
 	}
 	if f.addon > 0 {
 		text += fmt.Sprintf("  addons: [{name: shop, namespace: shop, chart: {file: %s}, values: [{inline: 'edition: e%d'}]}]\n", chartFile, f.addon)
+	}
+	if f.onlyReboots {
+		text = strings.Replace(text, "count: 2,", "count: 2, repair: reboot,", 1)
 	}
 	if f.private {
 		text = strings.NewReplacer("cidr: 10.200.0.0/24", "privateNodes: true, existing: {network: net, subnet: sub, cidr: 10.0.0.0/24}",

@@ -101,7 +101,7 @@ func (r *nodeRepairs) asDecided(ctx workflow.Context, v plan.RepairView) plan.Re
 		for k := range nodes {
 			nodes[k].Volumes = ""
 		}
-		older.Groups[i].NotReady = nodes
+		older.Groups[i].NotReady, older.Groups[i].Reboots = nodes, false
 	}
 	if api.Equal(older, v) || workflow.GetVersion(ctx, fmt.Sprint(changeView, r.olderViews), workflow.DefaultVersion, 1) >= 1 {
 		return v

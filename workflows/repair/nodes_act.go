@@ -27,14 +27,14 @@ func (r *nodeRepairs) request(summary string) workflow.ActivityOptions {
 }
 
 // reboot reboots a worker node. Its lease keeps upgrades away meanwhile. A machine API that gives no answer is asked again by the
-// next looks. One that refuses to say what runs there takes no command either, so that machine is replaced, unless it has volumes.
+// next looks. One that refuses to say what runs there takes no command either, so that machine is replaced, unless it is kept.
 func (r *nodeRepairs) reboot(ctx workflow.Context, step plan.RepairStep) error {
 	work := r.work(ctx, step)
 	node, err := r.readNode(ctx, work)
 	switch {
 	case err != nil:
 		return err
-	case node.Silent, node.BootID == "" && step.Node.Volumes != "":
+	case node.Silent, node.BootID == "" && step.Keep:
 		r.state = r.state.Unanswered(step)
 		return nil
 	case node.BootID == "":

@@ -29,6 +29,8 @@ type machine struct {
 	hangs int
 	// cutOff is the fault of World.CutOff.
 	cutOff bool
+	// brokenKubelet is the fault of World.BreakKubelet.
+	brokenKubelet bool
 	// unreachable is what isCutOff has found for the network judged.
 	judged      network
 	unreachable bool
@@ -74,7 +76,7 @@ func (m *machine) cluster() cluster.Ref { return m.Ref.Owner.Cluster }
 func (m *machine) controlPlane() bool   { return m.Role == cluster.RoleControlPlane }
 func (m *machine) running() bool        { return m.State == cloud.MachineRunning }
 func (m *machine) up() bool             { return !m.since.IsZero() }
-func (m *machine) healthy() bool        { return m.services != nil && !m.services.broken }
+func (m *machine) healthy() bool        { return m.services != nil && !m.services.broken && !m.brokenKubelet }
 func (m *machine) bootID() string       { return m.Ref.ID + "-boot-" + strconv.Itoa(m.boots) }
 
 func (m *machine) of(o cloud.Owner) bool {

@@ -832,8 +832,9 @@ spec:
                     repair:
                       description: Repair is "auto" to reboot and then replace nodes
                         that stay not ready, a time span such as "20m" to do so after
-                        another time than 10 minutes, or "never".
-                      pattern: ^(auto|never|([0-9]+[hms])+)$
+                        another time than 10 minutes, "reboot" to reboot but never
+                        replace them, or "never".
+                      pattern: ^(auto|reboot|never|([0-9]+[hms])+)$
                       type: string
                     resources:
                       additionalProperties:
