@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -136,6 +137,18 @@ func (r *replacing) DeleteNode(_ context.Context, in activities.DeleteNodeInput)
 	return r.did("object " + in.Name)
 }
 
+func (r *replacing) CordonNode(_ context.Context, in activities.CordonNodeInput) (activities.CordonNodeResult, error) {
+	return activities.CordonNodeResult{UID: "uid"}, r.did("cordon " + in.Name)
+}
+
+func (r *replacing) DrainNode(_ context.Context, in activities.DrainNodeInput) (activities.DrainResult, error) {
+	return activities.DrainResult{}, r.did("drain " + in.Name)
+}
+
+func (r *replacing) uncordon(_ context.Context, in drift.RestoreNodesInput) (drift.RestoreNodesResult, error) {
+	return drift.RestoreNodesResult{}, r.did("uncordon " + strings.Join(in.Uncordon, " "))
+}
+
 func (r *replacing) ListOwned(context.Context, activities.ListOwnedInput) (activities.ListOwnedResult, error) {
 	return activities.ListOwnedResult{}, nil
 }
@@ -148,7 +161,7 @@ func (r *replacing) run(t *testing.T, node string) (api.ReplaceNodeResult, error
 		for name, fn := range map[string]any{
 			"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "RemoveEtcdMember": r.RemoveEtcdMember, "ReplaceMember": r.ReplaceMember,
 			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
-			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned,
+			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "CordonNode": r.CordonNode, "DrainNode": r.DrainNode, "RestoreNodes": r.uncordon,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 		}
@@ -247,7 +260,7 @@ func TestReplacementHasTheSameName(t *testing.T) {
 
 // After a failure in any step, the same command continues and creates no second machine.
 func TestReplaceContinues(t *testing.T) {
-	for _, at := range []string{"remove", "replace", "sync", "record", "answers", "votes", "object"} {
+	for _, at := range []string{"cordon", "drain", "remove", "replace", "sync", "record", "answers", "votes", "object"} {
 		t.Run(at, func(t *testing.T) {
 			r := newReplacing(3)
 			r.breaks = at
@@ -290,7 +303,7 @@ func TestReplaceRefused(t *testing.T) {
 	} {
 		r := newReplacing(c.planes)
 		_, err := r.run(t, c.node)
-		if err == nil || runbook.KindOf(err) != c.kind || !strings.Contains(err.Error(), c.want) || len(r.replacements) != 0 {
+		if err == nil || runbook.KindOf(err) != c.kind || !strings.Contains(err.Error(), c.want) || len(r.replacements) != 0 || r.index("cordon "+c.node) >= 0 {
 			t.Errorf("%s of %d: %v", c.node, c.planes, err)
 		}
 	}

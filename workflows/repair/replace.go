@@ -25,7 +25,7 @@ const (
 )
 
 // ReplaceNode replaces the machine of a node that is lost or broken. It runs under
-// cluster.LifecycleID, the lock of the cluster. A control plane is removed from etcd first, and
+// cluster.LifecycleID, the lock of the cluster. A control plane is drained and removed from etcd first, and
 // only while the other members have quorum. Run again, it continues, and changes nothing when
 // everything is done.
 func ReplaceNode(ctx workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNodeResult, error) {
@@ -67,7 +67,9 @@ type replacement struct {
 	isMember, inRecord bool
 	// outOfEtcd says that old is known to be no member of etcd.
 	outOfEtcd bool
-	result    api.ReplaceNodeResult
+	// cordoned says that this run may have cordoned old.
+	cordoned bool
+	result   api.ReplaceNodeResult
 }
 
 func (p *replacement) runbook(ctx workflow.Context) error {
@@ -75,6 +77,9 @@ func (p *replacement) runbook(ctx workflow.Context) error {
 		return p.replaceWorker(ctx)
 	}
 	if err := p.Step(ctx, stepEtcd, p.removeEtcdMember); err != nil {
+		if p.cordoned {
+			p.uncordon(ctx)
+		}
 		return err
 	}
 	p.outOfEtcd = true
@@ -159,7 +164,7 @@ func (p *replacement) replaceWorker(ctx workflow.Context) error {
 	return err
 }
 
-// removeEtcdMember removes the node from etcd, unless an earlier run has: then the group knows its
+// removeEtcdMember drains the node and removes it from etcd, unless an earlier run has: then the group knows its
 // replacement, or that it was removed.
 func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 	if !p.isMember {
@@ -175,7 +180,11 @@ func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 		nodes = append(nodes, wire.UpgradeTarget{Node: p.old, Group: p.group, Role: cluster.RoleControlPlane})
 	}
 	return p.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
-		return runbook.DoDisruptive(ctx, p.Disruption(plan.ForCommand), p.Waiting("remove "+p.old.Name+" from etcd", p.Timing().Bootstrap),
+		x := p.Disruption(plan.ForCommand)
+		if err := p.drainControlPlane(ctx, x, nodes); err != nil {
+			return err
+		}
+		return runbook.DoDisruptive(ctx, x, p.Waiting("remove "+p.old.Name+" from etcd", p.Timing().Bootstrap),
 			runbook.AEtcd.RemoveEtcdMember,
 			activities.RemoveEtcdMemberInput{Ref: p.Ref(), Nodes: nodes, Name: p.old.Name})
 	})

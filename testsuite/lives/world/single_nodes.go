@@ -4,3 +4,14 @@ package world
 func (w *World) BreakKubelet(name string) {
 	w.strike(name, func(m *machine) { m.brokenKubelet = true })
 }
+
+// RunPod starts a pod of the workload on a node that gets none by itself, such as a control plane.
+func (w *World) RunPod(name string) {
+	w.change(func() {
+		for _, m := range w.existing() {
+			if n := w.nodeObject(m); n != nil && m.Name == name {
+				n.pod = true
+			}
+		}
+	})
+}
