@@ -29,6 +29,10 @@ func TestRotateEverything(t *testing.T) {
 		f.batch = true
 		l.applyNow(f)
 		l.wantOtherMachineToken(old)
+		exported := l.export(l.t.TempDir(), map[string]int{"confirmed": 4})
+		if len(exported.Unknown) > 0 || !strings.Contains(exported.read(l.t, "secrets.yaml"), l.machineTokens()[0]) {
+			l.t.Errorf("an export lacks its patches or the new secrets: %q", exported.Unknown)
+		}
 	})
 }
 
@@ -75,6 +79,7 @@ func TestRotateMachineToken(t *testing.T) {
 		p.Types = func(words []string) string {
 			l.cancel()
 			l.says("reboots every 70 minutes", "status", demo)
+			l.refusesExport("first run: " + string(remedy.ContinueRotation(demo, "machine-token")))
 			f := l.file
 			f.env++
 			a := l.runWith(f.String(), "apply", "-f", "-", "--yes")

@@ -1,0 +1,116 @@
+package starter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// exportTTL is that of the credentials which talosctl generates.
+const exportTTL = 365 * 24 * time.Hour
+
+// exportOptions are the flags of ichor export.
+type exportOptions struct {
+	out string
+	ttl time.Duration
+}
+
+// exportResult is the answer of ichor export.
+type exportResult struct {
+	Cluster cluster.Ref    `json:"cluster"`
+	Folder  string         `json:"folder,omitempty"`
+	Nodes   []exportedNode `json:"nodes,omitempty"`
+	// Unknown is what could not be confirmed, with the reasons.
+	Unknown []string `json:"unknown,omitempty"`
+}
+
+func newExport(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "export NAME",
+		Short: "Write the files to manage a cluster without Ichor",
+		Long: `export writes what talosctl, kubectl and helm need to manage a cluster into a new or empty
+folder: the secrets, each node's machine config, patches, credentials, manifests, charts and
+a README.md with the commands. The files contain the cluster's keys, and have mode 0600.
+
+It changes nothing, and needs only the store. Without Temporal, workers or some nodes it
+lists what it could not confirm. It is refused while an operation runs, and while a rotation
+is unfinished.
+
+JSON: cluster, folder, nodes (name, group, role, address, cloudID, config) and unknown.
+config is "confirmed" if the node runs the recorded config, "differs" if it runs another,
+and "unknown" if the two could not be compared.`,
+		Args: cobra.ExactArgs(1),
+	}
+	var o exportOptions
+	c.Flags().StringVar(&o.out, "out", "", "the folder to write; it must be new or empty")
+	c.Flags().DurationVar(&o.ttl, "ttl", exportTTL, "how long the exported credentials are valid")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case o.out == "":
+			return usageError{errors.New("--out is required: the folder to write")}
+		case o.ttl <= 0:
+			return usageError{errors.New("--ttl must be positive")}
+		}
+		folder := &exportFolder{path: o.out}
+		if err := folder.checkEmpty(); err != nil {
+			return err
+		}
+		result, err := exportCommands{a}.export(cmd.Context(), args[0], folder, o.ttl)
+		if err != nil {
+			return err
+		}
+		return exportCommands{a}.print(result)
+	}
+	return c
+}
+
+// exportCommands has the steps of ichor export.
+type exportCommands struct{ *app }
+
+// export reads a cluster and writes its files. They go from the store and the nodes to the folder, and never through Temporal.
+func (a exportCommands) export(ctx context.Context, name string, folder *exportFolder, ttl time.Duration) (exportResult, error) {
+	st, rec, err := a.store.openRecord(ctx, name)
+	if err != nil {
+		return exportResult{}, err
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	if err := exportable(rec); err != nil {
+		return exportResult{}, err
+	}
+	e := &clusterExport{st: st, rec: rec, via: a.systems}
+	if err := a.findNodes(ctx, e); err != nil {
+		return exportResult{}, err
+	}
+	files, err := e.files(ctx, ttl)
+	if ctx.Err() != nil { // nodes would count as unreachable
+		fmt.Fprintln(a.err, "Interrupted; nothing was written.")
+		return exportResult{}, interrupted{}
+	}
+	if err == nil {
+		err = e.checkUnchanged(ctx)
+	}
+	if err == nil {
+		err = folder.write(files)
+	}
+	return exportResult{Cluster: rec.Ref, Folder: folder.path, Nodes: e.nodes, Unknown: e.unknown}, err
+}
+
+func (a exportCommands) print(r exportResult) error {
+	if a.isJSON() {
+		return a.printJSON(r)
+	}
+	fmt.Fprintf(a.out, "Exported cluster %q with %s to %s. Keep the folder secret, and read its %s first.\n",
+		r.Cluster.Name, count(len(r.Nodes), "node"), printable(r.Folder), exportPageFile)
+	if len(r.Unknown) > 0 {
+		fmt.Fprintln(a.out, "\nNot confirmed:")
+	}
+	for _, u := range r.Unknown {
+		fmt.Fprintf(a.out, "  %s\n", printable(u))
+	}
+	return nil
+}
