@@ -29,13 +29,13 @@ func stillWanted(rec cluster.Record, ref cluster.Ref) error {
 	switch {
 	case rec.Ref.UID != ref.UID:
 		return fault.New(fault.Unsafe, op, "the name %q belongs to another cluster now, with uid %s; nothing was created", ref.Name, rec.Ref.UID)
-	case rec.Phase == cluster.PhaseDeleted:
-		return fault.New(fault.Unsafe, op, "cluster %q is deleted; nothing was created", ref.Name)
+	case !rec.Phase.Managed():
+		return fault.New(fault.Unsafe, op, "cluster %q is %s; nothing was created", ref.Name, rec.Phase)
 	}
 	return nil
 }
 
-// stillManaged refuses to delete a machine of a cluster that another installation manages now, and may have adopted it. The deletion
+// stillManaged refuses to delete a machine of a cluster that is released, or that another installation manages now. The deletion
 // was decided with the record, so it does not wait for a store that is away. Errors: Unsafe.
 func stillManaged(ctx context.Context, s Store, ref cluster.Ref) error {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)

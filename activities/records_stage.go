@@ -200,6 +200,8 @@ func Upgradeable(rec cluster.Record) error {
 		return refuse("it is partially deleted; run: %s", remedy.FinishDeletion(name))
 	case cluster.PhaseDeleted:
 		return refuse("it was deleted")
+	case cluster.PhaseReleased:
+		return refuse("it was released")
 	}
 	return refuse("a newer Ichor wrote its record")
 }

@@ -13,10 +13,12 @@ type Runs interface {
 	Holder(ctx context.Context, workflowID string) (runID, workflowType string, err error)
 }
 
-// Locks reads workflow ids that serve as locks.
+// Locks reads workflow ids that serve as locks, and frees those of a released cluster.
 type Locks struct {
 	Runs  Runs
 	Store Store
+	// Stopper may be nil in tests of other activities.
+	Stopper Stopper
 	// Paused reports whether the run with a cluster's lock is a change that a person has paused. Errors: Unavailable.
 	Paused func(ctx context.Context, workflowID string) (bool, error)
 }

@@ -33,18 +33,29 @@ Load balancers created by the cluster's controllers are deleted too. Backups are
 days by default.
 
 The request includes the cluster's uid, so it cannot delete a later cluster with the same
-name. If the store is unreadable, delete says so and uses only the name.`,
+name. If the store is unreadable, delete says so and uses only the name.
+
+A released cluster is never deleted. --forget removes its record and keys from the store, which
+frees its name. Its machines and backups stay.`,
 		Args: cobra.ExactArgs(1),
 	}
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	volumes := c.Flags().Bool("delete-volumes", false, "also delete persistent volumes, except those with reclaim policy Retain")
+	forget := c.Flags().Bool("forget", false, "remove a released cluster from the store; delete no machine")
+	c.MarkFlagsMutuallyExclusive("forget", "delete-volumes")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if err := validName(name); err != nil {
 			return err
 		}
+		if *forget {
+			return exportCommands{a}.forget(ctx, name, *yes)
+		}
 		a.store.tellOwner(ctx, name, afterDeletion)
 		meant := a.store.meant(ctx, name) // before the question, which may stay open for long
+		if err := refuseReleased(meant); err != nil {
+			return err
+		}
 		pool := meant.Spec.Cloud.HasPool()
 		if !pool {
 			printMade(a.err, meant, *volumes, time.Now())
@@ -136,7 +147,7 @@ func (rc *runControl) stopForDeletion(ctx context.Context, t client.Client, name
 	return held.runsAs() == api.TypeProvisionCluster, err
 }
 
-func isLive(rec cluster.Record) bool { return rec.Ref.UID != "" && rec.Phase != cluster.PhaseDeleted }
+func isLive(rec cluster.Record) bool { return rec.Ref.UID != "" && rec.Phase.Managed() }
 
 // stillMeant fails if the cluster that was meant has been deleted since. The running operation is then that of a later cluster,
 // which may not have written its record yet.

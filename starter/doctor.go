@@ -348,7 +348,7 @@ func records(ctx context.Context, st *store.Store) (out []cluster.Record, unread
 		return nil, "the store cannot list its clusters: " + err.Error()
 	}
 	for _, s := range all {
-		if s.Err == nil && s.Phase == cluster.PhaseDeleted {
+		if s.Err == nil && !s.Phase.Managed() {
 			continue
 		}
 		rec, _, err := st.Record(ctx, s.Ref.Name)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // exportTTL is that of the credentials which talosctl generates.
@@ -16,8 +17,9 @@ const exportTTL = 365 * 24 * time.Hour
 
 // exportOptions are the flags of ichor export.
 type exportOptions struct {
-	out string
-	ttl time.Duration
+	out          string
+	ttl          time.Duration
+	release, yes bool
 }
 
 // exportResult is the answer of ichor export.
@@ -26,7 +28,8 @@ type exportResult struct {
 	Folder  string         `json:"folder,omitempty"`
 	Nodes   []exportedNode `json:"nodes,omitempty"`
 	// Unknown is what could not be confirmed, with the reasons.
-	Unknown []string `json:"unknown,omitempty"`
+	Unknown []string           `json:"unknown,omitempty"`
+	Release *api.ReleaseResult `json:"release,omitempty"`
 }
 
 func newExport(a *app) *cobra.Command {
@@ -41,16 +44,25 @@ It changes nothing, and needs only the store. Without Temporal, workers or some 
 lists what it could not confirm. It is refused while an operation runs, and while a rotation
 is unfinished.
 
+--release then makes Ichor stop managing the cluster: scaling, repair, backups and syncs end.
+Nothing is deleted, and the cluster can still be exported. It needs Temporal and a worker, and
+is safe to repeat. Without --out it writes no files.
+
 JSON: cluster, folder, nodes (name, group, role, address, cloudID, config) and unknown.
 config is "confirmed" if the node runs the recorded config, "differs" if it runs another,
-and "unknown" if the two could not be compared.`,
+and "unknown" if the two could not be compared. With --release, this is the result of
+the last event, and release has the result of the workflow ReleaseCluster.`,
 		Args: cobra.ExactArgs(1),
 	}
 	var o exportOptions
 	c.Flags().StringVar(&o.out, "out", "", "the folder to write; it must be new or empty")
 	c.Flags().DurationVar(&o.ttl, "ttl", exportTTL, "how long the exported credentials are valid")
+	c.Flags().BoolVar(&o.release, "release", false, "then stop managing the cluster, and delete nothing")
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
+		case o.out == "" && o.release:
+			return exportCommands{a}.release(cmd.Context(), args[0], nil, o)
 		case o.out == "":
 			return usageError{errors.New("--out is required: the folder to write")}
 		case o.ttl <= 0:
@@ -59,6 +71,9 @@ and "unknown" if the two could not be compared.`,
 		folder := &exportFolder{path: o.out}
 		if err := folder.checkEmpty(); err != nil {
 			return err
+		}
+		if o.release {
+			return exportCommands{a}.release(cmd.Context(), args[0], folder, o)
 		}
 		result, err := exportCommands{a}.export(cmd.Context(), args[0], folder, o.ttl)
 		if err != nil {
@@ -74,7 +89,7 @@ type exportCommands struct{ *app }
 
 // export reads a cluster and writes its files. They go from the store and the nodes to the folder, and never through Temporal.
 func (a exportCommands) export(ctx context.Context, name string, folder *exportFolder, ttl time.Duration) (exportResult, error) {
-	st, rec, err := a.store.openRecord(ctx, name)
+	st, rec, err := a.store.openAnyRecord(ctx, name)
 	if err != nil {
 		return exportResult{}, err
 	}

@@ -86,12 +86,17 @@ func (e *clusterExport) checkUnchanged(ctx context.Context) error {
 }
 
 // findNodes lists the nodes of the groups that answer, and the recorded control planes if theirs does not. It refuses while workers run an
-// operation.
-func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) error {
-	t, err := a.temporal.dial(ctx)
-	if err == nil {
-		defer t.Close()
-		err = a.askGroups(ctx, t, e)
+// operation. Of a released cluster it lists the nodes that it had.
+func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err error) {
+	for _, n := range e.rec.Released.Nodes {
+		e.addNode(exportedNode{Name: n.Name, Group: n.Group, Role: n.Role, Address: n.Address, CloudID: n.CloudID})
+	}
+	if e.rec.Phase.Managed() {
+		var t client.Client
+		if t, err = a.temporal.dial(ctx); err == nil {
+			defer t.Close()
+			err = a.askGroups(ctx, t, e)
+		}
 	}
 	if fault.Is(err, fault.Conflict) {
 		return err

@@ -81,7 +81,7 @@ func accessCommand(a *app, use, short string, authority cluster.SecretName, mint
 func (a storeAccess) mint(ctx context.Context, name string, ttl time.Duration, mint func(cluster.Record, talos.Access) (secrets.Value, error)) (secrets.Value,
 	error,
 ) {
-	st, rec, err := a.openRecord(ctx, name)
+	st, rec, err := a.openAnyRecord(ctx, name)
 	if err != nil {
 		return secrets.Value{}, err
 	}

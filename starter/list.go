@@ -52,7 +52,7 @@ func newList(a *app) *cobra.Command {
 		items := []listedCluster{}
 		for _, r := range records {
 			i := listedCluster{Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt}
-			if r.Phase != cluster.PhaseDeleted {
+			if r.Phase.Managed() {
 				i.Health = stateUnknown // until Temporal has answered
 			}
 			i.phase = state{Phase: r.Phase, unasked: true}.phaseText(time.Time{})

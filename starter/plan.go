@@ -162,6 +162,9 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAnswer, error) {
 	p := planAnswer{Cluster: l.Cluster.Metadata.Name}
 	rec, recorded, err := a.store.recorded(ctx, p.Cluster)
+	if err == nil {
+		err = refuseReleased(rec)
+	}
 	if err != nil {
 		return p, err
 	}

@@ -44,6 +44,9 @@ func printProblems(out io.Writer, all []problem) {
 
 // problems returns the problems of a cluster: first missing workers, then the last run and what is left, then the groups.
 func (s state) problems(now time.Time) []problem {
+	if s.Phase == cluster.PhaseReleased {
+		return s.releaseProblems()
+	}
 	name := s.Cluster.Name
 	var out []problem
 	if s.Workers != "" {

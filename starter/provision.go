@@ -94,8 +94,8 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 		return nil
 	case err != nil:
 		return err
-	case rec.Phase == cluster.PhaseDeleted:
-		return nil
+	case !rec.Phase.Managed():
+		return refuseReleased(rec)
 	}
 	l.ReuseRecorded(ctx, rec, st)
 	c := l.WithDigests()

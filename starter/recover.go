@@ -111,6 +111,9 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return chosen{}, rec, err
 	}
+	if err := refuseReleased(rec); err != nil {
+		return chosen{}, rec, err
+	}
 	missing := err != nil || rec.Phase == cluster.PhaseDeleted
 	restored := rec.BootstrapMachine != ""
 	continues := false

@@ -35,6 +35,9 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 		}
 	}
 	rec, rev, err := st.Record(ctx, name)
+	if err == nil {
+		err = refuseReleased(rec)
+	}
 	if err != nil {
 		return err
 	}

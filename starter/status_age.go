@@ -90,6 +90,9 @@ func (s state) phaseText(now time.Time) string {
 	if s.Phase == cluster.PhaseReady && !s.knowsNodes(now) {
 		return "unknown (recorded as ready)"
 	}
+	if at := s.record.Released.At; !at.IsZero() {
+		return "released on " + at.Local().Format(time.DateOnly)
+	}
 	return string(s.Phase)
 }
 

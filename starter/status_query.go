@@ -37,7 +37,7 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 	}
 	s.Lifecycle, s.unlocked = l, unlocked
 	groups := s.record.GroupWorkflows
-	if s.Phase == cluster.PhaseDeleted {
+	if !s.Phase.Managed() {
 		groups = nil // they have ended
 	}
 	foreign = slices.DeleteFunc(slices.Clone(foreign), func(id string) bool {

@@ -45,9 +45,19 @@ func record(ctx context.Context, st *store.Store, name string) (cluster.Record, 
 	return rec, err
 }
 
-// openRecord opens the store and reads a cluster's record, as record does. The
-// caller closes the store.
+// openRecord is openAnyRecord for commands that refuse a released cluster.
 func (a storeAccess) openRecord(ctx context.Context, name string) (*store.Store, cluster.Record, error) {
+	st, rec, err := a.openAnyRecord(ctx, name)
+	if refusal := refuseReleased(rec); refusal != nil {
+		_ = st.Close() // nothing is buffered
+		return nil, cluster.Record{}, refusal
+	}
+	return st, rec, err
+}
+
+// openAnyRecord opens the store and reads a cluster's record, as record does. The
+// caller closes the store.
+func (a storeAccess) openAnyRecord(ctx context.Context, name string) (*store.Store, cluster.Record, error) {
 	st, err := a.openStore(ctx)
 	if err != nil {
 		return nil, cluster.Record{}, err

@@ -190,6 +190,7 @@ var cancelEffects = map[string]remedy.Remedy{
 	api.TypeProvisionCluster: "it stops at the next safe point and rolls back or keeps its resources, as the spec says",
 	api.TypeApplyCluster:     "it stops at the next safe point" + toContinue,
 	api.TypeDeleteCluster:    "it stops at the next safe point" + toContinue,
+	api.TypeReleaseCluster:   "it stops if it has not stopped the node groups yet, and finishes otherwise",
 	api.TypeRollbackNode:     "the rollback is finished if the node is already rebooting, and dropped otherwise",
 	api.TypeRestoreCluster:   "it stops before its next step" + toContinue,
 	api.TypeReplaceNode:      "it stops before its next step" + toContinue,

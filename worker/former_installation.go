@@ -21,7 +21,8 @@ import (
 )
 
 // fencedStore stops the work on a cluster that was recovered in another Temporal namespace. The former one may come back with the same
-// store and cloud account, and would create a second set of machines. Whatever creates a machine or reaches a node reads the record first.
+// store and cloud account, and would create a second set of machines. It also stops the work on a released cluster. Whatever creates or
+// deletes a machine, or reaches a node, reads the record first.
 type fencedStore struct {
 	activities.Store
 	temporal client.Client
@@ -48,15 +49,21 @@ func (s fencedStore) namespace(ctx context.Context) (string, error) {
 	return out.GetNamespaceInfo().GetId(), nil
 }
 
-// Record implements activities.Store. Errors: also Unsafe for a workflow of a cluster that belongs to another namespace.
+// Record implements activities.Store. Errors: also Unsafe for a workflow of a cluster that belongs to another namespace, or is released.
 func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, int64, error) {
 	rec, rev, err := s.Store.Record(ctx, name)
-	if err != nil || rec.Temporal.ID == "" || rec.Phase == cluster.PhaseDeleted {
+	released := rec.Phase == cluster.PhaseReleased
+	if err != nil || rec.Temporal.ID == "" && !released || rec.Phase == cluster.PhaseDeleted {
 		return rec, rev, err
 	}
 	info := activity.GetInfo(ctx)
 	run := info.WorkflowExecution
-	if !strings.HasPrefix(run.ID, cluster.IDPrefix(name)) || info.WorkflowType.Name == api.TypeRecoverCluster {
+	switch {
+	case !strings.HasPrefix(run.ID, cluster.IDPrefix(name)):
+		return rec, rev, nil
+	case released && info.WorkflowType.Name != api.TypeReleaseCluster:
+		return cluster.Record{}, 0, s.refuseReleased(ctx, rec.Ref, info)
+	case released, info.WorkflowType.Name == api.TypeRecoverCluster:
 		return rec, rev, nil
 	}
 	own, err := s.namespace(ctx)
@@ -67,21 +74,21 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 		"which manages it now. If that one is lost, run: %s", name, remedy.TakeOver(name))
 	if run.ID != cluster.LifecycleID(name) { // an operation fails, and shows why
 		activity.GetLogger(ctx).Warn("a workflow is terminated", "reason", refusal.Message)
-		if err := s.stop(ctx, rec.Ref, info, refusal.Message); err != nil {
+		notices := workflow.Execution{ID: cluster.NoticesID(name)} // none would end them
+		if err := s.stop(ctx, rec.Ref, info.TaskQueue, refusal.Message, notices, run); err != nil {
 			return cluster.Record{}, 0, err
 		}
 	}
 	return cluster.Record{}, 0, refusal
 }
 
-// stop deletes the schedules of a cluster in this namespace, and terminates a workflow and the notifications, which none would end. That
-// changes no machine.
-func (s fencedStore) stop(ctx context.Context, ref cluster.Ref, info activity.Info, why string) error {
-	all := schedules{s.temporal, info.TaskQueue}
+// stop deletes the schedules of a cluster in this namespace, and terminates some workflows. That changes no machine.
+func (s fencedStore) stop(ctx context.Context, ref cluster.Ref, queue, why string, workflows ...workflow.Execution) error {
+	all := schedules{s.temporal, queue}
 	if err := errors.Join(all.DeleteSchedule(ctx, ref), backups{all}.DeleteBackups(ctx, ref)); err != nil {
 		return err
 	}
-	for _, run := range []workflow.Execution{{ID: cluster.NoticesID(ref.Name)}, info.WorkflowExecution} {
+	for _, run := range workflows {
 		err := s.temporal.TerminateWorkflow(ctx, run.ID, run.RunID, why)
 		if _, ended := errors.AsType[*serviceerror.NotFound](err); err != nil && !ended {
 			return connect.Worker.Fault("terminate "+run.ID, err)

@@ -87,7 +87,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 			Store: kept, Configs: configs, Machines: machines, Kube: kube, Factory: factory, Releases: factory, Inspect: sys.Inspect, Now: time.Now,
 		},
 		Groups: &activities.Groups{Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Timing: c.Timing},
-		Locks:  &activities.Locks{Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused},
+		Locks:  &activities.Locks{Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal}},
 		Rotations: &rotate.Rotations{
 			Store: kept, Configs: configs, Secrets: sys.Rotating, Machines: machines, Kube: kube, Objects: sys.Kube, Timing: c.Timing, Now: time.Now,
 		},

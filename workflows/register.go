@@ -66,6 +66,7 @@ func Register(r Registry, a Activities) {
 	register := func(name string, run any) { r.RegisterWorkflowWithOptions(run, workflow.RegisterOptions{Name: name}) }
 	register(api.TypeProvisionCluster, runbook.Receiving(runbook.Announcing(lifecycle.ProvisionCluster), runbook.Signals...))
 	register(api.TypeDeleteCluster, runbook.Receiving(runbook.Announcing(lifecycle.DeleteCluster), runbook.Signals...))
+	register(api.TypeReleaseCluster, runbook.Receiving(runbook.Announcing(lifecycle.ReleaseCluster), runbook.Signals...))
 	register(api.TypeRecoverCluster, runbook.Receiving(runbook.Announcing(lifecycle.RecoverCluster), runbook.Signals...))
 	register(api.TypeScaleNodeGroup, runbook.ReceivingGroup(runbook.AnnouncingGroup(nodegroup.ScaleNodeGroup), nodegroup.Signals...))
 	register(api.TypeHoldImage, runbook.Receiving(image.HoldImage, api.SignalResume))

@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -44,7 +45,7 @@ func (c recordCopies) catchUp(ctx context.Context, ref cluster.Ref, newer func(c
 	}
 	// After the copy, which a backup may write at any time: a store that has lost nothing is never behind it then.
 	rec, rev, err := activities.ReadRecord(ctx, c.store, ref)
-	if err != nil || rec.Phase == cluster.PhaseDeleting || rec.Phase == cluster.PhaseDeleted || !newer(copied, rec) {
+	if err != nil || rec.Phase == cluster.PhaseDeleting || !rec.Phase.Managed() || !newer(copied, rec) {
 		return false, err
 	}
 	copied.Recovery = nil                                // an unfinished one, during which the copy was made
@@ -114,4 +115,27 @@ func (b *Backups) copyRecord(ctx context.Context, backups BackupStore, at time.T
 		objects[s.Source.Ref] = body
 	}
 	return backups.CopyRecord(ctx, at, rec, objects)
+}
+
+// CopyReleasedRecordInput names a released cluster.
+type CopyReleasedRecordInput struct {
+	Ref cluster.Ref `json:"ref"`
+}
+
+// CopyReleasedRecord replaces the copy of a record beside the backups, if there is one, so that no recovery takes the cluster back. Safe to
+// repeat. Errors: those of the stores.
+func (b *Backups) CopyReleasedRecord(ctx context.Context, in CopyReleasedRecordInput) error {
+	defer attempt.Heartbeat(ctx, "copying the record")()
+	rec, bundle, err := activities.OpenCluster(ctx, b.Store, in.Ref)
+	if err != nil {
+		return err
+	}
+	backups, err := b.Stores.Open(ctx, rec.Spec.Backup.Store())
+	if err != nil {
+		return err
+	}
+	if _, _, err := backups.CopiedRecord(ctx, in.Ref.Name, in.Ref.UID); fault.Is(err, fault.NotFound) {
+		return nil
+	}
+	return b.copyRecord(ctx, backups, rec.Released.At, rec, bundle)
 }

@@ -74,6 +74,9 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	} else if out.Outdated, err = (recordCopies{b.Store, b.Stores, backups}).catchUp(ctx, ref, isLater); out.Outdated {
 		rec, _, err = b.Store.Record(ctx, in.Name)
 	}
+	if err == nil && rec.Phase == cluster.PhaseReleased {
+		err = fault.New(fault.Conflict, op, "it belongs to a cluster that was released (uid %s), which Ichor does not recover", ref.UID)
+	}
 	if err != nil {
 		return out, err
 	}

@@ -143,5 +143,5 @@ func (s *Sources) ownsCluster(ctx context.Context, src cluster.GitSource, c clus
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
 	}
-	return err == nil && rec.Phase != cluster.PhaseDeleted && src.Owns(rec, c), err
+	return err == nil && rec.Phase.Managed() && src.Owns(rec, c), err
 }

@@ -85,6 +85,10 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	}
 	f := follower{Sources: s, src: src, c: &out.Cluster, rec: rec, rev: rev}
 	f.behind = status.Refused != "" || status.Retry.Commit != "" && status.Retry.Commit != status.Head
+	if rec.Phase == cluster.PhaseReleased {
+		f.released()
+		return out, nil
+	}
 	if err := f.nameOwner(ctx); err != nil {
 		return out, err
 	}
@@ -143,6 +147,15 @@ func (f *follower) set(state cluster.FollowState, format string, args ...any) {
 
 func (f *follower) deleted() {
 	f.set(cluster.FollowDeleted, "the cluster was deleted, and is not created again while its file stays")
+}
+
+// released ends the work on a cluster that Ichor no longer manages. The source keeps its uid, and so creates no other when that is forgotten.
+func (f *follower) released() {
+	if f.owns() {
+		f.c.UID, f.c.New = f.rec.Ref.UID, false
+	}
+	f.c.RunID, f.c.Applying, f.c.Applied, f.c.Removes, f.c.Drift = "", "", "", nil, cluster.FollowedDrift{}
+	f.set(cluster.FollowRefused, "the cluster was released, so Ichor no longer manages it; remove its spec from the source")
 }
 
 func (f *follower) exists() bool { return f.rec.Ref.Name != "" && f.rec.Phase != cluster.PhaseDeleted }

@@ -97,6 +97,8 @@ func unclaimed(ctx context.Context, st Store, name string) error {
 		return err
 	case rec.Phase == cluster.PhaseDeleted:
 		return nil
+	case rec.Phase == cluster.PhaseReleased:
+		return fault.New(fault.Conflict, "take cluster "+name, "%s", cluster.ReleasedText(name))
 	}
 	return fault.New(fault.Conflict, "take cluster "+name,
 		"Ichor made a cluster of this name (uid %s); serve it with --cluster %s, or give this one another name", rec.Ref.UID, name)

@@ -12,6 +12,8 @@ const (
 	PhaseFailed   Phase = "failed" // creation failed and what exists was kept
 	PhaseDeleting Phase = "deleting"
 	PhaseDeleted  Phase = "deleted"
+	// PhaseReleased is a cluster that keeps running without Ichor.
+	PhaseReleased Phase = "released"
 	// PhaseUpgrading is shown while an upgrade runs; the record stays ready.
 	PhaseUpgrading Phase = "upgrading"
 	// PhaseRepairing is shown while a node is rolled back or replaced, etcd is
@@ -23,7 +25,7 @@ const (
 // Temporal's database is lost. It is stored encrypted, in numbered versions; a writer names the version
 // that it has read.
 type Record struct {
-	// Schema is the version of this structure, now 1.
+	// Schema is the version of this structure: 1, or ReleasedSchema.
 	Schema     int    `json:"schema"`
 	Ref        Ref    `json:"ref"`
 	Phase      Phase  `json:"phase"`
@@ -107,6 +109,8 @@ type Record struct {
 	Survivors Survivors `json:"survivors,omitzero"`
 	// Made lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
 	Made Made `json:"made,omitzero"`
+	// Released is set in the phase released.
+	Released Released `json:"released,omitzero"`
 	// Failure is the message of the failure that ended creation, if any.
 	Failure   string    `json:"failure,omitempty"`
 	CreatedAt time.Time `json:"createdAt"`

@@ -20,7 +20,7 @@ type NoticesUpdate struct {
 	Outcome string `json:"outcome,omitempty"`
 	// At is when the update was made. One that arrives again, or after a later one, is ignored.
 	At time.Time `json:"at"`
-	// Deleted says that the cluster was deleted, so that everything is over.
+	// Deleted says that the cluster was deleted or released, so that everything is over.
 	Deleted bool `json:"deleted,omitempty"`
 	// Receivers are those that the cluster's spec had last, if the sender knows them. They count while the store cannot be read.
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`

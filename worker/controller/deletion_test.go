@@ -188,3 +188,22 @@ func TestObjectsAreNotReadyByTheClusterOfAnother(t *testing.T) {
 	w.follow()
 	w.wants(metav1.ConditionFalse, reasonRefused, "this object has not created it", 1)
 }
+
+func TestObjectsLeaveAReleasedClusterAlone(t *testing.T) {
+	w := newObjectWorld(t, allowed)
+	w.created()
+	rec, rev, err := w.sources.Record(t.Context(), "demo")
+	if err == nil {
+		rec.Schema, rec.Phase = cluster.ReleasedSchema, cluster.PhaseReleased
+		_, err = w.sources.PutRecord(t.Context(), rec, rev)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonRefused, "was released", 1)
+	w.apply(w.spec(largerMax), deleteCluster+"=demo")
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonRefused, "was released", 1)
+	w.wantsClusterToStay()
+}

@@ -58,7 +58,7 @@ type found struct {
 }
 
 func (f found) exists() bool {
-	return f.record.Ref.Name != "" && f.record.Phase != cluster.PhaseDeleted
+	return f.record.Ref.Name != "" && f.record.Phase.Managed()
 }
 
 func (f found) suspended() bool { return len(f.source.Paused) > 0 }

@@ -102,13 +102,13 @@ func (s Sources) SourceStatus(ctx context.Context, src cluster.GitSource) (clust
 	return status, nil
 }
 
-// exists reports whether there is a cluster of this name.
+// exists reports whether Ichor manages a cluster of this name.
 func (s Sources) exists(ctx context.Context, name string) (bool, error) {
 	rec, _, err := s.Record(ctx, name)
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
 	}
-	return err == nil && rec.Phase != cluster.PhaseDeleted, err
+	return err == nil && rec.Phase.Managed(), err
 }
 
 // SourceRequests implements source.SourceStore. Only a new value of the annotation is a request to try again: Flux removes

@@ -51,6 +51,8 @@ func continuation(kind, clusterName string) remedy.Remedy {
 		return "run again: " + remedy.ContinueApply(remedy.File) + "; or remove the cluster: " + remedy.Delete(clusterName)
 	case TypeDeleteCluster:
 		return "run again: " + remedy.FinishDeletion(clusterName)
+	case TypeReleaseCluster:
+		return "run again: " + remedy.FinishRelease(clusterName)
 	case TypeRollingUpgrade:
 		return remedy.Repeat() + "; it continues with the remaining nodes"
 	case TypeReplaceNode, TypeRestoreCluster, TypeRecoverCluster:

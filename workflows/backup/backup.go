@@ -47,7 +47,7 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 			b.tell(ctx, out, err)
 		}
 		return out, err
-	case rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted:
+	case rec.Phase != cluster.PhaseDeleting && rec.Phase.Managed():
 	case !in.Scheduled:
 		return out, runbook.Fail(fault.Conflict, "cluster %q is %s", in.Cluster, rec.Phase)
 	default:

@@ -34,7 +34,7 @@ func SnapshotCluster(ctx workflow.Context, in api.SnapshotClusterInput) (api.Sna
 		return out, err
 	}
 	out.Cluster = rec.Ref
-	if rec.Phase == cluster.PhaseDeleting || rec.Phase == cluster.PhaseDeleted {
+	if rec.Phase == cluster.PhaseDeleting || !rec.Phase.Managed() {
 		if !in.Scheduled {
 			return out, runbook.Fail(fault.Conflict, "cluster %q is %s", in.Cluster, rec.Phase)
 		}

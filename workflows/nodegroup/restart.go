@@ -62,8 +62,8 @@ func (r *run) readRecord(ctx workflow.Context) (gone string, err error) {
 		return "", err
 	case rec.Ref.UID != ref.UID:
 		return "the name " + ref.Name + " belongs to another cluster now, with uid " + rec.Ref.UID, nil
-	case rec.Phase == cluster.PhaseDeleted:
-		return "its cluster is deleted", nil
+	case !rec.Phase.Managed():
+		return "its cluster is " + string(rec.Phase), nil
 	case rec.Phase == cluster.PhaseDeleting: // the deletion waits for the group's report, and finds machines by their tags
 		r.state.Ending, r.state.Reason, r.endsWithCluster = true, "the cluster is being deleted", true
 		return "", nil

@@ -168,7 +168,7 @@ func (a *announcer) end(ctx workflow.Context, outcome string, err error) {
 	u := plan.NoticesUpdate{Cluster: a.cluster, Subject: operation}
 	switch {
 	case err == nil:
-		u.Outcome, u.Deleted = outcome, kind == api.TypeDeleteCluster
+		u.Outcome, u.Deleted = outcome, kind == api.TypeDeleteCluster || kind == api.TypeReleaseCluster
 	case temporal.IsCanceledError(err):
 		u.Outcome = "it was cancelled"
 	case !a.state().Changing:

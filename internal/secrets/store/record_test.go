@@ -67,6 +67,7 @@ func TestRecordCompareAndSwap(t *testing.T) {
 func TestRecordsOfTheFuture(t *testing.T) {
 	s := mustOpen(t, store.Options{URL: "mem://", Key: key(1)})
 	for body, want := range map[string]fault.Kind{
+		`{"schema":3,"ref":{"name":"demo"},"phase":"released"}`:           fault.Invalid,
 		`{"schema":2,"ref":{"name":"demo"}}`:                              fault.Invalid,
 		`{"schema":1,"ref":{"name":"other"}}`:                             fault.Invalid,
 		`not JSON ` + canary:                                              fault.Invalid,

@@ -45,6 +45,12 @@ var notHere = map[string]string{
 
 	"FindDeparted": "for worker nodes whose change fails or takes long, see TestNodesLeaveDuringAnUpgrade of testsuite/lives",
 
+	// Kills around these are in TestRelease of testsuite/lives.
+	"StopWorkflows":      "for releases",
+	"ReleaseRecord":      "for releases",
+	"CopyReleasedRecord": "for releases",
+	"FinishRelease":      "for releases",
+
 	// Kills around these are in TestNotices of testsuite/e2e.
 	"FindReceivers": "for messages to people",
 	"SendNotice":    "for messages to people",

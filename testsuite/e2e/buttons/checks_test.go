@@ -50,7 +50,7 @@ func (w *world) wantMachines(before []stack.Life, born int, mayGo []string) {
 func (w *world) groups() (all []api.GroupStatus, silent []string) {
 	w.T.Helper()
 	rec := w.record()
-	if rec.Phase == cluster.PhaseDeleted {
+	if !rec.Phase.Managed() {
 		return nil, nil
 	}
 	for _, id := range rec.GroupWorkflows {
@@ -145,12 +145,15 @@ func (w *world) schedules() (ids []string) {
 	return ids
 }
 
-// wantWell requires that a deleted cluster has left nothing, and that any other is ready, complete and held by nothing.
+// wantWell requires that a deleted cluster has left nothing, a released one nothing in Temporal, and that any other is ready, complete
+// and held by nothing.
 func (w *world) wantWell() {
 	w.T.Helper()
 	rec := w.record()
 	if rec.Phase == cluster.PhaseDeleted {
 		w.WantEmpty()
+	}
+	if !rec.Phase.Managed() {
 		w.until("no group and no schedule is left", func() bool {
 			return len(w.schedules()) == 0 && !w.runs(groupID, "") && !w.runs(cluster.GroupID(name, cluster.ControlPlaneGroup), "")
 		})

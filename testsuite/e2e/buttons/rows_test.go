@@ -94,6 +94,7 @@ var table = map[string][]row{
 		{kind: api.TypeScaleNodeGroup, variant: " of control planes", end: terminated(cluster.GroupID(name, cluster.ControlPlaneGroup))},
 		{kind: api.TypeScaleNodeGroup, variant: " that was removed", end: removed, refusedAgain: true},
 		{kind: api.TypeRepairNodes, prepare: hang, id: cluster.RepairID(name), activity: "HoldNode", refusedAgain: true},
+		{kind: api.TypeReleaseCluster, prepare: release, id: lifecycleID, activity: "StopWorkflows"}, // the last, since it cannot be undone
 	},
 }
 
@@ -117,6 +118,15 @@ func remove(w *world) operation {
 	w.ready()
 	w.ichor("backup", name) // for the next row
 	return operation{command: ichor("delete", name), finished: w.inPhase(cluster.PhaseDeleted), mayGo: slices.Collect(maps.Keys(w.MachinesOf(name)))}
+}
+
+// release repeats the release of a released cluster. Those that are stopped on their way are in TestRelease of testsuite/lives.
+func release(w *world) operation {
+	if w.record().Phase != cluster.PhaseReleased {
+		w.ready()
+		w.ichor("export", name, "--release", "--yes")
+	}
+	return operation{command: ichor("export", name, "--release")}
 }
 
 func recoverLost(w *world) operation {

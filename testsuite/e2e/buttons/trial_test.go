@@ -30,7 +30,9 @@ func TestButtons(t *testing.T) {
 				for _, r := range rows {
 					w.step(r.kind+r.variant, (&trial{world: w, row: r}).all)
 				}
-				w.gone()
+				if w.record().Phase.Managed() {
+					w.gone()
+				}
 			}
 		}
 	}

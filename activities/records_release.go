@@ -1,0 +1,115 @@
+package activities
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// releasable returns Conflict for a cluster that cannot be released.
+func releasable(rec cluster.Record) error {
+	if why := rec.Unreleasable(); why != "" {
+		return fault.New(fault.Conflict, "release the cluster", "%s", why)
+	}
+	return nil
+}
+
+// ReleaseRecordInput is a cluster with what it has.
+type ReleaseRecordInput struct {
+	Ref      cluster.Ref      `json:"ref"`
+	Released cluster.Released `json:"released"`
+}
+
+// ReleaseRecord sets the phase of a cluster to released. From then on workers refuse all other work on it. Safe to repeat: the first
+// call counts. Errors: Conflict when it cannot be released.
+func (r *Records) ReleaseRecord(ctx context.Context, in ReleaseRecordInput) error {
+	defer attempt.Heartbeat(ctx, "recording the release")()
+	_, err := SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+		if err := releasable(*rec); err != nil || rec.Phase == cluster.PhaseReleased {
+			return false, err
+		}
+		rec.Schema, rec.Phase, rec.Released = cluster.ReleasedSchema, cluster.PhaseReleased, in.Released
+		rec.Pause, rec.Soak = cluster.Pause{}, cluster.Soak{}
+		rec.Epoch++ // so that a store from an older archive does not bring the cluster back
+		return true, nil
+	})
+	return err
+}
+
+// FinishReleaseInput names a released cluster whose workflows and schedules have ended.
+type FinishReleaseInput struct {
+	Ref cluster.Ref `json:"ref"`
+}
+
+// FinishRelease notes that a release is complete, and returns what the cluster had. Safe to repeat. Errors: Conflict unless it is released.
+func (r *Records) FinishRelease(ctx context.Context, in FinishReleaseInput) (cluster.Released, error) {
+	defer attempt.Heartbeat(ctx, "finishing the release")()
+	rec, err := SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+		if rec.Phase != cluster.PhaseReleased {
+			return false, fault.New(fault.Conflict, "finish the release", "cluster %q is %s", in.Ref.Name, rec.Phase)
+		}
+		rec.Released.Finished = true
+		return true, nil
+	})
+	return rec.Released, err
+}
+
+// StopWorkflowsInput names a cluster that is being released.
+type StopWorkflowsInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Nodes are the names of its nodes, as far as they are known.
+	Nodes []string `json:"nodes,omitempty"`
+}
+
+// StopWorkflowsResult names the nodes that a workflow was changing.
+type StopWorkflowsResult struct {
+	Interrupted []string `json:"interrupted,omitempty"`
+}
+
+// StopWorkflows terminates all workflows of a cluster but the one with its lock and its notifications. A terminated workflow runs no
+// further step, whichever release has begun it, whereas a node group that is asked to end deletes its machines. Safe to repeat.
+// Errors: Conflict when it cannot be released.
+func (l *Locks) StopWorkflows(ctx context.Context, in StopWorkflowsInput) (StopWorkflowsResult, error) {
+	defer attempt.Heartbeat(ctx, "terminating workflows")()
+	var out StopWorkflowsResult
+	rec, _, err := ReadRecord(ctx, l.Store, in.Ref)
+	if err == nil {
+		err = releasable(rec)
+	}
+	if err != nil {
+		return out, err
+	}
+	// Temporal lists a run only after a moment, so known ids do not depend on that. Groups come first, since they start repairs.
+	name := in.Ref.Name
+	ids := slices.Concat(rec.GroupWorkflows, []string{cluster.RepairID(name), cluster.DriftID(name), cluster.SnapshotID(name)})
+	for _, node := range in.Nodes {
+		ids = append(ids, cluster.NodeWorkID(name, node))
+	}
+	listed, err := l.Stopper.Running(ctx, cluster.IDPrefix(name))
+	if err != nil {
+		return out, err
+	}
+	for _, id := range append(ids, plan.Except(listed, append(slices.Clip(ids), cluster.LifecycleID(name), cluster.NoticesID(name)))...) {
+		ran, err := l.Stopper.Terminate(ctx, id, "cluster "+name+" is released")
+		if err != nil {
+			return out, err
+		}
+		if node, ok := strings.CutPrefix(id, cluster.NodeWorkID(name, "")); ok && ran {
+			out.Interrupted = append(out.Interrupted, node)
+		}
+	}
+	return out, nil
+}
+
+// Stopper ends workflows. Errors: Unavailable.
+type Stopper interface {
+	// Running returns the ids with a prefix of the workflows that Temporal lists as running.
+	Running(ctx context.Context, prefix string) ([]string, error)
+	// Terminate terminates the open run with a workflow id, and reports whether there was one.
+	Terminate(ctx context.Context, workflowID, reason string) (bool, error)
+}

@@ -1,0 +1,165 @@
+package starter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"text/tabwriter"
+
+	"go.temporal.io/sdk/temporal"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// afterRelease is what a source does after a release.
+const afterRelease = "It leaves a released cluster alone; remove the cluster's spec there."
+
+// refuseReleased returns Conflict for a released cluster.
+func refuseReleased(rec cluster.Record) error {
+	if rec.Phase != cluster.PhaseReleased {
+		return nil
+	}
+	return fault.New(fault.Conflict, "find cluster "+rec.Ref.Name, "%s", cluster.ReleasedText(rec.Ref.Name))
+}
+
+// release exports a cluster, unless folder is nil, and then releases it. Since its groups may scale until they stop, the files are
+// written once more after that.
+func (a exportCommands) release(ctx context.Context, name string, folder *exportFolder, o exportOptions) error {
+	rec, err := a.confirmRelease(ctx, name, o.yes)
+	if err != nil {
+		return err
+	}
+	t, err := a.temporal.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	if err := a.queue.served(ctx, t, api.TypeReleaseCluster); err != nil {
+		return err
+	}
+	result := exportResult{Cluster: rec.Ref}
+	if folder != nil {
+		if result, err = a.export(ctx, name, folder, o.ttl); err != nil {
+			return err
+		}
+		fmt.Fprintf(a.err, "The export is in %s.\n", printable(folder.path))
+	}
+	run, err := a.runs.start(ctx, t, name, api.TypeReleaseCluster, name+": release", "",
+		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(rec.Phase))}, api.ReleaseInput{Name: name, UID: rec.Ref.UID})
+	if err != nil {
+		return err
+	}
+	var released api.ReleaseResult
+	if err := a.runs.follow(ctx, t, name, api.TypeReleaseCluster, run, &released); err != nil {
+		return err
+	}
+	if folder != nil {
+		if result, err = a.export(ctx, name, folder, o.ttl); err != nil {
+			return fmt.Errorf("the cluster is released, but its export could not be updated; export it again to another folder: %w", err)
+		}
+	}
+	if result.Release = &released; a.isJSON() {
+		return a.printResult(result)
+	}
+	if err := printReleased(a.out, released); err != nil || folder == nil {
+		return err
+	}
+	fmt.Fprintln(a.out)
+	return a.print(result)
+}
+
+// confirmRelease returns the record of a cluster that may be released. It does not ask again for a release that is recorded.
+func (a exportCommands) confirmRelease(ctx context.Context, name string, yes bool) (cluster.Record, error) {
+	st, rec, err := a.store.openAnyRecord(ctx, name)
+	if err != nil {
+		return rec, err
+	}
+	_ = st.Close() // nothing is buffered
+	if why := rec.Unreleasable(); why != "" {
+		return rec, fault.New(fault.Conflict, "release cluster "+name, "%s", why)
+	}
+	a.store.tellOwner(ctx, name, afterRelease)
+	if yes || rec.Phase == cluster.PhaseReleased {
+		return rec, nil
+	}
+	return rec, a.confirmed("release cluster "+name,
+		fmt.Sprintf("Ichor stops managing cluster %q for good: no scaling, repair, backups or upgrades. Nothing is deleted.", name), name)
+}
+
+// printReleased lists what a released cluster has, and what it has lost.
+func printReleased(out io.Writer, r api.ReleaseResult) error {
+	fmt.Fprintln(out)
+	printMessage(out, r.Message)
+	fmt.Fprintln(out, "\nThese stay, and are yours to pay for and to delete:")
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	for _, n := range r.Nodes {
+		fmt.Fprintf(w, "  machine\t%s\t%s\n", printable(n.Name), printable(n.CloudID))
+	}
+	for _, o := range r.Resources {
+		fmt.Fprintf(w, "  %s\t%s\t%s\n", printable(o.Kind), printable(o.Name), printable(o.ID))
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "\nThe Cluster Autoscaler has lost its provider, and no more backups are taken. Existing backups stay.")
+	for _, n := range r.Notes {
+		fmt.Fprintf(out, "Note: %s\n", printable(n))
+	}
+	return nil
+}
+
+// releaseProblems are all problems of a released cluster. Its nodes and refused operations are none.
+func (s state) releaseProblems() (out []problem) {
+	for _, m := range s.misplaced {
+		out = append(out, m.problem())
+	}
+	switch running := s.Lifecycle != nil && s.Lifecycle.Running; {
+	case s.record.Released.Finished:
+	case !running:
+		out = append(out, problem{"the release has not finished", "continue it with: " + remedy.FinishRelease(s.Cluster.Name)})
+	case s.Workers != "":
+		out = append(out, problem{What: s.Workers})
+	}
+	return out
+}
+
+// forget removes a released cluster from the store, apart from its backups. The record goes last, and its newest version last of all, so
+// that a repeated command finishes the work.
+func (a exportCommands) forget(ctx context.Context, name string, yes bool) error {
+	st, rec, err := a.store.openAnyRecord(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	op := "forget cluster " + name
+	switch {
+	case rec.Phase != cluster.PhaseReleased:
+		return fault.New(fault.Conflict, op, "it is in the phase %s, and --forget is only for released clusters; nothing was changed", rec.Phase)
+	case !rec.Released.Finished:
+		return fault.New(fault.Conflict, op, "its release has not finished; first run: %s", remedy.FinishRelease(name))
+	case !yes:
+		text := fmt.Sprintf("This removes the keys of cluster %q from the store, so it can no longer be exported. The cluster keeps running.", name)
+		if err := a.confirmed(op, text, name); err != nil {
+			return err
+		}
+		if now, err := record(ctx, st, name); err != nil || now.Ref != rec.Ref { // the question may have been open for long
+			return cmp.Or[error](err, fault.New(fault.Conflict, op, "another cluster has its name now; nothing was changed"))
+		}
+	}
+	for _, prefix := range []string{store.InstancePrefix(rec.Ref), cluster.BodyPrefix(name), store.ClusterPrefix(name)} {
+		if err := st.DeletePrefix(ctx, prefix); err != nil {
+			return err
+		}
+	}
+	message := fmt.Sprintf("cluster %q is forgotten, and its name is free; its machines and backups stay", name)
+	if a.isJSON() {
+		return a.printResult(api.DeleteResult{Cluster: rec.Ref, Message: message})
+	}
+	printMessage(a.out, message)
+	return nil
+}
