@@ -25,6 +25,8 @@ type Records struct {
 	Backups BackupExpiry
 	// Policies may be nil in tests of other activities.
 	Policies AttachedPolicies
+	// Claims may be nil in tests of other activities.
+	Claims MachineClaims
 	// Namespace returns the id of the activity's Temporal namespace. It may be nil in tests of other activities.
 	Namespace func(context.Context) (string, error)
 	// Now returns the time for records.

@@ -46,7 +46,8 @@ type FinishReleaseInput struct {
 	Ref cluster.Ref `json:"ref"`
 }
 
-// FinishRelease notes that a release is complete, and returns what the cluster had. Safe to repeat. Errors: Conflict unless it is released.
+// FinishRelease frees the cluster's machines of pools, notes that the release is complete, and returns what the cluster had. It contacts
+// no machine. Safe to repeat. Errors: Conflict unless it is released.
 func (r *Records) FinishRelease(ctx context.Context, in FinishReleaseInput) (cluster.Released, error) {
 	defer attempt.Heartbeat(ctx, "finishing the release")()
 	rec, err := SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
@@ -54,9 +55,41 @@ func (r *Records) FinishRelease(ctx context.Context, in FinishReleaseInput) (clu
 			return false, fault.New(fault.Conflict, "finish the release", "cluster %q is %s", in.Ref.Name, rec.Phase)
 		}
 		rec.Released.Finished = true
-		return true, nil
+		return true, r.freeClaims(ctx, in.Ref)
 	})
 	return rec.Released, err
+}
+
+// MachineClaims has the claims of the machines of all pools.
+type MachineClaims interface {
+	// All returns the latest version of every claim, or an error.
+	All(ctx context.Context) ([]cluster.Claim, error)
+	// Put writes the next version of a claim. Errors: Conflict when another was written since it was read.
+	Put(ctx context.Context, claim cluster.Claim) (cluster.Claim, error)
+}
+
+// freeClaims frees the claims of a cluster in any state, so that nothing resets their machines later. No group takes such a machine
+// before its owner brings it into maintenance mode.
+func (r *Records) freeClaims(ctx context.Context, ref cluster.Ref) error {
+	if r.Claims == nil {
+		return nil
+	}
+	claims, err := r.Claims.All(ctx)
+	if err != nil {
+		return err
+	}
+	for _, c := range claims {
+		if c.Use.Cluster != ref {
+			continue
+		}
+		switch _, err := r.Claims.Put(ctx, c.Freed(r.Now())); {
+		case fault.Is(err, fault.Conflict): // not Conflict, which would end the workflow
+			return fault.New(fault.NotYet, "free the claim of "+c.Name, "it was changed at the same time")
+		case err != nil:
+			return err
+		}
+	}
+	return nil
 }
 
 // StopWorkflowsInput names a cluster that is being released.

@@ -62,7 +62,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	return workflows.Activities{
 		Records: &activities.Records{
 			Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now,
-			Policies: addons.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace,
+			Policies: addons.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace, Claims: st.Claims(),
 		},
 		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver},
 		Watch: &watch.Watch{

@@ -2,6 +2,7 @@ package lives
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -64,9 +65,20 @@ func TestRelease(t *testing.T) {
 		l.says("confirm with --yes", "export", demo, "--out", folder, "--release")
 		l.failsByHand(api.TypeReleaseCluster, `{"name":"demo","uid":"other"}`, "a different cluster")
 
+		claims, own := l.world.Observed().Claims(), l.record().Ref
+		for i, of := range []cluster.Ref{own, own, {Name: demo, UID: "other"}} {
+			c := cluster.Claim{State: []cluster.ClaimState{cluster.ClaimMember, cluster.ClaimDirty}[i%2], Use: cluster.MachineUse{Cluster: of}}
+			c.MAC = fmt.Sprintf("02:00:00:00:00:%02d", i)
+			_, err := claims.Put(l.t.Context(), c)
+			l.must(err)
+		}
+
 		l.losingResults([]string{"StopWorkflows", "ReleaseRecord", "DeleteSweep", "CopyReleasedRecord", "FinishRelease"}, func() {
 			l.says(orphan, "export", demo, "--out", folder, "--release", "--yes")
 		})
+		if all, err := claims.All(l.t.Context()); err != nil || len(all) != 3 || !all[0].Free() || !all[1].Free() || all[2].Free() {
+			l.t.Errorf("want only the claim of the other cluster, got %+v, %v", all, err)
+		}
 		page := export{Folder: folder}.read(l.t, "README.md")
 		for _, text := range []string{
 			"Ichor has released", l.machines(workers)[0].Name, l.record().Released.Resources[0].ID, "default/web",
