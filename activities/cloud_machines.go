@@ -24,6 +24,8 @@ type Cloud struct {
 	Secrets secrets.Resolver
 	// Releases is needed for offers only.
 	Releases Releases
+	// Kube is needed for pools only.
+	Kube *KubeClients
 }
 
 // EnsureMachineInput describes a machine. The workflow sets Create only when no earlier

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -52,7 +51,23 @@ func (c *Cloud) takeMachine(ctx context.Context, m cloud.MachineSpec) (cloud.Mac
 	if err != nil {
 		return cloud.MachineResult{}, err
 	}
-	return p.EnsureMachine(ctx, cloud.EnsureMachineRequest{Spec: m, Create: true, Target: targetOf(rec.Spec, rec.Pinned, m.Owner.Group)})
+	out, err := p.EnsureMachine(ctx, cloud.EnsureMachineRequest{Spec: m, Create: true, Target: targetOf(rec.Spec, rec.Pinned, m.Owner.Group)})
+	if err != nil || out.Machine.State != cloud.MachineCreating || rec.Phase != cluster.PhaseReady || rec.Nodes[out.Machine.Name].Group == "" {
+		return out, err
+	}
+	// Its kubelet would take over a Node object of its last use, with the cordon, taints and labels of that. A restore has no API yet.
+	if err := c.Kube.deleteNodeOf(ctx, *out.Machine); err != nil {
+		activity.GetLogger(ctx).Warn("an earlier Node object may be left", "node", out.Machine.Name, "error", err)
+	}
+	return out, nil
+}
+
+func nodeIDOf(m cloud.Machine) cluster.NodeID {
+	return cluster.NodeID{Name: m.Name, Machines: []string{m.ProviderID}}
+}
+
+func (k *KubeClients) deleteNodeOf(ctx context.Context, m cloud.Machine) error {
+	return k.Node(ctx, wire.KubeTarget{Ref: m.Ref.Owner.Cluster}, func(ctx context.Context, api KubeAPI) error { return api.DeleteNode(ctx, nodeIDOf(m)) })
 }
 
 // InstallMachineInput names a machine that a group has taken from a pool.
@@ -91,12 +106,9 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 
 func (c *Cloud) recordNode(ctx context.Context, ref cluster.Ref, name string, n cluster.NodeRecord) error {
 	_, err := SwapRecord(ctx, c.Store, time.Now, ref, func(rec *cluster.Record) (bool, error) {
-		was := rec.Nodes[name]
-		n.WasControlPlane = n.WasControlPlane || was.WasControlPlane
-		nodes := map[string]cluster.NodeRecord{}
-		maps.Copy(nodes, rec.Nodes)
-		nodes[name], rec.Nodes = n, nodes
-		return n != was, stillWanted(*rec, ref)
+		was, protected := rec.Nodes[name], rec.Survivors.Has(name)
+		rec.NoteNode(name, n)
+		return rec.Nodes[name] != was || protected, stillWanted(*rec, ref)
 	})
 	return err
 }
@@ -112,7 +124,7 @@ func (c *Cloud) firstConfig(ctx context.Context, owner cloud.Owner, name string,
 }
 
 // ReconcilePool follows the machines of a pool to new addresses, and resets those that have returned after their deletion. Such a machine has
-// registered a Node again, which is deleted. Other providers need nothing. What fails is logged, and left to the next call.
+// registered a Node again, which is drained and deleted. Other providers need nothing. What fails is logged, and left to the next call.
 func (k *KubeClients) ReconcilePool(ctx context.Context, p cloud.Provider, owner cloud.Owner) {
 	pool, ok := p.(cloud.Pool)
 	if !ok {
@@ -123,21 +135,57 @@ func (k *KubeClients) ReconcilePool(ctx context.Context, p cloud.Provider, owner
 	for name, n := range nodes {
 		addresses[name] = n.Address
 	}
-	out, err := pool.Reconcile(ctx, owner, addresses)
+	out, err := pool.Reconcile(ctx, owner, addresses, func(ctx context.Context, m cloud.Machine) string {
+		waits, err := k.drainReturned(ctx, m)
+		if err != nil && m.Role == cluster.RoleWorker { // a restore may wait for the machine of a control plane
+			return "its node cannot be drained: " + fault.MessageOf(err)
+		}
+		return waits
+	})
 	for _, m := range out.Reset {
-		err = cmp.Or(err, k.Node(ctx, wire.KubeTarget{Ref: owner.Cluster}, func(ctx context.Context, api KubeAPI) error {
-			return api.DeleteNode(ctx, cluster.NodeID{Name: m.Name, Machines: []string{m.ProviderID}})
-		}))
+		err = cmp.Or(err, k.deleteNodeOf(ctx, m))
 	}
 	if err != nil {
 		activity.GetLogger(ctx).Warn("the machines of the pool are not reconciled", "cluster", owner.Cluster.Name, "error", err)
 	}
 }
 
+// drainReturned cordons the node of a deleted machine that has returned, and evicts its pods once. It returns what keeps the machine from its reset.
+func (k *KubeClients) drainReturned(ctx context.Context, m cloud.Machine) (waits string, err error) {
+	t := wire.KubeTarget{Ref: m.Ref.Owner.Cluster}
+	api, rec, err := k.API(ctx, t.Ref)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := attempt.Within(ctx, drainTimeout)
+	defer cancel()
+	if _, err := api.CordonNode(ctx, nodeIDOf(m)); fault.Is(err, fault.NotFound) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	settings := rec.DrainOf(m.Ref.Owner.Group)
+	if !settings.DeleteLocalVolumes {
+		volumes, err := api.PinnedVolumes(ctx, []string{m.Name})
+		if err != nil {
+			return "", err
+		}
+		if claims := volumes[m.Name]; len(claims) > 0 {
+			return "has the local volumes of " + namedFew(claims, ", ") + "; save their data, and delete these claims", nil
+		}
+	}
+	left, err := api.DrainRound(ctx, cluster.Drain{Node: nodeIDOf(m), ID: m.Ref.ID + "/returned", Final: true, Options: settings.Options()})
+	if err != nil || len(left.Pods) == 0 {
+		return "", err
+	}
+	pods, _ := describeLeft(left.Pods)
+	return "is being drained: " + pods, nil
+}
+
 // awaitReturned waits until the deleted machines of a cluster are free. When its time is over, it returns the names of those that are not.
 func (c *Cloud) awaitReturned(ctx context.Context, pool cloud.Pool, owner cloud.Owner) (waiting []string, err error) {
 	err = attempt.Poll(ctx, "wait for machines to be reset", 2*c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		out, err := pool.Reconcile(ctx, owner, nil)
+		out, err := pool.Reconcile(ctx, owner, nil, nil)
 		if err != nil {
 			return false, "", err
 		}

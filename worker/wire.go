@@ -64,7 +64,9 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 			Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now,
 			Policies: addons.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace, Claims: st.Claims(),
 		},
-		Cloud: &activities.Cloud{Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver},
+		Cloud: &activities.Cloud{
+			Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver, Kube: kube,
+		},
 		Watch: &watch.Watch{
 			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices,
 			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, OnlyWaits: runs{temporal}.onlyWaits, Backups: backedUp,

@@ -118,7 +118,7 @@ type FindOrphansResult struct {
 }
 
 // FindOrphans compares the machines that have the cluster's tags with those of its node
-// groups. It changes no machine. Groups are asked after the list was made, so that a machine
+// groups. It changes nothing but what ReconcilePool does. Groups are asked after the list was made, so that a machine
 // that is created in between is no orphan.
 func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrphansResult, error) {
 	defer attempt.Heartbeat(ctx, "comparing machines with node groups")()

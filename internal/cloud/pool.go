@@ -16,9 +16,13 @@ type Pool interface {
 	// a machine that is being deleted or gone. Errors: Invalid when Talos refuses the config or the installer.
 	InstallMachine(ctx context.Context, req InstallRequest) (waits string, err error)
 	// Reconcile follows the owner's machines to the addresses that their nodes report, by name, and takes the next step for those
-	// whose deletion has begun. The result is complete only without an error.
-	Reconcile(ctx context.Context, owner Owner, addresses map[string]string) (Reconciled, error)
+	// whose deletion has begun. The result is complete only without an error. drain is nil where no pods count.
+	Reconcile(ctx context.Context, owner Owner, addresses map[string]string, drain Drainer) (Reconciled, error)
 }
+
+// Drainer is asked before the reset of a machine that has counted as gone, and may have joined its cluster again. It returns why the reset
+// has to wait, empty if it need not.
+type Drainer func(ctx context.Context, m Machine) (waits string)
 
 // Reconciled has the deleted machines that may still have the secrets of their cluster.
 type Reconciled struct {

@@ -23,7 +23,9 @@ var (
 		RestartMachine Rollback Shutdown UpgradeWhole`)
 	// harmlessActivities make such a call, but not for a node that serves.
 	harmlessActivities = map[string]string{
-		"WaitEtcd": "it reboots a new control plane that runs no etcd",
+		"WaitEtcd":     "it reboots a new control plane that runs no etcd",
+		"InspectGroup": "it finishes the deletion of a machine of a pool that was off",
+		"FindOrphans":  "as InspectGroup",
 	}
 	// admittedElsewhere are the functions that may go on with a disruption without its limits.
 	admittedElsewhere = map[string]string{

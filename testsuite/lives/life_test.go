@@ -147,7 +147,9 @@ func (l *life) runWith(input string, args ...string) answer {
 	defer cancel()
 	var out, errOut strings.Builder
 	store := l.world.StoreOptions()
-	systems := starter.Systems{Temporal: append(slices.Clone(l.dial), l.temporal.DialOption()), NodeConfig: l.world.Talos().Config}
+	systems := starter.Systems{
+		Temporal: append(slices.Clone(l.dial), l.temporal.DialOption()), NodeConfig: l.world.Talos().Config, Hardware: l.world.Talos().Hardware,
+	}
 	args = append([]string{"--store", store.URL, "--store-key", store.Key, "--address", "127.0.0.1:1", "--namespace", "default"}, args...)
 	code := systems.Run(ctx, args, strings.NewReader(input), &out, &errOut)
 	return answer{code, out.String(), errOut.String()}

@@ -25,7 +25,7 @@ func TestLifeOnAPool(t *testing.T) {
 		p.does(applyFile)
 		p.wantServing(planes, "node1", "node2", "node3")
 		p.wantServing(workers, "node4", "node5")
-		p.does("plan -f - --detailed-exitcode")
+		p.does("plan -f -", "No changes")
 		p.does("backup " + demo)
 		p.does("machines list", "node5", workerPath)
 
@@ -43,7 +43,7 @@ func TestLifeOnAPool(t *testing.T) {
 		if m := p.machines(workers)[1]; m.Talos != newerTalos {
 			p.t.Fatalf("%s has returned with Talos %s", m.Name, m.Talos)
 		}
-		p.does("plan -f - --detailed-exitcode")
+		p.does("plan -f -", "No changes")
 
 		member := p.spec.Machines
 		p.spec.Machines = append(slices.Clone(member[:3]), member[4], cluster.PoolMachine{
@@ -59,7 +59,7 @@ func TestLifeOnAPool(t *testing.T) {
 
 		p.cluster.talos = olderTalos
 		p.says(false, applyFile, "newer than the cluster's")
-		p.cluster.talos = "v1.13.10"
+		p.cluster.talos = newerTalos
 		p.cluster.workers = 0
 		p.does(applyFile)
 		p.wantServing(planes, "node1", "node2", "node3")
@@ -217,8 +217,7 @@ func TestSilentMachinesOfAPool(t *testing.T) {
 
 		p.world.PowerBox("node3", false)
 		p.world.IgnoreResets("node4")
-		p.does("delete " + demo + " --yes --detach")
-		time.Sleep(90 * time.Minute)
+		p.says(false, "delete "+demo+" --yes") // people stop waiting
 		if rec := p.record(); rec.Phase != cluster.PhaseDeleting || p.claim("node3").State != cluster.ClaimDirty {
 			p.t.Fatalf("the cluster is %s, and node3 %s", rec.Phase, p.claim("node3").State)
 		}
@@ -233,7 +232,7 @@ func TestControlPlaneOfAPoolIsReplaced(t *testing.T) {
 	onPool(t, poolCluster{planes: 4}, boxes(4), func(p *pool) {
 		p.cluster.planes = 3
 		p.does(applyFile)
-		p.does("replace "+demo+" node2 --yes", "node4 replaces node2")
+		p.does("replace "+demo+" node2", "node4 replaces node2")
 		p.wantServing(planes, "node1", "node3", "node4")
 		p.until("node2 is free", func() bool { return p.claim("node2").Free() })
 

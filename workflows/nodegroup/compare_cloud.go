@@ -43,7 +43,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 		defer func() { c.comparing, c.dirty = false, true }()
 		known := c.memberFacts(func(m *api.Member) wire.MemberFact {
 			f := wire.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true}
-			if c.onPool() {
+			if c.creator.pool.isUsed() {
 				f.Public, f.Private = m.Address, m.Private
 			}
 			return f
@@ -75,7 +75,7 @@ func (c *comparison) deletedSince(ctx workflow.Context, members []*api.Member, m
 // unknown ones.
 func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGroupResult, looked time.Time) {
 	c.replacer.replaceMissing(workflow.Now(ctx), out.Missing, looked)
-	c.followMoved(out.Moved)
+	c.creator.pool.followMoved(out.Moved)
 	c.updateNotReady(ctx, out)
 	c.forgetSpared(looked)
 	if out.Unseen == "" && looked.After(c.state.Read) {

@@ -20,6 +20,7 @@ import (
 type creator struct {
 	*group
 	joins *joinWatch
+	pool  *pool
 	// createSlots bounds the create calls under way.
 	createSlots workflow.Semaphore
 	// shards has a lock for each placement group.
@@ -27,9 +28,10 @@ type creator struct {
 }
 
 // createMember creates the machine of a member. If a zone has no capacity, it tries the
-// group's other zones and then its alternatives.
+// group's other zones and then its alternatives. Before that it waits for the machines that the group is giving back to a pool.
 func (c *creator) createMember(ctx workflow.Context, id string) error {
 	for {
+		returning := c.pool.givesBack()
 		machine, err := c.createMachine(ctx, id)
 		m := c.member(id)
 		switch {
@@ -43,6 +45,10 @@ func (c *creator) createMember(ctx workflow.Context, id string) error {
 			}
 			if m.Leaving() {
 				return nil
+			}
+		case runbook.KindOf(err) == fault.Capacity && (returning || c.pool.givesBack()) && m.Phase == api.MemberCreating:
+			if err := workflow.Await(ctx, func() bool { return m.Leaving() || !c.pool.givesBack() }); err != nil || m.Leaving() {
+				return err
 			}
 		case runbook.KindOf(err) == fault.Capacity && m.Choice < c.countPlacementOptions()-1 && m.Phase == api.MemberCreating:
 			m.Choice, m.Tried = m.Choice+1, true
@@ -109,7 +115,7 @@ func (c *creator) createMachine(ctx workflow.Context, id string) (*cloud.Machine
 func (c *creator) handleCreated(now time.Time, id string, machine cloud.Machine) {
 	m := c.member(id)
 	m.CloudID, m.CloudState = machine.Ref.Cloud, machine.State
-	c.takeName(m, machine)
+	c.pool.takeName(m, machine)
 	m.Address, m.Private, m.ProviderID = c.addressOf(machine), machine.Private, machine.ProviderID
 	m.Begun = now // the machine's time does not include waiting for its create
 	m.Looked, m.Watched = time.Time{}, 0

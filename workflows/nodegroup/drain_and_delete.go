@@ -68,7 +68,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	}
 	machines, uid, drains := m.Machines(), "", m.Drain
 	// The node may have joined since the last look at the machine.
-	if (m.Node || m.CloudID != "") && !r.kubeTarget().None {
+	if (m.Node || m.CloudID != "") && r.ownsNode(m) {
 		var err error
 		if uid, err = r.cordon(ctx, m); err != nil {
 			return err
@@ -95,7 +95,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	if err != nil {
 		return err
 	}
-	if m.CloudID == "" || r.kubeTarget().None {
+	if m.CloudID == "" || !r.ownsNode(m) {
 		return nil
 	}
 	opts := r.Short("delete the Node object " + m.Name)
@@ -110,6 +110,11 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 		return nil
 	}
 	return err
+}
+
+// ownsNode reports whether the Node object with the name of a member goes with it.
+func (r *remover) ownsNode(m *api.Member) bool {
+	return !r.kubeTarget().None && !r.creator.pool.leavesNode(m)
 }
 
 // cordon checks the node of a member for local volumes, cordons it, and returns its uid. An error counts only if pods or volumes
@@ -226,7 +231,7 @@ func (r *remover) findUnansweredMachine(ctx workflow.Context, m *api.Member) err
 		return err
 	}
 	m.CloudID = machine.Ref.Cloud
-	r.takeName(m, *machine)
+	r.creator.pool.takeName(m, *machine)
 	if r.requiresEvidence { // older runs do not set it, and would write their memo once more
 		m.ProviderID = machine.ProviderID
 	}

@@ -42,7 +42,7 @@ type firstBoot struct {
 // plane has signed its certificate.
 func (b *firstBoot) isSuspect(now time.Time, m *api.Member) bool {
 	switch {
-	case !b.mindsSilence, b.onPool(), b.in.Standalone != nil, b.state.Paused != nil, b.isLeased(m, now), m.Found, m.Node, m.Boot.Answered:
+	case !b.mindsSilence, b.CloudContext.Capabilities.Pool, b.in.Standalone != nil, b.state.Paused != nil, b.isLeased(m, now), m.Found, m.Node, m.Boot.Answered:
 		return false
 	case b.in.Role == cluster.RoleWorker && b.beforeAPI():
 		return false

@@ -190,7 +190,7 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 		if !reasonOf(in).Limits().Pause { // a paused change does not hold up a repair
 			s.Reason = reasonOf(in)
 		}
-		return activities.ReplaceResult{By: r.handleOf(s), Message: "already requested"}, nil
+		return activities.ReplaceResult{By: s.Name, Message: "already requested"}, nil
 	}
 	if keepsMax(ctx) && !r.limits.admit(m) {
 		return out, runbook.Fail(fault.Invalid, "%s has no machine, because group %s has reached its max of %d; raise its max first",
@@ -198,7 +198,7 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 	}
 	s := r.addSurgeMachine(workflow.Now(ctx), m)
 	s.ReplacesWith, s.Named, s.Reason = in.Drain, in.Named, reasonOf(in)
-	return activities.ReplaceResult{By: r.handleOf(s), Message: "added"}, nil
+	return activities.ReplaceResult{By: s.Name, Message: "added"}, nil
 }
 
 // amendRemoval applies a request for a replacement to the next attempt to delete a member that has left the target.
@@ -288,7 +288,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 			r.state.Failure = nil
 			r.limits.retry(workflow.Now(ctx), replacement)
 		}
-		return activities.ReplaceResult{By: r.handleOf(replacement), Message: "already requested"}, nil
+		return activities.ReplaceResult{By: replacement.Name, Message: "already requested"}, nil
 	}
 	switch {
 	case m == nil && (in.Replaced || r.wasDeleted(in.Machine)), m != nil && m.Leaving():
@@ -320,7 +320,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 		r.removeMember(workflow.Now(ctx), m, reasonOf(in), false)
 	}
 	r.dirty, r.fullReportDue = true, true
-	return activities.ReplaceResult{By: r.handleOf(replacement), Message: "added"}, nil
+	return activities.ReplaceResult{By: replacement.Name, Message: "added"}, nil
 }
 
 // addControlPlaneFor adds the replacement of a control plane, which may be no member any more.

@@ -81,7 +81,7 @@ type run struct {
 	joins         *joinWatch
 	boots         *firstBoot
 	creator       *creator
-	installer     *installer
+	pool          *pool
 	remover       *remover
 	comparison    *comparison
 	readiness     *readiness
@@ -165,8 +165,8 @@ func newParts(g *group) *run {
 	r.timeouts = &joinTimeouts{group: g, replacer: r.replacer, tasks: r.tasks}
 	r.joins = &joinWatch{group: g, replacer: r.replacer, template: r.template}
 	r.boots = &firstBoot{group: g, joins: r.joins, replacer: r.replacer, tasks: r.tasks}
-	r.creator = &creator{group: g, joins: r.joins, shards: map[int]workflow.Mutex{}}
-	r.installer = &installer{group: g, tasks: r.tasks, installed: map[string]bool{}}
+	r.pool = &pool{group: g, tasks: r.tasks, installed: map[string]bool{}}
+	r.creator = &creator{group: g, joins: r.joins, pool: r.pool, shards: map[int]workflow.Mutex{}}
 	r.remover = &remover{group: g, creator: r.creator}
 	r.readiness = &readiness{group: g, joins: r.joins, tasks: r.tasks}
 	r.comparison = &comparison{group: g, creator: r.creator, readiness: r.readiness, replacer: r.replacer, tasks: r.tasks, template: r.template}
@@ -246,7 +246,7 @@ func (r *run) startWork(ctx workflow.Context) {
 		return
 	}
 	r.boots.watchBoots(ctx)
-	r.installer.installMachines()
+	r.pool.installMachines()
 	held := r.state.Paused != nil
 	for _, m := range r.state.Members {
 		switch {

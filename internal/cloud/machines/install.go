@@ -24,7 +24,7 @@ type installation struct {
 	seen   sighting
 }
 
-// InstallMachine implements cloud.Pool. A machine in maintenance mode gets its config, and one with the cluster's certificate has it.
+// InstallMachine implements cloud.Pool. A machine in maintenance mode gets its config, and one with the cluster's certificate has got it.
 // Silence means that it installs. What it waits for is also the note of its claim.
 func (p *Provider) InstallMachine(ctx context.Context, req cloud.InstallRequest) (string, error) {
 	claims, err := p.claims(ctx)
@@ -56,22 +56,58 @@ func (i *installation) step(ctx context.Context, claims []cluster.Claim) (string
 	switch i.seen, found = i.locate(ctx, i.bundle, pool, i.claim); {
 	case ctx.Err() != nil:
 		return "", fault.Wrap(fault.Unavailable, "read "+i.claim.Name, ctx.Err())
-	case !found && i.claim.Use.Sent.IsZero():
+	case !found && (i.claim.Use.Sent.IsZero() || i.seen.err == nil):
 		return i.seen.instead(i.claim.Identity), nil
+	case !found && fault.Is(i.seen.err, fault.Unauthorized):
+		return i.seen.instead(i.claim.Identity) + "; if that is the machine, check its clock", nil
 	case !found:
 		return "it has got its config, and has not answered since; if that lasts, check on its console that it boots from its disk, not from the ISO", nil
 	case i.seen.hardware.Maintenance:
 		return i.configure(ctx, pool, claims)
-	case !slices.Contains([]string{"booting", "running"}, i.seen.hardware.Stage) || !i.isInstalled():
-		return "it installs Talos", nil
-	case i.claim.Use.Held && !i.runsTarget():
+	}
+	if done, err := i.hasBootedFromDisk(ctx); err != nil || !done {
+		return "it installs Talos", err
+	}
+	if i.claim.Use.Held && !i.runsTarget() {
 		return i.upgrade(ctx)
 	}
 	return i.admit(ctx)
 }
 
-func (i *installation) isInstalled() bool {
-	return slices.ContainsFunc(i.seen.hardware.Disks, func(d cluster.Disk) bool { return d.System })
+// Stages of Talos.
+const (
+	stageInstalling = "installing"
+	stageBooting    = "booting"
+	stageRunning    = "running"
+)
+
+func isInstalled(h cluster.Hardware) bool {
+	return slices.ContainsFunc(h.Disks, func(d cluster.Disk) bool { return d.System })
+}
+
+// isUp reports whether a node is neither being installed nor about to stop. A control plane without etcd stays in the stage booting.
+func isUp(h cluster.Hardware) bool {
+	return isInstalled(h) && (h.Stage == stageBooting || h.Stage == stageRunning)
+}
+
+// hasBootedFromDisk reports whether a node has left the ISO. That shows the cluster's certificate, too, and with the UnattendedInstallConfig of
+// Talos 1.14 it looks like a node that boots from the moment at which the installer has made the partitions.
+func (i *installation) hasBootedFromDisk(ctx context.Context) (done bool, err error) {
+	h, next := i.seen.hardware, i.claim
+	switch use := &next.Use; {
+	case !use.Installs || h.Stage == stageRunning:
+		return isUp(h), nil
+	case use.InstallBoot != "":
+		return isUp(h) && h.BootID != use.InstallBoot, nil
+	case !isInstalled(h) || h.Stage == stageInstalling:
+		use.InstallBoot = h.BootID
+	case use.Found.IsZero():
+		use.Found = time.Now().UTC()
+	default: // an installer has ended by then
+		return isUp(h) && time.Since(use.Found) >= settle, nil
+	}
+	i.claim, err = i.store.PutClaim(ctx, next)
+	return false, err
 }
 
 func (i *installation) runsTarget() bool {
@@ -93,7 +129,8 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 		return "", err
 	}
 	// An installed Talos ignores the version in its config.
-	held := i.isInstalled() && !i.runsTarget()
+	installed := isInstalled(i.seen.hardware)
+	held := installed && !i.runsTarget()
 	config, err := i.Config(ctx, i.claim.Name, held)
 	if err != nil {
 		return "", err
@@ -102,6 +139,7 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 	defer cancel()
 	next := i.claim
 	next.Use.Sent, next.Use.Held, next.Use.Address, next.LastCluster, next.Note = time.Now().UTC(), held, i.seen.address, next.Use.Cluster.Name, configSent
+	next.Use.Installs, next.Use.InstallBoot, next.Use.Found = !installed, "", time.Time{}
 	if i.claim, err = i.store.PutClaim(ctx, next); err != nil {
 		return "", err
 	}
@@ -136,7 +174,7 @@ func (i *installation) refusal(pool cluster.Pool, claims []cluster.Claim) string
 
 func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {
 	h, use := i.seen.hardware, i.claim.Use
-	out := cluster.NodeRecord{Group: use.Group, Disk: use.Disk, WasControlPlane: use.Role == cluster.RoleControlPlane}
+	out := cluster.NodeRecord{Group: use.Group, Disk: use.Disk, Flavor: use.Flavor, Zone: use.Zone, Installer: i.Target.Pinned.InstallerImage}
 	link, _, ok := h.LinkIn(i.Target.Subnet)
 	if !ok { // its patches give it the address
 		link = h.Links[slices.IndexFunc(h.Links, func(l cluster.Link) bool { return l.MAC == i.claim.MAC })]
@@ -160,6 +198,9 @@ func hasAddress(h cluster.Hardware, address string) bool {
 // upgrade installs the cluster's Talos on a machine that its config keeps out of the cluster, and reboots it.
 func (i *installation) upgrade(ctx context.Context) (string, error) {
 	address, boot, image := i.seen.address, i.seen.hardware.BootID, i.Target.Pinned.InstallerImage
+	if has, want := i.seen.hardware.Version, i.Target.Pinned.TalosVersion; plan.Newer(has, want) { // the cluster has given up an upgrade
+		return "", fault.New(fault.Invalid, "install "+i.claim.Name, "it has Talos %s, which is newer than the cluster's %s", has, want)
+	}
 	waits := fmt.Sprintf("it has Talos %s from earlier, and gets the cluster's before it joins", i.seen.hardware.Version)
 	if i.claim.Note != waits {
 		return waits, nil // people see the note while the next step lasts

@@ -142,24 +142,22 @@ func claimsOf(all []cluster.Claim, o cloud.Owner) []cluster.Claim {
 // named returns the claims of a machine that are not dirty, the oldest first.
 func named(all []cluster.Claim, ref cloud.MachineRef) []cluster.Claim {
 	return slices.DeleteFunc(claimsOf(all, ref.Owner), func(c cluster.Claim) bool {
-		return c.Use.MachineID != ref.ID || c.State == cluster.ClaimDirty || ref.Cloud != "" && ref.Cloud != cloudID(c)
+		return c.Use.MachineID != ref.ID || c.State == cluster.ClaimDirty || ref.Cloud != "" && ref.Cloud != c.Name
 	})
 }
-
-// cloudID differs each time that a machine is taken, so that nothing of an earlier use names it.
-func cloudID(c cluster.Claim) string { return c.Name + "/" + c.Use.MachineID }
 
 var states = map[cluster.ClaimState]cloud.MachineState{
 	cluster.ClaimTaken: cloud.MachineCreating, cluster.ClaimMember: cloud.MachineRunning,
 	cluster.ClaimReleasing: cloud.MachineDeleting, cluster.ClaimDirty: cloud.MachineDeleting,
 }
 
-// machineOf shows a claim. The pool knows nothing of power, so a member always counts as running.
+// machineOf shows a claim. The pool knows nothing of power, so a member always counts as running. Only the machine id tells one use of a machine
+// from the next: a Node object cannot change its provider ID, and a restored etcd has those of earlier uses.
 func machineOf(c cluster.Claim) cloud.Machine {
 	u := c.Use
 	out := cloud.Machine{
-		Ref:  cloud.MachineRef{Owner: cloud.Owner{Cluster: u.Cluster, Group: u.Group}, ID: u.MachineID, Cloud: cloudID(c)},
-		Name: c.Name, ProviderID: providerIDPrefix + cloudID(c), Role: u.Role, Zone: u.Zone, Flavor: u.Flavor,
+		Ref:  cloud.MachineRef{Owner: cloud.Owner{Cluster: u.Cluster, Group: u.Group}, ID: u.MachineID, Cloud: c.Name},
+		Name: c.Name, ProviderID: providerIDPrefix + c.Name, Role: u.Role, Zone: u.Zone, Flavor: u.Flavor,
 		State: cmp.Or(states[c.State], cloud.MachineUnknown), CreatedAt: u.Began, Note: c.Note,
 	}
 	if c.State != cluster.ClaimTaken { // its config may change its addresses, and its maintenance mode is no node

@@ -8,10 +8,11 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // mostResets is in how many boots a machine is reset. One that still has its config gets it from elsewhere, such as the user data of a VM.
-const mostResets = 2
+const mostResets = 3
 
 // DeleteMachine implements cloud.Provider. A machine is gone when it is free or dirty.
 func (p *Provider) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (bool, error) {
@@ -22,7 +23,7 @@ func (p *Provider) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (boo
 	ref.Cloud = "" // duplicates go, too
 	gone := true
 	for _, c := range named(all, ref) {
-		out, err := p.release(ctx, c)
+		out, err := p.release(ctx, c, nil)
 		if err != nil {
 			return false, err
 		}
@@ -38,15 +39,15 @@ type released struct {
 }
 
 // release takes the next step to give a machine back. If another process has written the claim meanwhile, it is still releasing.
-func (p *Provider) release(ctx context.Context, c cluster.Claim) (released, error) {
-	out, err := p.releaseOnce(ctx, c)
+func (p *Provider) release(ctx context.Context, c cluster.Claim, drain cloud.Drainer) (released, error) {
+	out, err := p.releaseOnce(ctx, c, drain)
 	if fault.Is(err, fault.Conflict) {
 		return released{state: cluster.ClaimReleasing}, nil
 	}
 	return out, err
 }
 
-func (p *Provider) releaseOnce(ctx context.Context, c cluster.Claim) (out released, err error) {
+func (p *Provider) releaseOnce(ctx context.Context, c cluster.Claim, drain cloud.Drainer) (out released, err error) {
 	if c.Use.Sent.IsZero() {
 		return p.free(ctx, c)
 	}
@@ -68,33 +69,59 @@ func (p *Provider) releaseOnce(ctx context.Context, c cluster.Claim) (out releas
 	case ctx.Err() != nil:
 		return out, fault.Wrap(fault.Unavailable, "read "+c.Name, ctx.Err())
 	case !found && c.State == cluster.ClaimReleasing && began.After(silentUntil(c)):
-		return released{state: cluster.ClaimDirty}, p.enter(ctx, c, cluster.ClaimDirty, seen.instead(c.Identity))
-	case !found, h.Maintenance && use.Private == "" && began.Sub(use.Sent) < settle,
-		!h.Maintenance && h.BootID == use.ResetBoot && began.Sub(use.Reset) < settle:
+		return p.leaveDirty(ctx, c, seen.instead(c.Identity))
+	case !found, h.Maintenance && use.Private == "" && began.Sub(use.Sent) < settle:
 		return out, nil
 	case h.Maintenance:
-		return p.free(ctx, c)
-	case h.BootID != use.ResetBoot && use.Resets >= mostResets:
-		const why = "it has a config again after each reset; remove that from its user data or boot options, and reset it"
-		if c.Note != why {
-			err = p.enter(ctx, c, cluster.ClaimDirty, why)
+		if isInstalled(h) { // also if it has never been a member
+			c.Erased = cmp.Or(use.Erase, c.Erased)
 		}
-		return released{state: cluster.ClaimDirty}, err
+		return p.free(ctx, c)
+	}
+	return p.reset(ctx, bundle, c, seen, drain)
+}
+
+// reset takes the next step with a machine that has answered with its identity and the certificate of its cluster. Talos accepts a reset
+// during an installation or a reboot, and drops it.
+func (p *Provider) reset(ctx context.Context, bundle secrets.Value, c cluster.Claim, seen sighting, drain cloud.Drainer) (released, error) {
+	h, use, out := seen.hardware, c.Use, released{state: c.State}
+	switch {
+	case h.BootID == use.ResetBoot && seen.at.Sub(use.Reset) < settle, !isUp(h) && seen.at.Sub(use.Sent) < startTimeout:
+		return out, nil
+	case h.BootID != use.ResetBoot && use.Resets >= mostResets:
+		return p.leaveDirty(ctx, c, "it has a config again after each reset; remove that from its user data or boot options, and reset it")
+	case c.State == cluster.ClaimDirty && drain != nil:
+		if why := drain(ctx, machineOf(c)); why != "" {
+			return p.leaveDirty(ctx, c, "it is back, and "+why)
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if c.Use.ResetBoot != seen.hardware.BootID {
+	if use.ResetBoot != h.BootID {
 		c.Use.Resets++
 	}
-	c.Use.Reset, c.Use.ResetBoot, c.Use.Address, c.Note = time.Now().UTC(), seen.hardware.BootID, seen.address, "it is being reset"
-	if _, err := p.store.PutClaim(ctx, c); err != nil {
+	c.Use.Reset, c.Use.ResetBoot, c.Use.Address, c.Note = time.Now().UTC(), h.BootID, seen.address, "it is being reset"
+	_, err := p.store.PutClaim(ctx, c)
+	if err != nil {
 		return out, err
 	}
-	if err := unlessUnanswered(p.nodes.Reset(ctx, bundle, seen.address, seen.hardware.BootID)); err != nil {
+	if isInstalled(h) {
+		err = p.nodes.Reset(ctx, bundle, seen.address, h.BootID)
+	} else { // Talos 1.14 repeats a failed installation for ever, and has the config only in its memory
+		err = p.nodes.Reboot(ctx, bundle, seen.address, cluster.RebootDefault)
+	}
+	if unlessUnanswered(err) != nil {
 		return out, fault.New(fault.Unavailable, "reset "+c.Name, "%s", fault.MessageOf(err))
 	}
 	out.reset = true
 	return out, nil
+}
+
+func (p *Provider) leaveDirty(ctx context.Context, c cluster.Claim, why string) (out released, err error) {
+	if c.State != cluster.ClaimDirty || c.Note != why {
+		err = p.enter(ctx, c, cluster.ClaimDirty, why)
+	}
+	return released{state: cluster.ClaimDirty}, err
 }
 
 func (p *Provider) free(ctx context.Context, c cluster.Claim) (released, error) {
@@ -116,7 +143,7 @@ func silentUntil(c cluster.Claim) time.Time {
 }
 
 // Reconcile implements cloud.Pool.
-func (p *Provider) Reconcile(ctx context.Context, owner cloud.Owner, addresses map[string]string) (out cloud.Reconciled, err error) {
+func (p *Provider) Reconcile(ctx context.Context, owner cloud.Owner, addresses map[string]string, drain cloud.Drainer) (out cloud.Reconciled, err error) {
 	claims, err := p.owned(ctx, owner)
 	if err != nil {
 		return out, err
@@ -125,7 +152,7 @@ func (p *Provider) Reconcile(ctx context.Context, owner cloud.Owner, addresses m
 	concurrently(len(claims), func(i int) {
 		switch c := claims[i]; {
 		case c.State == cluster.ClaimReleasing || c.State == cluster.ClaimDirty:
-			results[i], errs[i] = p.release(ctx, c)
+			results[i], errs[i] = p.release(ctx, c, drain)
 		case c.State == cluster.ClaimMember && addresses[c.Name] != "" && addresses[c.Name] != c.Use.Private:
 			errs[i] = p.follow(ctx, c, addresses[c.Name])
 		}

@@ -98,7 +98,7 @@ func (p *Provider) keepOldest(ctx context.Context, claims []cluster.Claim) (out 
 		return out, nil
 	}
 	for _, c := range claims[1:] {
-		if _, err := p.release(ctx, c); err != nil {
+		if _, err := p.release(ctx, c, nil); err != nil {
 			return out, err
 		}
 		out.Removed++

@@ -156,7 +156,7 @@ func (c *connection) completeActivity(_ context.Context, in *api.RespondActivity
 	if !ok {
 		return nil, errNoActivity
 	}
-	if c.lost != nil && a.attempt == 1 {
+	if c.loses(a) {
 		c.lost[a.options.GetActivityType().GetName()] = true
 	} else {
 		a.finish(&historypb.ActivityTaskCompletedEventAttributes{Result: in.GetResult()})
@@ -164,10 +164,27 @@ func (c *connection) completeActivity(_ context.Context, in *api.RespondActivity
 	return &api.RespondActivityTaskCompletedResponse{}, nil
 }
 
+// loses reports whether the result of an attempt is lost. An activity without retries is repeated by its workflow, with the same input.
+func (s *Server) loses(a *activity) bool {
+	if s.lost == nil || a.attempt > 1 {
+		return false
+	}
+	if a.options.GetRetryPolicy().GetMaximumAttempts() != 1 {
+		return true
+	}
+	call := a.options.GetActivityType().GetName()
+	for _, p := range a.options.GetInput().GetPayloads() {
+		call += string(p.GetData())
+	}
+	first := !s.lostOnce[call]
+	s.lostOnce[call] = true
+	return first
+}
+
 // LoseResults lets the first attempt of each activity time out after its work, as if its worker had been killed before the reply.
 // The function that it returns ends that, and returns the types of these activities.
 func (s *Server) LoseResults() (end func() map[string]bool) {
-	s.change(func() { s.lost = map[string]bool{} })
+	s.change(func() { s.lost, s.lostOnce = map[string]bool{}, map[string]bool{} })
 	return func() (lost map[string]bool) {
 		s.change(func() { lost, s.lost = s.lost, nil })
 		return lost

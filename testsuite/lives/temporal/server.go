@@ -55,6 +55,8 @@ type Server struct {
 
 	// lost has the types of the activities whose result was lost; nil unless results are lost.
 	lost map[string]bool
+	// lostOnce has the types and inputs of those among them that have no retries.
+	lostOnce map[string]bool
 }
 
 // servers counts those of this process.

@@ -97,11 +97,10 @@ func (w *World) nodeOf(b *box, c *config) *machine {
 	if i := slices.IndexFunc(claims, func(c cluster.Claim) bool { return c.MAC == b.MAC }); i >= 0 {
 		use = claims[i].Use
 	}
-	id := b.Name + "/" + use.MachineID
 	m := &machine{
 		Machine: cloud.Machine{
-			Ref:  cloud.MachineRef{Owner: cloud.Owner{Cluster: use.Cluster, Group: use.Group}, ID: use.MachineID, Cloud: id},
-			Name: c.provider.NetworkHostnameConfig().Hostname(), ProviderID: "ichor://" + id, Role: use.Role, Flavor: use.Flavor, State: cloud.MachineRunning,
+			Ref:  cloud.MachineRef{Owner: cloud.Owner{Cluster: use.Cluster, Group: use.Group}, ID: use.MachineID, Cloud: b.Name},
+			Name: c.provider.NetworkHostnameConfig().Hostname(), ProviderID: "ichor://" + b.Name, Role: use.Role, Flavor: use.Flavor, State: cloud.MachineRunning,
 			Public: b.Address, Private: b.Address,
 		},
 		node: node{system: b.system, first: c, booted: c, active: c, saved: c, pulled: map[string]bool{}},
@@ -123,9 +122,6 @@ func (a machineAPI) Reset(ctx context.Context, bundle secrets.Value, address, bo
 	return a.write(ctx, bundle, address, func(m *machine) error {
 		if m.bootID() != bootID {
 			return fault.New(fault.Conflict, "reset "+address, "it has rebooted")
-		}
-		if n := a.w.nodeObject(m); n != nil && n.ProviderID == "" {
-			n.pod = false // it has registered again after its deletion, and gets no drain
 		}
 		a.w.stops(ctx, Deleted, m)
 		a.w.keepsData(ctx, m)
