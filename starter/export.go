@@ -48,7 +48,7 @@ is unfinished.
 Nothing is deleted, and the cluster can still be exported. It needs Temporal and a worker, and
 is safe to repeat. Without --out it writes no files.
 
-JSON: cluster, folder, nodes (name, group, role, address, cloudID, config) and unknown.
+JSON: cluster, folder, nodes (name, group, role, address, private, cloudID, config) and unknown.
 config is "confirmed" if the node runs the recorded config, "differs" if it runs another,
 and "unknown" if the two could not be compared. With --release, this is the result of
 the last event, and release has the result of the workflow ReleaseCluster.`,

@@ -27,7 +27,9 @@ type exportedNode struct {
 	Group   string       `json:"group"`
 	Role    cluster.Role `json:"role"`
 	Address string       `json:"address,omitempty"`
-	CloudID string       `json:"cloudID,omitempty"`
+	// Private is its address in the cluster's network. The firewall admits what control planes forward only from there.
+	Private string `json:"private,omitempty"`
+	CloudID string `json:"cloudID,omitempty"`
 	// Config says whether it runs the config that the record gives it.
 	Config string `json:"config"`
 }
@@ -89,7 +91,7 @@ func (e *clusterExport) checkUnchanged(ctx context.Context) error {
 // operation. Of a released cluster it lists the nodes that it had.
 func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err error) {
 	for _, n := range e.rec.Released.Nodes {
-		e.addNode(exportedNode{Name: n.Name, Group: n.Group, Role: n.Role, Address: n.Address, CloudID: n.CloudID})
+		e.addNode(exportedNode{Name: n.Name, Group: n.Group, Role: n.Role, Address: n.Address, Private: n.Private, CloudID: n.CloudID})
 	}
 	if e.rec.Phase.Managed() {
 		var t client.Client
@@ -106,7 +108,7 @@ func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err er
 	}
 	if !slices.ContainsFunc(e.nodes, func(n exportedNode) bool { return n.Role == cluster.RoleControlPlane }) {
 		for _, n := range e.rec.ControlPlanes {
-			e.addNode(exportedNode{Name: n.Name, Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane, Address: n.Address})
+			e.addNode(exportedNode{Name: n.Name, Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane, Address: n.Address, Private: n.Private})
 		}
 	}
 	if e.rec.Phase == cluster.PhaseCreating || e.rec.Phase == cluster.PhaseFailed {
@@ -142,7 +144,7 @@ func (a exportCommands) askGroups(ctx context.Context, t client.Client, e *clust
 		}
 		for _, m := range g.Members {
 			if m.CloudID != "" && m.Phase != api.MemberGone {
-				e.addNode(exportedNode{Name: m.Name, Group: groups[i].group, Role: g.Role, Address: m.Address, CloudID: m.CloudID})
+				e.addNode(exportedNode{Name: m.Name, Group: groups[i].group, Role: g.Role, Address: m.Address, Private: m.Private, CloudID: m.CloudID})
 			}
 		}
 	}

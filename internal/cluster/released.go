@@ -32,6 +32,7 @@ type ReleasedNode struct {
 	Group   string `json:"group"`
 	Role    Role   `json:"role"`
 	Address string `json:"address,omitempty"`
+	Private string `json:"private,omitempty"`
 	CloudID string `json:"cloudID,omitempty"`
 }
 

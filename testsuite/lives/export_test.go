@@ -110,6 +110,9 @@ func TestExport(t *testing.T) {
 			if !strings.Contains(whole.read(l.t, "nodes/"+m.Name+".yaml"), "hostname: "+m.Name) {
 				l.t.Errorf("%s has the config of another node", m.Name)
 			}
+			if row := "| " + m.Public + " | " + m.Private + " |"; m.Private == "" || !strings.Contains(whole.read(l.t, "README.md"), row) {
+				l.t.Errorf("the page lacks the addresses %s of %s", row, m.Name)
+			}
 		}
 		l.wantExportedObjects(whole)
 		l.wantUntouched(since)

@@ -81,7 +81,7 @@ func TestRelease(t *testing.T) {
 		}
 		page := export{Folder: folder}.read(l.t, "README.md")
 		for _, text := range []string{
-			"Ichor has released", l.machines(workers)[0].Name, l.record().Released.Resources[0].ID, "default/web",
+			"Ichor has released", l.machines(workers)[0].Name, l.machines(workers)[0].Private + " |", l.record().Released.Resources[0].ID, "default/web",
 			"node " + orphan + " has the recorded config", // it has the address of another node
 		} {
 			if !strings.Contains(page, text) {

@@ -118,7 +118,7 @@ func (r *release) readGroups(ctx workflow.Context) error {
 		}
 		for _, m := range slices.Concat(state.Members, state.Leaving) {
 			if m.Address != "" {
-				r.had.Nodes = append(r.had.Nodes, cluster.ReleasedNode{Name: m.Name, Group: group, Role: m.Role, Address: m.Address})
+				r.had.Nodes = append(r.had.Nodes, cluster.ReleasedNode{Name: m.Name, Group: group, Role: m.Role, Address: m.Address, Private: m.Private})
 			}
 		}
 		for _, m := range state.Members {
@@ -153,7 +153,7 @@ func (r *release) listResources(ctx workflow.Context) error {
 		r.note("the cloud did not list the cluster's machines and resources, which are tagged with its uid %s: %s", r.Ref().UID, runbook.MessageOf(err))
 	}
 	for _, m := range owned.Machines {
-		node := cluster.ReleasedNode{Name: m.Name, Group: m.Ref.Owner.Group, Role: m.Role, Address: m.Address(), CloudID: m.Ref.Cloud}
+		node := cluster.ReleasedNode{Name: m.Name, Group: m.Ref.Owner.Group, Role: m.Role, Address: m.Address(), Private: m.Private, CloudID: m.Ref.Cloud}
 		if i := slices.IndexFunc(r.had.Nodes, func(n cluster.ReleasedNode) bool { return n.Name == m.Name && n.CloudID == "" }); i >= 0 {
 			r.had.Nodes[i].CloudID = node.CloudID
 		} else {
