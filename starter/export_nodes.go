@@ -49,6 +49,8 @@ type clusterExport struct {
 	// bundle is set by files. read has other objects of the store by their keys.
 	bundle secrets.Value
 	read   map[string]secrets.Value
+	// pool is nil until it has been read.
+	pool *cluster.Pool
 
 	nodes   []exportedNode
 	unknown []string
@@ -87,8 +89,8 @@ func (e *clusterExport) checkUnchanged(ctx context.Context) error {
 	return nil
 }
 
-// findNodes lists the nodes of the groups that answer, and the recorded control planes if theirs does not. It refuses while workers run an
-// operation. Of a released cluster it lists the nodes that it had.
+// findNodes lists the nodes of the groups that answer, the members of a pool, and otherwise the recorded control planes. It refuses while
+// workers run an operation. Of a released cluster it lists the nodes that it had.
 func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err error) {
 	for _, n := range e.rec.Released.Nodes {
 		e.addNode(exportedNode{Name: n.Name, Group: n.Group, Role: n.Role, Address: n.Address, Private: n.Private, CloudID: n.CloudID})
@@ -103,7 +105,10 @@ func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err er
 	if fault.Is(err, fault.Conflict) {
 		return err
 	}
-	if err != nil {
+	switch claimed := e.addClaimedNodes(ctx); {
+	case err != nil && claimed:
+		e.unconfirmed("an operation may be running: %v", err)
+	case err != nil:
 		e.unconfirmed("the worker nodes are not listed, and an operation may be running: %v", err)
 	}
 	if !slices.ContainsFunc(e.nodes, func(n exportedNode) bool { return n.Role == cluster.RoleControlPlane }) {
@@ -277,6 +282,11 @@ func (e *clusterExport) render(ctx context.Context, role cluster.Role, group, no
 		}
 		req.Patches = append(req.Patches, cluster.Patch{Field: p.Field, Body: body.Reveal()})
 	}
+	own, err := e.ownPatches(ctx, node)
+	if err != nil {
+		return secrets.Value{}, err
+	}
+	req.Patches = append(req.Patches, own...)
 	out, err := talos.Render(req)
 	return out.UserData, err
 }

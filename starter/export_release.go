@@ -66,7 +66,7 @@ func (a exportCommands) release(ctx context.Context, name string, folder *export
 	if result.Release = &released; a.isJSON() {
 		return a.printResult(result)
 	}
-	if err := printReleased(a.out, released); err != nil || folder == nil {
+	if err := printReleased(a.out, released, rec.Spec.Cloud.HasPool()); err != nil || folder == nil {
 		return err
 	}
 	fmt.Fprintln(a.out)
@@ -92,10 +92,14 @@ func (a exportCommands) confirmRelease(ctx context.Context, name string, yes boo
 }
 
 // printReleased lists what a released cluster has, and what it has lost.
-func printReleased(out io.Writer, r api.ReleaseResult) error {
+func printReleased(out io.Writer, r api.ReleaseResult, pool bool) error {
 	fmt.Fprintln(out)
 	printMessage(out, r.Message)
-	fmt.Fprintln(out, "\nThese stay, and are yours to pay for and to delete:")
+	if pool {
+		fmt.Fprintln(out, "\nThese keep running and have no claims; remove them from the pools of other clusters:")
+	} else {
+		fmt.Fprintln(out, "\nThese stay, and are yours to pay for and to delete:")
+	}
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	for _, n := range r.Nodes {
 		fmt.Fprintf(w, "  machine\t%s\t%s\n", printable(n.Name), printable(n.CloudID))
