@@ -29,7 +29,17 @@ type ReleaseRecordInput struct {
 // call counts. Errors: Conflict when it cannot be released.
 func (r *Records) ReleaseRecord(ctx context.Context, in ReleaseRecordInput) error {
 	defer attempt.Heartbeat(ctx, "recording the release")()
-	_, err := SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	claims, err := r.claimsOf(ctx, in.Ref)
+	if err != nil {
+		return err
+	}
+	for _, c := range claims { // no group has such a machine, and its claim is about to go
+		if c.State == cluster.ClaimDirty {
+			in.Released.Notes = append(in.Released.Notes,
+				"machine "+c.Name+" was removed from the cluster but not reset: it may have the cluster's keys, and join again when it starts")
+		}
+	}
+	_, err = SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if err := releasable(*rec); err != nil || rec.Phase == cluster.PhaseReleased {
 			return false, err
 		}
@@ -68,20 +78,23 @@ type MachineClaims interface {
 	Put(ctx context.Context, claim cluster.Claim) (cluster.Claim, error)
 }
 
+// claimsOf returns the claims of a cluster's machines; none on a cloud.
+func (r *Records) claimsOf(ctx context.Context, ref cluster.Ref) ([]cluster.Claim, error) {
+	if r.Claims == nil {
+		return nil, nil
+	}
+	all, err := r.Claims.All(ctx)
+	return slices.DeleteFunc(all, func(c cluster.Claim) bool { return c.Use.Cluster != ref }), err
+}
+
 // freeClaims frees the claims of a cluster in any state, so that nothing resets their machines later. No group takes such a machine
 // before its owner brings it into maintenance mode.
 func (r *Records) freeClaims(ctx context.Context, ref cluster.Ref) error {
-	if r.Claims == nil {
-		return nil
-	}
-	claims, err := r.Claims.All(ctx)
+	claims, err := r.claimsOf(ctx, ref)
 	if err != nil {
 		return err
 	}
 	for _, c := range claims {
-		if c.Use.Cluster != ref {
-			continue
-		}
 		switch _, err := r.Claims.Put(ctx, c.Freed(r.Now())); {
 		case fault.Is(err, fault.Conflict): // not Conflict, which would end the workflow
 			return fault.New(fault.NotYet, "free the claim of "+c.Name, "it was changed at the same time")

@@ -68,7 +68,7 @@ func TestRelease(t *testing.T) {
 		claims, own := l.world.Observed().Claims(), l.record().Ref
 		for i, of := range []cluster.Ref{own, own, {Name: demo, UID: "other"}} {
 			c := cluster.Claim{State: []cluster.ClaimState{cluster.ClaimMember, cluster.ClaimDirty}[i%2], Use: cluster.MachineUse{Cluster: of}}
-			c.MAC = fmt.Sprintf("02:00:00:00:00:%02d", i)
+			c.Name, c.MAC = fmt.Sprint("node", i), fmt.Sprintf("02:00:00:00:00:%02d", i)
 			_, err := claims.Put(l.t.Context(), c)
 			l.must(err)
 		}
@@ -82,6 +82,7 @@ func TestRelease(t *testing.T) {
 		page := export{Folder: folder}.read(l.t, "README.md")
 		for _, text := range []string{
 			"Ichor has released", l.machines(workers)[0].Name, l.machines(workers)[0].Private + " |", l.record().Released.Resources[0].ID, "default/web",
+			"machine node1 was removed from the cluster but not reset",
 			"node " + orphan + " has the recorded config", // it has the address of another node
 		} {
 			if !strings.Contains(page, text) {
