@@ -41,7 +41,8 @@ func unidentified(want cluster.NodeAddress, hostname string) error {
 	op := "identify " + want.Name
 	err := fault.New(fault.Unavailable, op, "%s answers at %s, the address of %s; check the address reservations of both machines",
 		hostname, want.Address, want.Name)
-	if hostname == "" || strings.HasPrefix(hostname, generatedHostname) {
+	// People name machines and clusters after Talos, too.
+	if hostname == "" || strings.HasPrefix(hostname, generatedHostname) && !strings.HasPrefix(want.Name, generatedHostname) {
 		err = fault.New(fault.Unavailable, op, "the node at %s does not have its host name yet (%q)", want.Address, hostname)
 	}
 	err.Reason = fault.Unidentified

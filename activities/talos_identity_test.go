@@ -49,6 +49,13 @@ func TestNothingIsSentToAnUnidentifiedNode(t *testing.T) {
 	}
 }
 
+func TestAnotherNodeIsNamedAfterTalos(t *testing.T) {
+	s, work := fixture.New(), fixture.WorkOn(fixture.Workers[0])
+	work.Target.Node.Name, s.Nodes[work.Target.Node.Address].Name = "talos-w1", "talos-w2"
+	err := fixture.Do(t, s.Activities().RebootNode, activities.RebootInput{NodeWorkInput: work, BootID: "boot-0"})
+	fixture.WantType(t, err, fault.Unavailable, "talos-w2 answers at")
+}
+
 func TestAnotherNodeIsNotObserved(t *testing.T) {
 	s := fixture.New()
 	s.Nodes[fixture.Workers[0].Node.Address].Name = "node2"
