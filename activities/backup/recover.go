@@ -74,10 +74,7 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	} else if out.Outdated, err = (recordCopies{b.Store, b.Stores, backups}).catchUp(ctx, ref, isLater); out.Outdated {
 		rec, _, err = b.Store.Record(ctx, in.Name)
 	}
-	if err == nil && rec.Phase == cluster.PhaseReleased {
-		err = fault.New(fault.Conflict, op, "it belongs to a cluster that was released (uid %s), which Ichor does not recover", ref.UID)
-	}
-	if err != nil {
+	if err = cmp.Or(err, refuseReleased(op, rec)); err != nil {
 		return out, err
 	}
 	if out.Backup, err = backups.Backup(ctx, in.Key); err != nil {
@@ -105,6 +102,14 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	}
 	_, err = b.Store.PutRecord(ctx, out.Record, rev)
 	return out, err
+}
+
+// refuseReleased returns Conflict for the backup of a released cluster.
+func refuseReleased(op string, rec cluster.Record) error {
+	if rec.Phase != cluster.PhaseReleased {
+		return nil
+	}
+	return fault.New(fault.Conflict, op, "it belongs to a cluster that was released (uid %s), which Ichor does not recover", rec.Ref.UID)
 }
 
 // recoveredOwner returns the owner for the copy of a record. last is the record in the store, if any: another source may have
