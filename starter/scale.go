@@ -152,7 +152,10 @@ type scaled struct {
 
 // requestAndReport sends a request to a group, prints the answer and, with wait, follows the group.
 func (a groupCommands) requestAndReport(ctx context.Context, g groupName, op string, req api.ScaleRequest, within time.Duration, wait bool) error {
-	req.Cluster = a.owner(ctx, g.cluster)
+	var err error
+	if req.Cluster, err = a.owner(ctx, g.cluster); err != nil {
+		return err
+	}
 	t, err := a.temporal.dial(ctx)
 	if err != nil {
 		return err
@@ -198,10 +201,10 @@ func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g g
 
 // owner returns the cluster with its uid in the store, so that the request cannot reach a group of another
 // cluster with the same name. Without a record, as for clusters that Ichor did not create, and with a store that
-// cannot be read, the request is sent without the uid.
-func (a groupCommands) owner(ctx context.Context, name string) cluster.Ref {
+// cannot be read, the request is sent without the uid. Errors: Conflict for a released cluster.
+func (a groupCommands) owner(ctx context.Context, name string) (cluster.Ref, error) {
 	if rec := a.store.meant(ctx, name); rec.Phase != cluster.PhaseDeleted {
-		return rec.Ref
+		return rec.Ref, refuseReleased(rec)
 	}
-	return cluster.Ref{}
+	return cluster.Ref{}, nil
 }

@@ -26,7 +26,7 @@ func (l *life) wantLeftAlone(since int) {
 	before := len(l.temporal.Runs())
 	time.Sleep(2 * time.Hour)
 	for i, r := range l.temporal.Runs() {
-		if strings.HasPrefix(r.ID, cluster.IDPrefix(demo)) && r.ID != cluster.NoticesID(demo) && (r.Closed.IsZero() || i >= before) {
+		if strings.HasPrefix(r.ID, cluster.IDPrefix(demo)) && (r.Closed.IsZero() || i >= before) {
 			l.t.Errorf("%s runs as %s", r.Type, r.ID)
 		}
 	}
@@ -95,6 +95,7 @@ func TestRelease(t *testing.T) {
 		for _, command := range []string{
 			"delete demo --yes", "apply -f - --yes", "plan -f -", "provision -f -", "recover demo --yes", "recover demo --take-over --yes",
 			"restore demo --snapshot latest --yes", "rotate demo --yes", "upgrade demo", "backup demo", "status demo --drift",
+			"scale demo/" + workers + " --to 1", "replace demo " + orphan, "rollback demo " + orphan, "snapshot demo",
 		} {
 			if a := l.tell(strings.Fields(command)...); a.code != exitConflict || !strings.Contains(a.errOut, released) {
 				l.t.Errorf("%s exits with %d: %s", command, a.code, a.errOut)
@@ -127,6 +128,16 @@ func TestRelease(t *testing.T) {
 		}
 		l.failsByHand(api.TypeRecoverCluster, recovery, released)
 		l.wantUntouched(since)
+	})
+
+	afterCreation(t, "its alerts end", file{planes: 1, max: 3, onlyReboots: true}, func(l *life) {
+		told := l.notify()
+		l.dies(l.names(workers)[0], l.world.Kill)
+		told(30*time.Minute, "RepairStopped begun")
+		since := len(l.world.Events())
+		l.ichor("export", demo, "--release", "--yes")
+		told(time.Minute, "RepairStopped over")
+		l.wantLeftAlone(since)
 	})
 
 	afterCreation(t, "a source owns it, a node drains, the cloud is away, and runs are stopped", file{planes: 1, max: 3}, func(l *life) {
