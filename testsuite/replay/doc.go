@@ -31,6 +31,7 @@
 //	checking       a check of an account before a cluster is created
 //	release1       an idle, paused group of the released commit 31e08832 that continues as new on a newer worker, and runs of
 //	               runbook.Release1; in those that begin with silent-, new machines are restarted and replaced
+//	release1-leave a ready control plane that is drained and replaced, and a cluster that is released
 //	running        waiting runs of the released commit f8892d5; see released
 //
 // A change of commands asks runbook.Since, and its scenario is recorded into a folder that begins with the name of its release:
@@ -39,7 +40,7 @@
 //
 // Until the release, a later change may outdate these folders: record them again. Those of released commits never change.
 // The scenarios are apply, drift, upgrade, phases (in the folder of upgrade), repair, rotate, nodes, max, typos, ahead,
-// elsewhere, running, backups, recover, notices, addons, source, update, silent (in the folder of update), and life.
+// elsewhere, running, backups, recover, notices, addons, source, leave, update, silent (in the folder of update), and life.
 // Each replaces only its own histories:
 //
 //	go run ./testsuite/replay/record -what phases

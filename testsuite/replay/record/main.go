@@ -128,6 +128,8 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 		return []func(context.Context) error{r.update}
 	case whatSilent:
 		return []func(context.Context) error{r.silent}
+	case whatLeave:
+		return []func(context.Context) error{r.leave}
 	case "repair":
 		return []func(context.Context) error{r.repair}
 	case "rotate":
@@ -143,7 +145,7 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent,
+	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.
