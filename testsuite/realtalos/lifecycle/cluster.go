@@ -309,13 +309,15 @@ func (noKube) GetNode(_ context.Context, name string) (cluster.KubeNode, error) 
 	return cluster.KubeNode{Name: name}, nil
 }
 
-// WaitVoters returns when exactly the machines with these ids vote in etcd, according to the
-// machine at the environment's address.
-func (c *Cluster) WaitVoters(ids ...string) {
+// WaitVoters returns when exactly these machines vote in etcd: the one at the environment's address, and the peers.
+func (c *Cluster) WaitVoters(id string, peers ...cluster.NodeAddress) {
 	c.t.Helper()
-	in := activities.WaitEtcdInput{Ref: c.ref}
-	for _, id := range ids {
-		in.Nodes = append(in.Nodes, c.target(id).Node)
-	}
-	do(c, c.etcd.WaitEtcd, in)
+	do(c, c.etcd.WaitEtcd, activities.WaitEtcdInput{Ref: c.ref, Nodes: append(peers, c.target(id).Node)})
+}
+
+// Peer returns the control plane with an id that answers at another address than the environment's.
+func (c *Cluster) Peer(id, address string) cluster.NodeAddress {
+	node := c.target(id).Node
+	node.Address = address
+	return node
 }

@@ -62,7 +62,7 @@ func (e *emulated) LoseQuorum(_ context.Context, c *lifecycle.Cluster) error {
 	}
 	other := e.lab.Server("gone", nil)
 	peer := e.lab.Boot(e.server("gone", config, other.Loopback, 16))
-	c.WaitVoters("c1", "gone")
+	c.WaitVoters("c1", c.Peer("gone", other.Loopback.String()))
 	peer.Destroy()
 	return nil
 }
