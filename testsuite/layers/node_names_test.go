@@ -14,6 +14,7 @@ import (
 
 // generatesNames are the files that may use cluster.MachineName.
 var generatesNames = map[string]string{
+	"starter/export_nodes.go":            "it names the config for a further node",
 	"workflows/nodegroup/members.go":     "it names a member until its machine has a name",
 	"workflows/api/cluster.go":           "a member keeps answering to that name",
 	"grpcprovider/snapshot/from_memo.go": "the memo has no names, and the cloud's list corrects them",
