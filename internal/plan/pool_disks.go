@@ -32,7 +32,7 @@ func SystemDisk(m cluster.PoolMachine, h cluster.Hardware, erased string) (clust
 	id := h.DiskID(d)
 	switch {
 	case id == "":
-		return d, fmt.Sprintf("its disk %s has no WWID, serial number or bus path of its own; give the disk a serial number", d.Device)
+		return d, fmt.Sprintf("its disk %s has no WWID, serial number or bus path of its own; choose another disk, or give it a serial number", d.Device)
 	case d.ReadOnly:
 		return d, "its disk " + DescribeDisks(h, found) + " is read-only"
 	case d.System || len(d.Contents) == 0:
@@ -56,7 +56,7 @@ func oneDisk(m cluster.PoolMachine, h cluster.Hardware, found, installed []clust
 	case len(found) == 0:
 		return "it has no writable disk, except on USB; its disks: " + DescribeDisks(h, h.Disks)
 	case len(found) > 1:
-		blank := max(0, slices.IndexFunc(found, func(d cluster.Disk) bool { return len(d.Contents) == 0 }))
+		blank := max(0, slices.IndexFunc(found, func(d cluster.Disk) bool { return len(d.Contents) == 0 && h.DiskID(d) != "" }))
 		return fmt.Sprintf("Talos could be installed on %s; choose one, for example: %s",
 			DescribeDisks(h, found), remedy.SetInPool(m.Name, "disk", h.DiskID(found[blank])))
 	case len(installed) == 1 && !found[0].System:

@@ -59,7 +59,7 @@ func (r *hardwareReader) readDisks(ctx context.Context) error {
 		}
 		r.out.Disks = append(r.out.Disks, cluster.Disk{
 			Device: machineText(spec.DevPath), Bytes: spec.Size, Model: machineText(spec.Model),
-			WWID: diskIdentifier(spec.WWID), Serial: diskIdentifier(spec.Serial), BusPath: diskIdentifier(spec.BusPath),
+			WWID: diskIdentifier(spec.WWID), Serial: diskIdentifier(spec.Serial), BusPath: busPath(spec),
 			USB: spec.Transport == "usb", ReadOnly: spec.Readonly || spec.CDROM,
 			Contents: diskContents(id, volumes, devices),
 			System:   slices.ContainsFunc(volumes, func(v *block.DiscoveredVolume) bool { return v.TypedSpec().Parent == id && isMETA(v.TypedSpec()) }),
@@ -114,6 +114,17 @@ func diskContents(id string, volumes []*block.DiscoveredVolume, devices []*block
 // Source: metaMatch of Talos.
 func isMETA(v *block.DiscoveredVolumeSpec) bool {
 	return v.PartitionLabel == constants.MetaPartitionLabel && (v.Name == "" || v.Name == "talosmeta") && v.Size == 1<<20
+}
+
+// busPath drops the path of a RAID array. Loop devices and those of the device mapper have the same one, and Talos would install itself on
+// the first of them.
+//
+// Source: GetProperties of go-blockdevice, and MatchDisks of Talos.
+func busPath(d *block.DiskSpec) string {
+	if d.BusPath == "/virtual" {
+		return ""
+	}
+	return diskIdentifier(d.BusPath)
 }
 
 // diskIdentifier drops an identifier that cannot be kept as it is: a changed one would not select the disk.

@@ -111,7 +111,8 @@ func TestHardwareInMaintenanceMode(t *testing.T) {
 	m := newMetal(t, "v1.13.5", talosnode.Hardware{
 		MACs: []string{"02:00:00:00:00:0A", "02:00:00:00:00:0B"}, Bond: true, UUID: "4C4C4544-0042-3010-8052-B4C04F4D3732", Serial: " CZ\x1b\n123\u202e ",
 		Disks: []talosnode.Disk{
-			{Name: "dm-0", Bytes: size, Members: []string{"sdf"}},
+			{Name: "dm-0", Bytes: size, BusPath: "/virtual", Members: []string{"sdf"}},
+			{Name: "md0", Bytes: size, BusPath: "/virtual"},
 			{Name: "mmcblk0boot0", Bytes: size},
 			talosnode.Disk{Name: "nvme0n1", Bytes: size, WWID: "eui.01", Serial: "S1", BusPath: "/virtual/nvme-subsystem", Transport: "nvme"}.WithTalos(),
 			{Name: "sda", Bytes: size, WWID: "t10.ATA     QEMU", Model: strings.Repeat("m", 300), Serial: "a\x00b"},
@@ -146,6 +147,7 @@ func TestHardwareInMaintenanceMode(t *testing.T) {
 			{Name: "eth1", MAC: "02:00:00:00:00:0b"},
 		},
 		Disks: []cluster.Disk{
+			{Device: "/dev/md0", Bytes: size},
 			{
 				Device: "/dev/nvme0n1", Bytes: size, WWID: "eui.01", Serial: "S1", BusPath: "/virtual/nvme-subsystem",
 				Contents: []string{"gpt", "vfat", "talosmeta"}, System: true,
