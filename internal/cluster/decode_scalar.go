@@ -36,7 +36,7 @@ func (d *decoder) scalar(path string, n *yaml.Node, out reflect.Value) {
 		out.SetString(s)
 	case reflect.Int:
 		var i int
-		i, why = readInt(n)
+		i, why = readInt(n, path)
 		out.SetInt(int64(i))
 	case reflect.Float64:
 		var f float64
@@ -83,14 +83,14 @@ var versionStart = regexp.MustCompile(`^[vV]?[0-9]`)
 var (
 	digits    = regexp.MustCompile(`^[0-9]+$`)
 	zeros     = regexp.MustCompile(`^([0-9]+)\.(0+)$`)
-	withUnit  = regexp.MustCompile(`^([0-9]+)[ \x{a0}]?(?:[KMGT]i?B?|%)$`)
+	withUnit  = regexp.MustCompile(`^([0-9]+)[ \x{a0}]?(?:([KMGT])i?B?|%)$`)
 	thousands = regexp.MustCompile(`^[0-9]{1,3}(?:[,.'’_ \x{a0}\x{202f}][0-9]{3})+$`)
 	comma     = regexp.MustCompile(`^([0-9]+),([0-9]+)$`)
 	notDigits = regexp.MustCompile(`[^0-9]`)
 )
 
 // readInt reads a whole number, with or without quotes. Its messages repeat nothing but digits.
-func readInt(n *yaml.Node) (int, string) {
+func readInt(n *yaml.Node, path string) (int, string) {
 	s, tag := Trim(n.Value), n.ShortTag()
 	if tag == "!!int" || tag == "!!str" && digits.MatchString(s) {
 		if i, err := strconv.Atoi(s); err == nil {
@@ -108,9 +108,22 @@ func readInt(n *yaml.Node) (int, string) {
 	case thousands.MatchString(s):
 		return 0, "must be a whole number without separators; write " + notDigits.ReplaceAllString(s, "") + " if that is meant"
 	case withUnit.MatchString(s):
-		return 0, "must be a whole number without a unit; write " + withUnit.FindStringSubmatch(s)[1]
+		return 0, "must be a whole number without a unit; write " + inUnitOf(path, s)
 	}
 	return 0, "must be a whole number, not " + kindName(n) + hintOf(s)
+}
+
+// inUnitOf returns the number of a text that matches withUnit. For a field such as memoryMiB it is converted, and rounded up.
+func inUnitOf(path, text string) string {
+	const prefixes = "KMGT"
+	m := withUnit.FindStringSubmatch(text)
+	field, isSize := strings.CutSuffix(path, "iB")
+	if !isSize || m[2] == "" {
+		return m[1]
+	}
+	number, _ := strconv.ParseFloat(m[1], 64) // it has only digits
+	steps := strings.Index(prefixes, m[2]) - strings.Index(prefixes, field[len(field)-1:])
+	return strconv.FormatFloat(math.Ceil(math.Ldexp(number, 10*steps)), 'f', 0, 64)
 }
 
 func readFloat(n *yaml.Node) (float64, string) {

@@ -49,6 +49,8 @@ func TestProblemsOfAPool(t *testing.T) {
 		{more, more + ", zone: rack 1", "zone", "not a label value"},
 		{more, more + ", arch: x86_64", "arch", "must be amd64"},
 		{more, more + ", arch: arm64", "arch", "same flavor"},
+		{more, more + ", memoryMiB: 8GB", "memoryMiB", "without a unit; write 8192"},
+		{more, more + ", memoryMiB: 4096 Mi", "memoryMiB", "without a unit; write 4096"},
 		{more, more + ", disk: /dev/sda", "disk", "another disk after the next boot"},
 		{more, more + ", disk: 'path:/dev/disk/by-id/x'", "disk", "another disk after the next boot"},
 		{more, more + ", disk: 'serial:S4*'", "disk", "has a *"},
