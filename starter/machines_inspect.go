@@ -131,9 +131,7 @@ func inspectAll(ctx context.Context, read hardwareReader, addresses []string) ([
 		switch {
 		case fault.Is(err, fault.Unauthorized):
 			err = errors.New("it has a machine config, so it is not in maintenance mode")
-		case err != nil:
-			err = fmt.Errorf("%w; check that it has booted Talos, and that its port 50000 is reachable", err)
-		default:
+		case err == nil:
 			m.entry, err = entryOf(m, found)
 		}
 		if err != nil {

@@ -105,7 +105,7 @@ func TestInspectPrintsAPool(t *testing.T) {
 	}
 	wantText(t, out, "# Talos v1.13.5, fingerprint "+fingerprintOf("192.168.1.11"), `# disk "serial:B 2" (/dev/sdb, 500 GB, with xfs)`,
 		"# Not usable yet: Talos could be installed on", "is not blank")
-	wantText(t, stderr, "4 of 7 machines", "192.168.1.9: read 192.168.1.9", "192.168.1.14: it has a machine config",
+	wantText(t, stderr, "4 of 7 machines", "192.168.1.9: read 192.168.1.9: no answer\n", "192.168.1.14: it has a machine config",
 		"192.168.1.15: it reports no permanent MAC", "192.168.1.16: it has the MAC address 02:00:00:00:00:11, as 192.168.1.11 has")
 
 	out, _ = r.ichor(t, exitOK, "machines", "inspect", "192.168.1.12", "-o", "json")
