@@ -86,20 +86,24 @@ func (s *setup) render() []byte {
 		line("", "      min: %d", nodes.Min)
 		line("the limit for ichor scale and the autoscaler", "      max: %d", nodes.Max)
 	}
-	if len(spec.Addons) == 0 {
+	renderAddons(spec.Addons, line)
+	return []byte(b.String())
+}
+
+func renderAddons(addons []cluster.Addon, line func(comment, format string, args ...any)) {
+	if len(addons) == 0 {
 		line("", "  # addons: [{preset: cert-manager}] # see: ichor addons list")
-		return []byte(b.String())
+		return
 	}
 	line("", "  addons:")
 	presets := preset.All()
-	for _, a := range spec.Addons {
+	for _, a := range addons {
 		p := presets[a.Preset]
 		if needs := p.AllNeeds(); len(needs) > 0 {
 			line("", "    # Needs %s.", printable(strings.Join(needs, "; ")))
 		}
 		line(p.Summary, "    - preset: %s", a.Preset)
 	}
-	return []byte(b.String())
 }
 
 // cloudFields returns the fields of spec.cloud that follow the provider.

@@ -92,8 +92,8 @@ func (c Candidate) Untrusted(trustNetwork bool, now time.Time) string {
 	}
 	switch {
 	case trusted != "" && trusted != c.Hardware.Fingerprint:
-		return fmt.Sprintf("the certificate at %s does not have the fingerprint %s, which changes with every boot; read it on the machine's console, and run: %s",
-			c.Address, trusted, remedy.TrustMachine(c.Entry.Name))
+		return fmt.Sprintf("the certificate at %s does not have the fingerprint %s, which changes with every boot; "+
+			"read it on the machine's console, and run: %s", c.Address, trusted, remedy.TrustMachine(c.Entry.Name))
 	case trusted == "" && !trustNetwork && IsPublic(c.Address):
 		return fmt.Sprintf("%s is a public address, at which another host could pose as the machine; read the fingerprint on its console, and run: %s",
 			c.Address, remedy.TrustMachine(c.Entry.Name))
