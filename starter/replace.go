@@ -12,7 +12,8 @@ func newReplace(a *app) *cobra.Command {
 		Short: "Replace the machine of a lost or broken node",
 		Long: `replace creates a new machine for a node and deletes the old one, with its local volumes. A
 worker node is drained once its replacement is ready. A control plane is drained if its node is
-ready, and removed from etcd before its replacement is created, if the others have quorum.
+ready. It is removed from etcd before its replacement is created, and only if the other
+members have quorum.
 
 Exit codes: 4 if etcd would lose quorum, 3 if the node's machine is gone and its group is at
 maximum size.
