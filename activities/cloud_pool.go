@@ -79,7 +79,12 @@ type InstallMachineInput struct {
 // Errors: Invalid when Talos refuses the config or the installer.
 func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) error {
 	owner := in.Ref.Owner
+	// Talos on a worker node gets the certificate of its machine API through the endpoint. Without that it could never be reset.
+	mayBegin := owner.Group == cluster.ControlPlaneGroup
 	return attempt.Poll(ctx, "install machine "+in.Ref.Cloud, c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		if mayBegin = mayBegin || c.Kube.isReady(ctx, owner.Cluster); !mayBegin {
+			return false, APISilent, nil
+		}
 		rec, _, err := ReadRecord(ctx, c.Store, owner.Cluster)
 		if err != nil {
 			return false, "", err
@@ -102,6 +107,11 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 		}
 		return waits == "", waits, err
 	})
+}
+
+func (k *KubeClients) isReady(ctx context.Context, ref cluster.Ref) bool {
+	api, _, err := k.API(ctx, ref)
+	return err == nil && ready(ctx, api) == nil
 }
 
 func (c *Cloud) recordNode(ctx context.Context, ref cluster.Ref, name string, n cluster.NodeRecord) error {

@@ -230,6 +230,8 @@ func (c *Cloud) GetEndpointHost(ctx context.Context, in EndpointInput) (string, 
 type ListOwnedInput struct {
 	Cloud cluster.Cloud `json:"cloud"`
 	Owner cloud.Owner   `json:"owner"`
+	// OnlyReturns makes WaitDeleted wait only for the deleted machines of a pool.
+	OnlyReturns bool `json:"onlyReturns,omitempty"`
 }
 
 // ListOwnedResult lists everything with the cluster's tags.

@@ -109,6 +109,10 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 		return etcdPlanes{}, err
 	}
 	var out etcdPlanes
+	retaken, err := e.retaken(ctx, rec, nodes)
+	if err != nil {
+		return out, err
+	}
 	for i, t := range nodes {
 		p := etcdPlane{UpgradeTarget: t}
 		switch {
@@ -118,7 +122,7 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 			p.lost, p.says = fault.Yes, t.Node.Name+" reports that etcd is not running"
 		case healths[i].Leader == 0:
 			p.lost, p.runs, p.says = fault.Yes, true, t.Node.Name+" reports that its etcd member has no leader"
-		case otherMember(healths[i], t) != "":
+		case otherMember(healths[i], t) != "", retaken[t.Node.MachineID]:
 			p.other, p.says = true, "another control plane has the address of "+t.Node.Name
 		default:
 			p.lost, p.says = fault.No, t.Node.Name+" has an etcd leader"
@@ -155,6 +159,19 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 	}
 	out.hint = e.firewallHint(rec, have.provider.Capabilities().Firewall, out.silent())
 	return out, nil
+}
+
+// retaken returns the ids of those of some nodes whose machines were given back to a pool. A replacement may have the name and the address of such a one.
+func (e *Etcd) retaken(ctx context.Context, rec cluster.Record, nodes []wire.UpgradeTarget) (map[string]bool, error) {
+	out := map[string]bool{}
+	if !rec.Spec.Cloud.HasPool() {
+		return out, nil
+	}
+	have, err := readAccount(ctx, e.Clouds, e.Store, rec)
+	for _, t := range nodes {
+		out[t.Node.MachineID] = !slices.ContainsFunc(have.machines, func(m cloud.Machine) bool { return m.Ref.ID == t.Node.MachineID })
+	}
+	return out, err
 }
 
 // otherMember returns the name of the member of etcd that has answered, if that is not the node that was asked: a replacement may
@@ -279,7 +296,7 @@ func (a accountView) restored(ctx context.Context, rec cluster.Record, nodes []w
 // planes.
 func (e *Etcd) kubernetesLives(ctx context.Context, rec cluster.Record, nodes []wire.UpgradeTarget) (bool, error) {
 	// An API that does not answer proves nothing; the answers of the nodes decide then.
-	if !e.kubernetesReady(ctx, rec.Ref) {
+	if !e.Kube.isReady(ctx, rec.Ref) {
 		return false, nil
 	}
 	have, err := readAccount(ctx, e.Clouds, e.Store, rec)
@@ -288,16 +305,6 @@ func (e *Etcd) kubernetesLives(ctx context.Context, rec cluster.Record, nodes []
 	}
 	restored, err := have.restored(ctx, rec, nodes)
 	return !restored, err
-}
-
-func (e *Etcd) kubernetesReady(ctx context.Context, ref cluster.Ref) bool {
-	api, _, err := e.Kube.API(ctx, ref)
-	if err != nil {
-		return false
-	}
-	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
-	defer cancel()
-	return api.Ready(ctx) == nil
 }
 
 // ProveNoEtcd returns nil when each of some control planes reports that it runs no etcd, or the cloud that its machine is off.

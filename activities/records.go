@@ -149,6 +149,8 @@ type RecordChange struct {
 	// released when the cluster is deleted before.
 	Released string               `json:"released,omitempty"`
 	Holding  *cluster.FormerImage `json:"holding,omitempty"`
+	// Pool takes the place of that of the spec.
+	Pool cluster.Source `json:"pool,omitzero"`
 	// Pause and Soak are ignored unless they follow those of the record.
 	Pause cluster.Pause `json:"pause,omitzero"`
 	Soak  cluster.Soak  `json:"soak,omitzero"`
@@ -161,6 +163,9 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 	defer attempt.Heartbeat(ctx, "updating the record")()
 	return SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if err := notReady(*rec, in.Ref); err != nil && in.UnlessReady {
+			return false, err
+		}
+		if err := r.replacePool(ctx, rec, in.Pool); err != nil {
 			return false, err
 		}
 		if in.Survivors != nil {

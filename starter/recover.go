@@ -41,6 +41,8 @@ stop. --take-over makes only that switch, for a running cluster.`,
 	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	takeOver := c.Flags().Bool("take-over", false, "transfer a running cluster to this Temporal namespace; restore nothing")
+	file := newPoolFlag(c)
+	c.MarkFlagsMutuallyExclusive("take-over", "file")
 	c.MarkFlagsMutuallyExclusive("take-over", "backup")
 	c.MarkFlagsMutuallyExclusive("take-over", "from")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -52,6 +54,10 @@ stop. --take-over makes only that switch, for a running cluster.`,
 			return a.store.takeOver(ctx, name, *yes)
 		}
 		found, rec, err := a.store.lostCluster(ctx, name, *key, *from)
+		if err != nil {
+			return err
+		}
+		pool, err := storeNewPool(ctx, a, name, *file)
 		if err != nil {
 			return err
 		}
@@ -69,14 +75,14 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		}
 		defer t.Close()
 		if *from == "" && rec.Phase == cluster.PhaseReady && isRunning(ctx, t, groupName{name, cluster.ControlPlaneGroup}) {
-			return a.restore(ctx, api.RestoreInput{Cluster: name, OnlyIfGone: true}, found, false) // the groups make the machines
+			return a.restore(ctx, api.RestoreInput{Cluster: name, OnlyIfGone: true, Pool: pool}, found, false) // the groups make the machines
 		}
 		if err := a.queue.served(ctx, t, api.TypeRecoverCluster); err != nil {
 			return err
 		}
 		run, err := a.runs.start(ctx, t, name, api.TypeRecoverCluster, name+": recover from "+found.Key, "", []temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
-		}, api.RecoverInput{Cluster: name, Key: found.Key, Where: *from})
+		}, api.RecoverInput{Cluster: name, Key: found.Key, Where: *from, Pool: pool})
 		if err != nil {
 			return err
 		}

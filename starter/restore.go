@@ -33,7 +33,7 @@ running control plane is unreachable, since a firewall may be the cause.
 The snapshot is verified before anything changes. The old control planes are powered off,
 and deleted once the restored cluster is ready. Worker nodes reconnect by themselves, and
 are not deleted automatically until you run ichor unprotect. After a failure, run restore
-again.`,
+again. On your own machines, the old control planes are reset first, and can be taken again.`,
 		Example: `  ichor restore demo --snapshot latest
   ichor restore demo --snapshot backups/demo/8cfcea34f534/etcd/scheduled-20261224T080000.000Z`,
 		Args: cobra.ExactArgs(1),
@@ -42,6 +42,7 @@ again.`,
 	unreachable := c.Flags().Bool("unreachable-is-lost", false, "treat running but unreachable control planes as lost")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
+	file := newPoolFlag(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if *snapshot == "" {
@@ -51,7 +52,14 @@ again.`,
 		if err != nil {
 			return err
 		}
+		pool, err := storeNewPool(ctx, a, name, *file)
+		if err != nil {
+			return err
+		}
 		text := fmt.Sprintf("This replaces all control planes of cluster %q and restores etcd from %s. %s", name, found, found.lost(time.Now()))
+		if a.store.meant(ctx, name).Spec.Cloud.HasPool() {
+			text += " The old control planes are reset first, which wipes their etcd data and the volumes on their system disks."
+		}
 		if !*yes {
 			if err := a.confirmed("restore cluster "+name, text, name); err != nil {
 				return err
@@ -59,7 +67,7 @@ again.`,
 		} else {
 			fmt.Fprintln(a.err, printable(text))
 		}
-		return a.restore(ctx, api.RestoreInput{Cluster: name, UnreachableIsLost: *unreachable}, found, *detach)
+		return a.restore(ctx, api.RestoreInput{Cluster: name, UnreachableIsLost: *unreachable, Pool: pool}, found, *detach)
 	}
 	return c
 }

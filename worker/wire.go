@@ -58,6 +58,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &backup.Backups{
 		Store: kept, Stores: stores, Files: files, Machines: machines, Settings: c.Backups, Schedules: backups{schedules{temporal, c.TaskQueue}}, Now: time.Now,
+		Clouds: accounts,
 	}
 	return workflows.Activities{
 		Records: &activities.Records{

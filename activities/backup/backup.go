@@ -13,6 +13,8 @@ type Backups struct {
 	Stores   BackupStores
 	Files    SnapshotFiles
 	Machines activities.Machines
+	// Clouds are needed for pools only.
+	Clouds   activities.Clouds
 	Settings BackupSettings
 	// Schedules are for Overdue.
 	Schedules BackupSchedules

@@ -52,6 +52,7 @@ func (c recordCopies) catchUp(ctx context.Context, ref cluster.Ref, newer func(c
 	if rec.Temporal.Since.After(copied.Temporal.Since) { // it was taken over with the outdated store
 		copied.MoveTo(rec.Temporal.ID, rec.Temporal.Since)
 	}
+	delete(objects, claimsObject)
 	if err := c.stores.PutBack(ctx, ref, objects); err != nil {
 		return false, err
 	}
@@ -113,6 +114,9 @@ func (b *Backups) copyRecord(ctx context.Context, backups BackupStore, at time.T
 			return err
 		}
 		objects[s.Source.Ref] = body
+	}
+	if err := b.copyClaims(ctx, rec, objects); err != nil {
+		return err
 	}
 	return backups.CopyRecord(ctx, at, rec, objects)
 }

@@ -38,7 +38,8 @@ type FindBackupResult struct {
 const whileRecovering = 7 * 24 * time.Hour
 
 // FindBackup reads a whole backup, and the record of its cluster. If the store has no record or an older one, or the
-// cluster was deleted, it first puts back what was copied beside the backups. Safe to repeat. Errors: NotFound; Unauthorized when
+// cluster was deleted, it first puts back what was copied beside the backups. On a pool it also recovers the claims.
+// Safe to repeat. Errors: NotFound; Unauthorized when
 // the key does not open the backup; Invalid, naming the damage or the other cluster that it is of; Conflict when another
 // cluster has the name.
 func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBackupResult, error) {
@@ -86,8 +87,11 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	}
 	err = noteCheck(ctx, backups, out.Backup, cluster.BackupProof{At: b.Now().UTC(), EtcdSnapshot: out.Etcd}, err)
 	out.Record = rec
-	if err != nil || !out.FromCopy {
+	if err != nil {
 		return out, err
+	}
+	if !out.FromCopy {
+		return out, b.recoverClaims(ctx, rec, secrets.Value{})
 	}
 	out.Record.Recovery = nil // an unfinished one, during which the copy was made
 	out.Record.Owner = recoveredOwner(rec, last)
@@ -96,12 +100,21 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 		out.Record.Phase, out.Record.Failure = cluster.PhaseFailed, "it was deleted, and its recovery has not begun"
 		out.Record.Recovery = &cluster.Recovery{Key: in.Key, Where: in.Where}
 	}
-	// The record comes last, so that one that can be read has its secrets.
-	if err := b.Stores.PutBack(ctx, ref, objects); err != nil {
+	if err := b.putBack(ctx, rec, objects); err != nil {
 		return out, err
 	}
-	_, err = b.Store.PutRecord(ctx, out.Record, rev)
+	_, err = b.Store.PutRecord(ctx, out.Record, rev) // last, so that one that can be read has its secrets
 	return out, err
+}
+
+// putBack stores what was copied with a record.
+func (b *Backups) putBack(ctx context.Context, rec cluster.Record, objects map[string]secrets.Value) error {
+	claims := objects[claimsObject]
+	delete(objects, claimsObject)
+	if err := b.Stores.PutBack(ctx, rec.Ref, objects); err != nil {
+		return err
+	}
+	return b.recoverClaims(ctx, rec, claims)
 }
 
 // refuseReleased returns Conflict for the backup of a released cluster.

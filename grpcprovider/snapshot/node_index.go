@@ -23,7 +23,11 @@ type key struct {
 }
 
 // nodeOwner is the group of a key, and for names the provider ID that goes with it.
-type nodeOwner struct{ group, providerID string }
+type nodeOwner struct {
+	group, providerID string
+	// former says that the machine has left the group. That of a pool keeps its name and its provider ID in the next one.
+	former bool
+}
 
 func (k key) shard() int {
 	return int(maphash.String(seed, k.text) % shards)
@@ -50,7 +54,7 @@ func (x *index) with(old, now map[key]nodeOwner) *index {
 		}
 	}
 	for k, p := range now {
-		if x[k.shard()][k] != p {
+		if has, ok := x[k.shard()][k]; has != p && (!ok || !p.former || has.former || has.group == p.group) {
 			at(k)[k] = p
 		}
 	}
@@ -85,20 +89,24 @@ func (v *groupState) keys() map[key]nodeOwner {
 	group := groupID(v.facts.Cluster.Name, v.facts.Group)
 	out := make(map[key]nodeOwner, 3*len(v.members)+3*len(v.removed))
 	for _, g := range v.removed {
-		p := nodeOwner{group, g.ProviderID}
+		p := nodeOwner{group, g.ProviderID, true}
 		for _, id := range append([]string{g.Instance, g.ProviderID}, g.Aliases...) {
 			out[key{text: id}] = p
 		}
 		out[key{text: g.Name, name: true}] = p
 	}
 	for _, m := range v.members {
-		p := nodeOwner{group, m.ProviderID}
-		for _, id := range ids(m) {
-			if id != m.ID {
-				out[key{text: id}] = p
+		add := func(k key, former bool) {
+			if has, ok := out[k]; !ok || has.former || !former {
+				out[k] = nodeOwner{group, m.ProviderID, former}
 			}
 		}
-		out[key{text: m.Name, name: true}] = p
+		for _, id := range ids(m) {
+			if id != m.ID {
+				add(key{text: id}, m.Leaving() || id != m.ProviderID && id != m.Instance)
+			}
+		}
+		add(key{text: m.Name, name: true}, m.Leaving())
 	}
 	delete(out, key{})
 	delete(out, key{name: true})

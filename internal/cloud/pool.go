@@ -18,6 +18,11 @@ type Pool interface {
 	// Reconcile follows the owner's machines to the addresses that their nodes report, by name, and takes the next step for those
 	// whose deletion has begun. The result is complete only without an error. drain is nil where no pods count.
 	Reconcile(ctx context.Context, owner Owner, addresses map[string]string, drain Drainer) (Reconciled, error)
+	// Claims returns what Recover needs of the owner's machines.
+	Claims(ctx context.Context, owner Owner) ([]cluster.Claim, error)
+	// Recover adds those of some copied claims that are lost, and frees the owner's members that are seen in maintenance mode. It sends
+	// nothing to a machine. Safe to repeat.
+	Recover(ctx context.Context, owner Owner, copied []cluster.Claim) error
 }
 
 // Drainer is asked before the reset of a machine that has counted as gone, and may have joined its cluster again. It returns why the reset

@@ -22,6 +22,7 @@ func (l *life) putRight() {
 	l.heal()
 	l.unprotect()
 	l.replaceDead()
+	l.mendDirty()
 	if l.idle() && l.record().Pause.Active() {
 		l.ichor("resume", demo)
 	}

@@ -43,7 +43,11 @@ func (g *ledger) judge(e world.Event) string {
 	h, restores := g.of(e.Machine), e.By.WorkflowType == api.TypeRestoreCluster || e.By.WorkflowType == api.TypeRecoverCluster
 	switch {
 	case e.Kind == world.Created:
-		h.created = e.At
+		if h.used { // a machine of a pool has come back with its name
+			*h = history{flavor: h.flavor}
+			g.survivors = slices.DeleteFunc(g.survivors, func(name string) bool { return name == e.Machine })
+		}
+		h.created, h.used = e.At, true
 	case e.Kind == world.RolledOut: // rotation
 		return g.pauseAt(e.At)
 	case h.lost, restores && e.Kind == world.Rebooted && slices.Contains(g.survivors, e.Machine): // deletion, restore

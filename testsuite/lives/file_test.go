@@ -52,6 +52,8 @@ type file struct {
 	onlyReboots bool
 	// private makes nodes and endpoint private.
 	private bool
+	// pool takes the machines from lifePool.
+	pool bool
 	flaws
 }
 
@@ -172,6 +174,9 @@ spec:
 	if f.private {
 		text = strings.NewReplacer("cidr: 10.200.0.0/24", "privateNodes: true, existing: {network: net, subnet: sub, cidr: 10.0.0.0/24}",
 			"loadBalancer: {}", "loadBalancer: {private: true}").Replace(text)
+	}
+	if f.pool {
+		text = f.onPool(text)
 	}
 	if f.typo {
 		text += "  nodeGruops: []\n"

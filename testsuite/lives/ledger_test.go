@@ -67,6 +67,8 @@ type history struct {
 	named, lost bool
 	// scaledDown says that it counts towards a scale-down.
 	scaledDown, leftEtcd bool
+	// used says that a machine with this name was created.
+	used bool
 }
 
 // keepLedger begins one for a cluster at rest.
@@ -74,6 +76,9 @@ func (l *life) keepLedger() {
 	l.ledger = &ledger{judged: len(l.world.Events()), files: map[string]file{}, changes: map[string]*change{}, machines: map[string]*history{}}
 	l.ledger.settle(l.file, 0)
 	l.updateLedger()
+	for _, h := range l.ledger.machines {
+		h.used = true
+	}
 }
 
 func (g *ledger) of(machine string) *history {

@@ -55,6 +55,11 @@ type life struct {
 	// configs, if set, take the place of the world's in the next worker.
 	configs activities.MachineConfigs
 
+	// onPool says that a random life is on people's own machines, whose file is poolText. mended are the ids of dirty ones that are back.
+	onPool   bool
+	poolText string
+	mended   map[string]bool
+
 	// file is the newest one, and good the last one that the cluster has got.
 	file, good file
 	// followed says that fleet owns the cluster. Otherwise people apply files by hand.
@@ -98,7 +103,7 @@ func newLife(t *testing.T, random *rapid.T) *life {
 	l := &life{
 		t: t, random: random, temporal: temporal.New(t), world: world.New(t),
 		commits: map[string]file{}, approved: map[file]bool{}, faults: map[world.Fault]bool{}, dead: map[string]bool{},
-		volumes: map[string]bool{}, seen: seen{machines: map[string]bool{}},
+		volumes: map[string]bool{}, mended: map[string]bool{}, seen: seen{machines: map[string]bool{}},
 	}
 	l.options.Identity = installation.Identity("ichor-worker", l.world.Store().Location())
 	l.must(codec.StrictOptions(&l.options, nil, codec.Accept))

@@ -16,32 +16,42 @@ import (
 // fixedSeeds run without LIVES. They have a pause with a newer commit, a renamed group, starts through Temporal and a silent survivor.
 var fixedSeeds = []uint64{3, 4, 7}
 
+// poolSeed runs on a pool with them.
+const poolSeed = 1
+
 // leastSteps is the length of the shortest life.
 const leastSteps = 14
 
 func TestLives(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a life keeps little, and makes much garbage
+	onPool := os.Getenv("CLOUD") == "machines"
+	// Not in parallel: all workers of a process share one cache of workflows.
 	for _, seed := range seeds(t) {
-		// Not in parallel: all workers of a process share one cache of workflows.
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			for name, value := range map[string]any{"rapid.seed": seed, "rapid.checks": 1, "rapid.steps": 2} {
-				if err := flag.Set(name, fmt.Sprint(value)); err != nil {
-					t.Fatal(err)
-				}
-			}
-			// Failures go to t, so rapid does not shrink: a life takes seconds, and its second run may differ.
-			rapid.Check(t, func(random *rapid.T) {
-				synctest.Test(t, func(t *testing.T) { live(t, random, seed) })
-			})
-		})
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { drawLife(t, seed, onPool) })
+	}
+	if !onPool && os.Getenv("LIVES") == "" {
+		t.Run("on a pool", func(t *testing.T) { drawLife(t, poolSeed, true) })
 	}
 }
 
-func live(t *testing.T, random *rapid.T, seed uint64) {
+func drawLife(t *testing.T, seed uint64, onPool bool) {
+	for name, value := range map[string]any{"rapid.seed": seed, "rapid.checks": 1, "rapid.steps": 2} {
+		if err := flag.Set(name, fmt.Sprint(value)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Failures go to t, so rapid does not shrink: a life takes seconds, and its second run may differ.
+	rapid.Check(t, func(random *rapid.T) {
+		synctest.Test(t, func(t *testing.T) { live(t, random, seed, onPool) })
+	})
+}
+
+func live(t *testing.T, random *rapid.T, seed uint64, onPool bool) {
 	l := newLife(t, random)
+	l.onPool = onPool
 	defer func() {
 		if t.Failed() || testing.Verbose() {
-			t.Logf("%s\nTo repeat it: LIVES=1 FIRST=%d go test ./testsuite/lives", l.story(), seed)
+			t.Logf("%s\nTo repeat it: %sLIVES=1 FIRST=%d go test ./testsuite/lives", l.story(), map[bool]string{true: "CLOUD=machines "}[onPool], seed)
 		}
 	}()
 	l.begin()

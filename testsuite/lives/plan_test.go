@@ -171,7 +171,7 @@ func (l *life) effectsSince(event int) effects {
 	var out effects
 	rebooted := map[string]bool{}
 	for _, e := range l.world.Events()[event:] {
-		if e.Kind == world.Rebooted {
+		if e.Kind == world.Rebooted && e.By.Activity != "InstallMachine" { // a machine of a pool gets the cluster's Talos before it joins
 			rebooted[e.Machine] = true
 		}
 		out.Created += when(e.Kind == world.Created, 1)

@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // pool is a story about people's own machines. Its invariants are the promises of the world.
@@ -30,6 +32,7 @@ type pool struct {
 // poolCluster is a spec of a cluster on a pool.
 type poolCluster struct {
 	name, talos     string
+	contract        string
 	planes, workers int
 	// more are further settings of the node group.
 	more string
@@ -38,6 +41,7 @@ type poolCluster struct {
 const (
 	olderTalos = "v1.13.5"
 	newerTalos = "v1.13.9"
+	nextTalos  = "v1.14.1"
 	workerPath = demo + "/" + workers
 )
 
@@ -52,21 +56,27 @@ func boxes(n int) (out []world.Box) {
 	return out
 }
 
-// onPool tells a story about some machines, of which the first have the flavor of control planes.
+// newPool has some machines, of which the first have the flavor of control planes.
+func newPool(t *testing.T, c poolCluster, all []world.Box) *pool {
+	c.name, c.talos, c.contract = demo, cmp.Or(c.talos, olderTalos), cmp.Or(c.contract, "v1.13")
+	p := &pool{life: newLife(t, nil), path: filepath.Join(t.TempDir(), "pool.yaml"), cluster: c}
+	for i, b := range all {
+		p.world.AddBox(b)
+		flavor := map[bool]string{true: "small", false: "large"}[i < c.planes]
+		p.spec.Machines = append(p.spec.Machines, cluster.PoolMachine{Name: b.Name, Address: b.Address, MAC: b.MAC, UUID: b.UUID, Flavor: flavor})
+	}
+	return p
+}
+
+// onPool tells a story about them.
 func onPool(t *testing.T, c poolCluster, all []world.Box, story func(*pool)) {
 	synctest.Test(t, func(t *testing.T) {
-		c.name, c.talos = demo, olderTalos
-		p := &pool{life: newLife(t, nil), path: filepath.Join(t.TempDir(), "pool.yaml"), cluster: c}
+		p := newPool(t, c, all)
 		defer func() {
 			if t.Failed() {
 				t.Log(p.story(), p.run("machines", "list").out)
 			}
 		}()
-		for i, b := range all {
-			p.world.AddBox(b)
-			flavor := map[bool]string{true: "small", false: "large"}[i < c.planes]
-			p.spec.Machines = append(p.spec.Machines, cluster.PoolMachine{Name: b.Name, Address: b.Address, MAC: b.MAC, UUID: b.UUID, Flavor: flavor})
-		}
 		story(p)
 		p.keepsPromises()
 	})
@@ -87,13 +97,13 @@ kind: Cluster
 metadata: {name: %s}
 spec:
   cloud: {provider: machines, pool: {file: %q}}
-  talos: {version: %s}
+  talos: {version: %s, contract: %s}
   kubernetes: {version: v1.35.2}
   network: {cidr: 10.0.0.0/24, adminCIDRs: [127.0.0.0/8]}
   endpoint: {vip: 10.0.0.%d}
   updates: {singleControlPlane: true}
   controlPlane: {replicas: %d, flavor: small}
-`, c.name, p.path, c.talos, 200+len(c.name), c.planes)
+`, c.name, p.path, c.talos, c.contract, 200+len(c.name), c.planes)
 	if c.workers > 0 {
 		spec += fmt.Sprintf("  nodeGroups: [{name: worker, flavor: large, min: 0, max: 3, count: %d%s}]\n", c.workers, c.more)
 	}
@@ -137,12 +147,17 @@ func (p *pool) until(what string, done func() bool) {
 }
 
 func (p *pool) claim(name string) cluster.Claim {
-	all, err := p.world.Observed().Claims().All(p.t.Context())
-	p.must(err)
+	all := p.claims()
 	if i := slices.IndexFunc(all, func(c cluster.Claim) bool { return c.Name == name }); i >= 0 {
 		return all[i]
 	}
 	return cluster.Claim{}
+}
+
+// autoscaler sends a request of the Cluster Autoscaler to the worker nodes of a cluster.
+func (p *pool) autoscaler(name, signal string, request api.ScaleRequest) {
+	request.RequestID, request.Origin = fmt.Sprint("request-", p.say("  the autoscaler sends %s to %s", signal, name)), api.OriginAutoscaler
+	p.must(p.client.SignalWorkflow(p.t.Context(), cluster.GroupID(name, workers), "", signal, request))
 }
 
 // wantFree wants machines in maintenance mode, without a cluster.
@@ -188,14 +203,14 @@ func (p *pool) reading(command string, acts func()) advice.Person {
 				return ""
 			}
 			if i := slices.Index(words, remedy.File); i >= 0 {
-				words[i] = p.path
+				words[i] = map[bool]string{true: p.path, false: "-"}[words[1] == "machines"]
 			}
 			for i, word := range words {
 				if name, ok := strings.CutSuffix(word, "=FINGERPRINT"); ok {
 					words[i] = name + "=" + p.world.Box(name).Fingerprint
 				}
 			}
-			if words[2] == "forget" {
+			if words[2] == "forget" || words[1] == "restore" {
 				words = append(words, "--yes")
 			}
 			p.does(strings.Join(words[1:], " "))

@@ -25,6 +25,11 @@ func TestLifeOnAPool(t *testing.T) {
 		p.does(applyFile)
 		p.wantServing(planes, "node1", "node2", "node3")
 		p.wantServing(workers, "node4", "node5")
+		for _, m := range p.world.Machines() { // a kubelet with an external cloud provider taints its node until a controller initialises it
+			if n := p.world.NodeObjects(demo)[m.Name]; strings.Contains(m.Config, "externalCloudProvider") || n.ProviderID != "ichor://"+m.Name {
+				p.t.Fatalf("%s waits for a cloud controller manager, or has the provider ID %q", m.Name, n.ProviderID)
+			}
+		}
 		p.does("plan -f -", "No changes")
 		p.does("backup " + demo)
 		p.does("machines list", "node5", workerPath)
@@ -59,7 +64,7 @@ func TestLifeOnAPool(t *testing.T) {
 
 		p.cluster.talos = olderTalos
 		p.says(false, applyFile, "newer than the cluster's")
-		p.cluster.talos = newerTalos
+		p.cluster.talos = nextTalos
 		p.cluster.workers = 0
 		p.does(applyFile)
 		p.wantServing(planes, "node1", "node2", "node3")
@@ -86,6 +91,7 @@ func TestPoolRefusesWhatIsUnclear(t *testing.T) {
 		p.world.BootISO("node1", olderTalos, data)
 		p.wantConfigs(0)
 		p.follow("is not blank", remedy.SetInPool("node1", "erase", entry.Disk), func() { entry.Erase = entry.Disk })
+		p.world.AllowErase("node1", "SYSTEM-1-A")
 		p.does(applyFile)
 		p.wantServing(planes, "node1")
 		p.wantDisks("node1", 1, 0)
@@ -102,11 +108,11 @@ func TestPoolRefusesWhatIsUnclear(t *testing.T) {
 
 func TestPublicMachineNeedsItsFingerprint(t *testing.T) {
 	all := boxes(1)
-	all[0].Address = "203.0.113.11"
-	onPool(t, poolCluster{planes: 1}, all, func(p *pool) {
+	all[0].Address, all[0].Talos = "203.0.113.11", nextTalos
+	onPool(t, poolCluster{planes: 1, talos: nextTalos, contract: "v1.14"}, all, func(p *pool) {
 		p.entry("node1").StaticAddress = "10.0.0.11"
 		p.follow("is a public address", remedy.TrustMachine("node1"), nil)
-		p.world.BootISO("node1", olderTalos, nil)
+		p.world.BootISO("node1", nextTalos, nil)
 		p.says(false, applyFile, "does not have the fingerprint")
 		p.wantConfigs(0)
 
@@ -161,8 +167,7 @@ func TestTwoClustersWantTheLastMachine(t *testing.T) {
 		}
 		p.worker.Stop()
 		for _, name := range []string{demo, "other"} {
-			p.must(p.client.SignalWorkflow(p.t.Context(), cluster.GroupID(name, workers), "", api.SignalIncreaseSize,
-				map[string]any{"requestID": "one more", "origin": "autoscaler", "delta": 1}))
+			p.autoscaler(name, api.SignalIncreaseSize, api.ScaleRequest{Delta: 1})
 		}
 		p.startWorker()
 		p.until("one has it", func() bool { return p.claim("node5").State == cluster.ClaimMember })
@@ -181,9 +186,17 @@ func TestMachinesOfAPoolMove(t *testing.T) {
 		p.wantFree("node2")
 		p.wantServing(workers, "node3", "node4")
 
+		// node4 has the address of node5, which another cluster wants.
+		p.world.MoveBoxes(map[string]string{"node4": all[4].Address, "node5": "10.0.0.98"})
+		p.cluster.name, p.entry("node5").Flavor = "other", "small"
+		p.says(false, applyFile, all[4].MAC, "is the node node4")
+		p.cluster.name, p.entry("node5").Flavor = demo, "large"
+		p.wantConfigs(1, 1, 1, 1, 0)
+
 		// node2 is free at the address of node3, and node4 gets one that the pool does not have.
 		p.world.MoveBoxes(map[string]string{"node4": "10.0.0.99"})
-		p.does("scale " + workerPath + " --to 3 --wait")
+		p.autoscaler(demo, api.SignalIncreaseSize, api.ScaleRequest{Delta: 1})
+		p.until("node2 is back", func() bool { return p.world.NodeObjects(demo)["node2"].ProviderID != "" })
 		p.wantServing(workers, "node2", "node3", "node4")
 		time.Sleep(20 * time.Minute)
 		p.cluster.talos = newerTalos
@@ -193,38 +206,51 @@ func TestMachinesOfAPoolMove(t *testing.T) {
 				p.t.Fatalf("%s has Talos %s, or the config of another node", m.Name, m.Talos)
 			}
 		}
+		p.world.EmptyNode("node2")
+		p.autoscaler(demo, api.SignalDeleteNodes, api.ScaleRequest{Nodes: []string{"ichor://node2"}})
+		p.until("node2 is free again", func() bool { return p.claim("node2").Free() })
+		p.wantServing(workers, "node3", "node4")
 	})
 }
 
 func TestSilentMachinesOfAPool(t *testing.T) {
 	onPool(t, poolCluster{planes: 1, workers: 3}, boxes(4), func(p *pool) {
 		p.does(applyFile)
-		since := len(p.world.Events())
 		p.world.PowerBox("node2", false)
-		time.Sleep(45 * time.Minute)
-		p.wantEvents(since, world.Deleted, 0) // repair resets nothing
-
 		p.does("scale " + workerPath + " --delete node2 --wait")
 		p.does("machines list", "dirty")
 		p.says(false, "scale "+workerPath+" --to 3 --wait", "no free machine")
 		p.does("scale " + workerPath + " --to 2 --wait")
-		p.world.PowerBox("node2", true)
+		p.world.PowerBox("node2", true) // it joins again, and gets a pod
+		p.world.PinVolume("node2", claim)
+		p.until("its volume keeps node2", func() bool { return strings.Contains(p.claim("node2").Note, claim) })
+		p.world.DeleteClaims("node2")
 		p.until("node2 is free", func() bool { return p.claim("node2").Free() })
 		p.wantFree("node2")
 		if _, left := p.world.NodeObjects(demo)["node2"]; left {
 			p.t.Fatal("the Node object of node2 is left")
 		}
 
+		since := len(p.world.Events())
+		p.world.BreakKubelet("node3")
+		time.Sleep(45 * time.Minute)
+		p.wantEvents(since, world.Rebooted, 1)
+		p.wantEvents(since, world.Deleted, 0)
+		p.wantTexts("the status", p.run("status", demo).out, "node3", "a reboot did not help")
+
 		p.world.PowerBox("node3", false)
 		p.world.IgnoreResets("node4")
-		p.says(false, "delete "+demo+" --yes") // people stop waiting
+		p.startByHand(api.TypeDeleteCluster, `{"name": "demo"}`)
+		time.Sleep(45 * time.Minute)
 		if rec := p.record(); rec.Phase != cluster.PhaseDeleting || p.claim("node3").State != cluster.ClaimDirty {
 			p.t.Fatalf("the cluster is %s, and node3 %s", rec.Phase, p.claim("node3").State)
 		}
-		advice.Follow(p.t, p.reading("status "+demo, nil), "node3 still has the cluster's secrets", remedy.ForgetMachine("node3"))
+		p.wantTexts("the status", p.run("status", demo).out, "node3 still has the cluster's secrets", "switch it on")
+		p.world.PowerBox("node3", true)
+		p.until("node3 is free", func() bool { return p.claim("node3").Free() })
 		advice.Follow(p.t, p.reading("status "+demo, nil), "node4 still has the cluster's secrets", remedy.ForgetMachine("node4"))
 		p.until("the cluster is deleted", func() bool { return p.record().Phase == cluster.PhaseDeleted })
-		p.wantFree("node1", "node2")
+		p.wantFree("node1", "node2", "node3")
 	})
 }
 
@@ -235,6 +261,10 @@ func TestControlPlaneOfAPoolIsReplaced(t *testing.T) {
 		p.does("replace "+demo+" node2", "node4 replaces node2")
 		p.wantServing(planes, "node1", "node3", "node4")
 		p.until("node2 is free", func() bool { return p.claim("node2").Free() })
+
+		p.world.PowerBox("node2", false) // so that there is no spare one
+		p.does("replace "+demo+" node1", "node1 replaces node1")
+		p.wantServing(planes, "node1", "node3", "node4")
 
 		p.entry("node3").Patches = []cluster.Source{{Inline: "machine: {sysctls: {vm.swappiness: '7'}}"}}
 		since := len(p.world.Events())
@@ -251,7 +281,8 @@ func TestRefusedConfigOnAPool(t *testing.T) {
 	onPool(t, poolCluster{planes: 1, workers: 1}, boxes(2), func(p *pool) {
 		p.entry("node1").Patches = []cluster.Source{{Inline: "machine: {env: {WHY: " + world.Refused + "}}"}}
 		p.says(false, applyFile, "the config is not valid")
-		p.until("the worker node is given up", func() bool { return p.claim("node1").Free() })
+		p.wantFree("node1", "node2")
+		p.wantConfigs(0, 0) // a worker node without a control plane could not be reset
 		p.wantDisks("node1", 0)
 	})
 }

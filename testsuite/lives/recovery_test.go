@@ -51,6 +51,9 @@ func (l *life) loseControlPlanes() deployment {
 	for _, name := range l.names(planes) {
 		l.dies(name, l.world.Vanish)
 		delete(l.dead, name)
+		if l.onPool {
+			l.world.MendBox(name, talosVersions[0])
+		}
 	}
 	return former
 }

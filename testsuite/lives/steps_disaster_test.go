@@ -48,7 +48,7 @@ func (l *life) restoreWithSilentWorker() {
 	l.say("After a backup, etcd loses its quorum and machine %s hangs.", silent)
 	l.loseQuorum()
 	l.dies(silent, l.world.Kill)
-	if len(l.machines(planes)) == 0 && oneOf(l, true, false) {
+	if len(l.machines(planes)) == 0 && !l.onPool && oneOf(l, true, false) {
 		l.floor[planes], l.forecast = 0, nil
 		l.ichor("recover", demo, "--yes")
 	} else {
@@ -142,7 +142,7 @@ func (l *life) delete() {
 	l.disturb()
 	l.forecast = nil
 	clear(l.floor)
-	if rec := l.record(); rec.Phase == cluster.PhaseReady {
+	if rec := l.record(); rec.Phase == cluster.PhaseReady && !l.onPool {
 		l.world.AddBalancer(rec.Ref, "web") // the network stays while it does
 	}
 	args := []string{"delete", demo, "--yes"}
@@ -150,12 +150,13 @@ func (l *life) delete() {
 		args = append(args, "--delete-volumes")
 		maps.DeleteFunc(l.volumes, func(_ string, retain bool) bool { return !retain })
 	}
+	l.mendDirty()
 	l.ichor(args...)
 	l.pass(2 * readEvery)
 	if got, want := l.world.Made(), slices.Sorted(maps.Keys(l.volumes)); !slices.Equal(got, want) {
 		l.t.Fatalf("of what controllers made, the deletion has left %v, want %v", got, want)
 	}
-	left := l.world.Resources()
+	left := append(l.world.Resources(), l.unreturned()...)
 	for _, m := range l.world.Machines() {
 		left = append(left, m.Name)
 	}

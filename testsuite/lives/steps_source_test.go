@@ -1,16 +1,31 @@
 package lives
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
 
 func (l *life) addSource(name string, flags ...string) {
+	if l.onPool {
+		flags = append(flags, "--allow", cluster.AllowPool+poolRange)
+	}
 	l.ichor(append([]string{
 		"source", "add", name, "--repository", l.world.Repository(name).URL, "--allow", "env:TOKEN", "--every", readEvery.String(),
 	}, flags...)...)
 }
 
+// withDocuments adds the files that a spec may name.
+func (l *life) withDocuments(files map[string]string) map[string]string {
+	if files[chartFile] = chart; l.onPool {
+		files[poolFile] = l.poolText
+	}
+	return files
+}
+
 // commit pushes the newest file. Another valid one ends a stop.
 func (l *life) commit(push func(map[string]string) string) {
-	l.head = push(map[string]string{"demo.yaml": l.file.String(), chartFile: chart, "README.md": fmt.Sprint("commit ", len(l.commits))})
+	l.head = push(l.withDocuments(map[string]string{"demo.yaml": l.file.String(), "README.md": fmt.Sprint("commit ", len(l.commits))}))
 	l.commits[l.head] = l.file
 	if l.stopped != nil && *l.stopped != l.file && !l.file.typo {
 		l.stopped = nil
@@ -92,7 +107,7 @@ func (l *life) secondOwner() {
 func (l *life) commitRival(with flaws) {
 	f := l.file
 	f.sysctl, f.flaws = 1000+l.taken, with
-	l.world.Repository(rival).Commit(map[string]string{"demo.yaml": f.String(), chartFile: chart})
+	l.world.Repository(rival).Commit(l.withDocuments(map[string]string{"demo.yaml": f.String()}))
 	if !l.hasRival {
 		l.hasRival = true
 		l.addSource(rival)

@@ -47,16 +47,16 @@ var steps = []step{
 	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).killWorker},
 	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).outage},
 	{func(l *life) int { return when(!l.faults[world.BudgetBlocks], 5) }, lasting(world.BudgetBlocks)},
-	{func(l *life) int { return when(!l.faults[world.NoCapacity], 1) }, lasting(world.NoCapacity)},
+	{func(l *life) int { return when(!l.faults[world.NoCapacity] && !l.onPool, 1) }, lasting(world.NoCapacity)},
 	{func(l *life) int { return 2 + when(l.busy(), 2) }, (*life).pinVolume},
 	{func(l *life) int { return 1 + when(l.file.limits.window.length > 0, 2) }, (*life).weekPasses},
-	{func(l *life) int { return when(l.steady, 3) }, (*life).claimVolume},
+	{func(l *life) int { return when(l.steady && !l.onPool, 3) }, (*life).claimVolume},
 
 	{always(1), (*life).backup},
 	{func(l *life) int { return when(l.steady, 4) }, (*life).rotate},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
 	{func(l *life) int { return when(l.steady, 3) }, (*life).restoreWithSilentWorker},
-	{func(l *life) int { return when(l.steady, 1) }, (*life).loseAllMachines},
+	{func(l *life) int { return when(l.steady && !l.onPool, 1) }, (*life).loseAllMachines},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).deleteAndRecover},
 	{func(l *life) int { return when(l.steady && !l.followed && !l.hasRival, 4) }, (*life).recoverWithWorkers},
 }
@@ -82,7 +82,10 @@ func (l *life) begin() {
 	l.file = file{
 		planes: oneOf(l, 1, 3, 3), max: 3, batch: oneOf(l, true, true, false), talos: oneOf(l, 0, 0, 0, 2), private: oneOf(l, true, false, false, false),
 	}
-	if oneOf(l, true, false, false) {
+	if l.onPool {
+		l.providePool()
+		l.file.pool, l.file.private = true, false
+	} else if oneOf(l, true, false, false) {
 		l.say("Another source fails to create a cluster of this name.")
 		l.commitRival(flaws{noSuchFlavor: true})
 		l.await("its creation ends", func() bool { return !l.latest().Closed.IsZero() })

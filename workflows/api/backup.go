@@ -94,6 +94,8 @@ type RecoverInput struct {
 	Key string `json:"key"`
 	// Where is the store of the backup, for a cluster without a record; empty for that of the worker.
 	Where string `json:"where,omitempty"`
+	// Pool is a stored pool that takes the place of the recorded one, for new machines.
+	Pool cluster.Source `json:"pool,omitzero"`
 
 	Problem string `json:"-"`
 }

@@ -88,6 +88,8 @@ type RestoreInput struct {
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
 	// OnlyIfGone refuses while the machine of a recorded control plane exists, so that none is deleted.
 	OnlyIfGone bool `json:"onlyIfGone,omitempty"`
+	// Pool is a stored pool that takes the place of the recorded one, for new machines.
+	Pool cluster.Source `json:"pool,omitzero"`
 
 	Problem string `json:"-"`
 }

@@ -161,7 +161,19 @@ func (d *deletion) endGroups(ctx workflow.Context) error {
 			return err
 		}
 	}
-	return runbook.ForEach(ctx, "end group", len(d.record.GroupWorkflows), d.record.GroupWorkflows, func(ctx workflow.Context, id string) error {
+	groups := d.record.GroupWorkflows
+	if d.CloudContext.Capabilities.Pool {
+		workers := plan.Except(groups, []string{cluster.GroupID(d.Ref().Name, cluster.ControlPlaneGroup)})
+		if err := d.returnWorkers(ctx, workers); err != nil {
+			return err
+		}
+		groups = plan.Except(groups, workers)
+	}
+	return d.endEach(ctx, groups)
+}
+
+func (d *deletion) endEach(ctx workflow.Context, groups []string) error {
+	return runbook.ForEach(ctx, "end group", len(groups), groups, func(ctx workflow.Context, id string) error {
 		err := d.EndGroup(ctx, d.Disruption(plan.ForDeletion), runbook.GroupOf(id), "the cluster is being deleted")
 		d.result.Machines += d.Group(runbook.GroupOf(id)).Removed
 		return err
@@ -382,13 +394,7 @@ func remaining(ctx workflow.Context, l *runbook.Runbook, atOnce bool) (*activiti
 	if !atOnce {
 		return nil, nil
 	}
-	for {
-		out, err := runbook.Call(ctx, &l.Caller, l.Waiting("confirm that nothing remains", l.Timing().Delete), runbook.ACloud.WaitDeleted,
-			activities.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
-		if err != nil || len(out.Unreturned) == 0 { // a reset needs the cluster's keys
-			return someOf(out, err)
-		}
-	}
+	return someOf(waitDeleted(ctx, l, "confirm that nothing remains", activities.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()}))
 }
 
 // someOf returns nil for an empty list.

@@ -139,6 +139,11 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 		return err
 	}
 	r.pinned, r.recorded, r.BlocksOnRefusal = rec.Pinned, true, true
+	if r.in.Pool != (cluster.Source{}) {
+		if rec, err = runbook.RecordPool(ctx, &r.Runbook, r.in.Pool); err != nil {
+			return err
+		}
+	}
 	r.result = api.ProvisionResult{Cluster: rec.Ref}
 	r.backup.Record = rec
 	if rec.Recovery.Key != r.in.Key && rec.BootstrapMachine != "" {

@@ -189,6 +189,11 @@ func (s *restoration) targets() []wire.UpgradeTarget {
 
 // machines replaces each old machine, turns the old ones off, and waits until the new ones run.
 func (s *restoration) machines(ctx workflow.Context) error {
+	// Nothing could turn a machine of a pool on again, and most pools have no spare ones: the old ones are reset, and can be taken again.
+	s.keepsOld = s.keepsOld && !s.CloudContext.Capabilities.Pool
+	if err := s.replacePool(ctx); err != nil {
+		return err
+	}
 	if err := s.acceptFormerKeys(ctx); err != nil {
 		return err
 	}
@@ -217,6 +222,18 @@ func (s *restoration) machines(ctx workflow.Context) error {
 		return err
 	}
 	return s.awaitOldGone(ctx)
+}
+
+// replacePool records the pool of the input, if it has one.
+func (s *restoration) replacePool(ctx workflow.Context) error {
+	if s.in.Pool == (cluster.Source{}) {
+		return nil
+	}
+	rec, err := runbook.RecordPool(ctx, s.Runbook, s.in.Pool)
+	if err == nil {
+		s.record = rec
+	}
+	return err
 }
 
 // replaceOld tells the group to replace an old control plane, and with keep to keep its machine. Called

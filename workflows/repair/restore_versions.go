@@ -14,7 +14,7 @@ func (s *restoration) dropAhead(ctx workflow.Context) error {
 		return nil
 	}
 	for _, n := range s.old {
-		if m, ok := s.FindMember(n.MachineID); ok && m.Kept {
+		if m, ok := s.FindMember(n.MachineID); ok && m.Kept || (!ok || m.Leaving()) && s.CloudContext.Capabilities.Pool {
 			return nil // an earlier run has asked for machines, which may have the newer one
 		}
 	}

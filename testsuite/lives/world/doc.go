@@ -27,9 +27,10 @@
 //
 // Machines of a pool (pool.go) are called through the product's provider. They have one link, and find their disk by its serial number
 // anywhere in their config; testsuite/devcloud/talosnode evaluates selectors. The shared address of control planes always works.
+// No installation fails, and the ISO answers only the call that reads the hardware.
 //
 // A Helm release has its values and no objects, so it has no hooks and is always healthy.
 //
 // A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these
-// have broken (promises.go).
+// have broken (promises.go, pool_promises.go).
 package world

@@ -94,7 +94,9 @@ func (w *World) noteNamed(by Caller, kind Kind, of cluster.Ref, name string) Eve
 		n := w.nodeObject(m)
 		e.Alive, e.Pod = m.up(), n != nil && n.pod && m.healthy()
 		e.EmptyDir = e.Pod && w.faults[PodsHaveEmptyDirs]
-		e.Peers = count(w.machines, func(o *machine) bool { return o.of(m.Ref.Owner) && !o.gone && o.State != cloud.MachineDeleting })
+		e.Peers = count(w.machines, func(o *machine) bool {
+			return o.of(m.Ref.Owner) && !o.gone && o.State != cloud.MachineDeleting && !w.isWrittenOff(o)
+		})
 	}
 	w.events = append(w.events, e)
 	return e

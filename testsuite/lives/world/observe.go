@@ -2,6 +2,7 @@ package world
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -33,7 +34,7 @@ func (w *World) Machines() []Machine {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var out []Machine
-	for _, m := range w.existing() {
+	for _, m := range slices.DeleteFunc(w.existing(), w.isWrittenOff) {
 		seen := Machine{
 			ID: m.Ref.ID, CloudID: m.Ref.Cloud, Name: m.Name, Group: m.Ref.Owner.Group, Flavor: m.Flavor, Cluster: m.cluster(),
 			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(), Public: m.Public, Private: m.Private,

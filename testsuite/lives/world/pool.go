@@ -36,6 +36,8 @@ type Disk struct {
 	Data string
 	// Installs counts how often Talos has overwritten it.
 	Installs int
+	// mayErase says that people allow one installation over its data.
+	mayErase bool
 }
 
 // box is the state of a Box. Between its config and its reset it is a machine, too.
@@ -50,6 +52,8 @@ type box struct {
 	configs int
 	// ignoresResets says that it gets its config again after a reset.
 	ignoresResets bool
+	// writing is since when the ISO installs Talos, and zero at other times.
+	writing time.Time
 }
 
 // plainSchematic is the Image Factory's id of Talos without extensions.
@@ -125,8 +129,29 @@ func (w *World) BootISO(name, version string, data map[string]string) {
 			w.halt(b.node)
 			b.node.gone, b.node = true, nil
 		}
-		b.system, b.waits, b.off = system{version, plainSchematic}, true, false
+		b.system, b.waits, b.off, b.writing = system{version, plainSchematic}, true, false, time.Time{}
 		b.boots++
+	})
+}
+
+// MendBox brings back a machine that was killed. One that has vanished gets a new system disk, and boots a version of Talos from an ISO.
+func (w *World) MendBox(name, version string) {
+	w.mu.Lock()
+	m := w.box(name).node
+	gone := m == nil || m.gone
+	w.mu.Unlock()
+	if gone {
+		w.BootISO(name, version, nil)
+	} else {
+		w.PowerBox(name, true)
+	}
+}
+
+// AllowErase notes that people accept the loss of the data on a disk, once.
+func (w *World) AllowErase(name, serial string) {
+	w.change(func() {
+		disks := w.box(name).Disks
+		disks[slices.IndexFunc(disks, func(d Disk) bool { return d.Serial == serial })].mayErase = true
 	})
 }
 
@@ -165,7 +190,9 @@ func (b *box) hardware() cluster.Hardware {
 	}
 	for i, d := range b.Disks {
 		disk := cluster.Disk{Device: fmt.Sprintf("/dev/sd%c", 'a'+(i+turn)%len(b.Disks)), Bytes: diskBytes, Serial: d.Serial, System: d.Data == talosData}
-		if d.Data != "" {
+		if disk.System && time.Since(b.writing) < writeTime/2 { // the installer has not made the partitions yet
+			disk.System = false
+		} else if d.Data != "" {
 			disk.Contents = []string{d.Data}
 		}
 		h.Disks = append(h.Disks, disk)

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -20,17 +21,25 @@ func (w *World) boxAt(address string) *box {
 func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address string) (out cluster.Hardware, err error) {
 	const op = "read the hardware"
 	var node string
+	var client trust
+	if !bundle.Empty() {
+		if client, err = a.w.configs.client(bundle); err != nil {
+			return out, err
+		}
+	}
 	err = a.w.read(ctx, func() error {
 		if b := a.w.boxAt(address); b != nil && b.waits {
 			out = b.hardware()
 			out.Maintenance, out.Fingerprint, out.Stage = true, b.fingerprint(), "maintenance"
+		} else if b != nil && b.answersFromISO() && !bundle.Empty() && b.node.active.talosCAs.admit(client.talosCAs) {
+			out = b.onISO()
 		} else if b != nil && b.node != nil && b.node.certified {
 			node = b.node.Name
 		}
 		return nil
 	})
 	switch {
-	case err != nil || out.Maintenance:
+	case err != nil || out.Stage != "":
 		return out, err
 	case node == "":
 		_ = sleep(ctx, dialTime) // the result is the same
@@ -39,6 +48,9 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 		out, err = readNode(ctx, a, bundle, address, func(m *machine) cluster.Hardware {
 			h := m.box.hardware()
 			h.Version, h.Schematic, h.BootID, h.Stage = m.system.version, m.system.schematic, m.bootID(), "running"
+			if m.services == nil || m.controlPlane() && m.etcd == nil && !m.left {
+				h.Stage = "booting"
+			}
 			return h
 		})
 		if !fault.Is(err, fault.Unauthorized) {
@@ -46,6 +58,21 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 		}
 	}
 	return out, fault.New(fault.Unauthorized, op, "%s is the node %s of a cluster", address, node)
+}
+
+// answersFromISO reports whether a machine shows the certificate of its cluster before it is installed. A control plane signs that itself.
+func (b *box) answersFromISO() bool {
+	return b.node != nil && b.node.controlPlane() && time.Since(b.writing) < writeTime
+}
+
+// onISO is what it reports then. With the UnattendedInstallConfig of Talos 1.14, the stage does not tell that from a boot.
+func (b *box) onISO() cluster.Hardware {
+	h := b.hardware()
+	h.BootID, h.Stage = b.node.bootID(), "installing"
+	if b.node.active.provider.UnattendedInstallConfig() != nil {
+		h.Stage = "booting"
+	}
+	return h
 }
 
 // installerImage finds the installer in a config.
@@ -77,10 +104,13 @@ func (a machineAPI) Configure(ctx context.Context, address, fingerprint string, 
 			a.w.restart(m)
 			return nil
 		}
-		d := &b.Disks[max(0, slices.IndexFunc(b.Disks, func(d Disk) bool { return strings.Contains(c.text, d.Serial) }))]
-		d.Data = talosData
+		named := slices.IndexFunc(b.Disks, func(d Disk) bool { return strings.Contains(c.text, d.Serial) })
+		d := &b.Disks[max(0, named)]
+		a.w.rightDisk(m, *d, named >= 0)
+		d.Data, d.mayErase = talosData, false
 		d.Installs++
-		m.system = systemOf(installerImage.FindString(c.text))
+		m.system, b.writing = systemOf(installerImage.FindString(c.text)), time.Now()
+		a.w.later(m, writeTime, func() { a.w.notYetMember(m) })
 		a.w.later(m, writeTime+firmwareTime, func() { a.w.restart(m) })
 		return nil
 	})
@@ -91,24 +121,21 @@ const Refused = "refused-by-talos"
 
 // nodeOf adds the machine that a box is with a config. The store must have its claim.
 func (w *World) nodeOf(b *box, c *config) *machine {
-	claims, err := w.stores.observed.Claims().All(context.Background())
-	w.must(err)
-	var use cluster.MachineUse
-	if i := slices.IndexFunc(claims, func(c cluster.Claim) bool { return c.MAC == b.MAC }); i >= 0 {
-		use = claims[i].Use
-	}
+	claim := w.claimOf(b)
+	use := claim.Use
 	m := &machine{
 		Machine: cloud.Machine{
 			Ref:  cloud.MachineRef{Owner: cloud.Owner{Cluster: use.Cluster, Group: use.Group}, ID: use.MachineID, Cloud: b.Name},
-			Name: c.provider.NetworkHostnameConfig().Hostname(), ProviderID: "ichor://" + b.Name, Role: use.Role, Flavor: use.Flavor, State: cloud.MachineRunning,
+			Name: b.Name, ProviderID: "ichor://" + b.Name, Role: use.Role, Flavor: use.Flavor, State: cloud.MachineRunning,
 			Public: b.Address, Private: b.Address,
 		},
 		node: node{system: b.system, first: c, booted: c, active: c, saved: c, pulled: map[string]bool{}},
 		box:  b,
 	}
-	if use.Sent.IsZero() || m.Name != b.Name {
-		w.violate(m, "%s gets a config that no claim announces", b.Name)
+	if use.Sent.IsZero() || claim.State != cluster.ClaimTaken {
+		w.violate(m, "it gets a config that no claim announces")
 	}
+	w.ownConfig(m, c)
 	b.node, w.machines = m, append(w.machines, m)
 	if m.controlPlane() {
 		w.planes = append(w.planes, m)
@@ -123,6 +150,7 @@ func (a machineAPI) Reset(ctx context.Context, bundle secrets.Value, address, bo
 		if m.bootID() != bootID {
 			return fault.New(fault.Conflict, "reset "+address, "it has rebooted")
 		}
+		a.w.givenBack(m)
 		a.w.stops(ctx, Deleted, m)
 		a.w.keepsData(ctx, m)
 		if b := m.box; b.ignoresResets {

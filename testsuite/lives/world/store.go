@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -25,6 +26,7 @@ const (
 type stores struct {
 	objects        *objects
 	used, observed *store.Store
+	claims         *store.Claims
 }
 
 // current is the world whose store the URLs name: gocloud takes one opener for a scheme in a process.
@@ -54,6 +56,7 @@ func (w *World) openStores() {
 	o.URL = storeScheme + "://" + observedHost
 	w.stores.observed, err = store.Open(w.t.Context(), o)
 	w.must(err)
+	w.stores.claims = w.stores.observed.Claims()
 }
 
 // StoreOptions open the store, as commands do.
@@ -73,6 +76,17 @@ func (w *World) StoreKeys() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Sorted(maps.Keys(o.all))
+}
+
+// LoseStore deletes all that the store has of clusters and machines, except for backups.
+func (w *World) LoseStore() {
+	o := w.stores.objects
+	o.mu.Lock()
+	maps.DeleteFunc(o.all, func(key string, _ stored) bool {
+		return strings.HasPrefix(key, "clusters/") || strings.HasPrefix(key, "machines/")
+	})
+	o.mu.Unlock()
+	w.change(func() { w.stores.claims = w.stores.observed.Claims() })
 }
 
 // Damage changes the bytes of an object in the store, as a bad disk does.

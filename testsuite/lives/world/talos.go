@@ -144,6 +144,7 @@ func (a machineAPI) Apply(ctx context.Context, bundle secrets.Value, address str
 		return err
 	}
 	return a.write(ctx, bundle, address, func(m *machine) error {
+		a.w.ownConfig(m, c)
 		m.trial = 0
 		switch {
 		case staged && c.digest != m.saved.digest:
@@ -171,6 +172,7 @@ func (a machineAPI) Try(ctx context.Context, bundle secrets.Value, address strin
 		if err := m.takesAtOnce(c); err != nil {
 			return err
 		}
+		a.w.ownConfig(m, c)
 		before, trial := m.active, a.w.next()
 		m.trial = trial
 		a.w.note(callerOf(ctx), Tried, m)

@@ -1,0 +1,34 @@
+package snapshot
+
+import (
+	"testing"
+
+	"github.com/ichor-project/ichor/grpcprovider/provider"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// A machine of a pool has the same name and provider ID in its next group, whichever group is read last.
+func TestIndexFindsTheGroupThatHasAMachineNow(t *testing.T) {
+	node := provider.NodeRef{Name: "node2", ProviderID: "ichor://node2"}
+	member := func(phase api.MemberPhase) []api.GroupMember {
+		return []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "aaaaa", Name: node.Name, ProviderID: node.ProviderID, Phase: phase}}}
+	}
+	keysOf := func(group string, v *groupState) map[key]nodeOwner {
+		v.facts.Cluster, v.facts.Group = cluster.Ref{Name: "demo"}, group
+		return v.keys()
+	}
+	has := keysOf("batch", &groupState{members: member(api.MemberReady)})
+	for name, v := range map[string]*groupState{
+		"deleted":  {removed: []api.GoneInstance{{ID: "bbbbb", Name: node.Name, ProviderID: node.ProviderID}}},
+		"deleting": {members: member(api.MemberDeleting)},
+		"replaced": {members: []api.GroupMember{{MemberStatus: api.MemberStatus{ID: "ccccc", Phase: api.MemberReady}, Aliases: []string{node.ProviderID}}}},
+	} {
+		had := keysOf("worker", v)
+		for _, x := range []*index{new(index).with(nil, has).with(nil, had), new(index).with(nil, had).with(nil, has)} {
+			if got, _ := x.find(node); got != groupID("demo", "batch") {
+				t.Errorf("%s: the node is found in %q", name, got)
+			}
+		}
+	}
+}

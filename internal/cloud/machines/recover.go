@@ -1,0 +1,48 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// Claims implements cloud.Pool.
+func (p *Provider) Claims(ctx context.Context, owner cloud.Owner) ([]cluster.Claim, error) {
+	return p.owned(ctx, owner)
+}
+
+// Recover implements cloud.Pool. A member that does not answer stays one.
+func (p *Provider) Recover(ctx context.Context, owner cloud.Owner, copied []cluster.Claim) error {
+	stored, err := p.claims(ctx)
+	if err != nil {
+		return err
+	}
+	pool, err := p.pool(ctx)
+	if err != nil {
+		return err
+	}
+	lost := slices.DeleteFunc(slices.Clone(copied), func(c cluster.Claim) bool {
+		return slices.ContainsFunc(stored, func(o cluster.Claim) bool { return o.MAC == c.MAC })
+	})
+	claims := claimsOf(slices.Concat(stored, lost), owner)
+	errs := make([]error, len(claims))
+	concurrently(len(claims), func(i int) {
+		c := claims[i]
+		if _, wiped := p.locate(ctx, secrets.Value{}, pool, c); wiped && c.State == cluster.ClaimMember { // only maintenance mode needs no keys
+			c = c.Freed(time.Now())
+		}
+		if c.Free() || c.Revision == 0 {
+			_, errs[i] = p.store.PutClaim(ctx, c)
+		}
+	})
+	if err = cmp.Or(errs...); fault.Is(err, fault.Conflict) {
+		return fault.New(fault.NotYet, "recover the claims of the machines", "one was changed at the same time")
+	}
+	return err
+}

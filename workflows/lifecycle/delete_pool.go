@@ -1,0 +1,42 @@
+package lifecycle
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// returnWorkers ends the groups of worker nodes on a pool, and waits until their machines are free. The control planes stay until then:
+// after each boot, a worker node needs one for the certificate of its machine API, without which it cannot be reset.
+func (d *deletion) returnWorkers(ctx workflow.Context, groups []string) error {
+	if err := d.endEach(ctx, groups); err != nil {
+		return err
+	}
+	left, err := listMachines(ctx, d.Runbook) // of groups that do not run
+	if err != nil {
+		return err
+	}
+	left = slices.DeleteFunc(left, func(m cloud.Machine) bool { return m.Role != cluster.RoleWorker })
+	if err := d.DeleteMachines(ctx, d.Disruption(plan.ForDeletion), left, true); err != nil {
+		return err
+	}
+	d.result.Machines += len(left)
+	_, err = waitDeleted(ctx, d.Runbook, "reset the worker nodes", activities.ListOwnedInput{Cloud: d.Spec.Cloud, Owner: d.Owner(), OnlyReturns: true})
+	return err
+}
+
+// waitDeleted repeats WaitDeleted while machines of a pool are not reset, since that needs the keys of their cluster.
+func waitDeleted(ctx workflow.Context, l *runbook.Runbook, summary string, in activities.ListOwnedInput) (activities.ListOwnedResult, error) {
+	for {
+		out, err := runbook.Call(ctx, &l.Caller, l.Waiting(summary, l.Timing().Delete), runbook.ACloud.WaitDeleted, in)
+		if err != nil || len(out.Unreturned) == 0 {
+			return out, err
+		}
+	}
+}
