@@ -275,7 +275,7 @@ func (c *Cloud) WaitDeleted(ctx context.Context, in ListOwnedInput) (ListOwnedRe
 	}
 	var left ListOwnedResult
 	if pool, ok := p.(cloud.Pool); ok {
-		if left.Unreturned, err = c.awaitReturned(ctx, pool, in.Owner); err != nil || len(left.Unreturned) > 0 || in.OnlyReturns {
+		if left.Unreturned, err = awaitReturned(ctx, pool, in.Owner, 2*c.Timing.Poll); err != nil || len(left.Unreturned) > 0 || in.OnlyReturns {
 			return left, err
 		}
 	}

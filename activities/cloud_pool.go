@@ -96,10 +96,10 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 		waits, err := pool.InstallMachine(ctx, cloud.InstallRequest{
 			Ref: in.Ref, Target: targetOf(rec.Spec, rec.Pinned, owner.Group),
 			Record: func(ctx context.Context, name string, n cluster.NodeRecord) error {
-				return c.recordNode(ctx, owner.Cluster, name, n)
+				return recordNode(ctx, c.Store, owner.Cluster, name, n)
 			},
 			Config: func(ctx context.Context, name string, held bool) (secrets.Value, error) {
-				return c.firstConfig(ctx, owner, name, held)
+				return firstConfig(ctx, c, owner, name, held)
 			},
 		})
 		if fault.Is(err, fault.Unauthorized) { // no credentials are wrong, so nobody could mend them
@@ -114,8 +114,8 @@ func (k *KubeClients) isReady(ctx context.Context, ref cluster.Ref) bool {
 	return err == nil && ready(ctx, api) == nil
 }
 
-func (c *Cloud) recordNode(ctx context.Context, ref cluster.Ref, name string, n cluster.NodeRecord) error {
-	_, err := SwapRecord(ctx, c.Store, time.Now, ref, func(rec *cluster.Record) (bool, error) {
+func recordNode(ctx context.Context, s Store, ref cluster.Ref, name string, n cluster.NodeRecord) error {
+	_, err := SwapRecord(ctx, s, time.Now, ref, func(rec *cluster.Record) (bool, error) {
 		was, protected := rec.Nodes[name], rec.Survivors.Has(name)
 		rec.NoteNode(name, n)
 		return rec.Nodes[name] != was || protected, stillWanted(*rec, ref)
@@ -123,7 +123,7 @@ func (c *Cloud) recordNode(ctx context.Context, ref cluster.Ref, name string, n 
 	return err
 }
 
-func (c *Cloud) firstConfig(ctx context.Context, owner cloud.Owner, name string, held bool) (secrets.Value, error) {
+func firstConfig(ctx context.Context, c *Cloud, owner cloud.Owner, name string, held bool) (secrets.Value, error) {
 	r, _, err := OpenRenderer(ctx, c.Store, c.Configs, owner.Cluster, nil)
 	if err != nil {
 		return secrets.Value{}, err
@@ -193,8 +193,8 @@ func (k *KubeClients) drainReturned(ctx context.Context, m cloud.Machine) (waits
 }
 
 // awaitReturned waits until the deleted machines of a cluster are free. When its time is over, it returns the names of those that are not.
-func (c *Cloud) awaitReturned(ctx context.Context, pool cloud.Pool, owner cloud.Owner) (waiting []string, err error) {
-	err = attempt.Poll(ctx, "wait for machines to be reset", 2*c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+func awaitReturned(ctx context.Context, pool cloud.Pool, owner cloud.Owner, every time.Duration) (waiting []string, err error) {
+	err = attempt.Poll(ctx, "wait for machines to be reset", every, func(ctx context.Context) (bool, string, error) {
 		out, err := pool.Reconcile(ctx, owner, nil, nil)
 		if err != nil {
 			return false, "", err

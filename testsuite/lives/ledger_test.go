@@ -180,6 +180,9 @@ func (l *life) typed(args []string) (answered func(answer)) {
 func (g *ledger) giveUp(machines []world.Machine, all bool) {
 	if g.survivors = nil; all {
 		g.endPause()
+		for _, h := range g.machines { // with the dirty machines of a pool
+			h.lost = true
+		}
 	}
 	for _, m := range machines {
 		if h := g.of(m.Name); all || m.ControlPlane {

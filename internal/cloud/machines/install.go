@@ -37,9 +37,8 @@ func (p *Provider) InstallMachine(ctx context.Context, req cloud.InstallRequest)
 	}
 	i := &installation{Provider: p, InstallRequest: req, claim: own[0]}
 	waits, err := i.step(ctx, claims)
-	if err == nil && waits != "" && waits != i.claim.Note {
-		i.claim.Note = waits
-		_, err = p.store.PutClaim(ctx, i.claim)
+	if err == nil && waits != "" {
+		_, err = p.note(ctx, i.claim, waits)
 	}
 	return waits, err
 }
@@ -202,9 +201,11 @@ func (i *installation) upgrade(ctx context.Context) (string, error) {
 		return "", fault.New(fault.Invalid, "install "+i.claim.Name, "it has Talos %s, which is newer than the cluster's %s", has, want)
 	}
 	waits := fmt.Sprintf("it has Talos %s from earlier, and gets the cluster's before it joins", i.seen.hardware.Version)
-	if i.claim.Note != waits {
-		return waits, nil // people see the note while the next step lasts
+	noted, err := i.note(ctx, i.claim, waits) // people see it while the next steps last
+	if err != nil {
+		return waits, err
 	}
+	i.claim = noted
 	if err := i.nodes.Pull(ctx, i.bundle, address, image, cluster.SystemImage, func(string) {}); err != nil {
 		return waits, err
 	}

@@ -213,6 +213,15 @@ func (p *Provider) Flavors(ctx context.Context) ([]cloud.Flavor, error) {
 	return out, nil
 }
 
+// note writes a claim with a note, unless it has that one.
+func (p *Provider) note(ctx context.Context, c cluster.Claim, text string) (cluster.Claim, error) {
+	next := c
+	if next.Note = text; next.Note == c.Note {
+		return c, nil
+	}
+	return p.store.PutClaim(ctx, next)
+}
+
 // enter writes a claim in another state.
 func (p *Provider) enter(ctx context.Context, c cluster.Claim, state cluster.ClaimState, note string) error {
 	c.State, c.Since, c.Note = state, time.Now().UTC(), note

@@ -118,7 +118,9 @@ func (p *Provider) reset(ctx context.Context, bundle secrets.Value, c cluster.Cl
 }
 
 func (p *Provider) leaveDirty(ctx context.Context, c cluster.Claim, why string) (out released, err error) {
-	if c.State != cluster.ClaimDirty || c.Note != why {
+	if c.State == cluster.ClaimDirty {
+		_, err = p.note(ctx, c, why)
+	} else {
 		err = p.enter(ctx, c, cluster.ClaimDirty, why)
 	}
 	return released{state: cluster.ClaimDirty}, err
