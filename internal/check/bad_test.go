@@ -341,6 +341,10 @@ func TestBadSpecs(t *testing.T) {
 			want: cluster.Problems{problem("spec.network.cidr", "needs a prefix length; a single address is 10.200.0.0/32")},
 		},
 		{
+			name: "loopback on a cloud", edit: []string{"10.200.0.0/24", "127.77.0.0/24"},
+			want: cluster.Problems{problem("spec.network.cidr", "must be an IPv4 range for a private network")},
+		},
+		{
 			name: "host bits", edit: []string{"10.200.0.0/24", "10.200.0.7/24"},
 			want: cluster.Problems{problem("spec.network.cidr", "has host bits set; did you mean 10.200.0.0/24?")},
 		},

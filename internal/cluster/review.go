@@ -59,7 +59,7 @@ func CheckNode(labels map[string]string, taints []Taint) Problems {
 func (s Spec) CheckRanges(pods, services string) Problems {
 	var out Problems
 	s.Network.PodCIDR, s.Network.ServiceCIDR = pods, services
-	s.Network.validate(0, &out)
+	s.Network.validate(0, s.Cloud.HasPool(), &out)
 	return out
 }
 

@@ -41,7 +41,7 @@ func (c Cluster) Validate() Problems {
 	if s.Kubernetes.Version == "" {
 		p.Add("spec.kubernetes.version", "is required, for example v1.36.3")
 	}
-	s.Network.validate(s.MaxMachines(), &p)
+	s.Network.validate(s.MaxMachines(), s.Cloud.HasPool(), &p)
 	s.Endpoint.validate(&p)
 	s.validatePrivate(&p)
 	s.validatePool(&p)

@@ -60,7 +60,8 @@ const (
 	maxPodSubnets = 16
 )
 
-func (n Network) validate(machines int, p *Problems) {
+// validate accepts a loopback range for a pool, as the pool does for addresses. Its network exists already, and each machine must show an address in it.
+func (n Network) validate(machines int, pool bool, p *Problems) {
 	var private netip.Prefix
 	field := "spec.network.cidr"
 	var why string
@@ -74,10 +75,10 @@ func (n Network) validate(machines int, p *Problems) {
 	default:
 		private, why = parseRange(n.CIDR)
 	}
-	switch {
+	switch first := private.Addr(); {
 	case why != "":
 		p.Add(field, "%s", why)
-	case private.IsValid() && (!private.Addr().Is4() || private.Addr().IsLoopback() || private.Addr().IsMulticast() || private.Addr().IsLinkLocalUnicast()):
+	case private.IsValid() && (!first.Is4() || first.IsLoopback() && !pool || first.IsMulticast() || first.IsLinkLocalUnicast()):
 		p.Add(field, "must be an IPv4 range for a private network")
 		private = netip.Prefix{}
 	case private.IsValid() && machineAddresses(private) < machines+reservedAddresses:

@@ -47,6 +47,12 @@ func readPool(t *testing.T, r Reader, edits ...string) (Loaded, cluster.Problems
 	return l, problems
 }
 
+func TestAPoolMayBeOnLoopback(t *testing.T) {
+	if _, problems := readPool(t, Reader{}, "10.0.0.", "127.77.0."); len(problems) > 0 {
+		t.Error(problems)
+	}
+}
+
 func TestAPoolIsStoredWithItsPatches(t *testing.T) {
 	l, problems := readPool(t, Reader{})
 	pool, err := cluster.DecodePool(l.Documents[cluster.PoolField])
