@@ -75,6 +75,8 @@ type Environment struct {
 	Clock    guest.Clock
 	Network  guest.Network
 	CloudURL string // of the cloud's API
+	// Pool is a range of loopback addresses that no cloud hands out, for machines without one.
+	Pool netip.Prefix
 	// Extensions is factory.Factory's.
 	Extensions func(schematic, version string) ([]string, bool)
 	// AWS is what a controller needs that acts on the account there.
@@ -189,7 +191,7 @@ func (d *Devcloud) assemble(o Options) error {
 	}
 	if o.NewGuests != nil {
 		d.guests, err = o.NewGuests(Environment{
-			Clock: w.Clock(), Network: networks{w, d.AWS()}, CloudURL: d.url, Extensions: images.Extensions,
+			Clock: w.Clock(), Network: networks{w, d.AWS()}, Pool: w.Unused(), CloudURL: d.url, Extensions: images.Extensions,
 			AWS: AWSEnvironment{d.awsEnvironment(d.nodes), d.AWS().ClusterLocation}, Log: o.Log,
 		})
 		if err != nil {

@@ -31,6 +31,9 @@ func (n networks) Identities(source netip.Addr) []netip.Addr {
 // Loopback implements guest.Network. Where both clouds use the same private
 // address, the one of AWS is found.
 func (n networks) Loopback(address netip.Addr) (netip.Addr, bool) {
+	if n.cloudscale.Unused().Contains(address) {
+		return address, true
+	}
 	if a, ok := n.aws.Network.Loopback(address); ok {
 		return a, true
 	}

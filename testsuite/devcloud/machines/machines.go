@@ -1,5 +1,5 @@
 // Package machines puts Talos nodes with a real Kubernetes on devcloud's
-// servers.
+// servers, and on a pool of machines that belong to no cloud.
 package machines
 
 import (
@@ -63,7 +63,12 @@ func New(o Options) func(devcloud.Environment) (devcloud.Guests, error) {
 			Clock: e.Clock, Network: e.Network, Kubernetes: runner,
 			ExclusiveAPIServers: !o.SharedAPIServers, Defects: p.faultsOf, Extensions: e.Extensions,
 		})
-		return devcloud.Guests{Booter: p.fleet, Handler: p.handler(), Close: runner.Close}, nil
+		mux := p.handler()
+		(&pool{fleet: p.fleet, network: e.Pool}).register(mux)
+		return devcloud.Guests{Booter: p.fleet, Handler: mux, Close: func() error {
+			p.fleet.Close() // the machines of the pool, which no cloud has destroyed
+			return runner.Close()
+		}}, nil
 	}
 }
 
@@ -91,7 +96,7 @@ func (p *faultAPI) faultsOf(s guest.Server) talosnode.Faults {
 //	POST        /_devcloud/guests/defects        of future machines
 //	DELETE      /_devcloud/guests/defects
 //	GET, DELETE /_devcloud/guests/quorum         the record of etcd clusters
-func (p *faultAPI) handler() http.Handler {
+func (p *faultAPI) handler() *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+quorum.Path, func(rw http.ResponseWriter, _ *http.Request) {
 		reply(rw, http.StatusOK, p.fleet.Quorum().Report())

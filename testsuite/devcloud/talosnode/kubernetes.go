@@ -28,6 +28,7 @@ type kubernetesService struct {
 	s       *session
 	state   kubeState      // guarded by the session's mu, like secrets
 	secrets secretsVersion // of the static pods
+	vip     *listener      // at the shared address, while this node has it; only the session's loop uses it
 }
 
 // reconcile runs the control plane while etcd is healthy, and the
@@ -47,6 +48,7 @@ func (svc *kubernetesService) reconcile() {
 
 func (svc *kubernetesService) reconcileControlPlane(config *nodeConfig) {
 	healthy := svc.s.etcd.healthy()
+	svc.reconcileVIP(config, healthy)
 
 	svc.s.mu.Lock()
 	running, starting := svc.state.control, svc.state.starting

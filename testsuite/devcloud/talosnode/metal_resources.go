@@ -80,7 +80,7 @@ func (p *resourcePublisher) publishAddress(link string, index uint32, address ne
 	})
 }
 
-// publishSharedAddresses shows the shared addresses of a config as those of the node that is elected. Nothing listens at them.
+// publishSharedAddresses shows the shared addresses of a config on each node, as Talos does on the one that is elected.
 func (p *resourcePublisher) publishSharedAddresses(c *nodeConfig) {
 	name, index := p.s.node.hardware.uplink()
 

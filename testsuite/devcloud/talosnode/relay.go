@@ -20,6 +20,11 @@ func (svc *kubernetesService) forwardAPI() {
 		return
 	}
 
+	svc.relayAll(g)
+}
+
+// relayAll forwards the connections of a listener until it is closed.
+func (svc *kubernetesService) relayAll(g *listener) {
 	svc.s.background(func() {
 		for {
 			conn, err := g.Accept()

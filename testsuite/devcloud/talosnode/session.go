@@ -203,8 +203,10 @@ func (s *session) background(f func()) {
 }
 
 // listen opens a port of the node behind its ingress rules.
-func (s *session) listen(port uint16) (*listener, error) {
-	g, err := newListener(netip.AddrPortFrom(s.node.loopback(), port), func(source netip.Addr) bool {
+func (s *session) listen(port uint16) (*listener, error) { return s.listenAt(s.node.loopback(), port) }
+
+func (s *session) listenAt(address netip.Addr, port uint16) (*listener, error) {
+	g, err := newListener(netip.AddrPortFrom(address, port), func(source netip.Addr) bool {
 		return s.admits(port, source)
 	})
 	if err != nil {

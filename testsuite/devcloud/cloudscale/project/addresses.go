@@ -72,6 +72,9 @@ func (pr *Project) GiveAddress(a netip.Addr) {
 	pr.addresses.give(a)
 }
 
+// Unused returns the 256 addresses before the first that the pool hands out.
+func (pr *Project) Unused() netip.Prefix { return netip.PrefixFrom(pr.addresses.prefix.Addr(), 24) }
+
 // ipv6For derives a plausible public IPv6 address from a public IPv4 one. Nothing listens
 // there.
 func ipv6For(zone string, v4 netip.Addr) netip.Addr {
