@@ -3,18 +3,18 @@
 $(BIN)/ichor-demo: FORCE
 	$(call build-command,./testsuite/demo)
 
-# For a demo on cloudscale.ch: the SDK of EC2 takes longer to compile than the rest. Git is left out, too.
+# For a demo without AWS: the SDK of EC2 takes longer to compile than the rest. Git is left out, too.
 $(BIN)/demo/ichor-worker: FORCE
 	$(call build-command,-tags noaws ./cmd/ichor-worker)
 
-demo_worker := $(if $(filter-out cloudscale,$(CLOUD))$(wildcard $(BIN)/ichor-worker),$(BIN)/ichor-worker,$(BIN)/demo/ichor-worker)
+demo_worker := $(if $(filter-out cloudscale machines,$(CLOUD))$(wildcard $(BIN)/ichor-worker),$(BIN)/ichor-worker,$(BIN)/demo/ichor-worker)
 # What shows the first machines of the cluster, and what runs on them.
 demo_first := $(TOOLBIN)/temporal $(demo_worker) $(filter-out $(BIN)/ichor-worker,$(SYSTEM))
 demo_rest  := $(cloud_tools) $(TOOLBIN)/kine $(KUBE)
 demo_up     = $(BIN)/ichor-demo up --cloud $(CLOUD) --worker $(demo_worker) $(if $(SPEED),--speed $(SPEED))
 
 .PHONY: demo demo-down screenshots
-demo: ## A cluster from nothing on this machine; CLOUD=aws, SPEED=n times real time
+demo: ## A cluster from nothing on this machine; CLOUD=aws or machines, SPEED=n times real time
 ifeq ($(filter-out $(wildcard $(demo_first) $(demo_rest)),$(demo_first) $(demo_rest)),)
 demo: $(demo_first) $(demo_rest)
 	$(demo_up)

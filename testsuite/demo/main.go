@@ -47,7 +47,7 @@ func run(ctx context.Context, args []string) error {
 	d := demo{daemon: daemon{root: root, dir: filepath.Join(root, ".demo")}}
 	fs := flag.NewFlagSet("ichor-demo "+args[0], flag.ContinueOnError)
 	fs.Float64Var(&d.speed, "speed", 20, "how many times faster than real time the cloud runs")
-	fs.StringVar(&d.cloud, "cloud", "cloudscale", "the cloud of the cluster: cloudscale or aws")
+	fs.StringVar(&d.cloud, "cloud", "cloudscale", "the provider of the cluster: cloudscale, aws, or with up also machines")
 	fs.StringVar(&d.spec, "spec", "", "the cluster to provision; by default the example for the cloud")
 	bins := os.Getenv("ICHOR_BIN")
 	if bins == "" {
@@ -65,8 +65,8 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	shown, ok := examples[d.cloud]
-	if !ok {
-		return fmt.Errorf("unknown cloud %q", d.cloud)
+	if !ok && (d.cloud != ownMachines || args[0] != "up" || d.spec != "") {
+		return fmt.Errorf("this demonstration runs on cloudscale and aws, not on %q; make demo also takes CLOUD=%s", d.cloud, ownMachines)
 	}
 	if d.cloud == "aws" {
 		d.scarce = scarce[args[0]]
@@ -134,8 +134,11 @@ func (d demo) told() error {
 	return d.down()
 }
 
-// provision makes the cluster of the example and shows its nodes.
+// provision makes the cluster of the example, or that of a pool, and shows its nodes.
 func (d demo) provision(ctx context.Context, sys *system) error {
+	if d.cloud == ownMachines {
+		return d.fromAddresses(ctx, sys)
+	}
 	return d.create(ctx, sys, "provision", "-f", d.spec)
 }
 
