@@ -171,6 +171,8 @@ func Run(t *testing.T, h Harness) {
 		{"UserDataTooLarge", testUserData},
 		{"ReservedTags", testReservedTags},
 		{"NoSecretInErrors", testNoSecret},
+		{"PoolInstallsOnce", testInstall},
+		{"PoolRunsOut", testRunsOut},
 		{"Infrastructure", testInfrastructure},
 		{"InfrastructureLostReplies", testInfrastructureLost},
 		{"InfrastructureForeign", testForeign},

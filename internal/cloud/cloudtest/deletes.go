@@ -34,9 +34,12 @@ func testDelete(t *testing.T, w Cloud) {
 }
 
 func testDeleteBusy(t *testing.T, w Cloud) {
+	if !possible(w, Busy) {
+		return
+	}
 	m := create(t, w, w.Machine(owner("u1"), "m1"))
 	p := w.Open(t)
-	runs(t, p, m.Ref)
+	runs(t, w, m.Ref)
 	w.Inject(t, Fault{On: DeleteMachine, Effect: Busy})
 	gone, err := p.DeleteMachine(t.Context(), m.Ref)
 	if gone {
@@ -48,8 +51,10 @@ func testDeleteBusy(t *testing.T, w Cloud) {
 }
 
 // runs waits until a machine runs, so that the next delete is sent and gets the fault.
-func runs(t *testing.T, p cloud.Provider, ref cloud.MachineRef) {
+func runs(t *testing.T, w Cloud, ref cloud.MachineRef) {
 	t.Helper()
+	install(t, w, ref, func(string) {})
+	p := w.Open(t)
 	until(t, "the machine runs", func() (bool, error) {
 		now, err := p.GetMachine(t.Context(), ref)
 		return now.State == cloud.MachineRunning, err
@@ -60,7 +65,7 @@ func testDeleteLost(t *testing.T, w Cloud) {
 	for _, e := range []Effect{LostReply, Dropped, ServerError, Maintenance} {
 		m := create(t, w, w.Machine(owner("u1"), "m-"+strings.ReplaceAll(string(e), " ", "-")))
 		p := w.Open(t)
-		runs(t, p, m.Ref)
+		runs(t, w, m.Ref)
 		w.Inject(t, Fault{On: DeleteMachine, Effect: e})
 		gone, err := p.DeleteMachine(t.Context(), m.Ref)
 		if gone || err != nil && !fault.KindOf(err).Retryable() {
@@ -77,10 +82,13 @@ func testDeleteForeign(t *testing.T, w Cloud) {
 	listed(t, w, owner("u2"), 1)
 	ref := cloud.MachineRef{Owner: owner("u1"), ID: "m1", Cloud: foreign.Ref.Cloud}
 	p := w.Open(t)
-	runs(t, p, foreign.Ref) // before, some clouds refuse its deletion for another reason
-	if gone, err := p.DeleteMachine(t.Context(), ref); gone || err == nil {
+	runs(t, w, foreign.Ref) // before, some clouds refuse its deletion for another reason
+	// A pool hands a machine out again, so there such a reference is one to an earlier use, which is gone.
+	pool := p.Capabilities().Pool
+	if gone, err := p.DeleteMachine(t.Context(), ref); gone != pool || (err == nil) != pool {
 		t.Errorf("delete of a machine of another cluster = %t, %v", gone, err)
 	}
+	runs(t, w, foreign.Ref)
 	if m, err := p.GetMachine(t.Context(), ref); err == nil {
 		t.Errorf("a machine of another cluster was read: %+v", m)
 	}

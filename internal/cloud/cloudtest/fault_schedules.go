@@ -18,6 +18,11 @@ func possible(w Cloud, e Effect) bool {
 	return !ok || !slices.Contains(i.Impossible(), e)
 }
 
+// among returns those of some effects that can occur on the cloud.
+func among(w Cloud, effects ...Effect) []Effect {
+	return slices.DeleteFunc(effects, func(e Effect) bool { return !possible(w, e) })
+}
+
 // machineFaults returns all pairs of call and effect that can occur.
 func machineFaults(w Cloud) []Fault {
 	var out []Fault

@@ -108,7 +108,7 @@ func testImages(t *testing.T, w Cloud) {
 	if m.ImageID != first.ID {
 		t.Errorf("machine of image %q, want %q", m.ImageID, first.ID)
 	}
-	runs(t, w.Open(t), m.Ref) // it outlives its image, as nodes do after an upgrade
+	runs(t, w, m.Ref) // it outlives its image, as nodes do after an upgrade
 	release := func(spec cloud.ImageSpec, o cloud.Owner) {
 		t.Helper()
 		until(t, "release of "+spec.Name, func() (bool, error) { return p.ReleaseImage(t.Context(), spec, o) })

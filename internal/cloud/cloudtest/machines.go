@@ -9,13 +9,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 func testCapabilities(t *testing.T, w Cloud) {
 	c := settings(t, w)
+	_, pool := w.Open(t).(cloud.Pool)
+	_, stocked := w.(Stocked)
 	for name, ok := range map[string]bool{
 		"Idempotency":      slices.Contains([]cloud.IdempotencyMode{cloud.NativeToken, cloud.UniqueName, cloud.TagScan}, c.Idempotency),
 		"Settle":           c.Settle > 0,
@@ -23,7 +23,8 @@ func testCapabilities(t *testing.T, w Cloud) {
 		"CreateTimeout":    c.CreateTimeout > 0,
 		"PostWindow":       c.PostWindow > 0,
 		"Poll":             c.Poll > 0,
-		"UserDataMax":      c.UserDataMax >= 4096,
+		"UserDataMax":      c.UserDataMax >= 4096 || c.Pool,
+		"Pool":             c.Pool == pool && c.Pool == stocked && c.Pool == (c.StartTimeout > 0),
 		"ProviderIDPrefix": strings.HasSuffix(c.ProviderIDPrefix, "://") || strings.HasSuffix(c.ProviderIDPrefix, ":///"),
 		"TalosPlatform":    c.TalosPlatform != "",
 		"ImageFormat":      c.ImageFormat != "",
@@ -68,11 +69,14 @@ func testAdopt(t *testing.T, w Cloud) {
 		Zone: spec.Zone, Flavor: spec.Flavor, ImageID: spec.ImageID,
 		State: m.State, Public: m.Public, Private: m.Private, CreatedAt: m.CreatedAt,
 	}
+	if p.Capabilities().Pool { // the machine had its name before
+		want.Name = m.Name
+	}
 	if diff := cmp.Diff(want, m); diff != "" {
 		t.Errorf("machine (-want +got):\n%s", diff)
 	}
-	if m.Ref.Cloud == "" || m.CreatedAt.IsZero() {
-		t.Errorf("machine without id or time: %+v", m)
+	if m.Ref.Cloud == "" || m.Name == "" || m.CreatedAt.IsZero() {
+		t.Errorf("machine without id, name or time: %+v", m)
 	}
 	// The cloud may add a part between them, for example the zone.
 	if !strings.HasPrefix(m.ProviderID, p.Capabilities().ProviderIDPrefix) || !strings.HasSuffix(m.ProviderID, m.Ref.Cloud) {
@@ -91,6 +95,7 @@ func testAdopt(t *testing.T, w Cloud) {
 	if err != nil || result.Machine == nil || result.Machine.Ref != m.Ref || result.Removed > 0 {
 		t.Errorf("a request for another flavor = %+v, %v; want %s", result, err, m.Ref.Cloud)
 	}
+	install(t, w, m.Ref, func(string) {})
 	until(t, "the machine runs", func() (bool, error) {
 		now, err := p.GetMachine(t.Context(), m.Ref)
 		return now.State == cloud.MachineRunning && now.Public+now.Private != "", err
@@ -108,7 +113,7 @@ func testReadOnly(t *testing.T, w Cloud) {
 }
 
 func testOneRequest(t *testing.T, w Cloud) {
-	for _, e := range []Effect{LostReply, Dropped, Maintenance, ServerError, Throttled} {
+	for _, e := range among(w, LostReply, Dropped, Maintenance, ServerError, Throttled) {
 		w.Inject(t, Fault{On: CreateMachine, Count: -1, Effect: e})
 		before := w.WriteRequests()
 		_, err := ensureMachine(w.Open(t), w, w.Machine(owner("u1"), "m-"+strings.ReplaceAll(string(e), " ", "-")))(t.Context(), true)
@@ -243,6 +248,9 @@ func testCreateErrors(t *testing.T, w Cloud) {
 		{OutOfStock, []fault.Kind{fault.Capacity}, 0},
 		{ImageMissing, []fault.Kind{fault.Invalid}, 0},
 	} {
+		if !possible(w, tc.effect) {
+			continue
+		}
 		word := strings.ReplaceAll(string(tc.effect), " ", "-")
 		uid := "u-" + word
 		w.Inject(t, Fault{On: CreateMachine, Effect: tc.effect})
@@ -262,7 +270,7 @@ func testCreateErrors(t *testing.T, w Cloud) {
 
 func testReadErrors(t *testing.T, w Cloud) {
 	m := create(t, w, w.Machine(owner("u1"), "m1"))
-	for _, e := range []Effect{Dropped, LostReply, Throttled, ThrottledPage, Maintenance, ServerError, Unauthorized} {
+	for _, e := range among(w, Dropped, LostReply, Throttled, ThrottledPage, Maintenance, ServerError, Unauthorized) {
 		w.Inject(t, Fault{On: ListMachines, Count: -1, Effect: e})
 		w.Inject(t, Fault{On: ReadMachine, Count: -1, Effect: e})
 		p := w.Open(t)
@@ -344,54 +352,4 @@ func testWrongZone(t *testing.T, w Cloud) {
 		t.Fatalf("after a wrong zone: %+v, %v", m, err)
 	}
 	wantCount(t, w, "u1", "machine", 1)
-}
-
-func testUserData(t *testing.T, w Cloud) {
-	p := w.Open(t)
-	spec := w.Machine(owner("u1"), "m1")
-	for _, size := range []int{0, p.Capabilities().UserDataMax + 1} {
-		_, err := p.EnsureMachine(t.Context(),
-			cloud.EnsureMachineRequest{Spec: spec, UserData: secrets.NewValue([]byte(strings.Repeat("a", size))), Create: true})
-		wantKind(t, err, fault.Invalid)
-	}
-	if n := w.WriteRequests(); n != 0 {
-		t.Errorf("%d writes for invalid user data", n)
-	}
-	// A cloud may parse user data, so the largest is the usual one with a comment.
-	data := w.UserData().RevealString() + "\n#"
-	data += strings.Repeat("a", p.Capabilities().UserDataMax-len(data))
-	create(t, withUserData{w, secrets.NewValue([]byte(data))}, spec)
-}
-
-// withUserData is a Cloud whose machines get other user data.
-type withUserData struct {
-	Cloud
-	data secrets.Value
-}
-
-func (c withUserData) UserData() secrets.Value { return c.data }
-
-func testReservedTags(t *testing.T, w Cloud) {
-	spec := w.Machine(owner("u1"), "m1")
-	spec.Tags = []cluster.Tag{{Key: cluster.TagMachine, Value: "other"}}
-	_, err := ensureMachine(w.Open(t), w, spec)(t.Context(), true)
-	wantKind(t, err, fault.Invalid)
-	spec.Tags = []cluster.Tag{{Key: "team", Value: "storage"}}
-	create(t, w, spec)
-}
-
-func testNoSecret(t *testing.T, w Cloud) {
-	const canary = "canary-6f1d"
-	for _, e := range []Effect{LostReply, Dropped, Throttled, Maintenance, ServerError, QuotaFull, ImageMissing, Unauthorized} {
-		w.Inject(t, Fault{On: CreateMachine, Effect: e})
-		_, err := w.Open(t).EnsureMachine(t.Context(), cloud.EnsureMachineRequest{
-			Spec: w.Machine(owner("u1"), "m-"+strings.ReplaceAll(string(e), " ", "-")), UserData: secrets.NewValue([]byte("machine: " + canary)), Create: true,
-		})
-		if err == nil {
-			t.Errorf("%s: no error", e)
-		} else if strings.Contains(err.Error(), canary) {
-			t.Errorf("%s: the error repeats the user data", e)
-		}
-		w.Heal()
-	}
 }
