@@ -74,12 +74,12 @@ func canaries(t *testing.T, encrypted bool) {
 	s.Ichor(e2e.OK, nil, "status", spec.Metadata.Name, "-o", "json")
 	mint(s, &set, spec.Metadata.Name)
 	// The text that people see through the codec is searched at the end.
-	wantSilence(s, &set, canary.TemporalOptions{Queries: options.Queries}, "after the success")
+	s.WantNoSecret(&set, canary.TemporalOptions{Queries: options.Queries}, "after the success")
 	upgradeNear(s, &set, spec)
 	s.Ichor(e2e.OK, nil, "delete", "--yes", spec.Metadata.Name)
 
 	failures(s, &set)
-	wantSilence(s, &set, options, "in the end")
+	s.WantNoSecret(&set, options, "in the end")
 	s.WantEmpty()
 }
 
@@ -261,37 +261,4 @@ func failures(s *e2e.System, set *canary.Set) {
 	if err := s.RunError(e2e.StartedRun(s.T, r)); err == nil || strings.Contains(err.Error(), "not-a-canary") {
 		promise.Secret.If(err != nil).Errorf(s.T, "an inline body sent by temporal: %v", err)
 	}
-}
-
-// wantSilence requires that neither Temporal nor a log holds a secret.
-func wantSilence(s *e2e.System, set *canary.Set, o canary.TemporalOptions, when string) {
-	s.T.Helper()
-	report, err := set.ScanTemporal(s.T.Context(), s.Temporal, o)
-	if err != nil {
-		s.T.Fatal(err)
-	}
-	if err := report.Err(); err != nil {
-		promise.Secret.If(len(report.Findings) > 0).Errorf(s.T, "%s: %v", when, err)
-	}
-	// The store is encrypted. Specs and secrets that this test wrote are outside it.
-	logs := 0
-	for _, name := range []string{"worker", "ichor", "temporal"} {
-		body, err := os.ReadFile(s.Log(name))
-		if err != nil {
-			s.T.Fatal(err)
-		}
-		logs += len(body)
-		if err := canary.Error(set.Scan(name+".log", body)); err != nil {
-			promise.Secret.Errorf(s.T, "%s: %v", when, err)
-		}
-	}
-	files, found, err := set.ScanDir(filepath.Join(s.Dir(), "store"), nil)
-	if err != nil || files == 0 {
-		s.T.Errorf("%d files in the store: %v", files, err)
-	}
-	if err := canary.Error(found); err != nil {
-		promise.Secret.Errorf(s.T, "%s: the store: %v", when, err)
-	}
-	s.T.Logf("%s: %d secrets; %d runs, %d events, %d answers, %d schedules, %d bytes of logs, %d files of the store",
-		when, len(set.Names()), report.Workflows, report.Events, report.Answers, report.Schedules, logs, files)
 }
