@@ -122,6 +122,14 @@ func (p *Provider) claims(ctx context.Context) ([]cluster.Claim, error) {
 	return p.store.Claims(ctx)
 }
 
+// claimsFor returns all claims, to look a machine up. An incomplete reference would match none, as if the machine were gone.
+func (p *Provider) claimsFor(ctx context.Context, ref cloud.MachineRef) ([]cluster.Claim, error) {
+	if ref.ID == "" || ref.Owner.Cluster.UID == "" {
+		return nil, fault.New(fault.Internal, "look a machine up", "a machine needs an id and a cluster uid")
+	}
+	return p.claims(ctx)
+}
+
 // owned returns the claims of an owner, also dirty ones, the oldest first.
 func (p *Provider) owned(ctx context.Context, o cloud.Owner) ([]cluster.Claim, error) {
 	if o.Cluster.UID == "" {
@@ -168,7 +176,7 @@ func machineOf(c cluster.Claim) cloud.Machine {
 
 // GetMachine implements cloud.Provider.
 func (p *Provider) GetMachine(ctx context.Context, ref cloud.MachineRef) (cloud.Machine, error) {
-	all, err := p.claims(ctx)
+	all, err := p.claimsFor(ctx, ref)
 	if err != nil {
 		return cloud.Machine{}, err
 	}

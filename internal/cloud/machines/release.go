@@ -16,7 +16,7 @@ const mostResets = 3
 
 // DeleteMachine implements cloud.Provider. A machine is gone when it is free or dirty.
 func (p *Provider) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (bool, error) {
-	all, err := p.claims(ctx)
+	all, err := p.claimsFor(ctx, ref)
 	if err != nil {
 		return false, err
 	}
