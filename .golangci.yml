@@ -291,6 +291,22 @@ linters:
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/talos$
           deny: *outside
+        importer:
+          list-mode: lax
+          files: ["${config-path}/internal/importer/**", "!$test"]
+          allow:
+            - github.com/ichor-project/ichor/internal/catalog$
+            - github.com/ichor-project/ichor/internal/check$
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/compare$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/kube$
+            - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/secrets$
+            - github.com/ichor-project/ichor/internal/specfile$
+            - github.com/ichor-project/ichor/internal/talos$
+          deny: *outside
         secrets-backends:
           list-mode: lax
           files: ["${config-path}/internal/secrets/*/**", "!$test"]

@@ -64,11 +64,13 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 	}
 	name := spec.Metadata.Name
 	old, rev, err := r.Store.Record(ctx, name)
-	switch {
-	case fault.Is(err, fault.NotFound):
-	case err != nil:
+	if err != nil && !fault.Is(err, fault.NotFound) {
 		return out, err
-	case old.Phase == cluster.PhaseDeleted:
+	}
+	switch refusal := plan.NeedsImport(name, spec.Spec, old); {
+	case refusal != nil:
+		return out, refusal
+	case err != nil, old.Phase == cluster.PhaseDeleted:
 	case old.SpecDigest != digest && old.Ref.UID != in.UID:
 		return out, fault.New(fault.Conflict, op,
 			"cluster %q exists (uid %s, phase %s) with another spec; provision never changes a cluster, and a new one needs another name; "+

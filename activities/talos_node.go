@@ -31,6 +31,7 @@ func (a *Talos) PullImage(ctx context.Context, in PullImageInput) error {
 	if err != nil {
 		return err
 	}
+	in.Image = r.Rec.Nodes[in.Target.Node.Name].OwnInstaller(in.Image)
 	if err := a.pull(ctx, bundle, in.Target, in.Image, in.Space); err != nil || in.Target.Role != cluster.RoleControlPlane || in.Space != cluster.SystemImage {
 		return err
 	}
@@ -108,10 +109,11 @@ const installCalls = 3
 // an installer runs, and pulls the image again if the node has deleted it. Errors: Invalid and Unsafe when the
 // installer fails or does not start.
 func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.Installation, err error) {
-	_, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
+	rec, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
+	in.Image = rec.Nodes[in.Target.Node.Name].OwnInstaller(in.Image)
 	op := "install " + in.Image + " on " + in.Target.Node.Name
 	report, stop := attempt.Progress(ctx, "installing "+in.Image)
 	defer stop()

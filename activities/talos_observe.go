@@ -92,6 +92,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		if n.ConfigSHA256 == n.WantSHA256 { // a node that has another one staged would lose it at its next boot
 			n.ConfigSHA256 = cmp.Or(f.NextConfigSHA256, n.ConfigSHA256)
 		}
+		n.Schematic = countedSchematic(r.Rec, n)
 		// A node is up to date with its group's own image, or with one that is equivalent in this
 		// cloud.
 		cloud, _ := catalog.Named(r.Rec.Spec.Cloud.Provider)

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -35,6 +37,9 @@ days by default.
 The request includes the cluster's uid, so it cannot delete a later cluster with the same
 name. If the store is unreadable, delete says so and uses only the name.
 
+An imported cluster needs --reset-imported, since Ichor has not installed its machines. An
+unfinished import is only removed from the store.
+
 A released cluster is never deleted. --forget removes its record and keys from the store, which
 frees its name. Its machines and backups stay.`,
 		Args: cobra.ExactArgs(1),
@@ -42,6 +47,7 @@ frees its name. Its machines and backups stay.`,
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	volumes := c.Flags().Bool("delete-volumes", false, "also delete persistent volumes, except those with reclaim policy Retain")
 	forget := c.Flags().Bool("forget", false, "remove a released cluster from the store; delete no machine")
+	imported := c.Flags().Bool("reset-imported", false, "reset the machines of an imported cluster, too")
 	c.MarkFlagsMutuallyExclusive("forget", "delete-volumes")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
@@ -53,14 +59,14 @@ frees its name. Its machines and backups stay.`,
 		}
 		a.store.tellOwner(ctx, name, afterDeletion)
 		meant := a.store.meant(ctx, name) // before the question, which may stay open for long
-		if err := refuseReleased(meant); err != nil {
+		if err := cmp.Or(refuseReleased(meant), plan.KeepsImported(meant, *imported)); err != nil {
 			return err
 		}
 		pool := meant.Spec.Cloud.HasPool()
 		if !pool {
 			printMade(a.err, meant, *volumes, time.Now())
 		}
-		if !*yes {
+		if !*yes && (!meant.Importing() || *imported) {
 			if err := a.confirm(name, *volumes, pool); err != nil {
 				return err
 			}
@@ -70,7 +76,7 @@ frees its name. Its machines and backups stay.`,
 			return err
 		}
 		defer t.Close()
-		run, undone, err := a.deletion(ctx, t, name, meant, *volumes)
+		run, undone, err := a.deletion(ctx, t, meant, api.DeleteInput{Name: name, DeleteVolumes: *volumes, ResetImported: *imported})
 		if err != nil {
 			return err
 		}
@@ -98,8 +104,9 @@ frees its name. Its machines and backups stay.`,
 // operation with the lock has stopped. It reports whether that was a creation, which may have
 // removed all resources already.
 func (a *app) deletion(
-	ctx context.Context, t client.Client, name string, meant cluster.Record, volumes bool,
+	ctx context.Context, t client.Client, meant cluster.Record, in api.DeleteInput,
 ) (run client.WorkflowRun, undone bool, err error) {
+	name := in.Name
 	held, err := describe(ctx, t, name)
 	if err != nil {
 		return nil, false, err
@@ -119,9 +126,9 @@ func (a *app) deletion(
 			meant = a.store.meant(ctx, name)
 		}
 	}
+	in.UID = meant.Ref.UID
 	run, err = a.runs.start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
-		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))},
-		api.DeleteInput{Name: name, UID: meant.Ref.UID, DeleteVolumes: volumes})
+		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))}, in)
 	return run, undone, err
 }
 

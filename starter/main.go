@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/importer"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -37,6 +38,8 @@ type Systems struct {
 	NodeConfig func(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
 	// Hardware returns what a machine reports of itself. The bundle is empty for one in maintenance mode.
 	Hardware func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
+	// Import reads a cluster that Ichor does not manage yet.
+	Import importer.Client
 }
 
 // Run executes one command with these systems, and returns its exit code.

@@ -163,7 +163,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	p := planAnswer{Cluster: l.Cluster.Metadata.Name}
 	rec, recorded, err := a.store.recorded(ctx, p.Cluster)
 	if err == nil {
-		err = refuseReleased(rec)
+		err = cmp.Or(refuseReleased(rec), plan.NeedsImport(p.Cluster, l.Cluster.Spec, rec))
 	}
 	if err != nil {
 		return p, err

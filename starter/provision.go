@@ -89,13 +89,11 @@ func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l lo
 func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) error {
 	name := l.Cluster.Metadata.Name
 	rec, _, err := st.Record(ctx, name)
-	switch {
-	case fault.Is(err, fault.NotFound):
-		return nil
-	case err != nil:
+	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
-	case !rec.Phase.Managed():
-		return refuseReleased(rec)
+	}
+	if refusal := plan.NeedsImport(name, l.Cluster.Spec, rec); refusal != nil || err != nil || !rec.Phase.Managed() {
+		return cmp.Or(refusal, refuseReleased(rec))
 	}
 	l.ReuseRecorded(ctx, rec, st)
 	c := l.WithDigests()

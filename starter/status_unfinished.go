@@ -63,6 +63,11 @@ func (s state) leftPhase() []problem {
 	switch creating := s.Phase == cluster.PhaseCreating || s.Phase == cluster.PhaseFailed; {
 	case s.Phase == cluster.PhaseDeleting && failed != api.TypeDeleteCluster:
 		return []problem{{"the deletion has not finished, and no operation is running", "continue it with: " + remedy.FinishDeletion(name)}}
+	case s.record.Importing():
+		return []problem{{
+			"the import has not finished, and no operation is running",
+			"start it again with: " + remedy.Import(remedy.File, remedy.TalosconfigFile) + "; or remove it from the store: " + remedy.FinishDeletion(name),
+		}}
 	case creating && s.record.Recovery != nil:
 		return []problem{{"the recovery has not finished, and no operation is running", "continue it with: " + remedy.Recover(name)}}
 	case creating && failed != api.TypeProvisionCluster:

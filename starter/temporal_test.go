@@ -334,7 +334,7 @@ func TestConversationsWithTemporal(t *testing.T) {
 		a := quietApp()
 		a.cfg.Store, a.cfg.TaskQueue = os.Getenv("ICHOR_STORE"), api.TaskQueue
 		earlier := cluster.Record{Ref: cluster.Ref{Name: "later", UID: "earlier"}, Phase: cluster.PhaseReady}
-		if _, _, err := a.deletion(t.Context(), s.client, "later", earlier, false); !fault.Is(err, fault.Conflict) {
+		if _, _, err := a.deletion(t.Context(), s.client, earlier, api.DeleteInput{Name: "later"}); !fault.Is(err, fault.Conflict) {
 			t.Fatalf("the deletion: %v", err)
 		}
 		s.signal(t, "later", "")

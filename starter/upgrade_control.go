@@ -191,6 +191,7 @@ var cancelEffects = map[string]remedy.Remedy{
 	api.TypeApplyCluster:     "it stops at the next safe point" + toContinue,
 	api.TypeDeleteCluster:    "it stops at the next safe point" + toContinue,
 	api.TypeReleaseCluster:   "it stops if it has not stopped the node groups yet, and finishes otherwise",
+	api.TypeImportCluster:    "it is removed from the store unless it has finished its backup; no node is changed",
 	api.TypeRollbackNode:     "the rollback is finished if the node is already rebooting, and dropped otherwise",
 	api.TypeRestoreCluster:   "it stops before its next step" + toContinue,
 	api.TypeReplaceNode:      "it stops before its next step" + toContinue,

@@ -116,6 +116,7 @@ func receivers() []receiver {
 		{kind: api.TypeRollingUpgrade, id: lock, input: named, field: "planOnly", signals: union(withNodes, control), updates: control},
 		{kind: api.TypeDeleteCluster, id: lock, input: `{"name":"demo"}`, field: "uid", signals: operation},
 		{kind: api.TypeReleaseCluster, id: lock, input: `{"name":"demo"}`, field: "uid", signals: operation},
+		{kind: api.TypeImportCluster, id: lock, input: `{"cluster":{"metadata":{"name":"demo"}},"uid":"u","key":"k"}`, field: "uid", signals: operation},
 		{kind: api.TypeRecoverCluster, id: lock, input: `{"cluster":"demo","key":"k"}`, field: "key", signals: operation},
 		{kind: api.TypeRollbackNode, id: lock, input: node, field: "node", signals: withNodes},
 		{kind: api.TypeReplaceNode, id: lock, input: node, field: "node", signals: operation},

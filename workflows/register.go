@@ -58,6 +58,7 @@ type Activities struct {
 	Drift     *driftact.Drift
 	Snapshots *backupact.Snapshots
 	Restores  *backupact.Restores
+	Imports   *activities.Imports
 }
 
 // Register registers every workflow under its public name, with the signals that it takes, and every activity. A
@@ -67,6 +68,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeProvisionCluster, runbook.Receiving(runbook.Announcing(lifecycle.ProvisionCluster), runbook.Signals...))
 	register(api.TypeDeleteCluster, runbook.Receiving(runbook.Announcing(lifecycle.DeleteCluster), runbook.Signals...))
 	register(api.TypeReleaseCluster, runbook.Receiving(runbook.Announcing(lifecycle.ReleaseCluster), runbook.Signals...))
+	register(api.TypeImportCluster, runbook.Receiving(runbook.Announcing(lifecycle.ImportCluster), runbook.Signals...))
 	register(api.TypeRecoverCluster, runbook.Receiving(runbook.Announcing(lifecycle.RecoverCluster), runbook.Signals...))
 	register(api.TypeScaleNodeGroup, runbook.ReceivingGroup(runbook.AnnouncingGroup(nodegroup.ScaleNodeGroup), nodegroup.Signals...))
 	register(api.TypeHoldImage, runbook.Receiving(image.HoldImage, api.SignalResume))
@@ -89,7 +91,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeSendNotices, runbook.Receiving(notice.SendNotices, api.SignalNotices))
 	for _, s := range []any{
 		a.Records, a.Cloud, a.Watch, a.Talos, a.Etcd, a.Kube, a.Versions, a.Preflight, a.Groups, a.Sweeps, a.Locks, a.Sources,
-		a.Notices, a.Backups, a.Rotations, a.Manifests, a.Addons, a.Drift, a.Snapshots, a.Restores,
+		a.Notices, a.Backups, a.Rotations, a.Manifests, a.Addons, a.Drift, a.Snapshots, a.Restores, a.Imports,
 	} {
 		r.RegisterActivity(s)
 	}

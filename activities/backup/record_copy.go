@@ -104,6 +104,9 @@ func (b *Backups) copyRecord(ctx context.Context, backups BackupStore, at time.T
 	for _, m := range former { // they tell what to delete
 		documents = append(documents, cluster.NamedSource{Field: "former manifest " + m.Name, Source: &m.Source})
 	}
+	for _, s := range rec.Imported.Withheld { // the file of the pool cannot be applied without them
+		documents = append(documents, cluster.NamedSource{Field: "a withheld patch", Source: &s})
+	}
 	for _, s := range documents {
 		body, err := b.Store.Body(ctx, rec.Ref, s.Source.Ref, s.Source.SHA256)
 		if fault.Is(err, fault.NotFound) { // the backup must not fail for it

@@ -86,12 +86,21 @@ func (c *findings) unsigned(t wire.UpgradeTarget, f cluster.NodeFacts) []string 
 		if !slices.Contains(i.groups, t.Group) {
 			continue
 		}
-		out = append(out, strings.Replace(i.image, "-installer/", "-installer-secureboot/", 1))
+		out = append(out, strings.Replace(c.rec.Nodes[t.Node.Name].OwnInstaller(i.image), "-installer/", "-installer-secureboot/", 1))
 		if strings.HasSuffix(i.image, "/"+f.Schematic+":"+f.Version) {
 			out = nil // the node runs this one
 		}
 	}
 	return out
+}
+
+// losesExtensions refuses to install Talos on an imported node with extensions and no schematic, while the spec has the system of its import.
+func (c *findings) losesExtensions(t wire.UpgradeTarget, f cluster.NodeFacts) {
+	installs := slices.ContainsFunc(c.installers, func(i installer) bool { return slices.Contains(i.groups, t.Group) })
+	if installs && f.Schematic == "" && len(f.Extensions) > 0 && c.in.Last.Pinned.ForGroup(t.Group).Schematic == c.rec.Nodes[t.Node.Name].Imported.CountsAs {
+		c.problem(t.Node.Name, "has the extensions %s without a schematic, and would lose them; name them in the extensions or the schematic of its group",
+			wire.Listed(f.Extensions))
+	}
 }
 
 // pulled returns the installers that nodes pull during the upgrade, each once.

@@ -137,7 +137,7 @@ func (w *Watch) checkNodes(
 	if err != nil {
 		return nil, nil, err
 	}
-	nodes, err := w.Kube.List(ctx, target, api)
+	nodes, err := w.listNodes(ctx, target, api, facts)
 	if err != nil {
 		return nil, nil, err
 	}

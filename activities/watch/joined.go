@@ -35,7 +35,7 @@ func (w *Watch) updateNodes(
 	if err != nil {
 		return false, nil, err
 	}
-	nodes, err := w.Kube.List(ctx, target, api)
+	nodes, err := w.listNodes(ctx, target, api, facts)
 	if err != nil {
 		for i := range facts {
 			if waitsForNode(facts[i]) {

@@ -68,7 +68,7 @@ func Review(c cluster.Cluster, opt Options) cluster.Review {
 	checkUpdates(c.Spec, &p)
 	pool, opt := reviewPool(c, opt, p)
 	p = append(p, pool.Problems...)
-	checkBodies(c, opt, &p)
+	pool.Flaws = append(pool.Flaws, checkBodies(c, opt, &p)...)
 	if size := encodedSize(c, opt.FromTemporal); size > MaxSpec {
 		p.Add("spec", "has %d bytes as JSON; the limit is %d; move documents into files", size, MaxSpec)
 	}

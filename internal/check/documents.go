@@ -17,8 +17,8 @@ import (
 const MaxBody = 8 << 20
 
 // checkBodies checks the digests and the content of the documents that the caller has. Its problems never
-// quote them.
-func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) {
+// quote them. It returns their flaws.
+func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) (flaws cluster.Problems) {
 	for _, s := range opt.sources(c) {
 		body, ok := opt.Bodies[s.Field]
 		if !ok || s.Archive {
@@ -41,9 +41,10 @@ func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) {
 		case s.Manifest:
 			checkManifest(s.Field, body, p)
 		default:
-			checkPatch(s, body, c.Spec, p)
+			checkPatch(s, body, c.Spec, p, &flaws)
 		}
 	}
+	return flaws
 }
 
 // checkManifest checks that a manifest consists of Kubernetes objects with names.

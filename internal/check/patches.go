@@ -14,7 +14,7 @@ import (
 
 // checkPatch checks the form of a config patch, and finds settings that Talos accepts and that keep a node
 // from working. Settings that Talos does not accept are found by rendering (Options.Patches).
-func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p *cluster.Problems) {
+func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p, flaws *cluster.Problems) {
 	if isCloudInit(body) {
 		p.Add(s.Field, "is cloud-init user data; write a strategic merge patch for Talos")
 		return
@@ -27,6 +27,9 @@ func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p *cluste
 		p.Add(s.Field, "has no document")
 	}
 	w := patchCheck{source: s, problems: p}
+	if spec.Talos.IsPlain() { // an imported cluster may run with such settings
+		w.problems = flaws
+	}
 	if v, why := parse(spec.Talos.Version, ""); why == "" {
 		w.talos = v.Minor
 	}

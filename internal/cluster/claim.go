@@ -56,6 +56,8 @@ type MachineUse struct {
 	// Address is where the machine last answered, and Private its address in the cluster's network.
 	Address string `json:"address"`
 	Private string `json:"private,omitempty"`
+	// ProviderID is the one that its node had at an import, if it had one.
+	ProviderID string `json:"providerID,omitempty"`
 	// Disk is the identifier of its system disk, and Erase the entry's permission to overwrite that.
 	Disk  string `json:"disk"`
 	Erase string `json:"erase,omitempty"`

@@ -57,7 +57,7 @@ func TestDecodeReportsEveryProblemWithPathAndLine(t *testing.T) {
 		{"second document", "kind: Cluster\n---\nkind: Cluster\n", Problems{{Line: 2, Reason: "a second document follows; write it into a file of its own"}}},
 		{
 			"merge key brings an unknown field", "spec:\n  cloud: &c {zone: lpg1}\n  talos:\n    <<: *c\n",
-			Problems{{Field: "spec.talos.zone", Line: 4, Reason: "unknown field; known are contract, extensions, patches, schematic, version"}},
+			Problems{{Field: "spec.talos.zone", Line: 4, Reason: "unknown field; known are base, contract, extensions, patches, schematic, version"}},
 		},
 		{"too large", strings.Repeat("# x\n", MaxDocument/4+1), Problems{{Reason: "the document has 1048580 bytes; the limit is 1048576"}}},
 	} {

@@ -23,6 +23,8 @@ type NodeRecord struct {
 	Installer string `json:"installer,omitempty"`
 	// WasControlPlane says that a snapshot of etcd may have it as a member.
 	WasControlPlane bool `json:"wasControlPlane,omitempty"`
+	// Imported is set for a node that Ichor has not installed.
+	Imported ImportedNode `json:"imported,omitzero"`
 }
 
 // GroupOfNode returns the group for which a node was last made, also if the node or the group is gone. It is empty for a node of other origin.

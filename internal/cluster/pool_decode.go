@@ -71,11 +71,6 @@ func (p Pool) validate() Problems {
 		v.placement(field, *m)
 		v.disks(field, *m)
 		validateSources(field+".patches", m.Patches, &out)
-		for j, s := range m.Patches {
-			if s.Ref != "" {
-				out.Add(index(field+".patches", j)+".ref", "is not for the patches of a pool, which are stored with it; use file, url or inline")
-			}
-		}
 	}
 	return out
 }

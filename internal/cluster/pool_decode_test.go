@@ -55,7 +55,7 @@ func TestProblemsOfAPool(t *testing.T) {
 		{more, more + ", disk: 'path:/dev/disk/by-id/x'", "disk", "another disk after the next boot"},
 		{more, more + ", disk: 'serial:S4*'", "disk", "has a *"},
 		{more, more + ", erase: true", "erase", "must identify one disk"},
-		{more, more + ", patches: [{ref: x, sha256: " + strings.Repeat("a", 64) + "}]", "patches[0].ref", "use file, url or inline"},
+		{more, more + ", patches: [{ref: x}]", "patches[0].sha256", "is required with ref"},
 		{more, more + ", disc: 'serial:1'", "disc", "did you mean disk?"},
 	} {
 		_, err := DecodePool([]byte(strings.Replace(twoMachines, tc.old, tc.new, 1)))

@@ -109,6 +109,8 @@ type Record struct {
 	Survivors Survivors `json:"survivors,omitzero"`
 	// Made lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
 	Made Made `json:"made,omitzero"`
+	// Imported is set if the cluster ran before Ichor managed it.
+	Imported Imported `json:"imported,omitzero"`
 	// Released is set in the phase released.
 	Released Released `json:"released,omitzero"`
 	// Failure is the message of the failure that ended creation, if any.

@@ -88,6 +88,9 @@ type Talos struct {
 	// Contract is the version contract of machine configs ("v1.13"), by default
 	// that of Version. It is pinned when the cluster is created.
 	Contract string `json:"contract,omitempty" text:"version" jsonschema:"pattern=^v[0-9]+\\.[0-9]+$"`
+	// Base is "plain" for an imported cluster: its patches apply to the configs that
+	// talosctl generates, without Ichor's firewall and other settings.
+	Base string `json:"base,omitempty" jsonschema:"enum=plain"`
 	// Schematic is the id of a schematic of the Image Factory. Give it or
 	// Extensions.
 	Schematic string `json:"schematic,omitempty" jsonschema:"pattern=^[0-9a-f]{64}$"`
@@ -116,8 +119,8 @@ type Network struct {
 	PrivateNodes bool `json:"privateNodes,omitempty"`
 	// AdminCIDRs are the ranges with access to the machine API (port 50000) and
 	// the Kubernetes API (port 6443). The address of the Ichor worker must be in
-	// one of them.
-	AdminCIDRs []string `json:"adminCIDRs" jsonschema:"minItems=1"`
+	// one of them. They are required unless spec.talos.base is "plain".
+	AdminCIDRs []string `json:"adminCIDRs,omitempty" jsonschema:"minItems=1"`
 	// AllowWorld must be true when AdminCIDRs has the whole internet, such as
 	// 0.0.0.0/0 or ::/0.
 	AllowWorld bool `json:"allowWorld,omitempty"`

@@ -42,6 +42,7 @@ func (c Cluster) Validate() Problems {
 		p.Add("spec.kubernetes.version", "is required, for example v1.36.3")
 	}
 	s.Network.validate(s.MaxMachines(), s.Cloud.HasPool(), &p)
+	s.validateBase(&p)
 	s.Endpoint.validate(&p)
 	s.validatePrivate(&p)
 	s.validatePool(&p)

@@ -54,6 +54,7 @@ func nodeOf(n *corev1.Node) cluster.KubeNode {
 		Reason:   "the kubelet has reported nothing yet",
 		Capacity: resourcesOf(n.Status.Capacity), Allocatable: resourcesOf(n.Status.Allocatable), Labels: n.Labels,
 	}
+	out.ClusterAPI = n.Annotations["cluster.x-k8s.io/machine"] != ""
 	out.Deleting, out.Removal, out.RemovalCordoned = isBeingDeleted(n), removalOf(n) != "", removalOf(n) == removal
 	if held, err := heldBy("read node "+n.Name, n); err == nil && held != nil {
 		out.Holder, out.HolderCordoned = held.Holder, held.Cordoned

@@ -52,6 +52,7 @@ var fieldRules = map[string]fieldRule{
 
 	"talos.version":    {effect: EffectReboot, staged: true},
 	"talos.contract":   {effect: EffectRefused, note: setAtCreation},
+	"talos.base":       {effect: EffectRefused, note: setAtCreation},
 	"talos.schematic":  {effect: EffectReboot, staged: true},
 	"talos.extensions": {effect: EffectReboot, staged: true},
 	"talos.patches":    {effect: EffectConfig, staged: true},

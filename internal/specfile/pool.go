@@ -87,6 +87,7 @@ func (r Reader) inlinePatches(ctx context.Context, l *Loaded, pool cluster.Pool)
 			}
 			m.Patches[j] = cluster.Source{Inline: string(body)}
 		}
+		pool.Spec.Machines[i].Patches = slices.DeleteFunc(m.Patches, func(s cluster.Source) bool { return s.Inline == "" }) // those that were skipped
 	}
 	return out
 }
@@ -95,6 +96,8 @@ func (r Reader) inlinePatches(ctx context.Context, l *Loaded, pool cluster.Pool)
 func (r Reader) patchOfPool(ctx context.Context, l *Loaded, s cluster.Source) ([]byte, error) {
 	pool := l.Cluster.Spec.Cloud.Pool
 	switch {
+	case s.Ref != "":
+		return r.withheldOfPool(ctx, l, s)
 	case s.File != "" && pool.URL != "":
 		return nil, errors.New("is a file, which a pool behind a URL cannot name; use url or inline")
 	case s.File != "" && !filepath.IsAbs(s.File):

@@ -14,7 +14,11 @@ import (
 // known which those are.
 func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 	c := l.Cluster
+	l.Documents = r.withWithheld(ctx, l)
 	found := reviewWith(c, l.Documents)
+	if r.Running {
+		return cluster.Review{Problems: found.Problems, Warnings: append(found.Warnings, found.Flaws...)}, nil
+	}
 	oneContract := c.Spec.Talos.Contract != "" || cluster.MinorOf(c.Spec.Talos.Version) == talos.FirstContract
 	if len(found.Flaws) == 0 && (oneContract || !slices.ContainsFunc(c.Sources(), hasPatches)) {
 		return found, nil // the store has nothing to add

@@ -38,6 +38,8 @@ type Reader struct {
 	Silent map[string]bool
 	// SkipUnreachable makes a warning of a document or chart whose host does not answer. The result cannot be published then.
 	SkipUnreachable bool
+	// Running says that specs describe clusters that run as they say, so that their flaws are warnings.
+	Running bool
 	// Policy limits what specs may refer to; nil allows everything.
 	Policy *Policy
 	// Charts is required for specs with addons.

@@ -51,6 +51,8 @@ type DerivedPatch struct {
 	// Deletes says that it only removes fields and documents. A patch appends to a list, so one that changes is removed first.
 	Deletes bool
 	Body    secrets.Value
+	// Withheld is set by DeriveForSpec if it may contain secrets, and names its settings.
+	Withheld []string
 }
 
 // Derivation says how the configs of some nodes are generated.
@@ -145,8 +147,8 @@ func ReadGeneration(controlPlane secrets.Value) (Generation, error) {
 
 // ConfiguredHostname returns the host name that a config sets; empty if it sets none, or cannot be read.
 func ConfiguredHostname(config secrets.Value) string {
-	if cfg, err := readConfig(config.Reveal()); err == nil && cfg.NetworkHostnameConfig() != nil {
-		return cfg.NetworkHostnameConfig().Hostname()
+	if cfg, err := readConfig(config.Reveal()); err == nil {
+		return hostnameOf(cfg)
 	}
 	return ""
 }

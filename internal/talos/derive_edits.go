@@ -21,6 +21,8 @@ type configEdit struct {
 	// deletes removes what is there, before value is set. value may be nil.
 	deletes bool
 	value   *yaml.Node
+	// withheld says that it goes with a secret.
+	withheld bool
 	// id is the same for equal edits. It contains the value.
 	id string
 }
@@ -71,6 +73,8 @@ type editor struct {
 	trees map[documentName]*yaml.Node
 	// divided has the results of divide, by the id of the edit. Most nodes have the same.
 	divided map[string][]configEdit
+	// wholeDocuments leaves those undivided that the plain config lacks, since a part of one may not be valid.
+	wholeDocuments bool
 }
 
 func newEditor(plain config.Provider) (*editor, error) {
@@ -107,6 +111,9 @@ func (e *editor) editsFor(wanted secrets.Value) ([]configEdit, error) {
 // divide turns the replacement of a document or a section into edits of single fields, if these have the same result. Some fields have
 // their own rules for merging, or cannot be deleted alone.
 func (e *editor) divide(whole configEdit) []configEdit {
+	if e.wholeDocuments && e.trees[whole.document] == nil {
+		return []configEdit{whole}
+	}
 	parts := appendEdits(nil, configEdit{document: whole.document, path: whole.path}, yamlAt(e.trees[whole.document], whole.path), whole.value, -1)
 	patches, err := patchesOfEdits(parts, ScopeNode, "")
 	if cfg := withDerived(e.plain, patches); err == nil && cfg != nil {

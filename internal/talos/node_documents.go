@@ -93,13 +93,20 @@ type identity struct {
 	subnet netip.Prefix
 	// unchecked is that of the request.
 	unchecked bool
-	// pool is nil on a cloud.
+	// pool is nil on a cloud, and for an imported node.
 	pool *poolNode
+	// plain is set for the plain base. It is zero for a node that the record lacks.
+	plain *cluster.NodeRecord
 }
 
 func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identity, error) {
 	const op = "render machine config"
 	id := identity{name: req.NodeName, contract: contract, unchecked: req.Unchecked, pool: req.poolNode(contract)}
+	if req.Spec.Talos.IsPlain() {
+		if id.plain = new(req.Nodes[id.name]); id.plain.IsImported() {
+			id.pool = nil
+		}
+	}
 	if !dnsLabel(id.name) {
 		return id, fault.New(fault.Invalid, op, "node name %q is not a DNS label: cloud controllers match names without domain", id.name)
 	}
@@ -129,17 +136,9 @@ func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identit
 // Talos applies those with the kubelet's own credentials, and Kubernetes forbids
 // a worker to change its taints once it is registered.
 func (id identity) apply(cfg coreconfig.Provider) (coreconfig.Provider, error) {
-	cfg, err := withHostname(cfg, id.name)
-	if err == nil && id.pool != nil {
-		cfg, err = id.pool.apply(cfg)
-	}
+	cfg, err := id.applyFacts(cfg)
 	if err != nil {
 		return nil, err
-	}
-	if id.subnet.IsValid() {
-		if cfg, err = withFlannelInside(cfg, id.contract, id.subnet); err != nil {
-			return nil, err
-		}
 	}
 	labels, taints := len(id.labels) > 0, len(id.taints) > 0
 	registration := map[string]any{"registerWithTaints": registerWith(id.taints)}
@@ -163,6 +162,21 @@ func (id identity) apply(cfg coreconfig.Provider) (coreconfig.Provider, error) {
 	}
 	if taints {
 		cfg, err = merge(cfg, map[string]any{"apiVersion": "v1alpha1", "kind": k8s.KubeletConfig, "config": registration})
+	}
+	return cfg, err
+}
+
+// applyFacts writes what follows from the machine and its network.
+func (id identity) applyFacts(cfg coreconfig.Provider) (coreconfig.Provider, error) {
+	if id.plain != nil {
+		return id.applyPlain(cfg)
+	}
+	cfg, err := withHostname(cfg, id.name)
+	if err == nil && id.pool != nil {
+		cfg, err = id.pool.apply(cfg)
+	}
+	if err == nil && id.subnet.IsValid() {
+		cfg, err = withFlannelInside(cfg, id.contract, id.subnet)
 	}
 	return cfg, err
 }

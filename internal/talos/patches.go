@@ -2,6 +2,7 @@ package talos
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -58,7 +59,7 @@ func ValidatePatches(name string, spec cluster.Spec, sets []PatchSet) (cluster.R
 	for _, set := range sets {
 		found, err := tryRender(RenderRequest{
 			Bundle: bundle, Cluster: cluster.Ref{Name: name}, Spec: spec, Pinned: cluster.Pinned{Contract: contract},
-			Endpoint: "https://endpoint.invalid:6443", Role: set.Role, Group: set.Group, NodeName: "check", Patches: set.Patches,
+			Endpoint: "https://endpoint.invalid:6443", Role: set.Role, Group: set.Group, NodeName: cmp.Or(set.Machine, "check"), Patches: set.Patches,
 		})
 		if err != nil {
 			if found, err = refusedField("spec", err); err != nil {

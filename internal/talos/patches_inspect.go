@@ -67,6 +67,8 @@ func (n *inspection) onControlPlane() bool { return n.req.Role == cluster.RoleCo
 
 func (n *inspection) onPool() bool { return n.req.Spec.Cloud.HasPool() }
 
+func (n *inspection) isPlain() bool { return n.req.Spec.Talos.IsPlain() }
+
 func (n *inspection) all() {
 	if n.cfg.Machine() == nil || n.cfg.Machine().Type().IsControlPlane() != n.onControlPlane() {
 		n.flaw("changes machine.type, which follows from spec.controlPlane and spec.nodeGroups; remove it")
@@ -76,9 +78,11 @@ func (n *inspection) all() {
 	n.registration()
 	n.labels()
 	n.versions()
-	if n.onPool() {
+	switch {
+	case n.isPlain(): // imported nodes keep their settings of the installation, and new ones get Ichor's
+	case n.onPool():
 		n.installation()
-	} else {
+	default:
 		n.disk()
 	}
 	n.partitions()
@@ -122,7 +126,7 @@ func (n *inspection) name() {
 		names = "sets a host name, but a node has the name of its entry in the pool; remove it, and write the name there"
 		id, address = "Ichor sets for each node", "the kubelet takes the machine's address in spec.network.cidr; remove it"
 	}
-	if h := n.cfg.NetworkHostnameConfig(); h != nil && h.Hostname() != "" || flags["hostname-override"] != "" {
+	if h := hostnameOf(n.cfg); h != "" && (!n.isPlain() || shortName(h) != n.req.NodeName) || flags["hostname-override"] != "" {
 		n.flaw("%s", names)
 	}
 	if flags["provider-id"] != "" || extra["providerID"] != nil {
@@ -141,6 +145,7 @@ func (n *inspection) registration() {
 	}
 	provider, given := flags["cloud-provider"]
 	switch external := provider == "external" || !given && n.cfg.Cluster().ExternalCloudProvider().Enabled(); {
+	case n.isPlain():
 	case external && n.onPool():
 		n.warn("turns the external cloud provider on, so no pod runs on a node until a cloud controller manager of your own has initialised it")
 	case !external && !n.onPool():

@@ -26,6 +26,9 @@ func (n *inspection) ranges() {
 			n.warn("gives pods a different range than spec.network.podCIDR, which is the range that the node firewall allows")
 		}
 	}
+	if n.isPlain() { // it has no firewall
+		return
+	}
 	subnets := n.cfg.Cluster().Etcd().AdvertisedSubnets()
 	if node := n.cfg.K8sNodeConfig(); node != nil {
 		subnets = slices.Concat(subnets, node.NodeIP().ValidSubnets())

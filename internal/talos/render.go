@@ -188,6 +188,9 @@ func (req RenderRequest) base() (config.Provider, error) {
 	if !ok {
 		return nil, wrongField(op, "spec.kubernetes.version", "must be a version like v1.36.3")
 	}
+	if req.Spec.Talos.IsPlain() {
+		return req.plainBase(contract, net, bundle, kubernetes)
+	}
 	in, err := generate.NewInput(req.Cluster.Name, req.Endpoint, kubernetes,
 		generate.WithVersionContract(contract),
 		generate.WithSecretsBundle(bundle),

@@ -96,6 +96,11 @@ var table = []layer{
 		},
 		never: join(temporal, clouds, stores),
 	},
+	{
+		path:  "internal/importer",
+		may:   append([]string{"internal/check", "internal/compare", "internal/kube", "internal/specfile", "internal/talos"}, below...),
+		never: join(temporal, clouds, stores),
+	},
 	{path: "internal/secrets/...", may: below, never: join(temporal, talos)},
 	{path: "internal/codec", may: []string{"internal/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/connect", may: []string{"internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
@@ -146,7 +151,7 @@ var table = []layer{
 		may: []string{
 			"docs/reference", "workflows/api", "internal/build", "internal/catalog", "internal/chart", "internal/check", "internal/cloud", "internal/cluster",
 			"internal/codec", "internal/helm", "internal/local",
-			"internal/compare", "internal/connect", "internal/fault",
+			"internal/compare", "internal/connect", "internal/fault", "internal/importer",
 			"internal/installation", "internal/plan", "internal/preset", "internal/secrets/...", "internal/specfile", "internal/talos", "internal/telemetry",
 		},
 		// The store may speak S3 and KMS, so only the services of machines are named.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/codec"
+	"github.com/ichor-project/ichor/internal/importer"
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/starter"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
@@ -54,6 +55,8 @@ type life struct {
 	workerFlags []string
 	// configs, if set, take the place of the world's in the next worker.
 	configs activities.MachineConfigs
+	// imports is how commands read a cluster to import.
+	imports importer.Client
 
 	// onPool says that a random life is on people's own machines, whose file is poolText. mended are the ids of dirty ones that are back.
 	onPool   bool
@@ -154,6 +157,7 @@ func (l *life) runWith(input string, args ...string) answer {
 	store := l.world.StoreOptions()
 	systems := starter.Systems{
 		Temporal: append(slices.Clone(l.dial), l.temporal.DialOption()), NodeConfig: l.world.Talos().Config, Hardware: l.world.Talos().Hardware,
+		Import: l.imports,
 	}
 	args = append([]string{"--store", store.URL, "--store-key", store.Key, "--address", "127.0.0.1:1", "--namespace", "default"}, args...)
 	code := systems.Run(ctx, args, strings.NewReader(input), &out, &errOut)

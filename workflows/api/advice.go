@@ -57,7 +57,7 @@ func continuation(kind, clusterName string) remedy.Remedy {
 		return remedy.Repeat() + "; it continues with the remaining nodes"
 	case TypeReplaceNode, TypeRestoreCluster, TypeRecoverCluster:
 		return remedy.Repeat() + "; it continues there"
-	case TypeRollbackNode:
+	case TypeRollbackNode, TypeImportCluster:
 		return remedy.Repeat()
 	case TypeRotateSecrets:
 		return "continue with the command that the error names"

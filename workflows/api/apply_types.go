@@ -8,5 +8,5 @@ const TypePlanCluster = "PlanCluster"
 // worker has, since a run of an unknown type would never begin.
 var LaterTypes = []string{
 	TypeApplyCluster, TypePlanCluster, TypeCheckDrift, TypeFollowSource, TypeSendNotices, TypeBackupCluster, TypeRecoverCluster, TypeRotateSecrets,
-	TypeReleaseCluster,
+	TypeReleaseCluster, TypeImportCluster,
 }

@@ -126,6 +126,8 @@ type DeleteInput struct {
 	UID string `json:"uid,omitempty"`
 	// DeleteVolumes deletes the volumes of the cluster's claims, too; also of a cluster that is deleted already.
 	DeleteVolumes bool `json:"deleteVolumes,omitempty"`
+	// ResetImported is the consent to delete an imported cluster, whose machines Ichor has not installed.
+	ResetImported bool `json:"resetImported,omitempty"`
 }
 
 // DeleteResult says what was removed.

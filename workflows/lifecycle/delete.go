@@ -29,7 +29,7 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 		return api.DeleteResult{}, err
 	}
 	d := &deletion{Runbook: &runbook.Runbook{}, uid: in.UID, atOnce: runbook.DeletesAtOnce(ctx), made: madeDeletion{volumes: in.DeleteVolumes}}
-	d.BlocksOnRefusal = true
+	d.BlocksOnRefusal, d.resetsImported = true, in.ResetImported
 	find := []runbook.Phase{{Name: "find the cluster", Do: d.find}}
 	list, remove, end := d.steps(ctx)
 	if err := d.Begin(ctx, api.TypeDeleteCluster, cluster.Ref{Name: in.Name}, cluster.PhaseDeleting, slices.Concat(find, list, remove, end)); err != nil {
@@ -38,6 +38,8 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 	err := d.Sequential(ctx, find)
 	switch {
 	case err != nil:
+	case d.record.Importing():
+		err = d.Step(ctx, "remove the import from the store", d.deleteImport)
 	case d.record.Phase != cluster.PhaseDeleted:
 		err = d.run(ctx, list, remove, end)
 	case in.DeleteVolumes && list != nil:
@@ -91,6 +93,8 @@ type deletion struct {
 	record cluster.Record // as it was before the deletion
 	result api.DeleteResult
 	atOnce bool // see runbook.DeletesAtOnce
+	// resetsImported is the consent to delete an imported cluster.
+	resetsImported bool
 	// ended says that no group creates machines any more, and cleared that the cloud has accepted the
 	// deletion of all machines, or stuck why not.
 	ended, cleared bool
@@ -128,6 +132,10 @@ func (d *deletion) find(ctx workflow.Context) error {
 		d.result.Message = fmt.Sprintf("cluster %q (uid %s) is already deleted; nothing was changed", rec.Ref.Name, rec.Ref.UID)
 		d.Phase(ctx, cluster.PhaseDeleted)
 		return nil
+	}
+	if err := plan.KeepsImported(rec, d.resetsImported); err != nil || rec.Importing() {
+		d.Phase(ctx, rec.Phase)
+		return err
 	}
 	d.Phase(ctx, cluster.PhaseDeleting)
 	d.CreatesPending = rec.Phase != cluster.PhaseReady

@@ -45,6 +45,7 @@ var (
 	ADrift     *drift.Drift
 	ASnapshots *backup.Snapshots
 	ARestores  *backup.Restores
+	AImports   *activities.Imports
 )
 
 // Caller calls activities for a workflow. It holds the pinned timeouts, and waits for an operator

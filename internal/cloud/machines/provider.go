@@ -165,7 +165,7 @@ func machineOf(c cluster.Claim) cloud.Machine {
 	u := c.Use
 	out := cloud.Machine{
 		Ref:  cloud.MachineRef{Owner: cloud.Owner{Cluster: u.Cluster, Group: u.Group}, ID: u.MachineID, Cloud: c.Name},
-		Name: c.Name, ProviderID: providerIDPrefix + c.Name, Role: u.Role, Zone: u.Zone, Flavor: u.Flavor,
+		Name: c.Name, ProviderID: cmp.Or(u.ProviderID, providerIDPrefix+c.Name), Role: u.Role, Zone: u.Zone, Flavor: u.Flavor,
 		State: cmp.Or(states[c.State], cloud.MachineUnknown), CreatedAt: u.Began, Note: c.Note,
 	}
 	if c.State != cluster.ClaimTaken { // its config may change its addresses, and its maintenance mode is no node

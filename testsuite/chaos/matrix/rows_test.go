@@ -51,6 +51,13 @@ var notHere = map[string]string{
 	"CopyReleasedRecord": "for releases",
 	"FinishRelease":      "for releases",
 
+	// Kills around these are in TestImport of testsuite/lives.
+	"OpenImport":    "for imports",
+	"CheckImport":   "for imports",
+	"ClaimImported": "for imports",
+	"FinishImport":  "for imports",
+	"DiscardImport": "for imports",
+
 	// Kills around these are in TestNotices of testsuite/e2e.
 	"FindReceivers": "for messages to people",
 	"SendNotice":    "for messages to people",

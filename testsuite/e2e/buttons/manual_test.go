@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/workflows"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // registry notes the workflow types that the worker registers.
@@ -29,7 +30,8 @@ func (registry) RegisterActivity(any) {}
 func TestEveryTypeHasItsRows(t *testing.T) {
 	r := registry{types: map[string]bool{}}
 	workflows.Register(r, workflows.Activities{})
-	tested := map[string]bool{}
+	// An import needs a cluster that Ichor has not made. TestImportIsInterrupted of testsuite/lives cancels it, terminates it and starts it again.
+	tested := map[string]bool{api.TypeImportCluster: true}
 	for _, rows := range table {
 		for _, row := range rows {
 			tested[row.kind] = tested[row.kind] || row.prepare != nil

@@ -24,6 +24,7 @@ func (w *World) Kube() Kube { return kubeClients{w} }
 type kubeClients struct{ w *World }
 
 func (k kubeClients) Open(_ context.Context, rec cluster.Record, bundle secrets.Value, node string) (activities.KubeAPI, error) {
+	k.w.rename(rec)
 	client, err := k.w.configs.client(bundle)
 	return kubeAPI{k.w, rec.Ref, client, node}, err
 }

@@ -602,7 +602,8 @@ spec:
                   adminCIDRs:
                     description: AdminCIDRs are the ranges with access to the machine
                       API (port 50000) and the Kubernetes API (port 6443). The address
-                      of the Ichor worker must be in one of them.
+                      of the Ichor worker must be in one of them. They are required
+                      unless spec.talos.base is "plain".
                     items:
                       type: string
                     minItems: 1
@@ -665,8 +666,6 @@ spec:
                     description: ServiceCIDR is the range of service addresses; default
                       10.96.0.0/12.
                     type: string
-                required:
-                - adminCIDRs
                 type: object
               nodeGroups:
                 description: NodeGroups are the groups of worker nodes.
@@ -945,6 +944,13 @@ spec:
               talos:
                 description: Talos is the operating system of the nodes.
                 properties:
+                  base:
+                    description: 'Base is "plain" for an imported cluster: its patches
+                      apply to the configs that talosctl generates, without Ichor''s
+                      firewall and other settings.'
+                    enum:
+                    - plain
+                    type: string
                   contract:
                     description: Contract is the version contract of machine configs
                       ("v1.13"), by default that of Version. It is pinned when the

@@ -1,0 +1,199 @@
+package starter
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/temporal"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/importer"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// record is the second step. Keys and configs go from the nodes to the store, and never through Temporal.
+func (i importCommands) record(ctx context.Context, file string) error {
+	c, proven, err := i.prove(ctx, file)
+	if err != nil {
+		return err
+	}
+	name := proven.Cluster.Metadata.Name
+	t, err := i.temporal.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	if err := i.queue.served(ctx, t, api.TypeImportCluster); err != nil {
+		return err
+	}
+	if err := i.runs.checkUnlocked(ctx, t, name); err != nil {
+		return err
+	}
+	st, err := i.store.openStoreToWrite(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	if err := refuseRecorded(ctx, st, name, c.Bundle); err != nil {
+		return err
+	}
+	if err := i.cfg.local.passCredentials(ctx, i.err, st, proven.Cluster.Spec); err != nil {
+		return err
+	}
+	run, err := i.start(ctx, t, st, c, proven)
+	if err != nil {
+		return err
+	}
+	if i.detach {
+		return i.started(name, run.GetRunID())
+	}
+	var result api.ImportResult
+	if err := i.runs.follow(ctx, t, name, api.TypeImportCluster, run, &result); err != nil {
+		if kindOf(err) == fault.Invalid { // the workers may have another store
+			err = i.store.withWorkerStore(ctx, t, st.Location(), err)
+		}
+		return err
+	}
+	return i.imported(result)
+}
+
+// prove reads the spec and the cluster, and compares them.
+func (i importCommands) prove(ctx context.Context, file string) (c importer.Cluster, proven importer.Proven, err error) {
+	i.specFile = file
+	req, err := i.request()
+	if err != nil {
+		return c, proven, err
+	}
+	w := importer.Written{Files: hostFiles(filepath.Dir(file))}
+	if w.Spec, err = i.readSpec(file); err != nil {
+		return c, proven, usageError{err}
+	}
+	if req, err = w.Complete(req); err != nil {
+		return c, proven, err
+	}
+	if c, err = i.read(ctx, req); err != nil {
+		return c, proven, err
+	}
+	proven, err = w.Prove(ctx, c)
+	return c, proven, err
+}
+
+// refuseRecorded refuses a name that is taken, and a cluster that Ichor manages already. Two that are imported at once meet in the claims
+// of their machines.
+func refuseRecorded(ctx context.Context, st *store.Store, name string, bundle secrets.Value) error {
+	op := "import cluster " + name
+	all, err := st.Records(ctx)
+	if err != nil {
+		return err
+	}
+	for _, listed := range all {
+		rec, _, err := st.Record(ctx, listed.Ref.Name)
+		if err != nil {
+			return fmt.Errorf("find out whether it is cluster %q: %w", listed.Ref.Name, err)
+		}
+		own, same := rec.Ref.Name == name, false
+		if rec.Phase.Managed() && rec.Pinned.Bundle != "" && (!own || !rec.Importing()) {
+			if same, err = hasAuthority(ctx, st, rec, bundle); err != nil {
+				return err
+			}
+		}
+		switch {
+		case same && rec.Importing():
+			return fault.New(fault.Conflict, op, "its import as %q has not finished; unless that is running, remove it from the store: %s",
+				rec.Ref.Name, remedy.FinishDeletion(rec.Ref.Name))
+		case same:
+			return fault.New(fault.Conflict, op, "Ichor manages it already: cluster %q has the same CA; nothing was changed; see: %s",
+				rec.Ref.Name, remedy.Status(rec.Ref.Name))
+		case !own, rec.Phase == cluster.PhaseDeleted, rec.Importing():
+		case rec.Phase == cluster.PhaseReleased:
+			return refuseReleased(rec)
+		default:
+			return fault.New(fault.Conflict, op, "another cluster has that name; describe this one with another: %s",
+				remedy.DescribeAgain("NAME", remedy.TalosconfigFile))
+		}
+	}
+	return nil
+}
+
+func hasAuthority(ctx context.Context, st *store.Store, rec cluster.Record, bundle secrets.Value) (bool, error) {
+	other, err := st.GetObject(ctx, rec.Pinned.Bundle)
+	if fault.Is(err, fault.NotFound) { // its deletion has removed the keys
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	return talos.SameAuthority(other, bundle)
+}
+
+// start stores what the worker needs, and starts it. The keys are removed again unless a run may have begun.
+func (i importCommands) start(ctx context.Context, t client.Client, st *store.Store, c importer.Cluster, p importer.Proven) (client.WorkflowRun, error) {
+	name := p.Cluster.Metadata.Name
+	ref := cluster.Ref{Name: name, UID: cluster.UIDOf(name, rand.Text())}
+	undo := func(err error) error {
+		return errors.Join(err, st.DeletePrefix(context.WithoutCancel(ctx), store.InstancePrefix(ref)))
+	}
+	in, err := storeImport(ctx, st, ref, c, p)
+	if err != nil {
+		return nil, undo(err)
+	}
+	run, err := i.runs.start(ctx, t, name, api.TypeImportCluster, name+": import "+count(len(p.Nodes), "node"), details(in.Cluster),
+		[]temporal.SearchAttributeUpdate{
+			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(in.Cluster.Spec.Cloud.Provider),
+		}, in)
+	if fault.Is(err, fault.Conflict) {
+		err = undo(err)
+	}
+	return run, err
+}
+
+// storeImport stores the documents of the spec, the keys, the list of nodes, and the configs that they had.
+func storeImport(ctx context.Context, st *store.Store, ref cluster.Ref, c importer.Cluster, p importer.Proven) (in api.ImportInput, err error) {
+	in = api.ImportInput{UID: ref.UID, Key: store.InstancePrefix(ref) + "import"}
+	if in.Cluster, err = p.Publish(ctx, cluster.Record{}, st); err != nil {
+		return in, err
+	}
+	found := cluster.Import{Bundle: store.BundleKey(ref), Nodes: p.Nodes}
+	for _, sum := range slices.Sorted(maps.Keys(p.Withheld)) {
+		key, _, err := st.PutBody(ctx, ref.Name, p.Withheld[sum])
+		if err != nil {
+			return in, err
+		}
+		found.Withheld = append(found.Withheld, cluster.Source{Ref: key, SHA256: sum})
+	}
+	configs := map[string]string{}
+	for _, n := range c.Nodes {
+		configs[n.Name] = n.Config.RevealString()
+	}
+	for key, content := range map[string]any{in.Key: found, in.Key + "-configs": configs} {
+		body, _ := json.Marshal(content) // strings always encode
+		if _, err := st.PutObject(ctx, key, secrets.NewValue(body)); err != nil {
+			return in, err
+		}
+	}
+	_, err = st.PutObject(ctx, found.Bundle, c.Bundle)
+	return in, err
+}
+
+func (i importCommands) imported(r api.ImportResult) error {
+	if i.isJSON() {
+		return i.printResult(r)
+	}
+	out, name := i.out, r.Cluster.Name
+	fmt.Fprintln(out)
+	printMessage(out, r.Message)
+	fmt.Fprintf(out, "  endpoint:  %s\n  backup:    %s\n  status:    %s\n", r.Endpoint, r.Backup, remedy.Status(name))
+	fmt.Fprintf(out, "Earlier talosconfigs stay valid until you run: %s\n", remedy.RotateAuthority(name, string(cluster.TalosCA)))
+	return nil
+}

@@ -1,0 +1,152 @@
+package lives
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/importer"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/testsuite/advice"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+)
+
+// altered changes what node2 reports.
+type altered struct {
+	importer.Client
+	facts  func(*cluster.NodeFacts)
+	object func(*cluster.KubeNode)
+	etcd   func(*cluster.EtcdHealth)
+	// from is replaced in its config.
+	from, to string
+	// onlyEndpoint is the one that answers, if it is set. undiscovered switches Talos' discovery off.
+	onlyEndpoint string
+	undiscovered bool
+}
+
+const addressOfNode2 = "10.0.0.12"
+
+func (a altered) Facts(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeFacts, error) {
+	f, err := a.Client.Facts(ctx, bundle, address)
+	if address == addressOfNode2 && a.facts != nil {
+		a.facts(&f)
+	}
+	if address == addressOfNode2 && a.from != "" {
+		config, _ := a.Config(ctx, bundle, address) // it has answered
+		f.ConfigSHA256, _ = talos.Digest(config)    // an unknown document has none
+	}
+	return f, err
+}
+
+func (a altered) Config(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
+	config, err := a.Client.Config(ctx, bundle, address)
+	if address == addressOfNode2 {
+		config = secrets.NewValue([]byte(strings.Replace(config.RevealString(), a.from, a.to, 1)))
+	}
+	return config, err
+}
+
+func (a altered) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
+	h, err := a.Client.EtcdHealth(ctx, bundle, address)
+	if a.etcd != nil {
+		a.etcd(&h)
+	}
+	return h, err
+}
+
+func (a altered) Discovered(ctx context.Context, bundle secrets.Value, address string) ([]cluster.DiscoveredNode, error) {
+	if a.undiscovered {
+		return nil, nil
+	}
+	return a.Client.Discovered(ctx, bundle, address)
+}
+
+func (a altered) KubeNodes(ctx context.Context, bundle secrets.Value, endpoint string) ([]cluster.KubeNode, error) {
+	if !strings.Contains(endpoint, a.onlyEndpoint) {
+		return nil, fault.New(fault.Unavailable, "list nodes", "connection refused")
+	}
+	nodes, err := a.Client.KubeNodes(ctx, bundle, endpoint)
+	if a.object != nil {
+		a.object(&nodes[1])
+	}
+	return nodes, err
+}
+
+func (f *foreign) alter(a altered) {
+	a.Client = f.world.Reader()
+	f.imports = a
+}
+
+// follow carries out the remedy for a refusal of the first step, by a function that may return further flags.
+func (f *foreign) follow(problem string, r remedy.Remedy, acts func(words []string) string) {
+	f.t.Helper()
+	flags := ""
+	person := f.person(func() string { return f.first(demo) + flags })
+	person.Types = func(words []string) string {
+		flags = acts(words)
+		return ""
+	}
+	advice.Follow(f.t, person, problem, r)
+	f.does(f.first(demo) + flags)
+}
+
+func TestImportIsRefused(t *testing.T) {
+	onForeign(t, world.Foreign{Contract: "v1.13.0", Planes: 1, Patch: plainPatch}, 2, newerTalos, func(f *foreign) {
+		const first = "version: v1alpha1"
+		for want, a := range map[string]altered{
+			"upgrade Talos first":         {facts: func(n *cluster.NodeFacts) { n.Version = "v1.12.4" }},
+			"Cluster API":                 {object: func(n *cluster.KubeNode) { n.ClusterAPI = true }},
+			"node node2: it is not Ready": {object: func(n *cluster.KubeNode) { n.Ready = false }},
+			"etcd on node1":               {etcd: func(h *cluster.EtcdHealth) { h.Leader = 0 }},
+			"there are 2":                 {from: "type: worker", to: "type: controlplane"},
+			"machine type init":           {from: "type: worker", to: "type: init"},
+			"linked to Omni":              {from: first, to: "apiVersion: v1alpha1\nkind: SideroLinkConfig\napiUrl: https://omni.invalid\n---\n" + first},
+			"use a newer Ichor":           {from: first, to: "apiVersion: v1alpha1\nkind: FutureConfig\n---\n" + first},
+		} {
+			f.alter(a)
+			f.says(false, f.first(demo), want)
+		}
+		f.followRemediesOfImport()
+
+		f.alter(altered{})
+		f.does(f.first(demo))
+		f.alter(altered{from: "vm.swappiness", to: "kernel.panic: \"" + password + "\"\n        vm.swappiness"})
+		if a := f.run(strings.Fields(f.second())...); !strings.Contains(a.errOut, "sysctls") || strings.Contains(a.errOut, password) {
+			f.t.Fatalf("a changed node is refused with: %s", a.errOut)
+		}
+		f.wantNothingLeft()
+		advice.Follow(f.t, f.person(f.second), "it runs another config", remedy.DescribeAgain(demo, remedy.TalosconfigFile))
+	})
+}
+
+func (f *foreign) followRemediesOfImport() {
+	by := func(verb string) func([]string) string {
+		return func(words []string) string {
+			if slices.Contains(words, verb) {
+				f.alter(altered{})
+			}
+			return ""
+		}
+	}
+	f.alter(altered{facts: func(n *cluster.NodeFacts) { n.NextConfigSHA256 = "staged" }})
+	f.follow("node node2: it has saved another config", remedy.ActivateStaged(addressOfNode2), by("reboot"))
+	f.alter(altered{facts: func(n *cluster.NodeFacts) { n.Version = olderTalos }})
+	image := "factory.talos.dev/metal-installer/376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba:" + newerTalos
+	f.follow("node node2: it runs Talos "+olderTalos, remedy.AlignTalos(addressOfNode2, image), by("upgrade"))
+	f.alter(altered{object: func(n *cluster.KubeNode) { n.Version = "v1.34.1" }})
+	f.follow("node node2: it has Kubernetes", remedy.AlignKubernetes("10.0.0.11", "v1.35.2"), by("upgrade-k8s"))
+	f.logIn("os:reader")
+	f.follow("has the role os:reader", remedy.UseAdminTalosconfig(), func([]string) string {
+		f.logIn("os:admin")
+		return ""
+	})
+	f.alter(altered{undiscovered: true, object: func(n *cluster.KubeNode) { n.Address = "10.0.0.99" }})
+	f.follow("node node2: it was not found", remedy.NameNodes(), func(words []string) string { return " " + words[1] + " " + addressOfNode2 })
+	f.alter(altered{onlyEndpoint: "10.0.0.11"})
+	f.follow("connection refused", remedy.NameEndpoint(), func(words []string) string { return " " + words[1] + " 10.0.0.11" })
+}
