@@ -1,0 +1,62 @@
+package importer
+
+import (
+	"fmt"
+	"testing"
+	"testing/fstest"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
+	"github.com/siderolabs/talos/pkg/machinery/config/generate"
+	"github.com/siderolabs/talos/pkg/machinery/config/machine"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// generated returns a cluster of talosctl with three control planes, in which each node has a host name and a static address.
+func generated(nodes int) Cluster {
+	in := must(generate.NewInput("home", "https://10.0.0.2:6443", "1.35.2", generate.WithVersionContract(config.TalosVersion1_6),
+		generate.WithInstallDisk("/dev/sda"), generate.WithInstallImage("ghcr.io/siderolabs/installer:v1.6.7")))
+	c := Cluster{Endpoint: "10.0.0.2"}
+	for i := range nodes {
+		n := Node{Name: fmt.Sprintf("node%03d", i), Address: fmt.Sprint("10.0.0.", 10+i)}
+		patch := must(configpatcher.LoadPatch(fmt.Appendf(nil,
+			"machine: {network: {hostname: %s, interfaces: [{interface: eth0, addresses: [%s/24]}]}}", n.Name, n.Address)))
+		base := must(in.Config(map[bool]machine.Type{true: machine.TypeControlPlane, false: machine.TypeWorker}[i < 3]))
+		n.Config = secrets.NewValue(must(must(configpatcher.Apply(configpatcher.WithConfig(base), []configpatcher.Patch{patch})).Bytes()))
+		n.RunningConfig, n.Object.Version = must(talos.ReadRunning(n.Config)), "v1.35.2"
+		n.Facts = cluster.NodeFacts{Version: "v1.13.5", ConfigSHA256: must(talos.Digest(n.Config))}
+		n.Hardware = cluster.Hardware{Platform: "metal", Arch: "amd64", Links: []cluster.Link{{MAC: fmt.Sprintf("02:00:00:00:00:%02x", i)}}}
+		c.Nodes = append(c.Nodes, n)
+	}
+	c.Bundle, c.Generation = must(talos.BundleOf(c.Nodes[0].Config)), must(talos.ReadGeneration(c.Nodes[0].Config))
+	return c
+}
+
+// BenchmarkImport derives the patches of a cluster and proves them. The time per node does not grow with their number.
+func BenchmarkImport(b *testing.B) {
+	for _, nodes := range []int{20, 200} {
+		b.Run(fmt.Sprint(nodes), func(b *testing.B) {
+			c := generated(nodes)
+			for b.Loop() {
+				files := fstest.MapFS{}
+				for path, body := range must(Describe("home", c)).Files {
+					files[path] = &fstest.MapFile{Data: body}
+				}
+				if proven := must(Written{Spec: files[SpecFile].Data, Files: files}.Prove(b.Context(), c)); len(proven.Nodes) != nodes {
+					b.Fatalf("%d nodes are proven", len(proven.Nodes))
+				}
+			}
+			b.ReportMetric(b.Elapsed().Seconds()*1000/float64(b.N*nodes), "ms/node")
+		})
+	}
+}
