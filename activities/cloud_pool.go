@@ -129,7 +129,8 @@ func firstConfig(ctx context.Context, c *Cloud, owner cloud.Owner, name string, 
 		return secrets.Value{}, err
 	}
 	role := roleOfGroup(owner.Group)
-	config, _, err := r.render(ctx, UserDataRequest{Role: role, Group: owner.Group, Machine: name, Held: held, Components: plan.NewMachineVersions(r.Rec, role)})
+	versions := plan.NewMachineVersions(r.Rec, role)
+	config, _, err := r.render(ctx, UserDataRequest{Role: role, Group: owner.Group, Machine: name, Held: held, Components: versions})
 	return config, err
 }
 

@@ -79,7 +79,7 @@ the last event, and release has the result of the workflow ReleaseCluster.`,
 		if err != nil {
 			return err
 		}
-		return exportCommands{a}.print(result)
+		return exportCommands{a}.printExport(result)
 	}
 	return c
 }
@@ -115,7 +115,7 @@ func (a exportCommands) export(ctx context.Context, name string, folder *exportF
 	return exportResult{Cluster: rec.Ref, Folder: folder.path, Nodes: e.nodes, Unknown: e.unknown}, err
 }
 
-func (a exportCommands) print(r exportResult) error {
+func (a exportCommands) printExport(r exportResult) error {
 	if a.isJSON() {
 		return a.printJSON(r)
 	}

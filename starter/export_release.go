@@ -70,7 +70,7 @@ func (a exportCommands) release(ctx context.Context, name string, folder *export
 		return err
 	}
 	fmt.Fprintln(a.out)
-	return a.print(result)
+	return a.printExport(result)
 }
 
 // confirmRelease returns the record of a cluster that may be released. It does not ask again for a release that is recorded.

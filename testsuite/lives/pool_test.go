@@ -270,7 +270,8 @@ func TestControlPlaneOfAPoolIsReplaced(t *testing.T) {
 		since := len(p.world.Events())
 		p.does(applyFile)
 		p.wantEvents(since, world.Applied, 1)
-		if m := p.machines(planes); !slices.ContainsFunc(m, func(m world.Machine) bool { return m.Name == "node3" && strings.Contains(m.Config, "swappiness") }) {
+		patched := func(m world.Machine) bool { return m.Name == "node3" && strings.Contains(m.Config, "swappiness") }
+		if m := p.machines(planes); !slices.ContainsFunc(m, patched) {
 			p.t.Fatal("node3 lacks its patch")
 		}
 	})

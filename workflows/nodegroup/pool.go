@@ -63,13 +63,13 @@ func (p *pool) installMachines() {
 	}
 	for _, m := range p.state.Members {
 		if task := "install " + m.ID; m.Phase == api.MemberBooting && m.CloudState == cloud.MachineCreating && !p.installed[m.ID] && !p.inProgress[task] {
-			p.tasks.startMemberTask(p.tasks.untilNewRun, task, func(ctx workflow.Context, _ string) error { return p.install(ctx, m) })
+			p.tasks.startMemberTask(p.tasks.untilNewRun, task, func(ctx workflow.Context, _ string) error { p.install(ctx, m); return nil })
 		}
 	}
 }
 
 // install fails a member only if Talos refuses it. After other errors its deadline decides.
-func (p *pool) install(ctx workflow.Context, m *api.Member) error {
+func (p *pool) install(ctx workflow.Context, m *api.Member) {
 	err := runbook.Do(ctx, &runbook.Caller{CloudContext: p.CloudContext}, p.Waiting("install "+m.Name, p.Timing().Running), runbook.ACloud.InstallMachine,
 		activities.InstallMachineInput{Ref: cloud.MachineRef{Owner: p.owner(), ID: m.ID, Cloud: m.CloudID}})
 	switch {
@@ -81,5 +81,4 @@ func (p *pool) install(ctx workflow.Context, m *api.Member) error {
 	default:
 		_ = runbook.Sleep(ctx, p.Timing().Backoff*15, "try again to install "+m.Name) // the loop starts the next attempt
 	}
-	return nil
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// PoolStore and PoolNodes are what the provider of pools calls in place of a cloud.
-type (
-	PoolStore = machines.Store
-	PoolNodes = machines.Nodes
-)
+// PoolStore keeps the claims of a pool.
+type PoolStore = machines.Store
+
+// PoolNodes reaches the machines of a pool.
+type PoolNodes = machines.Nodes
 
 // Opener opens accounts, as a Registry does.
 type Opener interface {

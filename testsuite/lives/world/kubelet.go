@@ -105,12 +105,17 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 		if version := m.services.versions[plan.ComponentAPIServer]; version != "" && (state.newest == "" || plan.Newer(version, state.newest)) {
 			state.newest = version
 		}
-	case n == nil || n.ProviderID != m.ProviderID && (n.ProviderID != "" || m.gone) || time.Since(m.halted) < nodeGrace:
+	case !n.isOf(m) || time.Since(m.halted) < nodeGrace:
 	case m.gone && m.box == nil:
 		delete(state.nodes, m.Name)
 	default:
 		n.Ready, n.Reason = false, "NodeStatusUnknown: Kubelet stopped posting node status."
 	}
+}
+
+// isOf reports whether a Node object exists and is that of a machine. One without a provider ID is that of the machine that has its name now.
+func (n *nodeObject) isOf(m *machine) bool {
+	return n != nil && (n.ProviderID == m.ProviderID || n.ProviderID == "" && !m.gone)
 }
 
 func (w *World) register(state *kubeState, m *machine) *nodeObject {
