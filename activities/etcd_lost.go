@@ -30,13 +30,15 @@ type EtcdLossInput struct {
 	// Off are the names of nodes that StopControlPlanes has turned off after their loss was
 	// proven. The cloud may still report them as running.
 	Off []string `json:"off,omitempty"`
+	// Pool is set if their machines are to be reset before their replacements are taken from this pool.
+	Pool cluster.Source `json:"pool,omitzero"`
 }
 
 // ProveEtcdLost returns when every control plane has been proven for a while to have lost
 // etcd: the node reports that its member does not run or has no leader, or the cloud reports
 // that its machine is stopped or gone. It reads only. Errors: Unsafe, at once, when a node has
 // a leader or the Kubernetes API is ready, which needs an etcd with quorum; Unsafe, after a
-// while, when a machine runs and does not answer.
+// while, when a machine runs and does not answer; those of proveReplaceable.
 func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
 	const op = "verify that etcd is lost"
 	rec, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
@@ -44,7 +46,7 @@ func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
 		return err
 	}
 	var proven, missing time.Time // since when the proof is complete, or not
-	return attempt.Poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	err = attempt.Poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		planes, err := e.etcdPlanes(ctx, rec, bundle, in.Nodes)
 		if err != nil {
 			return false, "", err
@@ -70,6 +72,10 @@ func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
 		}
 		return !proven.IsZero() && time.Since(proven) >= e.Timing.Settle(), planes.String(), nil
 	})
+	if err != nil || in.Pool == (cluster.Source{}) {
+		return err
+	}
+	return e.proveReplaceable(ctx, rec, in)
 }
 
 // refused returns a proof that is still missing after a while as Unsafe, so that the workflow

@@ -31,6 +31,8 @@ type Needs struct {
 	Machines       []MachineNeeds     `json:"machines"`
 	// Targets has by the field of each group what its machines have to run, for a Pool.
 	Targets map[string]Target `json:"-"`
+	// Retakes are the ids of machines that are given back to a Pool first. They count as free if they could be taken again.
+	Retakes []string `json:"-"`
 	// Exists says that the cluster exists and Machines are to be added to it, so only those are checked.
 	Exists bool `json:"exists,omitempty"`
 }

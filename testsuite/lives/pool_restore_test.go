@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -23,16 +24,41 @@ func TestRestoreOnAPool(t *testing.T) {
 
 		p.world.Vanish("node1")
 		p.world.BootISO("node2", olderTalos, nil)
-		p.says(false, restore, "are reset first", "no free machine")
+		since := len(p.world.Events())
+		p.says(false, restore, "are reset first", "no control plane is reset", "needs 3 free machines", "node1: it does not answer")
+		p.wantEvents(since, world.Deleted, 0)
 		p.spec.Machines = bought[1:]
 		p.says(false, restore+" -f -", "removes node1")
 		p.spec.Machines = bought
 		p.does(restore + " -f -")
+		p.says(false, restore, "Etcd works")
 		p.wantServing(planes, "node2", "node3", "node5")
 		p.wantServing(workers, "node4")
 		p.wantConfigs(1, 2, 2, 1, 1)
 		p.does(applyFile)
 		p.does("status " + demo + " --drift")
+	})
+}
+
+// A restore is cancelled when etcd is back on machines that have the names and addresses of the old ones.
+func TestRestoreOnAPoolIsRepeated(t *testing.T) {
+	onPool(t, poolCluster{planes: 3}, boxes(3), func(p *pool) {
+		const restore = "restore " + demo + " --snapshot latest --unreachable-is-lost --yes"
+		p.does(applyFile)
+		p.does("backup " + demo)
+		p.world.BootISO("node1", olderTalos, nil)
+		p.world.BootISO("node2", olderTalos, nil)
+		old := p.record().BootstrapMachine
+		p.does(restore + " --detach")
+		for end := time.Now().Add(time.Hour); p.record().BootstrapMachine == old || !p.world.Quorum(demo); time.Sleep(time.Second) {
+			if time.Now().After(end) {
+				p.t.Fatal("etcd is not back")
+			}
+		}
+		p.does("cancel " + demo)
+		p.does(restore)
+		p.wantServing(planes, "node1", "node2", "node3")
+		p.wantConfigs(2, 2, 2)
 	})
 }
 

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -133,6 +134,9 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 		return err
 	}
 	in := activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
+	if s.CloudContext.Capabilities.Pool {
+		in.Pool = cmp.Or(s.in.Pool, s.Spec.Cloud.Pool)
+	}
 	for _, n := range s.old {
 		s.replaced = append(s.replaced, n.MachineID)
 		if m, ok := s.FindMember(n.MachineID); ok && m.Kept {

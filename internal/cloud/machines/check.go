@@ -21,12 +21,17 @@ func (p *Provider) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud.Acc
 	if err != nil {
 		return nil, err
 	}
+	returning, err := p.afterReset(ctx, claims, n.Retakes)
+	if err != nil {
+		return nil, err
+	}
+	offer.free = slices.Concat(returning, offer.free)
 	name := n.Infrastructure.Owner.Cluster.Name
 	var out []cloud.AccountProblem
 	for _, m := range n.Machines {
 		target, missing := n.Targets[m.Field], m.Now
 		for _, c := range claims { // of a creation that is continued, or of a cluster that is checked again
-			has := c.State == cluster.ClaimTaken || c.State == cluster.ClaimMember
+			has := (c.State == cluster.ClaimTaken || c.State == cluster.ClaimMember) && !slices.Contains(n.Retakes, c.Use.MachineID)
 			if has && !n.Exists && c.Use.Cluster.Name == name && c.Use.Group == target.Group {
 				missing--
 			}
@@ -42,6 +47,31 @@ func (p *Provider) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud.Acc
 		offer.free = slices.DeleteFunc(offer.free, func(f freeMachine) bool {
 			return slices.ContainsFunc(taken, func(c plan.Candidate) bool { return c.Entry.Name == f.Entry.Name })
 		})
+	}
+	return out, nil
+}
+
+// afterReset reads the used machines with some ids, and returns them as they would be offered after their reset.
+func (p *Provider) afterReset(ctx context.Context, claims []cluster.Claim, ids []string) (out []freeMachine, err error) {
+	pool, err := p.pool(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range claims {
+		entry, listed := pool.Named(c.Name)
+		if c.Free() || !listed || !slices.Contains(ids, c.Use.MachineID) {
+			continue
+		}
+		bundle, err := p.store.Bundle(ctx, c.Use.Cluster)
+		if err != nil {
+			return nil, err
+		}
+		seen, found := p.locate(ctx, bundle, pool, c)
+		f := freeMachine{Candidate: plan.Candidate{Entry: entry, Claim: c, Hardware: seen.hardware, Address: seen.address}, used: true}
+		if !found {
+			f.missing = seen.instead(c.Identity)
+		}
+		out = append(out, f)
 	}
 	return out, nil
 }

@@ -120,6 +120,8 @@ type offer struct {
 type freeMachine struct {
 	plan.Candidate
 	missing string
+	// used says that it is still to be reset, so that its fingerprint cannot be known yet.
+	used bool
 }
 
 // offer reads the free machines, unless they were read after since.
@@ -166,7 +168,7 @@ func (o offer) judge(clusterName, flavor string, zones []string, t cloud.Target)
 		}
 		why := f.missing
 		if why == "" {
-			why = f.Unfit(plan.Taker{Cluster: clusterName, Pinned: t.Pinned, Subnet: t.Subnet, TrustNetwork: o.trustNetwork}, time.Now())
+			why = f.Unfit(plan.Taker{Cluster: clusterName, Pinned: t.Pinned, Subnet: t.Subnet, TrustNetwork: o.trustNetwork || f.used}, time.Now())
 		}
 		if why == "" {
 			fit = append(fit, f.Candidate)

@@ -1,0 +1,41 @@
+package activities
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// proveReplaceable keeps the control planes of a pool from a reset after which the restore could not end. Errors: Unsafe if the pool would
+// then lack a usable machine.
+func (e *Etcd) proveReplaceable(ctx context.Context, rec cluster.Record, in EtcdLossInput) error {
+	defer attempt.Heartbeat(ctx, "reading the machines of the pool")()
+	rec.Spec.Cloud.Pool = in.Pool
+	have, err := readAccount(ctx, e.Clouds, e.Store, rec)
+	asker, ok := have.provider.(cloud.AccountChecker)
+	if err != nil || !ok {
+		return err
+	}
+	needs, resets := needsOf(rec.Ref.Name, rec.Spec), false
+	needs.Machines, needs.Targets = needs.Machines[:1], targetsOf(rec.Spec, rec.Pinned)
+	needs.Machines[0].Now = len(in.Nodes)
+	for _, m := range have.machines {
+		if slices.ContainsFunc(in.Nodes, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == m.Ref.ID }) {
+			needs.Retakes, resets = append(needs.Retakes, m.Ref.ID), resets || m.State != cloud.MachineDeleting
+		}
+	}
+	if !resets { // nothing is left to lose
+		return nil
+	}
+	lacks, err := asker.CheckAccount(ctx, needs)
+	if err != nil || len(lacks) == 0 {
+		return err
+	}
+	return fault.New(fault.Unsafe, "check the pool", "no control plane is reset, since the restore could not end. Counting the old control planes, it %s. "+
+		"To use other machines, add them to the pool, and run the same command with the cluster's spec as --file", lacks[0].Problem)
+}
