@@ -69,8 +69,8 @@ func testAdopt(t *testing.T, w Cloud) {
 		Zone: spec.Zone, Flavor: spec.Flavor, ImageID: spec.ImageID,
 		State: m.State, Public: m.Public, Private: m.Private, CreatedAt: m.CreatedAt,
 	}
-	if p.Capabilities().Pool { // the machine had its name before
-		want.Name = m.Name
+	if p.Capabilities().Pool { // the machine had its name before, and may wait for its config
+		want.Name, want.Note = m.Name, m.Note
 	}
 	if diff := cmp.Diff(want, m); diff != "" {
 		t.Errorf("machine (-want +got):\n%s", diff)
