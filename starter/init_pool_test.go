@@ -129,7 +129,7 @@ func TestInitErasesOnlyWhenTold(t *testing.T) {
 func TestInitRefusesBadFlagsForAPool(t *testing.T) {
 	const good = threeMachines + "--vip 192.168.1.10 "
 	r := newRack(6)
-	r.addDisk("192.168.1.14")
+	r.addDisk("192.168.1.14", "xfs")
 	r["192.168.1.15"].Version, r["192.168.1.16"].Arch = "v1.12.8", "arm64"
 	for flags, want := range map[string]string{
 		"--cloud machines":                                                    "--machines needs a value",

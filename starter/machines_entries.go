@@ -74,8 +74,9 @@ func addOptional(all []inspected) {
 		if serials[h.Serial] == 1 {
 			set(&e.Serial, h.Serial)
 		}
-		if usable := slices.DeleteFunc(plan.InstallCandidates(h), hasData); len(usable) == 1 {
-			set(&e.Disk, h.DiskID(usable[0]))
+		// The only blank disk of several is no clear choice: one with a format that Talos does not know looks blank.
+		if d, why := plan.SystemDisk(*e, h, ""); why == "" {
+			set(&e.Disk, h.DiskID(d))
 		}
 	}
 }

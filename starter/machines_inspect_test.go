@@ -83,7 +83,6 @@ func entriesIn(t rapid.TB, text string) []cluster.PoolMachine {
 func TestInspectPrintsAPool(t *testing.T) {
 	r := newRack(6)
 	r.addDisk("192.168.1.11", "xfs")
-	r.addDisk("192.168.1.12")
 	r["192.168.1.13"].Disks[0].Contents = []string{"gpt"}
 	r["192.168.1.13"].UUID, r["192.168.1.13"].Serial, r["192.168.1.13"].Arch = strings.ToUpper(r["192.168.1.12"].UUID), "SN12", "arm64"
 	r["192.168.1.13"].Links[1].MAC = "06:00:00:00:00:12"
@@ -95,9 +94,9 @@ func TestInspectPrintsAPool(t *testing.T) {
 	want := []cluster.PoolMachine{
 		{
 			Name: "node-000011", Address: "192.168.1.11", MAC: "02:00:00:00:00:11", Flavor: "4cpu-8gb", Arch: "amd64", CPUs: 4, MemoryMiB: 7900,
-			UUID: r["192.168.1.11"].UUID, Serial: "SN11", Disk: "serial:A",
+			UUID: r["192.168.1.11"].UUID, Serial: "SN11",
 		},
-		{Name: "node-000012", Address: "192.168.1.12", MAC: "02:00:00:00:00:12", Flavor: "4cpu-8gb", Arch: "amd64", CPUs: 4, MemoryMiB: 7900},
+		{Name: "node-000012", Address: "192.168.1.12", MAC: "02:00:00:00:00:12", Flavor: "4cpu-8gb", Arch: "amd64", CPUs: 4, MemoryMiB: 7900, Disk: "serial:A"},
 		{Name: "node-060000000012", Address: "192.168.1.13", MAC: "06:00:00:00:00:12", Flavor: "4cpu-8gb-arm64", Arch: "arm64", CPUs: 4, MemoryMiB: 7900},
 	}
 	if diff := cmp.Diff(want, entriesIn(t, out)); diff != "" {
@@ -108,9 +107,9 @@ func TestInspectPrintsAPool(t *testing.T) {
 	wantText(t, stderr, "4 of 7 machines", "192.168.1.9: read 192.168.1.9: no answer\n", "192.168.1.14: it has a machine config",
 		"192.168.1.15: it reports no permanent MAC", "192.168.1.16: it has the MAC address 02:00:00:00:00:11, as 192.168.1.11 has")
 
-	out, _ = r.ichor(t, exitOK, "machines", "inspect", "192.168.1.12", "-o", "json")
+	out, _ = r.ichor(t, exitOK, "machines", "inspect", "192.168.1.11", "-o", "json")
 	var found []inspected
-	if err := json.Unmarshal([]byte(out), &found); err != nil || len(found) != 1 || found[0].Address != "192.168.1.12" || len(found[0].Hardware.Disks) != 3 {
+	if err := json.Unmarshal([]byte(out), &found); err != nil || len(found) != 1 || found[0].Address != "192.168.1.11" || len(found[0].Hardware.Disks) != 3 {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -71,9 +71,15 @@ func (p MachinePool) In(state string) (addresses []string) {
 
 // InitFlags are those with which ichor init asks nothing about the machines in maintenance mode. Ichor reaches them from 127.0.0.1.
 func (p MachinePool) InitFlags() []string {
-	return []string{
+	flags := []string{
 		"--cloud", "machines", "--machines", strings.Join(p.In(Maintenance), ","), "--cidr", p.Network, "--vip", p.VIP, "--admin-cidrs", "127.0.0.1/32",
 	}
+	for _, m := range p.Machines {
+		if m.State == Maintenance {
+			flags = append(flags, "--disk", fmt.Sprint(m.Address, "=serial:", m.Disks[1]["Serial"]))
+		}
+	}
+	return flags
 }
 
 // CheckSince returns an error if a data disk has changed since an earlier moment, or a machine has rebooted other than once for its
