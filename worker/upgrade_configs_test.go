@@ -140,7 +140,7 @@ func (asWritten) Rules(context.Context) (plan.VersionRules, error) { return plan
 // cloudWith is an account with one control plane.
 type cloudWith struct {
 	oneCloud
-	address string
+	node cluster.NodeAddress
 }
 
 func (c cloudWith) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
@@ -152,13 +152,14 @@ func (cloudWith) Flavors(context.Context) ([]cloud.Flavor, error) {
 }
 
 func (c cloudWith) ListMachines(context.Context, cloud.Owner) ([]cloud.Machine, error) {
-	return []cloud.Machine{{Ref: cloud.MachineRef{ID: "c1", Owner: cloud.Owner{Group: cluster.ControlPlaneGroup}}, Public: c.address}}, nil
+	ref := cloud.MachineRef{ID: c.node.MachineID, Owner: cloud.Owner{Group: cluster.ControlPlaneGroup}}
+	return []cloud.Machine{{Ref: ref, Name: c.node.Name, Public: c.node.Address}}, nil
 }
 
 // If an older release has recorded such a patch, the cluster may keep it, or go back to what its node runs.
 func TestWorkerRefusesAPatchOfWhatIsFixed(t *testing.T) {
 	f := newFleet(t, 1)
-	f.changes.Checker, f.changes.Releases, f.changes.Clouds = asWritten{}, asWritten{}, cloudWith{address: f.targets[0].Node.Address}
+	f.changes.Checker, f.changes.Releases, f.changes.Clouds = asWritten{}, asWritten{}, cloudWith{node: f.targets[0].Node}
 	spec := f.patched("cluster:\n  network:\n    serviceSubnets: [10.51.0.0/16]\n").Spec
 	_, err := act(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: wire.UpgradeChange{Spec: &spec}})
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "spec.talos.patches[0]: its line 3 changes cluster.network.serviceSubnets") {

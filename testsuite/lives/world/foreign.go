@@ -105,13 +105,13 @@ func (w *World) addInstalled(of Box, c *config) *machine {
 	return m
 }
 
-// rename gives a cluster the name and uid under which it is imported, since the world tells clusters apart by these.
+// rename gives a cluster the name and uid under which it is imported, and its machines their ids, since the world tells them apart by these.
 func (w *World) rename(rec cluster.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range w.existing() {
 		if n := rec.Nodes[m.Name]; rec.Importing() && n.IsImported() {
-			m.Ref.Owner = cloud.Owner{Cluster: rec.Ref, Group: n.Group}
+			m.Ref.Owner, m.Ref.ID = cloud.Owner{Cluster: rec.Ref, Group: n.Group}, cluster.UIDOf(m.Name, rec.Ref.UID)
 		}
 	}
 }
