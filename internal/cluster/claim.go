@@ -64,11 +64,8 @@ type MachineUse struct {
 	// Sent is when it was last sent a config in maintenance mode. Held says that this config keeps it out of the cluster until it has another system.
 	Sent time.Time `json:"sent,omitzero"`
 	Held bool      `json:"held,omitempty"`
-	// Installs says that this config installs Talos, which ends with a reboot. InstallBoot is the boot in which it was seen to do so.
-	// Without one, Found is when it was first seen with Talos on its disk.
-	Installs    bool      `json:"installs,omitempty"`
-	InstallBoot string    `json:"installBoot,omitempty"`
-	Found       time.Time `json:"found,omitzero"`
+	// Copied says that only a backup knows that the machine was given back. It may have been taken again since.
+	Copied bool `json:"copied,omitempty"`
 	// Reset is when it was last asked to reset, in the boot ResetBoot. Resets counts such boots.
 	Reset     time.Time `json:"reset,omitzero"`
 	ResetBoot string    `json:"resetBoot,omitempty"`

@@ -16,7 +16,7 @@ type Hardware struct {
 	Version   string `json:"version"`
 	Schematic string `json:"schematic,omitempty"`
 	BootID    string `json:"bootID,omitempty"`
-	// Stage is that of NodeProbe.
+	// Stage is that of NodeProbe, but "installing" for as long as a machine with a config has not left its ISO.
 	Stage string `json:"stage,omitempty"`
 	// Platform is Talos' name for the image that runs, such as "metal".
 	Platform   string `json:"platform"`
@@ -50,6 +50,8 @@ type Disk struct {
 	Serial  string `json:"serial,omitempty"`
 	BusPath string `json:"busPath,omitempty"`
 	USB     bool   `json:"usb,omitempty"`
+	// NoTransport says that Talos does not know how it is attached, as with some RAID controllers and hypervisors.
+	NoTransport bool `json:"noTransport,omitempty"`
 	// ReadOnly is also set for optical drives.
 	ReadOnly bool `json:"readOnly,omitempty"`
 	// Contents are the partition table, file systems and other formats that Talos has found on it. A blank disk has none.

@@ -9,6 +9,10 @@ import (
 // NodeRecord has the facts about a node whose machine has a name of its own. They are stored before its first config is rendered.
 type NodeRecord struct {
 	Group string `json:"group"`
+	// MachineID is that of the last use of its machine, unless that began with an import. Reused says that the cluster has had the
+	// machine before, so that a request with its name may mean an earlier node.
+	MachineID string `json:"machineID,omitempty"`
+	Reused    bool   `json:"reused,omitempty"`
 	// Disk is the identifier of its system disk.
 	Disk string `json:"disk,omitempty"`
 	// Link is the name of its interface in the cluster's network when it was taken, and LinkMAC the permanent address of that.
@@ -44,11 +48,29 @@ func (r Record) GroupOfNode(node string) string {
 // The disk of a node that has survived a restore is gone with its machine, so the name is not protected any more. Safe to repeat.
 func (r *Record) NoteNode(name string, n NodeRecord) {
 	n.WasControlPlane = n.Group == ControlPlaneGroup || r.HadControlPlane([]string{name})
+	was, known := r.Nodes[name]
+	n.Reused = was.Reused || known && was.MachineID != n.MachineID
 	nodes := map[string]NodeRecord{}
 	maps.Copy(nodes, r.Nodes)
 	nodes[name] = n
 	r.Nodes = nodes
 	r.Survivors.Nodes = slices.DeleteFunc(slices.Clone(r.Survivors.Nodes), func(s string) bool { return s == name })
+}
+
+// UniqueName returns a name that means one node for ever. The name of a pool's machine returns with it, so there it is that of MachineName.
+func (r Record) UniqueName(group string, n NodeAddress) string {
+	if !r.Spec.Cloud.HasPool() || n.MachineID == "" {
+		return n.Name
+	}
+	return MachineName(r.Ref.Name, group, n.MachineID)
+}
+
+// MachineIDIn returns the machine id in the UniqueName of a pool's node. It is empty for other names.
+func (r Record) MachineIDIn(name string) string {
+	if _, own := r.Nodes[name]; own || !r.Spec.Cloud.HasPool() || r.GroupOfNode(name) == "" {
+		return ""
+	}
+	return name[strings.LastIndexByte(name, '-')+1:]
 }
 
 // HadControlPlane reports whether any of some nodes is or was a control plane of a cluster with this name.

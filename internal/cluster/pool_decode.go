@@ -106,8 +106,15 @@ func (v poolCheck) identity(field string, m *PoolMachine) {
 		v.unique(field+".staticAddress", "IP", &m.StaticAddress, machineAddress)
 	}
 	v.unique(field+".mac", "MAC", &m.MAC, machineMAC)
-	if m.UUID = strings.ToLower(m.UUID); m.UUID != "" && !uuidForm.MatchString(m.UUID) {
+	const placeholder = "is a placeholder of the firmware, which Ichor ignores, so no machine would match; remove it, since mac identifies the machine"
+	switch m.UUID = strings.ToLower(m.UUID); {
+	case m.UUID != "" && !uuidForm.MatchString(m.UUID):
 		v.problems.Add(field+".uuid", "must be a UUID such as 4c4c4544-0042-3510-8052-b4c04f4e3232; or remove it, since mac identifies the machine")
+	case PlausibleUUID(m.UUID) != m.UUID:
+		v.problems.Add(field+".uuid", placeholder)
+	}
+	if PlausibleSerial(m.Serial) != m.Serial {
+		v.problems.Add(field+".serial", placeholder)
 	}
 }
 

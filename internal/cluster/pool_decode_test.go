@@ -46,6 +46,8 @@ func TestProblemsOfAPool(t *testing.T) {
 		{mac, "ff-ff-ff-ff-ff-ff", "mac", "multicast"},
 		{mac, `""`, "mac", "is required"},
 		{more, more + ", uuid: 12", "uuid", "must be a UUID"},
+		{more, more + ", uuid: 03000200-0400-0500-0006-000700080009", "uuid", "is a placeholder"},
+		{more, more + ", serial: To Be Filled By O.E.M.", "serial", "is a placeholder"},
 		{more, more + ", zone: rack 1", "zone", "not a label value"},
 		{more, more + ", arch: x86_64", "arch", "must be amd64"},
 		{more, more + ", arch: arm64", "arch", "same flavor"},

@@ -41,6 +41,11 @@ func (c Candidate) Unfit(t Taker, now time.Time) string {
 	if why = cmp.Or(why, c.unfitSystem(t.Pinned, disk.System), c.Untrusted(t.TrustNetwork, now)); why != "" {
 		return why
 	}
+	// Talos adds disk.transport != "" to machine.install.diskSelector (InstallConfig.DiskMatchExpression).
+	if contract, ok := cluster.ParseVersion(t.Pinned.Contract); ok && contract.Minor < 14 && disk.NoTransport && !disk.System {
+		return fmt.Sprintf("Talos does not know how its disk %s is attached, so a config of the contract %s cannot select it; "+
+			"choose another disk, or create the cluster with Talos 1.14 or later", DescribeDisks(c.Hardware, []cluster.Disk{disk}), t.Pinned.Contract)
+	}
 	static, _ := netip.ParseAddr(c.Entry.StaticAddress) // an empty one is in no range
 	if _, _, ok := c.Hardware.LinkIn(t.Subnet); !ok && t.Subnet.IsValid() && !t.Subnet.Contains(static) {
 		return fmt.Sprintf("it has no address in spec.network.cidr, %s", t.Subnet)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -55,5 +56,19 @@ func TestTheProposedDiskHasAnIdentifier(t *testing.T) {
 	h := cluster.Hardware{Disks: []cluster.Disk{{Device: "/dev/md0"}, {Device: "/dev/sda", Serial: "A"}}}
 	if _, why := SystemDisk(cluster.PoolMachine{Name: "node1"}, h, ""); !strings.Contains(why, `set disk: "serial:A"`) {
 		t.Error(why)
+	}
+}
+
+func TestOlderContractsSelectNoDiskWithoutATransport(t *testing.T) {
+	for _, tt := range []struct {
+		contract           string
+		installed, refused bool
+	}{{"v1.13", false, true}, {"v1.13", true, false}, {"v1.14", false, false}} {
+		c := Candidate{Address: "10.0.0.11", Hardware: cluster.Hardware{
+			Arch: cluster.DefaultArch, Platform: MetalPlatform, Disks: []cluster.Disk{{Serial: "A", NoTransport: true, System: tt.installed}},
+		}}
+		if why := c.Unfit(Taker{Pinned: cluster.Pinned{Contract: tt.contract}}, time.Time{}); (why != "") != tt.refused {
+			t.Errorf("%+v: %q", tt, why)
+		}
 	}
 }

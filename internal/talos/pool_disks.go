@@ -60,7 +60,7 @@ func (r *hardwareReader) readDisks(ctx context.Context) error {
 		r.out.Disks = append(r.out.Disks, cluster.Disk{
 			Device: machineText(spec.DevPath), Bytes: spec.Size, Model: machineText(spec.Model),
 			WWID: diskIdentifier(spec.WWID), Serial: diskIdentifier(spec.Serial), BusPath: busPath(spec),
-			USB: spec.Transport == "usb", ReadOnly: spec.Readonly || spec.CDROM,
+			USB: spec.Transport == "usb", NoTransport: spec.Transport == "", ReadOnly: spec.Readonly || spec.CDROM,
 			Contents: diskContents(id, volumes, devices),
 			System:   slices.ContainsFunc(volumes, func(v *block.DiscoveredVolume) bool { return v.TypedSpec().Parent == id && isMETA(v.TypedSpec()) }),
 		})

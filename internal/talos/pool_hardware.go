@@ -2,14 +2,13 @@ package talos
 
 import (
 	"context"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/cosi-project/runtime/pkg/controller/generic"
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -27,7 +26,7 @@ func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address stri
 	err := onPinned(ctx, bundle, address, func(n *system) error {
 		r = hardwareReader{node: n, out: cluster.Hardware{Maintenance: isMaintenance(n.cert), Fingerprint: fingerprintOf(n.cert)}}
 		// When the disks are discovered, udev has also loaded the drivers of the links.
-		for _, read := range []func(context.Context) error{r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readBoot} {
+		for _, read := range []func(context.Context) error{r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readBoot, r.readInstall} {
 			if err := read(ctx); err != nil {
 				return refineKind(err, func(f *fault.Error) {
 					// A control plane may show its new certificate a moment before it takes roles from those of clients.
@@ -111,39 +110,26 @@ func (r *hardwareReader) readBoot(ctx context.Context) error {
 	return nil
 }
 
-// readFirmware reads SMBIOS, which some boards do not have.
-func (r *hardwareReader) readFirmware(ctx context.Context) error {
-	list, err := listResources[*hardware.SystemInformation](ctx, r.node, "read system information")
-	for _, info := range list {
-		r.out.UUID, r.out.Serial = plausibleUUID(info.TypedSpec().UUID), plausibleSerial(info.TypedSpec().SerialNumber)
+// readInstall corrects the stage while an UnattendedInstallConfig is carried out. Talos says "booting" meanwhile, and "running" for a moment
+// when the reboot cancels that boot. The status exists before the installer writes to a disk, and versions before 1.14 refuse its type.
+//
+// Source: UnattendedInstallController and MachineStatusController of Talos.
+func (r *hardwareReader) readInstall(ctx context.Context) error {
+	if v, _ := cluster.ParseVersion(r.out.Version); r.out.Maintenance || v.Minor < 14 {
+		return nil
+	}
+	list, err := listResources[*runtime.UnattendedInstallStatus](ctx, r.node, "read the state of the installation")
+	if len(list) > 0 && list[0].TypedSpec().Phase != runtime.UnattendedInstallPhaseInstalled {
+		r.out.Stage = runtime.MachineStageInstalling.String()
 	}
 	return err
 }
 
-var (
-	uuidForm = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
-	// sampleUUIDs are left in firmware by many makers; the first two are one value in both byte orders.
-	sampleUUIDs = []string{"03000200-0400-0500-0006-000700080009", "00020003-0004-0005-0006-000700080009", "12345678-1234-5678-90ab-cddeefaabbcc"}
-	// sampleSerial matches their placeholders for serial numbers, in lower case and without punctuation.
-	sampleSerial = regexp.MustCompile(`^(0*|f+|x+|0?1234567(8|89|890)?|na|none|null|oem|empty|unknown|invalid|undefined|default(string)?|` +
-		`not(specified|applicable|available|set|present)|tobefilled.*|.*serial(number|num|no)?)$`)
-	notAlphanumeric = regexp.MustCompile(`[^\pL\pN]`)
-)
-
-// plausibleUUID returns a UUID in lower case, or nothing for one that the maker has not set.
-func plausibleUUID(uuid string) string {
-	uuid = strings.ToLower(uuid)
-	if !uuidForm.MatchString(uuid) || strings.Trim(uuid, "0f-") == "" || strings.Trim(uuid, uuid[:1]+"-") == "" || slices.Contains(sampleUUIDs, uuid) {
-		return ""
+// readFirmware reads SMBIOS, which some boards do not have.
+func (r *hardwareReader) readFirmware(ctx context.Context) error {
+	list, err := listResources[*hardware.SystemInformation](ctx, r.node, "read system information")
+	for _, info := range list {
+		r.out.UUID, r.out.Serial = cluster.PlausibleUUID(info.TypedSpec().UUID), cluster.PlausibleSerial(machineText(info.TypedSpec().SerialNumber))
 	}
-	return uuid
-}
-
-// plausibleSerial returns a serial number, or nothing for a placeholder.
-func plausibleSerial(serial string) string {
-	serial = machineText(serial)
-	if sampleSerial.MatchString(notAlphanumeric.ReplaceAllString(strings.ToLower(serial), "")) {
-		return ""
-	}
-	return serial
+	return err
 }

@@ -251,6 +251,16 @@ func TestTakeAndGiveBack(t *testing.T) {
 	}
 }
 
+// Talos 1.14 itself says that it boots.
+func TestUnattendedInstallationIsSeen(t *testing.T) {
+	t.Parallel()
+	m := newMetal(t, "v1.14.1", twoDisks(), talosnode.Faults{InstallHangs: true})
+	m.fails("configure", machineAPI.Configure(t.Context(), m.address, m.waits().Fingerprint, m.config("v1.14.1", "blank")), "", "")
+	m.shows("the installation", func(h cluster.Hardware) bool { return h.Stage == "installing" })
+	m.Inject(talosnode.Faults{})
+	m.shows("the boot from the disk", func(h cluster.Hardware) bool { return h.Stage == "booting" && h.Schematic == newSchematic })
+}
+
 func TestConfigureRefusals(t *testing.T) {
 	t.Parallel()
 	ctx, m := t.Context(), newMetal(t, "v1.13.5", twoDisks(), talosnode.Faults{InstallHangs: true})

@@ -64,8 +64,8 @@ func (i *installation) step(ctx context.Context, claims []cluster.Claim) (string
 	case i.seen.hardware.Maintenance:
 		return i.configure(ctx, pool, claims)
 	}
-	if done, err := i.hasBootedFromDisk(ctx); err != nil || !done {
-		return "it installs Talos", err
+	if !isUp(i.seen.hardware) {
+		return "it installs Talos", nil
 	}
 	if i.claim.Use.Held && !i.runsTarget() {
 		return i.upgrade(ctx)
@@ -75,9 +75,8 @@ func (i *installation) step(ctx context.Context, claims []cluster.Claim) (string
 
 // Stages of Talos.
 const (
-	stageInstalling = "installing"
-	stageBooting    = "booting"
-	stageRunning    = "running"
+	stageBooting = "booting"
+	stageRunning = "running"
 )
 
 func isInstalled(h cluster.Hardware) bool {
@@ -87,26 +86,6 @@ func isInstalled(h cluster.Hardware) bool {
 // isUp reports whether a node is neither being installed nor about to stop. A control plane without etcd stays in the stage booting.
 func isUp(h cluster.Hardware) bool {
 	return isInstalled(h) && (h.Stage == stageBooting || h.Stage == stageRunning)
-}
-
-// hasBootedFromDisk reports whether a node has left the ISO. That shows the cluster's certificate, too, and with the UnattendedInstallConfig of
-// Talos 1.14 it looks like a node that boots from the moment at which the installer has made the partitions.
-func (i *installation) hasBootedFromDisk(ctx context.Context) (done bool, err error) {
-	h, next := i.seen.hardware, i.claim
-	switch use := &next.Use; {
-	case !use.Installs || h.Stage == stageRunning:
-		return isUp(h), nil
-	case use.InstallBoot != "":
-		return isUp(h) && h.BootID != use.InstallBoot, nil
-	case !isInstalled(h) || h.Stage == stageInstalling:
-		use.InstallBoot = h.BootID
-	case use.Found.IsZero():
-		use.Found = time.Now().UTC()
-	default: // an installer has ended by then
-		return isUp(h) && time.Since(use.Found) >= settle, nil
-	}
-	i.claim, err = i.store.PutClaim(ctx, next)
-	return false, err
 }
 
 func (i *installation) runsTarget() bool {
@@ -128,8 +107,7 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 		return "", err
 	}
 	// An installed Talos ignores the version in its config.
-	installed := isInstalled(i.seen.hardware)
-	held := installed && !i.runsTarget()
+	held := isInstalled(i.seen.hardware) && !i.runsTarget()
 	config, err := i.Config(ctx, i.claim.Name, held)
 	if err != nil {
 		return "", err
@@ -138,7 +116,6 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 	defer cancel()
 	next := i.claim
 	next.Use.Sent, next.Use.Held, next.Use.Address, next.LastCluster, next.Note = time.Now().UTC(), held, i.seen.address, next.Use.Cluster.Name, configSent
-	next.Use.Installs, next.Use.InstallBoot, next.Use.Found = !installed, "", time.Time{}
 	if i.claim, err = i.store.PutClaim(ctx, next); err != nil {
 		return "", err
 	}
@@ -173,7 +150,9 @@ func (i *installation) refusal(pool cluster.Pool, claims []cluster.Claim) string
 
 func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {
 	h, use := i.seen.hardware, i.claim.Use
-	out := cluster.NodeRecord{Group: use.Group, Disk: use.Disk, Flavor: use.Flavor, Zone: use.Zone, Installer: i.Target.Pinned.InstallerImage}
+	out := cluster.NodeRecord{
+		Group: use.Group, MachineID: use.MachineID, Disk: use.Disk, Flavor: use.Flavor, Zone: use.Zone, Installer: i.Target.Pinned.InstallerImage,
+	}
 	link, _, ok := h.LinkIn(i.Target.Subnet)
 	if !ok { // its patches give it the address
 		link = h.Links[slices.IndexFunc(h.Links, func(l cluster.Link) bool { return l.MAC == i.claim.MAC })]
@@ -248,6 +227,7 @@ func (i *installation) admit(ctx context.Context) (string, error) {
 		}
 	}
 	c.Use.Address, c.Use.Private, c.Use.Held = i.seen.address, private.String(), false
+	c.Use.Sent = cmp.Or(c.Use.Sent, time.Now().UTC()) // a claim from a backup may be older than the config, and would be freed without a reset
 	c.Erased, c.Trusted, c.TrustedAt = cmp.Or(c.Use.Erase, c.Erased), "", time.Time{}
 	return "", i.enter(ctx, c, cluster.ClaimMember, "")
 }

@@ -12,12 +12,16 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
+// onlyCopied is the note of a claim with MachineUse.Copied.
+const onlyCopied = "a backup says that it was given back, but it may have been taken again since; drain its node, and reset it into maintenance mode yourself"
+
 // Claims implements cloud.Pool.
 func (p *Provider) Claims(ctx context.Context, owner cloud.Owner) ([]cluster.Claim, error) {
 	return p.owned(ctx, owner)
 }
 
-// Recover implements cloud.Pool. A member that does not answer stays one.
+// Recover implements cloud.Pool. A member that does not answer stays one. A machine that was being given back may have been taken again
+// since the copy, so it becomes dirty, and only the deletion of its cluster resets it.
 func (p *Provider) Recover(ctx context.Context, owner cloud.Owner, copied []cluster.Claim) error {
 	stored, err := p.claims(ctx)
 	if err != nil {
@@ -36,6 +40,9 @@ func (p *Provider) Recover(ctx context.Context, owner cloud.Owner, copied []clus
 		c := claims[i]
 		if _, wiped := p.locate(ctx, secrets.Value{}, pool, c); wiped && c.State == cluster.ClaimMember { // only maintenance mode needs no keys
 			c = c.Freed(time.Now())
+		}
+		if c.Revision == 0 && (c.State == cluster.ClaimReleasing || c.State == cluster.ClaimDirty) {
+			c.State, c.Note, c.Use.Copied = cluster.ClaimDirty, onlyCopied, true
 		}
 		if c.Free() || c.Revision == 0 {
 			_, errs[i] = p.store.PutClaim(ctx, c)

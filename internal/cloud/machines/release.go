@@ -86,6 +86,8 @@ func (p *Provider) releaseOnce(ctx context.Context, c cluster.Claim, drain cloud
 func (p *Provider) reset(ctx context.Context, bundle secrets.Value, c cluster.Claim, seen sighting, drain cloud.Drainer) (released, error) {
 	h, use, out := seen.hardware, c.Use, released{state: c.State}
 	switch {
+	case use.Copied && drain != nil:
+		return p.leaveDirty(ctx, c, onlyCopied)
 	case h.BootID == use.ResetBoot && seen.at.Sub(use.Reset) < settle, !isUp(h) && seen.at.Sub(use.Sent) < startTimeout:
 		return out, nil
 	case h.BootID != use.ResetBoot && use.Resets >= mostResets:

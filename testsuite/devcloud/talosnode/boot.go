@@ -13,6 +13,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/apid"
 )
@@ -265,6 +266,8 @@ func (b *bootProcess) started(config *nodeConfig) {
 	if !b.s.node.mode().installed {
 		if config.provider.UnattendedInstallConfig() == nil {
 			b.s.status.setStage(machine.MachineStatusEvent_INSTALLING)
+		} else {
+			b.publishInstall(runtime.UnattendedInstallPhaseInstalling)
 		}
 
 		b.installing.Store(true)

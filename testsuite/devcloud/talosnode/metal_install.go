@@ -8,6 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block/blockhelpers"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
 // runtimeMode is what the validation of a config knows about the machine.
@@ -53,11 +54,16 @@ func (b *bootProcess) install() {
 			b.s.sequencer.request(reboot)
 		default:
 			b.s.resources.publishConfig(config)
+			b.publishInstall(runtime.UnattendedInstallPhaseInstalled)
 			b.installing.Store(false)
 		}
 
 		return
 	}
+}
+
+func (b *bootProcess) publishInstall(phase runtime.UnattendedInstallPhase) {
+	publish(b.s, runtime.NewUnattendedInstallStatus(), func(r *runtime.UnattendedInstallStatus) { r.TypedSpec().Phase = phase })
 }
 
 // installOnce overwrites the first disk that the config selects, whatever is on it.

@@ -56,7 +56,7 @@ var types = []meta.ResourceWithRD{
 	&k8s.BootstrapManifestsConfig{}, &k8s.AdmissionControlConfig{}, &k8s.ConfigStatus{},
 	&network.AddressStatus{}, &network.HostnameStatus{}, &network.NodeAddress{}, &network.Status{}, &network.LinkStatus{}, &network.OperatorSpec{},
 	&runtime.BootID{}, &runtime.Diagnostic{}, &runtime.ExtensionStatus{}, &runtime.MachineStatus{}, &runtime.PlatformMetadata{},
-	&runtime.BootedEntry{}, &runtime.SecurityState{}, &runtime.Version{}, &runtime.MountStatus{},
+	&runtime.BootedEntry{}, &runtime.SecurityState{}, &runtime.Version{}, &runtime.MountStatus{}, &runtime.UnattendedInstallStatus{},
 	&timeres.Status{}, &v1alpha1.Service{},
 }
 

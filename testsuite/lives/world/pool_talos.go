@@ -65,13 +65,10 @@ func (b *box) answersFromISO() bool {
 	return b.node != nil && b.node.controlPlane() && time.Since(b.writing) < writeTime
 }
 
-// onISO is what it reports then. With the UnattendedInstallConfig of Talos 1.14, the stage does not tell that from a boot.
+// onISO is what it reports then.
 func (b *box) onISO() cluster.Hardware {
 	h := b.hardware()
 	h.BootID, h.Stage = b.node.bootID(), "installing"
-	if b.node.active.provider.UnattendedInstallConfig() != nil {
-		h.Stage = "booting"
-	}
 	return h
 }
 
