@@ -24,8 +24,9 @@ type Cloud struct {
 	Secrets secrets.Resolver
 	// Releases is needed for offers only.
 	Releases Releases
-	// Kube is needed for pools only.
-	Kube *KubeClients
+	// Kube and Machines are needed for pools only.
+	Kube     *KubeClients
+	Machines Machines
 }
 
 // EnsureMachineInput describes a machine. The workflow sets Create only when no earlier

@@ -103,6 +103,8 @@ type etcdPlanes struct {
 	list []etcdPlane
 	// hint says why those may be silent that do not answer.
 	hint string
+	// stop begins the advice for those that are lost.
+	stop string
 }
 
 // etcdPlanes asks the control planes for etcd, and the cloud for the machines of those that do
@@ -155,13 +157,16 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 			case t.other && !restored:
 				t.lost = fault.No
 			case !exists || m.State == cloud.MachineDeleting:
-				t.lost, t.says = fault.Yes, "the cloud reports that the machine of "+t.Node.Name+" is gone"
+				t.lost, t.says = fault.Yes, goneText(rec, t.Node.Name)
 			case m.State == cloud.MachineStopped:
 				t.lost, t.says = fault.Yes, "the cloud reports that the machine of "+t.Node.Name+" is stopped"
 			case fault.Is(errs[i], fault.Unauthorized):
 				return out, errs[i]
 			}
 		}
+	}
+	if out.stop = "stop them in the cloud's panel, or"; rec.Spec.Cloud.HasPool() { // a pool knows nothing of power
+		out.stop = "switch them off, and"
 	}
 	out.hint = e.firewallHint(rec, have.provider.Capabilities().Firewall, out.silent())
 	return out, nil
@@ -230,9 +235,13 @@ func (e *Etcd) firewallHint(rec cluster.Record, groups bool, silent []etcdPlane)
 	if groups {
 		rule = "the cluster's security groups"
 	}
-	return fmt.Sprintf("The cloud reports that it is running, so check the firewalls: this worker connects%s and spec.network.adminCIDRs (%s), "+
+	check := "The cloud reports that it is running, so check"
+	if rec.Spec.Cloud.HasPool() {
+		check = "If it is running, check"
+	}
+	return fmt.Sprintf("%s the firewalls: this worker connects%s and spec.network.adminCIDRs (%s), "+
 		"enforced by %s, must allow it on port 50000",
-		from, wire.Listed(rec.Spec.Network.AdminCIDRs), rule)
+		check, from, wire.Listed(rec.Spec.Network.AdminCIDRs), rule)
 }
 
 // silent returns the control planes without an answer from the node or the cloud.
@@ -265,8 +274,8 @@ func (p etcdPlanes) lossProofs(in EtcdLossInput) []fault.Proof {
 			Advising("Etcd works, since this node has a leader; replace broken nodes instead, with: %s", remedy.Replace(in.Ref.Name, remedy.Node))
 		if t.lost == fault.NoAnswer {
 			proof.Source = machineAPI(p.silent())
-			proof = proof.Advising("%s (%s). If the machines are lost, stop them in the cloud's panel, or confirm the loss with: %s",
-				p.hint, t.says, remedy.ConfirmLoss(in.Ref.Name, cmp.Or(in.Snapshot, "latest")))
+			proof = proof.Advising("%s (%s). If the machines are lost, %s confirm the loss with: %s",
+				p.hint, t.says, p.stop, remedy.ConfirmLoss(in.Ref.Name, cmp.Or(in.Snapshot, "latest")))
 			if in.UnreachableIsLost || slices.Contains(in.Off, t.Node.Name) {
 				proof.Answer = fault.Yes
 			}

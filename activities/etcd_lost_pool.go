@@ -39,3 +39,11 @@ func (e *Etcd) proveReplaceable(ctx context.Context, rec cluster.Record, in Etcd
 	return fault.New(fault.Unsafe, "check the pool", "no control plane is reset, since the restore could not end. Counting the old control planes, it %s. "+
 		"To use other machines, add them to the pool, and run the same command with the cluster's spec as --file", lacks[0].Problem)
 }
+
+// goneText says that the provider does not have the machine of a node any more.
+func goneText(rec cluster.Record, node string) string {
+	if rec.Spec.Cloud.HasPool() {
+		return "the machine of " + node + " was given back to the pool"
+	}
+	return "the cloud reports that the machine of " + node + " is gone"
+}

@@ -70,6 +70,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Imports: &activities.Imports{Records: records, Checker: check.Checker{}, Machines: machines, Kube: kube},
 		Cloud: &activities.Cloud{
 			Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver, Kube: kube,
+			Machines: machines,
 		},
 		Watch: &watch.Watch{
 			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices,

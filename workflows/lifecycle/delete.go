@@ -254,6 +254,9 @@ func (d *deletion) closeRecord(ctx workflow.Context) error {
 		return err
 	}
 	d.result.Message = fmt.Sprintf("cluster %q is deleted: the account has no resource with its tags", d.Ref().Name)
+	if d.Spec.Cloud.HasPool() {
+		d.result.Message = fmt.Sprintf("cluster %q is deleted: it has no machine of the pool any more", d.Ref().Name)
+	}
 	if d.attached = out.Kept; len(out.Kept) > 0 {
 		d.result.Message += "; not detached: " + strings.Join(out.Kept, "; ")
 	}

@@ -75,7 +75,14 @@ func readNode[T any](ctx context.Context, a machineAPI, bundle secrets.Value, ad
 	return out, err
 }
 
-func (machineAPI) CallsFrom(string) string { return "" }
+func (a machineAPI) CallsFrom(string) string {
+	a.w.mu.Lock()
+	defer a.w.mu.Unlock()
+	return a.w.callsFrom
+}
+
+// CallFrom sets the address that workers know as their own. No firewall sees it, as behind NAT.
+func (w *World) CallFrom(address string) { w.change(func() { w.callsFrom = address }) }
 
 // Complete does nothing, since the cloud takes whole configs as user data.
 func (machineAPI) Complete(context.Context, secrets.Value, string, func() (secrets.Value, error)) error {

@@ -22,6 +22,7 @@ type World struct {
 	faults       map[Fault]bool
 	hangs        hangs
 	cutOff       string
+	callsFrom    string
 	serial       int
 	cloud        cloudState
 	machines     []*machine // oldest first, with those that are gone
