@@ -20,7 +20,8 @@ maximum size.
 
 NODE may be the name of a machine that is already deleted. After a failure, run replace
 again; after success, that changes nothing. It fails if the autoscaler or a user removes the
-node first, or if its group has already replaced it.
+node first, or if its group has already replaced it. On your own machines, it refuses a name
+that an earlier node had, and prints the one to use instead.
 
 You need not cancel a change that is paused or waiting for a window, an approval or a soak:
 that change replaces the node and then continues to wait.`,

@@ -1,9 +1,11 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -153,7 +155,7 @@ type scaled struct {
 // requestAndReport sends a request to a group, prints the answer and, with wait, follows the group.
 func (a groupCommands) requestAndReport(ctx context.Context, g groupName, op string, req api.ScaleRequest, within time.Duration, wait bool) error {
 	var err error
-	if req.Cluster, err = a.owner(ctx, g.cluster); err != nil {
+	if req.Cluster, err = a.owner(ctx, g.cluster, req.Nodes); err != nil {
 		return err
 	}
 	t, err := a.temporal.dial(ctx)
@@ -201,10 +203,18 @@ func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g g
 
 // owner returns the cluster with its uid in the store, so that the request cannot reach a group of another
 // cluster with the same name. Without a record, as for clusters that Ichor did not create, and with a store that
-// cannot be read, the request is sent without the uid. Errors: Conflict for a released cluster.
-func (a groupCommands) owner(ctx context.Context, name string) (cluster.Ref, error) {
-	if rec := a.store.meant(ctx, name); rec.Phase != cluster.PhaseDeleted {
-		return rec.Ref, refuseReleased(rec)
+// cannot be read, the request is sent without the uid. Errors: Conflict for a released cluster, and if one of the nodes to delete
+// has the name of an earlier one, since the request may be a repetition.
+func (a groupCommands) owner(ctx context.Context, name string, nodes []string) (cluster.Ref, error) {
+	rec := a.store.meant(ctx, name)
+	if rec.Phase == cluster.PhaseDeleted {
+		return cluster.Ref{}, nil
 	}
-	return cluster.Ref{}, nil
+	for _, node := range nodes {
+		if n := rec.Nodes[path.Base(node)]; n.Reused { // its provider ID ends with its name
+			return rec.Ref, cmp.Or[error](refuseReleased(rec), fault.New(fault.Conflict, "delete "+node,
+				"an earlier node had this name, too; nothing was deleted. To delete the latest one, pass its machine id: --delete %s", n.MachineID))
+		}
+	}
+	return rec.Ref, refuseReleased(rec)
 }

@@ -98,7 +98,7 @@ func (l *life) help() {
 // replaceDead replaces the machines that have died, unless Ichor has done so.
 func (l *life) replaceDead() {
 	for _, name := range slices.Sorted(maps.Keys(l.dead)) {
-		if l.progress().TakesReplacement && l.world.Quorum(demo) && l.try("replace", demo, name) {
+		if l.progress().TakesReplacement && l.world.Quorum(demo) && l.try("replace", demo, l.present(name)) {
 			delete(l.dead, name)
 			continue
 		}
@@ -114,7 +114,7 @@ func (l *life) replaceDead() {
 		case !l.world.Quorum(demo):
 			l.restoreEtcd()
 		case groupOf(name) == planes && !strings.Contains(l.run("status", demo).out, name): // a change has removed it
-		case l.try("replace", demo, name, "--detach"):
+		case l.try("replace", demo, l.present(name), "--detach"):
 			l.await("the replacement ends", l.idle)
 		}
 		delete(l.dead, name)

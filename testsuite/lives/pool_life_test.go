@@ -68,6 +68,17 @@ func (l *life) claims() []cluster.Claim {
 	return all
 }
 
+// present returns what people type to replace a node. That is not its name if an earlier node of a pool had the same.
+func (l *life) present(name string) string {
+	if l.poolText == "" || !l.record().Nodes[name].Reused {
+		return name
+	}
+	l.checkDisruptions()
+	l.ledger.of(name).named = true
+	n := l.record().Nodes[name]
+	return cluster.MachineName(demo, n.Group, n.MachineID)
+}
+
 // mendDirty brings back the machines of a pool that were dead when they were given back.
 func (l *life) mendDirty() {
 	for _, c := range l.claims() {

@@ -49,6 +49,7 @@ func TestLifeOnAPool(t *testing.T) {
 			p.t.Fatalf("%s has returned with Talos %s", m.Name, m.Talos)
 		}
 		p.does("plan -f -", "No changes")
+		p.says(false, "scale "+workerPath+" --delete node5 --wait", "an earlier node had this name", "--delete "+p.claim("node5").Use.MachineID)
 
 		member := p.spec.Machines
 		p.spec.Machines = append(slices.Clone(member[:3]), member[4], cluster.PoolMachine{
@@ -165,6 +166,9 @@ func TestTwoClustersWantTheLastMachine(t *testing.T) {
 			p.cluster.name = name
 			p.does(applyFile)
 		}
+		p.cluster.name = "twin" // the story derives the address from the length of the name
+		p.world.CallFrom("192.168.9.9")
+		p.says(false, "plan -f -", `is that of cluster "demo"`, "192.168.9.9/32")
 		p.worker.Stop()
 		for _, name := range []string{demo, "other"} {
 			p.autoscaler(name, api.SignalIncreaseSize, api.ScaleRequest{Delta: 1})
@@ -265,6 +269,14 @@ func TestControlPlaneOfAPoolIsReplaced(t *testing.T) {
 		p.world.PowerBox("node2", false) // so that there is no spare one
 		p.does("replace "+demo+" node1", "node1 replaces node1")
 		p.wantServing(planes, "node1", "node3", "node4")
+
+		second := cluster.MachineName(demo, cluster.ControlPlaneGroup, p.claim("node1").Use.MachineID)
+		p.says(false, "replace "+demo+" node1", "an earlier node was named node1", string(remedy.Replace(demo, second)))
+		p.wantConfigs(2)
+		p.does("replace "+demo+" "+second, "node1 replaces node1")
+		p.does("replace "+demo+" "+second, "nothing was changed")
+		p.wantServing(planes, "node1", "node3", "node4")
+		p.wantConfigs(3)
 
 		p.entry("node3").Patches = []cluster.Source{{Inline: "machine: {sysctls: {vm.swappiness: '7'}}"}}
 		since := len(p.world.Events())

@@ -71,6 +71,8 @@ func (in *ReplaceNodeInput) UnmarshalJSON(b []byte) error {
 type ReplaceNodeResult struct {
 	Cluster cluster.Ref `json:"cluster"`
 	Node    string      `json:"node"`
+	// UniqueName is set if Node is the name of a pool's machine. It keeps meaning the old node when the machine is taken again.
+	UniqueName string `json:"uniqueName,omitempty"`
 	// By is the name of the new machine; empty if it is no longer known.
 	By string `json:"by,omitempty"`
 	// Unchanged says that the node had been replaced before.

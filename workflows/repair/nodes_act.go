@@ -114,6 +114,14 @@ func (r *nodeRepairs) ask(ctx workflow.Context, step plan.RepairStep) error {
 	return nil
 }
 
+// meant names a node in a request for its replacement. A name without the machine id may be that of a later node by then.
+func (r *nodeRepairs) meant(n plan.RepairNode) string {
+	if cluster.GeneratedFor(n.Name, r.in.Cluster.Name, n.ID) {
+		return n.Name
+	}
+	return n.ID
+}
+
 // replaceControlPlane runs ReplaceNode for a control plane that is lost. It takes the member out of etcd only while the others
 // have quorum.
 func (r *nodeRepairs) replaceControlPlane(ctx workflow.Context, step plan.RepairStep) error {
@@ -126,7 +134,7 @@ func (r *nodeRepairs) replaceControlPlane(ctx workflow.Context, step plan.Repair
 		WorkflowIDReusePolicy: enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 		ParentClosePolicy:     enumspb.PARENT_CLOSE_POLICY_ABANDON,
 		StaticSummary:         "replace the lost control plane " + step.Node.Name,
-	}), api.TypeReplaceNode, api.ReplaceNodeInput{Cluster: r.in.Cluster.Name, Node: step.Node.Name}).Get(ctx, nil)
+	}), api.TypeReplaceNode, api.ReplaceNodeInput{Cluster: r.in.Cluster.Name, Node: r.meant(step.Node)}).Get(ctx, nil)
 	if err == nil || temporal.IsWorkflowExecutionAlreadyStartedError(err) || ctx.Err() != nil {
 		return err
 	}
@@ -138,7 +146,7 @@ func (r *nodeRepairs) replaceControlPlane(ctx workflow.Context, step plan.Repair
 // at a later look, or the change has failed or refused.
 func (r *nodeRepairs) delegate(ctx workflow.Context, step plan.RepairStep) error {
 	name := r.in.Cluster.Name
-	req := api.UpgradeRequest{Node: step.Node.Name, By: api.TypeRepairNodes}
+	req := api.UpgradeRequest{Node: r.meant(step.Node), By: api.TypeRepairNodes}
 	err := workflow.SignalExternalWorkflow(ctx, cluster.LifecycleID(name), "", api.SignalReplaceNode, req).Get(ctx, nil)
 	if err == nil {
 		r.state = r.state.Failed(step, workflow.Now(ctx), "they were requested from the waiting change, whose notes show the cause")

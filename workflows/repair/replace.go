@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -107,18 +108,23 @@ func (p *replacement) runbook(ctx workflow.Context) error {
 
 // findNode finds the node by its name or machine id. A deleted node is known by the form of its
 // name, or by the record. While that lists a control plane, its name means that one, also if its replacement has got the same.
+// Afterwards such a name is refused: the request may be a repetition.
 func (p *replacement) findNode(ctx workflow.Context) error {
 	if err := p.AskGroups(ctx, p.record.GroupWorkflows); err != nil {
 		return err
 	}
-	p.old, p.group = cluster.NodeAddress{Name: p.in.Node}, p.groupOfName(p.in.Node)
-	if i := slices.IndexFunc(p.record.ControlPlanes, func(n cluster.NodeAddress) bool { return n.Name == p.in.Node || n.MachineID == p.in.Node }); i >= 0 {
+	p.old, p.group = cluster.NodeAddress{Name: p.in.Node, MachineID: p.record.MachineIDIn(p.in.Node)}, p.groupOfName(p.in.Node)
+	node := cmp.Or(p.old.MachineID, p.in.Node)
+	if i := slices.IndexFunc(p.record.ControlPlanes, func(n cluster.NodeAddress) bool { return n.Name == node || n.MachineID == node }); i >= 0 {
 		p.old, p.group, p.inRecord = p.record.ControlPlanes[i], cluster.ControlPlaneGroup, true
 	}
 	if m, ok := p.FindMember(cmp.Or(p.old.MachineID, p.in.Node)); ok {
 		switch {
 		case m.Surge:
 			return runbook.Fail(fault.Conflict, "%s is itself the replacement of another machine", m.Name)
+		case p.record.Nodes[p.in.Node].Reused && !m.Leaving():
+			return runbook.Fail(fault.Conflict, "an earlier node was named %s, too, and is gone; nothing was changed. To replace the present one, run: %s",
+				m.Name, remedy.Replace(p.in.Cluster, p.record.UniqueName(m.Group, runbook.AddressOf(m))))
 		case m.Role == cluster.RoleControlPlane && p.old.Address == "":
 			p.old = runbook.AddressOf(m)
 		}
@@ -129,6 +135,9 @@ func (p *replacement) findNode(ctx workflow.Context) error {
 		return runbook.Fail(fault.NotFound, "cluster %q has no node %q, and no previous node of that name is known", p.in.Cluster, p.in.Node)
 	}
 	p.result.Cluster, p.result.Node = p.Ref(), p.old.Name
+	if unique := p.record.UniqueName(p.group, p.old); unique != p.old.Name {
+		p.result.UniqueName = unique
+	}
 	p.SetDetail(ctx, stepFindNode, "%s of group %s", p.old.Name, p.group)
 	return nil
 }

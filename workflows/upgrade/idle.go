@@ -122,11 +122,12 @@ func (c *Control) removeReplacementSteps() {
 // replace does the work of a request. Once a control plane is out of etcd, a failure blocks the upgrade.
 func (c *Control) replace(ctx workflow.Context, r *api.NodeReplacement) (api.ReplaceNodeResult, error) {
 	out, begun, err := c.Replace(ctx, r.Node)
-	for name := out.Node; begun && err != nil && ctx.Err() == nil; { // a deleted machine is known by its name, not by its id
+	name, unique := out.Node, cmp.Or(out.UniqueName, out.Node) // a deleted machine is known by its name, not by its id
+	for begun && err != nil && ctx.Err() == nil {
 		c.stale, r.Blocked = true, runbook.FailureOf(err)
 		err = c.Book.AwaitResume(ctx, "replace "+name, r.Blocked.Message)
 		if r.Blocked = nil; err == nil {
-			out, _, err = c.Replace(ctx, name)
+			out, _, err = c.Replace(ctx, unique)
 		}
 	}
 	return out, err
