@@ -127,6 +127,11 @@ func TestRelease(t *testing.T) {
 			l.t.Errorf("the store has %q", left)
 		}
 		l.failsByHand(api.TypeRecoverCluster, recovery, released)
+		for _, end := range []api.EndGroup{{}, {Whole: true}, {Removed: true}} { // a group that is reset starts again in the same way
+			l.startAgain(cluster.GroupID(demo, workers))
+			l.must(l.client.SignalWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", api.SignalEnd, end))
+			time.Sleep(10 * time.Minute)
+		}
 		l.wantUntouched(since)
 	})
 
