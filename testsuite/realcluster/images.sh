@@ -80,11 +80,12 @@ cluster_images() {
 	image cloudscale-cloud-controller-manager '"/standin","cloud-controller"' "$(layer)"
 }
 
-# installer_image VERSION INSTALLER UKI writes the image that the Image Factory would build.
+# installer_image NAME:TAG INSTALLER UKI writes the image that the Image Factory would build.
 installer_image() {
 	put "$2" bin/installer
+	put "$debian/usr/sbin/mkfs.fat" usr/sbin/mkfs.vfat # for a first installation
 	put "$3" usr/install/amd64/vmlinuz.efi
 	put "$efi/systemd-bootx64.efi" usr/install/amd64/systemd-boot.efi
 	mkdir "$work/layer/boot"
-	image "$schematic:$1" '"/bin/installer"' "$base" "$(layer)"
+	image "$1" '"/bin/installer"' "$base" "$(layer)"
 }

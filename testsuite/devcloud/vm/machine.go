@@ -27,6 +27,9 @@ type machine struct {
 	host   *host
 	server guest.Server
 	dir    string
+	// fill writes the disks of a new machine, and devices are the arguments with which qemu attaches them.
+	fill    func() error
+	devices []string
 
 	mu      sync.Mutex // held during a power operation
 	qemu    *proc.Process
@@ -146,20 +149,26 @@ func (m *machine) follow(qemu *proc.Process) {
 
 // create writes the files of a new machine.
 func (m *machine) create() error {
-	if err := m.writeDrive(); err != nil {
+	if err := os.MkdirAll(m.dir, 0o700); err != nil {
 		return err
 	}
-	disk := m.host.Disk(m.server.UUID)
-	for to, from := range map[string]string{
-		disk:              filepath.Join(m.host.System, "disks", m.server.Image.TalosVersion),
-		m.file(variables): m.host.shared("OVMF/OVMF_VARS_4M.fd"),
-	} {
-		if _, err := output(exec.Command("cp", "--sparse=always", from, to)); err != nil {
-			return err
-		}
+	if err := errors.Join(copySparse(m.host.shared("OVMF/OVMF_VARS_4M.fd"), m.file(variables)), m.fill()); err != nil {
+		return err
 	}
-	return os.Truncate(disk, int64(m.server.DiskGiB)<<30)
+	return os.Truncate(m.host.Disk(m.server.UUID), int64(m.server.DiskGiB)<<30)
 }
+
+// writeImage copies a disk of the system to that of the machine.
+func (m *machine) writeImage(name string) error {
+	return copySparse(m.host.image(name), m.host.Disk(m.server.UUID))
+}
+
+func copySparse(from, to string) error {
+	_, err := output(exec.Command("cp", "--sparse=always", from, to))
+	return err
+}
+
+func (h *host) image(name string) string { return filepath.Join(h.System, "disks", name) }
 
 func (h *host) shared(name string) string {
 	return filepath.Join(h.System, "debian", "usr", "share", name)
@@ -176,10 +185,9 @@ func (m *machine) arguments() []string {
 	args := strings.Fields(fmt.Sprintf(`qemu-system-x86_64 -machine q35 %s -m %d -uuid %s -rtc base=utc,clock=host
 		-nodefaults -no-reboot -display none -serial stdio -device virtio-rng-pci
 		-chardev socket,id=monitor,path=%[3]s,abstract=on,server=on,wait=off -mon monitor,mode=control
-		-drive if=pflash,unit=1,format=raw,file=%s
-		-drive if=none,id=disk,format=raw,cache=unsafe,file=disk -device virtio-blk-pci,drive=disk,bootindex=1
-		-blockdev driver=vvfat,node-name=drive,floppy=on,read-only=on,label=config-2,dir=%s -device virtio-blk-pci,drive=drive`,
-		processor, m.server.MemoryMiB, m.server.UUID, variables, drive))
+		-drive if=pflash,unit=1,format=raw,file=%s -drive if=none,id=disk,format=raw,cache=unsafe,file=disk`,
+		processor, m.server.MemoryMiB, m.server.UUID, variables))
+	args = append(args, m.devices...)
 	args = append(args, "-L", m.host.shared("qemu"), "-drive", "if=pflash,unit=0,format=raw,readonly=on,file="+m.host.shared("OVMF/OVMF_CODE_4M.fd"))
 	for i, c := range m.cards() {
 		args = append(args,

@@ -1,12 +1,15 @@
 // Package vm runs a real Talos in qemu on each server of devcloud's cloudscale.ch: booted by UEFI from a disk, with a
 // config drive and a network card in the public and in the private network. The networks are bridges in the network
-// namespace of the process, which must be new: nothing leaves it.
+// namespace of the process, which must be new: nothing leaves it. A Rack has machines that belong to no cloud.
 package vm
 
 import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +27,8 @@ type Options struct {
 	//
 	//	run, debian     qemu, its firmware and other programs
 	//	disks/VERSION   a disk for each version of Talos
+	//	disks/metal     a disk for the platform metal
+	//	disks/medium    its boot medium
 	//	images          what the registry serves
 	//	kvm             exists if KVM runs a kernel on this host
 	System string
@@ -42,8 +47,9 @@ func (o Options) Run(program string, args ...string) (string, error) {
 // host has what all machines share.
 type host struct {
 	Options
-	kvm bool
-	log *slog.Logger
+	kvm      bool
+	log      *slog.Logger
+	services *http.Server
 
 	mu       sync.Mutex
 	machines []*machine
@@ -52,27 +58,47 @@ type host struct {
 // New returns a value for devcloud.Options.NewGuests. Options.Wired must be Public.
 func New(o Options) func(devcloud.Environment) (devcloud.Guests, error) {
 	return func(env devcloud.Environment) (devcloud.Guests, error) {
-		if !exists(filepath.Join(o.System, "assembled")) {
-			return devcloud.Guests{}, fmt.Errorf("%s has no system: make real-cluster assembles one", o.System)
-		}
-		h := &host{Options: o, kvm: exists(filepath.Join(o.System, "kvm")), log: env.Log}
-		if err := h.makeNetworks(); err != nil {
-			return devcloud.Guests{}, err
-		}
-		server, err := h.serve(env.CloudURL)
+		cloud, err := url.Parse(env.CloudURL)
 		if err != nil {
 			return devcloud.Guests{}, err
 		}
-		return devcloud.Guests{Booter: h, Save: h.save, Close: func() error { return errors.Join(server.Close(), h.removeNetworks()) }}, nil
+		h, err := newHost(o, env.Log, httputil.NewSingleHostReverseProxy(cloud))
+		if err != nil {
+			return devcloud.Guests{}, err
+		}
+		return devcloud.Guests{Booter: h, Save: h.save, Close: h.close}, nil
 	}
+}
+
+// newHost makes the networks, and serves the registry and the API of a cloud in them.
+func newHost(o Options, log *slog.Logger, cloud http.Handler) (*host, error) {
+	if !exists(filepath.Join(o.System, "assembled")) {
+		return nil, fmt.Errorf("%s has no system: make real-cluster assembles one", o.System)
+	}
+	h := &host{Options: o, kvm: exists(filepath.Join(o.System, "kvm")), log: log}
+	if err := h.makeNetworks(); err != nil {
+		return nil, err
+	}
+	return h, h.serve(cloud)
+}
+
+func (h *host) close() error { return errors.Join(h.services.Close(), h.removeNetworks()) }
+
+// add returns a machine that is switched off, and has no devices yet.
+func (h *host) add(s guest.Server) *machine {
+	m := &machine{host: h, server: s, dir: filepath.Dir(h.Disk(s.UUID))}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.machines = append(h.machines, m)
+	return m
 }
 
 // Boot implements guest.Booter.
 func (h *host) Boot(s guest.Server) guest.Guest {
-	m := &machine{host: h, server: s, dir: filepath.Dir(h.Disk(s.UUID))}
-	h.mu.Lock()
-	h.machines = append(h.machines, m)
-	h.mu.Unlock()
+	m := h.add(s)
+	m.fill = func() error { return errors.Join(m.writeDrive(), m.writeImage(s.Image.TalosVersion)) }
+	m.devices = strings.Fields(`-device virtio-blk-pci,drive=disk,bootindex=1
+		-blockdev driver=vvfat,node-name=drive,floppy=on,read-only=on,label=config-2,dir=` + drive + ` -device virtio-blk-pci,drive=drive`)
 	m.PowerOn()
 	return m
 }

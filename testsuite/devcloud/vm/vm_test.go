@@ -13,10 +13,11 @@ import (
 func TestRegistry(t *testing.T) {
 	dir := t.TempDir()
 	err := os.CopyFS(dir, fstest.MapFS{
-		"tags/etcd":       {Data: []byte("sha256:1\n")},
-		"tags/kubelet:v1": {Data: []byte("sha256:2\n")},
-		"blobs/sha256:1":  {Data: []byte("etcd")},
-		"blobs/sha256:2":  {Data: []byte("kubelet")},
+		"tags/etcd":             {Data: []byte("sha256:1\n")},
+		"tags/kubelet:v1":       {Data: []byte("sha256:2\n")},
+		"tags/other_kubelet:v1": {Data: []byte("sha256:1\n")},
+		"blobs/sha256:1":        {Data: []byte("etcd")},
+		"blobs/sha256:2":        {Data: []byte("kubelet")},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -30,6 +31,7 @@ func TestRegistry(t *testing.T) {
 		"/v2/":                                      {Status: http.StatusOK},
 		"/v2/etcd/manifests/any":                    {http.StatusOK, "sha256:1", "etcd"},
 		"/v2/siderolabs/kubelet/manifests/v1":       {http.StatusOK, "sha256:2", "kubelet"},
+		"/v2/other/kubelet/manifests/v1":            {http.StatusOK, "sha256:1", "etcd"},
 		"/v2/siderolabs/kubelet/manifests/v2":       missing,
 		"/v2/siderolabs/kubelet/blobs/sha256:1":     {http.StatusOK, "sha256:1", "etcd"},
 		"/v2/siderolabs/scheduler/manifests/latest": missing,
