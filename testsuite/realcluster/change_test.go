@@ -62,12 +62,19 @@ func TestScale(t *testing.T) {
 // edit replaces a text in a file of the spec.
 func (c *cluster) edit(file, from, to string) {
 	c.t.Helper()
-	text, err := os.ReadFile(filepath.Join(c.dir, file))
-	c.must(err)
-	if !strings.Contains(string(text), from) {
+	text := c.read(file)
+	if !strings.Contains(text, from) {
 		c.t.Fatalf("%s does not have %q", file, from)
 	}
-	c.must(os.WriteFile(filepath.Join(c.dir, file), []byte(strings.Replace(string(text), from, to, 1)), 0o600))
+	c.must(os.WriteFile(filepath.Join(c.dir, file), []byte(strings.Replace(text, from, to, 1)), 0o600))
+}
+
+// read returns a file of the test's folder.
+func (c *cluster) read(file string) string {
+	c.t.Helper()
+	text, err := os.ReadFile(filepath.Join(c.dir, file))
+	c.must(err)
+	return string(text)
 }
 
 // talosconfig writes new credentials for the machine API, and returns the path of their file.

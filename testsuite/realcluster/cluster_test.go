@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -52,9 +53,11 @@ type cluster struct {
 	// dir has the state: the spec, the store, Temporal's database, and the machines.
 	dir      string
 	machines vm.Options
-	stack    *stack.Stack
-	worker   *proc.Process
-	kube     *kubernetes.Clientset
+	// rack has the machines of a scenario without a cloud; it is nil in the others.
+	rack   *vm.Rack
+	stack  *stack.Stack
+	worker *proc.Process
+	kube   *kubernetes.Clientset
 }
 
 // newCluster has an empty folder, and runs nothing yet. Only logs and consoles stay in it after the test.
@@ -152,12 +155,19 @@ func (c *cluster) copy(from, to string) {
 // start runs Temporal and devcloud. Their ports are fixed, since machine configs name the Image Factory.
 func (c *cluster) start() {
 	c.must(os.RemoveAll(filepath.Join(c.dir, "logs"))) // the stack looks for devcloud's first line there
-	var err error
-	c.stack, err = stack.Start(c.t.Context(), stack.Options{
+	o := stack.Options{
 		Bin: filepath.Join(c.root, "bin"), Dir: c.dir, Speed: 5, Settings: settings,
 		TemporalPort: 7233, UIPort: -1, CloudPort: 8899, FactoryPort: 8898,
 		CloudArgs: []string{"--talos", c.machines.System, "--data", c.machines.Data},
-	})
+	}
+	if c.rack != nil { // devcloud is only the Image Factory
+		o.CloudArgs, o.Settings = nil, maps.Clone(settings)
+		for _, key := range []string{"CLOUDSCALE_API_URL", "CLOUDSCALE_API_TOKEN", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
+			o.Settings[key] = ""
+		}
+	}
+	var err error
+	c.stack, err = stack.Start(c.t.Context(), o)
 	c.must(err)
 }
 

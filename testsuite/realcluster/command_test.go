@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -63,8 +65,37 @@ func (r *command) runs() error {
 	}
 }
 
-// ichor runs a command that must succeed.
-func (c *cluster) ichor(args ...string) {
+// ichor runs a command that must succeed, and returns its output.
+func (c *cluster) ichor(args ...string) string {
 	c.t.Helper()
-	c.must(c.begin(args...).wait())
+	for {
+		run := c.begin(args...)
+		if err := run.wait(); err == nil || !c.hold(err) {
+			return run.text
+		}
+	}
+}
+
+// hold ends the test with the error of a command. With ICHOR_TEST_HOLD it keeps the machines running instead, until a
+// file says how to go on. It then restarts the worker, which may have been built again, and reports whether to repeat the command.
+func (c *cluster) hold(failure error) (repeat bool) {
+	c.t.Helper()
+	if os.Getenv("ICHOR_TEST_HOLD") == "" || c.worker == nil {
+		c.t.Fatal(failure)
+	}
+	c.must(os.WriteFile(filepath.Join(c.dir, "env"), []byte(strings.Join(c.stack.Env(), "\n")+"\n"), 0o600))
+	c.logf("held after: %v", failure)
+	c.logf("to look around: cd %s && nsenter --net --target %d env $(cat env) %s status %s", c.dir, os.Getpid(), c.stack.Program("ichor"), name)
+	c.eventually("the test may go on", func(context.Context) error {
+		if repeat = os.Remove(filepath.Join(c.dir, "repeat")) == nil; repeat || os.Remove(filepath.Join(c.dir, "next")) == nil {
+			return nil
+		}
+		return errors.New("create the file repeat or next in that folder")
+	})
+	if !repeat {
+		c.t.Error(failure)
+	}
+	c.must(c.worker.Stop())
+	c.startWorker()
+	return repeat
 }

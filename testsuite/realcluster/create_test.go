@@ -22,7 +22,7 @@ const initFile = name + ".yaml"
 // TestCreate does what README.md tells a new user to do.
 func TestCreate(t *testing.T) {
 	c := empty(t)
-	c.writeSpec()
+	c.writeSpec("cloudscale")
 	c.ichor("apply", "-f", initFile, "--yes")
 	c.wantSystem(talosBuilt, kubernetesNew)
 }
@@ -30,7 +30,7 @@ func TestCreate(t *testing.T) {
 // TestFirstBootHangs stops both machines while Talos looks for its config, where it sometimes hangs by itself.
 func TestFirstBootHangs(t *testing.T) {
 	c := empty(t)
-	c.writeSpec()
+	c.writeSpec("cloudscale")
 	apply := c.begin("apply", "-f", initFile, "--yes")
 	frozen := map[string]stack.Resource{}
 	c.eventually("both machines hang", func(context.Context) error {
@@ -88,17 +88,15 @@ func (c *cluster) install() {
 
 // writeSpec runs ichor init, and adds the patches that emulated machines need. The flags name what the machines can have, and the
 // worker's address. On the newest Talos, init must choose that version by itself.
-func (c *cluster) writeSpec() {
-	args := []string{"init", name, "--yes", "--cloud", "cloudscale", "--admin-cidrs", vm.Gateway.String(), "--kubernetes", kubernetesNew}
+func (c *cluster) writeSpec(cloud string, flags ...string) {
+	args := append([]string{"init", name, "--yes", "--cloud", cloud, "--admin-cidrs", vm.Gateway.String(), "--kubernetes", kubernetesNew}, flags...)
 	if talosBuilt != talosNew {
 		args = append(args, "--talos", talosBuilt)
 	}
 	c.ichor(args...)
 	c.edit(initFile, "  talos: {", "  talos: {patches: [{file: offline.yaml}, {file: time-"+talosMinor()+".yaml}], ")
 	c.edit(initFile, "  controlPlane:\n", "  controlPlane:\n    patches: [{file: control-plane-"+talosMinor()+".yaml}]\n")
-	text, err := os.ReadFile(filepath.Join(c.dir, initFile))
-	c.must(err)
-	c.logf("%s", text)
+	c.logf("%s", c.read(initFile))
 }
 
 // prepare creates the cluster of testdata, and saves it.

@@ -23,15 +23,22 @@ const namespace = metav1.NamespaceDefault
 
 // credentials returns new ones of an administrator.
 func (c *cluster) credentials() *rest.Config {
-	file := filepath.Join(c.dir, "kubeconfig")
-	c.ichor("kubeconfig", name, "--write", file)
-	config, err := clientcmd.BuildConfigFromFlags("", file)
+	c.ichor("kubeconfig", name, "--write", "kubeconfig")
+	return c.credentialsIn("kubeconfig")
+}
+
+func (c *cluster) credentialsIn(kubeconfig string) *rest.Config {
+	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(c.dir, kubeconfig))
 	c.must(err)
 	config.Timeout, config.WarningHandler = 2*time.Minute, rest.NoWarnings{}
 	return config
 }
 
 func (c *cluster) connect() { c.kube = kubernetes.NewForConfigOrDie(c.credentials()) }
+
+func (c *cluster) connectWith(kubeconfig string) {
+	c.kube = kubernetes.NewForConfigOrDie(c.credentialsIn(kubeconfig))
+}
 
 // node returns a Node. Like all calls here, it is repeated while the API does not answer.
 func (c *cluster) node(name string) (n *corev1.Node) {

@@ -87,5 +87,5 @@ endif
 
 # Not by the runner, which shows the lines of a test only at its end.
 .PHONY: real-cluster
-real-cluster: $(REAL_CLUSTER)/assembled $(addprefix $(BIN)/,ichor ichor-worker devcloud) $(TOOLBIN)/temporal ## The commands on real Talos nodes with Kubernetes, in one scenario: SCENARIO=Scale TALOS=1.14
+real-cluster: $(REAL_CLUSTER)/assembled $(addprefix $(BIN)/,ichor ichor-worker devcloud) $(addprefix $(TOOLBIN)/,temporal talosctl) ## The commands on real Talos nodes with Kubernetes, in one scenario: SCENARIO=Scale TALOS=1.14
 	$(GO) test -vet=off -count=1 -v -timeout 12h -run '^Test($(SCENARIO))$$' ./testsuite/realcluster
