@@ -141,12 +141,16 @@ func (c Cluster) Digest() string {
 			*s.Source = Source{SHA256: s.Source.SHA256}
 		}
 	}
+	if len(c.Spec.Network.AdminCIDRs) == 0 { // so that the field is written
+		c.Spec.Network.AdminCIDRs = []string{"\x00"}
+	}
 	b, err := json.Marshal(c)
 	if err != nil {
 		// The type has strings, numbers, lists and maps of strings only.
 		panic("cluster: a spec cannot be written as JSON: " + err.Error())
 	}
-	// Digests in records were made while this field was always written.
+	// Digests in records were made while these fields were always written.
+	b = bytes.Replace(b, []byte(`"adminCIDRs":["\u0000"]`), []byte(`"adminCIDRs":null`), 1)
 	return Digest(bytes.ReplaceAll(b, []byte(`"rendered":{"from":`), []byte(`"rendered":{"manifest":{},"from":`)))
 }
 
