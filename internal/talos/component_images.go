@@ -120,7 +120,7 @@ func applyVersions(c cluster.Components, cfg coreconfig.Provider, contract *core
 			continue
 		}
 		var err error
-		if cfg, err = merge(cfg, part.patch(contract, next)); err != nil {
+		if cfg, err = merge(cfg, part.patch(asDocument(cfg, contract, part.kind), next)); err != nil {
 			return nil, false, fault.New(fault.Internal, op, "%s", explain(err))
 		}
 		changed = true
@@ -129,8 +129,8 @@ func applyVersions(c cluster.Components, cfg coreconfig.Provider, contract *core
 }
 
 // patch is the document that sets the component's image.
-func (part component) patch(contract *coreconfig.VersionContract, image string) map[string]any {
-	if contract.MultidocKubernetesConfigSupported() {
+func (part component) patch(document bool, image string) map[string]any {
+	if document {
 		return map[string]any{"apiVersion": "v1alpha1", "kind": part.kind, "image": image}
 	}
 	return map[string]any{part.section: map[string]any{part.key: map[string]any{"image": image}}}

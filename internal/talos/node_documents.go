@@ -140,30 +140,41 @@ func (id identity) apply(cfg coreconfig.Provider) (coreconfig.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	labels, taints := len(id.labels) > 0, len(id.taints) > 0
-	registration := map[string]any{"registerWithTaints": registerWith(id.taints)}
-	if !id.contract.MultidocKubernetesConfigSupported() {
-		section := map[string]any{}
-		if labels {
-			section["nodeLabels"] = id.labels
-		}
-		if taints {
-			section["kubelet"] = map[string]any{"extraConfig": registration}
-		}
-		if len(section) == 0 {
-			return cfg, nil
-		}
-		return merge(cfg, map[string]any{"machine": section})
-	}
-	if labels {
-		if cfg, err = merge(cfg, map[string]any{"apiVersion": "v1alpha1", "kind": k8s.KubeNodeConfig, "labels": id.labels}); err != nil {
+	if len(id.labels) > 0 {
+		if cfg, err = merge(cfg, labelsPatch(cfg, id.contract, id.labels)); err != nil {
 			return nil, err
 		}
 	}
-	if taints {
-		cfg, err = merge(cfg, map[string]any{"apiVersion": "v1alpha1", "kind": k8s.KubeletConfig, "config": registration})
+	if len(id.taints) == 0 {
+		return cfg, nil
 	}
-	return cfg, err
+	registration := map[string]any{"registerWithTaints": registerWith(id.taints)}
+	if asDocument(cfg, id.contract, k8s.KubeletConfig) {
+		return merge(cfg, map[string]any{"apiVersion": "v1alpha1", "kind": k8s.KubeletConfig, "config": registration})
+	}
+	return merge(cfg, map[string]any{"machine": map[string]any{"kubelet": map[string]any{"extraConfig": registration}}})
+}
+
+// asDocument reports whether a config takes some settings of Kubernetes as a document of a kind, and not as the older fields. Talos
+// refuses both at once. The contract decides, unless patches have replaced one form by the other, as in imported configs.
+func asDocument(cfg coreconfig.Provider, contract *coreconfig.VersionContract, kind string) bool {
+	if has := cfg.Has(kind); has || !contract.MultidocKubernetesConfigSupported() {
+		return has
+	}
+	empty, err := configloader.NewFromBytes([]byte("apiVersion: v1alpha1\nkind: "+kind), configloader.WithNoValidation())
+	if err != nil || cfg.RawV1Alpha1() == nil {
+		return true
+	}
+	doc, ok := empty.Documents()[0].(container.V1Alpha1ConflictValidator)
+	return !ok || doc.V1Alpha1ConflictValidate(cfg.RawV1Alpha1()) == nil
+}
+
+// labelsPatch adds labels to the node of a config.
+func labelsPatch(cfg coreconfig.Provider, contract *coreconfig.VersionContract, labels map[string]string) map[string]any {
+	if asDocument(cfg, contract, k8s.KubeNodeConfig) {
+		return map[string]any{"apiVersion": "v1alpha1", "kind": k8s.KubeNodeConfig, "labels": labels}
+	}
+	return map[string]any{"machine": map[string]any{"nodeLabels": labels}}
 }
 
 // applyFacts writes what follows from the machine and its network.

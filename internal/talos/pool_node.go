@@ -124,12 +124,8 @@ func (n *poolNode) documents(cfg coreconfig.Provider) ([]map[string]any, error) 
 		return nil, err
 	}
 	out := []map[string]any{install}
-	switch {
-	case n.labels == nil:
-	case n.contract.MultidocKubernetesConfigSupported():
-		out = append(out, map[string]any{"apiVersion": "v1alpha1", "kind": k8s.KubeNodeConfig, "labels": n.labels})
-	default:
-		out = append(out, map[string]any{"machine": map[string]any{"nodeLabels": n.labels}})
+	if n.labels != nil {
+		out = append(out, labelsPatch(cfg, n.contract, n.labels))
 	}
 	if !n.vip.IsValid() || hasVIP(cfg, n.vip) {
 		return out, nil
@@ -214,7 +210,7 @@ func devicesOf(cfg coreconfig.Provider) []config.Device {
 // control plane stays in the stage booting, which a reboot or a reset may interrupt, and reboots by itself after constants.BootTimeout.
 func withoutJoining(cfg coreconfig.Provider, contract *coreconfig.VersionContract) (coreconfig.Provider, error) {
 	skip := map[string]any{"machine": map[string]any{"kubelet": map[string]any{"skipNodeRegistration": true}}}
-	if contract.MultidocKubernetesConfigSupported() {
+	if asDocument(cfg, contract, k8s.KubeNodeConfig) {
 		skip = map[string]any{"apiVersion": "v1alpha1", "kind": k8s.KubeNodeConfig, "skipNodeRegistration": true}
 	}
 	cfg, err := merge(cfg, skip)

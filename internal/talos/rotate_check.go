@@ -114,6 +114,9 @@ func secretsIn(cfg coreconfig.Provider, name cluster.SecretName) ([]string, erro
 				out = append(out, k.secret)
 			}
 		}
+		if len(out) == 0 && cfg.Machine().Type().IsControlPlane() { // patches have removed the document, so the older fields have the key
+			out = []string{cfg.Cluster().SecretboxEncryptionSecret(), cfg.Cluster().AESCBCEncryptionSecret()}
+		}
 	}
 	return out, nil
 }
