@@ -196,7 +196,7 @@ func (e *etcdService) join(config *nodeConfig) {
 			_, err := p.etcd.cluster.AddLearner("", e.peerURL())
 			reason = fmt.Sprintf("its member does not start (adding it: %v)", err)
 		default:
-			id, err := p.etcd.cluster.AddLearner(e.s.hostname(), e.peerURL())
+			id, err := p.etcd.cluster.AddLearner(e.s.shortHostname(), e.peerURL())
 			if err == nil {
 				e.own(etcdData{cluster: p.etcd.cluster, id: id}, true)
 				e.s.logf("[etcd] joined the cluster of %s as learner %x", p.hostname, id)
@@ -246,7 +246,7 @@ func (e *etcdService) own(data etcdData, learner bool) {
 
 // bootstrap starts a cluster of one.
 func (e *etcdService) bootstrap(config *nodeConfig, recovery *etcdsim.Recovery) error {
-	cluster, id, err := e.s.fleet.etcd.Bootstrap(etcdFingerprint(config), e.s.hostname(), e.peerURL(), recovery)
+	cluster, id, err := e.s.fleet.etcd.Bootstrap(etcdFingerprint(config), e.s.shortHostname(), e.peerURL(), recovery)
 	if err != nil {
 		return err
 	}

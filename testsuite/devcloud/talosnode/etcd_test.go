@@ -29,7 +29,7 @@ func TestScaleControlPlaneDown(t *testing.T) {
 	)
 
 	for i := range 3 {
-		s := l.Server(fmt.Sprintf("cp-%d", i), p.ControlPlane())
+		s := l.Server(fmt.Sprintf("cp-%d.example.com", i), p.ControlPlane())
 		l.Boot(s)
 
 		servers = append(servers, s)
@@ -38,6 +38,10 @@ func TestScaleControlPlaneDown(t *testing.T) {
 
 	bootstrap(t, clients[0])
 	voters(t, clients[0], 3)
+
+	if list, err := clients[0].EtcdMemberList(call(t), &machine.EtcdMemberListRequest{}); err != nil || strings.Contains(list.String(), "example") {
+		t.Errorf("the names of members have no domain: %v, %v", list, err)
+	}
 
 	if err := clients[2].EtcdLeaveCluster(call(t), &machine.EtcdLeaveClusterRequest{}); err != nil {
 		t.Fatal(err)

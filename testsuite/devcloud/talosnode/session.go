@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -299,6 +300,13 @@ func (s *session) hostname() string {
 	if c := s.current(); c != nil && c.hostname != "" {
 		name = c.hostname
 	}
+
+	return name
+}
+
+// shortHostname lacks the domain. It names the member of etcd (machined's etcd.SpecController).
+func (s *session) shortHostname() string {
+	name, _, _ := strings.Cut(s.hostname(), ".")
 
 	return name
 }
