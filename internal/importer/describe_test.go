@@ -2,6 +2,7 @@ package importer
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/fstest"
 
@@ -40,6 +41,25 @@ func generated(nodes int) Cluster {
 	}
 	c.Bundle, c.Generation = must(talos.BundleOf(c.Nodes[0].Config)), must(talos.ReadGeneration(c.Nodes[0].Config))
 	return c
+}
+
+// A patch with an image would have to be edited for each upgrade of Kubernetes.
+func TestPatchesNameNoImage(t *testing.T) {
+	for _, text := range []string{
+		"cluster: {apiServer: {auditPolicy: {apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}}}",
+		"cluster: {apiServer: {admissionControl: {$patch: delete}, certSANs: [k8s.example.com]}}",
+		"cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {defaults: {enforce: privileged}}}]}}",
+		"machine: {kubelet: {extraArgs: {max-pods: '200'}, extraConfig: {serializeImagePulls: false}}}",
+	} {
+		c := generated(1)
+		patches := []configpatcher.Patch{must(configpatcher.LoadPatch([]byte(text)))}
+		c.Nodes[0].Config = secrets.NewValue(must(must(configpatcher.Apply(configpatcher.WithBytes(c.Nodes[0].Config.Reveal()), patches)).Bytes()))
+		for path, body := range must(Describe("home", c)).Files {
+			if strings.Contains(string(body), "image:") {
+				t.Errorf("with %s, %s is:\n%s", text, path, body)
+			}
+		}
+	}
 }
 
 // BenchmarkImport derives the patches of a cluster and proves them. The time per node does not grow with their number.

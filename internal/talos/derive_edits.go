@@ -114,11 +114,13 @@ func (e *editor) divide(whole configEdit) []configEdit {
 	if e.wholeDocuments && e.trees[whole.document] == nil {
 		return []configEdit{whole}
 	}
-	parts := appendEdits(nil, configEdit{document: whole.document, path: whole.path}, yamlAt(e.trees[whole.document], whole.path), whole.value, -1)
-	patches, err := patchesOfEdits(parts, ScopeNode, "")
-	if cfg := withDerived(e.plain, patches); err == nil && cfg != nil {
-		if _, got, err := documentTrees(cfg); err == nil && yamlID(yamlAt(got[whole.document], whole.path)) == yamlID(whole.value) {
-			return parts
+	for _, depth := range []int{-1, 1} { // a whole section would keep its image at one version
+		parts := appendEdits(nil, configEdit{document: whole.document, path: whole.path}, yamlAt(e.trees[whole.document], whole.path), whole.value, depth)
+		patches, err := patchesOfEdits(parts, ScopeNode, "")
+		if cfg := withDerived(e.plain, patches); err == nil && cfg != nil {
+			if _, got, err := documentTrees(cfg); err == nil && yamlID(yamlAt(got[whole.document], whole.path)) == yamlID(whole.value) {
+				return parts
+			}
 		}
 	}
 	return []configEdit{whole}
