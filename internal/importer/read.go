@@ -70,12 +70,12 @@ func Read(ctx context.Context, from Client, req Request) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, err
 	}
-	objects, err := from.KubeNodes(ctx, r.Bundle, r.endpointURL())
+	objects, err := ask(ctx, from.KubeNodes, r.Bundle, r.endpointURL())
 	if err != nil {
 		return Cluster{}, fault.New(fault.Unavailable, "list the nodes of Kubernetes", "%s: %s; if another host leads to its API, %s",
 			r.endpointURL(), fault.MessageOf(err), r.toNameEndpoint())
 	}
-	if r.discovered, err = from.Discovered(ctx, r.Bundle, first); err != nil {
+	if r.discovered, err = ask(ctx, from.Discovered, r.Bundle, first); err != nil {
 		return Cluster{}, err
 	}
 	r.identifyNamed(ctx, objects)
@@ -109,7 +109,7 @@ func (r *reading) findControlPlane(ctx context.Context) (string, error) {
 	}
 	var failures []string
 	for _, address := range slices.Concat(login.Endpoints, r.req.Addresses) {
-		config, err := r.from.FirstConfig(ctx, login, address)
+		config, err := ask(ctx, r.from.FirstConfig, login, address)
 		if err == nil {
 			r.Bundle, err = talos.BundleOf(config)
 		}
@@ -163,7 +163,7 @@ func (r *reading) identifyNamed(ctx context.Context, objects []cluster.KubeNode)
 	}
 	r.named = map[string]string{}
 	for i, a := range each(len(r.req.Addresses), func(i int) (a answer) {
-		a.facts, a.err = r.from.Facts(ctx, r.Bundle, r.req.Addresses[i])
+		a.facts, a.err = ask(ctx, r.from.Facts, r.Bundle, r.req.Addresses[i])
 		return a
 	}) {
 		switch address, name := r.req.Addresses[i], a.facts.Hostname; {
@@ -174,13 +174,14 @@ func (r *reading) identifyNamed(ctx context.Context, objects []cluster.KubeNode)
 		case !hasObject(objects, name):
 			r.refuseUnregistered(name, address)
 		default:
-			r.named[name] = address
+			r.named[talos.NodeName(name)] = address
 		}
 	}
 }
 
 func hasObject(objects []cluster.KubeNode, hostname string) bool {
-	return slices.ContainsFunc(objects, func(o cluster.KubeNode) bool { return strings.HasPrefix(o.Name+".", hostname+".") })
+	name := talos.NodeName(hostname) + "."
+	return slices.ContainsFunc(objects, func(o cluster.KubeNode) bool { return strings.HasPrefix(o.Name+".", name) })
 }
 
 func (r *reading) refuseUnregistered(name, address string) {
@@ -195,7 +196,7 @@ func (r *reading) findUnregistered(ctx context.Context, objects []cluster.KubeNo
 	})
 	for i, address := range each(len(others), func(i int) string {
 		for _, address := range others[i].Addresses {
-			if f, err := r.from.Facts(ctx, r.Bundle, address); err == nil && f.Hostname == others[i].Hostname {
+			if f, err := ask(ctx, r.from.Facts, r.Bundle, address); err == nil && f.Hostname == others[i].Hostname {
 				return address
 			}
 		}
@@ -229,7 +230,7 @@ func (r *reading) addressesOf(o cluster.KubeNode) []string {
 	out := []string{o.Address}
 	for _, d := range r.discovered {
 		for _, address := range d.Addresses {
-			if d.Hostname == o.Name && address != r.Endpoint && !slices.Contains(out, address) {
+			if strings.EqualFold(d.Hostname, o.Name) && address != r.Endpoint && !slices.Contains(out, address) {
 				out = append(out, address)
 			}
 		}
@@ -250,11 +251,15 @@ func (r *reading) readNode(ctx context.Context, o cluster.KubeNode) (n Node, ref
 	}
 	var tried []string
 	for _, address := range r.addressesOf(o) {
-		switch f, err := r.from.Facts(ctx, r.Bundle, address); {
+		switch f, err := ask(ctx, r.from.Facts, r.Bundle, address); {
 		case err != nil:
 			tried = append(tried, "at "+address+", "+unread(err))
-		case f.Hostname != o.Name:
+		case talos.NodeName(f.Hostname) != o.Name:
 			tried = append(tried, "at "+address+" is "+cmp.Or(f.Hostname, "a machine in the stage "+f.Stage))
+		case f.Hostname != o.Name:
+			refused.add(subject, "its host name is %s, and Ichor identifies a node by a host name that equals the name of its Node object; "+
+				"set the host name %s in its config, which keeps that object", f.Hostname, o.Name)
+			return n, refused
 		default:
 			n.Address, n.Facts = address, f
 			return n, r.readMachine(ctx, &n)
@@ -277,14 +282,14 @@ func (r *reading) readMachine(ctx context.Context, n *Node) (refused refusals) {
 		return refused
 	}
 	var err error
-	if n.Config, err = r.from.Config(ctx, r.Bundle, n.Address); err == nil {
+	if n.Config, err = ask(ctx, r.from.Config, r.Bundle, n.Address); err == nil {
 		n.RunningConfig, err = talos.ReadRunning(n.Config)
 	}
 	if err == nil {
-		n.Hardware, err = r.from.Hardware(ctx, r.Bundle, n.Address)
+		n.Hardware, err = ask(ctx, r.from.Hardware, r.Bundle, n.Address)
 	}
 	if err == nil && n.Role == cluster.RoleControlPlane {
-		n.Etcd, err = r.from.EtcdHealth(ctx, r.Bundle, n.Address)
+		n.Etcd, err = ask(ctx, r.from.EtcdHealth, r.Bundle, n.Address)
 	}
 	if err != nil {
 		refused.add(subject, "at %s, %s", n.Address, unread(err))

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -117,6 +118,13 @@ func Discovered(ctx context.Context, bundle secrets.Value, address string) ([]cl
 	}
 	return out, err
 }
+
+// NodeName returns the name that Talos gives the Node object of a host (machined's nodename.FromHostname).
+func NodeName(hostname string) string {
+	return strings.Trim(notInNodeNames.ReplaceAllString(strings.ReplaceAll(strings.ToLower(hostname), "_", "-"), ""), "-.")
+}
+
+var notInNodeNames = regexp.MustCompile(`[^a-z0-9.-]`)
 
 // BundleOf returns the PKI bundle with the secrets of a config. Errors, without content: Invalid unless it is that of a control plane;
 // Internal when it cannot be read.

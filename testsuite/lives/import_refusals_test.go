@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -27,6 +28,8 @@ type altered struct {
 	// onlyEndpoint is the one that answers, if it is set. undiscovered switches Talos' discovery off.
 	onlyEndpoint string
 	undiscovered bool
+	// busy has the addresses that have lost a request for their hardware. If it is set, each loses the first.
+	busy *sync.Map
 }
 
 const addressOfNode2 = "10.0.0.12"
@@ -49,6 +52,15 @@ func (a altered) Config(ctx context.Context, bundle secrets.Value, address strin
 		config = secrets.NewValue([]byte(strings.Replace(config.RevealString(), a.from, a.to, 1)))
 	}
 	return config, err
+}
+
+func (a altered) Hardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error) {
+	if a.busy != nil {
+		if _, asked := a.busy.LoadOrStore(address, true); !asked {
+			return cluster.Hardware{}, fault.New(fault.Unavailable, "read version", "no answer in time")
+		}
+	}
+	return a.Client.Hardware(ctx, bundle, address)
 }
 
 func (a altered) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
@@ -100,6 +112,7 @@ func TestImportIsRefused(t *testing.T) {
 		const first = "version: v1alpha1"
 		for want, a := range map[string]altered{
 			"upgrade Talos first":         {facts: func(n *cluster.NodeFacts) { n.Version = "v1.12.4" }},
+			"host name is Node2_":         {facts: func(n *cluster.NodeFacts) { n.Hostname = "Node2_" }},
 			"Cluster API":                 {object: func(n *cluster.KubeNode) { n.ClusterAPI = true }},
 			"node node2: it is not Ready": {object: func(n *cluster.KubeNode) { n.Ready = false }},
 			"etcd on node1":               {etcd: func(h *cluster.EtcdHealth) { h.Leader = 0 }},
@@ -111,9 +124,13 @@ func TestImportIsRefused(t *testing.T) {
 			f.alter(a)
 			f.says(false, f.first(demo), want)
 		}
+		f.alter(altered{facts: func(n *cluster.NodeFacts) { n.Hostname = "Node2" }})
+		if a := f.run(strings.Fields(f.first(demo) + " --nodes " + addressOfNode2)...); strings.Count(a.errOut, "\n  node ") != 1 {
+			f.t.Fatalf("a host name in upper case is refused with: %s", a.errOut)
+		}
 		f.followRemediesOfImport()
 
-		f.alter(altered{})
+		f.alter(altered{busy: &sync.Map{}})
 		f.does(f.first(demo))
 		f.alter(altered{from: "vm.swappiness", to: "kernel.panic: \"" + password + "\"\n        vm.swappiness"})
 		if a := f.run(strings.Fields(f.second())...); !strings.Contains(a.errOut, "sysctls") || strings.Contains(a.errOut, password) {
