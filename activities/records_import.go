@@ -50,7 +50,8 @@ type OpenImportInput struct {
 }
 
 // OpenImport checks the spec, and creates the record in the phase creating. It takes the place of an earlier import of the name that has not
-// finished. Safe to repeat. Errors: Invalid; Unsafe when another cluster has the name, or this import is over.
+// finished, and removes the keys of those that never got a record. Safe to repeat. Errors: Invalid; Unsafe when another cluster has the
+// name, or this import is over.
 func (i *Imports) OpenImport(ctx context.Context, in OpenImportInput) (cluster.Record, error) {
 	defer attempt.Heartbeat(ctx, "opening the record")()
 	const op = "open cluster record"
@@ -67,7 +68,14 @@ func (i *Imports) OpenImport(ctx context.Context, in OpenImportInput) (cluster.R
 	case old.Phase != cluster.PhaseDeleted && !old.Importing():
 		return cluster.Record{}, fault.New(fault.Unsafe, op, "cluster %q exists (uid %s, phase %s)", in.Ref.Name, old.Ref.UID, old.Phase)
 	}
-	rec, err := i.newRecord(ctx, in)
+	found, err := i.read(ctx, in.ImportInput)
+	if err != nil {
+		return cluster.Record{}, err
+	}
+	rec, err := i.newRecord(ctx, in, found)
+	if err == nil {
+		err = i.forgetKeys(ctx, in.Ref.Name, found.Earlier)
+	}
 	if err != nil {
 		return rec, err
 	}
@@ -85,11 +93,17 @@ func (i *Imports) OpenImport(ctx context.Context, in OpenImportInput) (cluster.R
 	return rec, err
 }
 
-func (i *Imports) newRecord(ctx context.Context, in OpenImportInput) (cluster.Record, error) {
-	found, err := i.read(ctx, in.ImportInput)
-	if err != nil {
-		return cluster.Record{}, err
+// forgetKeys is for a name that no cluster has. The caller runs under its lifecycle id, so no other import of it can finish meanwhile.
+func (i *Imports) forgetKeys(ctx context.Context, name string, uids []string) error {
+	for _, uid := range uids {
+		if err := i.Records.Store.Forget(ctx, cluster.Record{Ref: cluster.Ref{Name: name, UID: uid}}); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+func (i *Imports) newRecord(ctx context.Context, in OpenImportInput, found cluster.Import) (cluster.Record, error) {
 	c, digest, err := i.Checker.Check(ctx, in.Cluster)
 	if err == nil && !c.Spec.Talos.IsPlain() {
 		err = fault.New(fault.Invalid, "check the cluster spec", "spec.talos.base: must be plain for an import")
@@ -205,7 +219,9 @@ func (i *Imports) FinishImport(ctx context.Context, in ImportInput) (cluster.Rec
 
 // DiscardImportInput names an import that has failed.
 type DiscardImportInput struct {
-	Ref cluster.Ref `json:"ref"`
+	ImportInput
+	// Spec and the list of nodes name its files while it has no record.
+	Spec cluster.Spec `json:"spec,omitzero"`
 }
 
 // DiscardImport frees the claims of an unfinished import, deletes its keys and files, lets its backups expire, and sets its record's phase to
@@ -217,7 +233,9 @@ func (i *Imports) DiscardImport(ctx context.Context, in DiscardImportInput) erro
 	switch {
 	case err != nil && !fault.Is(err, fault.NotFound):
 		return err
-	case rec.Ref != in.Ref: // it has no record, and files under the name may be another cluster's
+	case rec.Ref != in.Ref && (err != nil || rec.Phase == cluster.PhaseDeleted):
+		return i.forgetUnrecorded(ctx, in)
+	case rec.Ref != in.Ref: // files under the name may be those of the cluster that has it
 		return r.Store.Forget(ctx, cluster.Record{Ref: in.Ref})
 	case rec.Phase == cluster.PhaseDeleted:
 		return nil
@@ -229,6 +247,19 @@ func (i *Imports) DiscardImport(ctx context.Context, in DiscardImportInput) erro
 	}
 	_, err = r.UpdateRecord(ctx, RecordChange{Ref: in.Ref, Phase: cluster.PhaseDeleted, UnlessReady: true})
 	return err
+}
+
+// forgetUnrecorded removes the keys and files of an import that has ended before it had a record.
+func (i *Imports) forgetUnrecorded(ctx context.Context, in DiscardImportInput) error {
+	found, err := i.read(ctx, in.ImportInput)
+	if err != nil && !fault.Is(err, fault.Invalid, fault.Unsafe) { // the list is gone, or the input names none
+		return err
+	}
+	files := cluster.Record{Ref: in.Ref, Spec: in.Spec}
+	for _, s := range found.Withheld {
+		files.Documents = append(files.Documents, s.Ref)
+	}
+	return i.Records.Store.Forget(ctx, files)
 }
 
 // remove removes what the store has of an unfinished import beside its record, and the files that another record names.

@@ -275,13 +275,13 @@ type WaitBootedInput struct {
 // naming what is missing, when the time is over.
 func (a *Talos) WaitBooted(ctx context.Context, in WaitBootedInput) (plan.UpgradeNode, error) {
 	var out plan.UpgradeNode
-	_, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
+	rec, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
 	hold := attempt.Stable{Need: in.Stable}
 	err = attempt.Poll(ctx, "wait for "+in.Target.Node.Name, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		n, missing, err := a.booted(ctx, bundle, in)
+		n, missing, err := a.booted(ctx, rec, bundle, in)
 		if err != nil || missing != "" {
 			hold.Broken()
 			return false, missing, err
@@ -294,12 +294,13 @@ func (a *Talos) WaitBooted(ctx context.Context, in WaitBootedInput) (plan.Upgrad
 }
 
 // booted reads the state of a node; missing is the reason why it is not as wanted.
-func (a *Talos) booted(ctx context.Context, bundle secrets.Value, in WaitBootedInput) (n plan.UpgradeNode, missing string, err error) {
+func (a *Talos) booted(ctx context.Context, rec cluster.Record, bundle secrets.Value, in WaitBootedInput) (n plan.UpgradeNode, missing string, err error) {
 	f, err := ReadFacts(ctx, a.Machines, bundle, in.Target)
 	if err != nil {
 		return n, "its machine API does not answer", err
 	}
 	n = nodeOf(in.Target, f)
+	n.Schematic = countedSchematic(rec, n)
 	switch {
 	case f.Stage == StageMaintenance:
 		return n, "it waits for a config (maintenance mode)", nil

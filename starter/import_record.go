@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"path/filepath"
 	"slices"
 
@@ -160,7 +161,7 @@ func (i importCommands) start(ctx context.Context, t client.Client, st *store.St
 
 // storeImport stores the documents of the spec, the keys, the list of nodes, and the configs that they had.
 func storeImport(ctx context.Context, st *store.Store, ref cluster.Ref, c importer.Cluster, p importer.Proven) (in api.ImportInput, err error) {
-	in = api.ImportInput{UID: ref.UID, Key: store.InstancePrefix(ref) + "import"}
+	in = api.ImportInput{UID: ref.UID, Key: importKey(ref)}
 	if in.Cluster, err = p.Publish(ctx, cluster.Record{}, st); err != nil {
 		return in, err
 	}
@@ -176,14 +177,32 @@ func storeImport(ctx context.Context, st *store.Store, ref cluster.Ref, c import
 	for _, n := range c.Nodes {
 		configs[n.Name] = n.Config.RevealString()
 	}
-	for key, content := range map[string]any{in.Key: found, in.Key + "-configs": configs} {
-		body, _ := json.Marshal(content) // strings always encode
-		if _, err := st.PutObject(ctx, key, secrets.NewValue(body)); err != nil {
+	if found.Earlier, err = earlierImports(ctx, st, ref.Name); err != nil {
+		return in, err
+	}
+	list, _ := json.Marshal(found) // strings always encode
+	had, _ := json.Marshal(configs)
+	bodies := []secrets.Value{secrets.NewValue(list), secrets.NewValue(had), c.Bundle}
+	for i, key := range []string{in.Key, in.Key + "-configs", found.Bundle} { // the next import finds the others by the first
+		if _, err := st.PutObject(ctx, key, bodies[i]); err != nil {
 			return in, err
 		}
 	}
-	_, err = st.PutObject(ctx, found.Bundle, c.Bundle)
-	return in, err
+	return in, nil
+}
+
+// importKey is where the list of nodes of an import is kept.
+func importKey(ref cluster.Ref) string { return store.InstancePrefix(ref) + "import" }
+
+// earlierImports returns the uids under which the store has imports of a name.
+func earlierImports(ctx context.Context, st *store.Store, name string) (uids []string, err error) {
+	keys, err := st.List(ctx, store.ClusterPrefix(name))
+	for _, key := range keys {
+		if uid := path.Base(path.Dir(key)); key == importKey(cluster.Ref{Name: name, UID: uid}) {
+			uids = append(uids, uid)
+		}
+	}
+	return uids, err
 }
 
 func (i importCommands) imported(r api.ImportResult) error {

@@ -75,6 +75,8 @@ type Import struct {
 	Bundle   string         `json:"bundle"`
 	Nodes    []NodeToImport `json:"nodes"`
 	Withheld []Source       `json:"withheld,omitempty"`
+	// Earlier are the uids under which other imports of the name have stored keys. One that was killed before its run has no record.
+	Earlier []string `json:"earlier,omitempty"`
 }
 
 // NodeToImport is a node with its machine.

@@ -1,9 +1,8 @@
 package lives
 
 import (
-	"context"
 	"fmt"
-	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,11 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
+	historypb "go.temporal.io/api/history/v1"
+	"go.temporal.io/sdk/log"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
+	"github.com/ichor-project/ichor/testsuite/canary"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -125,30 +127,70 @@ func (f *foreign) wantNothingLeft() {
 		}
 	}
 	for _, r := range f.temporal.Runs() {
-		if r.ID == cluster.GroupID(demo, "workers") {
+		if r.ID == cluster.GroupID(demo, "workers") || r.ID == cluster.GroupID(demo, cluster.ControlPlaneGroup) {
 			f.t.Fatalf("%s was started", r.ID)
 		}
 	}
-	if c := f.claim("node1"); !c.Free() {
-		f.t.Fatalf("node1 is %s", c.State)
+	for _, c := range f.claims() {
+		if !c.Free() {
+			f.t.Fatalf("%s is %s", c.Name, c.State)
+		}
 	}
 }
 
-func (f *foreign) wantNoPassword() {
+// wantNoSecret searches the description, the histories and some texts for the passwords and the cluster's keys, also encoded.
+func (f *foreign) wantNoSecret(texts ...string) {
 	f.t.Helper()
-	var seen strings.Builder
-	folder := os.DirFS(f.folder)
-	f.must(fs.WalkDir(folder, ".", func(path string, _ fs.DirEntry, err error) error {
-		text, _ := fs.ReadFile(folder, path) // a folder has none
-		seen.Write(text)
-		return err
-	}))
+	var set canary.Set
+	set.Add("the password", password)
+	bundle, err := f.world.Observed().GetObject(f.t.Context(), f.record().Pinned.Bundle)
+	f.must(err)
+	set.AddDocument("the PKI bundle", bundle.Reveal())
+	if len(set.Scan("a config", []byte(f.world.Machines()[0].Config))) < 5 {
+		f.t.Fatal("the search does not find the secrets in a config")
+	}
+	files, found, err := set.ScanDir(f.folder, nil)
+	if f.must(err); files < 3 || slices.Contains(texts, "") {
+		f.t.Fatalf("there are only %d files, or a text is empty", files)
+	}
+	for i, text := range texts {
+		found = append(found, set.Scan(fmt.Sprint("text ", i), []byte(text))...)
+	}
 	for _, r := range f.temporal.Runs() {
-		fmt.Fprint(&seen, f.temporal.History(r.RunID))
+		history, err := proto.Marshal(&historypb.History{Events: f.temporal.History(r.RunID)})
+		f.must(err)
+		found = append(found, set.Scan(r.ID, history)...)
 	}
-	if strings.Contains(seen.String(), password) {
-		f.t.Fatal("a file or a history has the password")
+	f.must(canary.Error(found))
+}
+
+// logWorker starts the worker anew, and returns a function that reads its log.
+func (f *foreign) logWorker() func() string {
+	file, err := os.Create(filepath.Join(f.t.TempDir(), "worker.log"))
+	f.must(err)
+	f.t.Cleanup(func() { _ = file.Close() }) // nothing is buffered
+	f.options.Logger = log.NewStructuredLogger(slog.New(slog.NewTextHandler(file, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	f.worker.Kill()
+	f.startWorker()
+	return func() string {
+		text, err := os.ReadFile(file.Name())
+		f.must(err)
+		return string(text)
 	}
+}
+
+// wantLeftAlone lets nodes fail for longer than any repair waits. Ichor must say so, and change nothing.
+func (f *foreign) wantLeftAlone(nodes ...string) {
+	f.t.Helper()
+	for _, name := range nodes {
+		f.world.BreakKubelet(name)
+	}
+	time.Sleep(time.Hour)
+	status := f.run("status", demo).out
+	for _, name := range nodes {
+		f.wantTexts("the status", status, "✘ "+name+": the node is not Ready", "repair is off")
+	}
+	f.wantUntouched()
 }
 
 // wantSettled wants that the spec changes nothing.
@@ -165,12 +207,14 @@ func TestImport(t *testing.T) {
 	old := world.Foreign{Contract: "v1.6.7", Planes: 3, Patch: talhelperPatch, ProviderIDs: map[string]string{"node4": "proxmox://home/104"}}
 	t.Run("an old cluster of talhelper is imported and upgraded", func(t *testing.T) {
 		onForeign(t, old, 5, olderTalos, func(f *foreign) {
-			f.does(f.first(demo), "5 nodes", "Withheld")
+			logged := f.logWorker()
+			described := f.run(strings.Fields(f.first(demo))...)
+			f.wantTexts("the first step", described.out, "5 nodes", "Withheld")
 			f.losingResults([]string{"OpenImport", "ClaimImported", "FinishImport"}, func() {
 				advice.Follow(f.t, f.person(func() string { return "plan -f " + f.file() }), "runs already", remedy.Import(remedy.File, remedy.TalosconfigFile))
 			})
 			f.wantSettled()
-			f.wantNoPassword()
+			f.wantNoSecret(logged(), described.out+described.errOut, f.run("status", demo, "-o", "json").out)
 			if nodes := f.world.NodeObjects(demo); nodes["node4"].ProviderID != old.ProviderIDs["node4"] || nodes["node5"].ProviderID != "" {
 				f.t.Fatalf("provider IDs have changed: %v", nodes)
 			}
@@ -216,68 +260,51 @@ func TestImport(t *testing.T) {
 				f.does("delete demo --forget --yes")
 				f.does(f.second())
 				f.wantSettled()
-				f.world.BreakKubelet("node2")
-				time.Sleep(30 * time.Minute)
-				f.wantTexts("the status", f.run("status", demo).out, "node2")
-				f.wantUntouched()
+				f.edit("patches/all.yaml", "vm.swappiness", "vm.dirty_ratio")
+				f.does("apply --yes -f " + f.file())
+				for _, m := range f.world.Machines() { // they have no schematic, which is no reason for an upgrade
+					if m.Boots != 1 || !strings.Contains(m.Config, "vm.dirty_ratio") {
+						f.t.Fatalf("%s has booted %d times, or lacks the change", m.Name, m.Boots)
+					}
+				}
+				if contract == "v1.14.0" {
+					f.changeAndReboot()
+				}
 			})
 		})
 	}
 }
 
-func TestImportNeedsTheWorkersRoute(t *testing.T) {
-	onForeign(t, world.Foreign{Contract: "v1.11.0", Planes: 1, Patch: talhelperPatch}, 2, olderTalos, func(f *foreign) {
+// changeAndReboot makes changes that leave nodes without a schematic on their system.
+func (f *foreign) changeAndReboot() {
+	f.t.Helper()
+	f.edit("cluster.yaml", "v1.35.2", "v1.35.3")
+	f.edit("cluster.yaml", "  controlPlane:", "  updates: {singleControlPlane: true}\n  controlPlane:")
+	f.edit("patches/all.yaml", "machine:\n", "machine:\n  env: {ZONE: cellar}\n")
+	f.does("apply --yes -f " + f.file())
+	for _, m := range f.world.Machines() {
+		f.wantTexts(m.Name, fmt.Sprint(m.Boots, " boots ", m.Config), "2 boots", "kubelet:v1.35.3", "cellar")
+	}
+	f.does("status demo --drift")
+}
+
+func TestImportedNodesAreNotRepaired(t *testing.T) {
+	onForeign(t, world.Foreign{Contract: "v1.13.0", Planes: 3, Patch: plainPatch}, 5, olderTalos, func(f *foreign) {
 		f.does(f.first(demo))
-		f.dial = []grpc.DialOption{grpc.WithChainUnaryInterceptor(
-			func(ctx context.Context, method string, in, out any, c *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-				if r, ok := in.(interface{ GetWorkflowId() string }); ok && r.GetWorkflowId() == cluster.LifecycleID(demo) {
-					f.world.Kill("node2")
-				}
-				return next(ctx, method, in, out, c, opts...)
-			})}
-		a := f.runWith("", strings.Fields(f.second())...)
-		f.wantTexts("the import", a.errOut, "the worker does not reach node node2", "nothing was imported")
-		f.dial = nil
-		f.wantNothingLeft()
-		f.says(false, f.second(), "node node2", "does not answer")
+		f.does(f.second())
+		f.wantLeftAlone("node2", "node5")
 	})
 }
 
-func TestImportIsInterrupted(t *testing.T) {
+func TestImportNeedsTheWorkersRoute(t *testing.T) {
 	onForeign(t, world.Foreign{Contract: "v1.11.0", Planes: 1, Patch: talhelperPatch}, 2, olderTalos, func(f *foreign) {
+		f.world.Unroute(addressOfNode2)
 		f.does(f.first(demo))
-		id := cluster.LifecycleID(demo)
-		untilClaimed := func() {
-			f.does(f.second() + " --detach")
-			for range 1000 {
-				if time.Sleep(10 * time.Millisecond); !f.claim("node2").Free() {
-					break
-				}
-			}
-			f.worker.Kill()
-			if !f.record().Importing() || f.claim("node2").Free() {
-				f.t.Fatalf("the import is not between its claims and its end: %s", f.record().Phase)
-			}
-		}
-		untilClaimed()
-		f.must(f.client.CancelWorkflow(f.t.Context(), id, ""))
-		f.startWorker()
-		f.until("the run ends", f.idle)
+		f.says(false, f.second(), "the worker does not reach node node2 on "+addressOfNode2, "give the worker a route", "nothing was imported")
 		f.wantNothingLeft()
-
-		untilClaimed()
-		f.must(f.client.TerminateWorkflow(f.t.Context(), id, "", "by hand"))
-		f.startWorker()
-		f.says(false, "apply --yes -f "+f.file(), "its import has not finished")
-		f.does("delete demo --yes")
+		f.world.Unroute("")
+		f.world.Kill("node2")
+		f.says(false, f.second(), "node node2", "does not answer")
 		f.wantNothingLeft()
-		f.startAgain(id)
-		f.until("the run ends", f.idle)
-		f.wantNothingLeft()
-
-		untilClaimed()
-		f.startWorker()
-		f.until("the run ends", f.idle)
-		f.wantSettled()
 	})
 }

@@ -184,7 +184,7 @@ func (i *importing) adoptNodes(ctx workflow.Context) error {
 func (i *importing) discard(ctx workflow.Context, cause error) error {
 	i.Progress.Failure = runbook.FailureOf(cause)
 	outcome := runbook.Advised{Text: "nothing was imported, and no node was changed"}
-	switch err := discardImport(ctx, &i.Runbook); {
+	switch err := discardImport(ctx, &i.Runbook, activities.DiscardImportInput{ImportInput: i.of, Spec: i.spec.Spec}); {
 	case err == nil && i.record.Importing():
 		i.Phase(ctx, cluster.PhaseDeleted)
 	case err == nil: // the name may be another cluster's
@@ -201,13 +201,13 @@ func (i *importing) discard(ctx workflow.Context, cause error) error {
 	return runbook.Fail(runbook.KindOf(cause), "%s; %s", runbook.Cause(cause), outcome)
 }
 
-func discardImport(ctx workflow.Context, l *runbook.Runbook) error {
-	return runbook.Do(ctx, &l.Caller, l.Short("remove the import from the store"), runbook.AImports.DiscardImport, activities.DiscardImportInput{Ref: l.Ref()})
+func discardImport(ctx workflow.Context, l *runbook.Runbook, in activities.DiscardImportInput) error {
+	return runbook.Do(ctx, &l.Caller, l.Short("remove the import from the store"), runbook.AImports.DiscardImport, in)
 }
 
 // deleteImport is the deletion of a cluster whose import has not finished. Its machines were never Ichor's.
 func (d *deletion) deleteImport(ctx workflow.Context) error {
-	if err := discardImport(ctx, d.Runbook); err != nil {
+	if err := discardImport(ctx, d.Runbook, activities.DiscardImportInput{ImportInput: activities.ImportInput{Ref: d.Ref()}}); err != nil {
 		return err
 	}
 	d.result.Message = fmt.Sprintf("the unfinished import of cluster %q is removed from the store; the cluster keeps running", d.Ref().Name)

@@ -34,7 +34,8 @@ func (w *World) ownConfig(m *machine, c *config) {
 	if m.box == nil {
 		return
 	}
-	if name := c.provider.NetworkHostnameConfig().Hostname(); name != m.Name {
+	unnamed := m.first != nil && m.first != c && m.first.provider.NetworkHostnameConfig().Hostname() == "" // as people may have installed it
+	if name := c.provider.NetworkHostnameConfig().Hostname(); name != m.Name && (name != "" || !unnamed) {
 		w.violate(m, "it gets the config of %s", name)
 	}
 }

@@ -5,6 +5,9 @@ func (w *World) BreakKubelet(name string) {
 	w.strike(name, func(m *machine) { m.brokenKubelet = true })
 }
 
+// Unroute takes the route to one address of a machine API from the worker, and not from commands. An empty one gives it back.
+func (w *World) Unroute(address string) { w.change(func() { w.unrouted = address }) }
+
 // RunPod starts a pod of the workload on a node that gets none by itself, such as a control plane.
 func (w *World) RunPod(name string) {
 	w.change(func() {

@@ -43,6 +43,7 @@ func (a machineAPI) call(
 		for _, m := range a.w.machines {
 			switch {
 			case !m.certified || !a.w.reaches(m, address):
+			case address == a.w.unrouted && callerOf(ctx).Activity != "":
 			case !m.active.talosCAs.admit(client.talosCAs):
 				return fault.New(fault.Unauthorized, op, "%s has another certificate authority", address)
 			default:

@@ -23,6 +23,7 @@ type World struct {
 	hangs        hangs
 	cutOff       string
 	callsFrom    string
+	unrouted     string
 	serial       int
 	cloud        cloudState
 	machines     []*machine // oldest first, with those that are gone
