@@ -48,6 +48,8 @@ func TestClusterOnOwnMachines(t *testing.T) {
 		{"give a worker back", func() { s.scale(0) }},
 		{"take it again", func() { s.scale(1) }},
 		{"the shared address moves", s.sharedAddressMoves},
+		{"export and release", s.release},
+		{"import", s.importAgain},
 		{"delete", s.delete},
 		{"no secret", s.noSecret},
 	} {
@@ -141,7 +143,10 @@ func (s *story) initOnlyReads() {
 
 func (s *story) apply() {
 	s.edit("home.yaml", "min: 1", "min: 0\n      count: 1")
-	patch := fmt.Sprintf("patches: [{inline: 'machine: {env: {CANARY: %s}}'}]", s.secrets.Plant("a patch of a machine"))
+	patch := fmt.Sprintf("patches: [{inline: 'machine: {env: {CANARY: %s}}'}, {file: passwords.yaml}]", s.secrets.Plant("a patch of a machine"))
+	s.must(os.WriteFile(filepath.Join(s.Dir(), "passwords.yaml"), s.passwords(), 0o600))
+	s.must(os.WriteFile(filepath.Join(s.Dir(), "manifest.yaml"), s.inlineManifest(), 0o600))
+	s.edit("home.yaml", "  controlPlane:\n", "  controlPlane:\n    patches: [{file: manifest.yaml}]\n")
 	s.edit("pool.yaml", "flavor: worker", "flavor: worker\n      "+patch)
 	s.Ichor(e2e.OK, nil, "apply", "-f", "home.yaml", "--yes")
 	s.wantMembers(4)
@@ -189,7 +194,7 @@ func (s *story) sharedAddressMoves() {
 }
 
 func (s *story) delete() {
-	s.Ichor(e2e.OK, nil, "delete", name, "--yes")
+	s.Ichor(e2e.OK, nil, "delete", name, "--yes", "--reset-imported")
 	s.wantMembers(0)
 	s.WantEmpty()
 }
