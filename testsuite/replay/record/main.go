@@ -129,7 +129,7 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 	case whatSilent:
 		return []func(context.Context) error{r.silent}
 	case whatLeave:
-		return []func(context.Context) error{r.leave}
+		return []func(context.Context) error{r.leave, r.moveIn}
 	case "repair":
 		return []func(context.Context) error{r.repair}
 	case "rotate":
