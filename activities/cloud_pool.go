@@ -79,10 +79,12 @@ type InstallMachineInput struct {
 // Errors: Invalid when Talos refuses the config or the installer.
 func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) error {
 	owner := in.Ref.Owner
-	// Talos on a worker node gets the certificate of its machine API through the endpoint. Without that it could never be reset.
+	// A worker node gets the certificate of its machine API from a control plane, and could never be reset without. It finds one through
+	// Talos' discovery service, or else through the endpoint, which needs etcd.
 	mayBegin := owner.Group == cluster.ControlPlaneGroup
+	early := !mayBegin && installsBeforeAPI(ctx, c, in.Ref)
 	return attempt.Poll(ctx, "install machine "+in.Ref.Cloud, c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		if mayBegin = mayBegin || c.Kube.isReady(ctx, owner.Cluster); !mayBegin {
+		if mayBegin = mayBegin || early || c.Kube.isReady(ctx, owner.Cluster); !mayBegin {
 			return false, APISilent, nil
 		}
 		rec, _, err := ReadRecord(ctx, c.Store, owner.Cluster)
@@ -94,7 +96,7 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 			return false, "", err
 		}
 		waits, err := pool.InstallMachine(ctx, cloud.InstallRequest{
-			Ref: in.Ref, Target: targetOf(rec.Spec, rec.Pinned, owner.Group),
+			Ref: in.Ref, Target: targetOf(rec.Spec, rec.Pinned, owner.Group), AfterControlPlane: early,
 			Record: func(ctx context.Context, name string, n cluster.NodeRecord) error {
 				return recordNode(ctx, c.Store, owner.Cluster, name, n)
 			},
@@ -107,6 +109,24 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 		}
 		return waits == "", waits, err
 	})
+}
+
+// installsBeforeAPI reports whether a worker node belongs to a new cluster in which both roles use the discovery service. After an error it
+// waits for the API, which is only slower.
+func installsBeforeAPI(ctx context.Context, c *Cloud, m cloud.MachineRef) bool {
+	if rec, _, err := ReadRecord(ctx, c.Store, m.Owner.Cluster); err != nil || rec.Phase != cluster.PhaseCreating {
+		return false
+	}
+	for _, group := range []string{cluster.ControlPlaneGroup, m.Owner.Group} {
+		config, err := firstConfig(ctx, c, cloud.Owner{Cluster: m.Owner.Cluster, Group: group}, m.Cloud, false)
+		if err != nil {
+			return false
+		}
+		if uses, err := c.Configs.UsesDiscovery(config); err != nil || !uses {
+			return false
+		}
+	}
+	return true
 }
 
 func (k *KubeClients) isReady(ctx context.Context, ref cluster.Ref) bool {

@@ -135,6 +135,8 @@ type MachineConfigs interface {
 	BootstrapImages(config secrets.Value, talos string) (cluster.BootstrapImages, error)
 	// InlineManifests returns the Kubernetes objects that a complete config has inline, as one manifest.
 	InlineManifests(config secrets.Value) (secrets.Value, error)
+	// UsesDiscovery reports whether a node with a complete config registers with Talos' discovery service.
+	UsesDiscovery(config secrets.Value) (bool, error)
 }
 
 // ExistingCluster reads what MachineConfigs.Patches needs of a cluster.

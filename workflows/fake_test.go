@@ -514,6 +514,8 @@ func (w *fakeWorld) WithNetwork(config, _ secrets.Value) (secrets.Value, bool, e
 
 func (w *fakeWorld) Digest(secrets.Value) (string, error) { return "sum", nil }
 
+func (w *fakeWorld) UsesDiscovery(secrets.Value) (bool, error) { return true, nil }
+
 func (w *fakeWorld) InlineManifests(secrets.Value) (secrets.Value, error) {
 	return secrets.Value{}, nil
 }

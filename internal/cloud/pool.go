@@ -50,6 +50,8 @@ type Target struct {
 type InstallRequest struct {
 	Ref    MachineRef
 	Target Target
+	// AfterControlPlane holds its config back until a control plane answers with the certificate of the cluster.
+	AfterControlPlane bool
 	// Record stores the facts about the machine's node. It is called before the first Config.
 	Record func(ctx context.Context, name string, node cluster.NodeRecord) error
 	// Config renders its config. With held, the node joins neither Kubernetes nor etcd.

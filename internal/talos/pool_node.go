@@ -237,6 +237,15 @@ func IsHeld(config secrets.Value) (bool, error) {
 	return node != nil && node.SkipNodeRegistration(), nil
 }
 
+// UsesDiscovery reports whether a config names a discovery service. Error: Internal, without content, when it cannot be read.
+func UsesDiscovery(config secrets.Value) (bool, error) {
+	cfg, err := readConfig(config.Reveal())
+	if err != nil {
+		return false, err
+	}
+	return len(cfg.DiscoveryServiceConfigs()) > 0, nil
+}
+
 // installation finds patches that would choose or wipe the system disk of a pool's machine.
 func (n *inspection) installation() {
 	install := n.cfg.Machine().Install()

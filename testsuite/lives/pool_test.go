@@ -289,6 +289,29 @@ func TestControlPlaneOfAPoolIsReplaced(t *testing.T) {
 	})
 }
 
+// A creation is cancelled while the control plane installs Talos. Without the discovery service, a worker node that had its config by then
+// would get no certificate, and could not be reset.
+func TestCancelledCreationOnAPool(t *testing.T) {
+	for name, c := range map[string]struct {
+		more    string
+		configs int
+	}{
+		"with discovery":    {"", 1},
+		"without discovery": {", patches: [{inline: 'cluster: {discovery: {enabled: false}}'}]", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPool(t, poolCluster{planes: 1, workers: 1, more: c.more}, boxes(2), func(p *pool) {
+				p.does(applyFile + " --detach")
+				time.Sleep(30 * time.Second)
+				p.must(p.client.CancelWorkflow(p.t.Context(), cluster.LifecycleID(demo), ""))
+				p.until("the run ends", p.idle)
+				p.wantFree("node1", "node2")
+				p.wantConfigs(1, c.configs)
+			})
+		})
+	}
+}
+
 // A creation whose config Talos refuses gives all machines back.
 func TestRefusedConfigOnAPool(t *testing.T) {
 	onPool(t, poolCluster{planes: 1, workers: 1}, boxes(2), func(p *pool) {

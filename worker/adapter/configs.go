@@ -93,6 +93,9 @@ func (Configs) InlineManifests(config secrets.Value) (secrets.Value, error) {
 	return talos.InlineManifests(config)
 }
 
+// UsesDiscovery implements activities.MachineConfigs.
+func (Configs) UsesDiscovery(config secrets.Value) (bool, error) { return talos.UsesDiscovery(config) }
+
 // BootstrapImages implements activities.MachineConfigs.
 func (Configs) BootstrapImages(config secrets.Value, version string) (cluster.BootstrapImages, error) {
 	return talos.PredictBootstrapImages(config, version)

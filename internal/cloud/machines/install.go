@@ -103,6 +103,9 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 	if why := i.refusal(pool, claims); why != "" {
 		return why, nil
 	}
+	if i.AfterControlPlane && !i.controlPlaneAnswers(ctx, pool, claims) {
+		return awaitsControlPlane, nil
+	}
 	if err := i.inTurn(ctx, func() error { return i.Record(ctx, i.claim.Name, i.nodeRecord(pool)) }); err != nil {
 		return "", err
 	}
@@ -123,6 +126,19 @@ func (i *installation) configure(ctx context.Context, pool cluster.Pool, claims 
 		return "", err
 	}
 	return configSent, nil // after any other error, the next steps show whether it has
+}
+
+const awaitsControlPlane = "it gets its config when the control plane answers"
+
+// controlPlaneAnswers reports whether a control plane of the cluster has taken its config, and is reachable with it. It may still be installing.
+func (i *installation) controlPlaneAnswers(ctx context.Context, pool cluster.Pool, claims []cluster.Claim) bool {
+	return slices.ContainsFunc(claimsOf(claims, cloud.Owner{Cluster: i.claim.Use.Cluster, Group: cluster.ControlPlaneGroup}), func(c cluster.Claim) bool {
+		if c.Use.Sent.IsZero() || c.State != cluster.ClaimTaken && c.State != cluster.ClaimMember {
+			return false
+		}
+		seen, found := i.locate(ctx, i.bundle, pool, c)
+		return found && !seen.hardware.Maintenance
+	})
 }
 
 // refusal returns why a machine must not get its config now.

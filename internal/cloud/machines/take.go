@@ -77,7 +77,7 @@ func newClaim(c plan.Candidate, s cloud.MachineSpec) cluster.Claim {
 	out.Identity, out.Name, out.MACs = c.Entry.Identity(), c.Entry.Name, macsOf(c.Hardware)
 	out.State, out.Since, out.Note = cluster.ClaimTaken, now, ""
 	if s.Role == cluster.RoleWorker {
-		out.Note = "it gets its config when the Kubernetes API answers"
+		out.Note = awaitsControlPlane
 	}
 	out.Use = cluster.MachineUse{
 		Cluster: s.Owner.Cluster, Group: s.Owner.Group, Role: s.Role, MachineID: s.ID, Zone: s.Zone, Flavor: s.Flavor, Began: now,

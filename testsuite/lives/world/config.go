@@ -25,9 +25,11 @@ type config struct {
 	text, digest string
 	broken       bool
 	// held says that the node joins neither Kubernetes nor etcd.
-	held     bool
-	provider coreconfig.Provider
-	images   cluster.Images
+	held bool
+	// discovers says that it uses the discovery service.
+	discovers bool
+	provider  coreconfig.Provider
+	images    cluster.Images
 	// versions are those of the kubelet and of the static pods, by component.
 	versions      map[string]string
 	settings      plan.NodeSettings
@@ -51,7 +53,7 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 			return nil, fault.Wrap(fault.Invalid, "read a machine config", err)
 		}
 		out := &config{text: string(text.Reveal()), provider: cfg, versions: map[string]string{}, encrypts: map[string]bool{}}
-		out.broken = strings.Contains(out.text, Broken)
+		out.broken, out.discovers = strings.Contains(out.text, Broken), len(cfg.DiscoveryServiceConfigs()) > 0
 		if out.digest, err = c.Digest(text); err != nil {
 			return nil, err
 		}

@@ -124,11 +124,17 @@ func (w *World) restart(m *machine) {
 	})
 }
 
-// runTrustd gives a node its certificate if a control plane has the same machine token.
+// runTrustd gives a node its certificate if it finds a control plane with the same machine token.
 func (w *World) runTrustd(m *machine) {
 	m.certified = m.certified || m.up() && slices.ContainsFunc(w.machines, func(p *machine) bool {
-		return p.up() && p.controlPlane() && p.cluster() == m.cluster() && p.active.machineToken == m.active.machineToken
+		return p.up() && p.controlPlane() && p.cluster() == m.cluster() && p.active.machineToken == m.active.machineToken && m.finds(p)
 	})
+}
+
+// finds reports whether a node knows the address of a control plane. One of a pool has it from the discovery service, or uses the shared address,
+// which needs etcd (APIController of machined's controllers/secrets).
+func (m *machine) finds(p *machine) bool {
+	return m == p || m.box == nil || p.serves() || m.active.discovers && p.active.discovers
 }
 
 // activate makes a config the running one.
