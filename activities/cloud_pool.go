@@ -83,7 +83,11 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 	// Talos' discovery service, or else through the endpoint, which needs etcd.
 	mayBegin := owner.Group == cluster.ControlPlaneGroup
 	early := !mayBegin && installsBeforeAPI(ctx, c, in.Ref)
-	return attempt.Poll(ctx, "install machine "+in.Ref.Cloud, c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	every := c.Timing.Poll
+	if mayBegin { // all other nodes may wait for it
+		every = c.Timing.Soon()
+	}
+	return attempt.Poll(ctx, "install machine "+in.Ref.Cloud, every, func(ctx context.Context) (bool, string, error) {
 		if mayBegin = mayBegin || early || c.Kube.isReady(ctx, owner.Cluster); !mayBegin {
 			return false, APISilent, nil
 		}

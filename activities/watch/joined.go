@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -47,6 +48,7 @@ func (w *Watch) updateNodes(
 		}
 		return false, nil, nil
 	}
+	var withoutID []*wire.MemberFact
 	for i := range facts {
 		if waitsForNode(facts[i]) {
 			facts[i].Detail = "no Node object yet"
@@ -58,16 +60,18 @@ func (w *Watch) updateNodes(
 		facts[i].Joined = true
 		facts[i].NodeReady, facts[i].Detail = joined(nodes[at], facts[i].ProviderID)
 		if setID && nodes[at].ProviderID == "" && facts[i].ProviderID != "" {
-			// The next check tries again.
-			if err := api.SetProviderID(ctx, nodes[at].Name, facts[i].ProviderID); err != nil {
-				facts[i].Detail = fmt.Sprintf("its provider ID cannot be set: %v", err)
-			}
+			withoutID = append(withoutID, &facts[i])
 		}
 		if facts[i].NodeReady {
 			least = models.least(least, facts[i].ID, nodes[at])
 		}
 	}
-	return true, least, nil
+	return true, least, attempt.Each(withoutID, func(_ int, f *wire.MemberFact) error {
+		if err := api.SetProviderID(ctx, f.Name, f.ProviderID); err != nil { // the next check tries again
+			f.Detail = fmt.Sprintf("its provider ID cannot be set: %v", err)
+		}
+		return nil
+	})
 }
 
 // joined reports whether a node has joined completely, and what is missing if not.

@@ -18,6 +18,7 @@ import (
 // config from a worker. On a cloud the steps do nothing.
 type pool struct {
 	*group
+	joins *joinWatch
 	tasks *tasks
 	// installed are the ids of members whose installation has ended before the watch has seen that.
 	installed map[string]bool
@@ -62,10 +63,14 @@ func (p *pool) installMachines() {
 		return
 	}
 	for _, m := range p.state.Members {
-		if task := "install " + m.ID; m.Phase == api.MemberBooting && m.CloudState == cloud.MachineCreating && !p.installed[m.ID] && !p.inProgress[task] {
+		if task := "install " + m.ID; p.needsInstallation(m) && !p.inProgress[task] {
 			p.tasks.startMemberTask(p.tasks.untilNewRun, task, func(ctx workflow.Context, _ string) error { p.install(ctx, m); return nil })
 		}
 	}
+}
+
+func (p *pool) needsInstallation(m *api.Member) bool {
+	return m.Phase == api.MemberBooting && m.CloudState == cloud.MachineCreating && !p.installed[m.ID]
 }
 
 // install fails a member only if Talos refuses it. After other errors its deadline decides.
@@ -75,6 +80,10 @@ func (p *pool) install(ctx workflow.Context, m *api.Member) {
 	switch {
 	case err == nil:
 		p.installed[m.ID] = true
+		// The last installation restarts the watch, which then lists the machines at once.
+		if p.joins.watchingJoins && m.CloudState == cloud.MachineCreating && p.findMember(p.needsInstallation) == nil {
+			p.joins.stopJoinWatch()
+		}
 	case ctx.Err() != nil || m.Phase != api.MemberBooting:
 	case runbook.KindOf(err) == fault.Invalid:
 		p.tasks.replacer.failMember(workflow.Now(ctx), m.ID, err)

@@ -165,7 +165,7 @@ func newParts(g *group) *run {
 	r.timeouts = &joinTimeouts{group: g, replacer: r.replacer, tasks: r.tasks}
 	r.joins = &joinWatch{group: g, replacer: r.replacer, template: r.template}
 	r.boots = &firstBoot{group: g, joins: r.joins, replacer: r.replacer, tasks: r.tasks}
-	r.pool = &pool{group: g, tasks: r.tasks, installed: map[string]bool{}}
+	r.pool = &pool{group: g, joins: r.joins, tasks: r.tasks, installed: map[string]bool{}}
 	r.creator = &creator{group: g, joins: r.joins, pool: r.pool, shards: map[int]workflow.Mutex{}}
 	r.remover = &remover{group: g, creator: r.creator}
 	r.readiness = &readiness{group: g, joins: r.joins, tasks: r.tasks}

@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -121,6 +122,46 @@ func (p *Provider) locate(ctx context.Context, bundle secrets.Value, pool cluste
 		p.seen.foundElsewhere(c.MAC)
 	}
 	return seen[max(i, 0)], i >= 0
+}
+
+// redialEvery is the time between two dials of a control plane that reboots. TCP doubles its own pauses.
+const redialEvery = time.Second
+
+// find locates the machine of an installation. A whole cluster may wait for a control plane, so one that has got its config is dialled
+// again while earlier dials are still unanswered.
+func (i *installation) find(ctx context.Context, pool cluster.Pool) (sighting, bool) {
+	c, bundle := i.claim, i.bundle
+	if c.Use.Role != cluster.RoleControlPlane || c.Use.Sent.IsZero() {
+		return i.locate(ctx, bundle, pool, c)
+	}
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	first := make(chan sighting, 1)
+	report := func(s sighting) {
+		select {
+		case first <- s:
+		default:
+		}
+	}
+	reads.Go(func() {
+		s, _ := i.locate(ctx, bundle, pool, c)
+		report(s)
+	})
+	entry, _ := pool.Named(c.Name)
+	for {
+		select {
+		case s := <-first:
+			return s, s.is(c.Identity)
+		case <-time.After(redialEvery):
+			reads.Go(func() {
+				if s := i.look(ctx, bundle, []string{cmp.Or(entry.StaticAddress, c.Use.Address)})[0]; s.is(c.Identity) {
+					report(s)
+				}
+			})
+		}
+	}
 }
 
 func (s *sightings) searchDue(mac string) bool {

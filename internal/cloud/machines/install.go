@@ -52,7 +52,7 @@ func (i *installation) step(ctx context.Context, claims []cluster.Claim) (string
 		return "", err
 	}
 	var found bool
-	switch i.seen, found = i.locate(ctx, i.bundle, pool, i.claim); {
+	switch i.seen, found = i.find(ctx, pool); {
 	case ctx.Err() != nil:
 		return "", fault.Wrap(fault.Unavailable, "read "+i.claim.Name, ctx.Err())
 	case !found && (i.claim.Use.Sent.IsZero() || i.seen.err == nil):
