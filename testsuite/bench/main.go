@@ -51,6 +51,8 @@ type settings struct {
 
 	upgraded []int
 
+	pools, imports []int
+
 	peer peerSettings
 }
 
@@ -128,7 +130,7 @@ func parse(args []string) (s settings, err error) {
 	shapes := fs.String("shapes", "3+10,3+50", "control planes + workers of the clusters, comma-separated")
 	sizes := fs.String("sizes", "20x50,20x250", "groups x machines in each that the provider serves, comma-separated")
 	fs.StringVar(&s.out, "out", "", "page whose sections are replaced; standard output without it")
-	fs.IntVar(&s.runs, "runs", 3, "runs of each provisioning and scale-up; the page shows medians")
+	fs.IntVar(&s.runs, "runs", 3, "runs of each provisioning, import and scale-up; the page shows medians")
 	fs.Float64Var(&s.speed, "speed", 1, "how many times faster than real time the cloud of provisioning runs")
 	fs.StringVar(&s.bin, "bin", "bin", "folder of the commands")
 	fs.StringVar(&s.keep, "keep", "", "folder in which state and logs of every run stay; without it they are removed")
@@ -145,6 +147,8 @@ func parse(args []string) (s settings, err error) {
 	fs.DurationVar(&s.podStop, "pod-stop", 10*time.Second, "how long the pod on each worker of an upgrade takes to terminate")
 	fs.Float64Var(&s.rollSpeed, "roll-speed", 4, "how many times faster than real time the cloud of upgrades runs")
 	upgraded := fs.String("upgraded", "100,1000", "workers of the clusters that are upgraded in simulated time, comma-separated")
+	pools := fs.String("pools", "3,50", "machines of the clusters that are created on a pool, comma-separated")
+	imports := fs.String("imports", "20,200", "nodes of the clusters that are imported, comma-separated")
 	s.peer.flags(fs)
 	if err := fs.Parse(args); err != nil {
 		return s, err
@@ -158,11 +162,13 @@ func parse(args []string) (s settings, err error) {
 	if s.large, err = each(*large, parseSize); err != nil {
 		return s, err
 	}
-	if s.rolls, err = each(*rolls, parseCount); err != nil {
-		return s, err
-	}
-	if s.upgraded, err = each(*upgraded, parseCount); err != nil {
-		return s, err
+	for _, counts := range []struct {
+		into *[]int
+		list string
+	}{{&s.rolls, *rolls}, {&s.upgraded, *upgraded}, {&s.pools, *pools}, {&s.imports, *imports}} {
+		if *counts.into, err = each(counts.list, parseCount); err != nil {
+			return s, err
+		}
 	}
 	if s.only, err = each(*only, oneOf("sections", names())); err != nil {
 		return s, err

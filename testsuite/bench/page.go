@@ -17,6 +17,7 @@ type section struct {
 var sections = []section{
 	{"provisioning", clusters(onCloudscale)},
 	{"aws", clusters(onAWS)},
+	{"machines", ownMachines},
 	{peersName, peers},
 	{"provider", provider},
 	{"loop", loop},
@@ -30,7 +31,7 @@ var sections = []section{
 
 // names are those of the sections. The functions in sections use them, so they are written down again.
 func names() []string {
-	return []string{"provisioning", "aws", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade", "upgrade-size", "backup"}
+	return []string{"provisioning", "aws", "machines", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade", "upgrade-size", "backup"}
 }
 
 // peersName is the section that needs OpenTofu.

@@ -2,13 +2,8 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,26 +45,11 @@ func (u sizedUpgrade) largestInput() string {
 	return fmt.Sprintf("%.0f KB, `%s`", float64(u.Inputs[largest])/1e3, largest)
 }
 
-// upgradesAtSize measures the histories of large upgrades. Simulated time exists only within a test, so it runs one.
-func upgradesAtSize(ctx context.Context, s settings) (_ string, err error) {
-	dir, err := os.MkdirTemp("", "ichor-bench-")
-	if err != nil {
-		return "", err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+// upgradesAtSize measures the histories of large upgrades.
+func upgradesAtSize(ctx context.Context, s settings) (string, error) {
 	var all []sizedUpgrade
 	for _, workers := range s.upgraded {
-		path := filepath.Join(dir, strconv.Itoa(workers))
-		test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-count=1", "-timeout=1h", "-run=^TestUpgradeAtSize$", "./testsuite/lives")
-		test.Env = append(os.Environ(), "WORKERS="+strconv.Itoa(workers), "FIGURES="+path)
-		if out, err := test.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%d workers: %w\n%s", workers, err, out)
-		}
-		var some []sizedUpgrade
-		data, err := os.ReadFile(path)
-		if err == nil {
-			err = json.Unmarshal(data, &some)
-		}
+		some, err := simulate[[]sizedUpgrade](ctx, "TestUpgradeAtSize", "WORKERS", workers)
 		if err != nil {
 			return "", err
 		}
@@ -79,10 +59,6 @@ func upgradesAtSize(ctx context.Context, s settings) (_ string, err error) {
 }
 
 func upgradesAtSizeText(s settings, all []sizedUpgrade) string {
-	var counts []string
-	for _, n := range s.upgraded {
-		counts = append(counts, strconv.Itoa(n))
-	}
 	slices.SortStableFunc(all, func(a, b sizedUpgrade) int { return strings.Compare(a.Upgrade, b.Upgrade) })
 	t := newTable(all, func(u sizedUpgrade) string {
 		return fmt.Sprintf("%s%s, %d workers", strings.ToUpper(u.Upgrade[:1]), u.Upgrade[1:], u.Nodes)
@@ -108,8 +84,7 @@ func upgradesAtSizeText(s settings, all []sizedUpgrade) string {
 	t.row("Nodes that the autoscaler removed", func(u sizedUpgrade) string { return strconv.Itoa(u.Removed) })
 	t.row("Times blocked", func(u sizedUpgrade) string { return strconv.Itoa(u.Blocked) })
 	t.row("Recorded spec", func(u sizedUpgrade) string { return fmt.Sprintf("%.1f KB", float64(u.SpecBytes)/1e3) })
-	return introduction("Upgrades at size", "-only upgrade-size -upgraded "+strings.Join(counts, ","),
-		"The real worker runs in simulated time, with the simulated Temporal, cloud and nodes of [whole lives](../../testsuite/README.md#whole-lives).",
+	return introduction("Upgrades at size", "-only upgrade-size -upgraded "+listed(s.upgraded), simulatedText,
 		`A cluster with three control planes gets the next minor version of Kubernetes, and then that of Talos.
 Groups have up to 500 worker nodes, of which 10% are upgraded at a time. Meanwhile, the autoscaler's requests remove about 5% of the nodes.
 The figures count the events of all workflows during the upgrade, without compression.`) +

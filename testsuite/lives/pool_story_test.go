@@ -105,7 +105,7 @@ spec:
   controlPlane: {replicas: %d, flavor: small}
 `, c.name, p.path, c.talos, c.contract, 200+len(c.name), c.planes)
 	if c.workers > 0 {
-		spec += fmt.Sprintf("  nodeGroups: [{name: worker, flavor: large, min: 0, max: 3, count: %d%s}]\n", c.workers, c.more)
+		spec += fmt.Sprintf("  nodeGroups: [{name: worker, flavor: large, min: 0, max: %d, count: %d%s}]\n", max(3, c.workers), c.workers, c.more)
 	}
 	defer p.slowQueries()()
 	return p.runWith(spec, args...)

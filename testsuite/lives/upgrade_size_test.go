@@ -198,12 +198,8 @@ var largeInputs = []string{
 // TestUpgradeAtSize upgrades a cluster with a spec of 20 KB while the autoscaler removes nodes. The history of a node is as long as in
 // the smallest cluster. For testsuite/bench, WORKERS is another number of worker nodes, and FIGURES a file for the costs.
 func TestUpgradeAtSize(t *testing.T) {
-	controlPlanes, nodes := 1, 3
-	if text := os.Getenv("WORKERS"); text != "" {
-		var err error
-		if nodes, err = strconv.Atoi(text); err != nil {
-			t.Fatalf("WORKERS: %v", err)
-		}
+	controlPlanes, nodes := 1, sizeFrom(t, "WORKERS", 3)
+	if os.Getenv("WORKERS") != "" {
 		controlPlanes = 3
 	}
 	measure := func(spec string, removals int) (out []sized) {
@@ -216,15 +212,7 @@ func TestUpgradeAtSize(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	if path := os.Getenv("FIGURES"); path != "" {
-		data, err := json.Marshal(large)
-		if err == nil {
-			err = os.WriteFile(path, data, 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	writeFigures(t, large)
 	for i, s := range large {
 		if s.SpecBytes < 20_000 || s.Removed == 0 || s.Blocked > 0 {
 			t.Errorf("%s: the spec has %d bytes, %d nodes were removed, and it was blocked %d times", s.Upgrade, s.SpecBytes, s.Removed, s.Blocked)
