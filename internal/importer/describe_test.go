@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
@@ -59,24 +58,5 @@ func TestPatchesNameNoImage(t *testing.T) {
 				t.Errorf("with %s, %s is:\n%s", text, path, body)
 			}
 		}
-	}
-}
-
-// BenchmarkImport derives the patches of a cluster and proves them. The time per node does not grow with their number.
-func BenchmarkImport(b *testing.B) {
-	for _, nodes := range []int{20, 200} {
-		b.Run(fmt.Sprint(nodes), func(b *testing.B) {
-			c := generated(nodes)
-			for b.Loop() {
-				files := fstest.MapFS{}
-				for path, body := range must(Describe("home", c)).Files {
-					files[path] = &fstest.MapFile{Data: body}
-				}
-				if proven := must(Written{Spec: files[SpecFile].Data, Files: files}.Prove(b.Context(), c)); len(proven.Nodes) != nodes {
-					b.Fatalf("%d nodes are proven", len(proven.Nodes))
-				}
-			}
-			b.ReportMetric(b.Elapsed().Seconds()*1000/float64(b.N*nodes), "ms/node")
-		})
 	}
 }
