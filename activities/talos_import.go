@@ -63,7 +63,7 @@ func (i *Imports) CheckImport(ctx context.Context, in ImportInput) (out CheckImp
 		return out, err
 	}
 	silent = slices.DeleteFunc(silent, func(s string) bool { return s == "" })
-	out.Problems = append(silent, slices.DeleteFunc(differs, func(s string) bool { return s == "" })...)
+	out.Problems = slices.Concat(silent, slices.DeleteFunc(differs, func(s string) bool { return s == "" }))
 	if more := len(out.Problems) - mostImportProblems; more > 0 {
 		out.Problems = append(out.Problems[:mostImportProblems], fmt.Sprintf("and %d more", more))
 	}
