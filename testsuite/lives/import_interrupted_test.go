@@ -58,8 +58,9 @@ func (s *stepper) stop(ctx context.Context, after bool) {
 		s.mu.Unlock()
 		return
 	}
+	s.passed = append(s.passed, step)
 	s.reached <- func() { close(goOn) }
-	s.passed, s.reached = append(s.passed, step), nil
+	s.reached = nil
 	s.mu.Unlock()
 	select {
 	case <-goOn:
