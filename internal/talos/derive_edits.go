@@ -195,7 +195,7 @@ func patchOfEdits(edits []configEdit, deletions bool) (secrets.Value, error) {
 		}
 		w := yaml.NewEncoder(&out)
 		w.SetIndent(2)
-		if w.Encode(trees[name]) != nil || w.Close() != nil {
+		if w.Encode(cloneYAML(trees[name])) != nil || w.Close() != nil {
 			return secrets.Value{}, fault.New(fault.Internal, "write a config patch", "a document cannot be encoded")
 		}
 	}
@@ -215,6 +215,16 @@ func setYAML(into *yaml.Node, path []string, value *yaml.Node) {
 		}
 		setYAML(yamlField(into, path[0]), path[1:], value)
 	}
+}
+
+// cloneYAML copies a value for the encoder, which removes the tags of its input. Numbers and booleans would then count as texts.
+func cloneYAML(n *yaml.Node) *yaml.Node {
+	out := *n
+	out.Content = make([]*yaml.Node, len(n.Content))
+	for i, child := range n.Content {
+		out.Content[i] = cloneYAML(child)
+	}
+	return &out
 }
 
 func yamlText(s string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s} }
