@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -12,19 +13,42 @@ import (
 	"github.com/ichor-project/ichor/internal/talos"
 )
 
-func TestBooleansAndNumbersAreSharedAndNotWithheld(t *testing.T) {
-	c := generated(4)
-	patches := []configpatcher.Patch{must(configpatcher.LoadPatch([]byte(`
-machine:
-  kubelet: {extraConfig: {maxPods: 250, serializeImagePulls: false}}
-  registries: {config: {registry.example.com: {auth: {username: me, password: hunter2}}}}
-cluster: {allowSchedulingOnControlPlanes: true}`)))}
-	for i := range c.Nodes {
-		n := &c.Nodes[i]
+// patched returns nodes with a patch in their configs.
+func patched(nodes []Node, text string) []Node {
+	nodes = slices.Clone(nodes)
+	for i := range nodes {
+		n, patches := &nodes[i], []configpatcher.Patch{must(configpatcher.LoadPatch([]byte(text)))}
 		n.Config = secrets.NewValue(must(must(configpatcher.Apply(configpatcher.WithBytes(n.Config.Reveal()), patches)).Bytes()))
 		n.Facts.ConfigSHA256 = must(talos.Digest(n.Config))
 	}
-	d := must(Describe("home", c))
+	return nodes
+}
+
+// proven describes a cluster, and requires that the files give each node its config.
+func proven(t *testing.T, c Cluster) Description {
+	t.Helper()
+	d, err := Describe("home", c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := fstest.MapFS{}
+	for path, body := range d.Files {
+		files[path] = &fstest.MapFile{Data: body}
+	}
+	if _, err := (Written{Spec: files[SpecFile].Data, Files: files}).Prove(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func TestBooleansAndNumbersAreSharedAndNotWithheld(t *testing.T) {
+	c := generated(4)
+	c.Nodes = patched(c.Nodes, `
+machine:
+  kubelet: {extraConfig: {maxPods: 250, serializeImagePulls: false}}
+  registries: {config: {registry.example.com: {auth: {username: me, password: hunter2}}}}
+cluster: {allowSchedulingOnControlPlanes: true}`)
+	d := proven(t, c)
 	var withheld []string
 	for _, w := range d.Withheld {
 		withheld = append(withheld, w.Settings...)
@@ -37,11 +61,12 @@ cluster: {allowSchedulingOnControlPlanes: true}`)))}
 			t.Errorf("the patch of all nodes lacks %q:\n%s", want, all)
 		}
 	}
-	files := fstest.MapFS{}
-	for path, body := range d.Files {
-		files[path] = &fstest.MapFile{Data: body}
-	}
-	if _, err := (Written{Spec: files[SpecFile].Data, Files: files}).Prove(t.Context(), c); err != nil {
-		t.Error(err)
+}
+
+func TestOneWorkerHasAnotherEndpoint(t *testing.T) {
+	c := generated(5)
+	copy(c.Nodes[3:], patched(c.Nodes[3:4], "cluster: {controlPlane: {endpoint: 'https://10.0.0.10:6443'}}"))
+	if own := string(proven(t, c).Files["patches/node/node003.yaml"]); !strings.Contains(own, "https://10.0.0.10:6443") {
+		t.Errorf("the patch of the worker lacks its endpoint:\n%s", own)
 	}
 }

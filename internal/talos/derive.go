@@ -215,10 +215,21 @@ func (d Derivation) firstUnproven(plain map[cluster.Role]config.Provider) string
 
 // withDerived returns a config with patches; nil if one cannot be applied, or if cfg is nil.
 func withDerived(cfg config.Provider, patches []DerivedPatch) config.Provider {
+	if cfg == nil || len(patches) == 0 {
+		return cfg
+	}
+	// Machinery's clones share the URL of the endpoint, so a patch of it would also change the config of the caller.
+	raw, err := encode(cfg)
+	if err == nil {
+		cfg, err = readConfig(raw)
+	}
+	if err != nil {
+		return nil
+	}
 	for _, p := range patches {
 		patch, err := configpatcher.LoadPatch(p.Body.Reveal())
 		strategic, ok := patch.(configpatcher.StrategicMergePatch)
-		if cfg == nil || err != nil || !ok {
+		if err != nil || !ok {
 			return nil
 		}
 		if cfg, err = configpatcher.StrategicMerge(cfg, strategic); err != nil {
