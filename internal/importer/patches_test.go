@@ -24,7 +24,7 @@ func patched(nodes []Node, text string) []Node {
 	return nodes
 }
 
-// proven describes a cluster, and requires that the files give each node its config.
+// proven describes a cluster, and requires that the files give each node its config, without a warning.
 func proven(t *testing.T, c Cluster) Description {
 	t.Helper()
 	d, err := Describe("home", c)
@@ -35,8 +35,8 @@ func proven(t *testing.T, c Cluster) Description {
 	for path, body := range d.Files {
 		files[path] = &fstest.MapFile{Data: body}
 	}
-	if _, err := (Written{Spec: files[SpecFile].Data, Files: files}).Prove(t.Context(), c); err != nil {
-		t.Fatal(err)
+	if p, err := (Written{Spec: files[SpecFile].Data, Files: files}).Prove(t.Context(), c); err != nil || len(p.Warnings) > 0 {
+		t.Fatalf("the proof gives %v, and the warnings %v", err, p.Warnings)
 	}
 	return d
 }
@@ -68,5 +68,13 @@ func TestOneWorkerHasAnotherEndpoint(t *testing.T) {
 	copy(c.Nodes[3:], patched(c.Nodes[3:4], "cluster: {controlPlane: {endpoint: 'https://10.0.0.10:6443'}}"))
 	if own := string(proven(t, c).Files["patches/node/node003.yaml"]); !strings.Contains(own, "https://10.0.0.10:6443") {
 		t.Errorf("the patch of the worker lacks its endpoint:\n%s", own)
+	}
+}
+
+func TestNodesKeepTheirRegionAndZone(t *testing.T) {
+	c := generated(1)
+	c.Nodes = patched(c.Nodes, "machine: {nodeLabels: {topology.kubernetes.io/region: home, topology.kubernetes.io/zone: cellar}}")
+	if own := string(proven(t, c).Files["patches/node/node000.yaml"]); !strings.Contains(own, "zone: cellar") {
+		t.Errorf("the patch of the node lacks its zone:\n%s", own)
 	}
 }

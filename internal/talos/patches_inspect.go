@@ -167,6 +167,10 @@ func (n *inspection) labels() {
 	for _, l := range node.Labels {
 		labels[l.Key] = l.Value
 	}
+	if n.isPlain() { // drivers of volumes need them, and Ichor keeps those that a patch has
+		delete(labels, "topology.kubernetes.io/region")
+		delete(labels, "topology.kubernetes.io/zone")
+	}
 	for _, p := range cluster.CheckNode(labels, node.Taints) {
 		n.flaw("%s %s", p.Field, p.Reason)
 	}
