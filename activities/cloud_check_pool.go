@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // poolNetworkProblems checks the addresses of a cluster that is about to be created on a pool. It leaves out what the store does not tell.
@@ -15,10 +16,8 @@ func poolNetworkProblems(ctx context.Context, c *Cloud, name string, spec cluste
 	if !spec.Cloud.HasPool() || !c.awaitsControlPlanes(ctx, name) {
 		return nil
 	}
-	if other := clusterWithVIP(ctx, c.Store, name, spec.Endpoint.VIP); other != "" {
-		out = append(out, cloud.AccountProblem{
-			Field: "spec.endpoint.vip", Problem: fmt.Sprintf("is that of cluster %q, too; choose an unused address", other),
-		})
+	if problem, _ := vipProblem(ctx, c.Store, name, spec.Endpoint.VIP); problem != "" { // the creation asks the store again
+		out = append(out, cloud.AccountProblem{Field: "spec.endpoint.vip", Problem: problem})
 	}
 	pool, _ := ReadPool(ctx, c.Store, cluster.Ref{Name: name}, spec.Cloud) // the provider reports the error
 	places := spec.Placements(cluster.ControlPlaneGroup)
@@ -34,18 +33,28 @@ func poolNetworkProblems(ctx context.Context, c *Cloud, name string, spec cluste
 	return out
 }
 
-// clusterWithVIP returns another cluster that has a virtual IP address, empty if none is known.
-func clusterWithVIP(ctx context.Context, s Store, name, vip string) string {
+// vipProblem returns why a new cluster cannot have a virtual IP address, empty if it can. A record that cannot be read is left out, so that
+// it stops no other cluster.
+func vipProblem(ctx context.Context, s Store, name, vip string) (string, error) {
 	if vip == "" {
-		return ""
+		return "", nil
 	}
-	names, _ := s.Names(ctx) // a store that is away stops the creation anyway
+	names, err := s.Names(ctx)
 	for _, other := range names {
 		if rec, _, err := s.Record(ctx, other); err == nil && other != name && rec.Phase != cluster.PhaseDeleted && rec.Spec.Endpoint.VIP == vip {
-			return other
+			return fmt.Sprintf("is that of cluster %q, too; choose an unused address", other), nil
 		}
 	}
-	return ""
+	return "", err
+}
+
+// refuseUsedVIP returns Invalid for the problem of vipProblem.
+func refuseUsedVIP(ctx context.Context, s Store, c cluster.Cluster) error {
+	problem, err := vipProblem(ctx, s, c.Metadata.Name, c.Spec.Endpoint.VIP)
+	if problem != "" {
+		return fault.New(fault.Invalid, "check the spec", "spec.endpoint.vip: %s", problem)
+	}
+	return err
 }
 
 // firewallBlocks reports whether the nodes refuse their machine API to an IPv4 address. It is false for an unknown one.

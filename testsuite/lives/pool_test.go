@@ -1,10 +1,14 @@
 package lives
 
 import (
+	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -169,6 +173,12 @@ func TestTwoClustersWantTheLastMachine(t *testing.T) {
 		p.cluster.name = "twin" // the story derives the address from the length of the name
 		p.world.CallFrom("192.168.9.9")
 		p.says(false, "plan -f -", `is that of cluster "demo"`, "192.168.9.9/32")
+		var twin cluster.Cluster // as Git and the temporal CLI start it, without a plan
+		p.must(json.Unmarshal([]byte(p.run("spec", "publish", "-f", "-").out), &twin))
+		run, err := p.client.ExecuteWorkflow(p.t.Context(), client.StartWorkflowOptions{ID: cluster.LifecycleID("twin"), TaskQueue: "ichor"},
+			api.TypeProvisionCluster, twin)
+		p.must(err)
+		p.wantTexts("the creation", fmt.Sprint(run.Get(p.t.Context(), nil)), `is that of cluster "demo"`)
 		p.worker.Stop()
 		for _, name := range []string{demo, "other"} {
 			p.autoscaler(name, api.SignalIncreaseSize, api.ScaleRequest{Delta: 1})
