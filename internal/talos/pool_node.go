@@ -74,8 +74,9 @@ func (n *poolNode) apply(cfg coreconfig.Provider) (coreconfig.Provider, error) {
 		return nil, err
 	}
 	docs := slices.DeleteFunc(cfg.Clone().Documents(), func(d config.Document) bool { return d.Kind() == runtime.UnattendedInstallConfigKind })
+	nodeDocument := asDocument(cfg, n.contract, k8s.KubeNodeConfig)
 	for _, d := range docs {
-		n.edit(d)
+		n.edit(d, nodeDocument)
 	}
 	if cfg, err = container.New(docs...); err != nil {
 		return nil, err
@@ -88,10 +89,10 @@ func (n *poolNode) apply(cfg coreconfig.Provider) (coreconfig.Provider, error) {
 	return cfg, nil
 }
 
-// edit makes the changes that a merge cannot make, since they remove something.
+// edit makes the changes that a merge cannot make, since they remove something. With nodeDocument, labels and taints are in a KubeNodeConfig.
 //
 //nolint:staticcheck // configs of the contract v1.13 have these settings in their older form
-func (n *poolNode) edit(doc config.Document) {
+func (n *poolNode) edit(doc config.Document, nodeDocument bool) {
 	if node, ok := doc.(*k8s.KubeNodeConfigV1Alpha1); ok && n.runsPods {
 		delete(node.LabelsConfig, constants.LabelExcludeFromExternalLB)
 		if node.TaintsConfig[constants.LabelNodeRoleControlPlane] == constants.TaintEffectNoSchedule {
@@ -111,7 +112,7 @@ func (n *poolNode) edit(doc config.Document) {
 	if n.SAN != "" && !slices.Contains(m.MachineCertSANs, n.SAN) {
 		m.MachineCertSANs = append(m.MachineCertSANs, n.SAN)
 	}
-	if n.runsPods && !n.contract.MultidocKubernetesConfigSupported() {
+	if n.runsPods && !nodeDocument {
 		delete(m.MachineNodeLabels, constants.LabelExcludeFromExternalLB)
 		c.AllowSchedulingOnControlPlanes = cmp.Or(c.AllowSchedulingOnControlPlanes, c.AllowSchedulingOnMasters, new(true))
 	}
