@@ -69,7 +69,7 @@ func (p *poolSetup) askDisk(ctx context.Context, m *inspected, given string) err
 	}
 	q := initQuestion{flag: "disk", title: fmt.Sprintf("Disk for Talos on %s (%s)", m.entry.Name, m.Address)}
 	for _, d := range candidates {
-		detail := fmt.Sprintf("%s, %d GB, %s %s", d.Device, d.Bytes/1e9, cmp.Or(strings.Join(d.Contents, ", "), "blank"), diskRemarks(d))
+		detail := fmt.Sprintf("%s, %s, %s %s", d.Device, plan.DiskSize(d), cmp.Or(strings.Join(d.Contents, ", "), "blank"), diskRemarks(d))
 		q.options = append(q.options, initOption{h.DiskID(d), printable(detail)})
 	}
 	return p.repeat(ctx, q, func(line string) error {

@@ -77,9 +77,17 @@ func DescribeDisks(h cluster.Hardware, disks []cluster.Disk) string {
 		if len(d.Contents) > 0 {
 			has = "with " + strings.Join(d.Contents, ", ")
 		}
-		out[i] = fmt.Sprintf("%q (%s, %d GB, %s)", h.DiskID(d), d.Device, d.Bytes/1e9, has)
+		out[i] = fmt.Sprintf("%q (%s, %s, %s)", h.DiskID(d), d.Device, DiskSize(d), has)
 	}
 	return strings.Join(out, " and ")
+}
+
+// DiskSize returns the size of a disk in the decimal units of its label.
+func DiskSize(d cluster.Disk) string {
+	if d.Bytes < 1e9 {
+		return fmt.Sprintf("%d MB", d.Bytes/1e6)
+	}
+	return fmt.Sprintf("%d GB", d.Bytes/1e9)
 }
 
 // dataDisks are the writable disks beside the system disk that are not blank. USB drives count, except for Talos' ISO.

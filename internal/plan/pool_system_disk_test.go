@@ -53,8 +53,8 @@ func TestOnlyAnIdentifiedDiskIsWritten(t *testing.T) {
 }
 
 func TestTheProposedDiskHasAnIdentifier(t *testing.T) {
-	h := cluster.Hardware{Disks: []cluster.Disk{{Device: "/dev/md0"}, {Device: "/dev/sda", Serial: "A"}}}
-	if _, why := SystemDisk(cluster.PoolMachine{Name: "node1"}, h, ""); !strings.Contains(why, `set disk: "serial:A"`) {
+	h := cluster.Hardware{Disks: []cluster.Disk{{Device: "/dev/md0", Bytes: 256 << 20}, {Device: "/dev/sda", Serial: "A"}}}
+	if _, why := SystemDisk(cluster.PoolMachine{Name: "node1"}, h, ""); !strings.Contains(why, `set disk: "serial:A"`) || !strings.Contains(why, "268 MB") {
 		t.Error(why)
 	}
 }
