@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -124,8 +125,12 @@ func (p *Provider) locate(ctx context.Context, bundle secrets.Value, pool cluste
 	return seen[max(i, 0)], i >= 0
 }
 
-// redialEvery is the time between two dials of a control plane that reboots. TCP doubles its own pauses.
-const redialEvery = time.Second
+const (
+	// redialEvery is the time between two dials of a control plane that reboots. TCP doubles its own pauses.
+	redialEvery = time.Second
+	// mostRedials is how many fit into the timeout of a dial. More would be reads of a machine that answers slowly, and slow it further.
+	mostRedials = 5
+)
 
 // find locates the machine of an installation. A whole cluster may wait for a control plane, so one that has got its config is dialled
 // again while earlier dials are still unanswered.
@@ -150,12 +155,18 @@ func (i *installation) find(ctx context.Context, pool cluster.Pool) (sighting, b
 		report(s)
 	})
 	entry, _ := pool.Named(c.Name)
+	var redials atomic.Int32
 	for {
 		select {
 		case s := <-first:
 			return s, s.is(c.Identity)
 		case <-time.After(redialEvery):
+			if redials.Load() == mostRedials {
+				continue
+			}
+			redials.Add(1)
 			reads.Go(func() {
+				defer redials.Add(-1)
 				if s := i.look(ctx, bundle, []string{cmp.Or(entry.StaticAddress, c.Use.Address)})[0]; s.is(c.Identity) {
 					report(s)
 				}
