@@ -220,9 +220,14 @@ func TestMachinesOfAPoolMove(t *testing.T) {
 				p.t.Fatalf("%s has Talos %s, or the config of another node", m.Name, m.Talos)
 			}
 		}
-		p.world.EmptyNode("node2")
+
+		// The request is late: the autoscaler has drained the earlier node2.
+		time.Sleep(5 * time.Minute)
+		p.world.RunPod("node2")
+		since := len(p.world.Events())
 		p.autoscaler(demo, api.SignalDeleteNodes, api.ScaleRequest{Nodes: []string{"ichor://node2"}})
 		p.until("node2 is free again", func() bool { return p.claim("node2").Free() })
+		p.wantEvents(since, world.Evicted, 1)
 		p.wantServing(workers, "node3", "node4")
 	})
 }

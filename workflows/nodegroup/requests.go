@@ -341,10 +341,11 @@ func (q *requests) cancelRequest(now time.Time, req api.ScaleRequest) string {
 }
 
 // needsDrain reports whether to evict a member's pods before its machine is deleted. The
-// autoscaler has drained the nodes that it knows.
+// autoscaler has drained the nodes that it knows. On a pool that may have been an earlier node: it asks after its drain, however
+// long that took, and names the node only by the name and the provider ID, which return with the machine.
 func (q *requests) needsDrain(now time.Time, m *api.Member, req api.ScaleRequest) bool {
 	known := m.Joined() && (!q.requiresEvidence || now.Sub(m.Since) >= autoscalerNoticesNode)
-	return req.Origin != api.OriginAutoscaler || !known && q.requiresEvidence
+	return req.Origin != api.OriginAutoscaler || !known && q.requiresEvidence || q.CloudContext.Capabilities.Pool
 }
 
 // autoscalerNoticesNode is how long after joining a node is surely known to the autoscaler:
