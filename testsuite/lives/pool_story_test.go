@@ -34,8 +34,8 @@ type poolCluster struct {
 	name, talos     string
 	contract        string
 	planes, workers int
-	// more are further settings of the node group.
-	more string
+	// more are further settings of the node group, and morePlanes of the control plane.
+	more, morePlanes string
 }
 
 const (
@@ -102,8 +102,8 @@ spec:
   network: {cidr: 10.0.0.0/24, adminCIDRs: [127.0.0.0/8]}
   endpoint: {vip: 10.0.0.%d}
   updates: {singleControlPlane: true}
-  controlPlane: {replicas: %d, flavor: small}
-`, c.name, p.path, c.talos, c.contract, 200+len(c.name), c.planes)
+  controlPlane: {replicas: %d, flavor: small%s}
+`, c.name, p.path, c.talos, c.contract, 200+len(c.name), c.planes, c.morePlanes)
 	if c.workers > 0 {
 		spec += fmt.Sprintf("  nodeGroups: [{name: worker, flavor: large, min: 0, max: %d, count: %d%s}]\n", max(3, c.workers), c.workers, c.more)
 	}

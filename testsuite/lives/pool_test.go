@@ -301,6 +301,15 @@ func TestControlPlaneOfAPoolIsReplaced(t *testing.T) {
 		if m := p.machines(planes); !slices.ContainsFunc(m, patched) {
 			p.t.Fatal("node3 lacks its patch")
 		}
+
+		// Repair replaces a node whose name ichor replace would refuse.
+		p.cluster.morePlanes = ", repair: auto"
+		p.does(applyFile)
+		p.world.PowerBox("node2", true)
+		p.world.PowerBox("node1", false)
+		p.until("node2 replaces node1", func() bool { return p.claim("node2").State == cluster.ClaimMember && p.idle() })
+		p.until("node1 is dirty", func() bool { return p.claim("node1").State == cluster.ClaimDirty })
+		p.wantServing(planes, "node2", "node3", "node4")
 	})
 }
 
