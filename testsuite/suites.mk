@@ -116,8 +116,10 @@ demos: ## The demonstrations, with checks of their output; CLOUD=aws
 matrix chaos chaos-upgrade never-lost: V = 1
 chaos chaos-upgrade: TIMEOUT = 300m
 
-matrix: ## Kill the worker before and after every step
-	$(call suite,./testsuite/chaos/matrix)
+# A pool has tests of its own, which need no cloud.
+on_pool := $(filter machines,$(CLOUD))
+matrix: ## Kill the worker before and after every step; CLOUD=aws or machines
+	$(call suite,$(if $(on_pool),$(if $(RUN),,-run '^TestKillMatrix(Pool|Import)$$')) ./testsuite/chaos/matrix,$(if $(on_pool),ICHOR_TEST_CLOUD=))
 
 matrix-short: export ICHOR_ONE_MOMENT = yes
 matrix-short: ## Kill it after every step that creates or deletes a cluster
@@ -205,7 +207,7 @@ histories: build $(TEST_TOOLS) ## Record the histories that the replay test keep
 
 # The section "loop" compares with the provider of this commit; testsuite/bench names it, too.
 bench: $(BIN)/released/7630e8e9/ichor-grpcprovider
-bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl ## Measure provisioning, provider, scale-up, idle groups, upgrades, their histories and backups into docs/reference/benchmarks.md; ONLY=section
+bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl ## Measure provisioning, imports, provider, scale-up, idle groups, upgrades, their histories and backups into docs/reference/benchmarks.md; ONLY=section
 	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md
 
 # tofu init installs the providers of cloudscale.ch and Talos from OpenTofu's registry.

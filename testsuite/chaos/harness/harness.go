@@ -53,6 +53,7 @@ type Harness struct {
 	dir        string
 	bin        string
 	cloud      cloudFacts
+	pool       stack.MachinePool // as at the last check
 	supervisor *supervisor
 }
 

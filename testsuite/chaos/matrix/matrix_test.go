@@ -18,6 +18,9 @@ import (
 // plan kills the worker at one moment of the first attempt of every row.
 type plan struct {
 	moment temporalproxy.Moment
+	// wanted are the rows that must fire, and row names that of a task. Both are nil for the life of a cluster on a cloud.
+	wanted []string
+	row    func(temporalproxy.Task) string
 
 	mu    sync.Mutex
 	fired []string
@@ -35,10 +38,14 @@ func (p *plan) hook(h *harness.Harness, task temporalproxy.Task, m temporalproxy
 		p.seen = map[string]bool{}
 	}
 	p.seen[task.Activity] = true
-	if m != p.moment || slices.Contains(p.fired, harness.Row(task)) || p.only != nil && !slices.Contains(p.only, harness.Row(task)) {
+	row := harness.Row(task)
+	if p.row != nil {
+		row = p.row(task)
+	}
+	if m != p.moment || slices.Contains(p.fired, row) || p.only != nil && !slices.Contains(p.only, row) {
 		return false
 	}
-	p.fired = append(p.fired, harness.Row(task))
+	p.fired = append(p.fired, row)
 	h.Kill(task)
 	return true
 }
@@ -50,7 +57,11 @@ const idleRounds = 3
 func (p *plan) missed() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(rows(), func(want string) bool { return slices.Contains(p.fired, want) })
+	all := slices.Clone(p.wanted)
+	if all == nil {
+		all = rows()
+	}
+	return slices.DeleteFunc(all, func(want string) bool { return slices.Contains(p.fired, want) })
 }
 
 // hasFired reports whether the worker was killed at a row.
@@ -83,7 +94,7 @@ func (p *plan) check(t *testing.T) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(p.seen)) {
-		if why, ok := notHere[name]; ok {
+		if why, ok := notHere[name]; ok && p.wanted == nil {
 			t.Errorf("%s ran, which was said to be only %s: it needs a row", name, why)
 		}
 	}
@@ -105,33 +116,40 @@ func TestKillMatrix(t *testing.T) {
 			t.Parallel()
 			p := &plan{moment: moment}
 			h := harness.Start(t, harness.Options{Hook: p.hook, SharedAPIServers: true, Settings: map[string]string{"ICHOR_NODE_INTERVAL": "1h"}})
-			h.Spec.Spec.Addons = firstAddons(t, h)
-			for idle := 0; ; {
-				before := len(p.missed())
-				h.MustProvision(t)
-				h.MustDelete(t)
-				missed := p.missed()
-				if len(missed) == before {
-					idle++
-				}
-				if len(missed) == 0 || idle == idleRounds {
-					break
-				}
-				// A kill also ends the activities that run beside its row, and can make their rows unnecessary: a create
-				// is then found by a search, and a resource that became ready meanwhile needs no wait. Such rows get
-				// another cluster. In the worst case each cluster serves one row.
-				t.Logf("%s: another round for %v", moment, missed)
-				p.restrict(missed)
+			p.rounds(t, h, func() {
 				h.Republish(t)
 				h.Spec.Spec.Addons = firstAddons(t, h)
-			}
-			p.check(t)
-			if h.Kills() < len(p.fired)/2 { // one kill may serve rows that run together
-				t.Errorf("%d rows fired and %d workers were killed", len(p.fired), h.Kills())
-			}
-			t.Logf("%s: %d rows fired, %d workers killed: %s", moment, len(p.fired), h.Kills(), strings.Join(p.fired, ", "))
+				h.MustProvision(t)
+				h.MustDelete(t)
+			})
 		})
 	}
+}
+
+// rounds repeats a story until all rows have fired, and checks the result.
+func (p *plan) rounds(t *testing.T, h *harness.Harness, story func()) {
+	t.Helper()
+	for idle := 0; ; {
+		before := len(p.missed())
+		story()
+		missed := p.missed()
+		if len(missed) == before {
+			idle++
+		}
+		if len(missed) == 0 || idle == idleRounds {
+			break
+		}
+		// A kill also ends the activities that run beside its row, and can make their rows unnecessary: a create
+		// is then found by a search, and a resource that became ready meanwhile needs no wait. Such rows get
+		// another cluster. In the worst case each cluster serves one row.
+		t.Logf("%s: another round for %v", p.moment, missed)
+		p.restrict(missed)
+	}
+	p.check(t)
+	if h.Kills() < len(p.fired)/2 { // one kill may serve rows that run together
+		t.Errorf("%d rows fired and %d workers were killed", len(p.fired), h.Kills())
+	}
+	t.Logf("%s: %d rows fired, %d workers killed: %s", p.moment, len(p.fired), h.Kills(), strings.Join(p.fired, ", "))
 }
 
 // settings prints waits in a fixed order.

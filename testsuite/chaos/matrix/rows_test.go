@@ -37,7 +37,7 @@ var notHere = map[string]string{
 	"FollowCluster": "for clusters that follow Git",
 	"ReportSource":  "for clusters that follow Git",
 
-	"InstallMachine": "for machines of a pool, see TestPoolLosesResults of testsuite/lives",
+	"InstallMachine": "for machines of a pool, see TestKillMatrixPool",
 
 	"RestartSilentMachine": "for machines whose first boot hangs, see TestFirstBootHangs of testsuite/lives",
 
@@ -45,18 +45,16 @@ var notHere = map[string]string{
 
 	"FindDeparted": "for worker nodes whose change fails or takes long, see TestNodesLeaveDuringAnUpgrade of testsuite/lives",
 
-	// Kills around these are in TestRelease of testsuite/lives.
+	// Kills around these are in TestKillMatrixImport.
 	"StopWorkflows":      "for releases",
 	"ReleaseRecord":      "for releases",
 	"CopyReleasedRecord": "for releases",
 	"FinishRelease":      "for releases",
-
-	// Kills around these are in TestImport of testsuite/lives.
-	"OpenImport":    "for imports",
-	"CheckImport":   "for imports",
-	"ClaimImported": "for imports",
-	"FinishImport":  "for imports",
-	"DiscardImport": "for imports",
+	"OpenImport":         "for imports",
+	"CheckImport":        "for imports",
+	"ClaimImported":      "for imports",
+	"FinishImport":       "for imports",
+	"DiscardImport":      "for imports",
 
 	// Kills around these are in TestNotices of testsuite/e2e.
 	"FindReceivers": "for messages to people",
