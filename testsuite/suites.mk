@@ -123,7 +123,7 @@ matrix: ## Kill the worker before and after every step; CLOUD=aws or machines
 
 matrix-short: export ICHOR_ONE_MOMENT = yes
 matrix-short: ## Kill it after every step that creates or deletes a cluster
-	$(call suite,-run '^TestKillMatrix(RowsAreTheRegistry)?$$' ./testsuite/chaos/matrix)
+	$(call suite,-run '^TestKillMatrix(Pool|RowsAreTheRegistry)?$$' ./testsuite/chaos/matrix)
 
 chaos: ## Random faults and kills while clusters are created and deleted: SEEDS=200, or one SEED=number
 	$(call suite,./testsuite/chaos/random)
