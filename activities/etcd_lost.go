@@ -165,10 +165,7 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 			}
 		}
 	}
-	if out.stop = "stop them in the cloud's panel, or"; rec.Spec.Cloud.HasPool() { // a pool knows nothing of power
-		out.stop = "switch them off, and"
-	}
-	out.hint = e.firewallHint(rec, have.provider.Capabilities().Firewall, out.silent())
+	out.hint, out.stop = e.firewallHint(rec, have.provider.Capabilities().Firewall, out.silent()), stopText(rec)
 	return out, nil
 }
 

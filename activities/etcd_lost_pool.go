@@ -47,3 +47,11 @@ func goneText(rec cluster.Record, node string) string {
 	}
 	return "the cloud reports that the machine of " + node + " is gone"
 }
+
+// stopText begins the advice for machines that are lost. A pool knows nothing of power, so it needs a confirmation in any case.
+func stopText(rec cluster.Record) string {
+	if rec.Spec.Cloud.HasPool() {
+		return "switch them off, and"
+	}
+	return "stop them in the cloud's panel, or"
+}
