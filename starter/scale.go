@@ -183,13 +183,13 @@ func (a groupCommands) requestAndReport(ctx context.Context, g groupName, op str
 // followAndReport follows a group until it has no operation in progress.
 func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g groupName, op string, begun time.Time, res *api.ScaleResult) error {
 	s, err := a.followGroup(ctx, t, g, op, begun)
-	if err != nil {
-		return err
-	}
-	if res != nil && s.Target > res.Target {
+	if res != nil && s.Target > res.Target { // this explains more than that a kept node is not ready
 		if i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Spared != "" }); i >= 0 && op == api.SignalSetTarget {
 			return &runError{Kind: fault.Unsafe, Message: fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)}
 		}
+	}
+	if err != nil {
+		return err
 	}
 	if a.isJSON() {
 		if res == nil {

@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // loseOnlyPlane makes a backup, and then loses the only control plane. The node groups still run.
@@ -41,6 +43,10 @@ func TestSurvivorsAreProtected(t *testing.T) {
 			l.pass(20 * time.Minute)
 			l.await("its repair is due, and held", func() bool { return strings.Contains(l.run("status", demo).out, "ichor unprotect demo "+silent) })
 			l.ichor("scale", demo+"/"+workers, "--to", "1")
+			l.pass(time.Minute)
+			l.says("ichor unprotect demo "+silent, "group", demo+"/"+workers)
+			l.must(l.client.SignalWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", api.SignalDeleteNodes,
+				api.ScaleRequest{Origin: api.OriginAutoscaler, Nodes: []string{ready}}))
 			l.pass(time.Minute)
 			l.says("ichor unprotect demo "+ready, "group", demo+"/"+workers)
 			if got := l.names(workers); !slices.Equal(got, all) {

@@ -91,6 +91,16 @@ func TestScaleDownKeepsLocalVolumes(t *testing.T) {
 		l.wantServing(workers, all[1])
 	})
 
+	afterCreation(t, "on a node that is not ready", one, func(l *life) {
+		all, since := l.names(workers), len(l.world.Events())
+		l.world.PinVolume(all[0], claim)
+		l.dies(all[0], l.world.Kill)
+		l.pass(3 * time.Minute)
+		l.refusesForVolumes("scale", group, "--to", "1", "--wait")
+		l.wantServing(workers, all...)
+		l.wantEvents(since, world.Deleted, 0)
+	})
+
 	afterCreation(t, "a lower max", one, func(l *life) {
 		l.ichor("scale", group, "--to", "3", "--wait")
 		all := l.names(workers)
