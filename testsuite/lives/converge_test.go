@@ -44,6 +44,9 @@ func (l *life) putRight() {
 	if !l.within(time.Hour, func() bool { return l.unhealthy() == "" }) {
 		l.t.Fatalf("the cluster has its file, but %s", l.unhealthy())
 	}
+	if !l.within(20*time.Minute, func() bool { return l.returning() == 0 }) {
+		l.t.Fatal("a dirty machine is back, and is not reset")
+	}
 	// Groups compare themselves with the cloud every 15 minutes, and back off for up to 30 after failed creates.
 	for waits := 0; !l.try("status", demo, "--drift"); waits++ {
 		if waits == 2 {
@@ -84,7 +87,8 @@ func (l *life) help() {
 		l.ichor("source", "resume", fleet, "--commit", l.head)
 	case c.State == cluster.FollowApproval:
 		l.approveDeletions()
-	case c.State == cluster.FollowRefused && l.lastGood() != l.file: // nodes have got a newer version since the revert was written
+	case (c.State == cluster.FollowRefused || c.State == cluster.FollowWaiting) && l.lastGood() != l.file:
+		// Nodes have got a newer version since the revert was written.
 		l.deliver(l.lastGood())
 	case c.State == cluster.FollowStopped, c.State == cluster.FollowFailed:
 		l.resumeCluster()

@@ -16,8 +16,8 @@ import (
 // fixedSeeds run without LIVES. They have a pause with a newer commit, a renamed group, starts through Temporal and a silent survivor.
 var fixedSeeds = []uint64{3, 4, 7}
 
-// poolSeed runs on a pool with them.
-const poolSeed = 1
+// poolSeeds run on a pool with them. They have a replacement that outlasts a revert, and a dirty machine that returns.
+var poolSeeds = []uint64{1, 61, 183}
 
 // leastSteps is the length of the shortest life.
 const leastSteps = 14
@@ -30,7 +30,9 @@ func TestLives(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { drawLife(t, seed, onPool) })
 	}
 	if !onPool && os.Getenv("LIVES") == "" {
-		t.Run("on a pool", func(t *testing.T) { drawLife(t, poolSeed, true) })
+		for _, seed := range poolSeeds {
+			t.Run(fmt.Sprint("on a pool, seed=", seed), func(t *testing.T) { drawLife(t, seed, true) })
+		}
 	}
 }
 

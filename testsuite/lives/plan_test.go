@@ -24,6 +24,8 @@ const (
 type forecast struct {
 	code    int
 	effects effects
+	// owed is how many deletions were decided before: of dirty machines that are back, and of nodes whose replacements have begun for an earlier file.
+	owed int
 	// reboots are the groups whose nodes it reboots.
 	reboots map[string]bool
 	// exact says that the plan was made for a cluster at rest, to which nothing else has happened since. Otherwise it is a limit.
@@ -62,7 +64,8 @@ func (l *life) plan() *forecast {
 	if !slices.Contains([]int{0, exitInvalid, exitConflict}, a.code) || json.Unmarshal([]byte(a.out), &p) != nil {
 		l.t.Fatalf("ichor plan exits with %d:\n%s%s", a.code, a.out, a.errOut)
 	}
-	out.code, out.exact = a.code, l.steady || len(p.Create) > 0
+	out.owed = l.returning() + len(slices.DeleteFunc(l.machines(workers), func(m world.Machine) bool { return m.Ready || m.Flavor == flavors[l.file.flavor] }))
+	out.code, out.exact = a.code, l.steady && out.owed == 0 || len(p.Create) > 0
 	out.early = slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early })
 	out.effects = l.effectsOf(p)
 	for _, c := range p.Configs {
@@ -162,7 +165,7 @@ func (l *life) checkLimits(f *forecast) {
 	}
 	// Groups replace the nodes that a patch breaks, again and again.
 	did := l.effectsSince(f.events)
-	if !l.poisoned && (did.Created > f.effects.Created+l.unplanned || did.Deleted > f.effects.Deleted+l.unplanned) {
+	if !l.poisoned && (did.Created > f.effects.Created+l.unplanned || did.Deleted > f.effects.Deleted+f.owed+l.unplanned) {
 		l.t.Fatalf("the plan says %+v, faults and people explain %d more machines, and the run did %+v", f.effects, l.unplanned, did)
 	}
 }

@@ -3,6 +3,7 @@ package lives
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -81,13 +82,23 @@ func (l *life) present(name string) string {
 
 // mendDirty brings back the machines of a pool that were dead when they were given back.
 func (l *life) mendDirty() {
+	l.await("all resets end or time out", func() bool { return !slices.ContainsFunc(l.claims(), isReleasing) })
 	for _, c := range l.claims() {
 		if c.State == cluster.ClaimDirty && !l.mended[c.Use.MachineID] {
 			l.say("Machine %s is mended.", c.Name)
 			l.mended[c.Use.MachineID] = true
+			l.disturb()
+			l.unplanned++
 			l.world.MendBox(c.Name, talosVersions[0])
 		}
 	}
+}
+
+func isReleasing(c cluster.Claim) bool { return c.State == cluster.ClaimReleasing }
+
+// returning returns how many mended machines are still to be reset.
+func (l *life) returning() int {
+	return len(slices.DeleteFunc(l.claims(), func(c cluster.Claim) bool { return c.Free() || !l.mended[c.Use.MachineID] }))
 }
 
 // unreturned returns the machines of a pool that are claimed, or not in maintenance mode.
