@@ -54,7 +54,7 @@ include tools/tools.mk testsuite/suites.mk tools/deps.mk testsuite/realtalos/rea
 
 # The smoke tests mostly wait, so they begin first and the others run beside them.
 test: $(RUNNER) $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## Unit, workflow, contract and replay tests, and the life of clusters end to end
-	$(call suite,-parallel 4 ./testsuite/e2e/smoke $(units))
+	$(call suite,-parallel 4 $(unit_flags) ./testsuite/e2e/smoke $(units))
 	$(test_noaws)
 	$(test_kine)
 

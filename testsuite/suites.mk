@@ -33,6 +33,8 @@ NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrad
 # The longest begin first, so that no core is idle at the end.
 LONGEST := ./testsuite/lives ./workflows ./starter ./internal/kube
 units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
+# make test-talosctl runs the subtests of this name, so that a first make test need not compile talosctl.
+unit_flags = -skip '$(if $(SKIP),$(SKIP)|)/real_talosctl'
 # Without AWS and Git, the worker of a first demo must refuse what needs them.
 test_noaws = $(call suite,-tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
 # This test is in kine's module, which has etcd's client. Go's cache of results does not see the page that it reads outside the module.
@@ -40,12 +42,12 @@ test_kine = GOWORK=off $(GO) test -C tools/kine -vet=off -count=1 .
 
 .PHONY: unit race plans
 unit: $(RUNNER) $(DEMO_TOOLS) ## Unit, workflow, contract and replay tests
-	$(call suite,-parallel 4 $(units))
+	$(call suite,-parallel 4 $(unit_flags) $(units))
 	$(test_noaws)
 	$(test_kine)
 
 race: $(RUNNER) $(DEMO_TOOLS) ## The same under the race detector; needs a C compiler
-	$(call suite,-p 2 -parallel 2 -race $(units),CGO_ENABLED=1)
+	$(call suite,-p 2 -parallel 2 -race $(unit_flags) $(units),CGO_ENABLED=1)
 
 CASES ?= 1000000
 plans: $(RUNNER) ## The property test of the upgrade planner, with CASES=1000000
@@ -61,7 +63,7 @@ PAUSE  ?= 3s
 soak: export LIVES ?= 20
 soak: runner_flags = -soak $(ROUNDS) -pause $(PAUSE) $(if $(SEED),-seed $(SEED)) $(if $(PACKAGES),,-since '$(BASE)')
 soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under load and with new seeds; BASE=commit or PACKAGES=./folder
-	$(call suite,-parallel 4 $(or $(PACKAGES),$(units)))
+	$(call suite,-parallel 4 $(unit_flags) $(or $(PACKAGES),$(units)))
 
 ## ---------------------------------------------------------------- whole systems
 
@@ -179,6 +181,10 @@ test-presets: ## Apply the presets of addons; CHARTS=folder has the archives of 
 test-releases: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
 test-releases: $(RUNNER) $(DEMO_TOOLS) $(TOOLBIN)/helm $(TOOLBIN)/kubectl ## Compare the releases of addons with helm's, and interrupt them; CHARTS=folder has real charts
 	$(call suite,-parallel 4 ./testsuite/releases)
+
+.PHONY: test-talosctl
+test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl ## Generate the configs of exports again with the real talosctl
+	$(call suite,-run '^Test(Export|DerivedCommands)' ./testsuite/lives ./internal/talos)
 
 test-peers: ## Reference clients check devcloud: the cloudscale SDK's suite, talosctl
 	$(call suite,./testsuite/peers ./testsuite/peers-talos)

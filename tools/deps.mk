@@ -8,13 +8,13 @@ server_targets := demo test charts test-releases $(system_targets)
 server = $(if $(and $(filter conda,$(SERVERS)),$(shell test -e $(TOOLBIN)/conda/$(1)/checked && echo yes)),,$(server_targets): modules $(2))
 
 define deps
-$(server_targets) lint image real-talos: modules . -test ./...
+$(server_targets) lint image real-talos test-talosctl: modules . -test ./...
 $(call server,temporalio-cli,tools/temporal $(temporal))
 $(call server,kubernetes-server,tools/kubernetes tool)
 $(call server,kubernetes-client,tools/kubernetes tool)
 $(server_targets): modules tools/kine -test .
 $(system_targets): modules tools/aws-cloud-controller-manager tool
-$(system_targets): modules tools/talosctl tool
+$(system_targets) test-talosctl: modules tools/talosctl tool
 $(system_targets): modules tools/tctl tool
 $(system_targets) charts: modules tools/cluster-autoscaler -tags externalgrpc ./oldwire
 autoscaler: modules tools/cluster-autoscaler -tags civo ./newwire

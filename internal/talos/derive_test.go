@@ -139,8 +139,10 @@ func machineryAsTalosctl(t *testing.T, dir string) func([]string) string {
 // The commands give each node its config after all secrets were replaced. The name of the encryption key is then not the one that
 // Talos generates, under which it would decrypt no Secret.
 func TestDerivedCommandsGiveTheConfigs(t *testing.T) {
-	for _, v := range versions {
-		t.Run(v.contract, func(t *testing.T) {
+	const byTalosctl = "real talosctl" // which is that of Talos 1.13
+	for name, at := range map[string]int{"v1.13": 0, "v1.14": 1, byTalosctl: 0} {
+		t.Run(name, func(t *testing.T) {
+			v := versions[at]
 			rotated := rotatable(v.contract)
 			keys, nodes := nodesToDerive(t, v, rotated)
 			d, dir := mustHave(Derive(keys, nodes))(t), t.TempDir()
@@ -151,9 +153,9 @@ func TestDerivedCommandsGiveTheConfigs(t *testing.T) {
 			for _, p := range d.Patches {
 				putFile(t, filepath.Join(dir, p.File()), p.Body.Reveal())
 			}
-			types := advice.Programs(t, dir)
-			if v.contract == "v1.14" {
-				types = machineryAsTalosctl(t, dir)
+			types := machineryAsTalosctl(t, dir)
+			if name == byTalosctl {
+				types = advice.Programs(t, dir)
 			}
 			for _, line := range d.Commands() {
 				types(advice.Words(remedy.Remedy(line)))

@@ -36,6 +36,6 @@ func TestExportAndReleaseOfAPool(t *testing.T) {
 		p.export(p.t.TempDir(), map[string]int{"confirmed": 3})
 	})
 	if !t.Failed() {
-		alone.wantRegenerated(t, 5)
+		t.Run("real talosctl", func(t *testing.T) { alone.wantRegenerated(t, 5) })
 	}
 }

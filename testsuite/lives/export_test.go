@@ -137,7 +137,7 @@ func TestExport(t *testing.T) {
 		l.startWorker()
 	})
 	if !t.Failed() {
-		whole.wantRegenerated(t, 5)
+		t.Run("real talosctl", func(t *testing.T) { whole.wantRegenerated(t, 5) })
 	}
 }
 
