@@ -98,7 +98,7 @@ func isReleasing(c cluster.Claim) bool { return c.State == cluster.ClaimReleasin
 
 // returning returns how many mended machines are still to be reset.
 func (l *life) returning() int {
-	return len(slices.DeleteFunc(l.claims(), func(c cluster.Claim) bool { return c.Free() || !l.mended[c.Use.MachineID] }))
+	return len(slices.DeleteFunc(l.claims(), func(c cluster.Claim) bool { return !l.mended[c.Use.MachineID] || l.world.Box(c.Name).Maintenance }))
 }
 
 // unreturned returns the machines of a pool that are claimed, or not in maintenance mode.
