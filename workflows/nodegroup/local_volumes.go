@@ -57,7 +57,7 @@ func (g *group) forgetSpared(now time.Time) {
 }
 
 // takeBack returns a member to the target. Its successor goes instead, or any member without volumes if a size was requested.
-// A ready node does not go for one that is not ready, since fewer than the requested number would work.
+// The last ready node does not go for one that is not ready.
 func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 	how, settings, reason := *m.Unchecked, m.DrainWith, cmp.Or(m.Reason, plan.ForScaleDown)
 	m.Reason = ""
@@ -77,8 +77,9 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 		m.Instance, m.Aliases = s.Instance, slices.DeleteFunc(s.Aliases, func(id string) bool { return id == m.ProviderID })
 		s.Instance, s.Aliases, other = "", nil, s
 	} else if how.Any {
-		down := g.mindsSilence && !m.NotReady.IsZero()
-		rest := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return g.member(c.ID).Spared != "" || down && c.Ready })
+		ready := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return !c.Ready })
+		last := g.mindsSilence && !m.NotReady.IsZero() && len(ready) == 1
+		rest := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return g.member(c.ID).Spared != "" || last && c.Ready })
 		for _, id := range plan.MembersToRemove(rest, 1) {
 			other = g.member(id)
 		}
