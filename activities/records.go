@@ -88,7 +88,7 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 		}
 		return OpenRecordResult{Record: old, Ready: old.Phase == cluster.PhaseReady, Resumed: old.Ref.UID != in.UID}, nil
 	}
-	if err := cmp.Or(refuseUsedVIP(ctx, r.Store, spec), r.haveBodies(ctx, spec)); err != nil {
+	if err := cmp.Or(RefuseUsedVIP(ctx, r.Store, name, spec.Spec), r.haveBodies(ctx, spec)); err != nil {
 		return out, err
 	}
 	now := r.Now().UTC()

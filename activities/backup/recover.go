@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -107,8 +108,11 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	return out, err
 }
 
-// putBack stores what was copied with a record.
+// putBack stores what was copied with a record, unless another cluster has taken its virtual IP address since.
 func (b *Backups) putBack(ctx context.Context, rec cluster.Record, objects map[string]secrets.Value) error {
+	if err := activities.RefuseUsedVIP(ctx, b.Store, rec.Ref.Name, rec.Spec); err != nil {
+		return err
+	}
 	claims := objects[claimsObject]
 	delete(objects, claimsObject)
 	if err := b.Stores.PutBack(ctx, rec.Ref, objects); err != nil {

@@ -188,6 +188,12 @@ func TestTwoClustersWantTheLastMachine(t *testing.T) {
 		loser := map[string]string{demo: "other", "other": demo}[p.claim("node5").Use.Cluster.Name]
 		p.does("group "+loser+"/"+workers, "no free machine", "Capacity")
 		p.wantConfigs(1, 1, 1, 1, 1)
+
+		p.world.CallFrom("")
+		p.does("backup " + demo)
+		p.does("delete " + demo + " --yes")
+		p.does(applyFile)
+		p.says(false, "recover "+demo+" --yes", `is that of cluster "twin"`)
 	})
 }
 
