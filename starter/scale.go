@@ -28,7 +28,7 @@ func newScale(a *app) *cobra.Command {
 deletes even those nodes and their data.
 
 Exit codes: 1 if machines fail during --wait; 3 for an unknown node or a size outside min
-and max; 4 if the group is paused or being deleted.
+and max; 4 if the group is paused or being deleted, or keeps nodes that it should delete.
 
 Nodes are drained before they are deleted, respecting PodDisruptionBudgets.
 
@@ -111,10 +111,10 @@ func newPause(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause NAME | CLUSTER/GROUP",
 		Short: "Pause an upgrade or a node group",
-		Long: `pause NAME pauses a cluster's upgrade, apply or rotation. No further node is drained and no
-machine is deleted; nodes that are being upgraded in place finish. The pause of a change
-belongs to the cluster: after a new commit, apply or cancel, the next change starts paused.
-You can also pause a cluster before a change begins.
+		Long: `pause NAME pauses a cluster's upgrade, apply or rotation. It drains no further node and deletes
+no machine; nodes that are being upgraded in place finish. The pause of a change belongs to
+the cluster: after a new commit, apply or cancel, the next change starts paused. You can also
+pause a cluster before a change begins. Autoscaling and repair continue.
 
 pause CLUSTER/GROUP stops a node group from creating, replacing and deleting machines.
 
