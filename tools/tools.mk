@@ -112,6 +112,10 @@ $(TOOLBIN)/kine: tools/kine/go.mod tools/kine/main.go
 
 ## ---------------------------------------------------------------- others
 
+# The datastore's program, which devcloud runs for a cluster with kine.
+$(TOOLBIN)/ichor-kine: $(wildcard cmd/ichor-kine/*.go cmd/ichor-kine/go.*)
+	$(call build-tool,../cmd/ichor-kine,.)
+
 $(TOOLBIN)/talosctl: tools/talosctl/go.mod
 	$(call build-tool,talosctl,github.com/siderolabs/talos/cmd/talosctl)
 

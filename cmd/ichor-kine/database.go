@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/sirupsen/logrus"
+)
+
+const (
+	// checkEvery is the time between two checks of the database's owner and state, and checkTimeout the limit of one.
+	checkEvery   = time.Second
+	checkTimeout = 15 * time.Second
+	// raiseTimeout is longer, since all rows are read for it.
+	raiseTimeout = 5 * time.Minute
+)
+
+var errRaised = errors.New("its revision was raised, after a restore or because it went back to an earlier state")
+
+// database has the tables that internal/postgres creates.
+type database struct {
+	url, clusterUID string
+	seen            *seen
+}
+
+// session checks the database, calls serve with a new backend, and goes on checking. It returns why that backend must not be used any more.
+func (d database) session(ctx context.Context, serve func(*witnessed)) error {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	conn, err := d.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx) //nolint:errcheck // the server ends what is left
+	if err := d.check(ctx, conn); err != nil {
+		return err
+	}
+	checked := make(chan struct{})
+	go func() {
+		defer close(checked)
+		for sleep(ctx, checkEvery); ctx.Err() == nil; sleep(ctx, checkEvery) {
+			if err := d.check(ctx, conn); err != nil {
+				end(err)
+			}
+		}
+	}()
+	if backend, err := startBackend(ctx, d.url, d.seen); err != nil {
+		end(err)
+	} else {
+		go backend.follow(ctx)
+		serve(backend)
+	}
+	<-checked
+	return context.Cause(ctx)
+}
+
+func (d database) connect(ctx context.Context) (*pgx.Conn, error) {
+	config, err := pgx.ParseConfig(d.url)
+	if err != nil {
+		return nil, errors.New("the parameters of its URL are not valid") // pgx repeats the URL
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	return pgx.ConnectConfig(ctx, config)
+}
+
+// state reads the owner, and whether one of some rows is missing that no compaction has removed.
+const state = `
+	SELECT uid, epoch, EXISTS (
+		SELECT FROM unnest($1::bigint[], $2::text[]) AS seen (id, name)
+		WHERE seen.id > (SELECT coalesce(max(prev_revision), 0) FROM kine WHERE name = 'compact_rev_key')
+			AND (SELECT name FROM kine WHERE id = seen.id) IS DISTINCT FROM seen.name)
+	FROM ichor_cluster`
+
+// check returns nil if the database is the cluster's, and has all that the API server may know. It raises one that has gone back.
+func (d database) check(ctx context.Context, conn *pgx.Conn) error {
+	defer d.seen.save()
+	known := d.seen.snapshot()
+	var (
+		uid   string
+		epoch int64
+		lost  bool
+	)
+	within, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	switch err := conn.QueryRow(within, state, known.Revisions, known.Keys).Scan(&uid, &epoch, &lost); {
+	case err != nil:
+		return fmt.Errorf("read the table ichor_cluster: %w", err)
+	case uid != d.clusterUID:
+		return fmt.Errorf("it belongs to the cluster with the uid %q, not to %q", uid, d.clusterUID)
+	case known.Epoch == nil:
+		d.seen.enter(epoch, false)
+		return nil
+	case epoch > *known.Epoch:
+		d.seen.enter(epoch, true)
+		return errRaised
+	case epoch < *known.Epoch || lost:
+		logrus.Warn("the database has gone back to an earlier state; raising its revision")
+		if err := raise(ctx, conn, epoch, known.highest()); err != nil {
+			return fmt.Errorf("raise the revision: %w", err)
+		}
+		return errRaised // the next check enters the new epoch
+	}
+	d.seen.confirm(len(known.Revisions))
+	return nil
+}
+
+// raise moves the revision beyond all that clients can know, and marks those up to it as compacted, so that clients list anew. Former
+// values go, since kine compacts only above that mark. It does nothing if another control plane has raised the epoch beyond what this one knows.
+func raise(ctx context.Context, conn *pgx.Conn, epoch, highest int64) error {
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
+	defer cancel()
+	return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, `SET LOCAL statement_timeout = 0; LOCK TABLE kine IN EXCLUSIVE MODE`); err != nil {
+			return err
+		}
+		raised, err := tx.Exec(ctx, `
+			UPDATE ichor_cluster SET went_back_at = now(), epoch = setval(pg_get_serial_sequence('kine', 'id'), greatest(
+				(extract(epoch FROM clock_timestamp()) * 1e6)::bigint, $2::bigint + 1000000000, (SELECT max(id) FROM kine) + 1000000000))
+			WHERE epoch = $1`, epoch, highest)
+		if err != nil || raised.RowsAffected() == 0 {
+			return err
+		}
+		_, err = tx.Exec(ctx, `
+			DELETE FROM kine AS old WHERE name = 'compact_rev_key' OR deleted <> 0 OR EXISTS (SELECT FROM kine WHERE name = old.name AND id > old.id);
+			INSERT INTO kine SELECT epoch, 'compact_rev_key', 1, 0, 0, epoch, 0, '', NULL FROM ichor_cluster`)
+		return err
+	})
+}
