@@ -41,6 +41,8 @@ type Spec struct {
 	// Detached gives the process a session of its own, in which it outlives its parent. The caller
 	// must provide a way to end it.
 	Detached bool
+	// Unprivileged is for a program that refuses to run as root.
+	Unprivileged bool
 }
 
 // Process is a started process. All methods may be called at any time from any
@@ -86,6 +88,9 @@ func Start(spec Spec) (*Process, error) {
 	if spec.Detached {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	}
+	if spec.Unprivileged {
+		Unprivileged(cmd.SysProcAttr)
+	}
 
 	p := &Process{name: spec.Name, log: spec.Log, grace: spec.Grace, done: make(chan struct{})}
 	started := make(chan error)
@@ -110,6 +115,17 @@ func Start(spec Spec) (*Process, error) {
 		return nil, fmt.Errorf("proc: start %s: %w", spec.Name, err)
 	}
 	return p, nil
+}
+
+// Unprivileged lets a process of root run as nobody, in a user namespace in which the files of root are its own. It returns attr.
+func Unprivileged(attr *syscall.SysProcAttr) *syscall.SysProcAttr {
+	const nobody = 65534
+	if os.Geteuid() == 0 {
+		attr.Cloneflags |= syscall.CLONE_NEWUSER
+		attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: nobody, HostID: 0, Size: 1}}
+		attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: nobody, HostID: os.Getegid(), Size: 1}}
+	}
+	return attr
 }
 
 // Run runs a prepared command to its end, as cmd.Run does. If the parent dies first, the command is killed.
