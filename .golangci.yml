@@ -269,7 +269,12 @@ linters:
           deny: *outside
         gitsource:
           list-mode: lax
-          files: ["${config-path}/internal/etcd/**", "${config-path}/internal/gitsource/**", "${config-path}/internal/chart/**", "!$test"]
+          files:
+            - "${config-path}/internal/etcd/**"
+            - "${config-path}/internal/postgres/**"
+            - "${config-path}/internal/gitsource/**"
+            - "${config-path}/internal/chart/**"
+            - "!$test"
           allow: *below
           deny: *outside
         check:

@@ -22,6 +22,8 @@ type Records struct {
 	Configs MachineConfigs
 	// Secrets changes the configs of recovered clusters whose secrets were replaced.
 	Secrets SecretConfigs
+	// Databases may be nil without kine.
+	Databases *DatabaseClients
 	// Backups may be nil where there are none.
 	Backups BackupExpiry
 	// Policies may be nil in tests of other activities.
@@ -93,9 +95,10 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 	}
 	now := r.Now().UTC()
 	rec := cluster.Record{
-		Schema: 1, Ref: cluster.Ref{Name: name, UID: in.UID}, Phase: cluster.PhaseCreating, Owner: cluster.Owner{Source: in.Source},
+		Ref: cluster.Ref{Name: name, UID: in.UID}, Phase: cluster.PhaseCreating, Owner: cluster.Owner{Source: in.Source},
 		Spec: spec.Spec, SpecDigest: digest, Repair: cluster.RepairAuto, CreatedAt: now, UpdatedAt: now,
 	}
+	rec.Schema = cluster.SchemaOf(rec)
 	if rec.Spec.Cloud.HasPool() { // a replacement destroys local data, and most pools have no spare machine
 		rec.Repair, rec.PodsOnControlPlanes = cluster.RepairReboot, len(rec.Spec.NodeGroups) == 0
 	}
@@ -377,6 +380,9 @@ func (r *Records) EnsureBaseConfigs(ctx context.Context, in EnsureBaseConfigsInp
 	}
 	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker} {
 		body, err := r.Configs.Base(rec, bundle, role)
+		if err == nil {
+			body, err = r.Databases.intoBase(ctx, rec, role, body)
+		}
 		if err != nil {
 			return out, err
 		}

@@ -43,7 +43,8 @@ func (r *Records) ReleaseRecord(ctx context.Context, in ReleaseRecordInput) erro
 		if err := releasable(*rec); err != nil || rec.Phase == cluster.PhaseReleased {
 			return false, err
 		}
-		rec.Schema, rec.Phase, rec.Released = cluster.ReleasedSchema, cluster.PhaseReleased, in.Released
+		rec.Phase, rec.Released = cluster.PhaseReleased, in.Released
+		rec.Schema = cluster.SchemaOf(*rec)
 		rec.Pause, rec.Soak = cluster.Pause{}, cluster.Soak{}
 		rec.Epoch++ // so that a store from an older archive does not bring the cluster back
 		return true, nil

@@ -36,11 +36,12 @@ type Systems struct {
 		activities.Kubernetes
 		rotate.RotationObjects
 	}
-	Factory  talos.Factory
-	Configs  activities.MachineConfigs
-	Rotating rotate.RotatingSecrets
-	Inspect  activities.Inspector
-	Files    backup.SnapshotFiles
+	Factory   talos.Factory
+	Configs   activities.MachineConfigs
+	Rotating  rotate.RotatingSecrets
+	Inspect   activities.Inspector
+	Files     backup.SnapshotFiles
+	Databases activities.Databases
 	// Secrets resolves the references in specs, and Own those in the worker's settings.
 	Secrets, Own secrets.Resolver
 	// Boundary is around each activity.
@@ -50,10 +51,11 @@ type Systems struct {
 // newSystems returns the clients that the settings describe.
 func newSystems(c config, st *store.Store, seen *telemetry.Telemetry) Systems {
 	resolver, factory := seen.Redact.Watch(newResolver(c, st)), talos.Factory{URL: c.FactoryURL}
+	files := etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}
 	return Systems{
 		Clouds: accounts(c, resolver, seen), Machines: talos.Machines{}, Kube: kubeAdapter{}, Factory: factory, Inspect: inspector{factory},
 		Configs: adapter.Configs{}, Rotating: adapter.Rotating{},
-		Files: etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}, Secrets: resolver, Own: seen.Redact.Watch(settingsResolver(st)),
+		Files: files, Databases: adapter.Databases{Files: files}, Secrets: resolver, Own: seen.Redact.Watch(settingsResolver(st)),
 		Boundary: attempt.Boundary{Observe: seen.ActivityDone},
 	}
 }

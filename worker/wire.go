@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/datastore"
 	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/rotate"
@@ -55,15 +56,16 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	accounts := registry.WithPools(sys.Clouds, &poolStore{bodies: st, claims: st.Claims(), clusters: kept}, machines)
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}}
 	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
+	databases := &activities.DatabaseClients{Databases: sys.Databases, Store: kept, Secrets: resolver, Configs: adapter.Kine{}}
 	notices := newNotices(c, st, sys, temporal)
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &backup.Backups{
 		Store: kept, Stores: stores, Files: files, Machines: machines, Settings: c.Backups, Schedules: backups{schedules{temporal, c.TaskQueue}}, Now: time.Now,
-		Clouds: accounts,
+		Clouds: accounts, Databases: databases,
 	}
 	records := &activities.Records{
 		Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now,
-		Policies: addons.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace, Claims: st.Claims(),
+		Policies: addons.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace, Claims: st.Claims(), Databases: databases,
 	}
 	return workflows.Activities{
 		Records: records,
@@ -84,8 +86,11 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Manifests: &activities.Manifests{Store: kept, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs, Timing: c.Timing},
 		Addons:    &addons.Addons{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Timing: c.Timing},
 		Drift:     &drift.Drift{Store: kept, Clouds: accounts, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs},
-		Snapshots: &backup.Snapshots{Store: kept, Machines: machines, Settings: c.snapshots()},
-		Restores:  &backup.Restores{Store: kept, Stores: stores, Files: files, Machines: machines, Etcd: etcd, Timing: c.Timing, Now: time.Now},
+		Snapshots: &backup.Snapshots{Store: kept, Machines: machines, Databases: databases, Settings: c.snapshots()},
+		Restores: &backup.Restores{
+			Store: kept, Stores: stores, Files: files, Machines: machines, Databases: databases, Etcd: etcd, Timing: c.Timing, Now: time.Now,
+		},
+		Datastore: &datastore.Datastore{Store: kept, Databases: databases, Machines: machines, Kube: kube, Timing: c.Timing, Now: time.Now},
 		Versions: &activities.Versions{
 			Store: kept, Checker: checker{st}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
 			Secrets: resolver, Claims: adapter.PoolClaims{Store: st.Claims()}, Timing: c.Timing, StartedByCLI: runs{temporal}.startedByCLI,

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	backupact "github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/datastore"
 	driftact "github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/activities/preflight"
@@ -59,6 +60,7 @@ type Activities struct {
 	Snapshots *backupact.Snapshots
 	Restores  *backupact.Restores
 	Imports   *activities.Imports
+	Datastore *datastore.Datastore
 }
 
 // Register registers every workflow under its public name, with the signals that it takes, and every activity. A
@@ -91,7 +93,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeSendNotices, runbook.Receiving(notice.SendNotices, api.SignalNotices))
 	for _, s := range []any{
 		a.Records, a.Cloud, a.Watch, a.Talos, a.Etcd, a.Kube, a.Versions, a.Preflight, a.Groups, a.Sweeps, a.Locks, a.Sources,
-		a.Notices, a.Backups, a.Rotations, a.Manifests, a.Addons, a.Drift, a.Snapshots, a.Restores, a.Imports,
+		a.Notices, a.Backups, a.Rotations, a.Manifests, a.Addons, a.Drift, a.Snapshots, a.Restores, a.Imports, a.Datastore,
 	} {
 		r.RegisterActivity(s)
 	}

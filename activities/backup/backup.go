@@ -13,6 +13,8 @@ type Backups struct {
 	Stores   BackupStores
 	Files    SnapshotFiles
 	Machines activities.Machines
+	// Databases are needed for kine only.
+	Databases *activities.DatabaseClients
 	// Clouds are needed for pools only.
 	Clouds   activities.Clouds
 	Settings BackupSettings

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -18,11 +19,14 @@ import (
 // snapshotSources are the control planes that may provide a snapshot, the best first. They are asked for the state
 // of etcd when the first one is needed.
 type snapshotSources struct {
-	machines activities.Machines
-	bundle   secrets.Value
-	planes   []wire.UpgradeTarget
-	report   func(string)
-	asked    bool
+	// rec and databases are for a cluster with kine, whose database is the only source.
+	rec       cluster.Record
+	databases *activities.DatabaseClients
+	machines  activities.Machines
+	bundle    secrets.Value
+	planes    []wire.UpgradeTarget
+	report    func(string)
+	asked     bool
 	// led are those whose member has a leader, alone those whose member has none. Each is removed when it is
 	// tried. why has the error of each that failed.
 	led, alone []wire.UpgradeTarget
@@ -38,6 +42,11 @@ type ensureSnapshot func(name string, write func(io.Writer) error) error
 // take stores a snapshot of the first control plane that provides one, and returns the name of its node; none if the snapshot was
 // stored already. If only a member without a leader provides one, the snapshot's name gets a suffix. Errors: Unavailable when none does.
 func (g *snapshotSources) take(ctx context.Context, op, name string, ensure ensureSnapshot) (node string, noLeader bool, err error) {
+	if g.rec.Spec.UsesKine() { // Talos' snapshot has no objects
+		return "", false, ensure(name, func(w io.Writer) error {
+			return g.databases.WriteObjects(ctx, g.rec, &countingWriter{w: w, report: g.report})
+		})
+	}
 	node, err = g.store(ctx, name, &g.led, ensure)
 	if noLeader = errors.Is(err, errNoneLeft); noLeader {
 		node, err = g.store(ctx, name+wire.Leaderless, &g.alone, ensure)

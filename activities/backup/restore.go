@@ -21,6 +21,8 @@ type Restores struct {
 	Stores   BackupStores
 	Files    SnapshotFiles
 	Machines activities.Machines
+	// Databases are needed for kine only.
+	Databases *activities.DatabaseClients
 	// Etcd tells whether other control planes run etcd.
 	Etcd   *activities.Etcd
 	Timing wire.Timing

@@ -25,7 +25,9 @@ type SnapshotInput struct {
 type Snapshots struct {
 	Store    activities.Store
 	Machines activities.Machines
-	Settings SnapshotSettings
+	// Databases are needed for kine only.
+	Databases *activities.DatabaseClients
+	Settings  SnapshotSettings
 }
 
 // SnapshotSettings are the worker's settings for schedules of older releases, which store snapshots beside the
@@ -72,7 +74,7 @@ func (s *Snapshots) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (w
 	if err != nil {
 		return out, err
 	}
-	from := snapshotSources{machines: s.Machines, bundle: bundle, planes: activities.ControlPlanes(rec.ControlPlanes), report: report}
+	from := snapshotSources{rec: rec, databases: s.Databases, machines: s.Machines, bundle: bundle, planes: activities.ControlPlanes(rec.ControlPlanes), report: report}
 	out.Node, out.Leaderless, err = from.take(ctx, "store a snapshot of etcd", name, func(name string, write func(io.Writer) error) (err error) {
 		out.Snapshot, err = s.Store.EnsureStream(ctx, in.Ref, name, write)
 		return err
@@ -138,11 +140,14 @@ func (s *Snapshots) makeRoom(ctx context.Context, ref cluster.Ref, own string) (
 func (s *Snapshots) SnapshotEtcd(ctx context.Context, in SnapshotInput) (wire.SnapshotResult, error) {
 	report, stop := attempt.Progress(ctx, "storing a snapshot of etcd")
 	defer stop()
-	_, bundle, err := activities.OpenCluster(ctx, s.Store, in.Ref)
+	rec, bundle, err := activities.OpenCluster(ctx, s.Store, in.Ref)
 	if err != nil {
 		return wire.SnapshotResult{}, err
 	}
 	return s.Store.EnsureStream(ctx, in.Ref, "etcd/"+in.Name, func(w io.Writer) error {
+		if rec.Spec.UsesKine() {
+			return s.Databases.WriteObjects(ctx, rec, &countingWriter{w: w, report: report})
+		}
 		return s.Machines.Snapshot(ctx, bundle, in.Target.Node.Address, &countingWriter{w: w, report: report})
 	})
 }

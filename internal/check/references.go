@@ -12,7 +12,7 @@ import (
 type reference struct{ field, ref string }
 
 func references(s cluster.Spec) []reference {
-	out := []reference{{"spec.cloud.credentials", s.Cloud.Credentials}}
+	out := []reference{{"spec.cloud.credentials", s.Cloud.Credentials}, {cluster.KineURLField, s.Kine.URL}, {cluster.KineCAField, s.Kine.CA}}
 	for i, k := range s.Secrets {
 		out = append(out, reference{at("spec.secrets", i) + ".from", k.From})
 	}

@@ -25,7 +25,7 @@ const (
 // Temporal's database is lost. It is stored encrypted, in numbered versions; a writer names the version
 // that it has read.
 type Record struct {
-	// Schema is the version of this structure: 1, or ReleasedSchema.
+	// Schema is the version of this structure: see SchemaOf.
 	Schema     int    `json:"schema"`
 	Ref        Ref    `json:"ref"`
 	Phase      Phase  `json:"phase"`

@@ -36,8 +36,11 @@ type Spec struct {
 	Kubernetes Kubernetes `json:"kubernetes"`
 	Network    Network    `json:"network"`
 	Endpoint   Endpoint   `json:"endpoint,omitzero"`
-	// Datastore is "etcd", the only accepted value (see docs/decisions).
-	Datastore    string       `json:"datastore,omitempty" jsonschema:"enum=etcd"`
+	// Datastore holds the objects of Kubernetes: "etcd" (default), or "kine" for a
+	// PostgreSQL database. It cannot be changed.
+	Datastore string `json:"datastore,omitempty" jsonschema:"enum=etcd,enum=kine"`
+	// Kine names the database of the datastore "kine".
+	Kine         Kine         `json:"kine,omitzero"`
 	ControlPlane ControlPlane `json:"controlPlane"`
 	// NodeGroups are the groups of worker nodes.
 	NodeGroups []NodeGroup `json:"nodeGroups,omitempty"`

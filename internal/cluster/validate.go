@@ -18,9 +18,6 @@ const (
 	MaxGroups = 100
 )
 
-// DatastoreGuide says what to use in place of another datastore than etcd.
-const DatastoreGuide = "docs/guides/datastore.md"
-
 // Validate returns everything that is wrong with the spec by itself, in the order of the spec. The rules
 // of clouds and of versions are in internal/check. Call it with the spec as it was written, not with a
 // normalised one, so that paths and list positions are those of the file.
@@ -46,13 +43,7 @@ func (c Cluster) Validate() Problems {
 	s.Endpoint.validate(&p)
 	s.validatePrivate(&p)
 	s.validatePool(&p)
-	switch s.Datastore {
-	case "", DefaultDatastore:
-	case "kine":
-		p.Add("spec.datastore", "kine is not offered: Talos needs the locks and members of etcd, which kine lacks; %s has the alternatives", DatastoreGuide)
-	default:
-		p.Add("spec.datastore", "must be etcd; see %s", DatastoreGuide)
-	}
+	s.validateDatastore(&p)
 	s.ControlPlane.validate(&p)
 	s.validateGroups(&p)
 	s.validateController(&p)

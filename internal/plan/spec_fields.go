@@ -68,7 +68,8 @@ var fieldRules = map[string]fieldRule{
 	"network.serviceCIDR":  {effect: EffectRefused, note: "existing services have addresses in it" + secondCluster},
 
 	"endpoint":  {effect: EffectRefused, note: "it is part of certificates and of every kubeconfig" + secondCluster},
-	"datastore": {effect: EffectRefused, note: setAtCreation},
+	"datastore": {effect: EffectRefused, note: "objects do not move between datastores" + secondCluster},
+	"kine":      {effect: EffectConfig, note: "control planes restart kine one after the other, without a reboot"},
 
 	"controlPlane.replicas":     {effect: EffectCreate}, // or EffectDelete
 	"controlPlane.flavor":       {effect: EffectReplace},

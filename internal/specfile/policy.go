@@ -37,6 +37,8 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 		}
 	}
 	reference("spec.cloud.credentials", c.Spec.Cloud.Credentials)
+	reference(cluster.KineURLField, c.Spec.Kine.URL)
+	reference(cluster.KineCAField, c.Spec.Kine.CA)
 	for i, s := range c.Spec.Secrets {
 		reference(fmt.Sprintf("spec.secrets[%d].from", i), s.From)
 	}

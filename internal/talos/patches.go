@@ -136,6 +136,9 @@ func assemble(base config.Provider, patches []cluster.Patch, id identity, talos 
 		if problem != nil {
 			return nil, problem
 		}
+		if message := changesKine(base, next); message != "" {
+			return nil, &Problem{Field: p.Field, Message: message}
+		}
 		cfg = next
 		stages = append(stages, cfg)
 	}

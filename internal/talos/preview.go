@@ -124,7 +124,9 @@ func Texts(config secrets.Value) (whole secrets.Value, shown []byte, err error) 
 	if err != nil {
 		return whole, nil, err
 	}
-	shown, err = cfg.RedactSecrets("-").EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+	if cfg, err = withoutKineKeys(cfg); err == nil {
+		shown, err = cfg.RedactSecrets("-").EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+	}
 	if err != nil {
 		return whole, nil, fault.New(fault.Internal, "redact machine config", "%s", explain(err))
 	}

@@ -211,7 +211,10 @@ func (req RenderRequest) base() (config.Provider, error) {
 	if err != nil {
 		return nil, fault.New(fault.Invalid, op, "%s", explain(err))
 	}
-	if cfg, err = addCommonSettings(cfg, contract, net, req.Role, !req.Spec.Cloud.HasPool()); err != nil {
+	if cfg, err = addCommonSettings(cfg, contract, net, req.Role, !req.Spec.Cloud.HasPool()); err == nil {
+		cfg, err = req.addKine(cfg, contract)
+	}
+	if err != nil {
 		return nil, fault.New(fault.Internal, op, "%s", explain(err))
 	}
 	docs := append(cfg.Documents(), timeSync(talos))

@@ -79,6 +79,7 @@ var table = []layer{
 	{path: "internal/kube", may: below, never: join(temporal, clouds)},
 	{path: "internal/check", may: below, never: join(temporal, clouds)},
 	{path: "internal/gitsource", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/postgres", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/etcd", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/helm", may: append([]string{"internal/kube"}, below...), never: join(temporal, clouds, stores)},
 	// Helm's media types come with the types of Kubernetes.

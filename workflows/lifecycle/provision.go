@@ -93,7 +93,11 @@ func (p *provision) steps() [][]runbook.Phase {
 		return lines
 	}
 	last := len(lines) - 1
-	return [][]runbook.Phase{lines[0], lines[1], slices.Concat(lines[2:last]...), lines[last]}
+	lines = [][]runbook.Phase{lines[0], lines[1], slices.Concat(lines[2:last]...), lines[last]}
+	if p.in.Spec.UsesKine() { // no run of an older release has such a spec
+		lines = slices.Insert(lines, 1, []runbook.Phase{{Name: stepDatabase, Do: p.claimDatabase}})
+	}
+	return lines
 }
 
 // provision is a running ProvisionCluster.
@@ -116,7 +120,9 @@ type provision struct {
 	missingAddons missingAddons
 	// recorded says that this run has opened a record, which a rollback closes.
 	recorded bool
-	undo     []undo
+	// claimed says that this run may have created tables in the database of kine.
+	claimed bool
+	undo    []undo
 	// creates are the attempts for the infrastructure. rolledBack is the outcome of a rollback, if the list of resources does not tell it.
 	creates    []*plan.CreateAttempt
 	rolledBack runbook.Advised

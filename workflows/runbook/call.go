@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/datastore"
 	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/rotate"
@@ -46,6 +47,7 @@ var (
 	ASnapshots *backup.Snapshots
 	ARestores  *backup.Restores
 	AImports   *activities.Imports
+	ADatastore *datastore.Datastore
 )
 
 // Caller calls activities for a workflow. It holds the pinned timeouts, and waits for an operator

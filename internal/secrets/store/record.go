@@ -18,20 +18,6 @@ import (
 // record".
 type Revision int64
 
-// recordSchema is the schema of cluster.Record, unless the cluster is released; newer ones are refused. Raise it when
-// an older Ichor must not write such records: a field has changed its meaning, or a new one must not be ignored.
-// Other new fields do not raise it, since older versions keep unknown fields (encodeRecord). decodeRecord then has
-// to convert older records.
-const recordSchema = 1
-
-// schemaOf returns the schema of a record in a phase.
-func schemaOf(phase cluster.Phase) int {
-	if phase == cluster.PhaseReleased {
-		return cluster.ReleasedSchema
-	}
-	return recordSchema
-}
-
 // keepVersions is how many versions of a record remain for people to look back.
 const keepVersions = 20
 
@@ -109,9 +95,9 @@ func decodeRecord(name string, v secrets.Value) (cluster.Record, error) {
 	if err := json.Unmarshal(v.Reveal(), &rec); err != nil {
 		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q cannot be decoded", name)
 	}
-	if rec.Schema > schemaOf(rec.Phase) {
+	if rec.Schema > cluster.SchemaOf(rec) {
 		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q has schema %d and this Ichor knows %d; use a newer Ichor", name, rec.Schema,
-			schemaOf(rec.Phase))
+			cluster.SchemaOf(rec))
 	}
 	if rec.Ref.Name != name {
 		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q is of cluster %q", name, rec.Ref.Name)
@@ -126,8 +112,8 @@ func decodeRecord(name string, v secrets.Value) (cluster.Record, error) {
 // nothing is written, whatever expect is; so repeating after a lost reply is safe.
 func (s *Store) PutRecord(ctx context.Context, rec cluster.Record, expect Revision) (Revision, error) {
 	const op = "write the cluster record"
-	if rec.Schema != schemaOf(rec.Phase) || rec.Ref.Name == "" || rec.Ref.UID == "" {
-		return 0, fault.New(fault.Invalid, op, "it needs schema %d, a name and a uid", schemaOf(rec.Phase))
+	if rec.Schema != cluster.SchemaOf(rec) || rec.Ref.Name == "" || rec.Ref.UID == "" {
+		return 0, fault.New(fault.Invalid, op, "it needs schema %d, a name and a uid", cluster.SchemaOf(rec))
 	}
 	versions, err := s.versions(ctx, rec.Ref.Name)
 	if err != nil {

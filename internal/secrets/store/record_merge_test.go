@@ -17,7 +17,7 @@ import (
 
 func fullRecord() cluster.Record {
 	return cluster.Record{
-		Schema: recordSchema, Ref: cluster.Ref{Name: "prod", UID: "u1"}, Phase: cluster.PhaseReady,
+		Schema: 1, Ref: cluster.Ref{Name: "prod", UID: "u1"}, Phase: cluster.PhaseReady,
 		Spec: cluster.Spec{
 			Cloud:      cluster.Cloud{Provider: "cloudscale", Zone: "lpg1", Credentials: "env:TOKEN"},
 			NodeGroups: []cluster.NodeGroup{{Name: "a", Flavor: "flex-4-1", Max: 3}, {Name: "b", Flavor: "flex-4-1", Max: 3}},

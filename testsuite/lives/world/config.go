@@ -44,6 +44,8 @@ type config struct {
 	aggregatorCAs  authorities
 	bootstrapToken string
 	machineToken   string
+	// kine is nil unless the API server stores its objects in a database.
+	kine *talos.Kine
 }
 
 func (c *configs) parse(text secrets.Value) (*config, error) {
@@ -72,6 +74,11 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 		} {
 			if image != "" {
 				out.versions[name] = cluster.ImageTag(image)
+			}
+		}
+		if strings.Contains(out.text, "egress-selector-config-file") {
+			if k, err := talos.KineOf(text); err == nil {
+				out.kine = &k
 			}
 		}
 		out.readSecrets(cfg)

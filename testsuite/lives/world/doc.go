@@ -29,6 +29,9 @@
 // anywhere in their config; testsuite/devcloud/talosnode evaluates selectors. The shared address of control planes always works.
 // No installation fails, and the ISO answers only the call that reads the hardware.
 //
+// A database (database.go) has a password and one owner, and no certificate. A control plane with kine uses the one that its config names as
+// soon as that answers; its image is never missing.
+//
 // A Helm release has its values and no objects, so it has no hooks and is always healthy.
 //
 // A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these

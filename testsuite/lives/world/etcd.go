@@ -86,7 +86,7 @@ func (a machineAPI) Bootstrap(ctx context.Context, bundle secrets.Value, address
 		if m.etcd != nil {
 			return nil
 		}
-		a.w.startEtcd(m, &kubeState{nodes: map[string]*nodeObject{}, objects: map[string]map[string]string{}})
+		a.w.startEtcd(m, newKubeState())
 		_, err := m.etcd.state.apply("of Talos", m.active.bootstrapManifests(), false)
 		return err
 	})

@@ -20,9 +20,11 @@ func (a machineAPI) Snapshot(ctx context.Context, bundle secrets.Value, address 
 		if m.etcd == nil || !m.etcd.has(m) {
 			return fault.New(fault.Unavailable, "take a snapshot", "%s runs no etcd", address)
 		}
-		state := m.etcd.state.clone()
-		a.w.snapshots = append(a.w.snapshots, state)
-		s = cluster.EtcdSnapshot{Revision: int64(len(a.w.snapshots)), Keys: len(state.nodes) + len(state.objects), Size: 1 << 20}
+		state := m.etcd.state
+		if m.active.kine != nil { // the objects are in the database
+			state = newKubeState()
+		}
+		s = a.w.keepSnapshot(state)
 		for _, o := range m.etcd.members {
 			s.Members = append(s.Members, o.Name)
 		}
@@ -31,6 +33,11 @@ func (a machineAPI) Snapshot(ctx context.Context, bundle secrets.Value, address 
 		return err
 	}
 	return json.NewEncoder(to).Encode(s)
+}
+
+func (w *World) keepSnapshot(of *kubeState) cluster.EtcdSnapshot {
+	w.snapshots = append(w.snapshots, of.clone())
+	return cluster.EtcdSnapshot{Revision: int64(len(w.snapshots)), Keys: len(of.nodes) + len(of.objects), Size: 1 << 20}
 }
 
 func (a machineAPI) Recover(ctx context.Context, bundle secrets.Value, address string, from io.Reader) error {

@@ -36,6 +36,10 @@ type nodeObject struct {
 	emptied bool
 }
 
+func newKubeState() *kubeState {
+	return &kubeState{nodes: map[string]*nodeObject{}, objects: map[string]map[string]string{}}
+}
+
 func (s *kubeState) clone() *kubeState {
 	out := &kubeState{nodes: map[string]*nodeObject{}, objects: maps.Clone(s.objects), tokens: s.tokens, newest: s.newest}
 	for name, n := range s.nodes {
@@ -54,7 +58,7 @@ func (s *kubeState) setToken(token string, exists bool) {
 // apiServers returns the control planes of a cluster whose API server works.
 func (w *World) apiServers(of cluster.Ref) (out []*machine) {
 	for _, m := range w.planes {
-		if m.cluster() == of && m.services != nil && m.serves() {
+		if m.cluster() == of && m.services != nil && m.serves() && w.hasStorage(m) {
 			out = append(out, m)
 		}
 	}

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"testing"
@@ -33,6 +34,8 @@ type World struct {
 	made         []made
 	images       []*image
 	snapshots    []*kubeState
+	databases    map[string]*Database // by host
+	secrets      map[secrets.Ref]string
 	repositories map[string]*Repository
 	events       []Event
 	violations   []string
@@ -62,6 +65,7 @@ func newCloud(t testing.TB) *World {
 	t.Helper()
 	w := &World{t: t, configs: &configs{}, faults: map[Fault]bool{}, repositories: map[string]*Repository{}}
 	w.firstCalls, w.drains = map[string]time.Time{}, map[string]drain{}
+	w.databases, w.secrets = map[string]*Database{}, map[secrets.Ref]string{}
 	w.cloud.speed = 1
 	var err error
 	w.factory, err = factory.New(nil)
@@ -142,10 +146,12 @@ func sleep(ctx context.Context, d time.Duration) error {
 }
 
 // Secrets returns a resolver that has a value for every reference.
-func (*World) Secrets() secrets.Resolver { return anySecret{} }
+func (w *World) Secrets() secrets.Resolver { return anySecret{w} }
 
-type anySecret struct{}
+type anySecret struct{ w *World }
 
-func (anySecret) Resolve(_ context.Context, ref secrets.Ref) (secrets.Value, error) {
-	return secrets.NewValue([]byte("value-of-" + ref)), nil
+func (s anySecret) Resolve(_ context.Context, ref secrets.Ref) (secrets.Value, error) {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	return secrets.NewValue([]byte(cmp.Or(s.w.secrets[ref], "value-of-"+string(ref)))), nil
 }

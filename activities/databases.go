@@ -1,0 +1,148 @@
+package activities
+
+import (
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// Databases calls the PostgreSQL databases of clusters with kine. Errors: Invalid, naming the field, for what a server refuses for good, and
+// for those of plan.RefuseDatabase; Unavailable.
+type Databases interface {
+	// Inspect reads what a database has.
+	Inspect(ctx context.Context, db secrets.Database) (cluster.DatabaseState, error)
+	// Claim creates the tables for a cluster, unless it has them. Of two clusters, one succeeds.
+	Claim(ctx context.Context, db secrets.Database, ref cluster.Ref) error
+	// Drop drops the tables if they belong to the cluster.
+	Drop(ctx context.Context, db secrets.Database, ref cluster.Ref) error
+	// Same reports whether two connections lead to one database, and not to copies of it.
+	Same(ctx context.Context, a, b secrets.Database) (bool, error)
+	// Snapshot writes a cluster's objects of one moment, as a snapshot of etcd.
+	Snapshot(ctx context.Context, db secrets.Database, ref cluster.Ref, to io.Writer) error
+	// Restore gives the cluster's database, or an empty one, the objects of the snapshot that write writes, all or none, and raises the revision.
+	// It does nothing if the last restore had the same id.
+	Restore(ctx context.Context, db secrets.Database, ref cluster.Ref, id string, write func(io.Writer) error) error
+}
+
+// KineSettings are what the config of a control plane says about kine.
+type KineSettings struct {
+	// ClusterUID is the owner that the database must name.
+	ClusterUID string
+	Image      string
+	Database   secrets.Database
+}
+
+// KineConfigs reads and changes the settings of kine in the configs of control planes, base or complete.
+type KineConfigs interface {
+	// Of reads them. Errors: NotFound for a config without kine.
+	Of(config secrets.Value) (KineSettings, error)
+	// With returns a config with other settings, which a node takes without a reboot.
+	With(config secrets.Value, k KineSettings) (secrets.Value, error)
+}
+
+// DatabaseClients finds and calls the databases of clusters with kine.
+type DatabaseClients struct {
+	Databases
+	Store   Store
+	Secrets secrets.Resolver
+	Configs KineConfigs
+}
+
+// Wanted resolves the references of a spec. Errors: those of the resolver and of secrets.ParseDatabase, naming the field.
+func (d *DatabaseClients) Wanted(ctx context.Context, ref cluster.Ref, k cluster.Kine) (KineSettings, error) {
+	out := KineSettings{ClusterUID: ref.UID, Image: k.Image}
+	resolve := func(field, reference string) (secrets.Value, error) {
+		value, err := secrets.ResolveOptional(ctx, d.Secrets, reference)
+		if err != nil {
+			return secrets.Value{}, &fault.Error{Kind: fault.KindOf(err), Field: field, Message: field + ": " + err.Error()}
+		}
+		return secrets.NewValue([]byte(value)), nil
+	}
+	url, err := resolve(cluster.KineURLField, k.URL)
+	if err != nil {
+		return out, err
+	}
+	ca, err := resolve(cluster.KineCAField, k.CA)
+	if err != nil {
+		return out, err
+	}
+	out.Database, err = secrets.ParseDatabase(url, ca)
+	return out, err
+}
+
+// Recorded returns the settings that control planes get, which are part of their base config. The references may have other values by now.
+func (d *DatabaseClients) Recorded(ctx context.Context, rec cluster.Record) (KineSettings, error) {
+	base, err := NewRenderer(d.Store, nil, rec, secrets.Value{}).Base(ctx, cluster.RoleControlPlane)
+	if err != nil {
+		return KineSettings{}, err
+	}
+	return d.Configs.Of(base)
+}
+
+// Check fails unless a cluster can use a database. It changes nothing, and does not wait long.
+func (d *DatabaseClients) Check(ctx context.Context, db secrets.Database, ref cluster.Ref, use plan.DatabaseUse) (cluster.DatabaseState, error) {
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	has, err := d.Inspect(ctx, db)
+	if err != nil {
+		return has, err
+	}
+	return has, plan.RefuseDatabase(has, ref, use)
+}
+
+// WriteObjects writes a cluster's objects from its recorded database, as a snapshot of etcd.
+func (d *DatabaseClients) WriteObjects(ctx context.Context, rec cluster.Record, to io.Writer) error {
+	k, err := d.Recorded(ctx, rec)
+	if err != nil {
+		return err
+	}
+	return d.Snapshot(ctx, k.Database, rec.Ref, to)
+}
+
+// Record gives the base config of control planes other settings, and returns the record. Running nodes keep theirs. Safe to repeat.
+func (d *DatabaseClients) Record(ctx context.Context, now func() time.Time, ref cluster.Ref, k KineSettings) (cluster.Record, error) {
+	return SwapRecord(ctx, d.Store, now, ref, func(rec *cluster.Record) (bool, error) {
+		i := slices.IndexFunc(rec.Pinned.BaseConfig, func(b cluster.BaseConfig) bool { return b.Role == cluster.RoleControlPlane })
+		if i < 0 {
+			return false, fault.New(fault.Internal, "record the database", "the record has no base config of control planes")
+		}
+		base, err := d.Store.Object(ctx, ref, rec.Pinned.BaseConfig[i].Ref)
+		if err != nil {
+			return false, err
+		}
+		if has, err := d.Configs.Of(base); err != nil || has.Equal(k) {
+			return false, err
+		}
+		if base, err = d.Configs.With(base, k); err != nil {
+			return false, err
+		}
+		key, sum, err := d.Store.EnsureObject(ctx, ref, "base-"+string(cluster.RoleControlPlane)+"-"+cluster.Digest(base.Reveal())[:12], base)
+		rec.Pinned.BaseConfig = slices.Clone(rec.Pinned.BaseConfig)
+		rec.Pinned.BaseConfig[i] = cluster.BaseConfig{Role: cluster.RoleControlPlane, Ref: key, SHA256: sum}
+		return true, err
+	})
+}
+
+// Equal reports whether two control planes run the same pod.
+func (k KineSettings) Equal(o KineSettings) bool {
+	return k.ClusterUID == o.ClusterUID && k.Image == o.Image && k.Database.Equal(o.Database)
+}
+
+// intoBase names the database of a record's spec in a base config that was just rendered.
+func (d *DatabaseClients) intoBase(ctx context.Context, rec cluster.Record, role cluster.Role, base secrets.Value) (secrets.Value, error) {
+	if !rec.Spec.UsesKine() || role != cluster.RoleControlPlane {
+		return base, nil
+	}
+	k, err := d.Wanted(ctx, rec.Ref, rec.Spec.Kine)
+	if err != nil {
+		return base, err
+	}
+	return d.Configs.With(base, k)
+}

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"regexp"
+	"time"
+)
+
+// DatastoreKine is the Spec.Datastore of a cluster whose objects are in PostgreSQL.
+const DatastoreKine = "kine"
+
+// DatastoreGuide explains the datastores.
+const DatastoreGuide = "docs/guides/datastore.md"
+
+// KineSchema is the Record.Schema of a cluster with kine, in every phase. An Ichor that does not know kine refuses the record for it, and so
+// neither backs up the empty etcd nor renders a config whose API server uses that.
+const KineSchema = 3
+
+// Fields of the spec that messages name.
+const (
+	KineURLField = "spec.kine.url"
+	KineCAField  = "spec.kine.ca"
+)
+
+// Kine has the settings of the datastore "kine".
+type Kine struct {
+	// URL is a reference (env:, file:, kube:, store:) to the URL of the database,
+	// postgres://USER:PASSWORD@HOST/DATABASE, never the URL itself.
+	URL string `json:"url"`
+	// CA is a reference to the CA certificates of the database server, in PEM. By
+	// default, public CAs are trusted.
+	CA string `json:"ca,omitempty"`
+	// Image is the image ichor-kine in your registry, with a tag or digest.
+	Image string `json:"image"`
+}
+
+// UsesKine reports whether the objects of Kubernetes are in PostgreSQL. Talos' etcd then has only Talos' own locks.
+func (s Spec) UsesKine() bool { return s.Datastore == DatastoreKine }
+
+// imageReference is the grammar of distribution/reference, with a required tag or digest.
+var imageReference = regexp.MustCompile(
+	`^(?:[A-Za-z0-9.-]+(?::[0-9]+)?/)?[a-z0-9]+(?:[._/-]+[a-z0-9]+)*(?::\w[\w.-]{0,127}|(?::\w[\w.-]{0,127})?@sha256:[0-9a-f]{64})$`)
+
+func (s Spec) validateDatastore(p *Problems) {
+	switch {
+	case s.Datastore != "" && s.Datastore != DefaultDatastore && !s.UsesKine():
+		p.Add("spec.datastore", "must be etcd or kine; see %s", DatastoreGuide)
+		return
+	case !s.UsesKine():
+		if s.Kine != (Kine{}) {
+			p.Add("spec.kine", "has no effect with etcd; write datastore: kine, or remove it")
+		}
+		return
+	case s.Talos.IsPlain():
+		p.Add("spec.datastore", "must be etcd for an imported cluster; see %s", DatastoreGuide)
+	}
+	if s.Kine.URL == "" {
+		p.Add(KineURLField, "is required for kine: a reference such as env:DATABASE_URL, never the URL itself")
+	}
+	if !imageReference.MatchString(s.Kine.Image) {
+		p.Add("spec.kine.image", "must be the image ichor-kine in your registry, with a tag or digest, such as registry.example.com/ichor-kine:v1; see %s",
+			DatastoreGuide)
+	}
+}
+
+// SchemaOf returns the Record.Schema that a record must have; the store refuses newer ones. Raise it when an older Ichor must not write such
+// records: a field has changed its meaning, or a new one must not be ignored. Other new fields do not raise it, since older versions keep
+// unknown fields.
+func SchemaOf(rec Record) int {
+	switch {
+	case rec.Spec.UsesKine():
+		return KineSchema
+	case rec.Phase == PhaseReleased:
+		return ReleasedSchema
+	}
+	return 1
+}
+
+// DatabaseState is what a PostgreSQL database has of a cluster.
+type DatabaseState struct {
+	// Address is HOST:PORT/DATABASE.
+	Address string `json:"address"`
+	// Owner is the cluster that the table ichor_cluster names; zero if there is none.
+	Owner Ref `json:"owner,omitzero"`
+	// Objects says that the table kine exists.
+	Objects bool `json:"objects,omitempty"`
+	// MayCreate says that the user may create tables, and MayUse that it owns those that exist, as kine needs for its indexes.
+	MayCreate bool `json:"mayCreate,omitempty"`
+	MayUse    bool `json:"mayUse,omitempty"`
+	// WentBack is when a control plane last found the database in an earlier state than it had seen; zero for never.
+	WentBack time.Time `json:"wentBack,omitzero"`
+}
+
+// StoredKey is the present value of a key of Kubernetes' storage.
+type StoredKey struct {
+	Key   string
+	Value []byte
+	// Created and Modified are revisions.
+	Created, Modified int64
+	// Lease is the key's time to live in seconds, which is also kine's id of a lease; 0 for none.
+	Lease int64
+}
+
+// StoredKeys calls visit for keys in the order of their Modified, until that fails. A Value is valid only during its call.
+type StoredKeys func(visit func(StoredKey) error) error

@@ -1,0 +1,113 @@
+// Package postgres calls the database of a cluster with kine. The table kine has the objects, in kine's own layout. The one row of the table
+// ichor_cluster names their cluster; cmd/ichor-kine serves no database without it.
+//
+// Each call has its own connection. Errors: Invalid for what the server refuses for good, such as a password, a certificate or a right;
+// Unavailable otherwise. None has the password.
+package postgres
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// closeTimeout limits the goodbye to a server that has stopped answering.
+const closeTimeout = 5 * time.Second
+
+// inTransaction calls work in a transaction, and commits it if that succeeds.
+func inTransaction(ctx context.Context, db secrets.Database, opts pgx.TxOptions, work func(pgx.Tx) error) error {
+	config, err := configOf(db)
+	if err != nil {
+		return err
+	}
+	conn, err := pgx.ConnectConfig(ctx, config)
+	if err != nil {
+		return explain(db, err)
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+		defer cancel()
+		_ = conn.Close(ctx) // the server ends what is left
+	}()
+	return explain(db, pgx.BeginTxFunc(ctx, conn, opts, work))
+}
+
+// configOf has only what a control plane has, too: no password or certificate from this machine's environment and files.
+func configOf(db secrets.Database) (*pgx.ConnConfig, error) {
+	damaged := refused(db, "cannot be reached with the parameters of its URL; correct them")
+	u, err := url.Parse(db.URL.RevealString())
+	if err != nil {
+		return nil, damaged
+	}
+	config, err := pgx.ParseConfig(u.String() + "&sslrootcert=&sslcert=&sslkey=")
+	if err != nil {
+		return nil, damaged // pgx repeats the URL
+	}
+	config.Password, _ = u.User.Password()
+	config.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec // names no statement, which a pooler might lose
+	if db.CA == "" {
+		return config, nil
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(db.CA))
+	for _, server := range append(config.Fallbacks, &pgconn.FallbackConfig{TLSConfig: config.TLSConfig}) {
+		if server.TLSConfig != nil {
+			server.TLSConfig.RootCAs = roots
+		}
+	}
+	return config, nil
+}
+
+// lasting are the classes of SQLSTATE that no repetition changes: authorization, catalog name, schema name, and access rules.
+var lasting = []string{"28", "3D", "3F", "42"}
+
+func explain(db secrets.Database, err error) error {
+	if _, known := errors.AsType[*fault.Error](err); known || err == nil {
+		return err
+	}
+	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
+		for _, class := range lasting {
+			if strings.HasPrefix(answer.Code, class) {
+				return refused(db, "refuses: "+answer.Message+"; correct the URL, or the user's rights")
+			}
+		}
+	}
+	if cause := untrusted(err); cause != nil {
+		return refused(db, "has a certificate that cannot be verified ("+cause.Error()+"); use a host name that it has, and refer to its CA in "+
+			cluster.KineCAField)
+	}
+	return &fault.Error{Kind: fault.Unavailable, Message: "the database " + db.Address() + " does not answer: " + cause(err)}
+}
+
+func untrusted(err error) error {
+	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return e.Err
+	}
+	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok { // with verify-ca, pgx verifies by itself
+		return e
+	}
+	return nil
+}
+
+// cause is an error in one line, without the user's name.
+func cause(err error) string {
+	if e, ok := errors.AsType[*pgconn.ConnectError](err); ok && e.Unwrap() != nil {
+		err = e.Unwrap()
+	}
+	return strings.Join(strings.Fields(err.Error()), " ")
+}
+
+func refused(db secrets.Database, why string) error {
+	return &fault.Error{Kind: fault.Invalid, Field: cluster.KineURLField, Message: cluster.KineURLField + ": the database " + db.Address() + " " + why}
+}
