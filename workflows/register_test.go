@@ -31,12 +31,12 @@ func (r *registered) RegisterDynamicWorkflow(any, workflow.DynamicRegisterOption
 func TestRegisteredActivities(t *testing.T) {
 	want := []string{
 		"AcceptFormerKeys", "AdoptMachines", "AdvanceRotation", "ApplyAddons", "ApplyMachineConfig", "ApplyUpgradeManifests", "BeginRotation",
-		"BootstrapEtcd", "BuildImage", "CheckAccount", "CheckBackup", "CheckImport", "CheckSnapshot", "CheckUpgrade", "ClaimImported",
+		"BootstrapEtcd", "BuildImage", "CheckAccount", "CheckBackup", "CheckImport", "CheckSnapshot", "CheckUpgrade", "ClaimDatabase", "ClaimImported",
 		"CommitLeg", "CompareCloud", "CompareObjects",
 		"CopyReleasedRecord",
 		"CordonNode", "DeleteLostNodes", "DeleteMachine", "DeleteMachines", "DeleteMade", "DeleteNode", "DeleteResource", "DeleteResources",
 		"DeleteSweep", "DiffUpgradeManifests", "DiscardImport",
-		"DrainForWork", "DrainNode", "EncryptSecrets", "EnsureBaseConfigs", "EnsureImage", "EnsureMachine",
+		"DrainForWork", "DrainNode", "DropTables", "EncryptSecrets", "EnsureBaseConfigs", "EnsureImage", "EnsureMachine",
 		"EnsureResource", "EnsureSecrets", "EnsureSweep", "EvictOldPods", "ExpireBackups", "FindBackup", "FindDeparted", "FindHolder",
 		"FindLocalVolumes",
 		"FindOrphans", "FindOtherNodes", "FindReceivers", "FindUnreadyNodes", "FinishImport", "FinishRelease",

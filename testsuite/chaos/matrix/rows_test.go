@@ -39,6 +39,9 @@ var notHere = map[string]string{
 
 	"InstallMachine": "for machines of a pool, see TestKillMatrixPool",
 
+	"ClaimDatabase": "for clusters with kine, see testsuite/kine",
+	"DropTables":    "for clusters with kine whose creation fails",
+
 	"RestartSilentMachine": "for machines whose first boot hangs, see TestFirstBootHangs of testsuite/lives",
 
 	"FindUnreadyNodes": "for nodes that are not ready any more, see TestRepairs of testsuite/autoscaler",
