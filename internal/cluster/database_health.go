@@ -1,0 +1,31 @@
+package cluster
+
+import "time"
+
+// DatabaseFault says why a cluster's database cannot be used.
+type DatabaseFault string
+
+// Faults of a database.
+const (
+	DatabaseUnreachable DatabaseFault = "unreachable"
+	// DatabaseRefuses is for a password, a certificate or a name of a database that is not accepted.
+	DatabaseRefuses DatabaseFault = "refused"
+	// DatabaseUnusable is for one that lacks the cluster's row or objects, or the rights to them.
+	DatabaseUnusable DatabaseFault = "unusable"
+)
+
+// WentBackShown is for how long people are told that a database has gone back.
+const WentBackShown = 24 * time.Hour
+
+// DatabaseHealth is what a worker has found at the recorded database of a cluster with kine. It is zero with etcd.
+type DatabaseHealth struct {
+	// Address is HOST:PORT/DATABASE.
+	Address string `json:"address"`
+	// Fault is empty if the worker can use the database. Error has the cause.
+	Fault DatabaseFault `json:"fault,omitempty"`
+	Error string        `json:"error,omitempty"`
+	// WentBack is that of DatabaseState, until WentBackShown has passed.
+	WentBack time.Time `json:"wentBack,omitzero"`
+	// NotServing are the names of the control planes that run, and whose API server does not work although others do; sorted.
+	NotServing []string `json:"notServing,omitempty"`
+}
