@@ -1,7 +1,6 @@
 package activities
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,7 +24,7 @@ type EtcdLossInput struct {
 	// UnreachableIsLost means that the operator has confirmed the loss of machines that run
 	// according to the cloud and do not answer.
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
-	// Snapshot is the one to restore, for the advice. Empty means the newest.
+	// Snapshot is the one to restore, for the advice. Empty means the newest data.
 	Snapshot string `json:"snapshot,omitempty"`
 	// Off are the names of nodes that StopControlPlanes has turned off after their loss was
 	// proven. The cloud may still report them as running.
@@ -272,7 +271,7 @@ func (p etcdPlanes) lossProofs(in EtcdLossInput) []fault.Proof {
 		if t.lost == fault.NoAnswer {
 			proof.Source = machineAPI(p.silent())
 			proof = proof.Advising("%s (%s). If the machines are lost, %s confirm the loss with: %s",
-				p.hint, t.says, p.stop, remedy.ConfirmLoss(in.Ref.Name, cmp.Or(in.Snapshot, "latest")))
+				p.hint, t.says, p.stop, remedy.ConfirmLoss(in.Ref.Name, in.Snapshot))
 			if in.UnreachableIsLost || slices.Contains(in.Off, t.Node.Name) {
 				proof.Answer = fault.Yes
 			}

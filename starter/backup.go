@@ -178,7 +178,7 @@ func printUpgradeSnapshot(ctx context.Context, out io.Writer, st *store.Store, r
 	switch {
 	case err == nil:
 		fmt.Fprintf(out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: %s\n",
-			printable(chosen{Stream: found, at: at}.String()), remedy.Restore(ref.Name))
+			printable(chosen{Stream: found, at: at}.String()), remedy.RestoreFrom(ref.Name, newestSnapshot))
 	case !fault.Is(err, fault.NotFound):
 		fmt.Fprintf(out, "\nThe snapshots of upgrades cannot be read: %s\n", printable(err.Error()))
 	}

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,10 +46,10 @@ again. On your own machines, the old control planes are reset first, and can be 
 	file := newPoolFlag(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
-		if *snapshot == "" {
+		if *snapshot == "" && cmd.Flags().Changed("snapshot") {
 			return usageError{errors.New("which snapshot? set --snapshot to latest or to the key of one")}
 		}
-		found, err := a.store.snapshot(ctx, name, *snapshot)
+		found, err := a.store.snapshot(ctx, name, cmp.Or(*snapshot, newestSnapshot))
 		if err != nil {
 			return err
 		}

@@ -54,8 +54,8 @@ func TestLeftWorkIsNamed(t *testing.T) {
 		"a removed group":   {func(s *state) { s.record.Spec.NodeGroups = nil }, "ichor upgrade demo"},
 		"a rotation":        {func(s *state) { s.record.Rotation = &cluster.Rotation{Secret: cluster.TalosCA} }, "ichor rotate demo talos-ca"},
 		"a replacement":     {func(s *state) { s.Groups[0].Members[1].ID = "other" }, "ichor replace demo demo-cp-aaaa1"},
-		"a restoration":     {func(s *state) { s.Groups[0].Members[0].Kept = true }, "ichor restore demo --snapshot latest"},
-		"its last step":     {func(s *state) { s.record.ControlPlanes = []cluster.NodeAddress{{MachineID: "old"}} }, "ichor restore demo --snapshot latest"},
+		"a restoration":     {func(s *state) { s.Groups[0].Members[0].Kept = true }, "ichor restore demo"},
+		"its last step":     {func(s *state) { s.record.ControlPlanes = []cluster.NodeAddress{{MachineID: "old"}} }, "ichor restore demo"},
 		"a failed addon": {func(s *state) {
 			s.record.Spec.Addons, s.record.Due = []cluster.Addon{{Name: "cilium"}}, []string{"addon/cilium"}
 			s.record.AddonProblems = map[string]string{"cilium": "refused"}
@@ -63,7 +63,7 @@ func TestLeftWorkIsNamed(t *testing.T) {
 		"a control plane more": {func(s *state) {
 			s.Groups[0].Members = append(s.Groups[0].Members, member("demo-cp-bbbbb", api.MemberReady, nil))
 		}, "ichor apply -f FILE"},
-		"no control plane":          {func(s *state) { s.Groups[0].Members, s.listed = nil, true }, "ichor restore demo --snapshot latest"},
+		"no control plane":          {func(s *state) { s.Groups[0].Members, s.listed = nil, true }, "ichor restore demo"},
 		"no answer of the cloud":    {func(s *state) { s.Groups[0].Members = nil }, ""},
 		"a cordon":                  {held(node, holder, nil), "ichor apply -f FILE"},
 		"a cordon after an apply":   {held(node, holder, applied(at(5))), "ichor apply -f FILE"},

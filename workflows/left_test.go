@@ -58,7 +58,7 @@ func TestNoControlPlaneIsRefused(t *testing.T) {
 			f.versions = map[string]workflow.Version{"no-control-plane": tc.marker}
 			f.trouble = func(r *api.GroupReport) { r.Failure = tc.failure }
 			_, err := f.apply(t, api.ApplyInput{}, nil)
-			if refused := err != nil && strings.Contains(err.Error(), "ichor restore demo --snapshot latest"); refused != tc.refused {
+			if refused := err != nil && strings.Contains(err.Error(), "ichor restore demo"); refused != tc.refused {
 				t.Errorf("error %v", err)
 			}
 		})

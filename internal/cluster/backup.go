@@ -233,7 +233,7 @@ type Recovery struct {
 	// ID is that of the run that has begun it, and part of the names of the new configs. It is empty until the machines are
 	// proven to be lost.
 	ID string `json:"id"`
-	// Key is the store key of the backup from which etcd is restored.
+	// Key is the store key of the backup from which etcd is restored. With kine it is empty, unless an empty database gets its objects.
 	Key string `json:"key"`
 	// Where is the URL of the store that has it, if that is not the one of the spec.
 	Where string `json:"where,omitempty"`

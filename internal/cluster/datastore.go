@@ -83,11 +83,23 @@ type DatabaseState struct {
 	Owner Ref `json:"owner,omitzero"`
 	// Objects says that the table kine exists.
 	Objects bool `json:"objects,omitempty"`
+	// Emptied says that it exists and has no namespace: it was just created, or its rows were deleted.
+	Emptied bool `json:"emptied,omitempty"`
 	// MayCreate says that the user may create tables, and MayUse that it owns those that exist, as kine needs for its indexes.
 	MayCreate bool `json:"mayCreate,omitempty"`
 	MayUse    bool `json:"mayUse,omitempty"`
 	// WentBack is when a control plane last found the database in an earlier state than it had seen; zero for never.
 	WentBack time.Time `json:"wentBack,omitzero"`
+}
+
+// Restoring identifies a restore that replaces the objects in a database, so that all its runs together do that once.
+type Restoring struct {
+	// Key is the store key of the snapshot. It is empty after a run that goes on with whatever the database has.
+	Key string `json:"key,omitempty"`
+	// Since is when its first run had stopped the control planes.
+	Since time.Time `json:"since,omitzero"`
+	// Undoable says that the database had objects then, which a backup of that time keeps.
+	Undoable bool `json:"undoable,omitempty"`
 }
 
 // StoredKey is the present value of a key of Kubernetes' storage.

@@ -94,6 +94,8 @@ type Record struct {
 	PodsOnControlPlanes bool `json:"podsOnControlPlanes,omitempty"`
 	// Recovery is set while the cluster is created again from a backup.
 	Recovery *Recovery `json:"recovery,omitempty"`
+	// Restoring is set while a restore that replaces the objects in the database of kine is not finished.
+	Restoring Restoring `json:"restoring,omitzero"`
 	// Temporal is the namespace whose workers alone may work on the cluster, since it was recovered or taken over there. It is zero for any.
 	Temporal TemporalNamespace `json:"temporal,omitzero"`
 	// Epoch counts the changes of the cluster's secrets, and its moves to another namespace. It tells a store that was

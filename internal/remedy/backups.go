@@ -3,8 +3,13 @@ package remedy
 // ListBackups shows the keys of a cluster's backups, also of those in its previous stores. It changes nothing.
 func ListBackups(cluster string) Remedy { return ichor("backups", cluster) }
 
-// RestoreFrom is Restore with another backup than the newest sound one.
-func RestoreFrom(cluster, key string) Remedy { return ichor("restore", cluster, "--snapshot", key) }
+// RestoreFrom is Restore with the objects of a certain backup. Without a key it is Restore.
+func RestoreFrom(cluster, key string) Remedy {
+	if key == "" {
+		return Restore(cluster)
+	}
+	return ichor("restore", cluster, "--snapshot", key)
+}
 
 // RecoverFrom is Recover with another backup than the newest sound one.
 func RecoverFrom(cluster, key string) Remedy { return ichor("recover", cluster, "--backup", key) }

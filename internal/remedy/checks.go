@@ -3,9 +3,9 @@ package remedy
 // RotateAuthority replaces a CA that expires soon.
 func RotateAuthority(cluster, secret string) Remedy { return ichor("rotate", cluster, secret) }
 
-// ConfirmLoss restores a snapshot although control planes run that do not answer.
+// ConfirmLoss is RestoreFrom although control planes run that do not answer.
 func ConfirmLoss(cluster, snapshot string) Remedy {
-	return ichor("restore", cluster, "--snapshot", snapshot, "--unreachable-is-lost")
+	return RestoreFrom(cluster, snapshot) + " --unreachable-is-lost"
 }
 
 // TakeOver lets this installation manage a cluster whose Temporal namespace is lost.

@@ -3,8 +3,8 @@ package remedy
 // Backup takes the backup that is missing, or shows why it fails.
 func Backup(cluster string) Remedy { return ichor("backup", cluster) }
 
-// Restore makes new control planes from the newest backup, after etcd has lost its quorum.
-func Restore(cluster string) Remedy { return ichor("restore", cluster, "--snapshot", "latest") }
+// Restore makes new control planes after etcd has lost its quorum. They get the newest data: that of the newest backup, or with kine the database.
+func Restore(cluster string) Remedy { return ichor("restore", cluster) }
 
 // Recover creates a cluster again from its backups, or continues to.
 func Recover(cluster string) Remedy { return ichor("recover", cluster) }

@@ -58,7 +58,7 @@ func TestGroupNotices(t *testing.T) {
 			s.Members, s.Target = s.Members[:1], 1
 			s.Members[0].NotReady, s.Members[0].Note = since, "the machine was stopped"
 		}, []string{"ControlPlaneDown: control plane demo-0 is down: the machine was stopped → start the machines that are stopped; " +
-			"if they are lost: ichor restore demo --snapshot latest"}},
+			"if they are lost: ichor restore demo"}},
 		"etcd": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Etcd = []cluster.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE"}} }, []string{
 			"EtcdMemberMissing: control plane demo-2 is not a member of etcd → ichor replace demo demo-2",
 			"EtcdAlarm: etcd has raised an alarm: NOSPACE → resolve its cause, then clear it; for NOSPACE: " +
