@@ -113,6 +113,8 @@ func completeParameters(raw string) (query, problem string) {
 		return "", "its URL names a file in sslrootcert, which control planes lack; remove that, and refer to the file in " + cluster.KineCAField
 	case err != nil, slices.ContainsFunc(slices.Collect(maps.Keys(q)), unknown):
 		return "", "its URL may have only these parameters, each once: " + strings.Join(databaseParameters, ", ")
+	case strings.Contains(q.Encode(), "+"): // kine would pass a plus to the server
+		return "", "the parameters of its URL must have no spaces; remove them"
 	case !slices.Contains([]string{"disable", "allow", "prefer", "require", "verify-ca", verifyFull}, mode):
 		return "", "the sslmode of its URL must be verify-full, verify-ca, require, prefer, allow or disable"
 	default:
@@ -120,7 +122,7 @@ func completeParameters(raw string) (query, problem string) {
 	}
 	q.Set("connect_timeout", cmp.Or(q.Get("connect_timeout"), "10"))
 	q.Set("target_session_attrs", "read-write")
-	return strings.ReplaceAll(q.Encode(), "+", "%20"), "" // libpq takes a plus for itself
+	return q.Encode(), ""
 }
 
 // certificatesOf returns the certificates of a PEM file without the text between them.
