@@ -8,9 +8,9 @@ type DatabaseFault string
 // Faults of a database.
 const (
 	DatabaseUnreachable DatabaseFault = "unreachable"
-	// DatabaseRefuses is for a password, a certificate or a name of a database that is not accepted.
+	// DatabaseRefuses is for a password, a certificate, a right or a name of a database.
 	DatabaseRefuses DatabaseFault = "refused"
-	// DatabaseUnusable is for one that lacks the cluster's row or objects, or the rights to them.
+	// DatabaseUnusable is for one that lacks the cluster's row or objects.
 	DatabaseUnusable DatabaseFault = "unusable"
 )
 
@@ -26,6 +26,12 @@ type DatabaseHealth struct {
 	Error string        `json:"error,omitempty"`
 	// WentBack is that of DatabaseState, until WentBackShown has passed.
 	WentBack time.Time `json:"wentBack,omitzero"`
-	// NotServing are the names of the control planes that run, and whose API server does not work although others do; sorted.
+	// NotServing are the names of the control planes that run, and whose API server does not work; sorted.
 	NotServing []string `json:"notServing,omitempty"`
+}
+
+// Outage reports whether API servers fail for another reason than their machines, so that nodes may be not ready without a fault of their own.
+// silent says that the Kubernetes API does not answer.
+func (h DatabaseHealth) Outage(silent bool) bool {
+	return silent && h.Fault != "" || len(h.NotServing) > 0
 }
