@@ -8,6 +8,7 @@ type DisruptionReason string
 const (
 	ForChange    DisruptionReason = "change"
 	ForQuorum    DisruptionReason = "quorum"
+	ForOutage    DisruptionReason = "outage"
 	ForRotation  DisruptionReason = "rotation"
 	ForScaleDown DisruptionReason = "scale-down"
 	ForRepair    DisruptionReason = "repair"
@@ -44,6 +45,8 @@ func DisruptionRules() []DisruptionRule {
 		{ForChange, DisruptionLimits{Pause: true, Window: true, Approval: true, Budgets: true, LocalVolumes: true}},
 		// etcd needs both of two members, so a change does not rest there.
 		{ForQuorum, DisruptionLimits{Budgets: true, LocalVolumes: true}},
+		// The Kubernetes API is down until control planes can use their database again. No node is drained.
+		{ForOutage, DisruptionLimits{}},
 		// Leaked credentials stay valid while a rotation waits, and a person has just confirmed it.
 		{ForRotation, DisruptionLimits{Pause: true, Budgets: true}},
 		{ForScaleDown, DisruptionLimits{Budgets: true, LocalVolumes: true}},

@@ -30,6 +30,9 @@ var exposures = []Exposure{
 	{"objects that an administrator has created", "role bindings, pods and webhooks keep their access"},
 }
 
+// DatabaseExposure is that of a cluster with kine, beside the others.
+var DatabaseExposure = Exposure{"the password of the database", "it can read and write all objects; change it, and apply the spec"}
+
 // Exposures returns what stays open when these secrets are replaced.
 func Exposures(replaced []cluster.SecretName) []Exposure {
 	return slices.DeleteFunc(slices.Clone(exposures), func(e Exposure) bool { return slices.Contains(replaced, cluster.SecretName(e.Name)) })

@@ -228,7 +228,7 @@ func compareFields(at difference, was, want reflect.Value) []difference {
 		name, _, _ := strings.Cut(was.Type().Field(i).Tag.Get("json"), ",")
 		d := at
 		d.key, d.Field, d.path = strings.TrimPrefix(at.key+"."+name, "."), at.Field+"."+name, at.path+"."+name
-		if d.key == "controlPlane" {
+		if d.key == "controlPlane" || d.key == "kine" {
 			d.group = cluster.ControlPlaneGroup
 		}
 		a, b := was.Field(i).Interface(), want.Field(i).Interface()

@@ -69,7 +69,10 @@ var fieldRules = map[string]fieldRule{
 
 	"endpoint":  {effect: EffectRefused, note: "it is part of certificates and of every kubeconfig" + secondCluster},
 	"datastore": {effect: EffectRefused, note: "objects do not move between datastores" + secondCluster},
-	"kine":      {effect: EffectConfig, note: "control planes restart kine one after the other, without a reboot"},
+
+	"kine.url":   kineChanged,
+	"kine.ca":    kineChanged,
+	"kine.image": kineChanged,
 
 	"controlPlane.replicas":     {effect: EffectCreate}, // or EffectDelete
 	"controlPlane.flavor":       {effect: EffectReplace},
@@ -114,10 +117,11 @@ var fieldRules = map[string]fieldRule{
 	"backup":    {effect: EffectNow},
 }
 
-// Rules for whole elements of lists.
+// Rules for whole elements of lists, and for several fields.
 var (
 	groupAdded      = fieldRule{effect: EffectCreate}
 	groupRemoved    = fieldRule{effect: EffectDelete}
+	kineChanged     = fieldRule{effect: EffectConfig, note: "control planes restart kine one after the other, without a reboot"}
 	manifestApplied = fieldRule{effect: EffectNow, staged: true}
 	manifestRemoved = fieldRule{effect: EffectNone, note: "its objects stay, unless " + string(remedy.Prune()) + " deletes them", staged: true}
 	// unknownField is for a field without a rule, which a test prevents.
