@@ -120,6 +120,8 @@ type Kubernetes interface {
 	// bootstrap token, verifying the API's certificate with the CA. It returns
 	// at once and keeps trying, as a kubelet does.
 	StartKubelet(spec Kubelet) RunningKubelet
+	// StartContainer runs the program of a static pod until it is stopped. It returns at once.
+	StartContainer(spec Container) RunningContainer
 	// Snapshot returns the objects of an etcd cluster's datastore as they are at
 	// one moment; nothing when it never had any.
 	Snapshot(etcdCluster string) ([]byte, error)
@@ -167,6 +169,8 @@ type ControlPlane struct {
 	RuntimeConfig string
 	// Exclusive is false when one API server per cluster is shared by its control planes.
 	Exclusive bool
+	// Egress is nil without the flag egress-selector-config-file. An API server with it is never shared.
+	Egress *Egress
 }
 
 // RunningControlPlane is one node's API server.
@@ -232,6 +236,10 @@ type StaticPod struct {
 	Command     []string
 	Annotations map[string]string
 	Ready       bool
+	// Manifest is the JSON of a pod of the machine config; empty for Talos' own.
+	Manifest []byte
+	// Waiting is the reason why its container has not been started, if it has not.
+	Waiting string
 }
 
 // Taint is a Kubernetes taint.

@@ -40,6 +40,9 @@ type apiServer struct {
 	// secrets tells its certificates and keys from others.
 	secrets string
 
+	// withoutEtcd keeps one with an egress selector from running.
+	withoutEtcd atomic.Bool
+
 	ready   atomic.Bool
 	address atomic.Pointer[netip.AddrPort]
 	client  *http.Client
@@ -64,7 +67,7 @@ func startAPIServer(c *cluster, spec guest.ControlPlane, dir string, version min
 	if err := a.serve(spec); err != nil {
 		return nil, err
 	}
-	if err := a.writeKeys(); err != nil {
+	if err := errors.Join(a.writeKeys(), a.prepareEgress()); err != nil {
 		return nil, err
 	}
 	if a.client, err = a.probeClient(); err != nil {
@@ -124,6 +127,10 @@ func (a *apiServer) writeKeys() error {
 
 // command is built at each start, with a port that is free then.
 func (a *apiServer) command() (proc.Spec, error) {
+	storage, dir, err := a.storage()
+	if err != nil {
+		return proc.Spec{}, err
+	}
 	port, err := proc.FreePort(a.spec.Listen)
 	if err != nil {
 		return proc.Spec{}, err
@@ -132,7 +139,6 @@ func (a *apiServer) command() (proc.Spec, error) {
 	a.address.Store(&address)
 	eviction := strconv.Itoa(int(a.c.r.timing.eviction.Seconds()))
 	args := []string{
-		"--etcd-servers=" + datastore,
 		"--bind-address=" + a.spec.Listen.String(),
 		"--secure-port=" + strconv.Itoa(int(port)),
 		// Only announced in the endpoints of the service "kubernetes", which
@@ -174,7 +180,7 @@ func (a *apiServer) command() (proc.Spec, error) {
 	if err != nil {
 		return proc.Spec{}, err
 	}
-	args = append(args, emulate(a.version, have)...)
+	args = slices.Concat(storage, args, emulate(a.version, have))
 	if len(a.spec.Encryption) > 0 {
 		args = append(args, "--encryption-provider-config="+a.file("encryption.yaml"))
 	}
@@ -186,7 +192,7 @@ func (a *apiServer) command() (proc.Spec, error) {
 	}
 	return proc.Spec{
 		Name: "kube-apiserver", Path: a.c.r.tool("kube-apiserver"), Args: args, Env: toolEnv(),
-		Dir: a.c.dir, Log: a.c.logFile("kube-apiserver-" + a.spec.NodeName),
+		Dir: dir, Log: a.c.logFile("kube-apiserver-" + a.spec.NodeName),
 	}, nil
 }
 

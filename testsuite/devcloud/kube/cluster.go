@@ -111,7 +111,8 @@ func (c *cluster) acquire(spec guest.ControlPlane) (*apiServer, error) {
 		return nil, err
 	}
 	alike := sharing{version, secretsOf(spec)}
-	if shared := c.shared[alike]; shared != nil && !spec.Exclusive {
+	own := spec.Exclusive || spec.Egress != nil
+	if shared := c.shared[alike]; shared != nil && !own {
 		if err := shared.serve(spec); err != nil {
 			return nil, err
 		}
@@ -127,7 +128,7 @@ func (c *cluster) acquire(spec guest.ControlPlane) (*apiServer, error) {
 		return nil, err
 	}
 	api.users = 1
-	if !spec.Exclusive {
+	if !own {
 		c.shared[alike] = api
 	}
 	return api, nil
@@ -164,6 +165,7 @@ func (c *cluster) restartNode(cp *controlPlane, spec guest.ControlPlane) error {
 		return err
 	}
 	cp.api.Store(api)
+	api.followEtcd(cp.proxy.IsOpen())
 	c.changed()
 	c.backend.follow(c.oldest())
 	c.backend.adopt(spec)
@@ -343,6 +345,9 @@ func (cp *controlPlane) Restart(spec guest.ControlPlane) error {
 // are accepted and get no answer, and the ones that exist break.
 func (cp *controlPlane) SetQuorum(ok bool) {
 	cp.proxy.SetOpen(ok)
+	if api := cp.api.Load(); api != nil {
+		api.followEtcd(ok)
+	}
 	if !ok {
 		cp.c.cutOwn()
 	}

@@ -4,7 +4,7 @@
 //
 // Real are all API objects and rules, certificates, bootstrap tokens, the Node authorizer and
 // NodeRestriction, scheduling and controllers. Containers are simulated: the kubelets report
-// pods as running without running them.
+// pods as running without running them. Only the program of StartContainer runs.
 //
 // One process of kine, controller-manager and scheduler serves a whole cluster; each control
 // plane node has its own kube-apiserver. There is one version of the programs: they emulate
@@ -33,7 +33,7 @@ import (
 // Options says where things are.
 type Options struct {
 	// ToolsDir holds kine, kube-apiserver, kube-controller-manager and
-	// kube-scheduler.
+	// kube-scheduler, and the programs of containers.
 	ToolsDir string
 	// DataDir gets one folder per etcd cluster, with its database, keys and logs.
 	DataDir string
@@ -58,6 +58,8 @@ type Runner struct {
 	timing timing
 	// programs is the version of the Kubernetes programs.
 	programs func() (minor, error)
+	// volumes is held while the folders of machines are written.
+	volumes sync.Mutex
 
 	mu       sync.Mutex
 	closed   bool

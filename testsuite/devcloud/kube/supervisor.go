@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -24,6 +25,8 @@ type supervisor struct {
 
 	// again asks for a new process with a new spec.
 	again chan struct{}
+	// orderly says that the process is to get SIGTERM first.
+	orderly atomic.Bool
 
 	mu      sync.Mutex
 	process *proc.Process
@@ -78,10 +81,14 @@ func (s *supervisor) once() (restart bool) {
 	return restart
 }
 
-// kill ends a process. All of them keep their state in the database, which
+// kill ends a process. Those of Kubernetes keep their state in the database, which
 // survives being killed; an orderly end would only take longer.
 func (s *supervisor) kill(process *proc.Process) {
-	if err := process.Kill(); err != nil {
+	end := process.Kill
+	if s.orderly.Load() {
+		end = process.Stop
+	}
+	if err := end(); err != nil {
 		s.log.Error("cannot be killed", "error", err)
 	}
 }
@@ -108,6 +115,12 @@ func (s *supervisor) pid() int {
 		return 0
 	}
 	return s.process.PID()
+}
+
+// terminate is stop for a process that may end by itself first.
+func (s *supervisor) terminate() {
+	s.orderly.Store(true)
+	s.stop()
 }
 
 // stop ends the process and waits until it is gone.

@@ -43,6 +43,7 @@ type Defect struct {
 // faultAPI sets faults of the machines of one cloud, and of those that it will get.
 type faultAPI struct {
 	fleet *talosnode.Fleet
+	kube  *kube.Runner
 
 	mu      sync.Mutex
 	defects []*Defect
@@ -58,7 +59,7 @@ func New(o Options) func(devcloud.Environment) (devcloud.Guests, error) {
 			ToolsDir: o.ToolsDir, DataDir: o.DataDir, Clock: e.Clock, CloudURL: e.CloudURL, Log: e.Log,
 			AWS: kube.AWS{Variables: e.AWS.Variables, Locate: e.AWS.Locate},
 		})
-		p := &faultAPI{}
+		p := &faultAPI{kube: runner}
 		p.fleet = talosnode.New(talosnode.Options{
 			Clock: e.Clock, Network: e.Network, Kubernetes: runner,
 			ExclusiveAPIServers: !o.SharedAPIServers, Defects: p.faultsOf, Extensions: e.Extensions,
@@ -93,6 +94,7 @@ func (p *faultAPI) faultsOf(s guest.Server) talosnode.Faults {
 // handler serves the faults of machines:
 //
 //	GET, PUT    /_devcloud/guests/{uuid}/faults  of one machine
+//	GET         /_devcloud/guests/{uuid}/etcd    how many objects of Kubernetes its etcd has
 //	POST        /_devcloud/guests/defects        of future machines
 //	DELETE      /_devcloud/guests/defects
 //	GET, DELETE /_devcloud/guests/quorum         the record of etcd clusters
@@ -127,6 +129,7 @@ func (p *faultAPI) handler() *http.ServeMux {
 		n.Inject(f)
 		reply(rw, http.StatusOK, f)
 	})
+	mux.HandleFunc("GET /_devcloud/guests/{uuid}/etcd", p.registryKeys)
 	mux.HandleFunc("POST /_devcloud/guests/defects", func(rw http.ResponseWriter, r *http.Request) {
 		var d Defect
 		if err := decode(r, &d); err != nil {
@@ -148,6 +151,20 @@ func (p *faultAPI) handler() *http.ServeMux {
 		rw.WriteHeader(http.StatusNoContent)
 	})
 	return mux
+}
+
+func (p *faultAPI) registryKeys(rw http.ResponseWriter, r *http.Request) {
+	n := p.fleet.Node(r.PathValue("uuid"))
+	if n == nil {
+		reply(rw, http.StatusNotFound, detail("no machine runs on this server"))
+		return
+	}
+	keys, err := p.kube.RegistryKeys(r.Context(), n.Datastore())
+	if err != nil {
+		reply(rw, http.StatusServiceUnavailable, detail(err.Error()))
+		return
+	}
+	reply(rw, http.StatusOK, map[string]int64{"registryKeys": keys})
 }
 
 func decode(r *http.Request, v any) error {

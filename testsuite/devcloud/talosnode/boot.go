@@ -259,6 +259,7 @@ func (b *bootProcess) started(config *nodeConfig) {
 	}
 
 	b.s.status.setStage(machine.MachineStatusEvent_BOOTING)
+	b.s.node.write(func(d *disk) { d.writeFiles(config) })
 	b.s.resources.publishConfig(config)
 	b.s.logf("[talos] booting as %s, host name %s", config.machineType, b.s.hostname())
 

@@ -68,6 +68,7 @@ type kubernetesConfig struct {
 	proxyImage, coreDNSImage  string // empty when it does not run
 	dnsAddress                string
 	components                []componentConfig
+	kine                      *kinePod // nil without that static pod
 
 	kubeletImage     string
 	labels           map[string]string
@@ -295,7 +296,7 @@ func (c *nodeConfig) readControlPlane(k *kubernetesConfig) error {
 	c.readManifests(k)
 	c.readComponents(k)
 
-	return nil
+	return c.readKine(k)
 }
 
 func prefixStrings(prefixes []netip.Prefix) []string {

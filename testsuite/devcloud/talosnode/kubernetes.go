@@ -40,6 +40,7 @@ func (svc *kubernetesService) reconcile() {
 	}
 
 	if config.controlPlane {
+		svc.s.kine.reconcile(config)
 		svc.reconcileControlPlane(config)
 	}
 
@@ -155,6 +156,7 @@ func (svc *kubernetesService) controlPlaneSpec(config *nodeConfig, data etcdData
 		ServiceCIDRs:      k.serviceCIDRs,
 		Manifests:         svc.objects(config),
 		Exclusive:         svc.s.fleet.opts.ExclusiveAPIServers,
+		Egress:            config.egress(svc.s.node.read().volume),
 
 		AcceptedAggregatorCAs: k.acceptedAggregators,
 	}
@@ -201,7 +203,7 @@ func (svc *kubernetesService) kubeletSpec(config *nodeConfig) (guest.Kubelet, bo
 	}
 
 	if config.controlPlane {
-		spec.StaticPods = svc.staticPods
+		spec.StaticPods = func() []guest.StaticPod { return append(svc.staticPods(), svc.s.kine.staticPods()...) }
 	}
 
 	if data := svc.s.node.read().etcd; config.controlPlane && !data.empty() {

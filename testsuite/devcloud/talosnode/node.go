@@ -69,6 +69,8 @@ type disk struct {
 	damaged string
 	// kubelet is the certificate of the node's kubelet, with its key.
 	kubelet []byte
+	// volume is the rest of /var. Its files are replaced as a whole.
+	volume guest.Volume
 }
 
 // etcdData is etcd's data directory.
@@ -86,7 +88,7 @@ func newNode(f *Fleet, s guest.Server, h Hardware) *Node {
 	n.address.Store(&s.Loopback)
 	n.disk.drives = drives(h.Disks).clone()
 	n.disk.slots[0] = slot{version: s.Image.TalosVersion, schematic: s.Image.Schematic}
-	n.disk.nodeID = newID()
+	n.disk.nodeID, n.disk.volume.ID = newID(), newID()
 
 	if f.opts.Defects != nil {
 		n.faults = f.opts.Defects(s)
@@ -178,6 +180,15 @@ func (n *Node) Destroy() {
 
 // Log implements guest.Guest.
 func (n *Node) Log() []string { return n.console.all() }
+
+// Datastore names the keys of the machine's etcd; empty if it has no member.
+func (n *Node) Datastore() string {
+	if data := n.read().etcd; !data.empty() {
+		return data.cluster.Datastore()
+	}
+
+	return ""
+}
 
 // Admits implements guest.Firewalled. A machine that does not run Talos filters
 // nothing.

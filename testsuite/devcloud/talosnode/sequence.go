@@ -182,6 +182,7 @@ func (s *session) teardown() {
 	s.fleet.changes.Add(1)
 	s.etcd.stop()
 	s.kube.stop()
+	s.kine.stop()
 
 	for _, g := range s.openListeners() {
 		closeQuietly(g)

@@ -48,6 +48,7 @@ type session struct {
 	discovery discoveryService
 	etcd      etcdService
 	kube      kubernetesService
+	kine      kineService
 	images    imageStore
 	changes   configChanges
 	resources resourcePublisher
@@ -80,6 +81,7 @@ func newSession(ctx context.Context, n *Node) *session {
 		booted: time.Now(),
 	}
 	s.boot.s, s.apid.s, s.discovery.s, s.etcd.s, s.kube.s, s.changes.s, s.resources.s = s, s, s, s, s, s, s
+	s.kine.s = s
 	s.sequencer = sequencer{s: s, queue: make(chan sequence, 1)}
 	s.status = machineStatus{s: s, services: newServices()}
 	s.images = imageStore{s: s, fetching: map[string]bool{}}

@@ -106,6 +106,14 @@ func (m *machineStatus) staticPodsUnmet(config *nodeConfig, kube kubeState) stri
 		}
 	}
 
+	for _, pod := range m.s.kine.staticPods() {
+		if pod.Waiting != "" {
+			waiting = append(waiting, m.s.kine.statusID(config)+" pending")
+		} else if !pod.Ready {
+			waiting = append(waiting, m.s.kine.statusID(config)+" not ready")
+		}
+	}
+
 	return strings.Join(waiting, ", ")
 }
 

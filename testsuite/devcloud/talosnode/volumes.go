@@ -160,7 +160,7 @@ func (d *disk) drop(system *Disk, labels []string, all bool) (lost etcdData) {
 	}
 
 	if gone(constants.EphemeralPartitionLabel) {
-		d.recovery = nil
+		d.recovery, d.volume.ID, d.volume.Files = nil, newID(), nil
 	}
 
 	if gone(constants.StatePartitionLabel) {

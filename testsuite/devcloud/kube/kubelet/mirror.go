@@ -31,14 +31,16 @@ func (j *joined) mirror(ctx context.Context) error {
 	defer cancel()
 	var all error
 	wanted := map[string]*corev1.Pod{}
-	unready := map[string]bool{}
+	unready := map[string]string{}
 	for _, static := range j.k.spec.StaticPods() {
 		pod, err := j.mirrorOf(static)
 		if err != nil {
 			return err
 		}
 		wanted[pod.Name] = pod
-		unready[pod.Name] = !static.Ready
+		if !static.Ready {
+			unready[pod.Name] = static.Waiting
+		}
 	}
 	j.pods.unready = unready
 	for _, have := range j.pods.list() {
@@ -66,9 +68,15 @@ func (j *joined) mirror(ctx context.Context) error {
 func (j *joined) mirrorOf(static guest.StaticPod) (*corev1.Pod, error) {
 	node := j.k.spec.NodeName
 	pod := staticPod(static)
+	if len(static.Manifest) > 0 {
+		pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Annotations: map[string]string{}}}
+		if err := json.Unmarshal(static.Manifest, pod); err != nil {
+			return nil, err
+		}
+	}
 	pod.Name += "-" + node
 	pod.Spec.NodeName = node
-	pod.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute}}
+	pod.Spec.Tolerations = append(pod.Spec.Tolerations, corev1.Toleration{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute})
 	text, err := json.Marshal(pod)
 	if err != nil {
 		return nil, err

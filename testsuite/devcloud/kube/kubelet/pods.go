@@ -29,8 +29,8 @@ type podSet struct {
 	store cache.Store
 	// taken are the pod addresses in use, by pod.
 	taken map[string]netip.Addr
-	// unready are the node's own static pods that are not ready, by name.
-	unready map[string]bool
+	// unready are the node's own static pods that are not ready, by name, with the reason why their containers have not been started, if any.
+	unready map[string]string
 	// rebooted says that the machine was restarted: the containers of what ran
 	// are gone, except for the pods in fresh, which were started since.
 	rebooted bool
@@ -139,15 +139,14 @@ func (p *podSet) sync(ctx context.Context, api kubernetes.Interface, network boo
 	var all error
 	for _, pod := range pods {
 		var err error
+		reason, unready := p.unready[pod.Name]
 		switch {
 		case pod.DeletionTimestamp != nil:
 			err = p.end(ctx, api, pod)
 		case pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed:
 		case !pod.Spec.HostNetwork && !network:
-		case p.unready[pod.Name] && isMirror(pod):
-			if isReady(pod) {
-				err = setStatus(ctx, api, pod, unready(pod))
-			}
+		case unready && isMirror(pod):
+			err = reportUnready(ctx, api, pod, reason)
 		case p.lostContainers(pod):
 			err = setStatus(ctx, api, pod, restarted(pod))
 			p.fresh[string(pod.UID)] = err == nil
@@ -168,6 +167,24 @@ func (p *podSet) sync(ctx context.Context, api kubernetes.Interface, network boo
 		}
 	}
 	return all
+}
+
+// reportUnready reports a static pod that is not ready, unless its status says so. With a reason, its containers wait.
+func reportUnready(ctx context.Context, api kubernetes.Interface, pod *corev1.Pod, reason string) error {
+	reported := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.State.Waiting != nil && c.State.Waiting.Reason == reason
+	})
+	if !isReady(pod) && (reason == "" || reported) {
+		return nil
+	}
+	status := unready(pod)
+	if reason != "" {
+		status.Phase = corev1.PodPending
+		status.ContainerStatuses = containers(pod.Spec.Containers, func(corev1.Container) corev1.ContainerState {
+			return corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}
+		})
+	}
+	return setStatus(ctx, api, pod, status)
 }
 
 // lostContainers says whether a pod ran when its machine went down.

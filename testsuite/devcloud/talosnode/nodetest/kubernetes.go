@@ -27,6 +27,8 @@ type Kubernetes struct {
 	backend  netip.AddrPort
 	quorum   map[string]bool
 	stopped  int
+	// containers are those that run.
+	containers []*container
 }
 
 // StartControlPlane implements guest.Kubernetes.
@@ -48,6 +50,44 @@ func (k *Kubernetes) StartKubelet(spec guest.Kubelet) guest.RunningKubelet {
 	k.kubelets = append(k.kubelets, spec)
 
 	return &running{k: k, name: spec.NodeName}
+}
+
+// StartContainer implements guest.Kubernetes.
+func (k *Kubernetes) StartContainer(spec guest.Container) guest.RunningContainer {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	c := &container{k: k, spec: spec}
+	k.containers = append(k.containers, c)
+
+	return c
+}
+
+// Containers returns those that run.
+func (k *Kubernetes) Containers() (out []guest.Container) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	for _, c := range k.containers {
+		out = append(out, c.spec)
+	}
+
+	return out
+}
+
+type container struct {
+	k    *Kubernetes
+	spec guest.Container
+}
+
+func (c *container) Running() bool { return true }
+func (c *container) Stop()         { c.Kill() }
+
+func (c *container) Kill() {
+	c.k.mu.Lock()
+	defer c.k.mu.Unlock()
+
+	c.k.containers = slices.DeleteFunc(c.k.containers, func(other *container) bool { return other == c })
 }
 
 // Snapshot implements guest.Kubernetes: the objects are what SetObjects said.
