@@ -29,6 +29,8 @@ type EtcdLossInput struct {
 	// Off are the names of nodes that StopControlPlanes has turned off after their loss was
 	// proven. The cloud may still report them as running.
 	Off []string `json:"off,omitempty"`
+	// MayWork accepts control planes that answer and have a leader, since they are about to be stopped.
+	MayWork bool `json:"mayWork,omitempty"`
 	// Pool is set if their machines are to be reset before their replacements are taken from this pool.
 	Pool cluster.Source `json:"pool,omitzero"`
 }
@@ -53,7 +55,7 @@ func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
 		proofs := planes.lossProofs(in)
 		if alive, err := e.kubernetesLives(ctx, rec, in.Nodes); err != nil {
 			return false, "", err
-		} else if alive {
+		} else if alive && !slices.ContainsFunc(planes.list, in.stops) {
 			proofs = append(proofs, planes.lives(rec))
 		}
 		verdict := fault.Prove(op, proofs...)
@@ -76,6 +78,9 @@ func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
 	}
 	return e.proveReplaceable(ctx, rec, in)
 }
+
+// stops reports whether a control plane works, and is accepted for MayWork.
+func (in EtcdLossInput) stops(t etcdPlane) bool { return in.MayWork && t.lost == fault.No && !t.other }
 
 // refused returns a proof that is still missing after a while as Unsafe, so that the workflow
 // asks the operator instead of trying again.
@@ -268,6 +273,9 @@ func (p etcdPlanes) lossProofs(in EtcdLossInput) []fault.Proof {
 	for _, t := range p.list {
 		proof := fault.Proof{Statement: "etcd is lost", Source: t.Node.Name, Answer: t.lost}.
 			Advising("Etcd works, since this node has a leader; replace broken nodes instead, with: %s", remedy.Replace(in.Ref.Name, remedy.Node))
+		if in.stops(t) {
+			proof.Answer = fault.Yes
+		}
 		if t.lost == fault.NoAnswer {
 			proof.Source = machineAPI(p.silent())
 			proof = proof.Advising("%s (%s). If the machines are lost, %s confirm the loss with: %s",

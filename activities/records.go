@@ -242,7 +242,7 @@ func apply(rec *cluster.Record, in RecordChange) error {
 		}
 	}
 	if in.ControlPlanes != nil {
-		rec.ControlPlanes = in.ControlPlanes
+		rec.ControlPlanes, rec.Restoring = in.ControlPlanes, cluster.Restoring{} // a restore ends with this
 	}
 	if in.Failure != "" {
 		rec.Failure = in.Failure

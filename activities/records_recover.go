@@ -20,7 +20,7 @@ type ReopenRecordInput struct {
 	Recovery cluster.Recovery `json:"recovery"`
 	// TakenBy is the latest time of the data in the backup.
 	TakenBy time.Time `json:"takenBy,omitzero"`
-	// Survivors count only for the first attempt of a recovery: later ones also see the machines that it has created.
+	// Survivors count only for the first attempt with a backup: later ones also see the machines that it has created.
 	Survivors cluster.Survivors `json:"survivors,omitzero"`
 }
 
@@ -83,15 +83,12 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		case rec.Recovers():
 			changed := moved || rec.Phase != cluster.PhaseCreating
 			rec.Phase = cluster.PhaseCreating
-			next := in.Recovery
-			if rec.BootstrapMachine == "" && (next.Key != rec.Recovery.Key || next.Where != "" && next.Where != rec.Recovery.Where) {
-				rec.Recovery = &cluster.Recovery{ID: rec.Recovery.ID, Key: next.Key, Where: cmp.Or(next.Where, rec.Recovery.Where)}
-				changed = true
-			}
-			return changed, nil
+			return changeBackup(rec, in) || changed, nil
 		}
 		dropAhead(rec, in.TakenBy)
-		rec.Survivors = in.Survivors
+		if in.Recovery.Key != "" || !rec.Spec.UsesKine() {
+			rec.Survivors = in.Survivors
+		}
 		plan.KeepSecrets(rec, in.Recovery.ID, r.Now())
 		rec.Phase, rec.Recovery, rec.Failure = cluster.PhaseCreating, &in.Recovery, ""
 		rec.Endpoint, rec.BootstrapMachine, rec.ControlPlanes, rec.Pinned.BaseConfig = "", "", nil, nil
@@ -101,6 +98,20 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		return rec, err
 	}
 	return rec, r.Backups.ForgetEnded(ctx, in.Ref)
+}
+
+// changeBackup gives a recovery that has begun the backup of the input, unless etcd has another one, and reports whether it has.
+func changeBackup(rec *cluster.Record, in ReopenRecordInput) bool {
+	had := *rec.Recovery
+	next := cluster.Recovery{ID: had.ID, Key: cmp.Or(in.Recovery.Key, had.Key), Where: cmp.Or(in.Recovery.Where, had.Where)}
+	if next == had || rec.BootstrapMachine != "" && !rec.Spec.UsesKine() {
+		return false
+	}
+	if had.Key == "" && next.Key != "" { // the database was lost meanwhile
+		rec.Survivors = in.Survivors
+	}
+	rec.Recovery = &next
+	return true
 }
 
 // SecretVersions are PKI bundles with the old and the new version of one secret.

@@ -25,8 +25,9 @@ import (
 func newBackup(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup NAME",
-		Short: "Back up a cluster's etcd now",
-		Long: `backup stores an encrypted backup of etcd and verifies it.
+		Short: "Back up a cluster's Kubernetes objects now",
+		Long: `backup stores an encrypted backup of etcd, or of the database of a cluster with kine, and
+verifies it.
 
 It also works during an upgrade.
 
@@ -57,7 +58,7 @@ func (a *app) backUp(ctx context.Context, name string) error {
 		kind, in = api.TypeSnapshotCluster, api.SnapshotClusterInput{Cluster: name}
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.SnapshotID(name), TaskQueue: a.cfg.TaskQueue, StaticSummary: name + ": backup of etcd",
+		ID: cluster.SnapshotID(name), TaskQueue: a.cfg.TaskQueue, StaticSummary: name + ": backup",
 		WorkflowIDConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING, // a running backup will do
 	}, kind, in)
 	if err != nil {
@@ -87,7 +88,7 @@ func (a *app) backUp(ctx context.Context, name string) error {
 func newBackups(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "backups NAME",
-		Short: "List the backups of a cluster's etcd",
+		Short: "List the backups of a cluster",
 		Long: `backups lists a cluster's backups, newest first, with their verification results. It needs
 only the store, and also works for deleted clusters.
 

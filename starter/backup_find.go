@@ -72,6 +72,9 @@ func (c chosen) String() string {
 	return out
 }
 
+// source names it in the summary of a run. A cluster with kine needs none.
+func (c chosen) source() string { return cmp.Or(c.Key, "the database") }
+
 // lost says what a restore loses.
 func (c chosen) lost(now time.Time) string {
 	if c.at.IsZero() {

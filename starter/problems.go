@@ -228,7 +228,7 @@ func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 	}
 	switch {
 	case down > 0 && (down == voters || voters > 2 && 2*down >= voters):
-		return "restore etcd from a backup, which loses later changes: " + remedy.Restore(s.Cluster.Name)
+		return "restore the cluster (with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name)
 	case voters == 1 && m.Phase == api.MemberReady:
 		return ""
 	}

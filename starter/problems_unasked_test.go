@@ -65,15 +65,15 @@ func TestStatusTellsOfAllThatNeedsAPerson(t *testing.T) {
 		},
 		"the last backup is too old": {
 			backups(backupState{Last: old}),
-			"✘ the last complete backup of etcd is of 2026-01-02 00:04:05\n  → run a backup to see the cause: ichor backup demo\n",
+			"✘ the last complete backup is of 2026-01-02 00:04:05\n  → run a backup to see the cause: ichor backup demo\n",
 		},
 		"there was never a backup": {
 			backups(backupState{}),
-			"✘ there is no complete backup of etcd\n  → run a backup to see the cause: ichor backup demo\n",
+			"✘ there is no complete backup\n  → run a backup to see the cause: ichor backup demo\n",
 		},
 		"the backups are paused": {
 			backups(backupState{Last: old, Paused: "paused: too large"}),
-			"✘ the last complete backup of etcd is of 2026-01-02 00:04:05; backups are paused: too large\n" +
+			"✘ the last complete backup is of 2026-01-02 00:04:05; backups are paused: too large\n" +
 				"  → resume them: temporal schedule toggle --unpause --schedule-id cluster/demo/snapshot\n",
 		},
 		"the latest backup failed its restore test": {

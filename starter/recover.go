@@ -20,10 +20,13 @@ import (
 func newRecover(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "recover NAME",
-		Short: "Recreate a lost or deleted cluster from a backup",
+		Short: "Recreate a lost or deleted cluster from a backup or its database",
 		Long: `recover recreates a cluster that was deleted or has lost all its machines, even if
 Temporal's data is lost. It uses the recorded spec and keys, and restores etcd from a
 backup. Kubernetes changes since that backup are lost.
+
+With the datastore kine, the objects stay as they are in the database, and no backup is
+needed. An empty database is refused, unless --backup names the backup to load into it.
 
 Exit codes: 4 if a control plane machine still exists (use ichor restore), 5 if there is no
 backup.
@@ -53,6 +56,11 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		if *takeOver {
 			return a.store.takeOver(ctx, name, *yes)
 		}
+		if !cmd.Flags().Changed("backup") {
+			*key = ""
+		} else if _, err := uidOfBackup(name, *key); err != nil {
+			return err
+		}
 		found, rec, err := a.store.lostCluster(ctx, name, *key, *from)
 		if err != nil {
 			return err
@@ -61,7 +69,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		if err != nil {
 			return err
 		}
-		text := fmt.Sprintf("This creates new machines for cluster %q and restores etcd from %s. %s", name, found, found.lost(time.Now()))
+		text := recoverText(rec, found)
 		if !*yes {
 			if err := a.confirmed("recover cluster "+name, text, name); err != nil {
 				return err
@@ -80,7 +88,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		if err := a.queue.served(ctx, t, api.TypeRecoverCluster); err != nil {
 			return err
 		}
-		run, err := a.runs.start(ctx, t, name, api.TypeRecoverCluster, name+": recover from "+found.Key, "", []temporal.SearchAttributeUpdate{
+		run, err := a.runs.start(ctx, t, name, api.TypeRecoverCluster, name+": recover from "+found.source(), "", []temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 		}, api.RecoverInput{Cluster: name, Key: found.Key, Where: *from, Pool: pool})
 		if err != nil {
@@ -89,6 +97,18 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		return a.followRecovery(ctx, t, name, run)
 	}
 	return c
+}
+
+// recoverText says what a recovery does and loses. Only the worker can tell whether a database is empty.
+func recoverText(rec cluster.Record, from chosen) string {
+	text := fmt.Sprintf("This creates new machines for cluster %q", rec.Ref.Name)
+	switch {
+	case !rec.Spec.UsesKine():
+		return text + fmt.Sprintf(" and restores etcd from %s. %s", from, from.lost(time.Now()))
+	case from.Key == "":
+		return text + ". " + objectsStay
+	}
+	return text + fmt.Sprintf(". %s Only if it is empty, it gets those of %s. In that case: %s", objectsStay, from, from.lost(time.Now()))
 }
 
 // followRecovery follows a run of RecoverCluster and prints its result.
@@ -106,7 +126,8 @@ func (a *app) followRecovery(ctx context.Context, t client.Client, name string, 
 	return cmp.Or(missingNodesError(name, out.Missing), addonsError(name, out.FailedAddons()))
 }
 
-// lostCluster finds a backup of a cluster, also if the cluster was deleted or its record is lost.
+// lostCluster finds a backup of a cluster, also if the cluster was deleted or its record is lost. Without a key that is the newest one, and
+// with kine none.
 func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (chosen, cluster.Record, error) {
 	st, err := a.openStore(ctx)
 	if err != nil {
@@ -121,11 +142,26 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 		return chosen{}, rec, err
 	}
 	missing := err != nil || rec.Phase == cluster.PhaseDeleted
-	restored := rec.BootstrapMachine != ""
+	if key == "" && !missing && rec.Spec.UsesKine() {
+		return chosen{}, rec, nil
+	}
+	return a.lostBackup(ctx, st, rec, lostRequest{name: name, key: key, from: from, missing: missing})
+}
+
+// lostRequest has the arguments of ichor recover. missing says that the store has no record of the cluster, or that of its deletion.
+type lostRequest struct {
+	name, key, from string
+	missing         bool
+}
+
+// lostBackup is the part of lostCluster that reads the store of backups.
+func (a storeAccess) lostBackup(ctx context.Context, st *store.Store, rec cluster.Record, r lostRequest) (chosen, cluster.Record, error) {
+	name, key, from, missing := r.name, cmp.Or(r.key, newestSnapshot), r.from, r.missing
+	restored := rec.BootstrapMachine != "" && !rec.Spec.UsesKine()
 	continues := false
 	if rec.Recovers() { // continue with the same backup, unless another one is named
 		from = cmp.Or(from, rec.Recovery.Where)
-		if key == newestSnapshot {
+		if key == newestSnapshot && rec.Recovery.Key != "" {
 			key, continues = rec.Recovery.Key, true
 		}
 	}
@@ -149,7 +185,9 @@ func (a storeAccess) lostCluster(ctx context.Context, name, key, from string) (c
 		if err != nil {
 			return chosen{}, rec, err
 		}
-		rec = c.Record
+		if rec = c.Record; r.key == "" && rec.Spec.UsesKine() {
+			return chosen{}, rec, nil
+		}
 	}
 	if key != newestSnapshot {
 		found, err := named(ctx, backups, key)

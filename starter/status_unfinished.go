@@ -151,7 +151,7 @@ func (s state) leftControlPlanes() []problem {
 	case slices.ContainsFunc(members, func(m api.GroupMember) bool { return m.Kept }), len(out) > 0 && len(out) == len(s.record.ControlPlanes):
 		return []problem{{
 			"a restore has not finished, and no operation is running",
-			"continue it, with the key of its snapshot if that was not the latest: " + remedy.Restore(name),
+			"continue it, with the same --snapshot if it had one: " + remedy.Restore(name),
 		}}
 	case len(out) == 0 && len(members) != want:
 		return []problem{{

@@ -98,7 +98,7 @@ func TestFailedBackupsArePublished(t *testing.T) {
 		want                string
 	}{
 		"the first failure":              {scheduled: true, fails: true, want: "nothing"},
-		"the second failure":             {scheduled: true, before: true, fails: true, want: "the last two backups of etcd have failed: no disk"},
+		"the second failure":             {scheduled: true, before: true, fails: true, want: "the last two backups have failed: no disk"},
 		"a backup after failures":        {scheduled: true, before: true, want: "over"},
 		"a backup as usual":              {scheduled: true, want: "over"},
 		"a backup by command":            {want: "over"},
@@ -191,7 +191,7 @@ func TestStoppedBackupsArePublished(t *testing.T) {
 		got = append(got, text+"; keeps "+u.Keeps)
 	}
 	want := []string{
-		"failed: the last complete backup of etcd is of 2026-11-01 12:00 UTC; backups are paused: too large → " +
+		"failed: the last complete backup is of 2026-11-01 12:00 UTC; backups are paused: too large → " +
 			"resume them: temporal schedule toggle --unpause --schedule-id cluster/demo/snapshot; keeps refused",
 		"over; keeps refused",
 	}

@@ -18,7 +18,8 @@ import (
 // FindBackupInput names a cluster and a backup of it.
 type FindBackupInput struct {
 	Name string `json:"name"`
-	Key  string `json:"key"`
+	// Key is optional for a cluster with kine.
+	Key string `json:"key"`
 	// Where is the store of the backup, for a cluster without a record; empty for that of the worker.
 	Where string `json:"where,omitempty"`
 }
@@ -33,6 +34,8 @@ type FindBackupResult struct {
 	FromCopy bool `json:"fromCopy,omitempty"`
 	// Outdated means that the store had an older record, which the copy has replaced.
 	Outdated bool `json:"outdated,omitempty"`
+	// KeepsObjects means that the database of kine has the cluster's objects, so that no backup was read.
+	KeepsObjects bool `json:"keepsObjects,omitempty"`
 }
 
 // whileRecovering is how long the backups of a deleted cluster stay at least when its recovery begins.
@@ -40,54 +43,20 @@ const whileRecovering = 7 * 24 * time.Hour
 
 // FindBackup reads a whole backup, and the record of its cluster. If the store has no record or an older one, or the
 // cluster was deleted, it first puts back what was copied beside the backups. On a pool it also recovers the claims.
-// Safe to repeat. Errors: NotFound; Unauthorized when
-// the key does not open the backup; Invalid, naming the damage or the other cluster that it is of; Conflict when another
-// cluster has the name.
+// With kine it checks the database first, and reads the backup only if that is empty. Safe to repeat.
+// Errors: those of wantedDatabase; NotFound; Unauthorized when the key does not open the backup; Invalid, naming the damage or the other
+// cluster that it is of; Conflict when another cluster has the name.
 func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBackupResult, error) {
-	defer attempt.Heartbeat(ctx, "reading "+in.Key)()
-	const op = "find the backup"
-	var out FindBackupResult
-	ref, err := backedUp(in.Key)
-	if err != nil || ref.Name != in.Name {
-		return out, fault.New(fault.Unsafe, op, "%s is not the key of a backup of cluster %q", in.Key, in.Name)
-	}
-	rec, rev, err := b.Store.Record(ctx, in.Name)
-	if err != nil && !fault.Is(err, fault.NotFound) {
+	defer attempt.Heartbeat(ctx, "reading "+cmp.Or(in.Key, "the record"))()
+	l, err := b.findRecord(ctx, in)
+	rec := l.rec
+	out := FindBackupResult{Record: rec, FromCopy: l.fromCopy, Outdated: l.outdated}
+	if err = cmp.Or(err, refuseReleased(findOp, rec)); err != nil {
 		return out, err
 	}
-	deleted := err == nil && rec.Phase == cluster.PhaseDeleted
-	out.FromCopy = err != nil || deleted
-	if !out.FromCopy && rec.Ref != ref {
-		return out, fault.New(fault.Conflict, op,
-			"the backup belongs to a deleted cluster (uid %s), and another cluster now has its name (uid %s); delete that one first: %s",
-			ref.UID, rec.Ref.UID, remedy.Delete(ref.Name))
+	if out.KeepsObjects, err = b.keepsObjects(ctx, l, in.Key); err == nil && !out.KeepsObjects {
+		out.Backup, out.Etcd, err = b.readWhole(ctx, l, in.Key)
 	}
-	backups, err := b.Stores.Open(ctx, cmp.Or(in.Where, rec.RestoresFrom()))
-	if err != nil {
-		return out, err
-	}
-	var objects map[string]secrets.Value
-	last := rec
-	if out.FromCopy {
-		if err := b.Stores.Prolong(ctx, ref, b.Now().Add(whileRecovering)); err != nil {
-			return out, err
-		}
-		rec, objects, err = backups.CopiedRecord(ctx, ref.Name, ref.UID)
-	} else if out.Outdated, err = (recordCopies{b.Store, b.Stores, backups}).catchUp(ctx, ref, isLater); out.Outdated {
-		rec, _, err = b.Store.Record(ctx, in.Name)
-	}
-	if err = cmp.Or(err, refuseReleased(op, rec)); err != nil {
-		return out, err
-	}
-	if out.Backup, err = backups.Backup(ctx, in.Key); err != nil {
-		return out, err
-	}
-	out.Etcd, err = b.Files.Check(ctx, func(w io.Writer) error { return backups.ReadBackup(ctx, out.Backup, w) })
-	if err == nil {
-		err = ofCluster(rec, out.Etcd.Members)
-	}
-	err = noteCheck(ctx, backups, out.Backup, cluster.BackupProof{At: b.Now().UTC(), EtcdSnapshot: out.Etcd}, err)
-	out.Record = rec
 	if err != nil {
 		return out, err
 	}
@@ -95,17 +64,99 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 		return out, b.recoverClaims(ctx, rec, secrets.Value{})
 	}
 	out.Record.Recovery = nil // an unfinished one, during which the copy was made
-	out.Record.Owner = recoveredOwner(rec, last)
-	if deleted {
+	out.Record.Owner = recoveredOwner(rec, l.last)
+	if out.KeepsObjects {
+		out.Record.Ahead = aheadOf(rec, l.last)
+	}
+	if l.last.Phase == cluster.PhaseDeleted {
 		// Nothing but a recovery, or its deletion, may continue from here.
 		out.Record.Phase, out.Record.Failure = cluster.PhaseFailed, "it was deleted, and its recovery has not begun"
-		out.Record.Recovery = &cluster.Recovery{Key: in.Key, Where: in.Where}
+		out.Record.Recovery = &cluster.Recovery{Key: out.Backup.Key, Where: in.Where}
 	}
-	if err := b.putBack(ctx, rec, objects); err != nil {
+	if err := b.putBack(ctx, rec, l.objects); err != nil {
 		return out, err
 	}
-	_, err = b.Store.PutRecord(ctx, out.Record, rev) // last, so that one that can be read has its secrets
+	_, err = b.Store.PutRecord(ctx, out.Record, l.revision) // last, so that one that can be read has its secrets
 	return out, err
+}
+
+const findOp = "find the backup"
+
+// lostRecord is the record of a cluster that is to be recovered.
+type lostRecord struct {
+	// rec is the one to use. last is the one that the store had, if any, at revision.
+	rec, last cluster.Record
+	revision  int64
+	// objects were copied with the record, if that is fromCopy.
+	objects            map[string]secrets.Value
+	fromCopy, outdated bool
+	// backups is nil if the recovery needs none.
+	backups BackupStore
+}
+
+// findRecord reads the record of the cluster that a backup is of; without a key, of the last one with the name.
+func (b *Backups) findRecord(ctx context.Context, in FindBackupInput) (l lostRecord, err error) {
+	ref, err := backedUp(in.Key)
+	if in.Key != "" && (err != nil || ref.Name != in.Name) {
+		return l, fault.New(fault.Unsafe, findOp, "%s is not the key of a backup of cluster %q", in.Key, in.Name)
+	}
+	l.last, l.revision, err = b.Store.Record(ctx, in.Name)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return l, err
+	}
+	l.rec, l.fromCopy = l.last, err != nil || l.last.Phase == cluster.PhaseDeleted
+	where, copies := cmp.Or(in.Where, l.last.RestoresFrom()), recordCopies{store: b.Store, stores: b.Stores}
+	switch {
+	case l.fromCopy:
+		err = b.readCopy(ctx, &l, where, cluster.Ref{Name: in.Name, UID: ref.UID})
+	case in.Key == "":
+		l.outdated = copies.tryCatchUp(ctx, l.last.Ref, where, isLater)
+	case l.last.Ref != ref:
+		return l, fault.New(fault.Conflict, findOp,
+			"the backup belongs to a deleted cluster (uid %s), and another cluster now has its name (uid %s); delete that one first: %s",
+			ref.UID, l.last.Ref.UID, remedy.Delete(ref.Name))
+	default:
+		if l.backups, err = b.Stores.Open(ctx, where); err != nil {
+			return l, err
+		}
+		copies.backups = l.backups
+		l.outdated, err = copies.catchUp(ctx, ref, isLater)
+	}
+	if l.outdated {
+		l.rec, _, err = b.Store.Record(ctx, in.Name)
+	}
+	return l, err
+}
+
+// readCopy reads what was copied beside the backups of a cluster, which then stay for a while. ref may lack the uid.
+func (b *Backups) readCopy(ctx context.Context, l *lostRecord, where string, ref cluster.Ref) (err error) {
+	if l.backups, err = b.Stores.Open(ctx, where); err != nil {
+		return err
+	}
+	if ref.UID == "" {
+		newest, _, err := l.backups.CopiedRecord(ctx, ref.Name, "")
+		if err != nil {
+			return err
+		}
+		ref = newest.Ref
+	}
+	if err := b.Stores.Prolong(ctx, ref, b.Now().Add(whileRecovering)); err != nil {
+		return err
+	}
+	l.rec, l.objects, err = l.backups.CopiedRecord(ctx, ref.Name, ref.UID)
+	return err
+}
+
+// readWhole reads a backup to its end, and notes beside it what that has shown.
+func (b *Backups) readWhole(ctx context.Context, l lostRecord, key string) (found cluster.StoredBackup, has cluster.EtcdSnapshot, err error) {
+	if found, err = l.backups.Backup(ctx, key); err != nil {
+		return found, has, err
+	}
+	has, err = b.Files.Check(ctx, func(w io.Writer) error { return l.backups.ReadBackup(ctx, found, w) })
+	if err == nil {
+		err = ofCluster(l.rec, has.Members)
+	}
+	return found, has, noteCheck(ctx, l.backups, found, cluster.BackupProof{At: b.Now().UTC(), EtcdSnapshot: has}, err)
 }
 
 // putBack stores what was copied with a record, unless another cluster has taken its virtual IP address since.

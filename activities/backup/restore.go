@@ -40,7 +40,7 @@ type RestoreEtcdInput struct {
 	Replaces string `json:"replaces"`
 }
 
-// RestoreEtcd starts a new etcd cluster on one node from a stored snapshot. It records the node
+// RestoreEtcd starts a new etcd cluster on one node from a stored snapshot; with kine, an empty one. It records the node
 // first, by compare-and-swap, so that two restores at the same time cannot start two clusters.
 // Every other control plane must report that it runs no etcd, or the cloud that its machine
 // is off. If the node runs etcd already, that is success. Errors: Unsafe when another control
@@ -48,7 +48,7 @@ type RestoreEtcdInput struct {
 // the snapshot; NotYet or Unavailable, which are final, when it has made no progress for Timing.Bootstrap.
 func (rs *Restores) RestoreEtcd(ctx context.Context, in RestoreEtcdInput) error {
 	const op = "restore etcd"
-	report, stop := attempt.Progress(ctx, "restoring etcd from "+in.Snapshot.Key)
+	report, stop := attempt.Progress(ctx, "starting etcd on "+in.Target.Node.Name)
 	defer stop()
 	machine := in.Target.Node.MachineID
 	before := false // whether an earlier attempt may have sent the snapshot
@@ -142,7 +142,7 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 	}
 	err = r.send(ctx)
 	switch {
-	case err == nil, fault.Is(err, fault.Ambiguous):
+	case err == nil, fault.Is(err, fault.Ambiguous), r.rec.Spec.UsesKine() && fault.Is(err, fault.Unavailable):
 		r.sent, r.accepted = time.Now(), err == nil
 		return false, "sent the snapshot", nil
 	case fault.Is(err, fault.Unsafe) && own.Service != activities.EtcdFailed:
@@ -157,11 +157,15 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 	return false, "", err
 }
 
-// send sends the stored snapshot to the node, as SnapshotFiles.Raise prepares it.
+// send sends the stored snapshot to the node, as SnapshotFiles.Raise prepares it. With kine it asks for an empty etcd, which takes the same
+// care: a second request restarts one that has no data yet.
 func (r *restore) send(ctx context.Context) error {
 	rs := r.restores
 	if err := activities.Identify(ctx, rs.Machines, r.bundle, r.in.Target.Node); err != nil {
 		return err
+	}
+	if r.rec.Spec.UsesKine() {
+		return rs.Machines.Bootstrap(ctx, r.bundle, r.in.Target.Node.Address)
 	}
 	read := func(w io.Writer) error {
 		return rs.readSnapshot(ctx, r.in.Ref, r.in.Snapshot, &countingWriter{w: w, report: r.report})

@@ -41,7 +41,7 @@ type TakeBackupResult struct {
 // not changed. Safe to repeat: a backup that is stored already is returned without asking a control plane.
 // Errors: Unavailable when no control plane gives one.
 func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBackupResult, error) {
-	report, stop := attempt.Progress(ctx, "backing up etcd")
+	report, stop := attempt.Progress(ctx, "backing up the objects")
 	defer stop()
 	if in.Scheduled {
 		if err := b.awaitCreated(ctx, in.Ref); err != nil {
@@ -74,7 +74,7 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 	planes := slices.DeleteFunc(activities.ControlPlanes(rec.ControlPlanes), func(t wire.UpgradeTarget) bool { return slices.Contains(in.Without, t.Node.Name) })
 	from := snapshotSources{rec: rec, databases: b.Databases, machines: b.Machines, bundle: bundle, report: report, planes: planes}
 	var out TakeBackupResult
-	out.Node, out.Leaderless, err = from.take(ctx, "back up etcd", name, func(name string, write func(io.Writer) error) (err error) {
+	out.Node, out.Leaderless, err = from.take(ctx, "take a backup", name, func(name string, write func(io.Writer) error) (err error) {
 		out.Backup, err = backups.EnsureBackup(ctx, in.Ref, name, write)
 		return err
 	})
@@ -89,7 +89,7 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 func (b *Backups) awaitCreated(ctx context.Context, ref cluster.Ref) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return attempt.Poll(ctx, "back up etcd", time.Second, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, "take a backup", time.Second, func(ctx context.Context) (bool, string, error) {
 		rec, _, err := activities.ReadRecord(ctx, b.Store, ref)
 		return err != nil || rec.Phase != cluster.PhaseCreating, "the cluster is being created", nil //nolint:nilerr // the caller reads it again
 	})

@@ -36,8 +36,10 @@ var writing = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
 // Inspect reads what a database has, and changes nothing.
 func Inspect(ctx context.Context, db secrets.Database) (out cluster.DatabaseState, err error) {
 	err = inTransaction(ctx, db, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-		out, err = inspect(ctx, db, tx)
-		return err
+		if out, err = inspect(ctx, db, tx); err != nil || !out.Objects || !out.MayUse {
+			return err
+		}
+		return tx.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%')`).Scan(&out.Emptied)
 	})
 	return out, err
 }

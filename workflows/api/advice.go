@@ -114,6 +114,6 @@ const NoControlPlane = "the cluster has no control plane: their machines are gon
 
 // NoControlPlaneAdvice is the remedy for NoControlPlane. RecoverCluster refuses while node groups run.
 func NoControlPlaneAdvice(clusterName string) remedy.Remedy {
-	return "make new ones from a backup: " + remedy.Restore(clusterName) +
+	return "make new ones: " + remedy.Restore(clusterName) +
 		"; if the network is gone, too, terminate the node groups and run: " + remedy.Recover(clusterName)
 }

@@ -55,11 +55,11 @@ const (
 // empty for none, and paused says that the schedule is paused.
 func BackupsStopped(at remedy.Temporal, name, last, paused string) cluster.Notice {
 	n := cluster.Notice{
-		ID: NoticeNoBackups, Type: cluster.NoticeBackup, What: "there is no complete backup of etcd", Means: BackupsMissed,
+		ID: NoticeNoBackups, Type: cluster.NoticeBackup, What: "there is no complete backup", Means: BackupsMissed,
 		Do: "run a backup to see the cause: " + remedy.Backup(name), Passing: true, // after an outage the next one is under way
 	}
 	if last != "" {
-		n.What = "the last complete backup of etcd is of " + last
+		n.What = "the last complete backup is of " + last
 	}
 	if paused != "" {
 		n.What += "; backups are " + paused
@@ -76,13 +76,13 @@ func BackupsNotice(at remedy.Temporal, name string, s cluster.StoppedBackups) cl
 	}
 	n := BackupsStopped(at, name, last, s.Paused)
 	if s.Unread != "" {
-		n.What = "the workers cannot read the backups of etcd or their schedule: " + s.Unread
+		n.What = "the workers cannot read the backups or their schedule: " + s.Unread
 	}
 	return n
 }
 
 // BackupsMissed says what it means that backups are missing.
-const BackupsMissed = "If etcd is lost, so are the changes since the last complete backup."
+const BackupsMissed = "If the datastore is lost, so are the changes since the last complete backup."
 
 // TypeRecoverCluster creates a cluster that has lost all its machines again, with the data of a backup.
 const TypeRecoverCluster = "RecoverCluster"
@@ -90,7 +90,7 @@ const TypeRecoverCluster = "RecoverCluster"
 // RecoverInput names a cluster and a backup of it.
 type RecoverInput struct {
 	Cluster string `json:"cluster"`
-	// Key is the store key of the backup.
+	// Key is the store key of the backup. With kine it is optional, and only an empty database gets the objects of the backup.
 	Key string `json:"key"`
 	// Where is the store of the backup, for a cluster without a record; empty for that of the worker.
 	Where string `json:"where,omitempty"`
@@ -105,6 +105,14 @@ func (in *RecoverInput) UnmarshalJSON(b []byte) error {
 	type plain RecoverInput
 	in.Problem = decodeStrict(b, (*plain)(in))
 	return nil
+}
+
+// UnusedBackup tells that a recovery has not loaded the backup with a key; it is empty without one. It follows a sentence.
+func UnusedBackup(name, key string) string {
+	if key == "" {
+		return ""
+	}
+	return ". The backup was not loaded, since the database has the cluster's objects; to replace them, run: " + string(remedy.RestoreFrom(name, key))
 }
 
 // RecoverResult is the recovered cluster.

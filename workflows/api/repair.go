@@ -83,12 +83,13 @@ type ReplaceNodeResult struct {
 // RestoreInput names a cluster that has lost its etcd, and the snapshot to restore.
 type RestoreInput struct {
 	Cluster string `json:"cluster"`
-	// Snapshot is one that an upgrade or SnapshotCluster has stored.
+	// Snapshot is one that an upgrade or SnapshotCluster has stored. With kine it is optional, and replaces the objects in the database.
 	Snapshot wire.SnapshotResult `json:"snapshot"`
 	// UnreachableIsLost treats control planes as lost that do not answer although the cloud says
 	// that their machines run.
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
-	// OnlyIfGone refuses while the machine of a recorded control plane exists, so that none is deleted.
+	// OnlyIfGone refuses while the machine of a recorded control plane exists, so that none is deleted. With kine, only an empty
+	// database then gets the objects of the snapshot.
 	OnlyIfGone bool `json:"onlyIfGone,omitempty"`
 	// Pool is a stored pool that takes the place of the recorded one, for new machines.
 	Pool cluster.Source `json:"pool,omitzero"`

@@ -73,7 +73,7 @@ type job struct {
 func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 	take := backup.TakeBackupInput{Ref: out.Cluster, At: workflow.GetInfo(ctx).WorkflowStartTime, Scheduled: b.in.Scheduled}
 	for {
-		taken, err := runbook.Call(ctx, &b.Caller, b.limited("back up etcd"), runbook.ABackups.TakeBackup, take)
+		taken, err := runbook.Call(ctx, &b.Caller, b.limited("take a backup"), runbook.ABackups.TakeBackup, take)
 		if err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ func (b *job) tell(ctx workflow.Context, out api.BackupResult, err error) {
 	case err != nil:
 		u.Keeps = api.NoticeBackupsRefused
 		u.Notices = []cluster.Notice{{
-			ID: api.NoticeNoBackups, Type: cluster.NoticeBackup, What: "the last two backups of etcd have failed: " + runbook.MessageOf(err),
+			ID: api.NoticeNoBackups, Type: cluster.NoticeBackup, What: "the last two backups have failed: " + runbook.MessageOf(err),
 			Means: api.BackupsMissed,
 			Do:    "run a backup to see the cause: " + remedy.Backup(b.in.Cluster),
 		}}

@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
@@ -30,13 +29,13 @@ const (
 // RecoverCluster brings a cluster back that has lost all control planes, with their machines, from a backup of etcd. It
 // needs the store and the cloud account only: Temporal may be empty. It takes the steps of ProvisionCluster, with the
 // recorded keys, versions and spec, and restores etcd where that bootstraps it. It deletes nothing: after a failure,
-// the same command continues.
+// the same command continues. With kine, etcd starts empty, and only an empty database gets the objects of a backup.
 func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResult, error) {
 	var none api.RecoverResult
 	switch {
 	case in.Problem != "":
 		return none, runbook.Fail(fault.Invalid, "the input of %s is not valid: %s", api.TypeRecoverCluster, in.Problem)
-	case in.Cluster == "" || in.Key == "":
+	case in.Cluster == "" || in.Key == "" && !runbook.Since(ctx, runbook.Release1):
 		return none, runbook.Fail(fault.Invalid, "cluster and key: are required, the name of the cluster and the store key of a backup")
 	}
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Cluster), api.TypeRecoverCluster); err != nil {
@@ -56,8 +55,8 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	}
 	r.finishAddons(ctx) // the backup may be older than those of the spec
 	out := api.RecoverResult{ProvisionResult: r.result, Moved: r.endpoint != "" && r.endpoint != r.result.Endpoint}
-	out.Message = fmt.Sprintf("cluster %q is back: %s, with the data of %s; run: %s", in.Cluster, r.nodesText(),
-		r.backup.Backup.At.Format(time.RFC3339), remedy.Kubeconfig(in.Cluster))
+	data, unused := r.dataText()
+	out.Message = fmt.Sprintf("cluster %q is back: %s, with %s; run: %s", in.Cluster, r.nodesText(), data, remedy.Kubeconfig(in.Cluster)) + unused
 	if left := r.backup.Record.Rotation; left != nil {
 		out.Message += fmt.Sprintf(". The replacement of its %s is not finished; continue it with: %s", left.Secret,
 			remedy.ContinueRotation(in.Cluster, string(left.Secret)))
@@ -89,6 +88,8 @@ func (r *recovery) steps() [][]runbook.Phase {
 	for _, line := range lines {
 		for i := range line {
 			switch line[i].Name {
+			case stepConfigs:
+				line[i].Do = r.configs
 			case stepBootstrap:
 				line[i] = runbook.Phase{Name: stepBootstrap, Do: r.restore, When: r.After(stepControl, stepMachineAPI)}
 			case stepReady:
@@ -129,11 +130,15 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 		}
 		r.left.Find(machines)
 	}
+	key := r.in.Key
+	if r.backup.KeepsObjects {
+		key = ""
+	}
 	opts := r.Short("prepare the record")
 	opts.RetryPolicy.NonRetryableErrorTypes = []string{string(fault.Conflict)} // it says what to type
 	rec, err := runbook.Call(ctx, &r.Caller, opts, runbook.ARecords.ReopenRecord,
 		activities.ReopenRecordInput{Ref: rec.Ref, TakenBy: r.backup.Backup.TakenBy(), Survivors: r.left.ForRecord(ctx), Recovery: cluster.Recovery{
-			ID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Key: r.in.Key, Where: r.in.Where,
+			ID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Key: key, Where: r.in.Where,
 		}})
 	if err != nil {
 		return err
@@ -146,7 +151,7 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 	}
 	r.result = api.ProvisionResult{Cluster: rec.Ref}
 	r.backup.Record = rec
-	if rec.Recovery.Key != r.in.Key && rec.BootstrapMachine != "" {
+	if key != "" && rec.Recovery.Key != key && rec.BootstrapMachine != "" {
 		return runbook.Fail(fault.Conflict, "the recovery from %s has begun; continue it with the same backup", rec.Recovery.Key)
 	}
 	r.Phase(ctx, cluster.PhaseCreating)
@@ -223,13 +228,13 @@ func (r *recovery) restore(ctx workflow.Context) error {
 
 // restoreOn starts etcd on one of the control planes. before is the machine that the record names for another one.
 func (r *recovery) restoreOn(ctx workflow.Context, nodes []wire.UpgradeTarget, at int, before string) error {
-	target, from := nodes[at], r.backup.Backup
+	target := nodes[at]
 	r.control.bootstrapped = target.Node.Address
 	return runbook.DoDisruptive(ctx, r.Disruption(plan.ForRestore), r.Transferring("restore etcd on "+target.Node.Name, r.Timing().Bootstrap),
 		runbook.ARestores.RestoreEtcd,
 		backup.RestoreEtcdInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
-			Snapshot:      wire.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes},
+			Snapshot:      r.snapshot(),
 			Peers:         slices.Delete(slices.Clone(nodes), at, at+1), Replaces: before,
 		})
 }
@@ -237,7 +242,9 @@ func (r *recovery) restoreOn(ctx workflow.Context, nodes []wire.UpgradeTarget, a
 // clean deletes revoked secrets and the Node objects of machines that are gone, and updates the objects that name the endpoint:
 // Talos only creates them, and the restored ones name the former one.
 func (r *recovery) clean(ctx workflow.Context) error {
-	r.rotations = r.RedoRotations(ctx, r.backup.Record.Revoked)
+	if r.goesBack() {
+		r.rotations = r.RedoRotations(ctx, r.backup.Record.Revoked)
+	}
 	if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepClean, r.Timing().Joined), runbook.AEtcd.DeleteLostNodes,
 		activities.DeleteLostNodesInput{Ref: r.Ref()}); err != nil {
 		return err

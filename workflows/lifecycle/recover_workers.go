@@ -35,7 +35,8 @@ func (r *recovery) restoreLeft(ctx workflow.Context) error {
 	if len(r.left.Nodes) == 0 || !runbook.Since(ctx, runbook.Release1) {
 		return nil
 	}
-	_, err := runbook.Call(ctx, &r.Caller, r.Short("labels and taints"), runbook.ADrift.RestoreNodes, drift.RestoreNodesInput{Ref: r.Ref(), AllTaints: true})
+	_, err := runbook.Call(ctx, &r.Caller, r.Short("labels and taints"), runbook.ADrift.RestoreNodes,
+		drift.RestoreNodesInput{Ref: r.Ref(), AllTaints: r.goesBack()})
 	if err != nil && ctx.Err() == nil {
 		r.Note(ctx, "worker nodes may have the labels and taints of the backup (%s); run: %s", runbook.MessageOf(err), remedy.Reapply(remedy.File))
 	}

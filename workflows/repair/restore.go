@@ -22,8 +22,10 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// Steps of RestoreCluster that show how far they are.
+// Steps of RestoreCluster that show how far they are, or that differ with kine.
 const (
+	stepRead    = "read the snapshot"
+	stepConfirm = "confirm that etcd is lost"
 	stepRestore = "restore etcd"
 	stepVoteAll = "all vote in etcd"
 )
@@ -31,12 +33,13 @@ const (
 // RestoreCluster restores a cluster whose control planes have lost etcd for good. It replaces all
 // control planes, starts a new etcd from a snapshot on one of them, and adds the others. Then the
 // old machines are deleted. It runs under cluster.LifecycleID, the lock of the cluster. Until the
-// end the record names the old machines, so that a repetition finds their replacements.
+// end the record names the old machines, so that a repetition finds their replacements. With kine
+// the snapshot is optional; see kineRestoration.
 func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResult, error) {
 	s := &restoration{in: in, keepsOld: workflow.GetVersion(ctx, changeKeepOld, workflow.DefaultVersion, 1) >= 1}
 	steps := []runbook.Phase{
 		{Name: stepOpen, Do: s.openRecord},
-		{Name: "confirm that etcd is lost", Do: s.proveLost},
+		{Name: stepConfirm, Do: s.proveLost},
 		{Name: "new control plane machines", Do: s.machines},
 		{Name: "endpoint members", Do: s.syncEndpoint},
 		{Name: "machine API", Do: s.waitMachineAPIs},
@@ -51,7 +54,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		steps = slices.Insert(steps, len(steps)-2, runbook.Phase{Name: "delete the old machines", Do: s.deleteOld})
 	}
 	if workflow.GetVersion(ctx, changeReadFirst, workflow.DefaultVersion, 1) >= 1 {
-		steps = slices.Insert(steps, 1, runbook.Phase{Name: "read the snapshot", Do: s.readSnapshot})
+		steps = slices.Insert(steps, 1, runbook.Phase{Name: stepRead, Do: s.readSnapshot})
 	}
 	if workflow.GetVersion(ctx, changeRejoin, workflow.DefaultVersion, 1) >= 1 {
 		steps = slices.Insert(steps, len(steps)-1, runbook.Phase{Name: stepRejoin, Do: s.rejoin})
@@ -66,16 +69,38 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 	if err := s.begin(ctx, api.TypeRestoreCluster, in.Cluster, "", in.Problem, steps); err != nil {
 		return api.RestoreResult{}, err
 	}
-	if in.Snapshot.Key == "" {
-		return api.RestoreResult{}, s.finish(ctx, runbook.Fail(fault.Invalid, "snapshot.key: is required, the store key of a snapshot"))
-	}
-	if err := s.Sequential(ctx, steps); err != nil {
-		return s.result, s.finish(ctx, s.withOldMachines(err))
-	}
-	s.result.Message = fmt.Sprintf("cluster %q is restored from the snapshot %s on the control planes %s; later changes are lost",
-		in.Cluster, in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", ")) + s.rotations + s.missingText() + s.left.Text(s.record)
-	return s.result, s.finish(ctx, nil)
+	err := s.run(ctx, steps)
+	return s.result, s.finish(ctx, s.withOldMachines(err))
 }
+
+// run takes the steps, of which the first one tells the datastore.
+func (s *restoration) run(ctx workflow.Context, steps []runbook.Phase) error {
+	unnamed := runbook.Fail(fault.Invalid, "snapshot.key: is required for a cluster with etcd, the store key of a snapshot")
+	if s.in.Snapshot.Key == "" && !runbook.Since(ctx, runbook.Release1) {
+		return unnamed
+	}
+	switch err := s.Sequential(ctx, steps[:1]); {
+	case err != nil:
+		return err
+	case s.Spec.UsesKine():
+		return (&kineRestoration{restoration: s}).run(ctx, steps[1:])
+	case s.in.Snapshot.Key == "":
+		return unnamed
+	}
+	if err := s.Sequential(ctx, steps[1:]); err != nil {
+		return err
+	}
+	s.result.Message = s.restoredText() + s.leftText()
+	return nil
+}
+
+func (s *restoration) restoredText() string {
+	return fmt.Sprintf("cluster %q is restored from the snapshot %s on the control planes %s; later changes are lost",
+		s.in.Cluster, s.in.Snapshot.Key, strings.Join(s.result.ControlPlanes, ", "))
+}
+
+// leftText says what is left for people to do. It follows a sentence.
+func (s *restoration) leftText() string { return s.rotations + s.missingText() + s.left.Text(s.record) }
 
 // restoration is a running RestoreCluster.
 type restoration struct {
@@ -87,6 +112,8 @@ type restoration struct {
 	keepsOld, oldKept bool
 	result            api.RestoreResult
 	left              runbook.Survivors
+	// keepsObjects says that no object goes back to an earlier state, which takes kine.
+	keepsObjects bool
 	// takenBy is the latest time of the snapshot's data; zero if it is not known.
 	takenBy time.Time
 	// missing are the parts of the spec that could not be applied again.
@@ -97,7 +124,7 @@ type restoration struct {
 
 // withOldMachines adds the kept old control planes to an error.
 func (s *restoration) withOldMachines(err error) error {
-	if !s.oldKept {
+	if err == nil || !s.oldKept {
 		return err
 	}
 	var names []string
@@ -123,17 +150,30 @@ func (s *restoration) readSnapshot(ctx workflow.Context) error {
 
 // proveLost fails unless each old control plane has lost etcd.
 func (s *restoration) proveLost(ctx workflow.Context) error {
+	in, err := s.lossInput(ctx)
+	if err != nil {
+		return err
+	}
+	return s.proveLoss(ctx, in)
+}
+
+func (s *restoration) proveLoss(ctx workflow.Context, in activities.EtcdLossInput) error {
+	return runbook.Do(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
+}
+
+// lossInput finds the old control planes, and what their group knows of them.
+func (s *restoration) lossInput(ctx workflow.Context) (in activities.EtcdLossInput, err error) {
 	s.old, s.result.Cluster = s.record.ControlPlanes, s.Ref()
 	if len(s.old) == 0 {
-		return runbook.Fail(fault.Unsafe, "the record names no control planes")
+		return in, runbook.Fail(fault.Unsafe, "the record names no control planes")
 	}
 	if err := s.proveGone(ctx); err != nil {
-		return err
+		return in, err
 	}
 	if err := s.AskGroups(ctx, s.record.GroupWorkflows); err != nil {
-		return err
+		return in, err
 	}
-	in := activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
+	in = activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
 	if s.CloudContext.Capabilities.Pool {
 		in.Pool = cmp.Or(s.in.Pool, s.Spec.Cloud.Pool)
 	}
@@ -143,7 +183,7 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 			in.Off = append(in.Off, m.Name)
 		}
 	}
-	return runbook.Do(ctx, &s.Caller, s.Waiting("confirm that etcd is lost", s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
+	return in, nil
 }
 
 // proveGone is for a recovery. It fails if the cloud has the machine of an old control plane, or has lost the endpoint, which only RecoverCluster creates.
@@ -316,7 +356,7 @@ func (s *restoration) waitKubernetes(ctx workflow.Context) error {
 		return runbook.Do(ctx, &s.Caller, s.Waiting("Kubernetes API", s.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI,
 			activities.WaitAPIInput{Ref: s.Ref()})
 	})
-	if err == nil {
+	if err == nil && !s.keepsObjects {
 		s.rotations = s.RedoRotations(ctx, s.record.Revoked)
 	}
 	return err

@@ -42,6 +42,11 @@ var notHere = map[string]string{
 	"ClaimDatabase": "for clusters with kine, see testsuite/kine",
 	"DropTables":    "for clusters with kine whose creation fails",
 
+	// TestKineRestore of testsuite/lives loses their results.
+	"FindObjects":     "for restores of clusters with kine",
+	"PrepareDatabase": "for restores and recoveries of clusters with kine",
+	"RestoreObjects":  "for backups that a database gets",
+
 	"RestartSilentMachine": "for machines whose first boot hangs, see TestFirstBootHangs of testsuite/lives",
 
 	"FindUnreadyNodes": "for nodes that are not ready any more, see TestRepairs of testsuite/autoscaler",

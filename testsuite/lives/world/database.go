@@ -75,7 +75,10 @@ func (d *Database) Owner() (out cluster.Ref) {
 }
 
 func (d *Database) describe(db secrets.Database) cluster.DatabaseState {
-	return cluster.DatabaseState{Address: db.Address(), Owner: d.owner, Objects: d.state != nil, MayCreate: true, MayUse: true, WentBack: d.wentBack}
+	return cluster.DatabaseState{
+		Address: db.Address(), Owner: d.owner, Objects: d.state != nil, Emptied: d.state != nil && len(d.state.objects) == 0,
+		MayCreate: true, MayUse: true, WentBack: d.wentBack,
+	}
 }
 
 func (d *Database) claim(db secrets.Database, ref cluster.Ref) error {

@@ -1,0 +1,220 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+)
+
+// ObjectsInput says where the new control planes of a cluster with kine get their objects.
+type ObjectsInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Key is the store key of the snapshot that a person has named; empty for none.
+	Key string `json:"key,omitempty"`
+	// Recovers means that only an empty database gets the objects of the snapshot.
+	Recovers bool `json:"recovers,omitempty"`
+}
+
+// FindObjects reports whether the database that the references name now has the cluster's objects. It changes nothing, except for a record that
+// is older than its copy. Errors: those of wantedDatabase; Unsafe after the record was replaced.
+func (rs *Restores) FindObjects(ctx context.Context, in ObjectsInput) (bool, error) {
+	defer attempt.Heartbeat(ctx, "checking the database")()
+	rec, _, err := activities.ReadRecord(ctx, rs.Store, in.Ref)
+	if err != nil {
+		return false, err
+	}
+	if (recordCopies{store: rs.Store, stores: rs.Stores}).tryCatchUp(ctx, rec.Ref, rec.RestoresFrom(), hasLaterSecrets) {
+		return false, fault.New(fault.Unsafe, "compare the record with its copy", "%s; run the command again", outdatedStore)
+	}
+	_, holds, err := wantedDatabase(ctx, rs.Databases, rec, nil, in)
+	return holds, err
+}
+
+// PrepareDatabaseInput has what the record must say before control planes are created.
+type PrepareDatabaseInput struct {
+	ObjectsInput
+	Restoring cluster.Restoring `json:"restoring,omitzero"`
+}
+
+// PrepareDatabase checks the database as FindObjects does, records it for new control planes, and returns the record. Safe to repeat.
+func (rs *Restores) PrepareDatabase(ctx context.Context, in PrepareDatabaseInput) (cluster.Record, error) {
+	defer attempt.Heartbeat(ctx, "recording the database")()
+	rec, _, err := activities.ReadRecord(ctx, rs.Store, in.Ref)
+	if err != nil {
+		return rec, err
+	}
+	k, _, err := wantedDatabase(ctx, rs.Databases, rec, nil, in.ObjectsInput)
+	if err == nil {
+		_, err = rs.Databases.Record(ctx, rs.Now, in.Ref, k)
+	}
+	if err != nil {
+		return rec, err
+	}
+	return activities.SwapRecord(ctx, rs.Store, rs.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+		rec.Restoring = in.Restoring
+		return true, nil
+	})
+}
+
+// RestoreObjectsInput names a snapshot for the recorded database.
+type RestoreObjectsInput struct {
+	Ref      cluster.Ref         `json:"ref"`
+	Snapshot wire.SnapshotResult `json:"snapshot"`
+	// Since is that of the record's Restoring. Without it, a database that has objects keeps them.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// RestoreObjects replaces the objects in the recorded database by those of a snapshot, all or none. It does so once for a restore, so that
+// a repetition loses no later write. Errors: Unsafe when the record has gone on without this restore; those of Databases and of the snapshot.
+func (rs *Restores) RestoreObjects(ctx context.Context, in RestoreObjectsInput) error {
+	report, stop := attempt.Progress(ctx, "restoring the objects of "+in.Snapshot.Key)
+	defer stop()
+	rec, _, err := activities.ReadRecord(ctx, rs.Store, in.Ref)
+	if err != nil {
+		return err
+	}
+	k, err := rs.Databases.Recorded(ctx, rec)
+	if err != nil {
+		return err
+	}
+	id := in.Since.UTC().Format(time.RFC3339Nano)
+	if in.Since.IsZero() {
+		if has, err := rs.Databases.Check(ctx, k.Database, in.Ref, plan.TakesCluster); err != nil || hasObjects(has) {
+			return err
+		}
+		id = activity.GetInfo(ctx).WorkflowExecution.RunID
+	} else if rec.Restoring.Key != in.Snapshot.Key || !rec.Restoring.Since.Equal(in.Since) {
+		return fault.New(fault.Unsafe, "restore the objects", "another restore has taken the place of this one")
+	}
+	return rs.Databases.Restore(ctx, k.Database, in.Ref, id+" "+in.Snapshot.Key, func(w io.Writer) error {
+		return rs.readSnapshot(ctx, in.Ref, in.Snapshot, &countingWriter{w: w, report: report})
+	})
+}
+
+func hasObjects(has cluster.DatabaseState) bool { return has.Objects && !has.Emptied }
+
+// wantedDatabase resolves the references of a record's spec, and reports whether their database has the cluster's objects. recorded are the
+// settings of the former control planes, if the store does not have them. Errors: Invalid for an empty database without a snapshot, and for a copy
+// while the original answers; those of DatabaseClients.
+func wantedDatabase(
+	ctx context.Context, d *activities.DatabaseClients, rec cluster.Record, recorded *activities.KineSettings, in ObjectsInput,
+) (want activities.KineSettings, holds bool, err error) {
+	if want, err = d.Wanted(ctx, rec.Ref, rec.Spec.Kine); err != nil {
+		return want, false, err
+	}
+	has, err := d.Check(ctx, want.Database, rec.Ref, plan.TakesCluster)
+	holds = hasObjects(has)
+	if err != nil || in.Key != "" && (!in.Recovers || !holds) {
+		return want, holds, err
+	}
+	if recorded == nil && len(rec.Pinned.BaseConfig) > 0 { // a recovery that has begun may have none
+		k, err := d.Recorded(ctx, rec)
+		if err != nil {
+			return want, holds, err
+		}
+		recorded = &k
+	}
+	if recorded != nil {
+		if err := refuseOther(ctx, d, rec.Ref, *recorded, want, has); err != nil {
+			return want, holds, err
+		}
+	}
+	if holds {
+		return want, true, nil
+	}
+	load := remedy.RestoreFrom
+	if in.Recovers {
+		load = remedy.RecoverFrom
+	}
+	return want, false, refuseURL("the database %s is empty. Name the database that has the objects of cluster %q. If they are lost, load the newest backup, "+
+		"or another one by its key: %s", has.Address, rec.Ref.Name, load(rec.Ref.Name, "latest"))
+}
+
+// refuseOther keeps a cluster from leaving a database that still has its objects, since another one may lack the last writes.
+func refuseOther(ctx context.Context, d *activities.DatabaseClients, ref cluster.Ref, recorded, want activities.KineSettings, has cluster.DatabaseState) error {
+	if recorded.Database.Equal(want.Database) {
+		return nil
+	}
+	former, err := d.Check(ctx, recorded.Database, ref, plan.HoldsCluster)
+	if err != nil || !hasObjects(former) {
+		return ctx.Err() // the references say where it has gone
+	}
+	if has.Objects {
+		if same, err := d.Same(ctx, recorded.Database, want.Database); err != nil || same {
+			return err
+		}
+	}
+	return refuseURL("the database %s is not the cluster's database %s, which still answers and has its objects. Name that one, or copy its tables "+
+		"and then stop it; see %s", has.Address, former.Address, cluster.DatastoreGuide)
+}
+
+func refuseURL(format string, args ...any) error {
+	f := fault.New(fault.Invalid, "", cluster.KineURLField+": "+format, args...)
+	f.Field = cluster.KineURLField
+	return f
+}
+
+// tryCatchUp is catchUp for a cluster that needs no backup: a store of backups that does not answer must not keep it down.
+func (c recordCopies) tryCatchUp(ctx context.Context, ref cluster.Ref, where string, newer func(copied, rec cluster.Record) bool) (replaced bool) {
+	within, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	var err error
+	if c.backups, err = c.stores.Open(within, where); err == nil {
+		replaced, err = c.catchUp(within, ref, newer)
+	}
+	if err != nil {
+		activity.GetLogger(ctx).Warn("the record cannot be compared with the copy kept with the backups", "cluster", ref.Name, "error", err)
+	}
+	return replaced
+}
+
+// databaseAttempts limits how often a recovery asks a database before anything is changed, so that a person soon learns that it does not answer.
+const databaseAttempts = 3
+
+// keepsObjects reports whether a recovery goes on with the objects in the database, and needs no backup. Errors: those of wantedDatabase.
+func (b *Backups) keepsObjects(ctx context.Context, l lostRecord, key string) (bool, error) {
+	if !l.rec.Spec.UsesKine() {
+		if key == "" {
+			return false, fault.New(fault.Invalid, "", "key: is required for a cluster with etcd, the store key of a backup")
+		}
+		return false, nil
+	}
+	var recorded *activities.KineSettings
+	for _, c := range l.rec.Pinned.BaseConfig {
+		if base, copied := l.objects[c.Ref]; copied && c.Role == cluster.RoleControlPlane {
+			k, err := b.Databases.Configs.Of(base)
+			if err != nil {
+				return false, err
+			}
+			recorded = &k
+		}
+	}
+	_, holds, err := wantedDatabase(ctx, b.Databases, l.rec, recorded, ObjectsInput{Ref: l.rec.Ref, Key: key, Recovers: true})
+	if err != nil && activity.GetInfo(ctx).Attempt >= databaseAttempts {
+		return false, attempt.Final(err)
+	}
+	return holds, err
+}
+
+// aheadOf returns the versions that have written to the database of a deleted cluster, if the copy of its record is older than its last upgrade.
+func aheadOf(copied, last cluster.Record) cluster.Components {
+	if last.Ref != copied.Ref {
+		return copied.Ahead
+	}
+	pinned := last.Pinned.KubernetesVersion
+	return plan.Ahead(copied, cluster.Components{
+		APIServer: cmp.Or(last.Ahead.APIServer, pinned), ControllerManager: cmp.Or(last.Ahead.ControllerManager, pinned),
+		Scheduler: cmp.Or(last.Ahead.Scheduler, pinned),
+	})
+}

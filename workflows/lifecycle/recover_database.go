@@ -1,0 +1,50 @@
+package lifecycle
+
+import (
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// configs renders the base configs. With kine it then gives an empty database the objects of the backup, before any API server runs.
+func (r *recovery) configs(ctx workflow.Context) error {
+	if err := r.baseConfigs(ctx); err != nil || !r.Spec.UsesKine() {
+		return err
+	}
+	// An earlier run may have rendered them, with other values of the references.
+	_, err := runbook.Call(ctx, &r.Caller, r.Short("record the database"), runbook.ARestores.PrepareDatabase, backup.PrepareDatabaseInput{
+		ObjectsInput: backup.ObjectsInput{Ref: r.Ref(), Key: r.backup.Backup.Key, Recovers: true}, Restoring: r.backup.Record.Restoring,
+	})
+	if err != nil || r.backup.KeepsObjects {
+		return err
+	}
+	return runbook.Do(ctx, &r.Caller, r.Transferring("load the objects of the backup", r.Timing().Image), runbook.ARestores.RestoreObjects,
+		backup.RestoreObjectsInput{Ref: r.Ref(), Snapshot: r.snapshot()})
+}
+
+func (r *recovery) snapshot() wire.SnapshotResult {
+	from := r.backup.Backup
+	return wire.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes}
+}
+
+// goesBack reports whether the objects are those of a backup. With kine, an earlier run or an unfinished restore may have loaded them.
+func (r *recovery) goesBack() bool {
+	rec := r.backup.Record
+	return !r.backup.KeepsObjects || rec.Recovery.Key != "" || !rec.Restoring.Since.IsZero()
+}
+
+// dataText says which objects the cluster has, and what it means that a backup was not needed. That follows a sentence.
+func (r *recovery) dataText() (data, unused string) {
+	if !r.backup.KeepsObjects {
+		return "the data of " + r.backup.Backup.At.Format(time.RFC3339), ""
+	}
+	if r.in.Key != r.backup.Record.Recovery.Key {
+		unused = api.UnusedBackup(r.in.Cluster, r.in.Key)
+	}
+	return "the objects in its database", unused
+}

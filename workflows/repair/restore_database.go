@@ -1,0 +1,225 @@
+package repair
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// Steps of RestoreCluster for a cluster with kine.
+const (
+	stepDatabase = "check the database"
+	stepPrepare  = "record the database"
+	stepSave     = "back up the present objects"
+	stepObjects  = "replace the objects"
+	stepLostNode = "delete Node objects of lost machines"
+)
+
+// databaseAttempts limits the calls of a database before anything is changed, so that a person soon learns that it does not answer.
+const databaseAttempts = 3
+
+// kineRestoration is the part of a restoration for a cluster whose objects are in a database. Its new etcd starts empty. Only a snapshot that
+// the input names takes the objects back.
+type kineRestoration struct {
+	*restoration
+	// holds says that the database had the cluster's objects when the run began.
+	holds bool
+	// unused is the key of the backup that a recovery has named and does not need.
+	unused string
+	// undo is what the result says about the objects that were replaced.
+	undo string
+}
+
+// run checks the database, and then takes those of the steps for etcd that are needed, and its own.
+func (k *kineRestoration) run(ctx workflow.Context, steps []runbook.Phase) error {
+	k.Progress.Steps = k.Progress.Steps[:1]
+	if err := k.Step(ctx, stepDatabase, k.findObjects); err != nil {
+		return err
+	}
+	steps = k.plan(steps)
+	for _, p := range steps {
+		k.Progress.Steps = append(k.Progress.Steps, api.StepStatus{Name: p.Name, State: api.StepPending})
+	}
+	if err := k.Sequential(ctx, steps); err != nil {
+		return err
+	}
+	k.result.Message = k.message()
+	return nil
+}
+
+func (k *kineRestoration) loads() bool { return k.in.Snapshot.Key != "" }
+
+// plan replaces the objects before any new control plane exists: these then get a Kubernetes that fits the objects, whichever run creates them.
+func (k *kineRestoration) plan(steps []runbook.Phase) (out []runbook.Phase) {
+	prepare := runbook.Phase{Name: stepPrepare, Do: k.prepare}
+	instead := map[string][]runbook.Phase{}
+	switch {
+	case k.loads():
+		instead[stepProtect] = nil
+		instead[stepConfirm] = []runbook.Phase{
+			{Name: "check the old control planes", Do: k.proveStoppable},
+			{Name: "stop the old control planes", Do: k.retire},
+			{Name: stepProtect, Do: k.protect},
+			prepare,
+			{Name: stepSave, Do: k.save},
+			{Name: stepObjects, Do: k.restoreObjects},
+		}
+	case k.keepsObjects:
+		instead[stepProtect], instead[stepRejoin] = nil, nil
+		instead[stepReapply] = []runbook.Phase{{Name: stepLostNode, Do: k.deleteLostNodes}}
+		fallthrough
+	default:
+		instead[stepRead] = nil
+		instead[stepConfirm] = []runbook.Phase{{Name: stepConfirm, Do: k.proveLost}, prepare}
+	}
+	for _, p := range steps {
+		others, replaced := instead[p.Name]
+		if !replaced {
+			others = []runbook.Phase{p}
+		}
+		out = append(out, others...)
+	}
+	return out
+}
+
+func (k *kineRestoration) objects() backup.ObjectsInput {
+	return backup.ObjectsInput{Ref: k.Ref(), Key: k.in.Snapshot.Key, Recovers: k.in.OnlyIfGone}
+}
+
+// findObjects fails unless the database has the objects, or the input a snapshot. A recovery never replaces objects.
+func (k *kineRestoration) findObjects(ctx workflow.Context) (err error) {
+	opts := k.Short(stepDatabase)
+	opts.RetryPolicy.MaximumAttempts = databaseAttempts
+	if k.holds, err = runbook.Call(ctx, &k.Caller, opts, runbook.ARestores.FindObjects, k.objects()); err != nil {
+		return err
+	}
+	if k.in.OnlyIfGone && k.holds {
+		k.unused, k.in.Snapshot = k.in.Snapshot.Key, wire.SnapshotResult{}
+	}
+	k.keepsObjects = !k.loads() && k.record.Restoring.Since.IsZero() // else an earlier run may have replaced them
+	return nil
+}
+
+// proveStoppable fails for a control plane that may run and cannot be stopped. It also tells whether this run continues a restore: that has
+// ended if its old control planes serve again.
+func (k *kineRestoration) proveStoppable(ctx workflow.Context) error {
+	in, err := k.lossInput(ctx)
+	if err != nil {
+		return err
+	}
+	if k.record.Restoring.Key == k.in.Snapshot.Key {
+		if err := k.proveLoss(ctx, in); runbook.KindOf(err) != fault.Unsafe {
+			return err
+		}
+	}
+	k.record.Restoring, in.MayWork = cluster.Restoring{}, true
+	return k.proveLoss(ctx, in)
+}
+
+// retire ends the old etcd, which new control planes would join, and with it the API servers, which would write to the restored objects.
+func (k *kineRestoration) retire(ctx workflow.Context) error {
+	stop := k.resetOld
+	if !k.CloudContext.Capabilities.Pool {
+		stop, k.oldKept = k.stopOld, true
+	}
+	if err := stop(ctx); err != nil {
+		return err
+	}
+	in := activities.EtcdLossInput{Ref: k.Ref(), Nodes: k.targets(), Snapshot: k.in.Snapshot.Key, UnreachableIsLost: true}
+	return k.proveLoss(ctx, in)
+}
+
+// resetOld gives the old machines back to their pool. Their group would take the first replacement while the others still have a quorum.
+func (k *kineRestoration) resetOld(ctx workflow.Context) error {
+	machines, err := runbook.Call(ctx, &k.Caller, k.Short("list the machines"), runbook.ACloud.ListMachines,
+		activities.ListMachinesInput{Cloud: k.Spec.Cloud, Owner: k.Owner()})
+	if err != nil {
+		return err
+	}
+	machines = slices.DeleteFunc(machines, func(m cloud.Machine) bool { return !slices.Contains(k.replaced, m.Ref.ID) })
+	return k.DeleteMachines(ctx, k.Disruption(plan.ForRestore), machines, false)
+}
+
+// prepare records the database for the new control planes, and which restore replaces its objects.
+func (k *kineRestoration) prepare(ctx workflow.Context) error {
+	restoring := k.record.Restoring
+	if k.loads() && restoring.Since.IsZero() {
+		restoring = cluster.Restoring{Since: workflow.Now(ctx).UTC(), Undoable: k.holds}
+	}
+	restoring.Key = k.in.Snapshot.Key
+	return k.RetryWhenResumed(ctx, "database", func(ctx workflow.Context) error {
+		rec, err := runbook.Call(ctx, &k.Caller, k.Short(stepPrepare), runbook.ARestores.PrepareDatabase,
+			backup.PrepareDatabaseInput{ObjectsInput: k.objects(), Restoring: restoring})
+		if err == nil {
+			k.record = rec
+		}
+		return err
+	})
+}
+
+// save backs up the objects that are about to be replaced, under one name for all runs. Rows that cannot be read may be the reason for the restore.
+func (k *kineRestoration) save(ctx workflow.Context) error {
+	if !k.record.Restoring.Undoable {
+		return nil
+	}
+	return k.RetryWhenResumed(ctx, "backup", func(ctx workflow.Context) error {
+		taken, err := runbook.Call(ctx, &k.Caller, k.Transferring(stepSave, k.Timing().Image), runbook.ABackups.TakeBackup,
+			backup.TakeBackupInput{Ref: k.Ref(), At: k.record.Restoring.Since})
+		var checked backup.CheckBackupResult
+		if err == nil {
+			checked, err = runbook.Call(ctx, &k.Caller, k.Transferring("verify the backup", k.Timing().Image), runbook.ABackups.CheckBackup,
+				backup.CheckBackupInput{Ref: k.Ref(), Key: taken.Backup.Key})
+		}
+		const unsaved = ". The objects from before the restore could not be backed up: "
+		switch {
+		case runbook.KindOf(err) == fault.Invalid:
+			k.undo = unsaved + runbook.MessageOf(err)
+		case err != nil:
+			return err
+		case checked.Backup.Damaged():
+			k.undo = unsaved + checked.Backup.Proof.Damage
+		default:
+			k.undo = ". To get the objects from before the restore back, run: " + string(remedy.RestoreFrom(k.in.Cluster, taken.Backup.Key))
+			k.SetDetail(ctx, stepSave, "%s", taken.Backup.Key)
+		}
+		return nil
+	})
+}
+
+func (k *kineRestoration) restoreObjects(ctx workflow.Context) error {
+	return k.RetryWhenResumed(ctx, "database", func(ctx workflow.Context) error {
+		return runbook.Do(ctx, &k.Caller, k.Transferring(stepObjects, k.Timing().Image), runbook.ARestores.RestoreObjects,
+			backup.RestoreObjectsInput{Ref: k.Ref(), Snapshot: k.in.Snapshot, Since: k.record.Restoring.Since})
+	})
+}
+
+// deleteLostNodes is for worker nodes that were lost with the control planes. These are back by then, so a failure is only noted.
+func (k *kineRestoration) deleteLostNodes(ctx workflow.Context) error {
+	_, err := runbook.Call(ctx, &k.Caller, k.Waiting(stepLostNode, min(reapplyWithin, k.Timing().Joined)), runbook.AEtcd.DeleteLostNodes,
+		activities.DeleteLostNodesInput{Ref: k.Ref()})
+	if err != nil && ctx.Err() == nil {
+		k.Note(ctx, "Node objects of lost machines may be left: %s", runbook.MessageOf(err))
+	}
+	return ctx.Err()
+}
+
+func (k *kineRestoration) message() string {
+	if k.loads() {
+		return k.restoredText() + k.undo + k.leftText()
+	}
+	return fmt.Sprintf("cluster %q is restored on the control planes %s, with the objects in its database",
+		k.in.Cluster, strings.Join(k.result.ControlPlanes, ", ")) + api.UnusedBackup(k.in.Cluster, k.unused) + k.leftText()
+}
