@@ -22,6 +22,9 @@ const (
 	// maxConnections keeps five control planes below PostgreSQL's default of 100. kine has no limit by default.
 	maxConnections = 16
 
+	// pollBatch is no limit. After a full batch, kine polls again without a pause or a look at its context, so for ever if that fails.
+	pollBatch = math.MaxInt32
+
 	// These are the defaults of kine.
 	maxReceived    = 2 << 20 // bytes: a request of etcd's size, and what gRPC adds
 	notifyInterval = 5 * time.Second
@@ -33,7 +36,7 @@ func startBackend(ctx context.Context, url string, s *seen) (*witnessed, error) 
 	_, backend, err := drivers.New(ctx, &sync.WaitGroup{}, &drivers.Config{
 		Endpoint:             url,
 		ConnectionPoolConfig: generic.ConnectionPoolConfig{MaxOpen: maxConnections, MaxIdle: maxConnections, MaxIdleTime: 2 * time.Minute},
-		PollInterval:         pollInterval, PollBatchSize: 500, CompactTimeout: 5 * time.Second, CompactMinRetain: 1000, CompactBatchSize: 1000,
+		PollInterval:         pollInterval, PollBatchSize: pollBatch, CompactTimeout: 5 * time.Second, CompactMinRetain: 1000, CompactBatchSize: 1000,
 	})
 	if err != nil {
 		return nil, err
@@ -100,8 +103,10 @@ func serverOf(b *witnessed) *grpc.Server {
 }
 
 // unavailable keeps the connections open while the database is away. After refused ones, the API server would wait up to two minutes.
+// It answers late, since each of the API server's hundred watches would ask ten times a second.
 func unavailable() *grpc.Server {
-	return newServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
+	return newServer(grpc.UnknownServiceHandler(func(_ any, call grpc.ServerStream) error {
+		sleep(call.Context(), retryAfter)
 		return status.Error(codes.Unavailable, "ichor-kine cannot use the database")
 	}))
 }

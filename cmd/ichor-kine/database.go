@@ -47,11 +47,20 @@ func (d database) session(ctx context.Context, serve func(*witnessed)) error {
 			}
 		}
 	}()
-	if backend, err := startBackend(ctx, d.url, d.seen); err != nil {
-		end(err)
-	} else {
-		go backend.follow(ctx)
+	started := make(chan *witnessed, 1)
+	go func() { // some statements of kine's start have no context, and would wait for a vanished server as long as TCP does
+		backend, err := startBackend(ctx, d.url, d.seen)
+		if err != nil {
+			end(err)
+			return
+		}
+		started <- backend
+		backend.follow(ctx)
+	}()
+	select {
+	case backend := <-started:
 		serve(backend)
+	case <-ctx.Done():
 	}
 	<-checked
 	return context.Cause(ctx)
@@ -67,12 +76,14 @@ func (d database) connect(ctx context.Context) (*pgx.Conn, error) {
 	return pgx.ConnectConfig(ctx, config)
 }
 
-// state reads the owner, and whether one of some rows is missing that no compaction has removed.
+// state reads the owner, and whether one of some rows is missing that no compaction has removed. A sequence that is behind the rows, as
+// logical replication leaves it, has gone back, too: new rows would be older than those that they replace.
 const state = `
 	SELECT uid, epoch, EXISTS (
 		SELECT FROM unnest($1::bigint[], $2::text[]) AS seen (id, name)
 		WHERE seen.id > (SELECT coalesce(max(prev_revision), 0) FROM kine WHERE name = 'compact_rev_key')
 			AND (SELECT name FROM kine WHERE id = seen.id) IS DISTINCT FROM seen.name)
+		OR (SELECT last_value FROM kine_id_seq) < (SELECT coalesce(max(id), 0) FROM kine)
 	FROM ichor_cluster`
 
 // check returns nil if the database is the cluster's, and has all that the API server may know. It raises one that has gone back.
@@ -87,13 +98,17 @@ func (d database) check(ctx context.Context, conn *pgx.Conn) error {
 	within, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	switch err := conn.QueryRow(within, state, known.Revisions, known.Keys).Scan(&uid, &epoch, &lost); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return errors.New("its table ichor_cluster names no cluster")
 	case err != nil:
 		return fmt.Errorf("read the table ichor_cluster: %w", err)
 	case uid != d.clusterUID:
 		return fmt.Errorf("it belongs to the cluster with the uid %q, not to %q", uid, d.clusterUID)
 	case known.Epoch == nil:
 		d.seen.enter(epoch, false)
-		return nil
+		known = d.seen.snapshot()
+	}
+	switch {
 	case epoch > *known.Epoch:
 		d.seen.enter(epoch, true)
 		return errRaised
@@ -117,11 +132,18 @@ func raise(ctx context.Context, conn *pgx.Conn, epoch, highest int64) error {
 		if _, err := tx.Exec(ctx, `SET LOCAL statement_timeout = 0; LOCK TABLE kine IN EXCLUSIVE MODE`); err != nil {
 			return err
 		}
-		raised, err := tx.Exec(ctx, `
-			UPDATE ichor_cluster SET went_back_at = now(), epoch = setval(pg_get_serial_sequence('kine', 'id'), greatest(
-				(extract(epoch FROM clock_timestamp()) * 1e6)::bigint, $2::bigint + 1000000000, (SELECT max(id) FROM kine) + 1000000000))
-			WHERE epoch = $1`, epoch, highest)
-		if err != nil || raised.RowsAffected() == 0 {
+		var same bool
+		if err := tx.QueryRow(ctx, `SELECT epoch = $1 FROM ichor_cluster`, epoch).Scan(&same); err != nil || !same {
+			return err
+		}
+		// Only after a restart is setval undone with the transaction. kine would fill the gap row by row, and no watch would get beyond it.
+		if _, err := tx.Exec(ctx, `ALTER SEQUENCE kine_id_seq RESTART`); err != nil {
+			return err
+		}
+		_, err := tx.Exec(ctx, `
+			UPDATE ichor_cluster SET went_back_at = now(), epoch = setval('kine_id_seq', greatest(
+				(extract(epoch FROM clock_timestamp()) * 1e6)::bigint, $1::bigint + 1000000000, (SELECT max(id) FROM kine) + 1000000000))`, highest)
+		if err != nil {
 			return err
 		}
 		_, err = tx.Exec(ctx, `

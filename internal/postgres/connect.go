@@ -6,11 +6,14 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"maps"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -43,17 +46,32 @@ func inTransaction(ctx context.Context, db secrets.Database, opts pgx.TxOptions,
 	return explain(db, pgx.BeginTxFunc(ctx, conn, opts, work))
 }
 
-// configOf has only what a control plane has, too: no password or certificate from this machine's environment and files.
+// defaults are pgx's, for the parameters that it would take from this machine's environment and files.
+var defaults = map[string]string{
+	"sslrootcert": "", "sslcert": "", "sslkey": "", "sslcertmode": "allow", "sslsni": "1", "sslnegotiation": "", "channel_binding": "",
+	"require_auth": "", "min_protocol_version": "", "max_protocol_version": "",
+}
+
+// configOf has only what a control plane has, too, and nothing from this machine's environment and files.
 func configOf(db secrets.Database) (*pgx.ConnConfig, error) {
 	damaged := refused(db, "cannot be reached with the parameters of its URL; correct them")
 	u, err := url.Parse(db.URL.RevealString())
 	if err != nil {
 		return nil, damaged
 	}
-	config, err := pgx.ParseConfig(u.String() + "&sslrootcert=&sslcert=&sslkey=")
-	if err != nil {
+	given, all := u.Query(), u.Query()
+	for name, value := range defaults {
+		all.Set(name, cmp.Or(given.Get(name), value))
+	}
+	u.RawQuery = all.Encode()
+	config, err := pgx.ParseConfig(u.String())
+	switch {
+	case err != nil && os.Getenv("PGSERVICE") != "": // no parameter keeps pgx from looking it up
+		return nil, refused(db, "cannot be reached with the parameters of its URL and the worker's variable PGSERVICE; remove that variable")
+	case err != nil:
 		return nil, damaged // pgx repeats the URL
 	}
+	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return !given.Has(name) })
 	config.Password, _ = u.User.Password()
 	config.DefaultQueryExecMode = pgx.QueryExecModeDescribeExec // names no statement, which a pooler might lose
 	if db.CA == "" {
@@ -87,6 +105,9 @@ func explain(db secrets.Database, err error) error {
 		return refused(db, "has a certificate that cannot be verified ("+cause.Error()+"); use a host name that it has, and refer to its CA in "+
 			cluster.KineCAField)
 	}
+	if lacksTLS(err) {
+		return refused(db, "offers no TLS; turn that on in the server, or add sslmode=disable to the URL")
+	}
 	return &fault.Error{Kind: fault.Unavailable, Message: "the database " + db.Address() + " does not answer: " + cause(err)}
 }
 
@@ -99,6 +120,11 @@ func untrusted(err error) error {
 	}
 	return nil
 }
+
+// lacksTLS reports whether a server has declined TLS, and no attempt without it has followed.
+//
+// Vendor text: pgx has no type for that error, and puts the errors of its attempts in their order.
+func lacksTLS(err error) bool { return strings.HasSuffix(err.Error(), "server refused TLS connection") }
 
 // cause is an error in one line, without the user's name.
 func cause(err error) string {

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -17,6 +18,9 @@ import (
 // unhurried lifts the limits that a server may have for statements, since these take as long as the objects are large.
 const unhurried = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0`
 
+// undefinedTable is an SQLSTATE.
+const undefinedTable = "42P01"
+
 // Read calls visit for the keys that a cluster has at one moment, as they arrive. kine's own rows have names without a slash at their start.
 // Errors also: those of visit.
 func Read(ctx context.Context, db secrets.Database, ref cluster.Ref, visit func(cluster.StoredKey) error) error {
@@ -24,6 +28,9 @@ func Read(ctx context.Context, db secrets.Database, ref cluster.Ref, visit func(
 	err := inTransaction(ctx, db, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		// A table that a restore empties later would look empty to a snapshot from before. So the lock comes first.
 		if _, err := tx.Exec(ctx, unhurried+`; LOCK TABLE kine IN ACCESS SHARE MODE`); err != nil {
+			if answer, ok := errors.AsType[*pgconn.PgError](err); ok && answer.Code == undefinedTable {
+				return plan.RefuseDatabase(cluster.DatabaseState{Address: db.Address()}, ref, plan.HoldsCluster)
+			}
 			return err
 		}
 		if err := require(ctx, db, tx, ref, plan.HoldsCluster); err != nil {
@@ -69,8 +76,10 @@ func Replace(ctx context.Context, db secrets.Database, ref cluster.Ref, id strin
 		if err := tx.QueryRow(ctx, `SELECT restored_by = $1 FROM ichor_cluster`, id).Scan(&done); err != nil || done {
 			return err
 		}
-		// The epoch keeps the highest revision that the rows had.
-		if _, err := tx.Exec(ctx, `LOCK TABLE kine; UPDATE ichor_cluster SET epoch = greatest(epoch, (SELECT max(id) FROM kine)); TRUNCATE kine`); err != nil {
+		// The epoch keeps the highest revision that the rows had. Only after a restart of the sequence is its raise undone with the
+		// transaction; kine would fill the gap row by row, and no watch would get beyond it.
+		if _, err := tx.Exec(ctx, `LOCK TABLE kine; UPDATE ichor_cluster SET epoch = greatest(epoch, (SELECT max(id) FROM kine));
+			TRUNCATE kine RESTART IDENTITY`); err != nil {
 			return err
 		}
 		if err := copyKeys(ctx, tx, keys); err != nil {

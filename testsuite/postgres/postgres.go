@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"os/exec"
@@ -36,6 +37,8 @@ type Options struct {
 	Host string
 	// Durable leaves fsync on, for benchmarks.
 	Durable bool
+	// NoTLS turns TLS off, from the next start on.
+	NoTLS bool
 }
 
 // Server is a server with a folder of its own.
@@ -106,13 +109,14 @@ func Test(t testing.TB, o Options) *Server {
 	return s
 }
 
+// freePort returns one that no outgoing connection takes while the server is stopped.
 func freePort(host string) (int, error) {
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(host)})
+	address, err := netip.ParseAddr(host)
 	if err != nil {
 		return 0, err
 	}
-	address, _ := l.Addr().(*net.TCPAddr)
-	return address.Port, l.Close()
+	port, err := proc.FreePort(address)
+	return int(port), err
 }
 
 // Start starts a stopped server again, at the same port.
@@ -122,7 +126,7 @@ func (s *Server) Start(ctx context.Context) error {
 		Path: filepath.Join(s.bin, "postgres"), Dir: s.dir, Log: filepath.Join(s.dir, "postgres.log"), Unprivileged: true,
 		Args: []string{
 			"-D", "data", "-h", s.Host, "-p", strconv.Itoa(s.Port), "--unix_socket_directories=", "--fsync=" + strconv.FormatBool(s.Durable),
-			"--dynamic_shared_memory_type=mmap", "--ssl=on", "--ssl_cert_file=../server.pem", "--ssl_key_file=../server.pem",
+			"--dynamic_shared_memory_type=mmap", "--ssl=" + strconv.FormatBool(!s.NoTLS), "--ssl_cert_file=../server.pem", "--ssl_key_file=../server.pem",
 		},
 	})
 	if err != nil {
