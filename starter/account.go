@@ -110,6 +110,7 @@ func (p *planAnswer) askAccount(ctx context.Context, a *app, l loaded, via planT
 		p.NotAsked = err.Error()
 		return
 	}
+	a.cfg.local.warnOfUnsaved(a.err, p.wanted.Spec)
 	answer, err := a.queue.askAccount(ctx, t, p.Cluster, p.wanted.Spec)
 	p.addAccount(p.wanted.Spec, answer.CheckAccountResult, err)
 }

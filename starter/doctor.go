@@ -322,6 +322,7 @@ func (e *doctor) spec(ctx context.Context, st *store.Store, l loaded) {
 			e.ok("cluster "+name, "exists; %s shows what the spec would change", remedy.CompareSpec(e.app.specFile))
 		}
 	}
+	e.app.cfg.local.warnOfUnsaved(e.app.err, l.Cluster.Spec)
 	e.report(reviewSpec(l, rec, catalog.TestedTalos()))
 }
 

@@ -36,6 +36,8 @@ reads your own machines instead, needs no worker, and also writes pool.yaml.
 
 init ends with the checks of ichor doctor -f and ichor plan, and names the next command.
 
+With the datastore kine, the spec gets a reference to the database's URL, never the URL.
+
 On AWS, init also shows the list prices of machines.
 
 Of your own machines, the first become control planes and the others worker nodes. A disk
@@ -65,6 +67,7 @@ with data is overwritten only if you allow that when asked, or with --erase.`,
 		if err != nil {
 			return err
 		}
+		a.cfg.local.warnOfUnsaved(a.err, s.spec)
 		if a.isJSON() {
 			return a.printJSON(result)
 		}
@@ -89,6 +92,10 @@ func addInitFlags(f *pflag.FlagSet) {
 		"addresses or ranges that may reach the Talos and Kubernetes APIs (default: this machine's public address, or its network with your machines)")
 	f.String("ip-service", defaultIPService, "URL that returns this machine's public IPv4 address as text; queried unless you pass --admin-cidrs")
 	f.StringSlice("addons", nil, "presets to install, see ichor addons list (default: none)")
+	f.String("datastore", "", "where Kubernetes stores its objects: etcd, or kine for your PostgreSQL database (default: etcd; with --kine-url, kine)")
+	f.String("kine-url", "", "reference to the URL of that database, such as env:KINE_URL")
+	f.String("kine-ca", "", "reference to the CA certificates of that database (default: none, which trusts public CAs)")
+	f.String("kine-image", "", "the image ichor-kine in your registry, with a tag or digest")
 	f.StringSlice("machines", nil, "IP addresses of your own machines in maintenance mode, control planes first")
 	f.StringArray("disk", nil, "ADDRESS=DISK: the disk for Talos on a machine that has several; repeatable")
 	f.StringArray("erase", nil, "ADDRESS=DISK: install Talos over the data on this disk; repeatable")
@@ -216,6 +223,7 @@ func (s *setup) review(ctx context.Context, l loaded, specs specfile.Reader) ini
 	}
 	if s.pool != nil {
 		s.pool.addUnfit(l, &out)
+		s.pool.addUncheckedDatabase(&out)
 	} else {
 		s.reviewAccount(ctx, l.WithDigests().Spec, &out)
 	}

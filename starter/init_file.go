@@ -71,6 +71,7 @@ func (s *setup) render() []byte {
 	if endpoint := yamlField("vip", spec.Endpoint.VIP) + yamlField("address", spec.Endpoint.Address); endpoint != "" {
 		line("of the Kubernetes API; it can never change", "  endpoint: {%s}", strings.TrimPrefix(endpoint, ", "))
 	}
+	renderDatastore(spec, line)
 	line("", "  controlPlane:")
 	line("3 or 5 for high availability", "    replicas: %d", spec.ControlPlane.Replicas)
 	line(size(spec.ControlPlane.Flavor), "    flavor: %s", yamlScalar(spec.ControlPlane.Flavor))

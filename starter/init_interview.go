@@ -39,6 +39,8 @@ type initQuestion struct {
 	fallback string
 	// hint says what to answer, for a question without a default.
 	hint string
+	// optional lets the end of the input choose the default, so that scripts whose answers end before this question work.
+	optional bool
 	// accept takes an answer, or says what is wrong with it. It does not quote an answer that may be a secret.
 	accept func(answer string) error
 }
@@ -95,9 +97,13 @@ func (v *interview) repeat(ctx context.Context, q initQuestion, accept func(line
 	}
 	for {
 		line, err := v.prompt(ctx, q.flag, q.fallback)
+		if q.optional && errors.Is(err, inputEnded{midLine: false}) {
+			return accept("")
+		}
 		if err != nil {
 			return err
 		}
+		q.optional = false // whoever has answered does not want the default
 		if err = accept(line); err == nil {
 			return nil
 		}
@@ -122,6 +128,12 @@ func (v *interview) list(q initQuestion) error {
 	return w.Flush()
 }
 
+type inputEnded struct{ midLine bool }
+
+func (inputEnded) Error() string {
+	return "the input ended before the last question; no file was written"
+}
+
 // prompt reads one line. It returns when the context ends, although a read from a terminal cannot be canceled.
 func (v *interview) prompt(ctx context.Context, label, fallback string) (string, error) {
 	if fallback != "" {
@@ -143,7 +155,7 @@ func (v *interview) prompt(ctx context.Context, label, fallback string) (string,
 	case r := <-done:
 		if r.err != nil {
 			fmt.Fprintln(v.out)
-			return "", usageError{errors.New("the input ended before the last question; no file was written")}
+			return "", usageError{inputEnded{midLine: r.line != ""}}
 		}
 		return cluster.Trim(r.line), nil
 	}

@@ -67,7 +67,7 @@ func (s *setup) questions(ctx context.Context) error {
 	if err := s.refuseFlags(unused); err != nil {
 		return err
 	}
-	for _, step := range steps {
+	for _, step := range append(steps, s.askDatastore) {
 		if err := step(ctx); err != nil {
 			return err
 		}

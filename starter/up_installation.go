@@ -103,6 +103,18 @@ func (l *localInstallation) warnIfOutdated(w io.Writer, hasSpec bool) {
 	}
 }
 
+// warnOfUnsaved names the variables of a spec that only this shell has, since the worker's checks of the spec fail without them.
+func (l *localInstallation) warnOfUnsaved(w io.Writer, spec cluster.Spec) {
+	if l == nil {
+		return
+	}
+	text, _ := json.Marshal(spec) // texts and numbers always encode
+	saved, shell := l.saved.Env, local.Shell()
+	told := saved.Outdated(shell) // by warnIfOutdated
+	unsaved := saved.Diff(saved.Complete(shell, local.Referenced(string(text))...))
+	warnOfOtherValues(w, slices.DeleteFunc(unsaved, func(name string) bool { return slices.Contains(told, name) }))
+}
+
 func warnOfOtherValues(w io.Writer, names []string) {
 	if len(names) > 0 {
 		fmt.Fprintf(w, "Warning: the local worker does not use this shell's %s. To save them for all clusters, run: %s\n",

@@ -426,13 +426,12 @@ func TestBadSpecs(t *testing.T) {
 			want: cluster.Problems{problem("spec.endpoint.address", "must be a host name or an IP address without scheme and path")},
 		},
 		{
-			name: "kine", edit: []string{"  controlPlane:", "  datastore: kine\n  controlPlane:"},
-			want: cluster.Problems{problem("spec.datastore",
-				"kine is not offered: Talos needs the locks and members of etcd, which kine lacks; docs/guides/datastore.md has the alternatives")},
+			name: "kine without a database", edit: []string{"  controlPlane:", "  datastore: kine\n  kine: {image: 'ichor-kine:v1'}\n  controlPlane:"},
+			want: cluster.Problems{problem("spec.kine.url", "is required for kine: a reference such as env:DATABASE_URL, never the URL itself")},
 		},
 		{
 			name: "another datastore", edit: []string{"  controlPlane:", "  datastore: sqlite\n  controlPlane:"},
-			want: cluster.Problems{problem("spec.datastore", "must be etcd; see docs/guides/datastore.md")},
+			want: cluster.Problems{problem("spec.datastore", "must be etcd or kine; see docs/guides/datastore.md")},
 		},
 		{
 			name: "two control planes", edit: []string{"replicas: 3", "replicas: 2"},

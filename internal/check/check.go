@@ -131,8 +131,8 @@ func checkDocumentRefs(c cluster.Cluster, p *cluster.Problems) {
 // sections is the order in which problems are shown: that of the spec.
 var sections = []string{
 	"apiVersion", "kind", "metadata", "spec.cloud", "spec.talos", "spec.kubernetes", "spec.network", "spec.endpoint",
-	"spec.datastore", "spec.controlPlane", "spec.nodeGroups", "spec.manifests", "spec.secrets", "spec.addons", "spec.onFailure", "spec.updates",
-	"spec.notify", "spec.backup",
+	"spec.datastore", "spec.kine", "spec.controlPlane", "spec.nodeGroups", "spec.manifests", "spec.secrets", "spec.addons", "spec.onFailure",
+	"spec.updates", "spec.notify", "spec.backup",
 }
 
 // checkUpdates checks the strategy of upgrades.

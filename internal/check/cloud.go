@@ -22,6 +22,10 @@ type cloudLimits struct{ catalog.Cloud }
 const (
 	controlPlaneConfig = 12 << 10
 	workerConfig       = 6 << 10
+	// kineConfig is for kine's pod and keys. kineCA is for the CA of its database, which only the worker can read: the bundle of a region of
+	// RDS. The margins of the other sizes cover the largest one.
+	kineConfig = 4 << 10
+	kineCA     = 5 << 10
 )
 
 func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
@@ -206,7 +210,14 @@ func (k cloudLimits) userData(s cluster.Spec, have map[string][]byte, p *cluster
 			p.Add(field+".patches", "make a machine config of about %d bytes, and %s takes %d", size, k.Name, k.UserDataMax)
 		}
 	}
-	check("spec.controlPlane", controlPlaneConfig, s.ControlPlane.Labels, len(s.ControlPlane.Patches))
+	plane := controlPlaneConfig
+	if s.UsesKine() {
+		plane += kineConfig
+	}
+	if s.Kine.CA != "" {
+		plane += kineCA
+	}
+	check("spec.controlPlane", plane, s.ControlPlane.Labels, len(s.ControlPlane.Patches))
 	for i, g := range s.NodeGroups {
 		check(at("spec.nodeGroups", i), workerConfig, g.Labels, len(g.Patches))
 	}

@@ -52,6 +52,8 @@ func reviewReference(r secrets.Ref) (problem, flaw string) {
 		return "", "must begin with store:secrets/, the only part of the store that references may name"
 	case r.Scheme() == "file" && !strings.HasPrefix(r.Path(), "/"):
 		return "", "must have an absolute path, such as file:/home/NAME/token: the worker reads the file, and does not expand ~ or relative paths"
+	case r.Scheme() == "env" && strings.Contains(r.Path(), "://"):
+		return "", "has a URL in place of the variable's name (it is not repeated here); write env:NAME, without a $"
 	}
 	return "", ""
 }

@@ -214,6 +214,10 @@ func steps(a, b cluster.Spec, kinds []string) []step {
 		func(to *cluster.Spec, from cluster.Spec) { to.Network.AdminCIDRs = from.Network.AdminCIDRs })
 	add("spec.endpoint", func(s *cluster.Spec) any { return s.Endpoint },
 		func(to *cluster.Spec, from cluster.Spec) { to.Endpoint = from.Endpoint })
+	add("spec.datastore", func(s *cluster.Spec) any { return s.Datastore },
+		func(to *cluster.Spec, from cluster.Spec) { to.Datastore, to.Kine = from.Datastore, from.Kine })
+	add("spec.kine.image", func(s *cluster.Spec) any { return s.Kine.Image },
+		func(to *cluster.Spec, from cluster.Spec) { to.Kine.Image = from.Kine.Image })
 	add("spec.controlPlane.labels", func(s *cluster.Spec) any { return s.ControlPlane.Labels },
 		func(to *cluster.Spec, from cluster.Spec) { to.ControlPlane.Labels = from.ControlPlane.Labels })
 	add("spec.controlPlane.patches", func(s *cluster.Spec) any { return s.ControlPlane.Patches },

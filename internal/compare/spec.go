@@ -205,6 +205,9 @@ func notCompared(a, b scenario) []string {
 	if a.cloud.Name != b.cloud.Name {
 		out = append(out, "whether sizes that clouds name differently have as many CPUs, as much memory and the same architecture")
 	}
+	if a.spec.UsesKine() && b.spec.UsesKine() {
+		out = append(out, "the databases and CAs that spec.kine refers to")
+	}
 	for _, w := range []scenario{a, b} {
 		c := cluster.Cluster{Spec: w.spec}
 		for _, s := range c.Sources() {

@@ -479,9 +479,11 @@ spec:
                 - flavor
                 type: object
               datastore:
-                description: Datastore is "etcd", the only accepted value (see docs/decisions).
+                description: 'Datastore holds the objects of Kubernetes: "etcd" (default),
+                  or "kine" for a PostgreSQL database. It cannot be changed.'
                 enum:
                 - etcd
+                - kine
                 type: string
               endpoint:
                 description: 'Endpoint is the address of the Kubernetes API: a load
@@ -530,6 +532,26 @@ spec:
                       that the control planes share, for the provider "machines".
                       Address defaults to it.
                     type: string
+                type: object
+              kine:
+                description: Kine names the database of the datastore "kine".
+                properties:
+                  ca:
+                    description: CA is a reference to the CA certificates of the database
+                      server, in PEM. By default, public CAs are trusted.
+                    type: string
+                  image:
+                    description: Image is the image ichor-kine in your registry, with
+                      a tag or digest.
+                    type: string
+                  url:
+                    description: URL is a reference (env:, file:, kube:, store:) to
+                      the URL of the database, postgres://USER:PASSWORD@HOST/DATABASE,
+                      never the URL itself.
+                    type: string
+                required:
+                - url
+                - image
                 type: object
               kubernetes:
                 description: Kubernetes is the Kubernetes of the cluster.
