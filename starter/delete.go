@@ -32,7 +32,8 @@ Volumes are kept unless you pass --delete-volumes, which also works after the cl
 deleted.
 
 Load balancers created by the cluster's controllers are deleted too. Backups are kept for 30
-days by default.
+days by default. With the datastore kine, the objects stay in the database, and delete
+prints how to drop its tables.
 
 The request includes the cluster's uid, so it cannot delete a later cluster with the same
 name. If the store is unreadable, delete says so and uses only the name.
@@ -67,7 +68,7 @@ frees its name. Its machines and backups stay.`,
 			printMade(a.err, meant, *volumes, time.Now())
 		}
 		if !*yes && (!meant.Importing() || *imported) {
-			if err := a.confirm(name, *volumes, pool); err != nil {
+			if err := a.confirm(name, meant.Spec, *volumes); err != nil {
 				return err
 			}
 		}
@@ -95,6 +96,7 @@ frees its name. Its machines and backups stay.`,
 		if !pool {
 			printKept(a.out, result, time.Now())
 		}
+		printKeptDatabase(a.out, result)
 		return nil
 	}
 	return c
@@ -175,15 +177,18 @@ func (a storeAccess) stillMeant(ctx context.Context, name string, meant cluster.
 }
 
 // confirm asks before a cluster is deleted.
-func (ui *console) confirm(name string, volumes, pool bool) error {
+func (ui *console) confirm(name string, spec cluster.Spec, volumes bool) error {
 	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
 	switch {
-	case pool:
+	case spec.Cloud.HasPool():
 		text = "This deletes cluster %q. Its machines are reset, which wipes the data on their system disks, and return to the pool. Their data disks are kept."
 	case volumes:
 		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
 	}
-	return ui.confirmed("delete cluster "+name, fmt.Sprintf(text, name), name)
+	if text = fmt.Sprintf(text, name); spec.UsesKine() {
+		text += " " + objectsStay(spec.Kine.URL)
+	}
+	return ui.confirmed("delete cluster "+name, text, name)
 }
 
 func validName(name string) error {

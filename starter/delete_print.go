@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -56,4 +57,18 @@ func printKept(w io.Writer, r api.DeleteResult, now time.Time) {
 	for _, k := range r.Kept {
 		fmt.Fprintf(w, "  %s: %s\n", k, k.Stays)
 	}
+}
+
+func objectsStay(database string) string {
+	return "Its Kubernetes objects stay in the database at " + printable(database) + "."
+}
+
+// printKeptDatabase says what a deletion has left of a cluster with kine.
+func printKeptDatabase(w io.Writer, r api.DeleteResult) {
+	if r.KeptDatabase == "" {
+		return
+	}
+	fmt.Fprintf(w, "%s No other cluster can use that database, even with the same name.\n", objectsStay(r.KeptDatabase))
+	fmt.Fprintf(w, "To get the cluster back with them, while it has backups: %s\n", remedy.Recover(r.Cluster.Name))
+	fmt.Fprintf(w, "To delete them and free the database, run this SQL in it:\n  %s\n", remedy.DropTables(r.Cluster.UID))
 }

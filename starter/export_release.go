@@ -66,7 +66,7 @@ func (a exportCommands) release(ctx context.Context, name string, folder *export
 	if result.Release = &released; a.isJSON() {
 		return a.printResult(result)
 	}
-	if err := printReleased(a.out, released, rec.Spec.Cloud.HasPool()); err != nil || folder == nil {
+	if err := printReleased(a.out, released, rec.Spec); err != nil || folder == nil {
 		return err
 	}
 	fmt.Fprintln(a.out)
@@ -87,15 +87,18 @@ func (a exportCommands) confirmRelease(ctx context.Context, name string, yes boo
 	if yes || rec.Phase == cluster.PhaseReleased {
 		return rec, nil
 	}
-	return rec, a.confirmed("release cluster "+name,
-		fmt.Sprintf("Ichor stops managing cluster %q for good: no scaling, repair, backups or upgrades. Nothing is deleted.", name), name)
+	text := fmt.Sprintf("Ichor stops managing cluster %q for good: no scaling, repair, backups or upgrades. Nothing is deleted.", name)
+	if rec.Spec.UsesKine() {
+		text += " A cluster with kine cannot be imported again."
+	}
+	return rec, a.confirmed("release cluster "+name, text, name)
 }
 
 // printReleased lists what a released cluster has, and what it has lost.
-func printReleased(out io.Writer, r api.ReleaseResult, pool bool) error {
+func printReleased(out io.Writer, r api.ReleaseResult, spec cluster.Spec) error {
 	fmt.Fprintln(out)
 	printMessage(out, r.Message)
-	if pool {
+	if spec.Cloud.HasPool() {
 		fmt.Fprintln(out, "\nThese keep running and have no claims; remove them from the pools of other clusters:")
 	} else {
 		fmt.Fprintln(out, "\nThese stay, and are yours to pay for and to delete:")
@@ -111,6 +114,9 @@ func printReleased(out io.Writer, r api.ReleaseResult, pool bool) error {
 		return err
 	}
 	fmt.Fprintln(out, "\nThe Cluster Autoscaler has lost its provider, and no more backups are taken. Existing backups stay.")
+	if spec.UsesKine() {
+		fmt.Fprintln(out, objectsStay(spec.Kine.URL)+" Back that up yourself: Talos' etcd snapshots hold no objects.")
+	}
 	for _, n := range r.Notes {
 		fmt.Fprintf(out, "Note: %s\n", printable(n))
 	}

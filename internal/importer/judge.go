@@ -42,6 +42,8 @@ func judgeNode(n Node) (out refusals) {
 	refuse(n.Object.ClusterAPI, "it belongs to a Machine of Cluster API, which would replace it; detach the cluster from its management cluster first, "+
 		"and remove the annotation cluster.x-k8s.io/machine from the Node object")
 	refuse(n.Init, "it has the machine type init, with which it may start a second etcd; set machine.type: controlplane in its config")
+	refuse(n.MayBypassEtcd, "its API server has an egress selector that may store objects outside Talos' etcd, as with kine, so backups would be empty; "+
+		"only clusters with etcd can be imported. If the selector has no entry etcd, put its file into machine.files")
 	refuse(n.Hardware.Platform == "container", "it runs in a container, where Talos cannot be upgraded; only machines can be imported")
 	refuse(n.identity().MAC == "", "it reports no permanent MAC address, by which a pool identifies a machine; give it a network interface that has one")
 	refuse(n.Facts.NextConfigSHA256 != "", "it has saved another config than it runs; wait for the end of a trial, or reboot into a staged config: %s",

@@ -177,6 +177,8 @@ type RunningConfig struct {
 	Pods, Services netip.Prefix
 	// SharesEndpoint says that the endpoint of the Kubernetes API is one of its virtual IP addresses.
 	SharesEndpoint bool
+	// MayBypassEtcd says that its API server has an egress selector, which may lead it to another datastore.
+	MayBypassEtcd bool
 }
 
 // ReadRunning reads a config for an import. Error: Internal, without content, when it cannot be read.
@@ -193,7 +195,7 @@ func ReadRunning(config secrets.Value) (RunningConfig, error) {
 		Hostname: hostnameOf(cfg), Installer: installerOf(cfg),
 	}
 	if cfg.Machine().Type().IsControlPlane() {
-		out.Role = cluster.RoleControlPlane
+		out.Role, out.MayBypassEtcd = cluster.RoleControlPlane, mayBypassEtcd(cfg)
 	}
 	if k, node := cfg.K8sKubeletConfig(), cfg.K8sNodeConfig(); k != nil && node != nil {
 		out.Taints = fmt.Sprint(registeredTaints(k.ExtraConfig()), k.ExtraArgs()["register-with-taints"], node.Taints())

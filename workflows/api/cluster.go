@@ -143,6 +143,8 @@ type DeleteResult struct {
 	StoredList *StoredList `json:"storedList,omitempty"`
 	// OmittedObjects counts the objects beyond cluster.MaxMade, whose load balancers and volumes may stay.
 	OmittedObjects int `json:"omittedObjects,omitempty"`
+	// KeptDatabase is spec.kine.url of a cluster with kine: the reference to the database in which its objects stay.
+	KeptDatabase string `json:"keptDatabase,omitempty"`
 }
 
 // StoredList says why a deletion went by the record's list of load balancers and volumes.

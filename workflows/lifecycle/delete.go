@@ -257,6 +257,7 @@ func (d *deletion) closeRecord(ctx workflow.Context) error {
 	if d.Spec.Cloud.HasPool() {
 		d.result.Message = fmt.Sprintf("cluster %q is deleted: it has no machine of the pool any more", d.Ref().Name)
 	}
+	d.result.KeptDatabase = d.Spec.Kine.URL
 	if d.attached = out.Kept; len(out.Kept) > 0 {
 		d.result.Message += "; not detached: " + strings.Join(out.Kept, "; ")
 	}
