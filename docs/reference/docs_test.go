@@ -296,7 +296,7 @@ func TestSpecFieldsAreExplained(t *testing.T) {
 	}
 	page := read(t, "docs/reference/spec.md")
 	for section, def := range map[string]string{
-		"cloud": "Cloud", "talos": "Talos", "kubernetes": "Kubernetes", "network": "Network", "endpoint": "Endpoint",
+		"cloud": "Cloud", "talos": "Talos", "kubernetes": "Kubernetes", "network": "Network", "endpoint": "Endpoint", "kine": "Kine",
 		"controlPlane": "ControlPlane", "nodeGroups": "NodeGroup", "secrets": "KubeSecret", "addons": "Addon",
 	} {
 		_, text, _ := strings.Cut(page, "\n## spec."+section+"\n")
