@@ -19,12 +19,28 @@ func newerAPIServer(args string) string {
 
 func etcdWith(args string) string { return "cluster: {etcd: {extraArgs: {" + args + "}}}" }
 
+// egressFile is a patch with a file that has one selection.
+func egressFile(name, protocol string) string {
+	return "machine: {files: [{path: /var/lib/egress/config.yaml, op: create, content: '{kind: EgressSelectorConfiguration, egressSelections: [{name: " +
+		name + ", connection: {proxyProtocol: " + protocol + "}}]}'}]}\n"
+}
+
 func TestPatchesForAnotherDatastore(t *testing.T) {
 	type row struct{ talos, patch, refused string }
 	var rows []row
 	for talos, apiServer := range map[string]func(string) string{oldTalos: olderAPIServer, newTalos: newerAPIServer} {
 		overrides := func(value string) string { return apiServer("etcd-servers-overrides: " + value) }
+		egress := func(name, protocol string) string {
+			between := map[string]string{newTalos: "---\n"}[talos]
+			return egressFile(name, protocol) + between + apiServer("egress-selector-config-file: /etc/egress/config.yaml")
+		}
 		for patch, refused := range map[string]string{
+			"machine: {pods: [{apiVersion: v1, kind: Pod, metadata: {name: ichor-kine}}]}": "adds the static pod ichor-kine",
+			apiServer("egress_selector_config_file: /var/log/audit//kube/egress.yaml"):     "names a file in /var/log/audit/kube",
+			egress("Etcd", "HTTPConnect"): "egress selection etcd that is not Direct",
+			egress("etcd", "Direct"):      "",
+			egress("cluster", "GRPC"):     "",
+
 			apiServer("etcd-servers: '" + database + "'"):     "flag etcd-servers of kube-apiserver",
 			apiServer("etcd_servers: ['" + database + "']"):   "flag etcd-servers of kube-apiserver",
 			apiServer("'etcd-servers=" + database + "?a': b"): "flag etcd-servers of kube-apiserver",

@@ -2,8 +2,12 @@ package talos
 
 import (
 	"maps"
+	"path"
 	"regexp"
+	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 )
@@ -26,6 +30,46 @@ func (n *inspection) datastore() {
 		}
 	}
 	n.overrides(asRead(n.cfg.K8sAPIServerConfig().ExtraArgs())["etcd-servers-overrides"])
+	if !n.req.Spec.UsesKine() { // changesKine guards the others
+		n.detours()
+	}
+}
+
+// detours finds what leads kube-apiserver's connections to etcd to another server. Other selections of an egress file, such as those
+// of Konnectivity, are no concern.
+func (n *inspection) detours() {
+	const lost = "so backups of etcd would lack the objects; remove it, and create a cluster with datastore: kine for PostgreSQL; " + seeDatastore
+	if len(kinePods(n.cfg)) > 0 {
+		n.flaw("adds the static pod %s, which stores outside the cluster's etcd, %s", kinePod, lost)
+	}
+	flag := lastValues(asRead(n.cfg.K8sAPIServerConfig().ExtraArgs()))[egressFlag]
+	if flag == "" {
+		return
+	}
+	if strings.HasPrefix(path.Join("/", flag), kineShared+"/") {
+		n.flaw("the flag %s of kube-apiserver names a file in %s, which a pod writes and which may lead away from etcd, %s", egressFlag, kineShared, lost)
+	}
+	files, _ := n.cfg.Machine().Files() // Talos' type never fails
+	for _, f := range files {
+		if divertsEtcd(f.Content()) {
+			n.flaw("machine.files: %s has an egress selection etcd that is not Direct, %s", f.Path(), lost)
+		}
+	}
+}
+
+// divertsEtcd reports whether a file is an EgressSelectorConfiguration with a proxy for etcd.
+//
+// Source: NewEgressSelector in pkg/server/egressselector of k8s.io/apiserver, which ignores the case of names.
+func divertsEtcd(file string) bool {
+	var config map[string]any
+	if yaml.Unmarshal([]byte(file), &config) != nil {
+		return false
+	}
+	selections, _ := config["egressSelections"].([]any)
+	return slices.ContainsFunc(selections, func(s any) bool {
+		name, _ := at(s, "name").(string)
+		return strings.EqualFold(name, "etcd") && at(s, "connection", "proxyProtocol") != "Direct"
+	})
 }
 
 // etcdFlags returns the flags of etcd, with those that it reads from the environment of all services. It exits if it gets a
