@@ -465,11 +465,16 @@ linters:
 
         cmd:
           list-mode: strict
-          files: ["${config-path}/cmd/**", "!$test"]
+          files: ["${config-path}/cmd/**", "!${config-path}/cmd/ichor-kine/**", "!$test"]
           allow:
             - github.com/ichor-project/ichor/grpcprovider$
             - github.com/ichor-project/ichor/starter$
             - github.com/ichor-project/ichor/worker$
+        # A module of its own, which runs on control planes and imports nothing of Ichor.
+        ichor-kine:
+          list-mode: strict
+          files: ["${config-path}/cmd/ichor-kine/**", "!$test"]
+          allow: [$gostd, github.com/jackc/pgx/v5, github.com/k3s-io/kine/pkg/, github.com/sirupsen/logrus, google.golang.org/grpc]
 
         # Level 5 is above everything: no product code knows the test suite or a fake.
         no-simulation:

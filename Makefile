@@ -61,9 +61,12 @@ test: $(RUNNER) $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## Unit, workflow, contra
 # Packages below bin bring Go files of their own.
 sources := $(filter-out bin/,$(wildcard */))
 
+lint_module = GOWORK=off $(CURDIR)/$(TOOLBIN)/golangci-lint run --config $(CURDIR)/.golangci.yml ./...
+
 lint: $(RUNNER) $(LINT_TOOLS) ## Layers, determinism, format, vet and the usual mistakes
 	$(TOOLBIN)/golangci-lint run ./...
-	cd deploy/image && GOWORK=off $(CURDIR)/$(TOOLBIN)/golangci-lint run --config $(CURDIR)/.golangci.yml ./...
+	cd deploy/image && $(lint_module)
+	cd cmd/ichor-kine && $(lint_module)
 	timeout --foreground 30m $(TOOLBIN)/workflowcheck ./workflows/...
 	$(TOOLBIN)/actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 	$(call suite,./testsuite/layers)

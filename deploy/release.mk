@@ -26,17 +26,19 @@ dist: $(BIN)/ichor ## Archives for Linux and macOS with checksums in bin/dist; P
 comma      := ,
 IMAGES     := ichor-worker ichor-grpcprovider ichor
 IMAGE_ARCH ?= amd64 arm64
+# Only clusters with kine need this one, which has a module of its own.
+ALL_IMAGES := $(IMAGES) ichor-kine
+image_program = $(if $(filter ichor-kine,$(1)),GOWORK=off $(GO) build -C cmd/ichor-kine -ldflags '-s -w' -o $(2) .,$(GO) build $(STAMP) -o $(2) ./cmd/$(1))
 image_description = $(if $(filter ichor,$(1)),Command line of Ichor,Ichor: $(patsubst ichor-%,%,$(1)))
 
 # The time of the commit, not of the build, so that two builds make one image.
-.PHONY: image $(IMAGES:%=image-%)
-image: $(IMAGES:%=image-%) ## OCI archives for amd64 and arm64 in bin/image, without a container engine
+.PHONY: image $(ALL_IMAGES:%=image-%)
+image: $(ALL_IMAGES:%=image-%) ## OCI archives for amd64 and arm64 in bin/image, without a container engine
 
-$(IMAGES:%=image-%): image-%: $(TOOLBIN)/ichor-image
+$(ALL_IMAGES:%=image-%): image-%: $(TOOLBIN)/ichor-image
 	@for arch in $(IMAGE_ARCH); do \
 		printf '  build   %s\n' "linux-$$arch/$*"; \
-		GOOS=linux GOARCH=$$arch $(GO) build $(STAMP) \
-			-o $(BIN)/image/linux-$$arch/$* ./cmd/$*; \
+		GOOS=linux GOARCH=$$arch $(call image_program,$*,$(abspath $(BIN))/image/linux-$$arch/$*); \
 		$(if $(filter ichor-worker,$*),GOWORK=off GOOS=linux GOARCH=$$arch $(GO) build -C tools/etcd-newest -ldflags '-s -w' \
 			-o $(CURDIR)/$(BIN)/image/linux-$$arch/etcd .;) \
 	done

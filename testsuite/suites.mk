@@ -69,8 +69,8 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 
 # The packages below testsuite that can share one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
-E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool images addons gitops backup lifecycle repair alerts buttons)
-SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/released peers-talos standalone provider devcloud/machines
+E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool images addons gitops backup lifecycle repair alerts buttons datastore kine)
+SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/released peers-talos standalone provider kine devcloud/machines
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
 
@@ -96,11 +96,12 @@ RELEASES := f8892d5 885e331 7cfed41 c9df9038 7630e8e9 31e08832
 export ICHOR_TEST_RELEASES = $(RELEASES)
 newest_release := $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 
-soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release))
+soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(TOOLBIN)/newest/etcdutl)
 
 SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
+systems: $(if $(filter kine,$(SUITES)),$(TOOLBIN)/newest/etcdutl)
 systems: ## All suites of the pool, with the newest release, or some as SUITES='e2e/apply peers'; CLOUD=aws
 	$(call suite,$(call below,$(SUITES)))
 

@@ -24,15 +24,16 @@ lint: modules tools/actionlint tool
 lint: modules tools/gofumpt tool
 lint: modules tools/protoc tool .
 $(system_targets) charts test-releases: modules tools/helm helm.sh/helm/v4/cmd/helm
+$(system_targets) image lint: modules cmd/ichor-kine .
 charts: files tools/crds
 charts image lint: modules deploy/image -test ./...
-image real-talos: modules tools/etcd-newest .
+systems image real-talos: modules tools/etcd-newest .
 real-talos: modules tools/etcd .
 real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
 systems test-install test-released: release $(lastword $(RELEASES))
-systems test-install: package awscli-and-alertmanager .ci/packages
+systems test-install: package awscli-alertmanager-and-postgresql .ci/packages
 endef
 
 .PHONY: deps

@@ -114,7 +114,9 @@ $(TOOLBIN)/kine: tools/kine/go.mod tools/kine/main.go
 
 # The datastore's program, which devcloud runs for a cluster with kine.
 $(TOOLBIN)/ichor-kine: $(wildcard cmd/ichor-kine/*.go cmd/ichor-kine/go.*)
-	$(call build-tool,../cmd/ichor-kine,.)
+	@mkdir -p $(TOOLBIN)
+	@printf '%s\n' '  tool    $(@F)'
+	@GOWORK=off $(GO) build -C cmd/ichor-kine -ldflags '-s -w' -o $(abspath $@) .
 
 $(TOOLBIN)/talosctl: tools/talosctl/go.mod
 	$(call build-tool,talosctl,github.com/siderolabs/talos/cmd/talosctl)
@@ -187,7 +189,7 @@ $(TOOLBIN)/ichor-image: $(wildcard deploy/image/*.go deploy/image/go.*)
 # The tools of a demo and of make test, those that further suites add, and those that check source code.
 DEMO_TOOLS   := $(addprefix $(TOOLBIN)/,temporal kine) $(KUBE)
 AWS_TOOLS    := $(TOOLBIN)/aws-cloud-controller-manager
-TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl helm kubectl)
+TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl helm kubectl ichor-kine)
 PROTO_TOOLS  := $(addprefix $(TOOLBIN)/,protoc protoc-gen-go protoc-gen-go-grpc)
 LINT_TOOLS   := $(addprefix $(TOOLBIN)/,golangci-lint workflowcheck actionlint gofumpt) $(PROTO_TOOLS)
 DEPLOY_TOOLS := $(addprefix $(TOOLBIN)/,helm ichor-image kine kube-apiserver temporal cluster-autoscaler)

@@ -19,7 +19,7 @@ import (
 func TestEveryToolIsDownloaded(t *testing.T) {
 	t.Parallel()
 	listed := map[string][]string{}
-	for _, line := range regexp.MustCompile(`'([a-z -]+): modules ((?:tools|deploy)/[a-z-]+)`).FindAllStringSubmatch(dryRun(t, "deps"), -1) {
+	for _, line := range regexp.MustCompile(`'([a-z -]+): modules ((?:tools|deploy|cmd)/[a-z-]+)`).FindAllStringSubmatch(dryRun(t, "deps"), -1) {
 		for _, target := range strings.Fields(line[1]) {
 			listed[target] = append(listed[target], line[2])
 		}

@@ -1,0 +1,235 @@
+package kine
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	client "github.com/ichor-project/ichor/internal/postgres"
+	"github.com/ichor-project/ichor/testsuite/postgres"
+)
+
+// awaitUnavailable waits for the answer of a program that has a connection, and no database.
+func (a *apiServer) awaitUnavailable() {
+	a.t.Helper()
+	until(a.t, func() error {
+		if _, err := a.get("/registry/health", 0); !errors.Is(err, status.Error(codes.Unavailable, "ichor-kine cannot use the database")) {
+			return errors.Join(errors.New("the program does not say that it has no database"), err)
+		}
+		return nil
+	})
+}
+
+func TestOnlyTheAPIServerIsServed(t *testing.T) {
+	t.Parallel()
+	d := claimed(t, shared)
+	p := startPlane(t, d.Database)
+	p.put("/registry/a", "a", 0)
+	var strangers []*apiServer
+	for cause, certificates := range map[string][]tls.Certificate{
+		"didn't provide a certificate": nil,
+		"unknown authority":            newPlane(t).certificate("kube-apiserver"),
+		"is not kube-apiserver":        p.certificate("talos"),
+	} {
+		a := p.connect(certificates)
+		strangers = append(strangers, a)
+		until(t, func() error {
+			if got, err := a.get("/registry/a", 0); err == nil {
+				t.Fatalf("a client that should fail with %q reads %q", cause, got)
+			}
+			if !strings.Contains(p.log(), cause) {
+				return fmt.Errorf("the log does not say %q", cause)
+			}
+			return nil
+		})
+	}
+
+	// While a restart is due, only they connect.
+	must(t, p.process.Kill())
+	must(t, d.replace("first", objects...))
+	p.awaitLog("its revision was raised", 1)
+	refused := strings.Count(p.log(), "refused a connection")
+	until(t, func() error {
+		for _, a := range strangers {
+			if _, err := a.get("/registry/a", 0); err == nil || !a.process.Running() {
+				t.Fatalf("a refused client is served or killed: %v", a.process.Err())
+			}
+		}
+		if strings.Count(p.log(), "refused a connection") < refused+2*len(strangers) {
+			return errors.New("the clients have not connected again")
+		}
+		return nil
+	})
+	p.apiServer = p.connect(p.certificate("kube-apiserver"))
+	p.restartKilled()
+	p.wantRestarts(1)
+}
+
+func TestOnlyTheClustersDatabaseIsServed(t *testing.T) {
+	t.Parallel()
+	d, p := newDatabase(t, shared), newPlane(t)
+	p.start(d.at(shared.URL(d.name, canary, d.name)))
+	p.apiServer = p.connect(p.certificate("kube-apiserver"))
+	p.awaitLog("password authentication failed", 1)
+	must(t, p.program.Stop())
+
+	p.start(d.Database)
+	p.awaitLog("does not exist", 1)
+	must(t, client.Claim(t.Context(), d.Database, other))
+	p.awaitLog("belongs to the cluster with the uid", 1)
+	p.awaitUnavailable()
+	if n := d.number(`SELECT count(*) FROM kine`); n != 0 {
+		t.Errorf("%d rows were written into the database of another cluster", n)
+	}
+	d.exec(`UPDATE ichor_cluster SET uid = $1`, demo.UID)
+	p.awaitServing()
+	d.exec(`DELETE FROM ichor_cluster`)
+	p.awaitLog("names no cluster", 1)
+	p.awaitUnavailable()
+	p.wantRestarts(0)
+}
+
+func TestNoFalseAlarm(t *testing.T) {
+	t.Parallel()
+	d := claimed(t, shared)
+	planes := []*plane{startPlane(t, d.Database), startPlane(t, d.Database)}
+	var all sync.WaitGroup
+	errs := make([]error, 6)
+	for i := range errs {
+		all.Go(func() {
+			p, key, revision := planes[i%2], fmt.Sprint("/registry/", i), int64(0)
+			for n := 0; n < retained/4 && errs[i] == nil; n++ {
+				if revision, errs[i] = p.tryPut(key, "a", revision); n%50 == 0 && errs[i] == nil {
+					if _, err := p.tryPut(key, "stale", 0); !errors.Is(err, errConflict) {
+						errs[i] = errors.Join(errors.New("a key is created twice"), err)
+					}
+				}
+			}
+		})
+	}
+	for range 5 { // a failed transaction leaves a gap
+		d.exec(`BEGIN; INSERT INTO kine (name) VALUES ('/registry/failed'); ROLLBACK`)
+	}
+	all.Wait()
+	must(t, errors.Join(errs...))
+	last := planes[0].put("/registry/last", "a", 0)
+	planes[1].compact(last)
+	for _, p := range planes {
+		p.awaitCheck(last)
+	}
+
+	// The rows that a stopped program knows are compacted.
+	must(t, planes[0].program.Stop())
+	planes[1].compact(planes[1].churn("/registry/last", last, retained+10))
+	planes[0].start(d.Database)
+	for _, p := range planes {
+		p.awaitServing()
+		p.wantCompacted(last)
+		p.wantRestarts(0)
+	}
+	if d.number(`SELECT epoch FROM ichor_cluster`) != 0 {
+		t.Error("the revision was raised")
+	}
+}
+
+func TestDatabaseIsAwayAndBack(t *testing.T) {
+	t.Parallel()
+	s := postgres.Test(t, postgres.Options{})
+	p := startPlane(t, claimed(t, s).Database)
+	revision := p.put("/registry/a", "a", 0)
+	must(t, s.Stop())
+	p.awaitUnavailable()
+	p.awaitLog("failed to connect", 1)
+	p.awaitUnavailable()
+	// Each of these answers takes as long as a new attempt to connect. kine's own loops log each failure.
+	before := strings.Count(p.log(), "\n")
+	p.awaitUnavailable()
+	p.awaitUnavailable()
+	if more := strings.Count(p.log(), "\n") - before; more > 3 {
+		t.Errorf("%d more lines in the log during the outage", more)
+	}
+	must(t, s.Start(t.Context()))
+	p.awaitServing()
+	p.awaitCheck(p.put("/registry/a", "b", revision))
+	p.wantRestarts(0)
+}
+
+func TestDatabaseGoesBack(t *testing.T) {
+	t.Parallel()
+	s, ctx := postgres.Test(t, postgres.Options{}), t.Context()
+	d := claimed(t, s)
+	planes := []*plane{startPlane(t, d.Database), startPlane(t, d.Database)}
+	first := planes[0]
+	first.put("/registry/kept", "new", first.put("/registry/kept", "old", 0))
+	first.remove("/registry/deleted", first.put("/registry/deleted", "a", 0))
+	for round, story := range []struct {
+		down      bool
+		meanwhile string
+	}{
+		{},
+		{down: true},
+		{down: true, meanwhile: `INSERT INTO kine (name, created, deleted, create_revision, prev_revision, lease, value)
+			SELECT '/registry/reused/' || n, 1, 0, 0, 0, 0, 'a' FROM generate_series(1, 100) AS n`},
+	} {
+		earlier, err := s.Copy(ctx, t.TempDir())
+		must(t, err)
+		t.Cleanup(func() { must(t, earlier.Stop()) })
+		until(t, func() error { // while the program connects again, an answer may get lost
+			if _, err := first.tryPut("/registry/lost", "a", 0); !errors.Is(err, errConflict) {
+				return errors.Join(errors.New("the key did not exist yet"), err)
+			}
+			return nil
+		})
+		lost := d.number(`SELECT max(id) FROM kine WHERE name = '/registry/lost'`)
+		for _, p := range planes {
+			p.awaitCheck(lost)
+		}
+		before := d.state().WentBack
+		for _, p := range planes {
+			if story.down {
+				must(t, p.program.Stop())
+			}
+		}
+		must(t, s.GoBackTo(ctx, earlier))
+		if story.meanwhile != "" {
+			d.exec(story.meanwhile)
+		}
+		for _, p := range planes {
+			if story.down {
+				p.start(d.Database)
+			}
+		}
+		for _, p := range planes {
+			p.restartKilled()
+			p.want("/registry/lost", "")
+			p.want("/registry/kept", "new")
+			p.want("/registry/deleted", "")
+			p.wantCompacted(lost)
+			p.awaitCheck(p.put(fmt.Sprint("/registry/later/", round, p.dir), "a", 0))
+			p.wantRestarts(round + 1)
+		}
+		if d.state().WentBack.Equal(before) {
+			t.Fatalf("round %d: the database does not say that it went back", round)
+		}
+	}
+}
+
+// Logical replication copies rows, and no sequence.
+func TestSequenceIsBehindTheRows(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, shared)
+	must(t, d.replace("first", objects...))
+	d.exec(`ALTER SEQUENCE kine_id_seq RESTART`)
+	p := newPlane(t)
+	p.start(d.Database)
+	p.apiServer = p.connect(p.certificate("kube-apiserver"))
+	p.restartKilled()
+	p.put("/registry/b", "new", objects[1].Modified)
+	p.want("/registry/b", "new")
+}
