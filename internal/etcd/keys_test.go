@@ -77,7 +77,8 @@ func TestComposedKeysComeBack(t *testing.T) {
 }
 
 func TestKeysAreThePresentOnes(t *testing.T) {
-	got, err := keysIn(t, snapshotOf(t, []string{keyBucket, metaBucket}, change{2, "a", false}, change{3, "b", false}, change{4, "a", false}, change{5, "b", true}))
+	changes := []change{{2, "a", false}, {3, "b", false}, {4, "a", false}, {5, "b", true}}
+	got, err := keysIn(t, snapshotOf(t, []string{keyBucket, metaBucket}, changes...))
 	if diff := cmp.Diff([]cluster.StoredKey{{Key: "a", Created: 4}}, got, cmpopts.IgnoreFields(cluster.StoredKey{}, "Value")); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}

@@ -73,9 +73,10 @@ func (p *plane) connect(certificates []tls.Certificate) *apiServer {
 	t.Cleanup(func() { must(t, a.process.Kill()) })
 	roots := x509.NewCertPool()
 	roots.AddCert(p.etcdCA.Crt)
+	soon := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, MaxDelay: time.Second}
 	a.conn, err = grpc.NewClient("passthrough:///localhost:2379",
 		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{RootCAs: roots, Certificates: certificates})),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, MaxDelay: time.Second}, MinConnectTimeout: patience}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: patience}),
 		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) { return tunnel(socket, address) }))
 	must(t, err)
 	t.Cleanup(func() { must(t, a.conn.Close()) })

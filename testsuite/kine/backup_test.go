@@ -109,7 +109,8 @@ func TestBackupAndRestoreUnderTheProgram(t *testing.T) {
 	a, b := p.put("/registry/a", "second", created), p.put("/registry/b", "b", 0)
 	p.remove("/registry/gone", p.put("/registry/gone", "gone", 0))
 	before := d.keys()
-	if want := (cluster.StoredKey{Key: "/registry/a", Value: []byte("second"), Created: created, Modified: a}); len(before) != 3 || !cmp.Equal(before[1], want) {
+	want := cluster.StoredKey{Key: "/registry/a", Value: []byte("second"), Created: created, Modified: a}
+	if len(before) != 3 || !cmp.Equal(before[1], want) {
 		t.Fatalf("beside kine's health, want %v and /registry/b: %v", want, before)
 	}
 

@@ -160,7 +160,8 @@ func (p *plane) wantRestarts(want int) {
 
 // certificate is a client's from the CA of etcd, as Talos makes them.
 func (p *plane) certificate(name string) []tls.Certificate {
-	pair, err := sidero.NewKeyPair(p.etcdCA, sidero.CommonName(name), sidero.NotBefore(time.Now().Add(-time.Hour)), sidero.NotAfter(time.Now().Add(24*time.Hour)),
+	pair, err := sidero.NewKeyPair(p.etcdCA, sidero.CommonName(name),
+		sidero.NotBefore(time.Now().Add(-time.Hour)), sidero.NotAfter(time.Now().Add(24*time.Hour)),
 		sidero.KeyUsage(x509.KeyUsageDigitalSignature), sidero.ExtKeyUsage([]x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}))
 	must(p.t, err)
 	return []tls.Certificate{*pair.Certificate}
