@@ -58,6 +58,10 @@ type cluster struct {
 	stack  *stack.Stack
 	worker *proc.Process
 	kube   *kubernetes.Clientset
+	// patience is the limit of a wait.
+	patience time.Duration
+	// watch ends waits and commands early in a scenario with kine; it is nil in the others.
+	watch *kineWatch
 }
 
 // newCluster has an empty folder, and runs nothing yet. Only logs and consoles stay in it after the test.
@@ -69,7 +73,10 @@ func newCluster(t *testing.T) *cluster {
 	}
 	system := filepath.Join(root, "bin", "real-cluster")
 	dir := filepath.Join(system, "runs", t.Name())
-	c := &cluster{t: t, began: time.Now(), root: root, dir: dir, machines: vm.Options{System: system, Data: filepath.Join(dir, "devcloud")}}
+	c := &cluster{
+		t: t, began: time.Now(), root: root, dir: dir, patience: patience,
+		machines: vm.Options{System: system, Data: filepath.Join(dir, "devcloud")},
+	}
 	versions, err := os.ReadFile(c.assembled())
 	if err == nil {
 		_, err = fmt.Sscan(string(versions), &talosOld, &talosNew, &talosBuilt)
@@ -249,17 +256,30 @@ const patience = time.Hour
 // eventually repeats a check until it holds. It prints each new reason, since waits are long.
 func (c *cluster) eventually(what string, check func(context.Context) error) {
 	c.t.Helper()
-	for last, end := "", time.Now().Add(patience); ; time.Sleep(3 * time.Second) {
+	for {
+		if err := c.until(what, c.patience, c.watch, check); err == nil || !c.hold(err) {
+			return
+		}
+	}
+}
+
+// until is one attempt of eventually, which ends at a limit or when the watch sees trouble.
+func (c *cluster) until(what string, limit time.Duration, watch *kineWatch, check func(context.Context) error) error {
+	c.t.Helper()
+	for last, end := "", time.Now().Add(limit); ; time.Sleep(3 * time.Second) {
 		err := check(c.t.Context())
 		switch {
 		case err == nil:
 			c.logf("%s", what)
-			return
+			return nil
 		case time.Now().After(end):
-			c.t.Fatalf("waited in vain until %s: %v", what, err)
+			return fmt.Errorf("waited in vain until %s: %w", what, err)
 		case err.Error() != last:
 			last = err.Error()
 			c.logf("waiting until %s: %s", what, last)
+		}
+		if err := watch.trouble(); err != nil {
+			return fmt.Errorf("while waiting until %s: %w", what, err)
 		}
 	}
 }

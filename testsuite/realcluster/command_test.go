@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
@@ -70,28 +71,45 @@ func (c *cluster) ichor(args ...string) string {
 	c.t.Helper()
 	for {
 		run := c.begin(args...)
+		c.supervise(run)
 		if err := run.wait(); err == nil || !c.hold(err) {
 			return run.text
 		}
 	}
 }
 
-// hold ends the test with the error of a command. With ICHOR_TEST_HOLD it keeps the machines running instead, until a
-// file says how to go on. It then restarts the worker, which may have been built again, and reports whether to repeat the command.
+// supervise returns when a command has ended. The command goes on while the test is held for trouble that the watch has seen.
+func (c *cluster) supervise(run *command) {
+	c.t.Helper()
+	for {
+		select {
+		case <-run.done:
+			return
+		case <-time.After(lookEvery):
+			if err := c.watch.trouble(); err != nil {
+				c.hold(err)
+			}
+		}
+	}
+}
+
+// hold ends the test with the error of a command or a wait. With ICHOR_TEST_HOLD it keeps the machines running instead, until a
+// file says how to go on. It then restarts the worker, which may have been built again, and reports whether to repeat what has failed.
 func (c *cluster) hold(failure error) (repeat bool) {
 	c.t.Helper()
+	c.watch.explain()
 	if os.Getenv("ICHOR_TEST_HOLD") == "" || c.worker == nil {
 		c.t.Fatal(failure)
 	}
 	c.must(os.WriteFile(filepath.Join(c.dir, "env"), []byte(strings.Join(c.stack.Env(), "\n")+"\n"), 0o600))
 	c.logf("held after: %v", failure)
 	c.logf("to look around: cd %s && nsenter --net --target %d env $(cat env) %s status %s", c.dir, os.Getpid(), c.stack.Program("ichor"), name)
-	c.eventually("the test may go on", func(context.Context) error {
+	c.must(c.until("the test may go on", patience, nil, func(context.Context) error {
 		if repeat = os.Remove(filepath.Join(c.dir, "repeat")) == nil; repeat || os.Remove(filepath.Join(c.dir, "next")) == nil {
 			return nil
 		}
 		return errors.New("create the file repeat or next in that folder")
-	})
+	}))
 	if !repeat {
 		c.t.Error(failure)
 	}

@@ -1,6 +1,7 @@
 package realcluster
 
 import (
+	"context"
 	"errors"
 	"io"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	ichor "github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -42,17 +44,26 @@ func TestBrokenInstaller(t *testing.T) {
 
 // dial connects to a node as Ichor's worker does.
 func (c *cluster) dial(server stack.Resource) *talos.Node {
-	ctx := c.t.Context()
-	st, err := store.Open(ctx, store.Options{URL: "file://" + filepath.Join(c.stack.Dir(), "store")})
+	bundle, err := c.bundle(c.t.Context())
 	c.must(err)
-	rec, _, err := st.Record(ctx, name)
-	c.must(err)
-	bundle, err := st.GetObject(ctx, rec.Pinned.Bundle)
-	c.must(errors.Join(err, st.Close()))
-	node, err := talos.Dial(ctx, bundle, server.Address)
+	node, err := talos.Dial(c.t.Context(), bundle, server.Address)
 	c.must(err)
 	c.t.Cleanup(func() { c.must(node.Close()) })
 	return node
+}
+
+// bundle reads the cluster's keys from the store.
+func (c *cluster) bundle(ctx context.Context) (bundle secrets.Value, err error) {
+	st, err := store.Open(ctx, store.Options{URL: "file://" + filepath.Join(c.stack.Dir(), "store")})
+	if err != nil {
+		return bundle, err
+	}
+	defer func() { err = errors.Join(err, st.Close()) }()
+	rec, _, err := st.Record(ctx, name)
+	if err != nil {
+		return bundle, err
+	}
+	return st.GetObject(ctx, rec.Pinned.Bundle)
 }
 
 // systemImages returns the sorted names of the images that Talos itself runs on a node.

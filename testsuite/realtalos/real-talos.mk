@@ -85,6 +85,14 @@ $(error $(if $(SCENARIO),there is no scenario $(SCENARIO),name a scenario): make
 endif
 endif
 
+# The image of the product is built for each run that needs it, and is no reason to assemble the system again.
+.PHONY: real-cluster-images
+real-cluster-images: IMAGE_ARCH = amd64
+real-cluster-images: $(REAL_CLUSTER)/assembled image-ichor-kine
+	@testsuite/realcluster/add-image $(BIN)/image/ichor-kine.tar $(REAL_CLUSTER)/images
+
+real-cluster: $(if $(filter Kine,$(subst |, ,$(SCENARIO))),real-cluster-images)
+
 # Not by the runner, which shows the lines of a test only at its end.
 .PHONY: real-cluster
 real-cluster: $(REAL_CLUSTER)/assembled $(addprefix $(BIN)/,ichor ichor-worker devcloud) $(addprefix $(TOOLBIN)/,temporal talosctl) ## The commands on real Talos nodes with Kubernetes, in one scenario: SCENARIO=Scale TALOS=1.14
