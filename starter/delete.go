@@ -186,7 +186,7 @@ func (ui *console) confirm(name string, spec cluster.Spec, volumes bool) error {
 		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
 	}
 	if text = fmt.Sprintf(text, name); spec.UsesKine() {
-		text += " " + objectsStay(spec.Kine.URL)
+		text += " " + staysInDatabase(spec.Kine.URL)
 	}
 	return ui.confirmed("delete cluster "+name, text, name)
 }

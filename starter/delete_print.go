@@ -59,7 +59,7 @@ func printKept(w io.Writer, r api.DeleteResult, now time.Time) {
 	}
 }
 
-func objectsStay(database string) string {
+func staysInDatabase(database string) string {
 	return "Its Kubernetes objects stay in the database at " + printable(database) + "."
 }
 
@@ -68,7 +68,7 @@ func printKeptDatabase(w io.Writer, r api.DeleteResult) {
 	if r.KeptDatabase == "" {
 		return
 	}
-	fmt.Fprintf(w, "%s No other cluster can use that database, even with the same name.\n", objectsStay(r.KeptDatabase))
+	fmt.Fprintf(w, "%s No other cluster can use that database, even with the same name.\n", staysInDatabase(r.KeptDatabase))
 	fmt.Fprintf(w, "To get the cluster back with them, while it has backups: %s\n", remedy.Recover(r.Cluster.Name))
 	fmt.Fprintf(w, "To delete them and free the database, run this SQL in it:\n  %s\n", remedy.DropTables(r.Cluster.UID))
 }
