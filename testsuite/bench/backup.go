@@ -9,8 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -184,16 +182,11 @@ func (s *system) measureLoad(ctx context.Context, args []string) (out load, err 
 	}
 }
 
-// memoryOfChildren is that of the children of a process, without the pages of files. Threads and children may end meanwhile, and count as none.
+// memoryOfChildren is that of the children of a process, without the pages of files. Children may end meanwhile, and count as none.
 func memoryOfChildren(pid int) (sum int64) {
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
-	for _, list := range lists {
-		children, _ := os.ReadFile(list)
-		for text := range strings.FieldsSeq(string(children)) {
-			child, _ := strconv.Atoi(text)
-			used, _ := statusOf(child, "RssAnon")
-			sum += used
-		}
+	for _, child := range childrenOf(pid) {
+		used, _ := statusOf(child, "RssAnon")
+		sum += used
 	}
 	return sum
 }

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -106,6 +108,39 @@ const ticks = 100
 func processorOf(pid int) (time.Duration, error) {
 	user, kernel, err := timesOf(pid)
 	return user + kernel, err
+}
+
+// childrenOf lists the children of a process. Its threads may end meanwhile, and have none then.
+func childrenOf(pid int) (out []int) {
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for text := range strings.FieldsSeq(string(children)) {
+			child, _ := strconv.Atoi(text)
+			out = append(out, child)
+		}
+	}
+	return out
+}
+
+// processorOfFamily is the processor time of a process and its children. Fields 16 and 17 of /proc/PID/stat have that of the ended ones.
+func processorOfFamily(pid int) (sum time.Duration, err error) {
+	for _, child := range childrenOf(pid) {
+		used, _ := processorOf(child) // it may have ended
+		sum += used
+	}
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, err
+	}
+	for _, field := range strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))[11:15] {
+		n, err := strconv.Atoi(field)
+		if err != nil {
+			return 0, err
+		}
+		sum += time.Duration(n) * time.Second / ticks
+	}
+	return sum, nil
 }
 
 // timesOf is the processor time that a process has used itself, and in the kernel.

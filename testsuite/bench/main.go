@@ -53,7 +53,8 @@ type settings struct {
 
 	pools, imports []int
 
-	peer peerSettings
+	peer      peerSettings
+	datastore datastoreSettings
 }
 
 // shape is the size of a cluster, written as "3+10".
@@ -97,7 +98,7 @@ func parseSize(text string) (size, error) {
 func parseCount(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%q is not a number of machines", text)
+		return 0, fmt.Errorf("%q is not a positive number", text)
 	}
 	return n, nil
 }
@@ -150,6 +151,7 @@ func parse(args []string) (s settings, err error) {
 	pools := fs.String("pools", "3,50", "machines of the clusters that are created on a pool, comma-separated")
 	imports := fs.String("imports", "20,200", "nodes of the clusters that are imported, comma-separated")
 	s.peer.flags(fs)
+	s.datastore.flags(fs)
 	if err := fs.Parse(args); err != nil {
 		return s, err
 	}
@@ -181,7 +183,13 @@ func parse(args []string) (s settings, err error) {
 	return s, err
 }
 
+// errMissed comes with the text of a section whose figure is beyond its bound. The page shows the figure, and the command fails in the end.
+var errMissed = errors.New("a bound is missed")
+
 func run(ctx context.Context, args []string) error {
+	if slices.Equal(args, []string{stepArgument}) {
+		return doStep(ctx)
+	}
 	s, err := parse(args)
 	if err != nil {
 		return err
@@ -194,12 +202,15 @@ func run(ctx context.Context, args []string) error {
 		}
 		page = string(old)
 	}
+	var missed error
 	for _, section := range sections {
 		if !slices.Contains(s.only, section.name) {
 			continue
 		}
 		text, err := section.measure(ctx, s)
-		if err != nil {
+		if errors.Is(err, errMissed) {
+			missed = errors.Join(missed, err)
+		} else if err != nil {
 			return fmt.Errorf("%s: %w", section.name, err)
 		}
 		page = replace(page, section.name, text)
@@ -213,5 +224,5 @@ func run(ctx context.Context, args []string) error {
 	if s.out == "" {
 		fmt.Print(page)
 	}
-	return nil
+	return missed
 }

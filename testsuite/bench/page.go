@@ -27,11 +27,14 @@ var sections = []section{
 	{"upgrade", upgrades},
 	{"upgrade-size", upgradesAtSize},
 	{"backup", backups},
+	{"datastore", datastores},
 }
 
 // names are those of the sections. The functions in sections use them, so they are written down again.
 func names() []string {
-	return []string{"provisioning", "aws", "machines", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade", "upgrade-size", "backup"}
+	return []string{
+		"provisioning", "aws", "machines", peersName, "provider", "loop", "scale-up", "idle", "size", "upgrade", "upgrade-size", "backup", "datastore",
+	}
 }
 
 // peersName is the section that needs OpenTofu.

@@ -78,6 +78,9 @@ func TestParseSections(t *testing.T) {
 		{"-runs", "0"},
 		{"-rolls", "0"},
 		{"-window", "0"},
+		{"-pods", "300,0"},
+		{"-datastore-rounds", "0"},
+		{"-objects", "0"},
 		{"-roll-speed", "0.5"},
 	} {
 		if _, err := parse(bad); err == nil {

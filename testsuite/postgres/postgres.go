@@ -141,6 +141,9 @@ func (s *Server) Start(ctx context.Context) error {
 	return nil
 }
 
+// PID is the id of the running server's process, whose children are its sessions.
+func (s *Server) PID() int { return s.process.PID() }
+
 // Stop ends all sessions and the server. A stopped one is success.
 func (s *Server) Stop() error {
 	if err := s.process.Signal(syscall.SIGINT); err != nil { // after SIGTERM it would wait for its clients
