@@ -36,6 +36,8 @@ type poolCluster struct {
 	planes, workers int
 	// more are further settings of the node group, and morePlanes of the control plane.
 	more, morePlanes string
+	// datastore are the lines of the spec that choose one.
+	datastore string
 }
 
 const (
@@ -108,7 +110,7 @@ spec:
 		spec += fmt.Sprintf("  nodeGroups: [{name: worker, flavor: large, min: 0, max: %d, count: %d%s}]\n", max(3, c.workers), c.workers, c.more)
 	}
 	defer p.slowQueries()()
-	return p.runWith(spec, args...)
+	return p.runWith(spec+c.datastore, args...)
 }
 
 // says runs a command, which must end with exit code 0 or another one, and print some texts.

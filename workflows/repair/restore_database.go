@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -69,6 +70,7 @@ func (k *kineRestoration) plan(steps []runbook.Phase) (out []runbook.Phase) {
 	switch {
 	case k.loads():
 		instead[stepProtect] = nil
+		instead[stepRejoin] = []runbook.Phase{{Name: stepRejoin, Do: k.rejoin}, {Name: "back up the restored objects", Do: k.saveAgain}}
 		instead[stepConfirm] = []runbook.Phase{
 			{Name: "check the old control planes", Do: k.proveStoppable},
 			{Name: "stop the old control planes", Do: k.retire},
@@ -176,27 +178,41 @@ func (k *kineRestoration) save(ctx workflow.Context) error {
 		return nil
 	}
 	return k.RetryWhenResumed(ctx, "backup", func(ctx workflow.Context) error {
-		taken, err := runbook.Call(ctx, &k.Caller, k.Transferring(stepSave, k.Timing().Image), runbook.ABackups.TakeBackup,
-			backup.TakeBackupInput{Ref: k.Ref(), At: k.record.Restoring.Since})
-		var checked backup.CheckBackupResult
-		if err == nil {
-			checked, err = runbook.Call(ctx, &k.Caller, k.Transferring("verify the backup", k.Timing().Image), runbook.ABackups.CheckBackup,
-				backup.CheckBackupInput{Ref: k.Ref(), Key: taken.Backup.Key})
-		}
-		const unsaved = ". The objects from before the restore could not be backed up: "
+		key, err := k.backUp(ctx, k.record.Restoring.Since)
 		switch {
 		case runbook.KindOf(err) == fault.Invalid:
-			k.undo = unsaved + runbook.MessageOf(err)
+			k.undo = ". The objects from before the restore could not be backed up: " + runbook.MessageOf(err)
 		case err != nil:
 			return err
-		case checked.Backup.Damaged():
-			k.undo = unsaved + checked.Backup.Proof.Damage
 		default:
-			k.undo = ". To get the objects from before the restore back, run: " + string(remedy.RestoreFrom(k.in.Cluster, taken.Backup.Key))
-			k.SetDetail(ctx, stepSave, "%s", taken.Backup.Key)
+			k.undo = ". To get the objects from before the restore back, run: " + string(remedy.RestoreFrom(k.in.Cluster, key))
+			k.SetDetail(ctx, stepSave, "%s", key)
 		}
 		return nil
 	})
+}
+
+// saveAgain keeps "latest" from meaning the objects that were replaced. The cluster is back by then, so a failure is only noted.
+func (k *kineRestoration) saveAgain(ctx workflow.Context) error {
+	if _, err := k.backUp(ctx, workflow.Now(ctx)); err != nil && ctx.Err() == nil {
+		k.undo += fmt.Sprintf(". The latest backup is from before the restore (%s); run: %s", runbook.MessageOf(err), remedy.Backup(k.in.Cluster))
+	}
+	return ctx.Err()
+}
+
+// backUp stores and verifies the backup of a time, and returns its key. Errors: Invalid if it is damaged.
+func (k *kineRestoration) backUp(ctx workflow.Context, at time.Time) (string, error) {
+	taken, err := runbook.Call(ctx, &k.Caller, k.Transferring("take a backup", reapplyWithin), runbook.ABackups.TakeBackup,
+		backup.TakeBackupInput{Ref: k.Ref(), At: at})
+	if err != nil {
+		return "", err
+	}
+	checked, err := runbook.Call(ctx, &k.Caller, k.Transferring("verify the backup", reapplyWithin), runbook.ABackups.CheckBackup,
+		backup.CheckBackupInput{Ref: k.Ref(), Key: taken.Backup.Key})
+	if err == nil && checked.Backup.Damaged() {
+		err = runbook.Fail(fault.Invalid, "the backup is damaged: %s", checked.Backup.Proof.Damage)
+	}
+	return taken.Backup.Key, err
 }
 
 func (k *kineRestoration) restoreObjects(ctx workflow.Context) error {
