@@ -27,6 +27,7 @@ func (c *Cloud) CheckAccount(ctx context.Context, in wire.CheckAccountInput) (wi
 
 func (c *Cloud) lacks(ctx context.Context, in wire.CheckAccountInput) (wire.CheckAccountResult, error) {
 	out := wire.CheckAccountResult{At: time.Now().UTC()}
+	c.Databases.checkAccount(ctx, in, &out)
 	if in.Spec.Cloud.Provider == "" {
 		return out, nil
 	}

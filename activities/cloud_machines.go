@@ -27,6 +27,8 @@ type Cloud struct {
 	// Kube and Machines are needed for pools only.
 	Kube     *KubeClients
 	Machines Machines
+	// Databases are needed for kine only.
+	Databases *DatabaseClients
 }
 
 // EnsureMachineInput describes a machine. The workflow sets Create only when no earlier

@@ -45,6 +45,8 @@ type KineConfigs interface {
 	Of(config secrets.Value) (KineSettings, error)
 	// With returns a config with other settings, which a node takes without a reboot.
 	With(config secrets.Value, k KineSettings) (secrets.Value, error)
+	// Pod returns the name of the mirror pod, and the annotations that tell it from one with other settings.
+	Pod(config secrets.Value) (cluster.SystemPod, error)
 }
 
 // DatabaseClients finds and calls the databases of clusters with kine.

@@ -21,6 +21,8 @@ type KubeClients struct {
 	Machines Machines
 	// Runs says whether the holders of nodes still run. Without it no hold counts as left.
 	Runs Runs
+	// Databases are needed for kine only.
+	Databases *DatabaseClients
 
 	mu   sync.Mutex
 	apis map[string]kubeClient // by cluster uid, endpoint and bundle

@@ -14,18 +14,18 @@ import (
 
 // NodeReady reads the Node object of a target, and returns why it is not ready.
 func (k *KubeClients) NodeReady(ctx context.Context, in NodeWorkInput) (cluster.KubeNode, string, error) {
-	api, _, err := k.API(ctx, in.Ref)
+	api, rec, err := k.API(ctx, in.Ref)
 	if err != nil {
 		return cluster.KubeNode{}, APISilent, err
 	}
-	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
-	o, err := api.GetNode(ctx, in.Target.Node.Name)
+	o, err := api.GetNode(reading, in.Target.Node.Name)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return o, "it has no Node object", nil
 	case err != nil:
-		return o, APISilent, err
+		return o, k.whySilent(ctx, rec), err
 	case !o.Ready:
 		return o, "its node is not Ready: " + o.Reason, nil
 	}
@@ -46,7 +46,7 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 	// A node that has got a newer version in the meantime keeps it.
 	reached := func(runs string) bool { return tagOf(runs) == in.Version || plan.Newer(tagOf(runs), in.Version) }
 	return attempt.Poll(ctx, "wait for "+in.Component+" of "+node, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		api, _, err := k.Clients.API(ctx, in.Ref)
+		api, rec, err := k.Clients.API(ctx, in.Ref)
 		if err != nil {
 			return false, "", err
 		}
@@ -57,14 +57,14 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 			}
 			return err == nil && missing == "", missing, err
 		}
-		ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+		reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 		defer cancel()
-		pod, err := api.StaticPod(ctx, node, in.Component)
+		pod, err := api.StaticPod(reading, node, in.Component)
 		switch {
 		case fault.Is(err, fault.NotFound):
 			return false, "it has no pod", nil
 		case err != nil:
-			return false, APISilent, err
+			return false, k.Clients.whySilent(ctx, rec), err
 		case !reached(pod.Version):
 			return false, fmt.Sprintf("it runs %s instead of %s", pod.Version, in.Version), nil
 		case !pod.Ready:

@@ -1,13 +1,16 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -225,12 +228,11 @@ func (ui *console) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 	if err != nil {
 		return err
 	}
-	if p.Exists == "" { // the machines of a creation that continues already count against the quotas
-		if err := missingError(p.Lacks); err != nil {
-			return err
-		}
-	}
-	if err := p.refusal(); err != nil {
+	// The machines of a creation that continues already count against the quotas.
+	lacks := slices.DeleteFunc(slices.Clone(p.Lacks), func(l cloud.AccountProblem) bool {
+		return p.Exists != "" && l.Field != cluster.KineURLField && l.Field != cluster.KineCAField
+	})
+	if err := cmp.Or(missingError(lacks), p.refusal()); err != nil {
 		return err
 	}
 	ends := p.Supersedes != "" || prune && len(p.Removed) > 0

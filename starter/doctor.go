@@ -52,8 +52,9 @@ func newDoctor(a *app) *cobra.Command {
 		Use:   "doctor [-f FILE]",
 		Short: "Check Temporal, workers, store, credentials and clocks",
 		Long: `doctor checks Temporal, Ichor workers, the store, clocks and every cluster's cloud
-credentials or pool. With -f it also checks the cloud account or the machines against the
-spec, and shows the same warnings as ichor plan does for a new cluster.
+credentials or pool, and its database with kine. With -f it also checks the cloud account or
+the machines against the spec, and shows the same warnings as ichor plan does for a new
+cluster.
 
 If it finds problems, it prints remedies and exits with 1. Warnings do not affect the exit code.
 
@@ -151,6 +152,7 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 		return
 	}
 	e.accounts(ctx, t, st, l)
+	e.databases(ctx, t, st, l)
 }
 
 func (e *doctor) store(ctx context.Context) *store.Store {
@@ -253,6 +255,7 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 	add := func(c cluster.Cluster) {
 		if _, known := specs[c.Spec.Cloud]; !known {
 			order = append(order, c.Spec.Cloud)
+			c.Spec.Kine = cluster.Kine{} // databases reports it
 			specs[c.Spec.Cloud] = c
 		}
 	}

@@ -186,7 +186,7 @@ func lastUpgrade(ctx context.Context, c client.Client, name, latest string) stri
 			return ""
 		case err != nil:
 			return err.Error()
-		case r.Upgraded > 0:
+		case r.Upgraded+len(r.Reconnected) > 0:
 			return r.Message
 		}
 	}

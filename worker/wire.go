@@ -57,6 +57,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}}
 	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
 	databases := &activities.DatabaseClients{Databases: sys.Databases, Store: kept, Secrets: resolver, Configs: adapter.Kine{}}
+	kube.Databases = databases
 	notices := newNotices(c, st, sys, temporal)
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &backup.Backups{
@@ -72,7 +73,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Imports: &activities.Imports{Records: records, Checker: check.Checker{}, Machines: machines, Kube: kube},
 		Cloud: &activities.Cloud{
 			Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver, Kube: kube,
-			Machines: machines,
+			Machines: machines, Databases: databases,
 		},
 		Watch: &watch.Watch{
 			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices,

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // Datastore claims databases, and connects control planes to them.
@@ -26,6 +27,18 @@ type Datastore struct {
 type DatabaseInput struct {
 	Ref  cluster.Ref  `json:"ref"`
 	Kine cluster.Kine `json:"kine"`
+}
+
+// ProbeDatabase fails unless the cluster that is being created can use its database. It changes nothing. Errors, naming the field: those of
+// the resolver and of ClaimDatabase.
+func (d *Datastore) ProbeDatabase(ctx context.Context, in DatabaseInput) error {
+	defer attempt.Heartbeat(ctx, "checking the database")()
+	_, err := d.Databases.CheckSpec(ctx, in.Ref.Name, in.Kine)
+	if err == nil {
+		return nil
+	}
+	p := activities.DatabaseProblem(err)
+	return &fault.Error{Kind: fault.KindOf(err), Field: p.Field, Message: p.Field + ": " + p.Reason}
 }
 
 // ClaimDatabase creates the tables of a new cluster, with the row that names it. Safe to repeat. Errors: Invalid when the database refuses, or

@@ -9,7 +9,7 @@ import (
 )
 
 // CheckAccountInput is a spec to check before anything is created. Without control planes
-// only the credentials are checked, and without a cloud the result has only the time.
+// only the credentials are checked, and without a cloud the result has only the time. The database of kine is checked in any case.
 type CheckAccountInput struct {
 	Name string       `json:"name"`
 	Spec cluster.Spec `json:"spec"`

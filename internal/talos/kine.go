@@ -144,7 +144,10 @@ func (k Kine) pod(sealedURL string) map[string]any {
 	}
 	return m{
 		"apiVersion": "v1", "kind": "Pod",
-		"metadata": m{"name": kinePod, "namespace": "kube-system", "labels": m{"tier": "control-plane", "k8s-app": kinePod}},
+		"metadata": m{
+			"name": kinePod, "namespace": "kube-system", "labels": m{"tier": "control-plane", "k8s-app": kinePod},
+			"annotations": m{kineVersion: k.version(sealedURL)},
+		},
 		"spec": m{
 			"hostNetwork": true, "hostPID": true, "priorityClassName": "system-node-critical", "priority": 2000001000,
 			"securityContext": m{

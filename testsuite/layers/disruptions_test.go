@@ -14,8 +14,8 @@ import (
 var (
 	// disruptiveActivities cordon, drain or reboot nodes, restart workloads or delete machines, or have a node group do so.
 	disruptiveActivities = strings.Fields(`ApplyMachineConfig CordonNode DeleteMachine DeleteMachines DrainForWork DrainNode EvictOldPods HoldNode
-		LeaveControlPlane RebootNode RemoveEtcdMember ReplaceMember RestartClients RestartSilentMachine RestoreEtcd RollbackNode StopControlPlanes
-		UpgradeTalosWhole`)
+		LeaveControlPlane RebootNode RemoveEtcdMember ReplaceMember RestartClients RestartKine RestartSilentMachine RestoreEtcd RollbackNode
+		StopControlPlanes UpgradeTalosWhole`)
 	// disruptiveMessages are the signals and child workflows that do so.
 	disruptiveMessages = strings.Fields("SignalDeleteNodes SignalEnd SignalSetTarget TypeUpgradeNode UpgradeNode")
 	// disruptiveCalls are the methods of clients that do so.

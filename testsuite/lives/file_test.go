@@ -54,6 +54,8 @@ type file struct {
 	private bool
 	// pool takes the machines from lifePool.
 	pool bool
+	// more are further lines of the spec.
+	more string
 	flaws
 }
 
@@ -178,6 +180,7 @@ spec:
 	if f.pool {
 		text = f.onPool(text)
 	}
+	text += f.more
 	if f.typo {
 		text += "  nodeGruops: []\n"
 	}

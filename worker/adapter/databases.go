@@ -58,3 +58,6 @@ func (Kine) Of(config secrets.Value) (activities.KineSettings, error) {
 func (Kine) With(config secrets.Value, k activities.KineSettings) (secrets.Value, error) {
 	return talos.WithKine(config, talos.Kine(k))
 }
+
+// Pod implements activities.KineConfigs.
+func (Kine) Pod(config secrets.Value) (cluster.SystemPod, error) { return talos.KinePod(config) }

@@ -97,6 +97,9 @@ type UpgradeState struct {
 	Joins []string `json:"joins,omitempty"`
 	// RolloutDue says that the bootstrap manifests of a stage are not rolled out and checked yet.
 	RolloutDue bool `json:"rolloutDue,omitempty"`
+	// KineRecorded says that the upgrade has recorded settings of kine, and Reconnected names the control planes that have got them.
+	KineRecorded bool     `json:"kineRecorded,omitempty"`
+	Reconnected  []string `json:"reconnected,omitempty"`
 }
 
 // PauseOf returns a recorded pause as a run has it.
@@ -114,6 +117,8 @@ type UpgradeResult struct {
 	Upgraded int           `json:"upgraded"`
 	// Skipped are the names of skipped nodes.
 	Skipped []string `json:"skipped,omitempty"`
+	// Reconnected are the names of the control planes that have got other settings of kine.
+	Reconnected []string `json:"reconnected,omitempty"`
 	// Nodes are the versions of every node when they were last read.
 	Nodes []plan.UpgradeNode `json:"nodes,omitempty"`
 	// Warnings are those of the pre-flight and of addons.

@@ -78,6 +78,8 @@ type application struct {
 	// warnings are about the failedAddons that could not be put right.
 	failedAddons []string
 	warnings     []plan.Refusal
+	// lacksAPI says that the Kubernetes API is down for its database, so that no machine can join.
+	lacksAPI bool
 	// waitedForMin says that groups have had their time to grow after the change.
 	waitedForMin bool
 }
@@ -166,7 +168,7 @@ func (a *application) change(ctx workflow.Context, c *change, all phases) (api.A
 // isUnchanged reports whether the whole run has changed nothing: every change is recorded, except those of nodes and
 // of Talos' bootstrap manifests.
 func (a *application) isUnchanged(ctx workflow.Context, r api.UpgradeResult) (bool, error) {
-	if a.in.State != nil || r.Upgraded+len(r.Reduced)+len(r.Bootstrap.Created)+len(r.Bootstrap.Changed) > 0 {
+	if a.in.State != nil || r.Upgraded+len(r.Reconnected)+len(r.Reduced)+len(r.Bootstrap.Created)+len(r.Bootstrap.Changed) > 0 {
 		return false, nil
 	}
 	rec, err := runbook.Call(ctx, &a.Caller, a.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: r.Cluster.Name})

@@ -21,6 +21,7 @@ type change struct {
 	stages   *upgrade.Stages
 
 	addons     *releases
+	database   *database
 	gates      *gates
 	manifests  *manifests
 	members    *membership
@@ -80,6 +81,9 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages,
 		settings: c.settings, members: c.members, removals: c.removals, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
 		override: overrideOf(ctx, in),
+	}
+	c.database = &database{
+		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, planner: c.planner, outcome: out,
 	}
 	c.reporter = &reporter{
 		book: book, cluster: known, course: course, state: state, control: control, manifests: c.manifests, members: c.members, sizes: c.sizes,

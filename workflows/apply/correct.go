@@ -53,8 +53,8 @@ func (a *application) correctCloud(ctx workflow.Context) error {
 		if err := a.OpenAccount(ctx, in.Cloud); err != nil {
 			return err
 		}
-		if err := a.correctNetwork(ctx, in, found); err != nil {
-			return err
+		if err := a.correctNetwork(ctx, in, found); err != nil || a.lacksAPI {
+			return err // without the API, verify has the machines replaced
 		}
 		return a.replaceGone(ctx, groups, found.Gone)
 	})

@@ -13,10 +13,14 @@ func order(a *application, c *change) phases {
 		{in: finding, step: stepFind, do: a.find},
 		{in: finding, when: a.isMissing, do: a.create},
 
+		{in: correcting, do: a.checkDatabase},
 		{in: correcting, do: a.reviveGroups},
 		{in: correcting, do: a.correctCloud},
 
 		{in: planning, step: stepResolve, when: c.planner.isUnresolved, do: c.planner.resolve},
+		{in: planning, when: c.database.isUsed, do: c.database.connect}, // before all that needs the Kubernetes API
+		{in: planning, when: c.database.endsPlan, do: c.database.endPlan, last: true},
+		{in: planning, when: a.lackedAPI, do: a.awaitRevived},
 		{in: planning, step: stepObserve, do: c.planner.observeAll},
 		{in: planning, step: stepPlan, do: c.planner.makePlan},
 		{in: planning, do: c.planner.checkVolumes},

@@ -51,7 +51,7 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 		Cluster: r.book.Ref(), Plan: r.course.Plan, From: r.state.From, To: activities.VersionsOf(r.cluster.Resolved.Record.Pinned),
 		Upgraded: len(r.state.Upgraded), Nodes: r.cluster.Observed, Warnings: r.outcome.warnings,
 		Manifests: r.manifests.diff, Bootstrap: r.manifests.bootstrap, Pruned: r.manifests.pruned,
-		Reduced: r.outcome.reduced, Skipped: r.skippedNames(), FailedAddons: r.outcome.failedAddons,
+		Reduced: r.outcome.reduced, Skipped: r.skippedNames(), FailedAddons: r.outcome.failedAddons, Reconnected: r.state.Reconnected,
 	}
 	r.book.Progress.Failure = runbook.FailureOf(err)
 	switch {
@@ -59,7 +59,7 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 		return out, err
 	case err == nil && r.planOnly:
 		out.Message = r.planText()
-	case err == nil && len(r.state.Upgraded) == 0 && !r.state.Begun:
+	case err == nil && len(r.state.Upgraded) == 0 && !r.state.Begun && !r.state.KineRecorded:
 		out.Message = fmt.Sprintf("cluster %q is already up to date; nothing was changed", r.book.Ref().Name)
 	case err == nil:
 		out.Message = fmt.Sprintf("cluster %q: %s%s", r.book.Ref().Name, r.doneText(), r.manifests.bootstrapText()+r.skippedText())
@@ -68,6 +68,8 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 		err = temporal.NewCanceledError(r.report())
 	case r.state.Begun:
 		err = runbook.Fail(runbook.KindOf(err), "%s; %s", runbook.Cause(err), r.report())
+	case r.state.KineRecorded:
+		err = runbook.Failed(kineText(r.state)+"; then", err)
 	}
 	if r.book.Ref().UID != "" {
 		r.book.Phase(ctx, cluster.PhaseReady)
@@ -84,6 +86,11 @@ func (r *reporter) doneText() string {
 	}
 	if n := r.course.Reconfigured; n > 0 && n == len(r.state.Upgraded) {
 		done[0] = upgrade.Count(n, "node") + " got a new machine config"
+	}
+	if kine := kineText(r.state); kine != "" && len(r.state.Upgraded) == 0 {
+		done[0] = kine
+	} else if kine != "" {
+		done = append(done, kine)
 	}
 	for _, c := range r.state.Changes {
 		done = append(done, c.String())
@@ -145,6 +152,9 @@ func (r *reporter) report() string {
 		left = append(left, upgrade.DescribeStage(l.Stage))
 	}
 	out := r.upgradedText()
+	if kine := kineText(r.state); kine != "" {
+		out += "; " + kine
+	}
 	if failed := r.course.FailedNodes(); failed != "" {
 		out += "; failed: " + failed
 	}

@@ -41,8 +41,29 @@ func (a *application) reviveGroups(ctx workflow.Context) error {
 		if err := a.Revive(ctx, a.record.Pinned, lost); err != nil {
 			return err
 		}
-		return runbook.ForEach(ctx, "join", maxParallelCalls, lost, a.awaitMembers)
+		if a.lacksAPI {
+			return nil
+		}
+		return a.awaitRevived(ctx)
 	})
+}
+
+// checkDatabase notes whether waits for machines have to come after the database, which the change may bring back.
+func (a *application) checkDatabase(ctx workflow.Context) error {
+	err := runbook.RequireDatabase(ctx, &a.Runbook)
+	if a.lacksAPI = runbook.ReasonOf(err) == fault.Unhealthy; a.lacksAPI {
+		return nil
+	}
+	return err
+}
+
+// lackedAPI is false for the workflows without an application.
+func (a *application) lackedAPI(workflow.Context) bool { return a != nil && a.lacksAPI }
+
+// awaitRevived waits for the machines of the groups that were started again.
+func (a *application) awaitRevived(ctx workflow.Context) error {
+	a.lacksAPI = false
+	return runbook.ForEach(ctx, "join", maxParallelCalls, a.revived, a.awaitMembers)
 }
 
 // lostGroups are the groups that should run and whose workflows Temporal does not have or has ended. The upgrade

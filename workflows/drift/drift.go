@@ -62,9 +62,13 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 	}
 	c.out.Groups = c.AnsweredGroups
 	c.groups()
-	var parts [3]part
+	compares := []func(workflow.Context) part{c.cloud, c.nodes, c.objects}
+	if rec.Spec.UsesKine() { // no run of an older release has such a cluster
+		compares = append(compares, c.database)
+	}
+	parts := make([]part, len(compares))
 	wg := workflow.NewWaitGroup(ctx)
-	for i, f := range []func(workflow.Context) part{c.cloud, c.nodes, c.objects} {
+	for i, f := range compares {
 		wg.Add(1)
 		workflow.GoNamed(limited, fmt.Sprint("compare ", i+1), func(ctx workflow.Context) {
 			defer wg.Done()

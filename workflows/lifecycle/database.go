@@ -1,10 +1,12 @@
 package lifecycle
 
 import (
+	"context"
+
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/datastore"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -13,28 +15,38 @@ const stepDatabase = "claim the database"
 // databaseAttempts limits the calls of a database before anything is created, so that a person soon learns that it does not answer.
 const databaseAttempts = 3
 
-func (p *provision) callDatabase(summary string) workflow.ActivityOptions {
-	opts := p.Short(summary)
+// newTables are those of a cluster with kine that is being created.
+type newTables struct {
+	book *runbook.Runbook
+	// claimed says that this run or an earlier one may have created them.
+	claimed bool
+	// left ends the outcome of a rollback that could not drop them.
+	left string
+}
+
+func (t *newTables) call(ctx workflow.Context, summary string, activity func(context.Context, datastore.DatabaseInput) error) error {
+	opts := t.book.Short(summary)
 	opts.RetryPolicy.MaximumAttempts = databaseAttempts
-	return opts
+	return runbook.Do(ctx, &t.book.Caller, opts, activity, datastore.DatabaseInput{Ref: t.book.Ref(), Kine: t.book.Spec.Kine})
 }
 
-// claimDatabase writes the cluster's name into its database, before any machine exists.
-func (p *provision) claimDatabase(ctx workflow.Context) error {
-	p.claimed = true // also if the answer is lost
-	err := runbook.Do(ctx, &p.Caller, p.callDatabase(stepDatabase), runbook.ADatastore.ClaimDatabase, datastore.DatabaseInput{Ref: p.Ref(), Kine: p.Spec.Kine})
-	if kind := runbook.KindOf(err); kind == fault.Invalid || kind == fault.NotFound {
-		p.claimed = false
+// claim writes the cluster's name into its database, before any machine exists. It reads first, so that a database which refuses or
+// does not answer is known to have got nothing.
+func (t *newTables) claim(ctx workflow.Context) error {
+	if err := t.call(ctx, "check the database", runbook.ADatastore.ProbeDatabase); err != nil {
+		return err
 	}
-	return err
+	t.claimed = true // also if the answer is lost
+	return t.call(ctx, stepDatabase, runbook.ADatastore.ClaimDatabase)
 }
 
-// dropTables frees the database after a rollback, so that the next creation can claim it. The cluster has never been ready.
-func (p *provision) dropTables(ctx workflow.Context) {
-	if !p.Spec.UsesKine() || !p.claimed && !p.resumed {
+// drop frees the database after a rollback, so that the next creation can claim it. The cluster has never been ready.
+func (t *newTables) drop(ctx workflow.Context) {
+	if !t.claimed || !t.book.Spec.UsesKine() {
 		return
 	}
-	p.attempt(ctx, "drop the tables of the database", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &p.Caller, p.callDatabase("drop the tables"), runbook.ADatastore.DropTables, datastore.DatabaseInput{Ref: p.Ref(), Kine: p.Spec.Kine})
-	})
+	if err := t.call(ctx, "drop the tables", runbook.ADatastore.DropTables); err != nil {
+		t.left = "; its tables may stay in the database (" + runbook.MessageOf(err) + "); before another cluster can use that, run there: " +
+			string(remedy.DropTables(t.book.Ref().UID))
+	}
 }

@@ -47,7 +47,7 @@ func ProvisionCluster(ctx workflow.Context, in api.ProvisionInput) (api.Provisio
 	}
 	p := &provision{in: in, overlaps: runbook.BarOlderWorkers(ctx, changeOverlap)}
 	p.control = &controlPlane{provision: p}
-	p.Spec = in.Spec
+	p.Spec, p.tables.book = in.Spec, &p.Runbook
 	ref := cluster.Ref{Name: name, UID: cluster.UIDOf(name, workflow.GetInfo(ctx).OriginalRunID)}
 	if err := p.Begin(ctx, api.TypeProvisionCluster, ref, cluster.PhaseCreating, slices.Concat(p.steps()...)); err != nil {
 		return api.ProvisionResult{}, err
@@ -95,7 +95,7 @@ func (p *provision) steps() [][]runbook.Phase {
 	last := len(lines) - 1
 	lines = [][]runbook.Phase{lines[0], lines[1], slices.Concat(lines[2:last]...), lines[last]}
 	if p.in.Spec.UsesKine() { // no run of an older release has such a spec
-		lines = slices.Insert(lines, 1, []runbook.Phase{{Name: stepDatabase, Do: p.claimDatabase}})
+		lines = slices.Insert(lines, 1, []runbook.Phase{{Name: stepDatabase, Do: p.tables.claim}})
 	}
 	return lines
 }
@@ -120,9 +120,8 @@ type provision struct {
 	missingAddons missingAddons
 	// recorded says that this run has opened a record, which a rollback closes.
 	recorded bool
-	// claimed says that this run may have created tables in the database of kine.
-	claimed bool
-	undo    []undo
+	tables   newTables
+	undo     []undo
 	// creates are the attempts for the infrastructure. rolledBack is the outcome of a rollback, if the list of resources does not tell it.
 	creates    []*plan.CreateAttempt
 	rolledBack runbook.Advised
@@ -157,7 +156,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 	p.recorded = true
 	if p.resumed {
 		// This run also rolls back the resources of an earlier one.
-		p.BlocksOnRefusal, p.CreatesPending = true, true
+		p.BlocksOnRefusal, p.CreatesPending, p.tables.claimed = true, true, true
 		if p.pinned.Image != "" {
 			p.onRollback("release the image", p.releaseImage)
 		}
@@ -274,6 +273,7 @@ func (p *provision) recover(ctx workflow.Context, err error) error {
 	}
 	refusal := end(detached, err)
 	outcome := p.outcome()
+	outcome.Text += p.tables.left
 	if refusal != nil {
 		outcome = p.leave(detached, refusal)
 	}

@@ -63,7 +63,7 @@ func (p *provision) rollback(ctx workflow.Context, cause error) error {
 		p.Phase(ctx, cluster.PhaseFailed)
 		return nil
 	}
-	p.dropTables(ctx)
+	p.tables.drop(ctx)
 	p.attempt(ctx, "close the record", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &p.Caller, p.Short("close the record"), runbook.ARecords.ForgetCluster,
 			activities.ForgetClusterInput{Ref: p.Ref(), RolledBack: true})
@@ -87,7 +87,7 @@ func (p *provision) deleteCluster(ctx workflow.Context, cause error) {
 		err = d.run(ctx, list, remove, end)
 	}
 	if err == nil {
-		p.dropTables(ctx)
+		p.tables.drop(ctx)
 		p.rolledBack = runbook.Advised{Text: d.leftText()}
 		return
 	}

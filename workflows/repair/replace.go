@@ -74,6 +74,9 @@ type replacement struct {
 }
 
 func (p *replacement) runbook(ctx workflow.Context) error {
+	if err := runbook.RequireDatabase(ctx, p.Runbook); err != nil {
+		return runbook.Failed("check the database", err)
+	}
 	if p.group != cluster.ControlPlaneGroup {
 		return p.replaceWorker(ctx)
 	}

@@ -174,6 +174,9 @@ func (r *rotation) plan(ctx workflow.Context) error {
 	}
 	r.BlocksOnRefusal = true
 	r.replaces = names(slices.Concat(r.result.Secrets, r.left))
+	if err := runbook.RequireDatabase(ctx, &r.Runbook); err != nil {
+		return err
+	}
 	if err := r.checkOtherNodes(ctx); err != nil {
 		return err
 	}
@@ -307,6 +310,9 @@ func (r *rotation) finish(ctx workflow.Context, err error) (api.RotateResult, er
 		return r.result, err
 	}
 	r.result.Exposures = plan.Exposures(r.result.Secrets)
+	if r.Spec.UsesKine() { // the machine configs of control planes have it
+		r.result.Exposures = append(r.result.Exposures, plan.DatabaseExposure)
+	}
 	r.result.Message = r.message()
 	return r.result, nil
 }

@@ -285,6 +285,7 @@ func (c *Control) awaitWindow(ctx workflow.Context) error {
 		}
 		c.showWait(ctx, "waits for the maintenance window", opens)
 		if err := runbook.Sleep(ctx, opens.Sub(now), "the maintenance window opens"); err != nil {
+			c.waitReason, c.waitUntil = "", time.Time{} // the run may go on without this turn
 			return err
 		}
 		c.showWait(ctx, "", time.Time{}) // a pause may have begun meanwhile

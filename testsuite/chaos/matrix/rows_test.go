@@ -47,6 +47,14 @@ var notHere = map[string]string{
 	"PrepareDatabase": "for restores and recoveries of clusters with kine",
 	"RestoreObjects":  "for backups that a database gets",
 
+	"ProbeDatabase":    "for clusters with kine, see TestKineIsCheckedBeforeACreation of testsuite/lives",
+	"RequireDatabase":  "for clusters with kine, see TestKineGetsANewURL of testsuite/lives",
+	"CompareDatabase":  "as RequireDatabase",
+	"RecordDatabase":   "as RequireDatabase",
+	"RestartKine":      "as RequireDatabase",
+	"WaitKine":         "as RequireDatabase",
+	"WaitDatabaseLost": "as RequireDatabase",
+
 	"RestartSilentMachine": "for machines whose first boot hangs, see TestFirstBootHangs of testsuite/lives",
 
 	"FindUnreadyNodes": "for nodes that are not ready any more, see TestRepairs of testsuite/autoscaler",

@@ -45,7 +45,8 @@ type config struct {
 	bootstrapToken string
 	machineToken   string
 	// kine is nil unless the API server stores its objects in a database.
-	kine *talos.Kine
+	kine    *talos.Kine
+	kinePod cluster.SystemPod
 }
 
 func (c *configs) parse(text secrets.Value) (*config, error) {
@@ -79,6 +80,7 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 		if strings.Contains(out.text, "egress-selector-config-file") {
 			if k, err := talos.KineOf(text); err == nil {
 				out.kine = &k
+				out.kinePod, _ = talos.KinePod(text) // it has one
 			}
 		}
 		out.readSecrets(cfg)

@@ -2,10 +2,12 @@ package world
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -109,9 +111,9 @@ func (w *World) connect(db secrets.Database) (*Database, error) {
 
 // hasStorage reports whether the API server of a control plane reaches its objects. With kine, these are the database's from then on.
 func (w *World) hasStorage(m *machine) bool {
-	k := m.active.kine
-	if k == nil {
-		return true
+	k := cmp.Or(m.services, m.active).kine
+	if k == nil || strings.HasSuffix(k.Image, MissingTag) {
+		return k == nil
 	}
 	d, err := w.connect(k.Database)
 	if err != nil || d.state == nil || d.owner.UID != k.ClusterUID {

@@ -30,7 +30,7 @@
 // No installation fails, and the ISO answers only the call that reads the hardware.
 //
 // A database (database.go) has a password and one owner, and no certificate. A control plane with kine uses the one that its config names as
-// soon as that answers; its image is never missing.
+// soon as that answers and its static pods have restarted. Only an image with MissingTag cannot be pulled.
 //
 // A Helm release has its values and no objects, so it has no hooks and is always healthy.
 //

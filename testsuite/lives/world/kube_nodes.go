@@ -200,6 +200,7 @@ func (k kubeAPI) SystemPods(ctx context.Context, node string) (out []cluster.Sys
 		for name, annotations := range n.config.staticPods() {
 			out = append(out, cluster.SystemPod{Of: name, Static: true, Lacks: n.Reason, Started: n.started, Annotations: annotations})
 		}
+		out = append(out, n.kinePods()...)
 	})
 	return out, unlessAbsent(err)
 }

@@ -1,0 +1,38 @@
+package starter
+
+import (
+	"context"
+	"slices"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// databases has a worker check the databases of all clusters with kine. The spec of -f counts in place of its cluster's.
+func (e *doctor) databases(ctx context.Context, t client.Client, st *store.Store, l *loaded) {
+	all, _ := records(ctx, st) // accounts reports what cannot be read
+	if l != nil {
+		name := l.Cluster.Metadata.Name
+		all = slices.DeleteFunc(all, func(rec cluster.Record) bool { return rec.Ref.Name == name })
+		all = slices.Insert(all, 0, cluster.Record{Ref: cluster.Ref{Name: name}, Spec: l.Cluster.Spec})
+	}
+	for _, rec := range all {
+		if !rec.Spec.UsesKine() {
+			continue
+		}
+		name := "database of cluster " + rec.Ref.Name
+		answer, err := e.app.queue.askAccount(ctx, t, rec.Ref.Name, cluster.Spec{Datastore: rec.Spec.Datastore, Kine: rec.Spec.Kine})
+		switch {
+		case err != nil:
+			e.unknown(name, err.Error())
+		case len(answer.Lacks) > 0:
+			e.problem(name, answer.Lacks[0].Field+": "+answer.Lacks[0].Problem, answer.Lacks[0].Remedy)
+		case len(answer.Warnings) > 0:
+			e.findings = append(e.findings, finding{Name: name, State: stateWarning, Detail: answer.Warnings[0].Field + ": " + answer.Warnings[0].Reason})
+		default:
+			e.ok(name, "can be used by the worker (%s)", rec.Spec.Kine.URL)
+		}
+	}
+}

@@ -1,0 +1,271 @@
+package apply
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/datastore"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
+)
+
+const stepDatabase = "connect control planes to the database"
+
+const (
+	// databaseWithin limits a comparison, in which each database and node may be silent.
+	databaseWithin = 5 * time.Minute
+	// kinePatience is how long a control plane may need for a new pod, before people are told.
+	kinePatience = 2 * time.Minute
+	// kineAttempts limits the calls of a control plane that has just answered.
+	kineAttempts = 3
+)
+
+// errLost ends the wait for a turn.
+var errLost = errors.New("control planes have lost their database")
+
+// database gives control planes the wanted URL, CA and image of kine. It needs no Kubernetes API, which a former URL takes down. It never sets
+// UpgradeState.Begun, so its failure ends the run: the cure may be another value of a reference, for which no file supersedes a blocked run.
+type database struct {
+	book     *runbook.Runbook
+	cluster  *upgrade.Cluster
+	course   *upgrade.Course
+	state    *api.UpgradeState
+	strategy *plan.UpgradeStrategy
+	control  *upgrade.Control
+	planner  *planner
+	outcome  *outcome
+
+	// found is the last comparison.
+	found datastore.Comparison
+}
+
+// isUsed needs no version gate: no run of an older release has such a cluster.
+func (d *database) isUsed(workflow.Context) bool { return d.cluster.Resolved.Spec.UsesKine() }
+
+func (d *database) input() datastore.DatabaseInput {
+	return datastore.DatabaseInput{Ref: d.book.Ref(), Kine: d.cluster.Resolved.Spec.Kine}
+}
+
+// connect checks the database, and changes the record and the control planes if they differ.
+func (d *database) connect(ctx workflow.Context) error {
+	return d.book.Step(ctx, stepDatabase, func(ctx workflow.Context) error {
+		for {
+			if err := d.change(ctx); !errors.Is(err, errLost) {
+				return err
+			}
+		}
+	})
+}
+
+func (d *database) change(ctx workflow.Context) (err error) {
+	d.found, err = runbook.Call(ctx, &d.book.Caller, d.book.Waiting("check the database", databaseWithin), runbook.ADatastore.CompareDatabase,
+		datastore.CompareDatabaseInput{DatabaseInput: d.input()})
+	if err != nil || d.planner.planOnly {
+		d.plan()
+		return err
+	}
+	steps := plan.KineSteps(d.found.Nodes)
+	if err := d.refuse(); err != nil || len(steps)+len(d.found.Changes) == 0 {
+		return err
+	}
+	if d.planner.driftOnly {
+		return runbook.Fail(fault.Conflict, "drift correction does not change nodes, but control planes need other settings of kine; to do that: %s",
+			plan.RemedyApply)
+	}
+	// Until the first turn nothing is recorded, so that new control planes do not get what may still be withdrawn.
+	if i := slices.IndexFunc(steps, func(s plan.KineStep) bool { return s.Reason != "" }); i >= 0 {
+		if err := d.awaitTurn(ctx, d.disruption(steps[i])); err != nil {
+			return err
+		}
+	}
+	if err := d.record(ctx); err != nil {
+		return err
+	}
+	for _, s := range plan.KineSteps(d.found.Nodes) {
+		if err := d.take(ctx, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// problem returns why the cluster does not get the wanted settings; nil if it does.
+func (d *database) problem() *plan.Refusal {
+	nodes := d.found.Nodes
+	if d.found.Problem == nil && len(nodes) == 1 && nodes[0].Differs && !nodes[0].IsDown() && !d.strategy.SingleControlPlane {
+		return &plan.Refusal{
+			Field:  "strategy.singleControlPlane",
+			Reason: "the cluster has one control plane, so the Kubernetes API will be down while kine restarts; allow this with --single-control-plane",
+		}
+	}
+	return d.found.Problem
+}
+
+// refuse lets a source try again, since the database and the value of a reference change without a commit.
+func (d *database) refuse() error {
+	switch p := d.problem(); {
+	case p == nil:
+		return nil
+	case d.found.Problem == nil:
+		return runbook.Fail(fault.Unsafe, "%s: %s", p.Field, p.Reason)
+	default:
+		return runbook.FailFor(fault.Unsafe, fault.Unhealthy, "%s: %s", p.Field, p.Reason)
+	}
+}
+
+// record records the settings, and resolves the rest of the change for that record.
+func (d *database) record(ctx workflow.Context) (err error) {
+	opts := d.book.Waiting("record the database", databaseWithin)
+	opts.RetryPolicy.NonRetryableErrorTypes, opts.WaitForCancellation = []string{string(fault.Conflict)}, true
+	if d.found, err = runbook.Call(ctx, &d.book.Caller, opts, runbook.ADatastore.RecordDatabase, d.input()); err != nil {
+		return err
+	}
+	if d.found.Problem != nil {
+		return d.refuse()
+	}
+	d.state.KineRecorded = true
+	for _, n := range d.found.Nodes {
+		if n.Problem != "" {
+			d.book.Note(ctx, "%s keeps its previous settings of kine (%s); when it answers again, run: %s", n.Node.Name, n.Problem, plan.RemedyApply)
+		}
+	}
+	return d.planner.resolve(ctx)
+}
+
+// take does one step. Only one that proves its control plane can fail.
+func (d *database) take(ctx workflow.Context, s plan.KineStep) error {
+	in := datastore.KineInput{Ref: d.book.Ref(), Node: s.Node}
+	var err error
+	if s.Reason != "" {
+		x := d.disruption(s)
+		if err := d.awaitTurn(ctx, x); err != nil {
+			return err
+		}
+		d.book.SetDetail(ctx, stepDatabase, "restart kine on %s", s.Node.Name)
+		opts := d.book.Short("restart kine on " + s.Node.Name)
+		opts.RetryPolicy.MaximumAttempts = kineAttempts
+		if err = runbook.DoDisruptive(ctx, x, opts, runbook.ADatastore.RestartKine, in); err == nil {
+			d.state.Reconnected = union(d.state.Reconnected, []string{s.Node.Name})
+		}
+	}
+	if err == nil {
+		err = d.awaitServing(ctx, in, s.Proves)
+	}
+	if err != nil && !s.Proves {
+		d.book.Note(ctx, "%s does not serve yet: %s", s.Node.Name, runbook.MessageOf(err))
+		return ctx.Err()
+	}
+	return err
+}
+
+// awaitServing waits until a control plane serves. If it insists, the run counts as blocked after a while, so that another file supersedes it.
+func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, insists bool) error {
+	wait := func(limit time.Duration) error {
+		stable := upgrade.StableTime(*d.strategy)
+		return runbook.Do(ctx, &d.book.Caller, d.book.Waiting("wait for kine on "+in.Node.Name, limit+stable), runbook.ADatastore.WaitKine,
+			datastore.WaitKineInput{KineInput: in, Stable: stable})
+	}
+	err := wait(kinePatience)
+	if err == nil || !insists || ctx.Err() != nil {
+		return err
+	}
+	err = d.book.BlockedWhile(ctx, runbook.MessageOf(err), func() error { return wait(d.book.Timing().Joined) })
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	return runbook.Fail(runbook.KindOf(err), "%s; check that it can pull the image and reach the database (%s), or revert the change; then run: %s",
+		runbook.Cause(err), string(remedy.KineLog(in.Node.Address, in.Node.Name)), plan.RemedyApply)
+}
+
+func (d *database) disruption(s plan.KineStep) *runbook.Disruption {
+	switch {
+	case s.Reason == plan.ForOutage:
+		return d.book.Disruption(plan.ForOutage)
+	case d.strategy.Approve == plan.ApproveNode:
+		return d.control.Disruption("kine on "+s.Node.Name, "new settings of kine on "+s.Node.Name)
+	}
+	return d.control.Disruption("kine", "new settings of kine")
+}
+
+// awaitTurn waits for a pause, a window and an approval. It returns errLost if the former URL stops working meanwhile.
+func (d *database) awaitTurn(ctx workflow.Context, x *runbook.Disruption) error {
+	waiting, stop := workflow.WithCancel(ctx)
+	defer stop()
+	lost := false
+	workflow.GoNamed(waiting, "watch the database", func(ctx workflow.Context) {
+		for !lost && runbook.Sleep(ctx, datastore.LossEvery, "watch the database") == nil {
+			opts := d.book.Waiting("watch the database", 24*time.Hour)
+			opts.HeartbeatTimeout = 2 * datastore.LossEvery
+			lost = runbook.Do(ctx, &d.book.Caller, opts, runbook.ADatastore.WaitDatabaseLost, d.input()) == nil
+		}
+		stop()
+	})
+	err := x.AwaitTurn(waiting)
+	if lost && ctx.Err() == nil && !workflow.IsContinueAsNewError(err) {
+		return errLost
+	}
+	return err
+}
+
+// plan adds the comparison to the result of a run that changes nothing.
+func (d *database) plan() {
+	for _, c := range d.found.Changes {
+		if !slices.Contains(d.state.Changes, c) {
+			d.state.Changes = append(d.state.Changes, c)
+		}
+	}
+}
+
+// endsPlan reports whether a plan cannot judge the rest of the change: it is refused, or control planes are not as the record says.
+func (d *database) endsPlan(workflow.Context) bool {
+	unfinished := func(n plan.KineNode) bool {
+		return n.IsDown() || n.Problem == "" && n.Differs != (len(d.found.Changes) > 0)
+	}
+	return d.planner.planOnly && (d.problem() != nil || slices.ContainsFunc(d.found.Nodes, unfinished))
+}
+
+// endPlan makes the control planes that get new settings the only stage of the plan.
+func (d *database) endPlan(workflow.Context) error {
+	d.state.From = activities.VersionsOf(d.cluster.Resolved.Record.Pinned)
+	d.course.Plan.Changes = d.state.Changes
+	if p := d.problem(); p != nil {
+		d.course.Plan.Refusals = []plan.Refusal{*p}
+		return nil
+	}
+	stage := plan.StagePlan{Stage: plan.Stage{Kind: plan.StageConfig, From: d.state.From, To: d.state.From}}
+	for _, s := range plan.KineSteps(d.found.Nodes) {
+		if s.Reason != "" {
+			stage.Nodes = append(stage.Nodes, plan.RolloutNode{
+				Machine: s.Node.MachineID, Name: s.Node.Name, Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane,
+			})
+		}
+	}
+	if len(stage.Nodes) > 0 {
+		d.course.Plan.Stages = []plan.StagePlan{stage}
+	}
+	d.outcome.warnings = append(d.outcome.warnings, plan.Refusal{
+		Field: "spec.kine", Reason: "control planes get its settings first; all other changes are planned and checked after that",
+	})
+	return nil
+}
+
+// kineText says what a run has changed of kine; empty for nothing.
+func kineText(s *api.UpgradeState) string {
+	switch {
+	case len(s.Reconnected) > 0:
+		return "kine has new settings on " + strings.Join(s.Reconnected, ", ")
+	case s.KineRecorded:
+		return "the new settings of kine are recorded"
+	}
+	return ""
+}

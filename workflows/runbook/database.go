@@ -1,0 +1,15 @@
+package runbook
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities/datastore"
+)
+
+// RequireDatabase fails while the Kubernetes API of a cluster with kine is down for its database. No run of an older release has such a cluster.
+func RequireDatabase(ctx workflow.Context, l *Runbook) error {
+	if !l.Spec.UsesKine() {
+		return nil
+	}
+	return Do(ctx, &l.Caller, l.Short("check the database"), ADatastore.RequireDatabase, datastore.RequireDatabaseInput{Ref: l.Ref()})
+}
