@@ -167,7 +167,7 @@ linters:
         secrets:
           list-mode: strict
           files: ["${config-path}/internal/secrets/*.go", "!$test"]
-          allow: [$gostd]
+          allow: [$gostd, github.com/ichor-project/ichor/internal/cluster$, github.com/ichor-project/ichor/internal/fault$]
         plan:
           list-mode: strict
           files: ["${config-path}/internal/plan/**", "!$test"]

@@ -74,7 +74,8 @@ func (s *Snapshots) StoreSnapshot(ctx context.Context, in StoreSnapshotInput) (w
 	if err != nil {
 		return out, err
 	}
-	from := snapshotSources{rec: rec, databases: s.Databases, machines: s.Machines, bundle: bundle, planes: activities.ControlPlanes(rec.ControlPlanes), report: report}
+	planes := activities.ControlPlanes(rec.ControlPlanes)
+	from := snapshotSources{rec: rec, databases: s.Databases, machines: s.Machines, bundle: bundle, planes: planes, report: report}
 	out.Node, out.Leaderless, err = from.take(ctx, "store a snapshot of etcd", name, func(name string, write func(io.Writer) error) (err error) {
 		out.Snapshot, err = s.Store.EnsureStream(ctx, in.Ref, name, write)
 		return err

@@ -71,7 +71,8 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		kind = wire.ScheduledSnapshot
 	}
 	name := strings.TrimPrefix(kind, etcdFolder) + in.At.UTC().Format(wire.SnapshotTime)
-	planes := slices.DeleteFunc(activities.ControlPlanes(rec.ControlPlanes), func(t wire.UpgradeTarget) bool { return slices.Contains(in.Without, t.Node.Name) })
+	planes := slices.DeleteFunc(activities.ControlPlanes(rec.ControlPlanes),
+		func(t wire.UpgradeTarget) bool { return slices.Contains(in.Without, t.Node.Name) })
 	from := snapshotSources{rec: rec, databases: b.Databases, machines: b.Machines, bundle: bundle, report: report, planes: planes}
 	var out TakeBackupResult
 	out.Node, out.Leaderless, err = from.take(ctx, "take a backup", name, func(name string, write func(io.Writer) error) (err error) {

@@ -131,7 +131,7 @@ func cause(err error) string {
 	if e, ok := errors.AsType[*pgconn.ConnectError](err); ok && e.Unwrap() != nil {
 		err = e.Unwrap()
 	}
-	return strings.Join(strings.Fields(err.Error()), " ")
+	return strings.NewReplacer("\n\t", " ", "\n", " ").Replace(err.Error())
 }
 
 func refused(db secrets.Database, why string) error {

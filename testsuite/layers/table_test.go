@@ -47,7 +47,7 @@ var table = []layer{
 	{path: "internal/remedy", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/fault", never: join(temporal, kubernetes, talos, clouds, stores)},
 
-	{path: "internal/secrets", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/secrets", may: []string{"internal/cluster", "internal/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
 		path:  "internal/plan",
 		may:   []string{"internal/cluster", "internal/fault"},
