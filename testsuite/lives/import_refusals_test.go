@@ -25,6 +25,8 @@ type altered struct {
 	etcd   func(*cluster.EtcdHealth)
 	// from is replaced in its config.
 	from, to string
+	// plane replaces the first line of the section apiServer of node1.
+	plane string
 	// onlyEndpoint is the one that answers, if it is set. undiscovered switches Talos' discovery off.
 	onlyEndpoint string
 	undiscovered bool
@@ -50,6 +52,8 @@ func (a altered) Config(ctx context.Context, bundle secrets.Value, address strin
 	config, err := a.Client.Config(ctx, bundle, address)
 	if address == addressOfNode2 {
 		config = secrets.NewValue([]byte(strings.Replace(config.RevealString(), a.from, a.to, 1)))
+	} else if a.plane != "" {
+		config = secrets.NewValue([]byte(strings.Replace(config.RevealString(), "\n    apiServer:\n", a.plane, 1)))
 	}
 	return config, err
 }
@@ -124,6 +128,11 @@ func TestImportIsRefused(t *testing.T) {
 			f.alter(a)
 			f.says(false, f.first(demo), want)
 		}
+		f.alter(altered{plane: `
+    apiServer:
+        extraArgs: {egress-selector-config-file: /var/log/audit/kube/kine-egress.yaml}
+`})
+		f.says(false, f.first(demo), "node node1: its API server has an egress selector")
 		f.alter(altered{facts: func(n *cluster.NodeFacts) { n.Hostname = "Node2" }})
 		if a := f.run(strings.Fields(f.first(demo) + " --nodes " + addressOfNode2)...); strings.Count(a.errOut, "\n  node ") != 1 {
 			f.t.Fatalf("a host name in upper case is refused with: %s", a.errOut)

@@ -157,3 +157,18 @@ func TestObjectsNameNoOtherDatastore(t *testing.T) {
 		t.Errorf("the status has the password: %s", shown)
 	}
 }
+
+func TestTheStatusRepeatsNoURLOfADatabase(t *testing.T) {
+	for _, url := range []string{"postgres://kine:s3cr3t@db/k8s", "env:postgres://kine:s3cr3t@db/k8s"} {
+		w := newObjectWorld(t, allowed)
+		w.created()
+		w.apply(w.spec(func(s *cluster.Spec) {
+			s.Datastore, s.Kine = cluster.DatastoreKine, cluster.Kine{URL: url, Image: "ichor-kine:v1"}
+		}))
+		w.follow()
+		w.wants(metav1.ConditionFalse, reasonInvalid, cluster.KineURLField, 1)
+		if shown := fmt.Sprint(w.object.Status, w.events); strings.Contains(shown, "s3cr3t") {
+			t.Errorf("the status or an event has the password: %s", shown)
+		}
+	}
+}
