@@ -6,7 +6,6 @@ import (
 
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/e2e/kinetest"
-	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 const name = kinetest.Name
@@ -41,13 +40,10 @@ func backUp(s *kinetest.System) {
 	}
 }
 
-// recoverAll destroys the machines right after a write that no backup has.
+// recoverAll destroys the machines and Temporal right after a write that no backup has.
 func recoverAll(s *kinetest.System) {
-	machines := s.MachinesOf(name)
 	s.Put("last")
-	for _, m := range machines {
-		s.Must(s.Stack.ByHand(s.T.Context(), m, stack.Delete))
-	}
+	s.LoseAll()
 	s.Ichor(e2e.OK, []string{"is back: 2 nodes"}, "recover", name, "--yes")
 	s.WantObjects("last")
 	s.WantNodes(name, 2)
