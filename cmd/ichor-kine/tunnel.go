@@ -77,7 +77,9 @@ func (t *tunnel) accept(ctx context.Context, socket *net.UnixListener) {
 		go func() {
 			secure, err := t.greet(ctx, conn)
 			if err != nil {
-				logrus.WithError(err).Warn("refused a connection")
+				if !hungUp(err) {
+					logrus.WithError(err).Warn("refused a connection")
+				}
 				_ = conn.Close() // it has got nothing
 				return
 			}
@@ -93,6 +95,9 @@ func (t *tunnel) greet(ctx context.Context, conn net.Conn) (net.Conn, error) {
 		return nil, err
 	}
 	request, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, maxGreeting)))
+	if hungUp(err) {
+		return nil, err
+	}
 	if err != nil || request.Method != http.MethodConnect {
 		return nil, errors.New("it does not begin with CONNECT")
 	}
@@ -104,6 +109,11 @@ func (t *tunnel) greet(ctx context.Context, conn net.Conn) (net.Conn, error) {
 		return nil, err
 	}
 	return secure, conn.SetDeadline(time.Time{})
+}
+
+// hungUp reports whether the client has ended a connection. A starting API server does so with dozens before their handshake.
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 }
 
 // processOf returns the id of the process at the other end; 0 if this one cannot see it.
