@@ -95,12 +95,15 @@ export ICHOR_SCALE_OPERATIONS = $(OPERATIONS)
 RELEASES := f8892d5 885e331 7cfed41 c9df9038 7630e8e9 31e08832
 export ICHOR_TEST_RELEASES = $(RELEASES)
 newest_release := $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
+# e2e/datastore runs the last worker that does not know kine.
+without_kine := $(BIN)/released/31e08832/ichor-worker
 
-soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(TOOLBIN)/newest/etcdutl)
+soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(without_kine) $(TOOLBIN)/newest/etcdutl)
 
 SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
+systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine))
 systems: $(if $(filter kine,$(SUITES)),$(TOOLBIN)/newest/etcdutl)
 systems: ## All suites of the pool, with the newest release, or some as SUITES='e2e/apply peers'; CLOUD=aws
 	$(call suite,$(call below,$(SUITES)))
@@ -109,6 +112,7 @@ systems-aws: ICHOR_TEST_CLOUD = aws
 systems-aws: ## The suites that depend most on the cloud, on the simulated AWS
 	$(call suite,$(call below,$(ON_AWS)))
 
+e2e: $(if $(filter e2e/datastore,$(E2E)),$(without_kine))
 e2e: ## The end-to-end suites, or some as E2E='e2e/apply e2e/backup'; CLOUD=aws
 	$(call suite,$(call below,$(E2E)))
 

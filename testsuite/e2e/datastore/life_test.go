@@ -160,7 +160,7 @@ func passwordIsNowhere(s *kinetest.System) {
 }
 
 func rowsOutlastTheCluster(s *kinetest.System) {
-	s.Ichor(e2e.OK, []string{"is deleted", "database"}, "delete", kinetest.Name, "--yes")
+	s.Ichor(e2e.OK, []string{"is deleted", "objects stay in the database"}, "delete", kinetest.Name, "--yes")
 	s.WantEmpty()
 	for _, key := range kinetest.KeysOf("first") {
 		if s.Rows(key) == 0 {

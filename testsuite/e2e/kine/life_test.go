@@ -51,7 +51,7 @@ func recoverAll(s *kinetest.System) {
 }
 
 func deleteAll(s *kinetest.System) {
-	s.Ichor(e2e.OK, []string{"is deleted", "database"}, "delete", name, "--yes")
+	s.Ichor(e2e.OK, []string{"is deleted", "objects stay in the database"}, "delete", name, "--yes")
 	s.WantEmpty()
 	for _, key := range kinetest.KeysOf("last") {
 		if s.Rows(key) == 0 {
