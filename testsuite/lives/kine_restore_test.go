@@ -229,6 +229,11 @@ func TestKineRestoreDuringAnUpgrade(t *testing.T) {
 		s.cancelWhen("apply -f -", "the API server is newer", runsNewer)
 		s.db.SetObject(lastObject, true)
 		s.vanish(s.names(planes)...)
+		// The database moves while the restore is interrupted, and its control plane has the former host.
+		s.cancelWhen("restore demo", "there is a new control plane", func() bool { return len(s.names(planes)) > 0 })
+		first := s.db
+		s.use("copy", first.CopyTo("copy"))
+		first.SetAway(true)
 		s.wantNoLoss(s.does("restore demo --yes"))
 		if s.wantObjects(lastObject); !runsNewer() {
 			s.t.Fatal("the API server is older than its objects")

@@ -199,6 +199,9 @@ func (r *recovery) restore(ctx workflow.Context) error {
 		return err
 	}
 	nodes := activities.ControlPlanes(r.control.reachable())
+	if err := r.ConnectRestored(ctx, nodes); err != nil {
+		return err
+	}
 	at := slices.IndexFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == rec.BootstrapMachine })
 	if at >= 0 || rec.BootstrapMachine == "" {
 		return r.restoreOn(ctx, nodes, max(at, 0), "")
