@@ -25,7 +25,7 @@ type KubeClients struct {
 	Databases *DatabaseClients
 
 	mu   sync.Mutex
-	apis map[string]kubeClient // by cluster uid, endpoint and bundle
+	apis map[string]kubeClient // by cluster uid, endpoint, node and bundle
 }
 
 // KubeClientLife is how long a client is used before it gets new credentials; they must be valid
@@ -47,21 +47,33 @@ func (k *KubeClients) API(ctx context.Context, ref cluster.Ref) (KubeAPI, cluste
 	if rec.Endpoint == "" {
 		return nil, rec, fault.New(fault.NotYet, "open Kubernetes API", "the cluster has no endpoint yet")
 	}
-	key := ref.UID + " " + rec.Endpoint + " " + rec.Pinned.Bundle // another one while a secret is replaced
+	api, err := k.cached(ctx, rec, bundle, "")
+	return api, rec, err
+}
+
+// Serves reports whether the API server at the address of a control plane is ready, which includes its storage.
+func (k *KubeClients) Serves(ctx context.Context, rec cluster.Record, bundle secrets.Value, address string) bool {
+	api, err := k.cached(ctx, rec, bundle, address)
+	return err == nil && ready(ctx, api) == nil
+}
+
+// cached returns the client for one control plane, or for the endpoint if node is empty.
+func (k *KubeClients) cached(ctx context.Context, rec cluster.Record, bundle secrets.Value, node string) (KubeAPI, error) {
+	key := rec.Ref.UID + " " + rec.Endpoint + " " + node + " " + rec.Pinned.Bundle // another one while a secret is replaced
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if c, ok := k.apis[key]; ok && time.Since(c.opened) < KubeClientLife {
-		return c.api, rec, nil
+		return c.api, nil
 	}
-	api, err := k.Kube.Open(ctx, rec, bundle, "")
+	api, err := k.Kube.Open(ctx, rec, bundle, node)
 	if err != nil {
-		return nil, rec, err
+		return nil, err
 	}
 	if k.apis == nil {
 		k.apis = map[string]kubeClient{}
 	}
 	k.apis[key] = kubeClient{api: api, opened: time.Now()}
-	return api, rec, nil
+	return api, nil
 }
 
 // kubeconfigLife is how long a client of a given kubeconfig is used before the reference is read

@@ -31,6 +31,9 @@ type GroupState struct {
 	Members []GroupMember `json:"members,omitempty"`
 	// Leaving are the machines that are being drained or deleted.
 	Leaving []GroupMember `json:"leaving,omitempty"`
+	// Database is known to the control planes' group of a cluster with kine. APISilent says of such a cluster that its API does not answer.
+	Database  cluster.DatabaseHealth `json:"database,omitzero"`
+	APISilent bool                   `json:"apiSilent,omitempty"`
 }
 
 // GroupMember is a machine of a node group. Its fields are those of api.MemberStatus.

@@ -94,6 +94,9 @@ func groupConditions(s api.GroupStatus, now time.Time) []string {
 	case readTooOld(s, now):
 		out = append(out, "its nodes have not been read since "+s.Read.Local().Format(time.DateTime)+", so their state is unknown")
 	}
+	for _, n := range api.DatabaseNotices(s, nil) {
+		out = append(out, n.What)
+	}
 	var failed, sick []string
 	for _, m := range s.Members {
 		switch {

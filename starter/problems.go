@@ -71,10 +71,17 @@ func (s state) problems(now time.Time) []problem {
 		out = append(out, problem{"Blocked: " + s.Progress.Blocked, "resume it with: " + remedy.Resume(name)})
 	}
 	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), s.leftWork(), s.cutOff, s.backupProblem(now))
-	silent := false // for all groups alike
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}
+	return append(out, s.problemsOfGroups(now)...)
+}
+
+// problemsOfGroups begins with what concerns all groups alike.
+func (s state) problemsOfGroups(now time.Time) []problem {
+	planes := controlPlanesIn(s.Groups)
+	out := databaseProblems(planes)
+	silent := planes.APISilent() && planes.InOutage() // it is told once
 	for _, g := range s.Groups {
 		if !g.Silent.IsZero() && !silent {
 			silent = true
@@ -86,7 +93,7 @@ func (s state) problems(now time.Time) []problem {
 		if s.Lifecycle != nil && s.Lifecycle.Running {
 			g.Etcd = nil // the operation may be replacing a member
 		}
-		out = append(out, groupProblems(g, now)...)
+		out = append(out, ownProblems(g, planes, now)...)
 	}
 	return out
 }
@@ -235,15 +242,24 @@ func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 	return "replace it: " + remedy.Replace(s.Cluster.Name, m.Name)
 }
 
-// groupProblems are the reasons why a group does not have its size, each with a remedy.
+// groupProblems are the problems that a group knows of, each with a remedy.
 func groupProblems(s api.GroupStatus, now time.Time) []problem {
+	own := s
+	if s.APISilent() && s.InOutage() {
+		own.Silent, own.Read = time.Time{}, time.Time{}
+	}
+	return append(databaseProblems(s), ownProblems(own, s, now)...)
+}
+
+// ownProblems are the reasons why a group does not have its size. planes knows the state of the database.
+func ownProblems(s, planes api.GroupStatus, now time.Time) []problem {
 	lacks, growth := s.LacksMachines(), api.GrowthAdvice(s)
 	var out []problem
 	var others []api.GroupMember
 	for _, m := range s.Members {
 		switch {
 		case m.Degraded():
-			out = append(out, problem{m.Name + ": " + m.Note, recoveryAdvice(s, m)})
+			out = append(out, problem{m.Name + ": " + m.Note, nodeAdvice(s, planes, m)})
 		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
 			// Only a command takes a control plane out of etcd; the group makes no other.
 			out = append(out, problem{failureText(m), controlPlaneAdvice(s, m)})
@@ -256,7 +272,8 @@ func groupProblems(s api.GroupStatus, now time.Time) []problem {
 		out = append(out, problem{n.What, n.Do})
 	}
 	s.Members = others
-	s.Unknown = nil // they are shown, and left alone
+	s.Database = cluster.DatabaseHealth{} // databaseProblems has it
+	s.Unknown = nil                       // they are shown, and left alone
 	if !lacks {
 		s.Backoff = nil // what could not be created is not wanted any more
 	}

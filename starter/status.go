@@ -111,7 +111,9 @@ after their node becomes NotReady.
 JSON: troubles (what, do), owner (the source), groups (read is the time of the last read,
 silent is set while nodes are unreachable), and doing (what, node, group, since, until,
 waits, seen, retried, do). pause and soak are set while they hold up changes, and nodeWork
-while a node is still being changed by an operation that has ended.
+while a node is still being changed by an operation that has ended. With kine, the group cp
+has database: address, fault (unreachable, refused or unusable), error, wentBack and
+notServing (control planes whose API server does not work).
 
 JSON with --drift: cluster, want, nodes (each with differs), drifted, differences (where,
 what, remedy, correctable), unknown and running.`,
@@ -279,6 +281,7 @@ func (s state) print(out io.Writer, now time.Time) error {
 			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
 		}
 	}
+	printWentBack(out, controlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}

@@ -155,8 +155,8 @@ autoscaler-templates: $(AUTOSCALERS) ## Templates equal their nodes, and the rea
 	$(call suite,-run '^TestTemplates$$' ./testsuite/autoscaler,ICHOR_TEST_CLOUD=aws)
 
 e2e-long: export ICHOR_OUTAGE = 10m
-e2e-long: $(AUTOSCALERS) ## Outages of ten minutes, under the real autoscaler and of a Git server
-	$(call suite,-run '^Test(Outages|Git)$$' ./testsuite/autoscaler ./testsuite/e2e/gitops)
+e2e-long: $(AUTOSCALERS) ## Outages of ten minutes, under the real autoscaler, of a Git server and of a database
+	$(call suite,-run '^Test(Outages|Git|DatabaseOutage)$$' ./testsuite/autoscaler ./testsuite/e2e/gitops ./testsuite/e2e/datastore)
 
 # build-released PROGRAMS builds programs of a released commit, as that commit says.
 define build-released

@@ -167,7 +167,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 			Failure: fmt.Sprintf("its workflow belongs to an earlier cluster of this name, uid %s", s.Cluster.UID),
 		}
 	}
-	out := activities.GroupState{Blocked: s.Blocked, Ending: s.Ending}
+	out := activities.GroupState{Blocked: s.Blocked, Ending: s.Ending, Database: s.Database, APISilent: s.Database.Address != "" && s.APISilent()}
 	if s.Failure != nil {
 		out.Failure, out.Kind = s.Failure.Message, s.Failure.Kind
 	}

@@ -76,7 +76,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 			Machines: machines, Databases: databases,
 		},
 		Watch: &watch.Watch{
-			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices,
+			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices, Databases: databases,
 			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, OnlyWaits: runs{temporal}.onlyWaits, Backups: backedUp,
 		},
 		Talos: &activities.Talos{

@@ -2,7 +2,6 @@ package watch
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 )
@@ -17,8 +16,7 @@ func (w *Watch) seeHolds(ctx context.Context, in WatchNodesInput, all []cluster.
 	var forVolumes []string
 	defer func() { w.Kube.ReleaseEmptied(ctx, in.Kube, forVolumes) }()
 	for _, n := range all {
-		if n.Holder == "" && !n.Deleting || len(out) == mostHolds ||
-			!slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == n.Name || name == n.Name }) {
+		if n.Holder == "" && !n.Deleting || len(out) == mostHolds || !in.watches(n.Name) {
 			continue
 		}
 		if n.Holder == cluster.VolumesHolder {

@@ -35,6 +35,8 @@ type Watch struct {
 	Backups *backup.Backups
 	// Notices may be nil where no messages are sent.
 	Notices *notify.Notices
+	// Databases may be nil where no cluster has kine.
+	Databases *activities.DatabaseClients
 
 	notReady attempt.Gauges
 }
@@ -69,6 +71,8 @@ type WatchGroupResult struct {
 	Missing []string `json:"missing,omitempty"`
 	// Unseen is the reason why the nodes could not be read; empty when they could.
 	Unseen string `json:"unseen,omitempty"`
+	// Outage means that the API servers of a cluster with kine have kept nodes from joining.
+	Outage bool `json:"outage,omitempty"`
 	// Answered means that the Kubernetes API has answered at least once.
 	Answered bool `json:"answered,omitempty"`
 	// Observed are the smallest resources of the ready nodes; nil when none is ready.
@@ -96,6 +100,7 @@ func (w *Watch) WatchGroup(ctx context.Context, in WatchGroupInput) (WatchGroupR
 		g.target.Ref = in.Owner.Cluster
 	}
 	g.out.Members = slices.Clone(in.Known)
+	outage := w.seeOutage(ctx, in)
 	err = attempt.Poll(ctx, "watch group "+in.Owner.Group, w.Timing.Soon(), g.check)
 	if fault.Is(err, fault.NotYet) {
 		err = nil
@@ -103,6 +108,7 @@ func (w *Watch) WatchGroup(ctx context.Context, in WatchGroupInput) (WatchGroupR
 	if !g.seen && len(g.out.Missing) == 0 && slices.ContainsFunc(g.out.Members, waitsForNode) {
 		g.out.Unseen = activities.APISilent
 	}
+	g.out.Outage = outage.stalls(in.Owner.Group, !g.read.IsZero() && g.out.Unseen != "")
 	return g.out, err
 }
 

@@ -32,6 +32,10 @@ type WatchNodesInput struct {
 	Etcd bool `json:"etcd,omitempty"`
 }
 
+func (in WatchNodesInput) watches(node string) bool {
+	return slices.ContainsFunc(in.Nodes, func(name string) bool { return in.Prefix+name == node || name == node })
+}
+
 // NodesSeen is the state of nodes.
 type NodesSeen struct {
 	// Down are the nodes that are not ready or absent, sorted.
@@ -44,6 +48,8 @@ type NodesSeen struct {
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 	// Etcd are the problems of etcd, as far as it was read.
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
+	// Database is the state of that of a cluster with kine, for control planes.
+	Database cluster.DatabaseHealth `json:"database,omitzero"`
 	// Backups says that etcd is not backed up any more.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
 	// Ending are the nodes whose spot machine the cloud is about to end, sorted.
@@ -54,14 +60,19 @@ type NodesSeen struct {
 
 func (s NodesSeen) same(o NodesSeen) bool {
 	return s.Silent == o.Silent && (s.Store == "") == (o.Store == "") && slices.Equal(s.Receivers, o.Receivers) &&
-		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() &&
+		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() && sameHealth(s.Database, o.Database) &&
 		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds))
+}
+
+// sameHealth ignores the text of the error, which may differ each time.
+func sameHealth(a, b cluster.DatabaseHealth) bool {
+	return a.Address == b.Address && a.Fault == b.Fault && a.WentBack.Equal(b.WentBack) && slices.Equal(a.NotServing, b.NotServing)
 }
 
 // WatchNodes returns the state of nodes when it differs from the known one. Until then each attempt
 // ends with NotYet and is repeated after a while: attempts add nothing to the history, and no
 // worker is occupied between them. It reads Kubernetes, the etcd of control planes, the age of its
-// backups, and which spot machines the cloud is about to end.
+// backups, the database of a cluster with kine, and which spot machines the cloud is about to end.
 func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
 	const op = "watch nodes"
@@ -132,7 +143,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 	case ctx.Err() != nil:
 		return NodesSeen{}, ctx.Err()
 	case err != nil:
-		unread.Receivers, unread.Backups = receivers, w.seeBackups(ctx, in)
+		unread.Receivers, unread.Backups, unread.Database = receivers, w.seeBackups(ctx, in), w.seeDatabase(ctx, in, true)
 		return unread, nil //nolint:nilerr // Silent reports it
 	}
 	ready := map[string]bool{}
@@ -140,6 +151,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 		ready[n.Name] = n.Ready
 	}
 	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes), Receivers: receivers}
+	out.Database = w.seeDatabase(ctx, in, false)
 	for _, name := range in.Nodes {
 		if !ready[in.Prefix+name] && !ready[name] {
 			out.Down = append(out.Down, name)

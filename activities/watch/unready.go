@@ -67,7 +67,8 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 	if unseen == "" && len(nodes) == 0 {
 		unseen = "the Kubernetes API lists no nodes"
 	}
-	if out.Unknown = unseen; unseen != "" {
+	planes := planesOf(rec, states)
+	if out.Unknown = cmp.Or(unseen, apiDoubts(planes)); out.Unknown != "" {
 		return out, ctx.Err()
 	}
 	for i, id := range rec.GroupWorkflows {
@@ -75,7 +76,7 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 			out.Silent = append(out.Silent, groupNameOf(id))
 			continue
 		}
-		out.Groups = append(out.Groups, w.repairGroup(rec, groupNameOf(id), *states[i], nodes))
+		out.Groups = append(out.Groups, w.repairGroup(rec, groupNameOf(id), *states[i], nodes, mayHaveGoneBack(rec, planes)))
 	}
 	if err := w.findVolumes(ctx, rec, out.Groups); err != nil {
 		out.Groups, out.Silent, out.Unknown = nil, nil, err.Error()
@@ -124,8 +125,9 @@ func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *plan.Repa
 	return &plan.RepairProgress{Gone: p.Done, By: p.By, Draining: p.Draining, Failed: p.Failed}
 }
 
-// repairGroup compares the members of a group that have been ready with the Node objects.
-func (w *Watch) repairGroup(rec cluster.Record, name string, state activities.GroupState, nodes map[string]cluster.KubeNode) plan.RepairGroup {
+// repairGroup compares the members of a group that have been ready with the Node objects. lossy says that a missing one may have been
+// lost with its volumes.
+func (w *Watch) repairGroup(rec cluster.Record, name string, state activities.GroupState, nodes map[string]cluster.KubeNode, lossy bool) plan.RepairGroup {
 	after, on := cluster.RepairAfter(rec.RepairOf(name))
 	g := plan.RepairGroup{Name: name, ControlPlanes: name == cluster.ControlPlaneGroup, After: cmp.Or(after, w.Timing.Repair), Manual: !on}
 	g.Reboots = rec.RepairOf(name) == cluster.RepairReboot
@@ -145,7 +147,7 @@ func (w *Watch) repairGroup(rec cluster.Record, name string, state activities.Gr
 			continue
 		}
 		down := plan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped}
-		if m.Survivor && rec.Survivors.Since.IsZero() && !rec.DrainOf(name).DeleteLocalVolumes {
+		if (m.Survivor && rec.Survivors.Since.IsZero() || lossy && !exists) && !rec.DrainOf(name).DeleteLocalVolumes {
 			down.Volumes = plan.UnlistedClaims
 		}
 		switch {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,7 +38,8 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 	}
 	out = append(out, groupWaitNotices(s, standing)...)
 	if s.Role == cluster.RoleControlPlane {
-		return append(append(out, planeNotices(s, standing)...), EtcdNotices(name, s.Etcd)...)
+		return slices.Concat(out, planeNotices(s, standing), silenceNotices(s, standing), EtcdNotices(name, s.Etcd),
+			DatabaseNotices(s, standing), WentBackNotices(s))
 	}
 	return append(append(out, nodeNotices(s, standing)...), growthNotices(s, slices.Contains(standing, noticeGrowth), now)...)
 }
@@ -137,7 +139,7 @@ func growthNotices(s GroupStatus, stands bool, now time.Time) []cluster.Notice {
 // StoreAdvice is the remedy for a store that the workers cannot read.
 var StoreAdvice = "give the workers access to their store again, then check it: " + remedy.Doctor()
 
-// planeNotices tell of control planes that are down, and of a Kubernetes API or a store that does not answer.
+// planeNotices tell of control planes that are down.
 func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 	var out []cluster.Notice
 	name, ready := s.Cluster.Name, 0
@@ -151,7 +153,7 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 		means = "etcd may have lost quorum, in which case the Kubernetes API rejects writes."
 	}
 	for _, m := range s.Members {
-		if !m.Degraded() && m.Phase != MemberFailed {
+		if !m.Degraded() && m.Phase != MemberFailed || outageExplains(s, m, standing) {
 			continue
 		}
 		why := m.Note
@@ -167,6 +169,12 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 			Means: means, Passing: true, Since: m.NotReady, Do: do,
 		})
 	}
+	return out
+}
+
+// silenceNotices tell of a Kubernetes API or a store that does not answer.
+func silenceNotices(s GroupStatus, standing []string) []cluster.Notice {
+	var out []cluster.Notice
 	if s.Store != "" {
 		out = append(out, cluster.Notice{
 			ID: "store", Type: cluster.NoticeStore, What: "the workers cannot read the store: " + s.Store, Do: StoreAdvice, Passing: true,
@@ -174,11 +182,15 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 		})
 	}
 	// Without the store the API is not asked, which neither begins nor ends its silence.
-	if !s.Silent.IsZero() && (s.Store == "" || slices.Contains(standing, noticeSilent)) {
-		out = append(out, cluster.Notice{
+	if !s.Silent.IsZero() && (s.Store == "" && s.Database.Fault == "" || slices.Contains(standing, noticeSilent)) {
+		n := cluster.Notice{
 			ID: noticeSilent, Type: cluster.NoticeKubernetes, What: "the Kubernetes API is unreachable",
-			Means: "Pods keep running; scheduling and node repair have stopped.", Do: remedy.Status(name), Passing: true, Since: s.Silent,
-		})
+			Means: "Pods keep running; scheduling and node repair have stopped.", Do: cmp.Or(SilentAdvice(s), remedy.Status(s.Cluster.Name)), Passing: true,
+		}
+		if s.Database.Address == "" { // else API servers get their time to start after an outage of the database
+			n.Since = s.Silent
+		}
+		out = append(out, n)
 	}
 	return out
 }

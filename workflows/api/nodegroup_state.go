@@ -137,6 +137,8 @@ type GroupState struct {
 	// Silent is GroupStatus.Silent, and Etcd GroupStatus.Etcd.
 	Silent time.Time             `json:"silent,omitzero"`
 	Etcd   []cluster.EtcdProblem `json:"etcd,omitempty"`
+	// Database is GroupStatus.Database.
+	Database cluster.DatabaseHealth `json:"database,omitzero"`
 	// Store is GroupStatus.Store. Receivers are those that the cluster's spec had last; only the control planes' group knows them.
 	Store     string             `json:"store,omitempty"`
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`
@@ -189,6 +191,8 @@ type Member struct {
 	// Watched is how long the member was observed in its phase.
 	Looked  time.Time     `json:"looked,omitzero"`
 	Watched time.Duration `json:"watched,omitempty"`
+	// Outage is when API servers were last seen to keep its node from joining. Its time limits count from then.
+	Outage time.Time `json:"outage,omitzero"`
 	// Twin is the provider ID of a duplicate machine, by which the node may be registered.
 	Twin string `json:"twin,omitempty"`
 	// Node says that its Node object has been seen.

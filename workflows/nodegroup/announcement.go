@@ -86,6 +86,6 @@ func (a *announcement) update(notices []cluster.Notice) plan.NoticesUpdate {
 // hasProblem reports whether there may be a notice.
 func (a *announcement) hasProblem() bool {
 	return a.Blocked != "" || a.state.Backoff != nil || !a.state.Silent.IsZero() || len(a.state.Etcd) > 0 ||
-		len(a.waits.Causes())+len(a.state.Notices) > 0 ||
+		len(a.waits.Causes())+len(a.state.Notices) > 0 || hasDatabaseProblem(a.group) || !a.state.Database.WentBack.IsZero() ||
 		slices.ContainsFunc(a.state.Members, func(m *api.Member) bool { return m.Phase == api.MemberFailed || !m.NotReady.IsZero() })
 }

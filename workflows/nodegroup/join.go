@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -66,6 +67,9 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 	w.adopting = w.adopting && (len(out.Missing) > 0 || !same)
 	for _, f := range out.Members {
 		w.recordProgress(ctx, f, began, spent, opts.StartToCloseTimeout)
+	}
+	if out.Outage {
+		w.restartLimits(workflow.Now(ctx))
 	}
 	if out.Answered && w.beforeAPI() {
 		w.beginJoining(workflow.Now(ctx))
@@ -126,6 +130,18 @@ func (g *group) beginJoining(now time.Time) {
 	for _, m := range g.state.Members {
 		if m.Phase == api.MemberBooting {
 			m.Watched = 0
+		}
+	}
+}
+
+// restartLimits gives the joining members their full time again. After an outage, API servers and controllers may need minutes to start.
+func (w *joinWatch) restartLimits(now time.Time) {
+	for _, m := range w.state.Members {
+		if m.Phase == api.MemberBooting || m.Phase == api.MemberJoined {
+			m.Outage, m.Watched = now, 0
+			if m.Role == cluster.RoleWorker { // Talos answers on a control plane without the API
+				m.Boot.Since, m.Boot.Unanswered = time.Time{}, 0
+			}
 		}
 	}
 }

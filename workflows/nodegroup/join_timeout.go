@@ -95,7 +95,7 @@ func initialLimit(g *group, m *api.Member) (time.Duration, string) {
 // shownDeadline is MemberStatus.Deadline. A member fails later if no worker has watched it for a while.
 func shownDeadline(g *group, m *api.Member) time.Time {
 	if limit, _ := initialLimit(g, m); limit > 0 && !g.autoRepairs(m) {
-		return m.Since.Add(limit)
+		return afterOutage(m, m.Since).Add(limit)
 	}
 	return g.deadline(m)
 }
@@ -163,6 +163,14 @@ func (g *group) joinsSince(moment time.Time) time.Time {
 	return moment
 }
 
+// afterOutage is a moment of a member or, if it is later, the end of the last outage.
+func afterOutage(m *api.Member, moment time.Time) time.Time {
+	if moment.Before(m.Outage) {
+		return m.Outage
+	}
+	return moment
+}
+
 // deadline is when a member that is not ready counts as failed, or zero. The slot has
 // Timing.Provision in all, which its machines share equally. A machine must be running
 // after half of its share. One that answers after its restart is further than a new one would be, so it gets the rest.
@@ -170,7 +178,7 @@ func (g *group) deadline(m *api.Member) time.Time {
 	if !g.autoRepairs(m) || m.Adopted || m.Leaving() || m.Phase == api.MemberReady || m.Phase == api.MemberFailed {
 		return time.Time{}
 	}
-	whole := m.Accepted.Add(g.Timing().Provision)
+	whole := afterOutage(m, m.Accepted).Add(g.Timing().Provision)
 	if m.CloudID == "" || m.Begun.IsZero() {
 		return whole
 	}
@@ -185,7 +193,7 @@ func (g *group) deadline(m *api.Member) time.Time {
 	if !ran {
 		share /= 2
 	}
-	if due := g.joinsSince(m.Begun).Add(share); due.Before(whole) {
+	if due := g.joinsSince(afterOutage(m, m.Begun)).Add(share); due.Before(whole) {
 		return due
 	}
 	return whole

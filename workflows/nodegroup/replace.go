@@ -96,7 +96,7 @@ func (r *replacer) replaceOrFail(now time.Time, m *api.Member, why *api.Failure)
 		r.removeMember(now, m, plan.ForFailure, r.requiresEvidence)
 		return
 	}
-	again := m.CloudID != "" && m.Replaces < r.maxReplacements() && now.Before(m.Accepted.Add(r.Timing().Provision)) && r.state.Paused == nil
+	again := m.CloudID != "" && m.Replaces < r.maxReplacements() && now.Before(afterOutage(m, m.Accepted).Add(r.Timing().Provision)) && r.state.Paused == nil
 	current := m // has the slot
 	if m.CloudID != "" || m.Evidence.Unanswered || r.inProgress[m.ID] {
 		current = r.createReplacement(now, m, r.requiresEvidence)
@@ -121,7 +121,7 @@ func (r *replacer) replaceOrFail(now time.Time, m *api.Member, why *api.Failure)
 // m. drain says that m's node may have pods.
 func (r *replacer) createReplacement(now time.Time, m *api.Member, drain bool) *api.Member {
 	replacement := r.addMember(now, api.GroupMember{Instance: m.Instance, Aliases: m.Aliases, Origin: m.Origin, Accepted: m.Accepted, Replaces: m.Replaces + 1})
-	replacement.Overdue, m.Overdue = m.Overdue, ""
+	replacement.Overdue, m.Overdue, replacement.Outage = m.Overdue, "", m.Outage
 	if m.ProviderID != "" {
 		replacement.Aliases = append(slices.Clone(m.Aliases), m.ProviderID)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -15,7 +16,7 @@ func (g *group) status() api.GroupStatus {
 		Failure: g.state.Failure, Blocked: g.Blocked, Paused: g.state.Paused, Backoff: g.state.Backoff, Unknown: g.state.Unknown,
 		Requests: g.state.Requests[max(0, len(g.state.Requests)-maxShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
 		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
-		Store: g.state.Store, Backups: g.state.Backups, Watched: g.watchBegan, Waits: g.waits.Causes(),
+		Store: g.state.Store, Backups: g.state.Backups, Watched: g.watchBegan, Waits: g.waits.Causes(), Database: databaseOf(g),
 		// The comparison with the cloud reads the nodes, too, and is all that is known when a watch has just begun.
 		Read: g.lastRead(), ReadLife: g.Timing().Reconcile + missedReads*max(g.Timing().Nodes, time.Minute),
 		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,
@@ -27,6 +28,20 @@ func (g *group) status() api.GroupStatus {
 	}
 	slices.SortFunc(s.Members, func(a, b api.GroupMember) int { return cmp.Compare(a.ID, b.ID) })
 	return s
+}
+
+// databaseOf returns GroupStatus.Database. It is read with the ready nodes, so without them nothing is known.
+func databaseOf(g *group) cluster.DatabaseHealth {
+	if g.state.Database.Address == "" || len(g.readyNodeNames()) == 0 {
+		return cluster.DatabaseHealth{}
+	}
+	return g.state.Database
+}
+
+// hasDatabaseProblem reports whether the database, or a control plane's way to it, does not work.
+func hasDatabaseProblem(g *group) bool {
+	db := databaseOf(g)
+	return db.Fault != "" || len(db.NotServing) > 0
 }
 
 // missedReads is how many reads of the nodes may be missing before their state counts as unknown.
@@ -84,7 +99,7 @@ func (g *group) currentPhase() string {
 		return phasePaused
 	case g.state.Failure != nil || g.state.Backoff != nil || has(func(m *api.Member) bool { return m.Phase == api.MemberFailed }):
 		return phaseFailing
-	case !g.state.Silent.IsZero() || has(func(m *api.Member) bool { return m.Degraded() }):
+	case !g.state.Silent.IsZero() || hasDatabaseProblem(g) || has(func(m *api.Member) bool { return m.Degraded() }):
 		return phaseDegraded
 	case has(func(m *api.Member) bool { return m.Phase != api.MemberReady }):
 		return phaseScaling

@@ -94,10 +94,17 @@ func groupHolds(s api.GroupState, blocked string) []Line {
 		}
 		out = append(out, l)
 	}
-	if s.Store != "" {
+	switch db := s.Database; {
+	case s.Store != "":
 		out = append(out, Line{Text: "for the store, without which the state of the nodes is unknown: " + s.Store, Since: s.Silent})
-	} else if !s.Silent.IsZero() {
+	case !s.Silent.IsZero() && db.Fault != "":
+		out = append(out, Line{Text: "for the database, without which the Kubernetes API is down: " + db.Error, Since: s.Silent})
+	case len(db.NotServing) > 0:
+		out = append(out, Line{Text: "for the API server of " + strings.Join(db.NotServing, ", ") + ", which may not reach the database", Since: s.Silent})
+	case !s.Silent.IsZero():
 		out = append(out, Line{Text: "for the Kubernetes API, without which the state of the nodes is unknown", Since: s.Silent})
+	case db.Fault != "":
+		out = append(out, Line{Text: "for the database, without which backups fail: " + db.Error})
 	}
 	return out
 }
@@ -126,7 +133,7 @@ func GroupPage(ref cluster.Ref, title string, s api.GroupState, blocked string, 
 	} else if s.Failure != nil {
 		b.WriteString(fmt.Sprintf("**Failed (%s):** %s\n\n", s.Failure.Kind, Cell(s.Failure.Message)))
 	}
-	if len(degraded) > 0 {
+	if len(degraded) > 0 && !s.Database.Outage(!s.Silent.IsZero()) {
 		first := degraded[0]
 		b.WriteString(fmt.Sprintf("**%d not ready:** %s — if it does not come back: `%s`\n\n", len(degraded), Cell(first.Name+": "+first.Note),
 			remedy.Replace(ref.Name, first.Name)))

@@ -67,7 +67,10 @@ func (d *Database) CopyTo(host string) *Database {
 
 // GoBackTo gives the database the rows of a copy, which the control planes notice.
 func (d *Database) GoBackTo(earlier *Database) {
-	d.w.change(func() { *d.state, d.wentBack = *earlier.state.clone(), time.Now().UTC() })
+	d.w.change(func() {
+		d.forgetNodes(earlier.state)
+		*d.state, d.wentBack = *earlier.state.clone(), time.Now().UTC()
+	})
 }
 
 // Owner returns the cluster whose tables the database has.
@@ -116,7 +119,7 @@ func (w *World) hasStorage(m *machine) bool {
 		return k == nil
 	}
 	d, err := w.connect(k.Database)
-	if err != nil || d.state == nil || d.owner.UID != k.ClusterUID {
+	if err != nil || m.storage.noDatabase || d.state == nil || d.owner.UID != k.ClusterUID {
 		return false
 	}
 	if m.etcd.state = d.state; len(d.state.objects) == 0 { // Talos applies its manifests when the API answers
@@ -132,6 +135,9 @@ type databaseAPI struct{ w *World }
 
 func (a databaseAPI) on(db secrets.Database, f func(*Database) error) func() error {
 	return func() error {
+		if a.w.faults[DatabaseUnrouted] {
+			return fault.New(fault.Unavailable, "", "the database %s does not answer: no route to host", db.Address())
+		}
 		d, err := a.w.connect(db)
 		if err != nil {
 			return err

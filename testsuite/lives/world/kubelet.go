@@ -96,7 +96,7 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 	}
 	n := state.nodes[m.Name]
 	switch {
-	case m.isCutOff(), m.services != nil && m.services.held:
+	case m.isCutOff(), m.services != nil && (m.services.held || m.isStalled(n)):
 	case m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]: // it gets no certificate
 	case m.services != nil && (!m.controlPlane() || m.etcd != nil):
 		if !slices.Contains(m.services.kubeCAs, m.kubeletCA) {

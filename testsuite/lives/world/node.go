@@ -31,6 +31,7 @@ type machine struct {
 	cutOff bool
 	// brokenKubelet is the fault of World.BreakKubelet.
 	brokenKubelet bool
+	storage       storageFaults
 	// unreachable is what isCutOff has found for the network judged.
 	judged      network
 	unreachable bool

@@ -1,0 +1,111 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
+)
+
+// IDs of the notices about a database that cannot be used: by the cluster, and by the Ichor workers.
+const (
+	noticeDatabase        = "database"
+	noticeWorkersDatabase = "database for workers"
+)
+
+// InOutage reports whether the control planes' group knows that API servers fail for another reason than their machines.
+func (s GroupStatus) InOutage() bool { return s.Database.Outage(s.APISilent()) }
+
+// APISilent reports whether the Kubernetes API was asked, and has not answered.
+func (s GroupStatus) APISilent() bool { return !s.Silent.IsZero() && s.Store == "" }
+
+// DatabaseNotices tell of a database that cannot be used, and of control planes whose API server does not work. standing are the ids of the
+// notices that people know: none of them is over while its cause lasts.
+func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
+	var out []cluster.Notice
+	db := s.Database
+	down := knownSilent(s, standing)
+	if db.Fault != "" && (!down || slices.Contains(standing, noticeWorkersDatabase)) {
+		means := "The cluster works, but backups and changes fail."
+		if db.Fault != cluster.DatabaseUnreachable {
+			means = "Backups and changes fail. The Kubernetes API may stop when the control planes connect again."
+		}
+		out = append(out, cluster.Notice{
+			ID: noticeWorkersDatabase, Type: cluster.NoticeDatabase, What: "the Kubernetes API answers, but for the Ichor workers " + db.Error,
+			Means: means, Do: databaseAdvice(s, "check the network path from the Ichor workers to the database"), Passing: true,
+		})
+	}
+	if db.Fault != "" && down {
+		out = append(out, cluster.Notice{
+			ID: noticeDatabase, Type: cluster.NoticeDatabase, What: "the Kubernetes API is down, because " + db.Error,
+			Means: "Pods keep running, and no machine is rebooted or replaced. The API returns with the database.",
+			Do:    databaseAdvice(s, "start the database, or repair the network path to it"), Passing: true,
+		})
+	}
+	if s.APISilent() {
+		return out // SilentAdvice names one control plane for all
+	}
+	for _, m := range notServing(s) {
+		out = append(out, cluster.Notice{
+			ID: "API server " + m.Name, Type: cluster.NoticeAPIServer, What: "control plane " + m.Name + " runs, but its API server does not work",
+			Means: "The other control planes serve the Kubernetes API. Node repair has stopped.", Do: kineAdvice(m), Passing: true,
+		})
+	}
+	return out
+}
+
+// knownSilent is APISilent. Without the store the API is not asked, which does not end an outage that people know of.
+func knownSilent(s GroupStatus, standing []string) bool {
+	return s.APISilent() || !s.Silent.IsZero() && slices.Contains(standing, noticeDatabase)
+}
+
+// outageExplains reports whether a control plane is not ready without being known to be down.
+func outageExplains(s GroupStatus, m GroupMember, standing []string) bool {
+	isNew := s.Database.Outage(knownSilent(s, standing)) && !slices.Contains(standing, "node "+m.Name)
+	return m.Degraded() && m.CloudState != cloud.MachineStopped && (slices.Contains(s.Database.NotServing, m.Name) || isNew)
+}
+
+func notServing(s GroupStatus) []GroupMember {
+	return slices.DeleteFunc(slices.Clone(s.Members), func(m GroupMember) bool { return !slices.Contains(s.Database.NotServing, m.Name) })
+}
+
+// databaseAdvice is the remedy for the fault of a database. reach is that for one that does not answer.
+func databaseAdvice(s GroupStatus, reach remedy.Remedy) remedy.Remedy {
+	apply := "give the reference in " + cluster.KineURLField + " the new URL, then run: " + remedy.ApplyEdited(remedy.File)
+	switch s.Database.Fault {
+	case cluster.DatabaseRefuses:
+		return "undo the change at the database; or, for a new password, " + apply
+	case cluster.DatabaseUnusable:
+		return "if the objects are in another database, " + apply + "; if they are lost, choose a backup to restore: " + remedy.ListBackups(s.Cluster.Name)
+	case cluster.DatabaseUnreachable:
+	}
+	return reach + "; if it has moved, " + apply
+}
+
+func kineAdvice(m GroupMember) remedy.Remedy {
+	return "check the network path from " + remedy.Remedy(m.Name) + " to the database, and the log of kine: " + remedy.KineLog(m.Address, m.Name)
+}
+
+// SilentAdvice is the remedy for a Kubernetes API that is silent although the database answers and control planes run; empty otherwise.
+func SilentAdvice(s GroupStatus) remedy.Remedy {
+	if planes := notServing(s); len(planes) > 0 {
+		return kineAdvice(planes[0])
+	}
+	return ""
+}
+
+// WentBackNotices tell that a database has lost writes.
+func WentBackNotices(s GroupStatus) []cluster.Notice {
+	db := s.Database
+	if db.WentBack.IsZero() {
+		return nil
+	}
+	return []cluster.Notice{{
+		ID: "went back " + db.WentBack.UTC().String(), Type: cluster.NoticeWentBack, Since: db.WentBack,
+		What: "the database " + db.Address + " was found in an earlier state at " + db.WentBack.UTC().Format(Minutes) + ", so its last writes were lost",
+		Means: "The API servers were restarted. Newer objects are gone and deleted ones are back, also Nodes and PersistentVolumes. " +
+			"Worker nodes are protected from deletion as after a restore.",
+		Do: "find what the cluster has lost: " + remedy.Drift(s.Cluster.Name),
+	}}
+}

@@ -1,0 +1,44 @@
+package api
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+func TestNoticesInAnOutageOfTheDatabase(t *testing.T) {
+	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	for name, tc := range map[string]struct {
+		store    string
+		machine  cloud.MachineState
+		standing []string
+		want     []string
+	}{
+		"it explains the API and a node":      {want: []string{noticeDatabase}},
+		"it does not explain a stopped one":   {machine: cloud.MachineStopped, want: []string{"node a", noticeDatabase}},
+		"it does not end an earlier notice":   {standing: []string{"node a", noticeSilent}, want: []string{"node a", noticeSilent, noticeDatabase}},
+		"it began for the workers":            {standing: []string{noticeWorkersDatabase}, want: []string{noticeWorkersDatabase, noticeDatabase}},
+		"a lost store does not end it":        {store: "away", standing: []string{noticeDatabase}, want: []string{"store", noticeDatabase}},
+		"a lost store does not make it worse": {store: "away", standing: []string{"node a"}, want: []string{"node a", "store", noticeWorkersDatabase}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := GroupStatus{
+				GroupFacts: GroupFacts{Role: cluster.RoleControlPlane}, Target: 1, Silent: at, Store: tc.store,
+				Database: cluster.DatabaseHealth{Address: "db:5432/kubernetes", Fault: cluster.DatabaseUnreachable},
+				Members:  []GroupMember{{MemberStatus: MemberStatus{Name: "a", Phase: MemberReady}}},
+			}
+			s.Members[0].NotReady, s.Members[0].CloudState = at, tc.machine
+			var got []string
+			for _, n := range GroupNotices(s, tc.standing, at) {
+				got = append(got, n.ID)
+			}
+			if diff := cmp.Diff(tc.want, got); diff != "" {
+				t.Error(diff)
+			}
+		})
+	}
+}
