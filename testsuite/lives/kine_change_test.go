@@ -322,6 +322,7 @@ func TestKineOutlastsOtherChanges(t *testing.T) {
 
 func TestAMachinesOwnPatchKeepsKine(t *testing.T) {
 	withMovingDatabase(t, file{planes: 1, max: 3, pool: true}, func(l *moving) {
+		l.t.Chdir(l.t.TempDir())
 		l.providePool()
 		l.answers(0, applyKine)
 		name := "name: " + l.names(planes)[0] + "\n"
