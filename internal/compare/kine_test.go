@@ -81,6 +81,5 @@ func TestKineFitsIntoTheUserDataOfAWS(t *testing.T) {
 		if _ = w.Close(); err != nil || packed.Len() > aws.UserDataMax || len(fits) < 4<<10 {
 			t.Errorf("%s: a patch of %d bytes gives user data of %d: %v", v.contract, len(fits), packed.Len(), err)
 		}
-		t.Log(len(fits), packed.Len())
 	}
 }

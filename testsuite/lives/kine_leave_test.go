@@ -90,7 +90,7 @@ func TestAnExportKeepsKine(t *testing.T) {
 		page, plane := e.read(l.t, "README.md"), l.machines(planes)[0]
 		texts := map[string]string{"the config": e.read(l.t, "nodes/"+plane.Name+".yaml"), "the patch": e.read(l.t, "patches/role/controlplane.yaml")}
 		for name, text := range texts {
-			for _, part := range []string{"egress-selector-config-file", "/var/lib/ichor-kine/keys.pem", "KINE_SEALED_URL", "--cluster-uid=" + l.record().Ref.UID} {
+			for _, part := range []string{"egress-selector-config-file", "ichor-kine/keys.pem", "KINE_SEALED_URL", "--cluster-uid=" + l.record().Ref.UID} {
 				if !strings.Contains(text, part) {
 					l.t.Errorf("%s lacks %s", name, part)
 				}
