@@ -199,7 +199,7 @@ func (r *recovery) restore(ctx workflow.Context) error {
 		return err
 	}
 	nodes := activities.ControlPlanes(r.control.reachable())
-	if err := r.ConnectRestored(ctx, nodes); err != nil {
+	if err := runbook.ConnectRestored(ctx, &r.Runbook, nodes); err != nil {
 		return err
 	}
 	at := slices.IndexFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == rec.BootstrapMachine })

@@ -342,7 +342,7 @@ func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 	target, peers := nodes[at], slices.Delete(slices.Clone(nodes), at, at+1)
 	s.SetDetail(ctx, stepRestore, "on %s", target.Node.Name)
 	return s.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
-		if err := s.ConnectRestored(ctx, nodes); err != nil {
+		if err := runbook.ConnectRestored(ctx, s.Runbook, nodes); err != nil {
 			return err
 		}
 		return runbook.DoDisruptive(ctx, s.Disruption(plan.ForRestore), s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap),
