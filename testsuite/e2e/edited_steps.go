@@ -32,12 +32,18 @@ func (e *Edited) AnotherOffice() {
 // mark is an object that every change of the control planes must keep.
 const mark = "made-by-one-control-plane"
 
-// OneToThree adds two control planes to one, and kills the worker after the second has joined, while it creates the third.
-func (e *Edited) OneToThree() {
+// Mark writes the object that WantQuorumOf requires.
+func (e *Edited) Mark() {
+	e.T.Helper()
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: mark}}
 	if _, err := e.Kube(EditedName).CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(e.T.Context(), object, metav1.CreateOptions{}); err != nil {
 		e.T.Fatal(err)
 	}
+}
+
+// OneToThree adds two control planes to one, and kills the worker after the second has joined, while it creates the third.
+func (e *Edited) OneToThree() {
+	e.Mark()
 	e.ResetQuorum()
 	machines := len(e.MachinesOf(EditedName))
 	e.Edit(func(s *cluster.Spec) { s.ControlPlane.Replicas = 3 })

@@ -58,6 +58,7 @@ func createdWithAnAddon(s *kinetest.System) {
 	s.WantReady(kinetest.Name, map[string]int{cluster.ControlPlaneGroup: 3, "general": 1})
 	s.WantNodes(kinetest.Name, 4)
 	s.Ichor(e2e.OK, []string{"No changes"}, "plan", "-f", s.Path)
+	s.Mark()
 	s.Put("first")
 	for _, key := range append(kinetest.KeysOf("first"), "/registry/shop.example.com/shelves/shop/first", "/registry/secrets/shop/sh.helm.release.%") {
 		if s.Rows(key) == 0 {
@@ -129,6 +130,7 @@ func upgradesLoseNoWrite(s *kinetest.System) {
 
 func replacementLosesNoWrite(s *kinetest.System) {
 	old := s.ControlPlanes()[0]
+	s.ResetQuorum()
 	s.WhileWriting(func() { s.Ichor(e2e.OK, nil, "replace", kinetest.Name, old) })
 	if now := s.ControlPlanes(); slices.Contains(now, old) {
 		s.T.Errorf("the control planes are %v, after %s was replaced", now, old)
