@@ -252,7 +252,7 @@ func TestTheDatabaseGoesBack(t *testing.T) {
 		at := time.Now().UTC().Format(api.Minutes)
 		l.told(3*time.Minute, "DatabaseWentBack begun")
 		l.wantTexts("ichor status", l.run("status", demo).out, at+", "+lost, string(remedy.RestartKubelet(newer.Public)), string(remedy.Unprotect(demo)))
-		advice.Look(l.t, l.person("status", demo), lost, remedy.Drift(demo), demo)
+		l.says(string(remedy.Drift(demo)), "status", demo)
 
 		l.told(12 * time.Minute)
 		l.wantEvents(since, world.Rebooted, 1)
