@@ -77,13 +77,15 @@ func (d database) connect(ctx context.Context) (*pgx.Conn, error) {
 }
 
 // state reads the owner, and whether one of some rows is missing that no compaction has removed. A sequence that is behind the rows, as
-// logical replication leaves it, has gone back, too: new rows would be older than those that they replace.
+// logical replication leaves it, has gone back, too: new rows would be older than those that they replace. Kubernetes never deletes all
+// namespaces, so a table that had one and has none was emptied, or is being copied.
 const state = `
 	SELECT uid, epoch, EXISTS (
 		SELECT FROM unnest($1::bigint[], $2::text[]) AS seen (id, name)
 		WHERE seen.id > (SELECT coalesce(max(prev_revision), 0) FROM kine WHERE name = 'compact_rev_key')
 			AND (SELECT name FROM kine WHERE id = seen.id) IS DISTINCT FROM seen.name)
-		OR (SELECT last_value FROM kine_id_seq) < (SELECT coalesce(max(id), 0) FROM kine)
+		OR (SELECT last_value FROM kine_id_seq) < (SELECT coalesce(max(id), 0) FROM kine),
+		filled, EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%')
 	FROM ichor_cluster`
 
 // check returns nil if the database is the cluster's, and has all that the API server may know. It raises one that has gone back.
@@ -91,19 +93,21 @@ func (d database) check(ctx context.Context, conn *pgx.Conn) error {
 	defer d.seen.save()
 	known := d.seen.snapshot()
 	var (
-		uid   string
-		epoch int64
-		lost  bool
+		uid                      string
+		epoch                    int64
+		lost, filled, namespaces bool
 	)
 	within, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	switch err := conn.QueryRow(within, state, known.Revisions, known.Keys).Scan(&uid, &epoch, &lost); {
+	switch err := conn.QueryRow(within, state, known.Revisions, known.Keys).Scan(&uid, &epoch, &lost, &filled, &namespaces); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return errors.New("its table ichor_cluster names no cluster")
 	case err != nil:
 		return fmt.Errorf("read the table ichor_cluster: %w", err)
 	case uid != d.clusterUID:
 		return fmt.Errorf("it belongs to the cluster with the uid %q, not to %q", uid, d.clusterUID)
+	case filled && !namespaces: // kubelets would end all pods
+		return errors.New("its table kine has lost the cluster's objects; bring them back, or restore a backup")
 	case known.Epoch == nil:
 		d.seen.enter(epoch, false)
 		known = d.seen.snapshot()
@@ -120,6 +124,10 @@ func (d database) check(ctx context.Context, conn *pgx.Conn) error {
 		return errRaised // the next check enters the new epoch
 	}
 	d.seen.confirm(len(known.Revisions))
+	if namespaces && !filled {
+		_, err := conn.Exec(within, `UPDATE ichor_cluster SET filled = true`)
+		return err
+	}
 	return nil
 }
 

@@ -16,13 +16,14 @@ import (
 // tables creates both tables. kine adds its indexes when it starts.
 //
 // epoch is the revision to which the database was last raised: every lower one counts as compacted, and ichor-kine restarts its API server
-// when it changes. restored_by names the last restore, and went_back_at is DatabaseState.WentBack.
+// when it changes. restored_by names the last restore, and went_back_at is DatabaseState.WentBack. ichor-kine sets filled when it first
+// sees a namespace. Kubernetes never deletes all of them, so a table without one has lost its objects from then on.
 //
 // Source of the table kine: pkg/drivers/pgsql of kine v0.17.8.
 const tables = `
 CREATE TABLE IF NOT EXISTS ichor_cluster (
 	one boolean PRIMARY KEY DEFAULT true CHECK (one), name text NOT NULL, uid text NOT NULL,
-	epoch bigint NOT NULL DEFAULT 0, restored_by text NOT NULL DEFAULT '', went_back_at timestamptz);
+	epoch bigint NOT NULL DEFAULT 0, restored_by text NOT NULL DEFAULT '', went_back_at timestamptz, filled boolean NOT NULL DEFAULT false);
 CREATE TABLE IF NOT EXISTS kine (
 	id bigserial PRIMARY KEY, name text COLLATE "C", created integer, deleted integer, create_revision bigint, prev_revision bigint,
 	lease integer, value bytea, old_value bytea)`
@@ -36,17 +37,15 @@ var writing = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
 // Inspect reads what a database has, and changes nothing.
 func Inspect(ctx context.Context, db secrets.Database) (out cluster.DatabaseState, err error) {
 	err = inTransaction(ctx, db, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-		if out, err = inspect(ctx, db, tx); err != nil || !out.Objects || !out.MayUse {
-			return err
-		}
-		return tx.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%')`).Scan(&out.Emptied)
+		out, err = inspect(ctx, db, tx)
+		return err
 	})
 	return out, err
 }
 
 func inspect(ctx context.Context, db secrets.Database, tx pgx.Tx) (cluster.DatabaseState, error) {
 	out := cluster.DatabaseState{Address: db.Address()}
-	var named bool
+	var named, filled bool
 	err := tx.QueryRow(ctx, `
 		SELECT coalesce(bool_or(relname = 'ichor_cluster'), false), coalesce(bool_or(relname = 'kine'), false),
 			coalesce(bool_and(pg_has_role(relowner, 'USAGE')), true), coalesce(has_schema_privilege(current_schema(), 'CREATE'), false)
@@ -56,13 +55,18 @@ func inspect(ctx context.Context, db secrets.Database, tx pgx.Tx) (cluster.Datab
 		return out, err
 	}
 	var wentBack *time.Time
-	err = tx.QueryRow(ctx, `SELECT name, uid, went_back_at FROM ichor_cluster`).Scan(&out.Owner.Name, &out.Owner.UID, &wentBack)
+	err = tx.QueryRow(ctx, `SELECT name, uid, went_back_at, filled FROM ichor_cluster`).Scan(&out.Owner.Name, &out.Owner.UID, &wentBack, &filled)
 	if wentBack != nil {
 		out.WentBack = wentBack.UTC()
 	}
 	if errors.Is(err, pgx.ErrNoRows) {
 		return out, nil
 	}
+	if err != nil || !out.Objects || !out.MayUse {
+		return out, err
+	}
+	err = tx.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%')`).Scan(&out.Emptied)
+	out.Objects = !filled || !out.Emptied
 	return out, err
 }
 

@@ -25,7 +25,7 @@ func TestClaimAndDrop(t *testing.T) {
 	d, ctx := newDatabase(t, shared), t.Context()
 	empty := cluster.DatabaseState{Address: fmt.Sprintf("127.0.0.1:%d/%s", shared.Port, d.name), MayCreate: true, MayUse: true}
 	taken := empty
-	taken.Owner, taken.Objects = demo, true
+	taken.Owner, taken.Objects, taken.Emptied = demo, true, true
 	for i, step := range []struct {
 		do   func() error
 		want cluster.DatabaseState

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	client "github.com/ichor-project/ichor/internal/postgres"
 	"github.com/ichor-project/ichor/testsuite/postgres"
 )
@@ -232,4 +234,34 @@ func TestSequenceIsBehindTheRows(t *testing.T) {
 	p.restartKilled()
 	p.put("/registry/b", "new", objects[1].Modified)
 	p.want("/registry/b", "new")
+}
+
+func TestAnEmptiedDatabaseIsNeitherServedNorBackedUp(t *testing.T) {
+	t.Parallel()
+	const namespace = "/registry/namespaces/default"
+	d := claimed(t, shared)
+	p := startPlane(t, d.Database)
+	p.put(namespace, "a", 0)
+	until(t, func() error {
+		if d.number(`SELECT count(*) FROM ichor_cluster WHERE filled`) == 0 {
+			return errors.New("the program has not noted the namespace")
+		}
+		return nil
+	})
+	backup := d.keys()
+	d.exec(`DELETE FROM kine`)
+	for _, p := range []*plane{p, newPlane(t)} { // also a new control plane, which knows no rows
+		if p.program == nil {
+			p.start(d.Database)
+			p.apiServer = p.connect(p.certificate("kube-apiserver"))
+		}
+		p.awaitLog("has lost the cluster's objects", 1)
+		p.awaitUnavailable()
+		p.wantRestarts(0)
+	}
+	wantError(t, client.Read(t.Context(), d.Database, demo, func(cluster.StoredKey) error { return nil }), fault.Invalid, "does not have the objects")
+
+	must(t, d.replace("first", backup...))
+	p.restartKilled()
+	p.want(namespace, "a")
 }
