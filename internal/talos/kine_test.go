@@ -164,6 +164,7 @@ func TestPatchesCannotChangeKine(t *testing.T) {
 			apiServer("extraArgs: {egress_selector_config_file: ['']}"):             egressFlag,
 			apiServer("extraArgs: {egress-selector-config-file: {$patch: delete}}"): egressFlag,
 			apiServer("extraArgs: {etcd-servers-overrides: '/events#https://a'}"):   "etcd-servers-overrides",
+			apiServer("extraArgs: {etcd-prefix: /a}"):                               "etcd-prefix",
 			apiServer("extraArgs: {v: '2'}"):                                        "",
 
 			"machine: {pods: [" + fmt.Sprintf(pod, kinePod) + "]}":         "static pod",

@@ -52,6 +52,7 @@ func kinePartsOf(cfg coreconfig.Provider) []kinePart {
 	return []kinePart{
 		{"the flag " + egressFlag + " of kube-apiserver", flags[egressFlag]},
 		{"the flag etcd-servers-overrides of kube-apiserver", flags["etcd-servers-overrides"]},
+		{"the flag etcd-prefix of kube-apiserver", flags["etcd-prefix"]}, // a database without /registry/namespaces counts as empty
 		{"kube-apiserver's mount of " + kineShared, mounts},
 		{"the static pod " + kinePod, fmt.Sprint(kinePods(cfg))},
 		{"a file of " + kinePod, files},
