@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"go.temporal.io/sdk/activity"
 
@@ -71,14 +72,14 @@ func (b *Backups) PruneBackups(ctx context.Context, in PruneBackupsInput) (Prune
 		}
 		stores = append(stores, former)
 	}
-	if err := prune(ctx, stores, rec.Spec.Backup.Kept(b.Settings.Keep), lastStarted(own.all, b.Now()), &out); err != nil {
+	if err := b.prune(ctx, stores, rec.Spec, lastStarted(own.all, b.Now()), &out); err != nil {
 		return out, err
 	}
 	return out, b.forgetEmpty(ctx, in.Ref, stores[1:])
 }
 
 // prune deletes the backups that others replace, wherever those are, except for the one with the key started.
-func prune(ctx context.Context, stores []*keptBackups, keep cluster.BackupKeep, started string, out *PruneBackupsResult) error {
+func (b *Backups) prune(ctx context.Context, stores []*keptBackups, spec cluster.Spec, started string, out *PruneBackupsResult) error {
 	in := map[string]*keptBackups{} // by key
 	var ages []plan.BackupAge
 	for _, p := range stores {
@@ -88,13 +89,13 @@ func prune(ctx context.Context, stores []*keptBackups, keep cluster.BackupKeep, 
 				in[s.Key] = p
 				age := plan.BackupAge{Name: s.Key, At: s.At, Proven: s.Sound()}
 				if s.Proof != nil {
-					age.Members = s.Proof.Members
+					age.Members = membersOf(spec, s.Proof.EtcdSnapshot)
 				}
 				ages = append(ages, age)
 			}
 		}
 	}
-	for _, key := range plan.ExpiredBackups(ages, keep) {
+	for _, key := range plan.ExpiredBackups(ages, spec.Backup.Kept(b.Settings.Keep)) {
 		if key == started {
 			continue
 		}
@@ -109,6 +110,17 @@ func prune(ctx context.Context, stores []*keptBackups, keep cluster.BackupKeep, 
 		}
 	}
 	return nil
+}
+
+// leastRaise is how far the revision of a database rises at least, at a restore and after it has gone back.
+const leastRaise = 1_000_000_000
+
+// membersOf returns names that backups share only if nothing was dropped between them. A database has no members, so its revision tells that.
+func membersOf(spec cluster.Spec, has cluster.EtcdSnapshot) []string {
+	if spec.UsesKine() {
+		return []string{strconv.FormatInt(has.Revision/leastRaise, 10)}
+	}
+	return has.Members
 }
 
 // forgetEmpty deletes the copies of the record from former stores without backups, and forgets these stores.

@@ -138,6 +138,26 @@ func TestPruneBackupsKeepsTheTestedOne(t *testing.T) {
 	}
 }
 
+// The last backup before a database went back has writes that the later ones lack.
+func TestPruneBackupsKeepsWhatADatabaseHasLost(t *testing.T) {
+	s := fixture.New()
+	s.Rec.Spec.Datastore = cluster.DatastoreKine
+	stores := newStores(s)
+	open, _ := stores.Open(t.Context(), "")
+	backups := open.(*fakeStore)
+	var keys []string
+	for minute, revision := range []int64{100, 200, 200 + leastRaise, 300 + leastRaise} {
+		key := backupPrefix(fixture.Ref) + wire.ScheduledSnapshot + time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC).Format(wire.SnapshotTime)
+		backups.bodies[key], backups.proofs[key] = "all", cluster.BackupProof{EtcdSnapshot: cluster.EtcdSnapshot{Revision: revision}}
+		keys = append(keys, key)
+	}
+	_, err := fixture.Act(t, backupsOf(s, stores, nil).PruneBackups, PruneBackupsInput{Ref: fixture.Ref})
+	fixture.WantType(t, err, "")
+	if left, want := plan.SortedKeys(backups.bodies), []string{keys[1], keys[3]}; !slices.Equal(left, want) {
+		t.Errorf("left are %v, want %v", left, want)
+	}
+}
+
 // Two URLs may lead to one store, such as after a change of a parameter. No backup in it replaces itself.
 func TestPruneBackupsOfOneStoreWithTwoURLs(t *testing.T) {
 	s := fixture.New()
