@@ -1,7 +1,6 @@
 package datastore
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/e2e/kinetest"
 	"github.com/ichor-project/ichor/testsuite/stack"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 const keptObjects = "with the objects in its database"
@@ -54,9 +52,13 @@ func TestLostMachinesAndObjects(t *testing.T) {
 	s.Create()
 	s.Step("4 all machines are destroyed right after a write", recoveryNeedsNoBackup)
 	s.Put("shop")
-	var backup api.BackupResult
-	out := s.Ichor(e2e.OK, nil, "backup", kinetest.Name, "-o", "json").Stdout
-	s.Must(json.Unmarshal([]byte(out), &backup))
+	s.Ichor(e2e.OK, []string{"is stored and verified"}, "backup", kinetest.Name)
+	rec, _, err := s.Store().Record(t.Context(), kinetest.Name)
+	s.Must(err)
+	backup, err := s.Store().Backups().Last(t.Context(), rec.Ref, cluster.StoredBackup.Sound)
+	if s.Must(err); backup == nil {
+		t.Fatal("there is no complete backup")
+	}
 	for _, step := range []struct {
 		name string
 		do   func(*kinetest.System, string)
@@ -66,7 +68,7 @@ func TestLostMachinesAndObjects(t *testing.T) {
 		{"8 a restore fills an empty database", restoreFillsAnEmptyDatabase},
 		{"8 a recovery fills an empty database only when it is told to", recoveryFillsAnEmptyDatabase},
 	} {
-		s.Step(step.name, func(s *kinetest.System) { step.do(s, backup.Backup.Key) })
+		s.Step(step.name, func(s *kinetest.System) { step.do(s, backup.Key) })
 	}
 	s.Step("12 the password is in no history", (*kinetest.System).WantNoPassword)
 }
