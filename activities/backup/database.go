@@ -47,24 +47,31 @@ type PrepareDatabaseInput struct {
 	Restoring cluster.Restoring `json:"restoring,omitzero"`
 }
 
-// PrepareDatabase checks the database as FindObjects does, records it for new control planes, and returns the record. Safe to repeat.
-func (rs *Restores) PrepareDatabase(ctx context.Context, in PrepareDatabaseInput) (cluster.Record, error) {
+// PrepareDatabaseResult has the record, and whether the database that it names has the cluster's objects.
+type PrepareDatabaseResult struct {
+	Record cluster.Record `json:"record"`
+	Holds  bool           `json:"holds,omitempty"`
+}
+
+// PrepareDatabase checks the database as FindObjects does, and records it for new control planes. Safe to repeat.
+func (rs *Restores) PrepareDatabase(ctx context.Context, in PrepareDatabaseInput) (out PrepareDatabaseResult, err error) {
 	defer attempt.Heartbeat(ctx, "recording the database")()
 	rec, _, err := activities.ReadRecord(ctx, rs.Store, in.Ref)
 	if err != nil {
-		return rec, err
+		return out, err
 	}
-	k, _, err := wantedDatabase(ctx, rs.Databases, rec, nil, in.ObjectsInput)
+	k, holds, err := wantedDatabase(ctx, rs.Databases, rec, nil, in.ObjectsInput)
 	if err == nil {
 		_, err = rs.Databases.Record(ctx, rs.Now, in.Ref, k)
 	}
 	if err != nil {
-		return rec, err
+		return out, err
 	}
-	return activities.SwapRecord(ctx, rs.Store, rs.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+	rec, err = activities.SwapRecord(ctx, rs.Store, rs.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		rec.Restoring = in.Restoring
 		return true, nil
 	})
+	return PrepareDatabaseResult{Record: rec, Holds: holds}, err
 }
 
 // RestoreObjectsInput names a snapshot for the recorded database.

@@ -219,6 +219,26 @@ func TestKineRestoreIntoAnEmptyDatabase(t *testing.T) {
 	})
 }
 
+// The lost database is found while a restore into an empty one is interrupted.
+func TestKineRestoreSavesWhatItFindsLater(t *testing.T) {
+	strickenInACloud(t, file{planes: 1, max: 3}, func(s *stricken) {
+		key := s.backUp()
+		s.db.SetObject(lastObject, true)
+		found := s.db.CopyTo("found")
+		s.db.Erase()
+		s.cancelWhen("restore demo --snapshot "+key, "the restore is recorded", func() bool { return s.record().Restoring.Key == key })
+		s.use("found", found)
+		said := s.does("restore demo --yes --snapshot " + key)
+		s.wantObjects()
+		undo := regexp.MustCompile(`from before this run back, run:\s+ichor restore demo --snapshot (\S+?)\.?\s`).FindStringSubmatch(said)
+		if undo == nil {
+			s.t.Fatalf("the objects have no backup:\n%s", said)
+		}
+		s.does("restore demo --yes --snapshot " + undo[1])
+		s.wantObjects(lastObject)
+	})
+}
+
 // An API server must not be older than one that has written the objects.
 func TestKineRestoreDuringAnUpgrade(t *testing.T) {
 	strickenInACloud(t, file{planes: 1, max: 3}, func(s *stricken) {

@@ -36,8 +36,8 @@ const databaseAttempts = 3
 // the input names takes the objects back.
 type kineRestoration struct {
 	*restoration
-	// holds says that the database had the cluster's objects when the run began.
-	holds bool
+	// holds says that the database had the cluster's objects at its last check. continues says that an earlier run has begun the restore.
+	holds, continues bool
 	// unused is the key of the backup that a recovery has named and does not need.
 	unused string
 	// undo is what the result says about the objects that were replaced.
@@ -158,34 +158,51 @@ func (k *kineRestoration) resetOld(ctx workflow.Context) error {
 // prepare records the database for the new control planes, and which restore replaces its objects.
 func (k *kineRestoration) prepare(ctx workflow.Context) error {
 	restoring := k.record.Restoring
-	if k.loads() && restoring.Since.IsZero() {
+	if k.continues = !restoring.Since.IsZero(); k.loads() && !k.continues {
 		restoring = cluster.Restoring{Since: workflow.Now(ctx).UTC(), Undoable: k.holds}
 	}
 	restoring.Key = k.in.Snapshot.Key
-	return k.RetryWhenResumed(ctx, "database", func(ctx workflow.Context) error {
-		rec, err := runbook.Call(ctx, &k.Caller, k.Short(stepPrepare), runbook.ARestores.PrepareDatabase,
+	err := k.RetryWhenResumed(ctx, "database", func(ctx workflow.Context) error {
+		out, err := runbook.Call(ctx, &k.Caller, k.Short(stepPrepare), runbook.ARestores.PrepareDatabase,
 			backup.PrepareDatabaseInput{ObjectsInput: k.objects(), Restoring: restoring})
 		if err == nil {
-			k.record = rec
+			k.record, k.holds = out.Record, out.Holds // the references may name another database by now
 		}
 		return err
 	})
+	if err == nil && k.in.OnlyIfGone && k.loads() && k.holds {
+		return runbook.Fail(fault.Conflict, "the database has the cluster's objects by now, so the backup was not loaded; to go on with them, run: %s",
+			remedy.Recover(k.in.Cluster))
+	}
+	return err
 }
 
-// save backs up the objects that are about to be replaced, under one name for all runs. Rows that cannot be read may be the reason for the restore.
+// save backs up the objects that are about to be replaced, under one name for all runs. If the database may have got others since, these get a
+// backup of their own: only the database knows whether they are the restored ones.
 func (k *kineRestoration) save(ctx workflow.Context) error {
-	if !k.record.Restoring.Undoable {
+	began := k.record.Restoring
+	if began.Undoable {
+		if err := k.saveAt(ctx, began.Since, "the restore"); err != nil || !k.continues {
+			return err
+		}
+	}
+	if !k.holds {
 		return nil
 	}
+	return k.saveAt(ctx, workflow.Now(ctx), "this run")
+}
+
+// saveAt takes the backup of a time, and notes it for the result. Rows that cannot be read may be the reason for the restore.
+func (k *kineRestoration) saveAt(ctx workflow.Context, at time.Time, before string) error {
 	return k.RetryWhenResumed(ctx, "backup", func(ctx workflow.Context) error {
-		key, err := k.backUp(ctx, k.record.Restoring.Since)
+		key, err := k.backUp(ctx, at)
 		switch {
 		case runbook.KindOf(err) == fault.Invalid:
-			k.undo = ". The objects from before the restore could not be backed up: " + runbook.MessageOf(err)
+			k.undo += ". The objects from before " + before + " could not be backed up: " + runbook.MessageOf(err)
 		case err != nil:
 			return err
 		default:
-			k.undo = ". To get the objects from before the restore back, run: " + string(remedy.RestoreFrom(k.in.Cluster, key))
+			k.undo += ". To get the objects from before " + before + " back, run: " + string(remedy.RestoreFrom(k.in.Cluster, key))
 			k.SetDetail(ctx, stepSave, "%s", key)
 		}
 		return nil
