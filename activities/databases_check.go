@@ -41,8 +41,12 @@ func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, k cluster.
 	if rec.Phase == cluster.PhaseReady {
 		use = plan.HoldsCluster
 	}
-	if _, err := d.Check(ctx, want.Database, rec.Ref, use); err != nil || len(rec.Pinned.BaseConfig) == 0 || !rec.Spec.UsesKine() {
+	state, err := d.Check(ctx, want.Database, rec.Ref, use)
+	if err != nil || !rec.Spec.UsesKine() {
 		return false, err
+	}
+	if len(rec.Pinned.BaseConfig) == 0 {
+		return false, refuseKept(rec, state)
 	}
 	has, err := d.Recorded(ctx, rec)
 	if err != nil || has.Database.Equal(want.Database) {
@@ -53,6 +57,15 @@ func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, k cluster.
 			"set the previous value again, or begin anew after: %s", cluster.KineCAField, has.Database.Address(), remedy.Delete(name))
 	}
 	return rec.Phase == cluster.PhaseReady, nil
+}
+
+// refuseKept fails if a creation finds objects before it has machine configs. A run that is reset after the deletion of its cluster has the
+// same uid. Its new keys could not read them, and its rollback would drop them.
+func refuseKept(rec cluster.Record, has cluster.DatabaseState) error {
+	if rec.Recovery != nil || !has.Objects || has.Emptied {
+		return nil
+	}
+	return fault.New(fault.Invalid, "", "the database %s has the objects of the deleted cluster %q; name an empty database", has.Address, rec.Ref.Name)
 }
 
 // checkAccount adds the problem of a spec's database to the result of CheckAccount.

@@ -138,7 +138,7 @@ func (d *Datastore) compareNodes(
 			// Sessions outlast a password. At another address, they may be those of a database that only this worker cannot reach.
 			if nodes[i].Lost = true; nodes[i].Serves && db.Address() != want.Database.Address() {
 				return nil, fault.New(fault.Unsafe, "", "%s still works with the database %s, which the worker cannot use, so %s may be a copy that would "+
-					"split the cluster; stop %[2]s or end its sessions first; see %[4]s",
+					"split the cluster; stop %[2]s or end its sessions first, and make sure that the copy has its last writes; see %[4]s",
 					nodes[i].Node.Name, db.Address(), want.Database.Address(), cluster.DatastoreGuide)
 			}
 		}
