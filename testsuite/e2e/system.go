@@ -63,6 +63,7 @@ type System struct {
 	// Provider is the cloud of its clusters.
 	Provider stack.Cloud
 
+	owner    *testing.T    // the test that started it, which outlasts its subtests
 	worker   *proc.Process // the last that was started
 	commands atomic.Int64  // how many were run
 }
@@ -90,7 +91,7 @@ func StartWithoutWorker(t *testing.T, o Options) *System {
 		settings["ICHOR_"+deadline+"_DEADLINE"] = "1h"
 	}
 	maps.Copy(settings, o.Settings)
-	s := &System{T: t, Provider: provider, Stack: stack.Test(t, stack.Options{
+	s := &System{T: t, owner: t, Provider: provider, Stack: stack.Test(t, stack.Options{
 		Bin: Bin, Speed: Speed, UIPort: -1, Settings: settings, TemporalArgs: o.TemporalArgs,
 		CloudArgs: append([]string{"--shared-apiservers=" + strconv.FormatBool(!o.OwnAPIServers)}, o.CloudArgs...),
 	})}
@@ -106,7 +107,7 @@ func (s *System) Connect() {
 		s.T.Fatal(err)
 	}
 	s.Temporal = c
-	s.T.Cleanup(c.Close)
+	s.owner.Cleanup(c.Close)
 }
 
 // On makes the system report to a subtest until that ends. Subtests of one system cannot run in parallel.

@@ -16,9 +16,10 @@ func TestKineLife(t *testing.T) {
 	s := kinetest.Start(t, e2e.Options{}, 1)
 	s.Step("create", create)
 	s.Step("a backup has the objects", backUp)
+	s.Step("no password after the creation", (*kinetest.System).WantNoPassword)
 	s.Step("recover loses no write", recoverAll)
 	s.Step("delete leaves the rows", deleteAll)
-	s.Step("no password", (*kinetest.System).WantNoPassword)
+	s.Step("no password in the end", (*kinetest.System).WantNoPassword)
 }
 
 func create(s *kinetest.System) {
