@@ -64,10 +64,12 @@ func ParseDatabase(rawURL, ca Value) (Database, error) {
 		return Database{}, wrongDatabase(cluster.KineURLField, problem)
 	}
 	out := Database{URL: NewValue([]byte(u.String()))}
-	if ca.Empty() {
+	switch mode := u.Query().Get("sslmode"); {
+	case ca.Empty() && mode == "verify-ca":
+		return Database{}, wrongDatabase(cluster.KineCAField, "is required for sslmode=verify-ca, which would accept every public certificate")
+	case ca.Empty():
 		return out, nil
-	}
-	if !strings.HasPrefix(u.Query().Get("sslmode"), "verify-") {
+	case !strings.HasPrefix(mode, "verify-"):
 		return Database{}, wrongDatabase(cluster.KineCAField, "has no effect, since the URL's sslmode verifies no certificate; remove one of the two")
 	}
 	if out.CA, problem = certificatesOf(ca.Reveal()); problem != "" {

@@ -76,12 +76,13 @@ func TestParseDatabaseRefuses(t *testing.T) {
 		{good + "?sslmode=full", "", "must be verify-full"},
 		{good + "?search_path=a,%20b", "", "no spaces"},
 		{good + "?sslmode=require", ca, "has no effect"},
+		{good + "?sslmode=verify-ca", "", "is required for sslmode=verify-ca"},
 		{good, "/ca.pem", "certificates in PEM"},
 		{good, ca + string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})), "nothing else"},
 		{good, strings.Repeat(ca, maxDatabaseCA/len(ca)+1), "more than 8 KiB"},
 	} {
 		field := cluster.KineURLField
-		if tc.ca != "" {
+		if tc.ca != "" || strings.Contains(tc.url, "verify-ca") {
 			field = cluster.KineCAField
 		}
 		_, err := parseDatabase(tc.url, tc.ca)
