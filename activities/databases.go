@@ -20,7 +20,11 @@ type Databases interface {
 	Inspect(ctx context.Context, db secrets.Database) (cluster.DatabaseState, error)
 	// Claim creates the tables for a cluster, unless it has them. Of two clusters, one succeeds.
 	Claim(ctx context.Context, db secrets.Database, ref cluster.Ref) error
-	// Drop drops the tables if they belong to the cluster.
+	// Keep marks the tables of a cluster that has become ready.
+	Keep(ctx context.Context, db secrets.Database, ref cluster.Ref) error
+	// Raise raises the revision and keeps the objects, so that all clients list anew.
+	Raise(ctx context.Context, db secrets.Database, ref cluster.Ref) error
+	// Drop drops the tables if they belong to the cluster, and are neither marked nor restored.
 	Drop(ctx context.Context, db secrets.Database, ref cluster.Ref) error
 	// Same reports whether two connections lead to one database, and not to copies of it.
 	Same(ctx context.Context, a, b secrets.Database) (bool, error)

@@ -165,7 +165,7 @@ func (r *restore) send(ctx context.Context) error {
 		return err
 	}
 	if r.rec.Spec.UsesKine() {
-		return rs.Machines.Bootstrap(ctx, r.bundle, r.in.Target.Node.Address)
+		return r.bootstrap(ctx)
 	}
 	read := func(w io.Writer) error {
 		return rs.readSnapshot(ctx, r.in.Ref, r.in.Snapshot, &countingWriter{w: w, report: r.report})
@@ -178,4 +178,17 @@ func (r *restore) send(ctx context.Context) error {
 		r.size, r.moved = sent.n, time.Now()
 	}
 	return err
+}
+
+// bootstrap raises the revision first. The database may be an earlier copy, which no new control plane can notice, while kubelets know later revisions.
+func (r *restore) bootstrap(ctx context.Context) error {
+	rs := r.restores
+	k, err := rs.Databases.Recorded(ctx, r.rec)
+	if err == nil {
+		err = rs.Databases.Raise(ctx, k.Database, r.in.Ref)
+	}
+	if err != nil {
+		return err
+	}
+	return rs.Machines.Bootstrap(ctx, r.bundle, r.in.Target.Node.Address)
 }

@@ -52,6 +52,16 @@ func (d *Datastore) ClaimDatabase(ctx context.Context, in DatabaseInput) error {
 	return d.Databases.Claim(ctx, k.Database, in.Ref)
 }
 
+// KeepTables marks the tables of a cluster that becomes ready, so that no later run of its creation, such as a reset one, drops them. Safe to repeat.
+func (d *Datastore) KeepTables(ctx context.Context, in DatabaseInput) error {
+	defer attempt.Heartbeat(ctx, "marking the tables")()
+	k, err := d.Databases.Wanted(ctx, in.Ref, in.Kine)
+	if err != nil {
+		return err
+	}
+	return d.Databases.Keep(ctx, k.Database, in.Ref)
+}
+
 // DropTables drops the tables that a failed creation has claimed, and never those of another cluster. Safe to repeat.
 func (d *Datastore) DropTables(ctx context.Context, in DatabaseInput) error {
 	defer attempt.Heartbeat(ctx, "dropping the tables")()

@@ -85,7 +85,7 @@ const state = `
 		WHERE seen.id > (SELECT coalesce(max(prev_revision), 0) FROM kine WHERE name = 'compact_rev_key')
 			AND (SELECT name FROM kine WHERE id = seen.id) IS DISTINCT FROM seen.name)
 		OR (SELECT last_value FROM kine_id_seq) < (SELECT coalesce(max(id), 0) FROM kine),
-		filled, EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%')
+		filled, EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%'), pg_is_in_recovery()
 	FROM ichor_cluster`
 
 // check returns nil if the database is the cluster's, and has all that the API server may know. It raises one that has gone back.
@@ -93,19 +93,21 @@ func (d database) check(ctx context.Context, conn *pgx.Conn) error {
 	defer d.seen.save()
 	known := d.seen.snapshot()
 	var (
-		uid                      string
-		epoch                    int64
-		lost, filled, namespaces bool
+		uid                               string
+		epoch                             int64
+		lost, filled, namespaces, standby bool
 	)
 	within, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	switch err := conn.QueryRow(within, state, known.Revisions, known.Keys).Scan(&uid, &epoch, &lost, &filled, &namespaces); {
+	switch err := conn.QueryRow(within, state, known.Revisions, known.Keys).Scan(&uid, &epoch, &lost, &filled, &namespaces, &standby); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return errors.New("its table ichor_cluster names no cluster")
 	case err != nil:
 		return fmt.Errorf("read the table ichor_cluster: %w", err)
 	case uid != d.clusterUID:
 		return fmt.Errorf("it belongs to the cluster with the uid %q, not to %q", uid, d.clusterUID)
+	case standby: // a new connection finds the primary
+		return errors.New("it is a standby")
 	case filled && !namespaces: // kubelets would end all pods
 		return errors.New("its table kine has lost the cluster's objects; bring them back, or restore a backup")
 	case known.Epoch == nil:
@@ -137,7 +139,7 @@ func raise(ctx context.Context, conn *pgx.Conn, epoch, highest int64) error {
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
 	defer cancel()
 	return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, `SET LOCAL statement_timeout = 0; LOCK TABLE kine IN EXCLUSIVE MODE`); err != nil {
+		if _, err := tx.Exec(ctx, `SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0; LOCK TABLE kine IN EXCLUSIVE MODE`); err != nil {
 			return err
 		}
 		var same bool

@@ -15,8 +15,10 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// unhurried lifts the limits that a server may have for statements, since these take as long as the objects are large.
-const unhurried = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0`
+// unhurried lifts the limits that a server may have for statements and transactions, since these take as long as the objects are large. It is a
+// query, because servers before PostgreSQL 17 lack one of them.
+const unhurried = `SELECT set_config(name, '0', true) FROM pg_settings
+	WHERE name IN ('statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout')`
 
 // undefinedTable is an SQLSTATE.
 const undefinedTable = "42P01"
@@ -27,7 +29,7 @@ func Read(ctx context.Context, db secrets.Database, ref cluster.Ref, visit func(
 	var unvisited error
 	err := inTransaction(ctx, db, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		// A table that a restore empties later would look empty to a snapshot from before. So the lock comes first.
-		if _, err := tx.Exec(ctx, unhurried+`; LOCK TABLE kine IN ACCESS SHARE MODE`); err != nil {
+		if _, err := tx.Exec(ctx, `LOCK TABLE kine IN ACCESS SHARE MODE; `+unhurried); err != nil {
 			if answer, ok := errors.AsType[*pgconn.PgError](err); ok && answer.Code == undefinedTable {
 				return plan.RefuseDatabase(cluster.DatabaseState{Address: db.Address()}, ref, plan.HoldsCluster)
 			}
@@ -57,7 +59,7 @@ func Read(ctx context.Context, db secrets.Database, ref cluster.Ref, visit func(
 // current one from the highest id.
 const raise = `
 	WITH raised AS (
-		UPDATE ichor_cluster SET restored_by = $1, epoch = setval(pg_get_serial_sequence('kine', 'id'), greatest(
+		UPDATE ichor_cluster SET restored_by = coalesce($1::text, restored_by), epoch = setval(pg_get_serial_sequence('kine', 'id'), greatest(
 			(extract(epoch FROM clock_timestamp()) * 1e6)::bigint, epoch + 1000000000, (SELECT max(id) FROM kine) + 1000000000))
 		RETURNING epoch)
 	INSERT INTO kine SELECT epoch, 'compact_rev_key', 1, 0, 0, epoch, 0, '', NULL FROM raised`
@@ -89,6 +91,26 @@ func Replace(ctx context.Context, db secrets.Database, ref cluster.Ref, id strin
 			return err
 		}
 		_, err := tx.Exec(ctx, `ANALYZE kine`)
+		return err
+	})
+}
+
+// Raise raises the revision of a cluster's database, and keeps its objects. Former values go, since kine compacts only above the raised mark.
+func Raise(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
+	return inTransaction(ctx, db, writing, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, unhurried+`; `+ownerLock); err != nil {
+			return err
+		}
+		if err := require(ctx, db, tx, ref, plan.HoldsCluster); err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `LOCK TABLE kine IN EXCLUSIVE MODE; ALTER SEQUENCE kine_id_seq RESTART;
+			UPDATE ichor_cluster SET epoch = greatest(epoch, (SELECT max(id) FROM kine));
+			DELETE FROM kine AS old WHERE name = 'compact_rev_key' OR deleted <> 0 OR EXISTS (SELECT FROM kine WHERE name = old.name AND id > old.id)`,
+		); err != nil {
+			return err
+		}
+		_, err := tx.Exec(ctx, raise, nil)
 		return err
 	})
 }

@@ -17,13 +17,14 @@ import (
 //
 // epoch is the revision to which the database was last raised: every lower one counts as compacted, and ichor-kine restarts its API server
 // when it changes. restored_by names the last restore, and went_back_at is DatabaseState.WentBack. ichor-kine sets filled when it first
-// sees a namespace. Kubernetes never deletes all of them, so a table without one has lost its objects from then on.
+// sees a namespace. Kubernetes never deletes all of them, so a table without one has lost its objects from then on. Keep sets kept.
 //
 // Source of the table kine: pkg/drivers/pgsql of kine v0.17.8.
 const tables = `
 CREATE TABLE IF NOT EXISTS ichor_cluster (
 	one boolean PRIMARY KEY DEFAULT true CHECK (one), name text NOT NULL, uid text NOT NULL,
-	epoch bigint NOT NULL DEFAULT 0, restored_by text NOT NULL DEFAULT '', went_back_at timestamptz, filled boolean NOT NULL DEFAULT false);
+	epoch bigint NOT NULL DEFAULT 0, restored_by text NOT NULL DEFAULT '', went_back_at timestamptz, filled boolean NOT NULL DEFAULT false,
+	kept boolean NOT NULL DEFAULT false);
 CREATE TABLE IF NOT EXISTS kine (
 	id bigserial PRIMARY KEY, name text COLLATE "C", created integer, deleted integer, create_revision bigint, prev_revision bigint,
 	lease integer, value bytea, old_value bytea)`
@@ -98,7 +99,15 @@ func claim(ctx context.Context, db secrets.Database, tx pgx.Tx, ref cluster.Ref)
 	return err
 }
 
-// Drop drops the tables if they belong to a cluster. It leaves those of any other alone, which is success.
+// Keep marks the tables of a cluster that has become ready, so that Drop leaves them.
+func Keep(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
+	return inTransaction(ctx, db, writing, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, `UPDATE ichor_cluster SET kept = true WHERE uid = $1`, ref.UID)
+		return err
+	})
+}
+
+// Drop drops the tables of a cluster that has never been ready. It leaves all others alone, which is success.
 func Drop(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
 	return inTransaction(ctx, db, writing, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, ownerLock); err != nil {
@@ -106,6 +115,10 @@ func Drop(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
 		}
 		has, err := inspect(ctx, db, tx)
 		if err != nil || has.Owner != ref {
+			return err
+		}
+		var kept bool
+		if err := tx.QueryRow(ctx, `SELECT kept OR restored_by <> '' FROM ichor_cluster`).Scan(&kept); err != nil || kept {
 			return err
 		}
 		_, err = tx.Exec(ctx, `DROP TABLE IF EXISTS kine, ichor_cluster`)

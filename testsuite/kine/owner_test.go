@@ -35,6 +35,7 @@ func TestClaimAndDrop(t *testing.T) {
 		{func() error { return client.Claim(ctx, d.Database, demo) }, taken},
 		{func() error { return client.Drop(ctx, d.Database, other) }, taken},
 		{func() error { return client.Drop(ctx, d.Database, cluster.Ref{Name: demo.Name, UID: "later"}) }, taken},
+		{func() error { return client.Keep(ctx, d.Database, other) }, taken},
 		{func() error { return client.Drop(ctx, d.Database, demo) }, empty},
 	} {
 		must(t, step.do())
@@ -44,6 +45,13 @@ func TestClaimAndDrop(t *testing.T) {
 	}
 	if n := d.number(countTables); n != 0 {
 		t.Errorf("%d tables are left", n)
+	}
+
+	must(t, client.Claim(ctx, d.Database, demo))
+	must(t, client.Keep(ctx, d.Database, demo))
+	must(t, client.Drop(ctx, d.Database, demo))
+	if d.state() != taken {
+		t.Error("the tables of a ready cluster were dropped")
 	}
 }
 

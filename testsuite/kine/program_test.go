@@ -265,3 +265,28 @@ func TestAnEmptiedDatabaseIsNeitherServedNorBackedUp(t *testing.T) {
 	p.restartKilled()
 	p.want(namespace, "a")
 }
+
+func TestARaiseKeepsTheObjectsAndTheLastRestore(t *testing.T) {
+	t.Parallel()
+	const kept, gone = "/registry/namespaces/default", "/registry/namespaces/gone"
+	d := claimed(t, shared)
+	restored := cluster.StoredKey{Key: kept, Value: []byte("a"), Created: 5, Modified: 5}
+	must(t, d.replace("first", restored))
+	p := startPlane(t, d.Database)
+	p.remove(gone, p.put(gone, "a", 0))
+	last := p.put(kept, "b", restored.Modified)
+
+	wantError(t, client.Raise(t.Context(), d.Database, other), fault.Invalid, "belongs to cluster")
+	must(t, client.Raise(t.Context(), d.Database, demo))
+	p.restartKilled()
+	must(t, d.replace("first", restored))
+	p.wantCompacted(last)
+	p.want(kept, "b")
+	p.want(gone, "")
+	if next := p.put(kept, "c", last); next < last+1_000_000_000 {
+		t.Errorf("revision %d follows %d", next, last)
+	}
+	if at := d.state().WentBack; !at.IsZero() {
+		t.Errorf("it counts as gone back at %s", at)
+	}
+}

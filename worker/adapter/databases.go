@@ -25,6 +25,16 @@ func (Databases) Claim(ctx context.Context, db secrets.Database, ref cluster.Ref
 	return postgres.Claim(ctx, db, ref)
 }
 
+// Keep implements activities.Databases.
+func (Databases) Keep(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
+	return postgres.Keep(ctx, db, ref)
+}
+
+// Raise implements activities.Databases.
+func (Databases) Raise(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
+	return postgres.Raise(ctx, db, ref)
+}
+
 // Drop implements activities.Databases.
 func (Databases) Drop(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
 	return postgres.Drop(ctx, db, ref)

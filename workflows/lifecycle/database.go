@@ -40,6 +40,16 @@ func (t *newTables) claim(ctx workflow.Context) error {
 	return t.call(ctx, stepDatabase, runbook.ADatastore.ClaimDatabase)
 }
 
+// keep protects the tables of a ready cluster from drop. A cluster that works does not fail for this.
+func (t *newTables) keep(ctx workflow.Context) {
+	if !t.claimed || !t.book.Spec.UsesKine() {
+		return
+	}
+	if err := t.call(ctx, "mark the tables", runbook.ADatastore.KeepTables); err != nil {
+		t.book.Note(ctx, "the tables of the database are not marked as those of a ready cluster: %s", runbook.MessageOf(err))
+	}
+}
+
 // drop frees the database after a rollback, so that the next creation can claim it. The cluster has never been ready.
 func (t *newTables) drop(ctx workflow.Context) {
 	if !t.claimed || !t.book.Spec.UsesKine() {

@@ -244,6 +244,7 @@ func (p *provision) publish(ctx workflow.Context) error {
 	if err := p.save(ctx, activities.RecordChange{Phase: cluster.PhaseReady, Due: left}); err != nil {
 		return err
 	}
+	p.tables.keep(ctx)
 	for _, name := range p.GroupNames() {
 		for _, m := range p.Groups[name].Members {
 			if m.Overdue == "" {

@@ -40,6 +40,7 @@ var notHere = map[string]string{
 	"InstallMachine": "for machines of a pool, see TestKillMatrixPool",
 
 	"ClaimDatabase": "for clusters with kine, see testsuite/kine",
+	"KeepTables":    "for clusters with kine, see testsuite/kine",
 	"DropTables":    "for clusters with kine whose creation fails",
 
 	// TestKineRestore of testsuite/lives loses their results.

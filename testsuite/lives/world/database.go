@@ -26,6 +26,7 @@ type Database struct {
 	// state is nil while it has no tables.
 	state      *kubeState
 	restoredBy string
+	kept       bool
 	wentBack   time.Time
 }
 
@@ -167,9 +168,21 @@ func (a databaseAPI) Claim(ctx context.Context, db secrets.Database, ref cluster
 	return a.write(ctx, db, func(d *Database) error { return d.claim(db, ref) })
 }
 
+func (a databaseAPI) Keep(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
+	return a.write(ctx, db, func(d *Database) error {
+		d.kept = d.kept || d.owner == ref
+		return nil
+	})
+}
+
+// Raise changes nothing, since objects have no revisions here.
+func (a databaseAPI) Raise(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
+	return a.write(ctx, db, func(d *Database) error { return plan.RefuseDatabase(d.describe(db), ref, plan.HoldsCluster) })
+}
+
 func (a databaseAPI) Drop(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
 	return a.write(ctx, db, func(d *Database) error {
-		if d.owner == ref {
+		if d.owner == ref && !d.kept && d.restoredBy == "" {
 			d.owner, d.state = cluster.Ref{}, nil
 		}
 		return nil
