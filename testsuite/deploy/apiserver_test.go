@@ -21,8 +21,8 @@ import (
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
-// waitTimeout limits every wait.
-const waitTimeout = 2 * time.Minute
+// waitTimeout only ends a hang. On a busy host, kube-apiserver has needed more than two minutes to start.
+const waitTimeout = 10 * time.Minute
 
 const token = "admission-tests"
 
