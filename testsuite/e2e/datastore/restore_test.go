@@ -91,9 +91,9 @@ func damagedBackupIsRefused(s *kinetest.System, key string) {
 	whole, err := os.ReadFile(parts[0])
 	s.Must(err)
 	before := s.ControlPlanes()
-	s.Must(os.WriteFile(parts[0], whole[:len(whole)/2], 0o600)) //nolint:gosec // the test's own store
+	s.Must(os.WriteFile(parts[0], whole[:len(whole)/2], 0o600))
 	s.Ichor(e2e.Invalid, []string{"damaged"}, "restore", kinetest.Name, "--snapshot", key, "--yes")
-	s.Must(os.WriteFile(parts[0], whole, 0o600)) //nolint:gosec // as above
+	s.Must(os.WriteFile(parts[0], whole, 0o600))
 	if now := s.ControlPlanes(); !slices.Equal(now, before) {
 		s.T.Errorf("control planes before %v, now %v", before, now)
 	}

@@ -106,14 +106,19 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 			n = w.register(state, m)
 		}
 		n.report(m)
-		if version := m.services.versions[plan.ComponentAPIServer]; version != "" && (state.newest == "" || plan.Newer(version, state.newest)) {
-			state.newest = version
-		}
+		state.writtenBy(m.services.versions[plan.ComponentAPIServer])
 	case !n.isOf(m) || time.Since(m.halted) < nodeGrace:
 	case m.gone && m.box == nil:
 		delete(state.nodes, m.Name)
 	default:
 		n.Ready, n.Reason = false, "NodeStatusUnknown: Kubelet stopped posting node status."
+	}
+}
+
+// writtenBy notes the version of an API server; empty for none.
+func (s *kubeState) writtenBy(version string) {
+	if version != "" && (s.newest == "" || plan.Newer(version, s.newest)) {
+		s.newest = version
 	}
 }
 
