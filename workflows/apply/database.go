@@ -26,6 +26,8 @@ const (
 	databaseWithin = 5 * time.Minute
 	// kinePatience is how long a control plane may need for a new pod, before people are told.
 	kinePatience = 2 * time.Minute
+	// downPatience takes its place for one that was down already. Its kubelet may report through an API server whose turn comes later.
+	downPatience = 30 * time.Second
 	// kineAttempts limits the calls of a control plane that has just answered.
 	kineAttempts = 3
 )
@@ -175,7 +177,11 @@ func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, in
 		return runbook.Do(ctx, &d.book.Caller, d.book.Waiting("wait for kine on "+in.Node.Name, limit+stable), runbook.ADatastore.WaitKine,
 			datastore.WaitKineInput{KineInput: in, Stable: stable})
 	}
-	err := wait(kinePatience)
+	patience := kinePatience
+	if !insists && slices.ContainsFunc(d.found.Nodes, func(n plan.KineNode) bool { return n.Node == in.Node && !n.Serves }) {
+		patience = downPatience
+	}
+	err := wait(patience)
 	if err == nil || !insists || ctx.Err() != nil {
 		return err
 	}
