@@ -103,7 +103,7 @@ func TestAnExportKeepsKine(t *testing.T) {
 		l.said = append(slices.AppendSeq(l.said, maps.Values(texts)), page)
 	})
 	if !t.Failed() {
-		e.wantRegenerated(t, 5)
+		t.Run("real talosctl", func(t *testing.T) { e.wantRegenerated(t, 5) })
 	}
 }
 
