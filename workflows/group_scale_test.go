@@ -193,7 +193,8 @@ func TestNeverJoins(t *testing.T) {
 				}
 			}
 		},
-		1*time.Hour + 15*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
+		// The autoscaler asks every ten seconds, and gives up after 15 minutes.
+		1*time.Hour + 15*time.Minute - 10*time.Second: func(env *testsuite.TestWorkflowEnvironment) {
 			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
 			if s.Backoff == nil || s.Backoff.Failures != 1 {
 				t.Errorf("backoff: %+v", s.Backoff)

@@ -32,10 +32,10 @@ var failures = []scenario{
 	{name: "image missing", groups: []cluster.NodeGroup{newGroup("image", 0, 5)}, run: func(s *system) {
 		refused(s, "image", "image-404", classOther)
 	}},
-	{name: "never boots", groups: []cluster.NodeGroup{newGroup("dark", 0, 5)}, both: true, run: func(s *system) {
+	{name: "never boots", groups: []cluster.NodeGroup{waitingLong(newGroup("dark", 0, 5))}, both: true, run: func(s *system) {
 		neverReady(s, "dark", map[string]any{"neverBoots": true})
 	}},
-	{name: "boots but never joins", groups: []cluster.NodeGroup{newGroup("lone", 0, 5)}, run: func(s *system) {
+	{name: "boots but never joins", groups: []cluster.NodeGroup{waitingLong(newGroup("lone", 0, 5))}, run: func(s *system) {
 		neverReady(s, "lone", map[string]any{"neverJoins": true})
 	}},
 	{name: "deleted by hand", groups: []cluster.NodeGroup{keeping(newGroup("byhand", 0, 5))}, run: func(s *system) {
@@ -49,12 +49,21 @@ var failures = []scenario{
 	}},
 }
 
+// waitingLong has the autoscaler wait an hour for the nodes of a group, so that only the provider's report ends its wait.
+func waitingLong(g cluster.NodeGroup) cluster.NodeGroup {
+	g.Autoscaling = &cluster.Autoscaling{MaxNodeProvisionTime: cluster.Duration(time.Hour)}
+	return g
+}
+
+// timedOut is the code of a backoff for which the autoscaler has reached its own limit.
+const timedOut = "timeout"
+
 // failureSeen waits for the first list with a failed instance, and checks its class and that it
 // counts. The autoscaler must back off and delete it once, and then target and instance are gone.
 func (s *system) failureSeen(g string, class int32) *wire.Instance {
 	s.t.Helper()
-	if st := s.backsOff(g); st.ScaleUp.Backoff.Message == "" && st.ScaleUp.Backoff.Code == "" {
-		s.t.Errorf("a backoff without a reason: %+v", st)
+	if st := s.backsOff(g); st.ScaleUp.Backoff.Message == "" && st.ScaleUp.Backoff.Code == "" || st.ScaleUp.Backoff.Code == timedOut {
+		s.t.Errorf("a backoff without the provider's reason: %+v", st)
 	}
 	c := s.first(0, mNodes, g, func(c proxy.Call) bool { return failing(c) != nil })
 	i := failing(c)
@@ -121,17 +130,12 @@ func refused(s *system, g, effect string, class int32) {
 	}
 }
 
-// neverReady has machines that never become nodes. The group's deadline is shorter than the
-// autoscaler's, so the autoscaler is told of the failure, and the machines are deleted.
+// neverReady has machines that never become nodes. The autoscaler is told of the failure, and the machines are deleted.
+// TestNeverJoins in package workflows shows in simulated time that this comes before the autoscaler's default limit.
 func neverReady(s *system, g string, faults map[string]any) {
 	s.defect(g, 2, faults) // the first and the one that replaces it
 	l := s.pods(g, 1)
-	asked := s.first(0, mIncrease, g, nil)
 	s.failureSeen(g, classOther)
-	failed := s.first(0, mNodes, g, func(c proxy.Call) bool { return failing(c) != nil })
-	if d := failed.Start.Sub(asked.Start); d > caProvision {
-		s.t.Errorf("the failure was reported after %v, later than the autoscaler's own limit", d)
-	}
 	for _, c := range s.calls(0, mDelete, g) {
 		for _, n := range c.Request.(*wire.NodeGroupDeleteNodesRequest).GetNodes() {
 			if reason := n.GetAnnotations()["k8s.io/cluster-autoscaler/fake-node-reason"]; reason != "create-error" {
