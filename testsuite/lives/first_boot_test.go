@@ -2,7 +2,6 @@ package lives
 
 import (
 	"context"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +18,6 @@ import (
 // beforeCreation tells a story that begins without a cluster.
 func beforeCreation(t *testing.T, name string, story func(*life)) {
 	t.Run(name, func(t *testing.T) {
-		defer debug.SetGCPercent(debug.SetGCPercent(400)) // as in TestLives
 		synctest.Test(t, func(t *testing.T) {
 			l := newLife(t, nil)
 			defer func() {

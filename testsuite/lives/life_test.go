@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -112,6 +113,7 @@ func newLife(t *testing.T, random *rapid.T) *life {
 	l.must(codec.StrictOptions(&l.options, nil, codec.Accept))
 	l.client = l.temporal.Dial(l.options)
 	l.startWorker()
+	synctest.Wait() // until it polls
 	return l
 }
 

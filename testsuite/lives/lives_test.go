@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"runtime/debug"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -23,7 +22,6 @@ var poolSeeds = []uint64{1, 61, 183}
 const leastSteps = 14
 
 func TestLives(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a life keeps little, and makes much garbage
 	onPool := os.Getenv("CLOUD") == "machines"
 	// Not in parallel: all workers of a process share one cache of workflows.
 	for _, seed := range seeds(t) {

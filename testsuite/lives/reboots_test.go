@@ -17,10 +17,13 @@ func TestPlanNamesTheRebootsThatAreLeft(t *testing.T) {
 		l.await("a node has rebooted", func() bool { return l.effectsSince(before).Rebooted > 0 })
 		l.cancel()
 		l.await("the change has ended", l.idle)
-		left := l.machines(workers)[1].Name
-		reboots := "drains and reboots " + left
+		done, left := l.machines(workers)[0], l.machines(workers)[1]
+		if left.Boots > done.Boots { // the two were created at once, in either order
+			done, left = left, done
+		}
+		reboots := "drains and reboots " + left.Name
 
-		v.with(f.String(), 0, "plan -f -", "machine configs: "+reboots+"\n", left+": another machine config; the recorded one needs a reboot")
+		v.with(f.String(), 0, "plan -f -", "machine configs: "+reboots+"\n", left.Name+": another machine config; the recorded one needs a reboot")
 		v.with(f.String(), 0, "plan -f - -o markdown", "deletes, replaces or reboots", reboots)
 		more := f
 		more.sysctl++
@@ -30,7 +33,7 @@ func TestPlanNamesTheRebootsThatAreLeft(t *testing.T) {
 		v.with(more.String(), 0, "plan -f -", reboots)
 		more = f
 		more.env--
-		v.with(more.String(), 0, "plan -f -", "machine configs: drains and reboots "+l.machines(workers)[0].Name+"\n")
+		v.with(more.String(), 0, "plan -f -", "machine configs: drains and reboots "+done.Name+"\n")
 
 		before = len(l.world.Events())
 		l.applyNow(f)

@@ -2,7 +2,6 @@ package lives
 
 import (
 	"bytes"
-	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -15,7 +14,6 @@ import (
 
 // Nodes that are deleted hold up no step of an upgrade or of a rotation. One that only hangs does.
 func TestNodesLeaveDuringAnUpgrade(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	tellOfUpgrades(t, upgradeSpec(1, kubernetesVersions[0]),
 		(*upgradeStory).leaveDuringPulls,
 		interruptedAt("", "intel-ucode"),

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,7 +70,6 @@ type sized struct {
 
 // withSize creates a cluster for a story.
 func withSize(t *testing.T, spec string, story func(*life)) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	synctest.Test(t, func(t *testing.T) {
 		l := newLife(t, nil)
 		if a := l.runWith(spec, "apply", "-f", "-", "--yes"); a.code != 0 {
