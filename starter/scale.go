@@ -183,10 +183,8 @@ func (a groupCommands) requestAndReport(ctx context.Context, g groupName, op str
 // followAndReport follows a group until it has no operation in progress.
 func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g groupName, op string, begun time.Time, res *api.ScaleResult) error {
 	s, err := a.followGroup(ctx, t, g, op, begun)
-	if res != nil && s.Target > res.Target { // this explains more than that a kept node is not ready
-		if i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Spared != "" }); i >= 0 && op == api.SignalSetTarget {
-			return &runError{Kind: fault.Unsafe, Message: fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)}
-		}
+	if res != nil && op == api.SignalSetTarget {
+		err = withKept(g, s, res.Target, err)
 	}
 	if err != nil {
 		return err
@@ -199,6 +197,22 @@ func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g g
 	}
 	fmt.Fprintf(a.out, "\n%s: %s.\n", g, countMembers(s).describe(s.Target))
 	return nil
+}
+
+// withKept adds to the outcome of a wait why a group has more machines than were requested. If the wait itself has failed, the status is old.
+func withKept(g groupName, s api.GroupStatus, requested int, err error) error {
+	i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Spared != "" })
+	if s.Target <= requested || i < 0 {
+		return err
+	}
+	kept := fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)
+	if err == nil {
+		return &runError{Kind: fault.Unsafe, Message: kept}
+	}
+	if other, ok := errors.AsType[*runError](err); ok {
+		return &runError{Kind: cmp.Or(other.Kind, fault.Unsafe), Message: other.Message + "; " + kept, Remedy: other.Remedy}
+	}
+	return err
 }
 
 // owner returns the cluster with its uid in the store, so that the request cannot reach a group of another
