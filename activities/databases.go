@@ -103,6 +103,21 @@ func (d *DatabaseClients) Check(ctx context.Context, db secrets.Database, ref cl
 	return has, plan.RefuseDatabase(has, ref, use)
 }
 
+// HasObjects reports whether a database has more than empty tables.
+func HasObjects(has cluster.DatabaseState) bool { return has.Objects && !has.Emptied }
+
+// Former reports whether a former connection still leads to a cluster's objects, and if so, whether the wanted one leads to another database,
+// such as a copy.
+func (d *DatabaseClients) Former(ctx context.Context, ref cluster.Ref, former, want secrets.Database) (works, other bool, err error) {
+	if has, _ := d.Check(ctx, former, ref, plan.HoldsCluster); has.Owner.UID != ref.UID || !HasObjects(has) { // the state has the answer
+		return false, false, ctx.Err()
+	}
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	same, err := d.Same(ctx, former, want)
+	return true, err == nil && !same, err
+}
+
 // WriteObjects writes a cluster's objects from its recorded database, as a snapshot of etcd.
 func (d *DatabaseClients) WriteObjects(ctx context.Context, rec cluster.Record, to io.Writer) error {
 	k, err := d.Recorded(ctx, rec)

@@ -195,6 +195,22 @@ func otherMember(h cluster.EtcdHealth, t wire.UpgradeTarget) string {
 	return ""
 }
 
+// OldEtcdWorks reports whether one of the recorded control planes, which a restore has stopped, has an etcd leader again. Those of a pool were
+// reset, and their replacements have their names.
+func OldEtcdWorks(ctx context.Context, machines Machines, rec cluster.Record, bundle secrets.Value) bool {
+	if rec.Spec.Cloud.HasPool() {
+		return false
+	}
+	nodes := ControlPlanes(rec.ControlPlanes)
+	healths, errs := AskEtcd(ctx, machines, bundle, nodes)
+	for i, h := range healths {
+		if errs[i] == nil && h.Running && h.Leader != 0 && otherMember(h, nodes[i]) == "" {
+			return true
+		}
+	}
+	return false
+}
+
 // accountView is a cloud account and the cluster's machines in it.
 type accountView struct {
 	provider cloud.Provider

@@ -51,7 +51,7 @@ func (k *KubeClients) API(ctx context.Context, ref cluster.Ref) (KubeAPI, cluste
 	return api, rec, err
 }
 
-// Serves reports whether the API server at the address of a control plane is ready, which includes its storage.
+// Serves reports whether the API server at the address of a control plane is ready, which includes its storage. Without an address it asks the endpoint.
 func (k *KubeClients) Serves(ctx context.Context, rec cluster.Record, bundle secrets.Value, address string) bool {
 	api, err := k.cached(ctx, rec, bundle, address)
 	return err == nil && ready(ctx, api) == nil

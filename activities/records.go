@@ -137,9 +137,11 @@ type RecordChange struct {
 	BootstrapMachine string                `json:"bootstrapMachine,omitempty"`
 	GroupWorkflows   []string              `json:"entities,omitempty"` // added
 	ControlPlanes    []cluster.NodeAddress `json:"controlPlanes,omitempty"`
-	Failure          string                `json:"failure,omitempty"`
-	Account          string                `json:"account,omitempty"` // added
-	Due              []string              `json:"due,omitempty"`     // added
+	// StillRestoring keeps the record's Restoring, which ControlPlanes end otherwise.
+	StillRestoring bool     `json:"stillRestoring,omitempty"`
+	Failure        string   `json:"failure,omitempty"`
+	Account        string   `json:"account,omitempty"` // added
+	Due            []string `json:"due,omitempty"`     // added
 	// Unfinished says that nodes are about to get settings that the record lacks. Its own count as a way back from then on.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// UnlessReady refuses the change if the cluster is ready.
@@ -242,7 +244,7 @@ func apply(rec *cluster.Record, in RecordChange) error {
 		}
 	}
 	if in.ControlPlanes != nil {
-		rec.ControlPlanes, rec.Restoring = in.ControlPlanes, cluster.Restoring{} // a restore ends with this
+		recordControlPlanes(rec, in)
 	}
 	if in.Failure != "" {
 		rec.Failure = in.Failure
@@ -428,4 +430,10 @@ func OpenCluster(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record,
 	}
 	bundle, err := s.Object(ctx, rec.Ref, rec.Pinned.Bundle)
 	return rec, bundle, err
+}
+
+func recordControlPlanes(rec *cluster.Record, in RecordChange) {
+	if rec.ControlPlanes = in.ControlPlanes; !in.StillRestoring {
+		rec.Restoring = cluster.Restoring{}
+	}
 }

@@ -84,8 +84,8 @@ func restoreText(name string, rec cluster.Record, from chosen) string {
 	case from.Key == "":
 		text += ". " + objectsStay
 	default:
-		text += fmt.Sprintf(", and the objects in its database by those of %s. %s The present objects are backed up first. "+
-			"The Kubernetes API is down until the new control planes run.", from, from.lost(time.Now()))
+		text += fmt.Sprintf(", and the objects in its database by those of %s. %s The present objects are backed up first; "+
+			"if that fails, the restore waits for your decision. The Kubernetes API is down until the new control planes run.", from, from.lost(time.Now()))
 	}
 	if rec.Spec.Cloud.HasPool() {
 		text += " The old control planes are reset first, which wipes their etcd data and the volumes on their system disks."

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // ObjectsInput says where the new control planes of a cluster with kine get their objects.
@@ -97,7 +98,7 @@ func (rs *Restores) RestoreObjects(ctx context.Context, in RestoreObjectsInput) 
 	}
 	id := in.Since.UTC().Format(time.RFC3339Nano)
 	if in.Since.IsZero() {
-		if has, err := rs.Databases.Check(ctx, k.Database, in.Ref, plan.TakesCluster); err != nil || hasObjects(has) {
+		if has, err := rs.Databases.Check(ctx, k.Database, in.Ref, plan.TakesCluster); err != nil || activities.HasObjects(has) {
 			return err
 		}
 		id = activity.GetInfo(ctx).WorkflowExecution.RunID
@@ -109,7 +110,22 @@ func (rs *Restores) RestoreObjects(ctx context.Context, in RestoreObjectsInput) 
 	})
 }
 
-func hasObjects(has cluster.DatabaseState) bool { return has.Objects && !has.Emptied }
+// endAbandonedRestore forgets the snapshot of an unfinished restore if people have returned to the old control planes, so that "latest" means
+// the newest backup again. Since stays, because the objects may have gone back.
+func (b *Backups) endAbandonedRestore(ctx context.Context, rec cluster.Record, bundle secrets.Value) error {
+	seen := rec.Restoring
+	if seen.Key == "" || !activities.OldEtcdWorks(ctx, b.Machines, rec, bundle) {
+		return nil
+	}
+	_, err := activities.SwapRecord(ctx, b.Store, time.Now, rec.Ref, func(rec *cluster.Record) (bool, error) {
+		if rec.Restoring.Key != seen.Key || !rec.Restoring.Since.Equal(seen.Since) { // another restore has begun
+			return false, nil
+		}
+		rec.Restoring.Key = ""
+		return true, nil
+	})
+	return err
+}
 
 // wantedDatabase resolves the references of a record's spec, and reports whether their database has the cluster's objects. recorded are the
 // settings of the former control planes, if the store does not have them. Errors: Invalid for an empty database without a snapshot, and for a copy
@@ -121,7 +137,7 @@ func wantedDatabase(
 		return want, false, err
 	}
 	has, err := d.Check(ctx, want.Database, rec.Ref, plan.TakesCluster)
-	holds = hasObjects(has)
+	holds = activities.HasObjects(has)
 	if err != nil || in.Key != "" && (!in.Recovers || !holds) {
 		return want, holds, err
 	}
@@ -133,7 +149,7 @@ func wantedDatabase(
 		recorded = &k
 	}
 	if recorded != nil {
-		if err := refuseOther(ctx, d, rec.Ref, *recorded, want, has); err != nil {
+		if err := refuseOther(ctx, d, rec.Ref, recorded.Database, want.Database); err != nil {
 			return want, holds, err
 		}
 	}
@@ -149,21 +165,15 @@ func wantedDatabase(
 }
 
 // refuseOther keeps a cluster from leaving a database that still has its objects, since another one may lack the last writes.
-func refuseOther(ctx context.Context, d *activities.DatabaseClients, ref cluster.Ref, recorded, want activities.KineSettings, has cluster.DatabaseState) error {
-	if recorded.Database.Equal(want.Database) {
+func refuseOther(ctx context.Context, d *activities.DatabaseClients, ref cluster.Ref, recorded, want secrets.Database) error {
+	if recorded.Equal(want) {
 		return nil
 	}
-	former, err := d.Check(ctx, recorded.Database, ref, plan.HoldsCluster)
-	if err != nil || !hasObjects(former) {
-		return ctx.Err() // the references say where it has gone
-	}
-	if has.Objects {
-		if same, err := d.Same(ctx, recorded.Database, want.Database); err != nil || same {
-			return err
-		}
+	if _, other, err := d.Former(ctx, ref, recorded, want); err != nil || !other {
+		return err
 	}
 	return refuseURL("the database %s is not the cluster's database %s, which still answers and has its objects. Name that one, or copy its tables "+
-		"and then stop it; see %s", has.Address, former.Address, cluster.DatastoreGuide)
+		"and then stop it; see %s", want.Address(), recorded.Address(), cluster.DatastoreGuide)
 }
 
 func refuseURL(format string, args ...any) error {

@@ -140,12 +140,21 @@ func (r *restore) check(ctx context.Context) (bool, string, error) {
 	if err := activities.ProveNoEtcd(ctx, rs.Etcd, op, r.rec, r.bundle, r.in.Peers); err != nil {
 		return false, "", err
 	}
-	err = r.send(ctx)
+	if err := r.raise(ctx); err != nil {
+		return false, "raising the revision of the database", err
+	}
+	return r.deliver(ctx, own.Service)
+}
+
+// deliver sends the snapshot, and notes whether the node may have it. service is the state of its etcd before.
+func (r *restore) deliver(ctx context.Context, service string) (bool, string, error) {
+	const op = "restore etcd"
+	node, err := r.in.Target.Node, r.send(ctx)
 	switch {
 	case err == nil, fault.Is(err, fault.Ambiguous), r.rec.Spec.UsesKine() && fault.Is(err, fault.Unavailable):
 		r.sent, r.accepted = time.Now(), err == nil
 		return false, "sent the snapshot", nil
-	case fault.Is(err, fault.Unsafe) && own.Service != activities.EtcdFailed:
+	case fault.Is(err, fault.Unsafe) && service != activities.EtcdFailed:
 		r.accepted = true // sent by an earlier attempt, since the record names this node
 		return false, "the node has the snapshot already", nil
 	case fault.Is(err, fault.Unsafe):
@@ -165,7 +174,7 @@ func (r *restore) send(ctx context.Context) error {
 		return err
 	}
 	if r.rec.Spec.UsesKine() {
-		return r.bootstrap(ctx)
+		return rs.Machines.Bootstrap(ctx, r.bundle, r.in.Target.Node.Address)
 	}
 	read := func(w io.Writer) error {
 		return rs.readSnapshot(ctx, r.in.Ref, r.in.Snapshot, &countingWriter{w: w, report: r.report})
@@ -180,15 +189,15 @@ func (r *restore) send(ctx context.Context) error {
 	return err
 }
 
-// bootstrap raises the revision first. The database may be an earlier copy, which no new control plane can notice, while kubelets know later revisions.
-func (r *restore) bootstrap(ctx context.Context) error {
-	rs := r.restores
-	k, err := rs.Databases.Recorded(ctx, r.rec)
-	if err == nil {
-		err = rs.Databases.Raise(ctx, k.Database, r.in.Ref)
+// raise raises the revision of kine's database before etcd starts. It may be an earlier copy, which no new control plane can notice, while
+// kubelets know later revisions.
+func (r *restore) raise(ctx context.Context) error {
+	if !r.rec.Spec.UsesKine() {
+		return nil
 	}
+	k, err := r.restores.Databases.Recorded(ctx, r.rec)
 	if err != nil {
 		return err
 	}
-	return rs.Machines.Bootstrap(ctx, r.bundle, r.in.Target.Node.Address)
+	return r.restores.Databases.Raise(ctx, k.Database, r.in.Ref)
 }

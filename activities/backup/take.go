@@ -79,6 +79,9 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		out.Backup, err = backups.EnsureBackup(ctx, in.Ref, name, write)
 		return err
 	})
+	if err == nil {
+		err = b.endAbandonedRestore(ctx, rec, bundle)
+	}
 	if err != nil {
 		return TakeBackupResult{}, err
 	}

@@ -117,7 +117,7 @@ func (d *Datastore) compareNodes(
 		if err != nil {
 			nodes[i].Problem = err.Error()
 		} else if uses[i], nodes[i].Differs = runs.Database, !runs.Equal(want); nodes[i].Differs {
-			nodes[i].Serves = d.ready(ctx, rec, bundle, node.Address) == nil
+			nodes[i].Serves = d.Kube.Serves(ctx, rec, bundle, node.Address)
 		}
 		return nil
 	})
@@ -148,14 +148,9 @@ func (d *Datastore) compareNodes(
 
 // refuseCopy reports whether a former connection still leads to the cluster's objects, and fails if the wanted one leads to a copy of them.
 func (d *Datastore) refuseCopy(ctx context.Context, ref cluster.Ref, former, want secrets.Database) (works bool, err error) {
-	if has, _ := d.Databases.Check(ctx, former, ref, plan.HoldsCluster); has.Owner.UID != ref.UID || !has.Objects { // the state has the answer
-		return false, nil
-	}
-	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
-	defer cancel()
-	same, err := d.Databases.Same(ctx, former, want)
-	if err != nil || same {
-		return true, err
+	works, other, err := d.Databases.Former(ctx, ref, former, want)
+	if !other {
+		return works, err
 	}
 	return true, fault.New(fault.Unsafe, "", "the database %s is a copy of %s, which still accepts writes, and control planes that use both would "+
 		"split the cluster; stop %[2]s first, and make sure that the copy has its last writes; see %[3]s",

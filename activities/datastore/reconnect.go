@@ -109,10 +109,7 @@ func (d *Datastore) WaitKine(ctx context.Context, in WaitKineInput) error {
 	hold := attempt.Stable{Need: in.Stable}
 	return attempt.Poll(ctx, "wait for kine on "+in.Node.Name, d.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		lacks, err := podLacks(ctx, own, in.Node.Name, want)
-		if err == nil && lacks == "" {
-			err = isReady(ctx, own)
-		}
-		if err != nil {
+		if err != nil || lacks == "" && !d.Kube.Serves(ctx, rec, bundle, in.Node.Address) {
 			lacks, _ = podLacks(ctx, endpoint, in.Node.Name, want) // another API server may know why
 			lacks = cmp.Or(lacks, "its API server is not ready")
 		}
@@ -148,21 +145,6 @@ func podLacks(ctx context.Context, api activities.KubeAPI, node string, want clu
 	return "", nil
 }
 
-// ready asks the API server of a control plane once, or the endpoint if address is empty.
-func (d *Datastore) ready(ctx context.Context, rec cluster.Record, bundle secrets.Value, address string) error {
-	api, err := d.Kube.Kube.Open(ctx, rec, bundle, address)
-	if err != nil {
-		return err
-	}
-	return isReady(ctx, api)
-}
-
-func isReady(ctx context.Context, api activities.KubeAPI) error {
-	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
-	defer cancel()
-	return api.Ready(ctx)
-}
-
 // RequireDatabaseInput names a ready cluster with kine.
 type RequireDatabaseInput struct {
 	Ref cluster.Ref `json:"ref"`
@@ -177,7 +159,7 @@ func (d *Datastore) RequireDatabase(ctx context.Context, in RequireDatabaseInput
 		return err
 	}
 	cause := d.Databases.Outage(ctx, rec)
-	if cause == nil || d.ready(ctx, rec, bundle, "") == nil {
+	if cause == nil || d.Kube.Serves(ctx, rec, bundle, "") {
 		return nil
 	}
 	f := fault.New(fault.Unsafe, "", "the Kubernetes API needs its database, and nothing was changed: %v; bring the database back, or if it has a new URL, "+

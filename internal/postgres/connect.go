@@ -90,11 +90,20 @@ func configOf(db secrets.Database) (*pgx.ConnConfig, error) {
 // lasting are the classes of SQLSTATE that no repetition changes: authorization, catalog name, schema name, and access rules.
 var lasting = []string{"28", "3D", "3F", "42"}
 
+// SQLSTATEs of damage, which no repetition changes either.
+const (
+	dataCorrupted  = "XX001"
+	indexCorrupted = "XX002"
+)
+
 func explain(db secrets.Database, err error) error {
 	if _, known := errors.AsType[*fault.Error](err); known || err == nil {
 		return err
 	}
 	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
+		if answer.Code == dataCorrupted || answer.Code == indexCorrupted {
+			return refused(db, "is damaged: "+answer.Message)
+		}
 		for _, class := range lasting {
 			if strings.HasPrefix(answer.Code, class) {
 				return refused(db, "refuses: "+answer.Message+"; correct the URL, or the user's rights")

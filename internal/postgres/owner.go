@@ -127,6 +127,7 @@ func Drop(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
 }
 
 // Same reports whether two connections lead to one database, and not to copies: a lock taken through one is then held for the other.
+// Only a needs the tables.
 func Same(ctx context.Context, a, b secrets.Database) (same bool, err error) {
 	name := rand.Text()
 	err = inTransaction(ctx, a, pgx.TxOptions{}, func(tx pgx.Tx) error {
@@ -134,7 +135,7 @@ func Same(ctx context.Context, a, b secrets.Database) (same bool, err error) {
 			return err
 		}
 		return inTransaction(ctx, b, pgx.TxOptions{}, func(tx pgx.Tx) error {
-			return tx.QueryRow(ctx, `SELECT NOT pg_try_advisory_xact_lock(hashtext($1), 'kine'::regclass::oid::int)`, name).Scan(&same)
+			return tx.QueryRow(ctx, `SELECT NOT pg_try_advisory_xact_lock(hashtext($1), coalesce(to_regclass('kine')::oid::int, 0))`, name).Scan(&same)
 		})
 	})
 	return same, err

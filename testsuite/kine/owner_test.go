@@ -48,7 +48,10 @@ func TestClaimAndDrop(t *testing.T) {
 	}
 
 	must(t, client.Claim(ctx, d.Database, demo))
-	must(t, client.Keep(ctx, d.Database, demo))
+	for range 2 { // the first answer is lost, and a reset run claims again
+		must(t, client.Keep(ctx, d.Database, demo))
+		must(t, client.Claim(ctx, d.Database, demo))
+	}
 	must(t, client.Drop(ctx, d.Database, demo))
 	if d.state() != taken {
 		t.Error("the tables of a ready cluster were dropped")
@@ -93,6 +96,35 @@ func TestRefusalsNameTheirCause(t *testing.T) {
 	wantError(t, client.Claim(t.Context(), d.at(shared.URL(stranger.name, password, d.name)), demo), fault.Invalid, "does not own")
 }
 
+func TestDamagedRowsAreNoOutage(t *testing.T) {
+	t.Parallel()
+	d := claimed(t, shared)
+	d.exec(`INSERT INTO kine (name, deleted) VALUES ('/registry/namespaces/default', 0); ALTER TABLE kine RENAME TO stored;
+		CREATE FUNCTION unreadable() RETURNS bytea STABLE LANGUAGE plpgsql AS $$BEGIN RAISE 'invalid page' USING ERRCODE = 'data_corrupted'; END$$;
+		CREATE VIEW kine AS SELECT id, name, created, deleted, create_revision, lease, unreadable() AS value FROM stored;
+		ALTER VIEW kine OWNER TO ` + d.name)
+	wantError(t, client.Read(t.Context(), d.Database, demo, func(cluster.StoredKey) error { return nil }), fault.Invalid, "is damaged: invalid page")
+}
+
+func TestARepeatedRaiseOnlyRaises(t *testing.T) {
+	t.Parallel()
+	d := claimed(t, shared)
+	must(t, d.replace("first", cluster.StoredKey{Key: "/registry/namespaces/default", Value: []byte("a"), Created: 5, Modified: 7}))
+	before := d.keys()
+	for range 2 {
+		last := d.number(`SELECT max(id) FROM kine`)
+		must(t, client.Raise(t.Context(), d.Database, demo))
+		marks := d.number(`SELECT count(*) FROM kine WHERE name = 'compact_rev_key'`)
+		compacted := d.number(`SELECT max(prev_revision) FROM kine WHERE name = 'compact_rev_key'`)
+		if next := d.number(`SELECT nextval('kine_id_seq')`); marks != 1 || compacted <= last || next != compacted+1 {
+			t.Fatalf("after revision %d, %d rows mark %d as compacted, and %d is next", last, marks, compacted, next)
+		}
+		if diff := cmp.Diff(before, d.keys()); diff != "" {
+			t.Fatalf("the objects (-want +got):\n%s", diff)
+		}
+	}
+}
+
 func TestOneOfRacingClaimsWins(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t, shared)
@@ -125,8 +157,9 @@ func TestServers(t *testing.T) {
 	for url, want := range map[string]bool{
 		strings.Replace(d.url(), "127.0.0.1", "localhost", 1):            true,
 		strings.Replace(d.url(), "@127", "@"+proc.Refusing(t)+",127", 1): true,
-		beside.url(): false,
-		copied:       false,
+		beside.url():            false,
+		newDatabase(t, s).url(): false,
+		copied:                  false,
 	} {
 		if same, err := client.Same(ctx, d.Database, d.at(url)); err != nil || same != want {
 			t.Errorf("%s is the same: %t, %v", d.at(url).Address(), same, err)

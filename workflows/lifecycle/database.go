@@ -45,6 +45,7 @@ func (t *newTables) keep(ctx workflow.Context) {
 	if !t.claimed || !t.book.Spec.UsesKine() {
 		return
 	}
+	ctx, _ = workflow.NewDisconnectedContext(ctx) // the record says ready, so no later run would do it
 	if err := t.call(ctx, "mark the tables", runbook.ADatastore.KeepTables); err != nil {
 		t.book.Note(ctx, "the tables of the database are not marked as those of a ready cluster: %s", runbook.MessageOf(err))
 	}

@@ -38,6 +38,8 @@ type kineRestoration struct {
 	*restoration
 	// holds says that the database had the cluster's objects at its last check. continues says that an earlier run has begun the restore.
 	holds, continues bool
+	// supersedes says that an earlier run, which this one does not continue, has started etcd on its new control planes.
+	supersedes bool
 	// unused is the key of the backup that a recovery has named and does not need.
 	unused string
 	// undo is what the result says about the objects that were replaced.
@@ -128,11 +130,48 @@ func (k *kineRestoration) proveStoppable(ctx workflow.Context) error {
 		}
 	}
 	k.record.Restoring, in.MayWork = cluster.Restoring{}, true
+	// Without an etcd, control planes run no API server. RestoreEtcd records its machine first.
+	k.supersedes = slices.ContainsFunc(k.controlPlanes().Members(), func(m api.MemberStatus) bool { return m.ID == k.record.BootstrapMachine })
+	if err := k.proveLoss(ctx, in); err != nil || !k.supersedes {
+		return err
+	}
+	in.Nodes, in.Off = k.controlPlanes().Targets(), nil
 	return k.proveLoss(ctx, in)
 }
 
-// retire ends the old etcd, which new control planes would join, and with it the API servers, which would write to the restored objects.
+// retire stops the old control planes, and those of a run that this one supersedes.
 func (k *kineRestoration) retire(ctx workflow.Context) error {
+	if err := k.endEtcd(ctx); err != nil || !k.supersedes {
+		return err
+	}
+	if err := k.adopt(ctx); err != nil {
+		return err
+	}
+	return k.endEtcd(ctx)
+}
+
+// adopt makes the control planes of the superseded run the old ones, so that this run and its repetitions replace them.
+func (k *kineRestoration) adopt(ctx workflow.Context) error {
+	if k.oldKept {
+		if err := k.deleteOld(ctx); err != nil {
+			return err
+		}
+	}
+	change := activities.RecordChange{Ref: k.Ref(), StillRestoring: true}
+	for _, m := range k.controlPlanes().Members() {
+		change.ControlPlanes = append(change.ControlPlanes, runbook.AddressOf(m))
+	}
+	rec, err := runbook.Call(ctx, &k.Caller, k.Short("record the control planes of the unfinished restore"), runbook.ARecords.UpdateRecord, change)
+	if err != nil {
+		return err
+	}
+	k.record.ControlPlanes = rec.ControlPlanes
+	_, err = k.lossInput(ctx)
+	return err
+}
+
+// endEtcd ends the old etcd, which new control planes would join, and with it the API servers, which would write to the restored objects.
+func (k *kineRestoration) endEtcd(ctx workflow.Context) error {
 	stop := k.resetOld
 	if !k.CloudContext.Capabilities.Pool {
 		stop, k.oldKept = k.stopOld, true
@@ -162,6 +201,10 @@ func (k *kineRestoration) prepare(ctx workflow.Context) error {
 		restoring = cluster.Restoring{Since: workflow.Now(ctx).UTC(), Undoable: k.holds}
 	}
 	restoring.Key = k.in.Snapshot.Key
+	return k.recordRestoring(ctx, restoring)
+}
+
+func (k *kineRestoration) recordRestoring(ctx workflow.Context, restoring cluster.Restoring) error {
 	err := k.RetryWhenResumed(ctx, "database", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &k.Caller, k.Short(stepPrepare), runbook.ARestores.PrepareDatabase,
 			backup.PrepareDatabaseInput{ObjectsInput: k.objects(), Restoring: restoring})
@@ -182,31 +225,59 @@ func (k *kineRestoration) prepare(ctx workflow.Context) error {
 func (k *kineRestoration) save(ctx workflow.Context) error {
 	began := k.record.Restoring
 	if began.Undoable {
-		if err := k.saveAt(ctx, began.Since, "the restore"); err != nil || !k.continues {
+		saved, err := k.saveAt(ctx, began.Since, "the restore")
+		if err == nil && !saved { // else a repetition would store the restored objects under that name
+			began.Undoable = false
+			err = k.recordRestoring(ctx, began)
+		}
+		if err != nil || !k.continues {
 			return err
 		}
 	}
 	if !k.holds {
 		return nil
 	}
-	return k.saveAt(ctx, workflow.Now(ctx), "this run")
+	_, err := k.saveAt(ctx, workflow.Now(ctx), "this run")
+	return err
 }
 
-// saveAt takes the backup of a time, and notes it for the result. Rows that cannot be read may be the reason for the restore.
-func (k *kineRestoration) saveAt(ctx workflow.Context, at time.Time, before string) error {
-	return k.RetryWhenResumed(ctx, "backup", func(ctx workflow.Context) error {
-		key, err := k.backUp(ctx, at)
-		switch {
-		case runbook.KindOf(err) == fault.Invalid:
-			k.undo += ". The objects from before " + before + " could not be backed up: " + runbook.MessageOf(err)
-		case err != nil:
-			return err
-		default:
-			k.undo += ". To get the objects from before " + before + " back, run: " + string(remedy.RestoreFrom(k.in.Cluster, key))
-			k.SetDetail(ctx, stepSave, "%s", key)
+// saveAt takes the backup of a time, and notes it for the result. Rows that cannot be read may be the reason for the restore, so a person
+// may decide to go on without it.
+func (k *kineRestoration) saveAt(ctx workflow.Context, at time.Time, before string) (saved bool, err error) {
+	var key string
+	try := func(ctx workflow.Context) (err error) {
+		key, err = k.backUp(ctx, at)
+		return err
+	}
+	if err = k.RetryWhenResumed(ctx, "backup", try); runbook.KindOf(err) == fault.Invalid {
+		if err := k.awaitConsent(ctx, before, err); err != nil {
+			return false, err
 		}
-		return nil
-	})
+		err = k.RetryWhenResumed(ctx, "backup", try) // the cause may be removed
+	}
+	switch {
+	case runbook.KindOf(err) == fault.Invalid:
+		k.undo += ". The objects from before " + before + " could not be backed up: " + runbook.MessageOf(err)
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	k.undo += ". To get the objects from before " + before + " back, run: " + string(remedy.RestoreFrom(k.in.Cluster, key))
+	k.SetDetail(ctx, stepSave, "%s", key)
+	return true, nil
+}
+
+// awaitConsent blocks the run until a person accepts that objects are replaced without a backup.
+func (k *kineRestoration) awaitConsent(ctx workflow.Context, before string, cause error) error {
+	seen := k.Resumed
+	k.Blocked = fmt.Sprintf("the objects from before %s cannot be backed up: %s — the Kubernetes API is down. To try once more, and otherwise "+
+		"replace them without a backup, which loses them for good, run: %s. To keep what the database has, cancel, then run: %s",
+		before, runbook.MessageOf(cause), remedy.Resume(k.in.Cluster), remedy.Restore(k.in.Cluster))
+	k.Details(ctx)
+	err := workflow.Await(ctx, func() bool { return k.Resumed > seen })
+	k.Blocked = ""
+	k.Details(ctx)
+	return err
 }
 
 // saveAgain keeps "latest" from meaning the objects that were replaced. The cluster is back by then, so a failure is only noted.

@@ -28,6 +28,8 @@ type Database struct {
 	restoredBy string
 	kept       bool
 	wentBack   time.Time
+	// damaged says that its rows cannot be read until a restore replaces them.
+	damaged bool
 }
 
 // AddDatabase creates an empty database at a host.
@@ -55,6 +57,15 @@ func (d *Database) SetPassword(password string) { d.w.change(func() { d.password
 
 // SetAway stops or starts the server.
 func (d *Database) SetAway(away bool) { d.w.change(func() { d.away = away }) }
+
+// Damage makes the rows unreadable for a backup.
+func (d *Database) Damage() { d.w.change(func() { d.damaged = true }) }
+
+// IsKept reports whether the tables are marked as those of a ready cluster.
+func (d *Database) IsKept() (kept bool) {
+	d.w.change(func() { kept = d.kept })
+	return kept
+}
 
 // CopyTo creates a database with the same rows and password at another host.
 func (d *Database) CopyTo(host string) *Database {
@@ -201,6 +212,9 @@ func (a databaseAPI) Same(ctx context.Context, one, other secrets.Database) (sam
 func (a databaseAPI) Snapshot(ctx context.Context, db secrets.Database, ref cluster.Ref, to io.Writer) error {
 	var s cluster.EtcdSnapshot
 	if err := a.w.read(ctx, a.on(db, func(d *Database) error {
+		if d.damaged {
+			return fault.New(fault.Invalid, "", "the database %s is damaged: invalid page", db.Address())
+		}
 		err := plan.RefuseDatabase(d.describe(db), ref, plan.HoldsCluster)
 		if err == nil {
 			s = a.w.keepSnapshot(d.state)
@@ -224,7 +238,7 @@ func (a databaseAPI) Restore(ctx context.Context, db secrets.Database, ref clust
 	return a.write(ctx, db, func(d *Database) error {
 		err := d.claim(db, ref)
 		if err == nil && d.restoredBy != id {
-			*d.state, d.restoredBy = *a.w.snapshots[s.Revision-1].clone(), id
+			*d.state, d.restoredBy, d.damaged = *a.w.snapshots[s.Revision-1].clone(), id, false
 		}
 		return err
 	})
