@@ -7,7 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // blocks starts a command, and waits until its run is blocked with these texts.
@@ -19,8 +21,14 @@ func (s *stricken) blocks(command string, want ...string) {
 
 func (s *stricken) isBlocked(want ...string) {
 	s.t.Helper()
-	s.await("the run is blocked", func() bool { return s.progress().Blocked != "" })
-	if why := s.progress().Blocked; slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(why, w) }) {
+	var p api.Progress
+	s.await("the run is blocked", func() bool {
+		v, err := s.client.QueryWorkflow(s.t.Context(), cluster.LifecycleID(demo), "", api.QueryProgress)
+		s.must(err)
+		s.must(v.Get(&p))
+		return p.Blocked != ""
+	})
+	if why := p.Blocked; slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(why, w) }) {
 		s.t.Fatalf("the run is blocked without %q: %s", want, why)
 	}
 }
@@ -94,13 +102,12 @@ func (s *stricken) changesItsKey() {
 	})
 	s.does("restore demo --yes --snapshot latest", second)
 	s.wantObjects(shopObject)
-	left := s.names(planes)
 	for name := range s.world.NodeObjects(demo) {
-		if groupOf(name) == planes && !slices.Contains(left, name) {
+		if !slices.ContainsFunc(s.world.Machines(), func(m world.Machine) bool { return m.Name == name }) {
 			s.t.Fatalf("the Node object %s is left", name)
 		}
 	}
-	if len(left) != 1 {
+	if left := s.names(planes); len(left) != 1 {
 		s.t.Fatalf("the control planes are %v", left)
 	}
 }
