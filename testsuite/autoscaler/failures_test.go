@@ -51,7 +51,12 @@ var failures = []scenario{
 
 // waitingLong has the autoscaler wait an hour for the nodes of a group, so that only the provider's report ends its wait.
 func waitingLong(g cluster.NodeGroup) cluster.NodeGroup {
-	g.Autoscaling = &cluster.Autoscaling{MaxNodeProvisionTime: cluster.Duration(time.Hour)}
+	g.Autoscaling = &cluster.Autoscaling{
+		MaxNodeProvisionTime: cluster.Duration(time.Hour),
+		// These are as for the other groups.
+		ScaleDownUtilizationThreshold: 0.5, ScaleDownGPUUtilizationThreshold: 0.5,
+		ScaleDownUnneededTime: cluster.Duration(5 * time.Second), ScaleDownUnreadyTime: cluster.Duration(30 * time.Second),
+	}
 	return g
 }
 
