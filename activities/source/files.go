@@ -102,6 +102,7 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 	if c.State == cluster.FollowMissing && f.New && c.RunID == "" {
 		*c = cluster.FollowedCluster{Name: c.Name, File: c.File} // it was deleted while there was no file
 	}
+	c.Labels = f.Spec.Metadata.Labels
 	if digest == c.Digest && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
 		return nil
 	}

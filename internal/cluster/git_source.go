@@ -136,6 +136,8 @@ type FollowedCluster struct {
 	File    string      `json:"file"`
 	State   FollowState `json:"state"`
 	Message string      `json:"message,omitempty"`
+	// Labels are those of the last valid file.
+	Labels map[string]string `json:"labels,omitempty"`
 	// Held is the state that returns with the same spec, while the file is invalid or missing.
 	Held HeldState `json:"held,omitzero"`
 	// Commit is the one in which the file got its meaning, and Digest that of the spec.

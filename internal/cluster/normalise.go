@@ -129,8 +129,10 @@ func (g NodeGroup) normalise(zone string) NodeGroup {
 // Digest is the SHA-256, in hex, of the normalised spec as JSON: equal for specs
 // that mean the same. A document counts by its content where that is known, so
 // moving the store changes no digest. A rendered addon counts by what it was made of.
+// The labels of the cluster do not count.
 func (c Cluster) Digest() string {
 	c = c.Normalise()
+	c.Metadata.Labels = nil
 	for i := range c.Spec.Addons {
 		if r := &c.Spec.Addons[i].Rendered; r.From != "" {
 			r.Manifest, r.Archive = Source{}, Source{}

@@ -27,6 +27,8 @@ type Metadata struct {
 	// Name is a DNS label of at most 30 characters, unique in the installation of
 	// Ichor. On a cloud, names of nodes begin with it.
 	Name string `json:"name" jsonschema:"maxLength=30,pattern=^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"`
+	// Labels select clusters for lists and waves. They follow the syntax of Kubernetes, and changing them changes no node.
+	Labels map[string]string `json:"labels,omitempty"`
 }
 
 // Spec is the wanted state of the cluster.
