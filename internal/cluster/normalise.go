@@ -13,7 +13,7 @@ import (
 // Normalise returns a copy of c with all defaults filled in and with sorted sets, so that specs with the
 // same meaning become equal. It is idempotent, and also works on a spec that is not valid.
 func (c Cluster) Normalise() Cluster {
-	c.Spec = c.Spec.normalise()
+	c.Metadata.Labels, c.Spec = copyMap(c.Metadata.Labels), c.Spec.normalise()
 	return c
 }
 

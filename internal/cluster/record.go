@@ -31,6 +31,8 @@ type Record struct {
 	Phase      Phase  `json:"phase"`
 	Spec       Spec   `json:"spec"` // normalised; bodies as references
 	SpecDigest string `json:"specDigest"`
+	// Labels are those of the spec's metadata. They are written apart from Spec, and no operation writes them after it has opened the record.
+	Labels map[string]string `json:"labels,omitempty"`
 	// Owner is the source that may change the cluster.
 	Owner Owner `json:"owner,omitzero"`
 	// Pinned holds what was resolved once, at creation.

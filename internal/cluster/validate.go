@@ -32,6 +32,7 @@ func (c Cluster) Validate() Problems {
 	if why := badLabel(c.Metadata.Name, MaxClusterName); why != "" {
 		p.Add("metadata.name", "%s", why)
 	}
+	ValidateLabels("metadata.labels", c.Metadata.Labels, &p)
 	s := c.Spec
 	s.Cloud.validate(&p)
 	s.Talos.validate(&p)
