@@ -18,10 +18,17 @@ var otherFiles = []struct{ field, what string }{
 	{"metadata", "this is another Kubernetes object; it belongs in spec.manifests"},
 }
 
+// ownKinds are Ichor's other kinds of files, with the answer for one that is given instead of a spec.
+var ownKinds = map[string]string{
+	cluster.PoolKind:  "is a pool of machines, not a cluster spec; a spec names it in " + cluster.PoolField,
+	cluster.BaseKind:  "is a base, not a cluster spec; give the file of a cluster that names it in bases",
+	cluster.WavesKind: "is a file of waves, not a cluster spec; a Git source names it with --waves",
+}
+
 // noSpec returns the reason if a file is no spec at all; otherwise the user would get a list of missing fields.
 func noSpec(c cluster.Cluster, pos cluster.Positions) string {
-	if c.Kind == cluster.PoolKind {
-		return "is a pool of machines, not a cluster spec; a spec names it in " + cluster.PoolField
+	if why := ownKinds[c.Kind]; why != "" {
+		return why
 	}
 	foreign := c.APIVersion != "" && !strings.HasPrefix(c.APIVersion, "ichor.dev/")
 	if _, has := pos["spec"]; c.Kind == cluster.Kind || has && !foreign {
@@ -39,19 +46,46 @@ func noSpec(c cluster.Cluster, pos cluster.Positions) string {
 // specVersion finds the first line of a spec in a file that cannot be decoded.
 var specVersion = regexp.MustCompile(`(?m)^[\s{]*"?apiVersion"?\s*:\s*["']?ichor\.dev/`)
 
-// poolKind finds the kind of a pool in a file that cannot be decoded. That of a pool within a spec is indented further.
-var poolKind = regexp.MustCompile(`(?m)^kind\s*:\s*["']?` + cluster.PoolKind)
+// kindField finds Ichor's kinds in a file that cannot be decoded. The first group is what precedes the field in its line.
+var kindField = regexp.MustCompile(`(?m)^([^#\n]*?)\bkind["']?[\s\p{Z}]*[:=][\s\p{Z}]*["'“‘]?(` +
+	strings.Join([]string{cluster.PoolKind, cluster.BaseKind, cluster.WavesKind, cluster.Kind}, "|") + `)\b`)
+
+// writtenKind returns the outermost kind in a text. That of a pool within a spec is indented further.
+func writtenKind(text []byte) (kind string) {
+	column := len(text)
+	for _, m := range kindField.FindAllSubmatch(text, -1) {
+		if len(m[1]) < column {
+			column, kind = len(m[1]), string(m[2])
+		}
+	}
+	return kind
+}
+
+// KindOf returns which of Ichor's files a file is meant to be, even if it has mistakes: cluster.Kind, BaseKind, WavesKind or PoolKind.
+// It is empty for other files, such as manifests and patches. An unknown kind with Ichor's apiVersion counts as a cluster.
+func KindOf(data []byte) string {
+	c, pos, _ := cluster.Decode(data) // its problems come later
+	text, bad := cluster.Text(data)
+	if bad != nil {
+		text = data
+	}
+	_, hasVersion := pos["apiVersion"]
+	_, hasSpec := pos["spec"]
+	kind := c.Kind
+	if len(pos) == 0 || strings.HasPrefix(c.APIVersion, "ichor.dev/") && kind != cluster.Kind && ownKinds[kind] == "" && pos.Line("kind") > 0 {
+		kind = writtenKind(text)
+	}
+	switch {
+	case hasVersion && !strings.HasPrefix(c.APIVersion, "ichor.dev/"):
+		return ""
+	case ownKinds[kind] != "":
+		return kind
+	case hasVersion, hasSpec && c.Kind == cluster.Kind, specVersion.Match(text):
+		return cluster.Kind
+	}
+	return ""
+}
 
 // IsSpec reports whether a file is meant to be a cluster spec, even if it has mistakes. Other YAML files, such as
-// manifests, patches and pools, may be beside specs.
-func IsSpec(data []byte) bool {
-	c, pos, _ := cluster.Decode(data) // its problems come later
-	if c.Kind == cluster.PoolKind || c.Kind == "" && poolKind.Match(data) {
-		return false
-	}
-	if _, has := pos["apiVersion"]; has {
-		return strings.HasPrefix(c.APIVersion, "ichor.dev/")
-	}
-	_, has := pos["spec"]
-	return has && c.Kind == cluster.Kind || specVersion.Match(data)
-}
+// manifests, patches, pools, bases and waves, may be beside specs.
+func IsSpec(data []byte) bool { return KindOf(data) == cluster.Kind }
