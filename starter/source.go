@@ -62,7 +62,8 @@ Pass secrets as references, which Ichor workers resolve: env:NAME, file:/path,
 kube:namespace/name#key or store:secrets/name.`,
 		Example: `  ichor source add fleet --repository https://github.com/example/fleet --folder clusters \
     --login env:FLEET_TOKEN --allow env:CLOUDSCALE_API_TOKEN
-  ichor source add fleet --adopt demo,staging`,
+  ichor source add fleet --adopt demo,staging
+  ichor source add fleet --waves waves.yaml`,
 		Args: cobra.ExactArgs(1),
 	}
 	var f sourceFlags
@@ -70,6 +71,7 @@ kube:namespace/name#key or store:secrets/name.`,
 	flags.StringVar(&f.Repository, "repository", "", "HTTPS or SSH URL of the repository")
 	flags.StringVar(&f.Branch, "branch", "main", "branch to sync from")
 	flags.StringVar(&f.Folder, "folder", "", "folder with the specs, searched recursively (default: the whole repository)")
+	flags.StringVar(&f.Waves, "waves", "", "file in the repository that orders changes of several clusters in waves; empty for none")
 	flags.StringVar(&f.Login, "login", "", "reference to a token or private SSH key")
 	flags.StringVar(&f.knownHosts, "known-hosts", "", "file with the SSH server's keys, from ssh-keyscan")
 	flags.StringVar(&f.signers, "signers", "", "file with OpenPGP or SSH public keys; only commits signed by them are synced")
@@ -123,6 +125,11 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 		return err
 	}
 	defer t.Close()
+	if changed("waves") {
+		if err := a.queue.servesWaves(ctx, t, src); err != nil {
+			return err
+		}
+	}
 	if err := st.Sources().Put(ctx, src); err != nil {
 		return err
 	}
@@ -153,6 +160,7 @@ func (f sourceFlags) settings(src *cluster.GitSource, changed func(flag string) 
 		"repository":     func() { src.Repository = f.Repository },
 		"branch":         func() { src.Branch = f.Branch },
 		"folder":         func() { src.Folder = strings.Trim(strings.TrimPrefix(f.Folder, "./"), "/") },
+		"waves":          func() { src.Waves = strings.TrimPrefix(strings.TrimPrefix(f.Waves, "./"), "/") },
 		"login":          func() { src.Login = f.Login },
 		"webhook":        func() { src.Webhook = f.Webhook },
 		"status-token":   func() { src.StatusToken = f.StatusToken },

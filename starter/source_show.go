@@ -211,6 +211,9 @@ func (v sourceView) write(out io.Writer) error {
 	if src.Folder != "" {
 		fmt.Fprintf(out, "  folder:   %s\n", src.Folder)
 	}
+	if src.Waves != "" {
+		fmt.Fprintf(out, "  waves:    %s\n", printable(src.Waves))
+	}
 	if s.Commit.ID != "" {
 		fmt.Fprintf(out, "  commit:   %s %q by %s, %s\n", s.Commit.Short(), s.Commit.Subject, printable(s.Commit.Author),
 			s.Commit.Time.Local().Format(time.DateTime))

@@ -94,3 +94,15 @@ func (q *taskQueue) served(ctx context.Context, t client.Client, kind string) er
 	}
 	return fault.New(fault.Unavailable, "start "+kind, "the workers are of an older release, which has no such workflow; start ichor-worker of this one")
 }
+
+// servesWaves returns an error if a source has waves and the workers would ignore them.
+func (q *taskQueue) servesWaves(ctx context.Context, t client.Client, src cluster.GitSource) error {
+	if src.Waves == "" {
+		return nil
+	}
+	if lack, err := q.workersLack(ctx, t, api.FeatureWaves); !lack {
+		return err
+	}
+	return fault.New(fault.Unavailable, "use the waves of source "+src.Name,
+		"the workers are of an older release, which ignores waves and changes all clusters at once; start ichor-worker of this one")
+}

@@ -46,6 +46,9 @@ type SourceFiles struct {
 	Refused   string
 	Rewritten bool
 	Files     []SpecFile
+	// Waves are valid, and have their defaults. WavesProblem says why there are none although the source names a file of them.
+	Waves        *cluster.Waves
+	WavesProblem string
 	// Unread says that a document behind a URL could not be read, which may pass.
 	Unread bool
 	// Warnings name the files that are not read, and have those of the specs.

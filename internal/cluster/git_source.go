@@ -3,9 +3,12 @@ package cluster
 import (
 	"io/fs"
 	"net/url"
+	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // GitSource is a folder of specs in a Git repository that Ichor follows. It has references to secrets and public
@@ -19,6 +22,8 @@ type GitSource struct {
 	Branch     string `json:"branch"`
 	// Folder has the specs, also in the folders below it; empty for the whole repository.
 	Folder string `json:"folder,omitempty"`
+	// Waves is the path of the file of waves, from the root of the repository. Without it, a commit changes all clusters at once.
+	Waves string `json:"waves,omitempty"`
 	// Login is a reference to the token or, with SSH, the private key for the repository.
 	Login string `json:"login,omitempty"`
 	// KnownHosts are the keys of the SSH server, as ssh-keyscan prints them.
@@ -236,6 +241,9 @@ func (s GitSource) Validate() Problems {
 	if s.Folder != "" && !fs.ValidPath(s.Folder) {
 		p.Add("folder", "must be a path in the repository, such as clusters/prod")
 	}
+	if s.Waves != "" && !isDocumentPath(s.Waves) {
+		p.Add("waves", "must be the path of a YAML or JSON file from the root of the repository, such as fleet/waves.yaml")
+	}
 	if s.Drift != "" && s.Drift != DriftTell && s.Drift != DriftCorrect {
 		p.Add("drift", "must be %s or %s", DriftTell, DriftCorrect)
 	}
@@ -250,6 +258,11 @@ func (s GitSource) Validate() Problems {
 // isBranch reports whether Git accepts the name of a branch, as far as people mistype one.
 func isBranch(b string) bool {
 	return b != "" && !strings.ContainsAny(b, " ~^:?*[\\\t\n") && !strings.Contains(b, "..") && !strings.HasPrefix(b, "-")
+}
+
+// isDocumentPath reports whether a text is the path of a YAML or JSON file in a repository.
+func isDocumentPath(name string) bool {
+	return fs.ValidPath(name) && !strings.ContainsFunc(name, unicode.IsControl) && slices.Contains([]string{".yaml", ".yml", ".json"}, path.Ext(name))
 }
 
 // isURLPrefix reports whether a text is the beginning of URLs below one folder.

@@ -39,7 +39,7 @@ func AcceptStage(s *UpgradeStrategy) {
 // the fields. Paths begin with "strategy". CEL expressions are compiled elsewhere (kube.Health.Gate).
 func CheckStrategy(s UpgradeStrategy, groups []string) []Refusal {
 	var c strategyCheck
-	c.unavailable("maxUnavailable", s.MaxUnavailable)
+	c.share("maxUnavailable", s.MaxUnavailable, "node")
 	c.groups(s.Groups, groups)
 	c.duration("soak", s.Soak)
 	if s.Soak > 0 && !s.Canary {
@@ -72,7 +72,8 @@ func (c *strategyCheck) duration(field string, d cluster.Duration) {
 	}
 }
 
-func (c *strategyCheck) unavailable(field, value string) {
+// share checks how many nodes or clusters are changed at once.
+func (c *strategyCheck) share(field, value, what string) {
 	if value == "" {
 		return
 	}
@@ -81,7 +82,7 @@ func (c *strategyCheck) unavailable(field, value string) {
 	case !ok:
 		c.add(field, "must be a number or a percentage, for example 3 or 10%%")
 	case n < 1:
-		c.add(field, "must be at least 1, or no node could be upgraded")
+		c.add(field, "must be at least 1, or no %s could be upgraded", what)
 	case percent && n > 100:
 		c.add(field, "must be at most 100%%")
 	}
@@ -112,7 +113,7 @@ func (c *strategyCheck) groups(overrides []GroupStrategy, known []string) {
 			c.add(at+".maxUnavailable", "cannot be combined with surge, which adds a node before it removes one; set only one of the two")
 		}
 		if g.Group != cluster.ControlPlaneGroup {
-			c.unavailable(at+".maxUnavailable", g.MaxUnavailable)
+			c.share(at+".maxUnavailable", g.MaxUnavailable, "node")
 		}
 		c.duration(at+".grace", g.Grace)
 	}

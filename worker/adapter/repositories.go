@@ -65,6 +65,7 @@ func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 	if err != nil {
 		return out, err
 	}
+	out.Waves, out.WavesProblem = readWaves(src, c.Files)
 	names, others, err := c.Files.List(src.Folder)
 	if err != nil {
 		return out, err

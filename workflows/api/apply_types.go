@@ -4,9 +4,12 @@ package api
 // workflow id but that of the lock.
 const TypePlanCluster = "PlanCluster"
 
+// FeatureWaves stands among LaterTypes for a FollowSource that obeys the waves of a source. Older ones change all clusters at once.
+const FeatureWaves = TypeFollowSource + "/waves"
+
 // LaterTypes are the workflow types that workers of earlier releases lack. CheckAccount returns those that its
 // worker has, since a run of an unknown type would never begin.
 var LaterTypes = []string{
 	TypeApplyCluster, TypePlanCluster, TypeCheckDrift, TypeFollowSource, TypeSendNotices, TypeBackupCluster, TypeRecoverCluster, TypeRotateSecrets,
-	TypeReleaseCluster, TypeImportCluster,
+	TypeReleaseCluster, TypeImportCluster, FeatureWaves,
 }

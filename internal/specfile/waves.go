@@ -1,0 +1,25 @@
+package specfile
+
+import (
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// Waves reads a file of waves, checks everything and fills in the defaults. Of the reader it needs only the Policy, which limits
+// the gates. The error is cluster.Problems, with lines.
+func (r Reader) Waves(data []byte) (cluster.Waves, error) {
+	w, pos, problems := cluster.DecodeWaves(data)
+	if len(pos) == 0 {
+		return cluster.Waves{}, problems
+	}
+	refused := r.Policy.check(cluster.Cluster{Spec: cluster.Spec{Updates: &cluster.UpgradeStrategy{Gates: w.Gates}}})
+	for i := range refused {
+		refused[i].Field = strings.TrimPrefix(refused[i].Field, "spec.updates.")
+	}
+	if problems = problems.With(plan.CheckWaves(w)).With(refused); len(problems) > 0 {
+		return cluster.Waves{}, pos.Locate(problems).ByLine()
+	}
+	return w, nil
+}
