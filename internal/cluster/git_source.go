@@ -89,6 +89,8 @@ type SourceStatus struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Clusters are sorted by name.
 	Clusters []FollowedCluster `json:"clusters,omitempty"`
+	// Fleet is empty unless the source has waves.
+	Fleet Fleet `json:"fleet,omitzero"`
 	// Ending are the statuses of clusters that went with their files before they were created. Their commits are
 	// pending until they get a last status.
 	Ending []WrittenStatus `json:"ending,omitempty"`
@@ -112,6 +114,7 @@ type FollowState string
 // States of followed clusters.
 const (
 	FollowWaiting  FollowState = "waiting"  // for its turn, or for the next attempt
+	FollowHeld     FollowState = "held"     // by the waves of the source; Turn.Reason says why
 	FollowApplying FollowState = "applying" // a run of ApplyCluster works on it
 	FollowApplied  FollowState = "applied"
 	FollowApproval FollowState = "approval" // an operator has to approve what would be deleted
@@ -125,7 +128,7 @@ const (
 
 // Settled reports whether nothing happens to the cluster until its file changes or an operator does something.
 func (s FollowState) Settled() bool {
-	return s != FollowWaiting && s != FollowApplying
+	return s != FollowWaiting && s != FollowHeld && s != FollowApplying
 }
 
 // HeldState is FollowFailed or FollowStopped, with its message.
@@ -143,6 +146,9 @@ type FollowedCluster struct {
 	Message string      `json:"message,omitempty"`
 	// Labels are those of the last valid file.
 	Labels map[string]string `json:"labels,omitempty"`
+	// Wave is the one that its labels select, if the source has waves, and Turn its part in a fleet rollout.
+	Wave string `json:"wave,omitempty"`
+	Turn Turn   `json:"turn,omitzero"`
 	// Held is the state that returns with the same spec, while the file is invalid or missing.
 	Held HeldState `json:"held,omitzero"`
 	// Commit is the one in which the file got its meaning, and Digest that of the spec.
@@ -183,7 +189,7 @@ type FollowedCluster struct {
 	Changed string `json:"changed,omitempty"`
 	// Written is what the server of the repository knows.
 	Written WrittenStatus `json:"written,omitzero"`
-	// Drift says how the cluster differs from its record. It counts while the state is FollowApplied.
+	// Drift says how the cluster differs from its record. It counts while the state is FollowApplied or FollowHeld.
 	Drift FollowedDrift `json:"drift,omitzero"`
 }
 
@@ -205,6 +211,8 @@ type SourceRequest struct {
 	Cluster      string   `json:"cluster,omitempty"`
 	Digest       string   `json:"digest,omitempty"`
 	RemoveGroups []string `json:"removeGroups,omitempty"`
+	// Fleet is a request for the waves. The other fields are empty then.
+	Fleet FleetRequest `json:"fleet,omitzero"`
 }
 
 // scpAddress is the short form of an SSH URL, USER@HOST:PATH.

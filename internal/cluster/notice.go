@@ -46,6 +46,9 @@ const (
 	NoticeBackup        NoticeType = "BackupFailed"
 	NoticeStore         NoticeType = "StoreUnavailable"
 	NoticeRepairStopped NoticeType = "RepairStopped"
+	NoticeFleetHalted   NoticeType = "FleetHalted"
+	NoticeFleetSilent   NoticeType = "FleetGateSilent"
+	NoticeFleetWaves    NoticeType = "FleetWavesInvalid"
 	NoticeTest          NoticeType = "Test"
 )
 

@@ -1,6 +1,9 @@
 package cluster
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Pause is the latest pause of a cluster's changes. It holds for every run until a person resumes it.
 type Pause struct {
@@ -14,6 +17,9 @@ type Pause struct {
 
 // Active reports whether there is a pause that has not ended.
 func (p Pause) Active() bool { return !p.Since.IsZero() && !p.Ended }
+
+// OfHalt reports whether the halt of a source has made it. By is the GitSourceID of that source then. A person's pause takes its place.
+func (p Pause) OfHalt() bool { return strings.HasPrefix(p.By, GitSourceID("")) }
 
 // Follows reports whether this is a later pause than another, or its end. Only then it takes its place, so a late write changes nothing.
 func (p Pause) Follows(o Pause) bool {
