@@ -294,6 +294,8 @@ type KubeAPI interface {
 	// Gate evaluates a health gate of the operator, and returns nil when it holds. Errors: NotYet
 	// with the reason when it does not, Invalid when it cannot be evaluated.
 	Gate(ctx context.Context, g plan.Gate) error
+	// PrometheusGate is Gate for one with a query. Other errors than these two say that Prometheus has given no answer.
+	PrometheusGate(ctx context.Context, g plan.Gate, token secrets.Value) error
 	// DiffManifests returns the changes that Apply of the same manifest would make.
 	DiffManifests(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error)
 	// Bootstrap applies the manifests that a control plane renders, or does a dry run, and

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // NodeReady reads the Node object of a target, and returns why it is not ready.
@@ -122,7 +123,7 @@ func (k *Kube) gatesHold(ctx context.Context, in GatesInput) (missing string, er
 		return APISilent, err
 	}
 	for _, g := range in.Gates {
-		if err := GateHolds(ctx, api, g); err != nil {
+		if err := k.Clients.GateHolds(ctx, api, in.Ref, g); err != nil {
 			return "gate " + g.Name, err
 		}
 	}
@@ -132,9 +133,21 @@ func (k *Kube) gatesHold(ctx context.Context, in GatesInput) (missing string, er
 // gateTimeout limits one evaluation of a gate, such as a slow HTTP request.
 const gateTimeout = drainTimeout
 
-// GateHolds evaluates a gate once, and returns nil when it holds.
-func GateHolds(ctx context.Context, api KubeAPI, g plan.Gate) error {
+// GateHolds evaluates a gate of a cluster once, and returns nil when it holds. Errors: NotYet when it does not, Invalid when the gate itself
+// is wrong; others say that there is no answer.
+func (k *KubeClients) GateHolds(ctx context.Context, api KubeAPI, of cluster.Ref, g plan.Gate) error {
 	ctx, cancel := attempt.Within(ctx, gateTimeout)
 	defer cancel()
-	return api.Gate(ctx, g)
+	if g.Prometheus == nil {
+		return api.Gate(ctx, g)
+	}
+	g.Prometheus = new(g.Prometheus.For(of.Name))
+	var token secrets.Value
+	if ref := secrets.Ref(g.Prometheus.Token); ref != "" {
+		var err error
+		if token, err = k.Secrets.Resolve(ctx, ref); err != nil {
+			return fault.New(fault.Unavailable, "gate "+g.Name, "its token cannot be read: %v", err)
+		}
+	}
+	return api.PrometheusGate(ctx, g, token)
 }

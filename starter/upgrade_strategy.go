@@ -36,7 +36,7 @@ func (s *strategyFlags) add(c *cobra.Command) {
 	f.BoolVar(&s.single, "single-control-plane", false, "allow Kubernetes API downtime on a cluster with one control plane")
 	f.IntVar(&s.budget, "failure-budget", 0, "number of failed nodes to tolerate before the rollout stops")
 	f.DurationVar(&s.drain, "drain-timeout", 0, "how long a drain may take before the operation blocks (default 10m)")
-	f.StringArrayVar(&s.windows, "window", nil, `maintenance window in UTC, such as "sat,sun 22:00 6h" or "22:00 6h"; repeatable`)
+	f.StringArrayVar(&s.windows, "window", nil, `maintenance window, such as "sat,sun 22:00 6h Europe/Zurich" or "22:00 6h" (UTC); repeatable`)
 	s.changed = f.Changed
 }
 
@@ -129,15 +129,19 @@ func (s *strategyFlags) applyFlags(out *plan.UpgradeStrategy, written cluster.Po
 	return nil
 }
 
-// parseWindow reads "sat,sun 22:00 6h"; without days it is every day. The values are checked with the strategy.
+// parseWindow reads "sat,sun 22:00 6h Europe/Zurich"; without days it is every day, and without a zone in UTC. The values are checked with
+// the strategy.
 func parseWindow(text string) (plan.Window, error) {
 	parts := strings.Fields(text)
 	var w plan.Window
-	if len(parts) == 3 {
+	if len(parts) > 2 && !strings.Contains(parts[0], ":") {
 		w.Days, parts = strings.Split(strings.ToLower(parts[0]), ","), parts[1:]
 	}
+	if len(parts) == 3 {
+		w.TimeZone, parts = parts[2], parts[:2]
+	}
 	if len(parts) != 2 {
-		return w, usageError{fmt.Errorf(`--window: %q is not of the form "sat,sun 22:00 6h" or "22:00 6h"`, text)}
+		return w, usageError{fmt.Errorf(`--window: %q is not of the form "sat,sun 22:00 6h Europe/Zurich" or "22:00 6h"`, text)}
 	}
 	length, err := time.ParseDuration(parts[1])
 	if err != nil {

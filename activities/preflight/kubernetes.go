@@ -25,7 +25,7 @@ func (c *findings) kubernetes(ctx context.Context) {
 	c.budgets(ctx, api)
 	c.autoscaler(ctx, api)
 	for _, g := range c.in.Strategy.Gates {
-		if err := activities.GateHolds(ctx, api, g); err != nil {
+		if err := c.Kube.GateHolds(ctx, api, c.in.Ref, g); err != nil {
 			c.unhealthy(GateField(g), "is failing: %v; the upgrade would stop at its first node, so fix what the gate checks, or change the gate",
 				err)
 		}

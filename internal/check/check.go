@@ -145,7 +145,10 @@ func checkUpdates(s cluster.Spec, p *cluster.Problems) {
 		groups = append(groups, g.Name)
 	}
 	for _, r := range plan.CheckStrategy(plan.StrategyOf(s), groups) {
-		p.Add("spec.updates"+strings.TrimPrefix(r.Field, "strategy"), "%s", r.Reason)
+		// The check of references may have reported a token.
+		if field := "spec.updates" + strings.TrimPrefix(r.Field, "strategy"); ReferenceAt(s, field) == "" || !p.Has(field) {
+			p.Add(field, "%s", r.Reason)
+		}
 	}
 }
 

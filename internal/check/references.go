@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/catalog"
@@ -21,6 +22,11 @@ func references(s cluster.Spec) []reference {
 	}
 	for i, a := range s.Addons {
 		out = append(out, reference{at("spec.addons", i) + ".chart.login", a.Chart.Login})
+	}
+	for i, g := range cmp.Or(s.Updates, &cluster.UpgradeStrategy{}).Gates {
+		if g.Prometheus != nil {
+			out = append(out, reference{at("spec.updates.gates", i) + ".prometheus.token", g.Prometheus.Token})
+		}
 	}
 	return out
 }

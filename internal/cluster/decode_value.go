@@ -103,6 +103,9 @@ func (d *decoder) structure(path string, n *yaml.Node, out reflect.Value) {
 		d.value(JoinField(path, key), v, field.value)
 		d.text = around
 	})
+	if w, ok := out.Addr().Interface().(*Window); ok {
+		w.splitStart()
+	}
 }
 
 // unknownField reports a field that does not exist. When it is a misspelt one, its value is still read, so

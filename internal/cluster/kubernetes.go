@@ -23,6 +23,8 @@ type KubeNode struct {
 	Taints []Taint           `json:"-"`
 	// Address is its first internal IP address.
 	Address string `json:"-"`
+	// Joining says that it has not been Ready yet.
+	Joining bool `json:"-"`
 	// ClusterAPI says that it belongs to a Machine of Cluster API.
 	ClusterAPI bool `json:"-"`
 	// Holder is who keeps the node from the autoscaler for some work; empty if it is not held. Deleting says that Ichor has cordoned it for good.

@@ -56,37 +56,6 @@ type GroupStrategy struct {
 	Grace Duration `json:"grace,omitempty" jsonschema:"type=string"`
 }
 
-// Window is a maintenance window in UTC.
-type Window struct {
-	// Days are "mon" … "sun"; none means every day.
-	Days []string `json:"days,omitempty"`
-	// Start is the time at which it opens, for example "22:00".
-	Start string `json:"start"`
-	// Length is how long it is open, for example "6h".
-	Length Duration `json:"length" jsonschema:"type=string"`
-}
-
-// Gate is a health check of the user's own: a CEL expression over Kubernetes
-// objects, or an HTTP request.
-type Gate struct {
-	// Name by which messages name the gate.
-	Name string `json:"name"`
-	// Resource selects objects, such as "apps/v1/deployments".
-	Resource string `json:"resource,omitempty"`
-	// Namespace of the objects; default all.
-	Namespace string `json:"namespace,omitempty"`
-	// ObjectName selects a single object.
-	ObjectName string `json:"objectName,omitempty"`
-	// Selector selects objects by their labels.
-	Selector string `json:"selector,omitempty"`
-	// Expression is CEL over the variable object and must be true for each of them.
-	Expression string `json:"expression,omitempty"`
-	// URL must answer with Status.
-	URL string `json:"url,omitempty"`
-	// Status is the HTTP status that the URL must answer with; default 200.
-	Status int `json:"status,omitempty"`
-}
-
 // normalise makes a strategy nil that says nothing.
 func (s *UpgradeStrategy) normalise() *UpgradeStrategy {
 	if s == nil {

@@ -48,12 +48,7 @@ func httpGate(ctx context.Context, op string, g plan.Gate) error {
 		return fault.New(fault.Invalid, op, "%s cannot be requested", shown)
 	}
 	req.Header.Set("User-Agent", FieldManager)
-	dialer := &net.Dialer{Control: refuseMetadata}
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext,
-		DisableKeepAlives: true, TLSHandshakeTimeout: gateTimeout, MaxResponseHeaderBytes: 64 << 10,
-	}
-	client := &http.Client{Transport: transport, CheckRedirect: func(next *http.Request, via []*http.Request) error {
+	client := &http.Client{Transport: gateTransport(), CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		wanted := g.Status >= 300 && g.Status < 400
 		switch {
 		case wanted:
@@ -83,6 +78,15 @@ func httpGate(ctx context.Context, op string, g plan.Gate) error {
 		return fault.New(fault.NotYet, op, "%s answers %d, not %d", shown, resp.StatusCode, want)
 	}
 	return nil
+}
+
+// gateTransport sends the requests of gates that do not go through the Kubernetes API.
+func gateTransport() http.RoundTripper {
+	dialer := &net.Dialer{Control: refuseMetadata}
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext,
+		DisableKeepAlives: true, TLSHandshakeTimeout: gateTimeout, MaxResponseHeaderBytes: 64 << 10,
+	}
 }
 
 // gateURL returns the URL of a gate. Error: Invalid when it must not be requested.

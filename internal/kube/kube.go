@@ -133,7 +133,7 @@ func open(cfg *rest.Config, opts Options, invalid error) (*Client, error) {
 		Manifests:     manifests,
 		NodeObjects:   nodes,
 		Drainer:       &Drainer{all: all, nodes: nodes, now: time.Now},
-		Health:        &Health{all: all, nodes: nodes, manifests: manifests},
+		Health:        &Health{all: all, nodes: nodes, manifests: manifests, transport: h.Transport},
 		Compatibility: &Compatibility{all: all, rest: disc.RESTClient(), config: cfg},
 		CloudObjects:  &CloudObjects{dynamic: dyn},
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -51,7 +52,7 @@ func nodeOf(n *corev1.Node) cluster.KubeNode {
 	out := cluster.KubeNode{
 		Name: n.Name, ProviderID: n.Spec.ProviderID, Version: n.Status.NodeInfo.KubeletVersion,
 		Cordoned: n.Spec.Unschedulable, BootID: n.Status.NodeInfo.BootID,
-		Reason:   "the kubelet has reported nothing yet",
+		Reason: "the kubelet has reported nothing yet", Joining: true,
 		Capacity: resourcesOf(n.Status.Capacity), Allocatable: resourcesOf(n.Status.Allocatable), Labels: n.Labels,
 	}
 	out.ClusterAPI = n.Annotations["cluster.x-k8s.io/machine"] != ""
@@ -71,12 +72,19 @@ func nodeOf(n *corev1.Node) cluster.KubeNode {
 			continue
 		}
 		out.Ready = cond.Status == corev1.ConditionTrue
-		out.Reason = ""
+		out.Reason, out.Joining = "", !out.Ready && isAsRegistered(n, cond)
 		if !out.Ready {
 			out.Reason = notReadyReason(cond)
 		}
 	}
 	return out
+}
+
+// isAsRegistered reports whether a condition has not changed since the node registered. The kubelet sends its first status with the
+// registration, by its own clock, which may be a little ahead.
+func isAsRegistered(n *corev1.Node, cond corev1.NodeCondition) bool {
+	const clockSkew = 5 * time.Second
+	return cond.Reason == "NodeStatusNeverUpdated" || cond.LastTransitionTime.Sub(n.CreationTimestamp.Time) < clockSkew
 }
 
 // gpuResources are the names by which device plugins count GPUs (the ones that

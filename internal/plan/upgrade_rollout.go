@@ -151,8 +151,8 @@ func amount(s string) (n int, percent, ok bool) {
 // RolloutOrder. Trials come first, see WithTrials. Control planes are changed one at a time and before all workers; one that fails stops
 // the rollout. Groups of workers follow each other in the order of their first node. Within a group,
 // running and failed nodes together never exceed MaxUnavailable. When no node is to be started, a node
-// is still running, or Wait, Done or Stop is set.
-func NextNodes(items []RolloutNode, s UpgradeStrategy, now time.Time) RolloutDecision {
+// is still running, or Wait, Done or Stop is set. nextWindow is NextWindow, or gives its recorded answers.
+func NextNodes(items []RolloutNode, s UpgradeStrategy, now time.Time, nextWindow func([]Window, time.Time) (time.Time, bool)) RolloutDecision {
 	if !slices.ContainsFunc(items, func(i RolloutNode) bool { return unfinished(i) || i.State == RolloutFailed }) {
 		return RolloutDecision{Done: true}
 	}
@@ -167,7 +167,7 @@ func NextNodes(items []RolloutNode, s UpgradeStrategy, now time.Time) RolloutDec
 	case len(d.Start) == 0 && d.Wait.IsZero():
 		return d
 	}
-	opening, ever := NextWindow(s.Windows, later(now, d.Wait))
+	opening, ever := nextWindow(s.Windows, later(now, d.Wait))
 	switch {
 	case !ever:
 		return RolloutDecision{Stop: "none of the maintenance windows can ever open"}

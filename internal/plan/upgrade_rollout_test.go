@@ -243,7 +243,7 @@ func TestNextNodes(t *testing.T) {
 		},
 		{"a stop needs no window", "c1::f", UpgradeStrategy{Windows: night}, "stop control plane"},
 	} {
-		d := NextNodes(roster(c.items), c.s, noon)
+		d := NextNodes(roster(c.items), c.s, noon, NextWindow)
 		got := strings.Join(d.Start, " ")
 		switch {
 		case d.Done:

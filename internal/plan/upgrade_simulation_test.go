@@ -49,7 +49,7 @@ func TestRollSimulated(t *testing.T) {
 			if step > 20*len(items)+20 {
 				t.Fatal("does not end")
 			}
-			d := NextNodes(items, s, now)
+			d := NextNodes(items, s, now, NextWindow)
 			if d.Done {
 				if slices.ContainsFunc(items, func(i RolloutNode) bool { return i.State != RolloutDone && i.State != RolloutSkipped }) {
 					t.Fatal("done with nodes left")
@@ -172,7 +172,7 @@ func TestRounds(t *testing.T) {
 		items := RolloutOrder(stage, nodes, s)
 		want, got := MinBatches(items, s), 0
 		for now := noon; ; now = now.Add(time.Minute) {
-			d := NextNodes(items, s, now)
+			d := NextNodes(items, s, now, NextWindow)
 			if d.Done {
 				break
 			}

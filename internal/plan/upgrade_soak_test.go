@@ -49,7 +49,7 @@ func TestLaterRunsContinueASoak(t *testing.T) {
 		r := run{SoakCase{Recorded: recorded, Stage: "talos", Exists: true}, left[:2:2], soaking, time.Hour}
 		c.change(&r)
 		items, strategy, _ := r.Continue(r.items, r.strategy, began.Add(r.after))
-		if diff := cmp.Diff(c.want, NextNodes(items, strategy, began.Add(r.after))); diff != "" {
+		if diff := cmp.Diff(c.want, NextNodes(items, strategy, began.Add(r.after), NextWindow)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

@@ -2,9 +2,7 @@ package plan
 
 import (
 	"fmt"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -16,7 +14,7 @@ type (
 	UpgradeStrategy = cluster.UpgradeStrategy
 	// GroupStrategy has the settings of one node group.
 	GroupStrategy = cluster.GroupStrategy
-	// Window is a maintenance window in UTC.
+	// Window is a maintenance window.
 	Window = cluster.Window
 	// Gate is a health check of the user's own.
 	Gate = cluster.Gate
@@ -56,7 +54,9 @@ func CheckStrategy(s UpgradeStrategy, groups []string) []Refusal {
 	}
 	c.duration("drainTimeout", s.DrainTimeout)
 	c.duration("stable", s.Stable)
-	c.gates(s.Gates)
+	for _, p := range cluster.CheckGates("gates", s.Gates) {
+		c.add(p.Field, "%s", p.Reason)
+	}
 	return c.found
 }
 
@@ -128,56 +128,12 @@ func (c *strategyCheck) window(at string, w Window) {
 		}
 	}
 	if _, ok := parseClock(w.Start); !ok {
-		c.add(at+".start", "must be a time in UTC, for example 22:00")
+		c.add(at+".start", "must be a time of day, for example 22:00")
+	}
+	if _, ok := zoneOf(w.TimeZone); !ok {
+		c.add(at+".timeZone", "must be a name of the IANA time zone database, for example Europe/Zurich; without it, the window is in UTC")
 	}
 	if length := time.Duration(w.Length); length <= 0 || length > MaxWindow {
 		c.add(at+".length", "must be more than 0 and at most 168h, for example 6h")
-	}
-}
-
-func (c *strategyCheck) gates(gates []Gate) {
-	for i, g := range gates {
-		at := fmt.Sprintf("gates[%d]", i)
-		if g.Name == "" {
-			c.add(at+".name", "is required")
-		} else if slices.ContainsFunc(gates[:i], func(o Gate) bool { return o.Name == g.Name }) {
-			c.add(at+".name", "is used twice: %q", g.Name)
-		}
-		objects := g.Resource != "" || g.Expression != "" || g.Namespace != "" || g.ObjectName != "" || g.Selector != ""
-		switch {
-		case objects && (g.URL != "" || g.Status != 0):
-			c.add(at, "has both a URL and settings for Kubernetes objects; write two gates")
-		case objects:
-			c.objects(at, g)
-		case g.URL == "":
-			c.add(at, "needs resource and expression, or url")
-		default:
-			c.request(at, g)
-		}
-	}
-}
-
-func (c *strategyCheck) objects(at string, g Gate) {
-	parts := strings.Split(g.Resource, "/")
-	switch {
-	case g.Resource == "":
-		c.add(at+".resource", "is required with expression, for example apps/v1/deployments")
-	case len(parts) < 2 || len(parts) > 3 || slices.Contains(parts, ""):
-		c.add(at+".resource", "must be group/version/resource, for example apps/v1/deployments or v1/pods")
-	}
-	if g.Expression == "" {
-		c.add(at+".expression", "is required with resource, for example object.status.readyReplicas == object.spec.replicas")
-	}
-}
-
-func (c *strategyCheck) request(at string, g Gate) {
-	u, err := url.Parse(g.URL)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		c.add(at+".url", "must be an http or https URL")
-	} else if u.User != nil {
-		c.add(at+".url", "must not contain credentials: anyone who can see the upgrade can read it")
-	}
-	if g.Status != 0 && (g.Status < 100 || g.Status > 599) {
-		c.add(at+".status", "must be an HTTP status, from 100 to 599")
 	}
 }

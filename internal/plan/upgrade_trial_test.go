@@ -30,7 +30,7 @@ func TestOneNodeTriesWhatCanCutItOff(t *testing.T) {
 		items := drawTrials(t)
 		s := UpgradeStrategy{MaxUnavailable: "100%", FailureBudget: 9, Canary: rapid.Bool().Draw(t, "canary")}
 		kept, failed := map[string]bool{"": true}, map[string]bool{}
-		for d := NextNodes(items, s, time.Time{}); len(d.Start) > 0; d = NextNodes(items, s, time.Time{}) {
+		for d := NextNodes(items, s, time.Time{}, NextWindow); len(d.Start) > 0; d = NextNodes(items, s, time.Time{}, NextWindow) {
 			for _, id := range d.Start {
 				n := &items[slices.IndexFunc(items, func(i RolloutNode) bool { return i.Machine == id })]
 				workerLeft := slices.ContainsFunc(items, func(i RolloutNode) bool {
@@ -43,7 +43,7 @@ func TestOneNodeTriesWhatCanCutItOff(t *testing.T) {
 				kept[n.Trial], failed[n.Trial] = kept[n.Trial] || n.State == RolloutDone, n.State == RolloutFailed
 			}
 		}
-		if d := NextNodes(items, s, time.Time{}); d.Done == (countIn(items, RolloutFailed) > 0) {
+		if d := NextNodes(items, s, time.Time{}, NextWindow); d.Done == (countIn(items, RolloutFailed) > 0) {
 			t.Fatalf("%+v for %+v", d, items)
 		}
 	})

@@ -13,10 +13,9 @@ func CheckWaves(w cluster.Waves) cluster.Problems {
 	for i, wave := range w.Waves {
 		c.share(fmt.Sprintf("waves[%d].maxParallel", i), wave.MaxParallel, "cluster")
 	}
-	c.gates(w.Gates)
 	var out cluster.Problems
 	for _, r := range c.found {
 		out.Add(strings.TrimPrefix(r.Field, "strategy."), "%s", r.Reason)
 	}
-	return out
+	return append(out, cluster.CheckGates("gates", w.Gates)...)
 }

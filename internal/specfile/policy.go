@@ -31,11 +31,7 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 		return nil
 	}
 	var out cluster.Problems
-	reference := func(field, ref string) {
-		if ref != "" && !p.allowsReference(ref) {
-			out.Add(field, "names a secret that specs from here may not refer to; Ichor's administrator can allow it")
-		}
-	}
+	reference := func(field, ref string) { p.checkReference(field, ref, &out) }
 	reference("spec.cloud.credentials", c.Spec.Cloud.Credentials)
 	reference(cluster.KineURLField, c.Spec.Kine.URL)
 	reference(cluster.KineCAField, c.Spec.Kine.CA)
@@ -52,11 +48,7 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 		p.checkChart(field, a, &out)
 	}
 	if c.Spec.Updates != nil {
-		for i, g := range c.Spec.Updates.Gates {
-			if u, err := url.Parse(g.URL); g.URL != "" && (err != nil || !p.allowsURL(u)) {
-				out.Add(fmt.Sprintf("spec.updates.gates[%d].url", i), "is a URL that specs from here may not refer to; Ichor's administrator can allow it")
-			}
-		}
+		out = append(out, p.CheckGates("spec.updates.gates", c.Spec.Updates.Gates)...)
 	}
 	if where := c.Spec.Backup.Store(); where != "" && !slices.Contains(p.URLs, where) {
 		out.Add("spec.backup.where", "is a store that specs from here may not refer to; Ichor's administrator can allow its whole URL")
@@ -65,6 +57,34 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 		p.checkDocument(s.Field, *s.Source, &out)
 	}
 	return out
+}
+
+// CheckGates is check for a list of gates, whose path is field.
+func (p *Policy) CheckGates(field string, gates []cluster.Gate) cluster.Problems {
+	if p == nil {
+		return nil
+	}
+	var out cluster.Problems
+	address := func(field, text string) {
+		if u, err := url.Parse(text); text != "" && (err != nil || !p.allowsURL(u)) {
+			out.Add(field, "is a URL that specs from here may not refer to; Ichor's administrator can allow it")
+		}
+	}
+	for i, g := range gates {
+		at := fmt.Sprintf("%s[%d]", field, i)
+		address(at+".url", g.URL)
+		if q := g.Prometheus; q != nil {
+			address(at+".prometheus.url", q.QueryURL())
+			p.checkReference(at+".prometheus.token", q.Token, &out)
+		}
+	}
+	return out
+}
+
+func (p *Policy) checkReference(field, ref string, out *cluster.Problems) {
+	if ref != "" && !p.allowsReference(ref) {
+		out.Add(field, "names a secret that specs from here may not refer to; Ichor's administrator can allow it")
+	}
 }
 
 func (p *Policy) checkDocument(field string, s cluster.Source, out *cluster.Problems) {

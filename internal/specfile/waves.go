@@ -1,8 +1,6 @@
 package specfile
 
 import (
-	"strings"
-
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -14,11 +12,7 @@ func (r Reader) Waves(data []byte) (cluster.Waves, error) {
 	if len(pos) == 0 {
 		return cluster.Waves{}, problems
 	}
-	refused := r.Policy.check(cluster.Cluster{Spec: cluster.Spec{Updates: &cluster.UpgradeStrategy{Gates: w.Gates}}})
-	for i := range refused {
-		refused[i].Field = strings.TrimPrefix(refused[i].Field, "spec.updates.")
-	}
-	if problems = problems.With(plan.CheckWaves(w)).With(refused); len(problems) > 0 {
+	if problems = problems.With(plan.CheckWaves(w)).With(r.Policy.CheckGates("gates", w.Gates)); len(problems) > 0 {
 		return cluster.Waves{}, pos.Locate(problems).ByLine()
 	}
 	return w, nil

@@ -43,6 +43,7 @@ type Control struct {
 	// waitReason says why no other node is started, and waitUntil when the next may be.
 	waitReason string
 	waitUntil  time.Time
+	calendar   calendar
 	// idle says that the upgrade is within whileIdle, and stale that it has replaced a node since its plan.
 	idle, stale bool
 	// besideDrains says that the run replaces control planes while drains are blocked. Those of earlier releases refuse that.
@@ -275,7 +276,7 @@ func (c *Control) awaitWindow(ctx workflow.Context) error {
 			return err
 		}
 		now := workflow.Now(ctx)
-		opens, ever := plan.NextWindow(c.Strategy.Windows, now)
+		opens, ever := c.calendar.nextWindow(ctx, c.Strategy.Windows, now)
 		switch {
 		case !ever:
 			return runbook.Fail(fault.Invalid, "none of the maintenance windows can ever open")

@@ -148,7 +148,9 @@ func (r *rollout) next(ctx workflow.Context) plan.RolloutDecision {
 		own.Stage, own.OfSpec = c.Stage, plan.StrategyOf(r.cluster.Resolved.Spec).Soak
 		h.soak, h.unsaved = own, true
 	}
-	d := plan.NextNodes(items, strategy, now)
+	d := plan.NextNodes(items, strategy, now, func(windows []plan.Window, from time.Time) (time.Time, bool) {
+		return r.control.calendar.nextWindow(ctx, windows, from)
+	})
 	if r.control.stale && r.course.running() > 0 {
 		d.Start = nil // the run plans again first, when no node is in progress
 	}

@@ -48,7 +48,7 @@ func (t turn) lacksApproval(binding plan.DisruptionLimits) bool {
 // Hold implements runbook.Limits.
 func (t turn) Hold(ctx workflow.Context, binding plan.DisruptionLimits) (bool, error) {
 	now := workflow.Now(ctx)
-	opens, ever := plan.NextWindow(t.control.Strategy.Windows, now)
+	opens, ever := t.control.calendar.nextWindow(ctx, t.control.Strategy.Windows, now)
 	return t.lacksApproval(binding) || binding.Pause && t.control.State.Paused || binding.Window && (!ever || opens.After(now)), nil
 }
 

@@ -32,6 +32,8 @@
 // A database (database.go) has a password and one owner, and no certificate. A control plane with kine uses the one that its config names as
 // soon as that answers and its static pods have restarted. Only an image with MissingTag cannot be pulled.
 //
+// Prometheus (prometheus.go) evaluates nothing: a test sets the answer to each query. The product's client reads it.
+//
 // A Helm release has its values and no objects, so it has no hooks and is always healthy.
 //
 // A test causes faults (faults.go) and reads the state (observe.go), the acts of Ichor (events.go) and the promises that these

@@ -131,7 +131,7 @@ func (w *World) register(state *kubeState, m *machine) *nodeObject {
 	if m.boots == 1 && m.services == m.first {
 		w.notDown(m, "the API server of the cluster", state.newest, m.services.versions[plan.ComponentAPIServer])
 	}
-	n := &nodeObject{KubeNode: cluster.KubeNode{Name: m.Name, ProviderID: m.ProviderID, Taints: m.services.settings.Taints}}
+	n := &nodeObject{KubeNode: cluster.KubeNode{Name: m.Name, ProviderID: m.ProviderID, Taints: m.services.settings.Taints, Joining: true}}
 	for _, f := range flavors {
 		if f.Name == m.Flavor {
 			n.Capacity = cluster.NodeResources{MilliCPU: int64(f.VCPUs) * 1000, MemoryBytes: int64(f.MemoryMiB) << 20, StorageBytes: diskBytes, Pods: 110}
@@ -147,6 +147,7 @@ func (w *World) register(state *kubeState, m *machine) *nodeObject {
 
 func (n *nodeObject) report(m *machine) {
 	n.Ready, n.Reason, n.Address = m.healthy(), "", m.Private
+	n.Joining = n.Joining && !n.Ready
 	if !n.Ready {
 		n.Reason = "KubeletNotReady: its config breaks it"
 	}

@@ -37,6 +37,7 @@ type World struct {
 	databases    map[string]*Database // by host
 	secrets      map[secrets.Ref]string
 	repositories map[string]*Repository
+	prometheus   simulatedPrometheus
 	events       []Event
 	violations   []string
 	// pinned are the claims of local volumes, by node.

@@ -1,0 +1,99 @@
+package activities
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// AskGatesTimeout is the longest time that AskGates takes.
+const AskGatesTimeout = 25 * time.Second
+
+// nodesTimeout is the time in which the Kubernetes API of a healthy cluster lists its nodes.
+const nodesTimeout = 10 * time.Second
+
+// verdictSize bounds the message of a verdict in bytes, since one is stored for each cluster.
+const verdictSize = 600
+
+// gravity orders the states of gates. The gravest decides, and of equal ones the first.
+var gravity = []cluster.GateState{cluster.GatesHold, cluster.GatesUnanswered, cluster.GatesFail, cluster.GatesRefused}
+
+// AskGates asks the built-in gate of a cluster and the given ones, once and all at the same time. The built-in gate holds while the Kubernetes
+// API answers and no node that was Ready is not. It is for use within an activity, changes nothing, and sends no heartbeat.
+func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []cluster.Gate) cluster.GateVerdict {
+	ctx, cancel := context.WithTimeout(ctx, AskGatesTimeout)
+	defer cancel()
+	api, _, err := k.API(ctx, of)
+	if err != nil { // the cluster has not been asked
+		return cluster.GateVerdict{State: cluster.GatesUnanswered, Message: verdictText("the gates cannot be asked: " + err.Error())}
+	}
+	all := append([]cluster.Gate{{}}, gates...)
+	verdicts := make([]cluster.GateVerdict, len(all))
+	_ = attempt.Each(all, func(i int, g cluster.Gate) error { // it returns only the errors of this function
+		if i == 0 {
+			verdicts[i] = verdictOf(ctx, g, nodesHold(ctx, api))
+		} else {
+			verdicts[i] = verdictOf(ctx, g, k.GateHolds(ctx, api, of, g))
+		}
+		return nil
+	})
+	return slices.MaxFunc(verdicts, func(a, b cluster.GateVerdict) int {
+		return slices.Index(gravity, a.State) - slices.Index(gravity, b.State)
+	})
+}
+
+// verdictOf judges the error of GateHolds. One that comes after the end of ctx says nothing about the cluster.
+func verdictOf(ctx context.Context, g cluster.Gate, err error) cluster.GateVerdict {
+	if err == nil {
+		return cluster.GateVerdict{State: cluster.GatesHold}
+	}
+	out := cluster.GateVerdict{State: cluster.GatesUnanswered, Gate: g.Name, Message: verdictText(err.Error())}
+	switch {
+	case ctx.Err() != nil:
+	case fault.Is(err, fault.NotYet):
+		out.State = cluster.GatesFail
+	case fault.Is(err, fault.Invalid):
+		out.State = cluster.GatesRefused
+	}
+	return out
+}
+
+func verdictText(text string) string {
+	return fault.Clip(strings.Join(strings.Fields(text), " "), verdictSize)
+}
+
+// nodesHold is the built-in gate. Errors: NotYet when it does not hold; RateLimited.
+func nodesHold(ctx context.Context, api KubeAPI) error {
+	ctx, cancel := context.WithTimeout(ctx, nodesTimeout)
+	defer cancel()
+	nodes, err := api.Nodes(ctx)
+	if fault.Is(err, fault.RateLimited) {
+		return err
+	}
+	if err != nil {
+		return fault.New(fault.NotYet, "", "%v", err)
+	}
+	lost := slices.DeleteFunc(slices.Clone(nodes), func(n cluster.KubeNode) bool { return n.Ready || n.Joining || isLeaving(n) })
+	switch {
+	case len(lost) > 0:
+		others := ""
+		if len(lost) > 1 {
+			others = fmt.Sprintf(" (and %d more)", len(lost)-1)
+		}
+		return fault.New(fault.NotYet, "", "node %s%s is not Ready: %s", lost[0].Name, others, lost[0].Reason)
+	case !slices.ContainsFunc(nodes, func(n cluster.KubeNode) bool { return n.Ready }):
+		return fault.New(fault.NotYet, "", "no node is Ready")
+	}
+	return nil
+}
+
+// isLeaving reports whether Ichor or the Cluster Autoscaler removes a node.
+func isLeaving(n cluster.KubeNode) bool {
+	return n.Deleting || slices.ContainsFunc(n.Taints, func(t cluster.Taint) bool { return t.Key == cluster.AutoscalerTaint })
+}

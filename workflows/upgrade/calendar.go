@@ -1,0 +1,45 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// calendar tells when maintenance windows open. Workers may have different time zone databases, so the history records each opening of
+// windows with a time zone. Those in UTC leave nothing in it.
+type calendar struct {
+	// next is the first opening since asked, of the windows that are printed in of.
+	of    string
+	asked time.Time
+	next  plan.Opening
+}
+
+// nextWindow is plan.NextWindow for a workflow.
+//
+//workflowcheck:ignore The time zone database is read only within the side effect.
+func (c *calendar) nextWindow(ctx workflow.Context, windows []plan.Window, now time.Time) (time.Time, bool) {
+	zoned := func(w plan.Window) bool { return w.TimeZone != "" }
+	switch {
+	case !slices.ContainsFunc(windows, zoned):
+		return plan.NextWindow(windows, now)
+	case !runbook.Since(ctx, runbook.Release1): // for the worker that began this run, such windows never open
+		opens := plan.NextOpening(slices.DeleteFunc(slices.Clone(windows), zoned), now).From
+		return opens, !opens.IsZero()
+	}
+	if of := fmt.Sprint(windows); of != c.of || now.Before(c.asked) || !now.Before(c.next.Until) {
+		c.of, c.asked = of, now
+		if workflow.SideEffect(ctx, func(workflow.Context) any { return plan.NextOpening(windows, now) }).Get(&c.next) != nil {
+			c.next = plan.Opening{}
+		}
+	}
+	if c.next.From.After(now) {
+		return c.next.From, true
+	}
+	return now, !c.next.From.IsZero()
+}
