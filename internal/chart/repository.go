@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v4"
 
@@ -31,11 +32,7 @@ func (s server) chart(ctx context.Context, base *url.URL, from cluster.Chart) ([
 	if err != nil {
 		return nil, err
 	}
-	var index repositoryIndex
-	if err := yaml.Unmarshal(body, &index); err != nil {
-		return nil, fault.New(fault.Invalid, opFetch, "index.yaml of its repository is not YAML")
-	}
-	entry, err := index.find(from)
+	entry, err := findEntry(body, from)
 	if err != nil {
 		return nil, err
 	}
@@ -58,6 +55,19 @@ func (s server) chart(ctx context.Context, base *url.URL, from cluster.Chart) ([
 		return nil, fault.New(fault.Invalid, opFetch, "the archive of %s does not match the digest in its repository's index", from)
 	}
 	return archive, nil
+}
+
+// decoding lets one index be decoded at a time, which takes many times its size in memory.
+var decoding sync.Mutex
+
+func findEntry(body []byte, from cluster.Chart) (indexEntry, error) {
+	decoding.Lock()
+	defer decoding.Unlock()
+	var index repositoryIndex
+	if err := yaml.Unmarshal(body, &index); err != nil {
+		return indexEntry{}, fault.New(fault.Invalid, opFetch, "index.yaml of its repository is not YAML")
+	}
+	return index.find(from)
 }
 
 func (i repositoryIndex) find(from cluster.Chart) (indexEntry, error) {

@@ -97,6 +97,8 @@ const (
 	GroupNotRunning Reason = "GroupNotRunning"
 	// Unidentified says that a node answers at an address, but not with the name of the one that is meant.
 	Unidentified Reason = "Unidentified"
+	// RenderLimit says that the templates of a chart have exceeded the time or memory of a rendering.
+	RenderLimit Reason = "RenderLimit"
 	// OtherReason is for failures without a reason of their own.
 	OtherReason Reason = "Other"
 )

@@ -58,6 +58,7 @@ type reply struct {
 	Changes []cluster.ObjectChange
 	Chart   cluster.RenderedChart
 	Kind    fault.Kind
+	Reason  fault.Reason
 	Remedy  remedy.Remedy
 	Error   string
 }
@@ -91,7 +92,7 @@ func call(ctx context.Context, req request, env []string, hook func(string)) (re
 		if err = lines.Decode(&r); err == nil && r.Hook == "" {
 			_ = cmd.Wait() // it exits after its result
 			if r.Kind != "" {
-				return r, &fault.Error{Kind: r.Kind, Message: r.Error, Remedy: r.Remedy}
+				return r, &fault.Error{Kind: r.Kind, Reason: r.Reason, Message: r.Error, Remedy: r.Remedy}
 			}
 			return r, nil
 		}
@@ -147,16 +148,23 @@ func (c *child) report(hook string) {
 func (c *child) end(r reply, err error) {
 	c.mu.Lock()
 	if err != nil {
-		r.Kind, r.Error, r.Remedy = fault.KindOf(err), err.Error(), fault.RemedyOf(err)
+		r.Kind, r.Reason, r.Error, r.Remedy = fault.KindOf(err), fault.ReasonOf(err), err.Error(), fault.RemedyOf(err)
 	}
 	_ = json.NewEncoder(os.Stdout).Encode(r) // the parent notices a missing result
 	os.Exit(0)
 }
 
+// exceeded ends a child that is beyond one of its limits.
+func (c *child) exceeded(format string, args ...any) {
+	err := fault.New(fault.Invalid, opRender, format, args...)
+	err.Reason = fault.RenderLimit
+	c.end(reply{}, err)
+}
+
 // limitRendering ends the child unless the timer is stopped in time.
 func (c *child) limitRendering() *time.Timer {
 	return time.AfterFunc(c.Limits.Render, func() {
-		c.end(reply{}, fault.New(fault.Invalid, opRender, "its templates have not ended within %s; look for a loop in them", c.Limits.Render))
+		c.exceeded("its templates have not ended within %s; look for a loop in them", c.Limits.Render)
 	})
 }
 
@@ -165,7 +173,7 @@ func (c *child) limitMemory() {
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	for range time.Tick(20 * time.Millisecond) {
 		if metrics.Read(heap); float64(heap[0].Value.Uint64()) > float64(c.Limits.Heap) {
-			c.end(reply{}, fault.New(fault.Invalid, opRender, "it needs more than %d MiB of memory; look for a loop in its templates", c.Limits.Heap>>20))
+			c.exceeded("it needs more than %d MiB of memory; look for a loop in its templates", c.Limits.Heap>>20)
 		}
 	}
 }

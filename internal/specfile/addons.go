@@ -69,6 +69,9 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 		if field := fmt.Sprintf("spec.addons[%d]", i); !invalid(field) && open {
 			if err := r.addon(ctx, l, i, rec, rendered); err != nil {
 				add(field, err)
+				if isOverrun(err) {
+					return out // a second one would use up the time of a read
+				}
 			}
 			pinned = append(pinned, i)
 		}
@@ -193,9 +196,18 @@ func isOfPreset(c cluster.Chart) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(preset.All())), func(p preset.Preset) bool { return c.SameVersion(p.Addon.Chart) })
 }
 
-// fetchChart downloads an archive. A repository that hangs leaves time for the specs after this one.
+// fetchChart reads an archive from a file, or downloads it.
 func (r Reader) fetchChart(ctx context.Context, c cluster.Chart) ([]byte, error) {
-	if r.Silent[c.Repository] {
+	if c.File != "" {
+		return r.Charts.Fetch(ctx, c, r.Files, nil)
+	}
+	c.SHA256 = "" // each spec checks its own
+	return r.Shared.download(ctx, downloadKey{chart: c, policy: r.Policy.key()}, func() ([]byte, error) { return r.downloadChart(ctx, c) })
+}
+
+// downloadChart downloads an archive. A repository that hangs leaves time for the specs after this one.
+func (r Reader) downloadChart(ctx context.Context, c cluster.Chart) ([]byte, error) {
+	if r.Shared.isSilent(c.Repository) {
 		return nil, fault.New(fault.Unavailable, opChart, "its repository does not answer in time")
 	}
 	if end, ok := ctx.Deadline(); ok {
@@ -205,8 +217,8 @@ func (r Reader) fetchChart(ctx context.Context, c cluster.Chart) ([]byte, error)
 	}
 	// An allowed URL ends with a slash, and that of a registry's tokens does not.
 	archive, err := r.Charts.Fetch(ctx, c, r.Files, func(u *url.URL) bool { return r.Policy.allowsURL(u) || r.Policy.allowsURL(withSlash(*u)) })
-	if err != nil && ctx.Err() != nil && r.Silent != nil {
-		r.Silent[c.Repository] = true
+	if err != nil && ctx.Err() != nil {
+		r.Shared.noteSilent(c.Repository)
 	}
 	return archive, err
 }
@@ -264,7 +276,7 @@ func (r Reader) Render(ctx context.Context, l Loaded, i int) (cluster.RenderedCh
 	if err != nil {
 		return cluster.RenderedChart{}, err
 	}
-	return r.Charts.Render(ctx, release)
+	return r.Shared.render(ctx, release, r.Charts)
 }
 
 // madeOf is the digest of all for which a release is upgraded. Values count by their meaning. Clusters have it in their records.

@@ -114,7 +114,7 @@ func (r Reader) raw(ctx context.Context, s cluster.Source) (body []byte, err err
 		}
 		return body, nil
 	case s.URL != "":
-		return r.fetch(ctx, s.URL)
+		return r.Shared.download(ctx, downloadKey{url: s.URL, policy: r.Policy.key()}, func() ([]byte, error) { return r.fetch(ctx, s.URL) })
 	}
 	return nil, nil
 }
@@ -140,12 +140,12 @@ func (r Reader) fetch(ctx context.Context, address string) (body []byte, err err
 	if err != nil {
 		return nil, errors.New("cannot be fetched: the URL is malformed")
 	}
-	if r.Silent[req.URL.Host] {
+	if r.Shared.isSilent(req.URL.Host) {
 		return nil, unreachableError{req.URL.Host, errors.New("it does not answer in time")}
 	}
 	defer func() {
-		if err != nil && ctx.Err() != nil && r.Silent != nil {
-			r.Silent[req.URL.Host] = true
+		if err != nil && ctx.Err() != nil {
+			r.Shared.noteSilent(req.URL.Host)
 		}
 	}()
 	resp, err := download.Do(req, r.Policy.allowsURL)

@@ -34,8 +34,8 @@ type Reader struct {
 	Record func(ctx context.Context, name string) (cluster.Record, error)
 	// Stored reads a stored document of a cluster. It is required with Record.
 	Stored func(ctx context.Context, s cluster.Source) ([]byte, error)
-	// Silent, unless nil, gets the hosts that have not answered in time. Readers that share it do not wait for them again.
-	Silent map[string]bool
+	// Shared, unless nil, has the downloads of all readers of a commit or folder.
+	Shared *Shared
 	// SkipUnreachable makes a warning of a document or chart whose host does not answer. The result cannot be published then.
 	SkipUnreachable bool
 	// Running says that specs describe clusters that run as they say, so that their flaws are warnings.

@@ -230,7 +230,7 @@ func TestAHostThatHangsIsAskedOnce(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	r := Reader{Silent: map[string]bool{}}
+	r := Reader{Shared: NewShared()}
 	for _, ctx := range []context.Context{ctx, t.Context()} {
 		if _, err := r.fetch(ctx, server.URL); err == nil || requests.Load() != 1 {
 			t.Errorf("%v after %d requests", err, requests.Load())

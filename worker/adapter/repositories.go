@@ -26,8 +26,8 @@ import (
 type Repositories struct {
 	Store   *store.Store
 	Secrets secrets.Resolver
-	// silent are the hosts of documents that have not answered during one Read.
-	silent map[string]bool
+	// shared has the downloads of one Read.
+	shared *specfile.Shared
 }
 
 func (r Repositories) branch(ctx context.Context, src cluster.GitSource) (gitsource.Branch, error) {
@@ -74,7 +74,7 @@ func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%q is not read: it is a symbolic link or a submodule, or its name is not UTF-8", name))
 	}
 	slices.Sort(names)
-	r.silent = map[string]bool{}
+	r.shared = specfile.NewShared()
 	for _, name := range names {
 		if !slices.Contains([]string{".yaml", ".yml", ".json"}, path.Ext(name)) {
 			continue
@@ -115,7 +115,7 @@ func readFile(files gitsource.Files, name string) ([]byte, error) {
 func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f source.SpecFile, unread bool, err error) {
 	f.Path = name
 	reader := SpecReader(r.Store)
-	reader.Files, reader.Silent = files, r.silent
+	reader.Files, reader.Shared = files, r.shared
 	reader.Charts = specfile.Charts{Fetch: chart.Charts{Secrets: r.Secrets}.Fetch, Render: helm.Render}
 	reader.Policy = &specfile.Policy{References: src.References, URLs: src.URLs}
 	l, err := reader.Read(ctx, data)
