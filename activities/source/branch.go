@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 const (
@@ -45,6 +46,9 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 		return ctx.Err()
 	}
 	if err != nil {
+		if fault.Is(err, fault.NotYet) { // the read has made progress, so the next run goes on at once
+			status.Retry, status.Since = cluster.CommitRetry{}, time.Time{}
+		}
 		s.readLater(status, head)
 		s.unreachable(status, err)
 		return nil

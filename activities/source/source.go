@@ -34,7 +34,7 @@ type Repositories interface {
 	// Head returns the id of the newest commit of the source's branch.
 	Head(ctx context.Context, src cluster.GitSource) (string, error)
 	// Read returns the specs of the newest commit, which must be one of earlier commits or descend from one, if there
-	// are any.
+	// are any. NotYet says that the time was over, and that the next call goes on where this one has ended.
 	Read(ctx context.Context, src cluster.GitSource, earlier []string) (SourceFiles, error)
 }
 

@@ -31,10 +31,12 @@ type Commit struct {
 	Files               Files
 }
 
-// Files are the files of a commit, by their paths in the repository. Only regular files can be opened.
+// Files are the files of a commit, by their paths in the repository. Only regular files can be opened. It is safe for concurrent use.
 type Files interface {
 	fs.FS
 	// List returns the paths of the regular files in a folder and in those below it; none if there is no such folder.
 	// The empty path is the whole repository. others cannot be opened: symbolic links, submodules, and names that are no UTF-8.
 	List(folder string) (regular, others []string, err error)
+	// ID identifies the content of a regular file in all commits. It is empty for any other path.
+	ID(name string) string
 }

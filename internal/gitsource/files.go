@@ -57,6 +57,15 @@ func (f files) Open(name string) (fs.File, error) {
 	return file{r, info{path.Base(name), blob.Size}}, nil
 }
 
+// ID implements Files.
+func (f files) ID(name string) string {
+	entry, err := f.find(name)
+	if err != nil || !isRegular(entry.Mode) {
+		return ""
+	}
+	return entry.Hash.String()
+}
+
 // List implements Files.
 func (f files) List(folder string) (regular, others []string, err error) {
 	left := maxPathBytes

@@ -26,8 +26,6 @@ import (
 type Repositories struct {
 	Store   *store.Store
 	Secrets secrets.Resolver
-	// shared has the downloads of one Read.
-	shared *specfile.Shared
 }
 
 func (r Repositories) branch(ctx context.Context, src cluster.GitSource) (gitsource.Branch, error) {
@@ -74,7 +72,7 @@ func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%q is not read: it is a symbolic link or a submodule, or its name is not UTF-8", name))
 	}
 	slices.Sort(names)
-	r.shared = specfile.NewShared()
+	var specs []string
 	for _, name := range names {
 		if !slices.Contains([]string{".yaml", ".yml", ".json"}, path.Ext(name)) {
 			continue
@@ -86,22 +84,24 @@ func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 		if bytes.HasPrefix(data, []byte("version https://git-lfs.github.com/spec/")) {
 			out.Warnings = append(out.Warnings, fmt.Sprintf("%q is not read: it is in Git LFS", name))
 		}
-		if !specfile.IsSpec(data) {
-			continue
+		if specfile.IsSpec(data) {
+			specs = append(specs, name)
 		}
-		f, unread, err := r.Spec(ctx, src, specfile.Beside(c.Files, path.Dir(name)), name, data)
-		if err != nil {
-			return out, err
-		}
-		out.Files, out.Unread = append(out.Files, f), out.Unread || unread
-		for _, w := range f.Warnings {
-			out.Warnings = append(out.Warnings, name+": "+w.String())
+	}
+	results, err := (&commitSpecs{specChecker: r.checker(src), files: c.Files}).readAll(ctx, specs)
+	if err != nil {
+		return out, err
+	}
+	for _, found := range results {
+		out.Files, out.Unread = append(out.Files, found.File), out.Unread || found.Unread
+		for _, w := range found.File.Warnings {
+			out.Warnings = append(out.Warnings, found.File.Path+": "+w.String())
 		}
 	}
 	return out, nil
 }
 
-func readFile(files gitsource.Files, name string) ([]byte, error) {
+func readFile(files fs.FS, name string) ([]byte, error) {
 	f, err := files.Open(name)
 	if err != nil {
 		return nil, err
@@ -113,10 +113,27 @@ func readFile(files gitsource.Files, name string) ([]byte, error) {
 // Spec checks a spec and stores its documents; files are those that it can name. What is wrong with the file is no
 // error. unread says that a document behind a URL could not be read, which may pass.
 func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f source.SpecFile, unread bool, err error) {
+	return r.checker(src).spec(ctx, &specStore{Store: r.Store}, files, name, data)
+}
+
+// specChecker checks the specs of one read of a source.
+type specChecker struct {
+	store  *store.Store
+	src    cluster.GitSource
+	charts specfile.Charts
+	shared *specfile.Shared
+}
+
+func (r Repositories) checker(src cluster.GitSource) specChecker {
+	charts := specfile.Charts{Fetch: chart.Charts{Secrets: r.Secrets}.Fetch, Render: helm.Render}
+	return specChecker{store: r.Store, src: src, charts: charts, shared: specfile.NewShared()}
+}
+
+// spec is described at Repositories.Spec.
+func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name string, data []byte) (f source.SpecFile, unread bool, err error) {
 	f.Path = name
-	reader := SpecReader(r.Store)
-	reader.Files, reader.Shared = files, r.shared
-	reader.Charts = specfile.Charts{Fetch: chart.Charts{Secrets: r.Secrets}.Fetch, Render: helm.Render}
+	src, reader := c.src, SpecReader(st)
+	reader.Files, reader.Charts, reader.Shared = files, c.charts, c.shared
 	reader.Policy = &specfile.Policy{References: src.References, URLs: src.URLs}
 	l, err := reader.Read(ctx, data)
 	if ctx.Err() != nil {
@@ -136,14 +153,14 @@ func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.
 	if err != nil {
 		return f, false, err
 	}
-	rec, _, err := r.Store.Record(ctx, l.Cluster.Metadata.Name)
+	rec, _, err := st.Record(ctx, l.Cluster.Metadata.Name)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return f, false, err
 	}
 	f.Warnings = l.Warnings
 	f.New = rec.Ref.Name == "" || rec.Phase == cluster.PhaseDeleted
-	l.ReuseRecorded(ctx, rec, r.Store)
-	f.Spec, err = l.Publish(ctx, rec, r.Store)
+	l.ReuseRecorded(ctx, rec, st)
+	f.Spec, err = l.Publish(ctx, rec, st)
 	if fault.Is(err, fault.Invalid) {
 		f.Spec, f.Problem, err = cluster.Cluster{Metadata: l.Cluster.Metadata}, err.Error(), nil
 	}
@@ -159,8 +176,14 @@ func withoutLines(problems cluster.Problems) cluster.Problems {
 	return out
 }
 
+// SpecRecords is the part of the store with which specs are compared.
+type SpecRecords interface {
+	Record(ctx context.Context, name string) (cluster.Record, store.Revision, error)
+	GetBody(ctx context.Context, ref, sha256 string) (secrets.Value, error)
+}
+
 // SpecReader returns a reader of specs that finds records and published documents in a store.
-func SpecReader(st *store.Store) specfile.Reader {
+func SpecReader(st SpecRecords) specfile.Reader {
 	return specfile.Reader{
 		Record: func(ctx context.Context, name string) (cluster.Record, error) {
 			rec, _, err := st.Record(ctx, name)

@@ -50,12 +50,12 @@ func TestACommitHasWarnings(t *testing.T) {
 	if _, err := server.Push(t.Context(), files); err != nil {
 		t.Fatal(err)
 	}
-	src := cluster.GitSource{Name: "fleet", Repository: server.URL, Branch: "main", Login: "env:TOKEN", References: []string{"env:TOKEN"}}
+	src := cluster.GitSource{Name: "fleet", UID: "u1", Repository: server.URL, Branch: "main", Login: "env:TOKEN", References: []string{"env:TOKEN"}}
 	got, err := Repositories{Store: st, Secrets: ownPath{}}.Read(t.Context(), src, nil)
 	if err != nil || len(got.Files) != 1 || got.Files[0].Problem != "" || len(got.Warnings) != 2 {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	for i, want := range []string{"demo.json: spec.talos.patches[0]", `"large.yaml" is not read`} {
+	for i, want := range []string{`"large.yaml" is not read`, "demo.json: spec.talos.patches[0]"} {
 		if !strings.HasPrefix(got.Warnings[i], want) {
 			t.Errorf("%s, want %s", got.Warnings[i], want)
 		}

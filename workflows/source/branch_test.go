@@ -118,6 +118,21 @@ func TestUnreadCommitsAreReadLessOften(t *testing.T) {
 	}
 }
 
+func TestAReadThatMakesProgressGoesOnAtOnce(t *testing.T) {
+	w := newWorld(t, nil)
+	w.push("c1", file("a"))
+	w.readErr = fault.New(fault.NotYet, "read the commit", "1 of 9 specs are read so far")
+	for range 4 {
+		w.wantReads("an unfinished read", time.Second, 1)
+	}
+	if s := w.status(); !strings.Contains(s.Unreachable, "1 of 9") || !s.Since.Equal(w.now) { // so no notification is due
+		t.Errorf("the status is %+v", s)
+	}
+	w.readErr = nil
+	w.wantReads("its end", time.Second, 1)
+	w.wants("a", cluster.FollowApplying, "", "a")
+}
+
 func TestUnreadDocumentsAreReadLessOften(t *testing.T) {
 	w := newWorld(t, nil)
 	w.push("c1", file("a"), source.SpecFile{Path: "clusters/b.yaml", Problem: "example.com answers 503"})
