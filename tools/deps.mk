@@ -33,7 +33,7 @@ real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
 systems test-install test-released: release $(lastword $(RELEASES))
-systems test-install: package awscli-alertmanager-and-postgresql .ci/packages
+systems test-install: package awscli-prometheus-alertmanager-and-postgresql .ci/packages
 endef
 
 .PHONY: deps
