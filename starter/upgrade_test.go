@@ -176,7 +176,8 @@ func (s *server) sendsTheUpgrade(t *testing.T, file string) {
 		t.Fatal(err)
 	}
 	s.ichor(t, "upgrade", "demo", "-f", file, "--talos", "v1.14.1", "--kubernetes", "1.37.0", "--extensions", "a/b,c/d",
-		"--strategy", strategy, "--max-unavailable", "2", "--window", "sat,sun 22:00 6h", "--window", "03:00 1h", "--detach").
+		"--strategy", strategy, "--max-unavailable", "2", "--window", "sat,sun 22:00 6h", "--window", "03:00 1h",
+		"--window", "mon 22:00 1h Europe/Zurich", "--window", "04:00 1h Asia/Tokyo", "--detach").
 		wants(t, exitOK, "Started cluster/demo/lifecycle", "ichor watch demo")
 	v, err := s.client.QueryWorkflow(t.Context(), cluster.LifecycleID("demo"), "", queryInput)
 	if err != nil {
@@ -198,6 +199,8 @@ func (s *server) sendsTheUpgrade(t *testing.T, file string) {
 		Windows: []plan.Window{
 			{Days: []string{"sat", "sun"}, Start: "22:00", Length: cluster.Duration(6 * time.Hour)},
 			{Start: "03:00", Length: cluster.Duration(time.Hour)},
+			{Days: []string{"mon"}, Start: "22:00", Length: cluster.Duration(time.Hour), TimeZone: "Europe/Zurich"},
+			{Start: "04:00", Length: cluster.Duration(time.Hour), TimeZone: "Asia/Tokyo"},
 		},
 	}
 	if diff := cmp.Diff(want, in.Strategy); diff != "" {
@@ -325,7 +328,7 @@ func TestDocumentedInputs(t *testing.T) {
 		t.Errorf("the documented input: %+v, %v", in, err)
 	}
 	var strategy plan.UpgradeStrategy
-	if _, err := cluster.DecodeInto([]byte(block("yaml")), &strategy); err != nil || len(strategy.Gates) != 2 {
+	if _, err := cluster.DecodeInto([]byte(block("yaml")), &strategy); err != nil || len(strategy.Gates) != 3 {
 		t.Errorf("the documented strategy: %+v, %v", strategy, err)
 	}
 	for _, s := range []plan.UpgradeStrategy{in.Strategy, strategy} {
@@ -336,7 +339,7 @@ func TestDocumentedInputs(t *testing.T) {
 	// The table must have every field.
 	for _, typ := range []reflect.Type{
 		reflect.TypeFor[plan.UpgradeStrategy](), reflect.TypeFor[plan.GroupStrategy](), reflect.TypeFor[plan.Window](),
-		reflect.TypeFor[plan.Gate](),
+		reflect.TypeFor[plan.Gate](), reflect.TypeFor[cluster.PrometheusGate](),
 	} {
 		for i := range typ.NumField() {
 			name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ",")

@@ -9,7 +9,7 @@ maxUnavailable: 10%
 canary: true
 soak: 30m
 
-# Nodes are begun in these hours only (UTC). One that was begun is finished.
+# Nodes are begun in these hours only (UTC, unless timeZone names another). One that was begun is finished.
 windows:
   - days: [sat, sun]
     start: "22:00"

@@ -81,6 +81,8 @@ func generate(t *testing.T) []byte {
 		taint.Items,
 		{Type: "string", Pattern: "^[^=:]+(=[^=:]*)?:(NoSchedule|PreferNoSchedule|NoExecute)$"},
 	}}
+	s.Definitions["PrometheusGate"].OneOf = []*generator.Schema{{Required: []string{"service"}}, {Required: []string{"url"}}}
+	s.Definitions["PrometheusGate"].AnyOf = []*generator.Schema{{Required: []string{"min"}}, {Required: []string{"max"}}}
 	s.Definitions["Network"].Not = &generator.Schema{Required: []string{"cidr", "existing"}}
 	return encodeSchema(t, s)
 }

@@ -1064,7 +1064,8 @@ spec:
                     description: Gates are checked after each node.
                     items:
                       description: 'Gate is a health check of the user''s own: a CEL
-                        expression over Kubernetes objects, or an HTTP request.'
+                        expression over Kubernetes objects, an HTTP request, or a
+                        Prometheus query.'
                       properties:
                         expression:
                           description: Expression is CEL over the variable object
@@ -1079,6 +1080,47 @@ spec:
                         objectName:
                           description: ObjectName selects a single object.
                           type: string
+                        prometheus:
+                          anyOf:
+                          - required:
+                            - min
+                          - required:
+                            - max
+                          description: Prometheus is a query whose samples must lie
+                            within limits.
+                          oneOf:
+                          - required:
+                            - service
+                          - required:
+                            - url
+                          properties:
+                            max:
+                              description: Max is the highest value that passes.
+                              type: number
+                            min:
+                              description: Min is the lowest value that passes.
+                              type: number
+                            query:
+                              description: Query is PromQL that returns an instant
+                                vector or a scalar. CLUSTER_NAME is replaced.
+                              type: string
+                            service:
+                              description: Service is a Prometheus in the cluster,
+                                as NAMESPACE/NAME:PORT and optionally a path prefix,
+                                for example "monitoring/prometheus-operated:9090".
+                                It is reached through the API server's proxy.
+                              type: string
+                            token:
+                              description: Token is a reference to a bearer token
+                                for the URL.
+                              type: string
+                            url:
+                              description: URL is a Prometheus that the worker reaches,
+                                without /api/v1/query. CLUSTER_NAME is replaced.
+                              type: string
+                          required:
+                          - query
+                          type: object
                         resource:
                           description: Resource selects objects, such as "apps/v1/deployments".
                           type: string
@@ -1154,7 +1196,7 @@ spec:
                     description: Windows are the times at which a node may be started;
                       none means always.
                     items:
-                      description: Window is a maintenance window in UTC.
+                      description: Window is a maintenance window.
                       properties:
                         days:
                           description: Days are "mon" … "sun"; none means every day.
@@ -1162,12 +1204,16 @@ spec:
                             type: string
                           type: array
                         length:
-                          description: Length is how long it is open, for example
-                            "6h".
+                          description: Length is how long it is open on the clocks
+                            of its time zone, for example "6h".
                           type: string
                         start:
                           description: Start is the time at which it opens, for example
                             "22:00".
+                          type: string
+                        timeZone:
+                          description: TimeZone is an IANA name, for example "Europe/Zurich";
+                            default UTC.
                           type: string
                       required:
                       - start
