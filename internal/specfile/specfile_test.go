@@ -250,3 +250,23 @@ func TestPolicyLimitsHealthGates(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyLimitsPrometheusGates(t *testing.T) {
+	p := &Policy{URLs: []string{"https://metrics.example.com/", "https://shared.example.com/ours/"}, References: []string{"env:METRICS"}}
+	for gate, want := range map[cluster.PrometheusGate]string{
+		{Service: "monitoring/prometheus:9090"}:                    "",
+		{URL: "https://metrics.example.com", Token: "env:METRICS"}: "",
+		{URL: "https://shared.example.com/ours"}:                   "",
+		{URL: "https://shared.example.com/ours/../theirs"}:         "gates[0].prometheus.url",
+		{URL: "https://shared.example.com"}:                        "gates[0].prometheus.url",
+		{URL: "https://metrics.example.com", Token: "env:CLOUD"}:   "gates[0].prometheus.token",
+	} {
+		var got string
+		for _, problem := range p.CheckGates("gates", []cluster.Gate{{Prometheus: &gate}}) {
+			got += problem.Field
+		}
+		if got != want {
+			t.Errorf("%+v: %q is refused, want %q", gate, got, want)
+		}
+	}
+}

@@ -21,7 +21,7 @@ func TestInvariantSeesEachLimit(t *testing.T) {
 	turns := map[string]setter{
 		"the pause": func(g *ledger, _ *change, _ *world.Event) { g.pauses = []span{{from: began}} },
 		"the window": func(_ *ledger, c *change, _ *world.Event) {
-			c.file.limits.window = window{began.Add(week / 2), time.Hour}
+			c.file.limits.window = window{opens: began.Add(week / 2), length: time.Hour}
 		},
 		"the approval": approves("node", "config on demo-worker-b"),
 

@@ -29,7 +29,11 @@ func (m limits) String() (out string) {
 		out += "\n    approve: " + m.approve
 	}
 	if w := m.window; w.length > 0 {
-		out += fmt.Sprintf("\n    windows: [{days: [%s], start: %q, length: %s}]", strings.ToLower(w.opens.Format("Mon")), w.opens.Format("15:04"), w.length)
+		out += fmt.Sprintf("\n    windows: [{days: [%s], start: %q, length: %s", strings.ToLower(w.opens.Format("Mon")), w.opens.Format("15:04"), w.length)
+		if w.zone != nil {
+			out += ", timeZone: " + w.zone.String()
+		}
+		out += "}]"
 	}
 	if m.keepsEmptyDirs {
 		out += "\n    groups: [{group: worker, deleteEmptyDir: false}]"
@@ -43,12 +47,22 @@ const week = 7 * 24 * time.Hour
 type window struct {
 	opens  time.Time
 	length time.Duration
+	// zone, unless nil, has the clocks that show the day and the time of opens.
+	zone *time.Location
 }
 
 // next returns the first moment from t on at which it is open.
 func (w window) next(t time.Time) time.Time {
 	if w.length == 0 {
 		return t
+	}
+	if w.zone != nil {
+		for onClock := (window{opens: w.opens, length: w.length}); ; t = t.Truncate(time.Minute).Add(time.Minute) {
+			_, offset := t.In(w.zone).Zone()
+			if shown := t.Add(time.Duration(offset) * time.Second); onClock.next(shown).Equal(shown) {
+				return t
+			}
+		}
 	}
 	if since := (t.Sub(w.opens)%week + week) % week; since >= w.length {
 		return t.Add(week - since)
@@ -66,7 +80,7 @@ func (l *life) drawLimits(f file) file {
 	f.limits = limits{approve: oneOf(l, "", "", "stage", "node"), keepsEmptyDirs: oneOf(l, true, false, false)}
 	if oneOf(l, true, false) {
 		opens := time.Now().UTC().Truncate(time.Minute).Add(oneOf(l, 0, 20*time.Minute, 20*time.Minute, 72*time.Hour))
-		f.limits.window = window{opens, oneOf(l, time.Minute, 4*time.Minute, 2*time.Hour)}
+		f.limits.window = window{opens: opens, length: oneOf(l, time.Minute, 4*time.Minute, 2*time.Hour)}
 	}
 	l.say("Its limits are: %s", strings.Join(strings.Fields(f.limits.String()), " "))
 	if f.limits.keepsEmptyDirs {

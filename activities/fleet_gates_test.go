@@ -1,0 +1,118 @@
+package activities_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture"
+)
+
+func TestAskGates(t *testing.T) {
+	gates := []cluster.Gate{{Name: "a"}, {Name: "b"}}
+	node := func(n cluster.KubeNode) func(*fixture.Cluster) {
+		return func(s *fixture.Cluster) { n.Name, s.ObjectsOf["new"] = "new", &n }
+	}
+	answers := func(a, b fault.Kind) func(*fixture.Cluster) {
+		return func(s *fixture.Cluster) {
+			s.Gates["a"], s.Gates["b"] = fault.New(a, "gate a", "one\nline"), fault.New(b, "gate b", "%s", strings.Repeat("long ", 1000))
+		}
+	}
+	for name, c := range map[string]struct {
+		set        func(*fixture.Cluster)
+		state      cluster.GateState
+		gate, says string
+	}{
+		"all hold":             {func(*fixture.Cluster) {}, cluster.GatesHold, "", ""},
+		"a node joins":         {node(cluster.KubeNode{Joining: true}), cluster.GatesHold, "", ""},
+		"Ichor deletes a node": {node(cluster.KubeNode{Deleting: true}), cluster.GatesHold, "", ""},
+		"the autoscaler does":  {node(cluster.KubeNode{Taints: []cluster.Taint{{Key: cluster.AutoscalerTaint}}}), cluster.GatesHold, "", ""},
+		"a node is lost":       {node(cluster.KubeNode{Cordoned: true, Reason: "silent"}), cluster.GatesFail, "", "node new is not Ready: silent"},
+		"an empty list":        {func(s *fixture.Cluster) { clear(s.ObjectsOf) }, cluster.GatesFail, "", "no node is Ready"},
+		"the API is away":      {func(s *fixture.Cluster) { s.KubeErr = fault.New(fault.Unavailable, "list", "refused") }, cluster.GatesFail, "", "refused"},
+		"the API is busy":      {func(s *fixture.Cluster) { s.KubeErr = fault.New(fault.RateLimited, "list", "later") }, cluster.GatesUnanswered, "", "later"},
+		"the record is no use": {func(s *fixture.Cluster) { s.Rec.Endpoint = "" }, cluster.GatesUnanswered, "", "cannot be asked"},
+		"no answers":           {answers(fault.Unavailable, fault.Unauthorized), cluster.GatesUnanswered, "a", "gate a: one line"},
+		"failure over silence": {answers(fault.Unavailable, fault.NotYet), cluster.GatesFail, "b", "gate b: long"},
+		"refusal over failure": {answers(fault.NotYet, fault.Invalid), cluster.GatesRefused, "b", "gate b: long"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := fixture.New()
+			c.set(s)
+			got := askGates(t, s.Activities().Kube.Clients, gates...)
+			if got.State != c.state || got.Gate != c.gate || !strings.Contains(got.Message, c.says) || len(got.Message) > 700 {
+				t.Errorf("%+v", got)
+			}
+		})
+	}
+}
+
+func askGates(t *testing.T, k *activities.KubeClients, gates ...cluster.Gate) cluster.GateVerdict {
+	t.Helper()
+	out, err := fixture.Act(t, func(ctx context.Context, gates []cluster.Gate) (cluster.GateVerdict, error) {
+		began := time.Now()
+		out := k.AskGates(ctx, fixture.Ref, gates)
+		if took := time.Since(began); took > activities.AskGatesTimeout {
+			t.Errorf("it takes %s", took)
+		}
+		return out, nil
+	}, gates)
+	fixture.WantType(t, err, "")
+	return out
+}
+
+// queried is a cluster whose Prometheus is a function.
+type queried struct {
+	fixture.Kube
+	ask func(context.Context, cluster.PrometheusGate, secrets.Value) error
+}
+
+func (q queried) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
+	return q, nil
+}
+
+func (q queried) PrometheusGate(ctx context.Context, g cluster.Gate, token secrets.Value) error {
+	return q.ask(ctx, *g.Prometheus, token)
+}
+
+func TestAskPrometheusGates(t *testing.T) {
+	s := fixture.New()
+	s.Values = map[secrets.Ref]string{"env:METRICS": fixture.Canary}
+	with := func(ask func(context.Context, cluster.PrometheusGate, secrets.Value) error) *activities.KubeClients {
+		k := s.Activities().Kube.Clients
+		k.Kube = queried{fixture.Kube{Cluster: s}, ask}
+		return k
+	}
+	g := cluster.Gate{Name: "errors", Prometheus: &cluster.PrometheusGate{URL: "/CLUSTER_NAME", Query: `up{c="CLUSTER_NAME"}`, Token: "env:METRICS"}}
+	k := with(func(_ context.Context, q cluster.PrometheusGate, token secrets.Value) error {
+		if q.URL != "/demo" || q.Query != `up{c="demo"}` || token.RevealString() != fixture.Canary {
+			t.Errorf("asked %+v", q)
+		}
+		return nil
+	})
+	if got := askGates(t, k, g); got.State != cluster.GatesHold || g.Prometheus.URL != "/CLUSTER_NAME" {
+		t.Errorf("%+v, and the gate for the next cluster is %+v", got, g.Prometheus)
+	}
+
+	hanging := with(func(ctx context.Context, _ cluster.PrometheusGate, _ secrets.Value) error {
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	var many []cluster.Gate
+	for range 40 {
+		many = append(many, g)
+	}
+	if got := askGates(t, hanging, many...); got.State != cluster.GatesUnanswered {
+		t.Errorf("%+v", got)
+	}
+
+	g.Prometheus.Token = "env:MISSING"
+	if got := askGates(t, k, g); got.State != cluster.GatesUnanswered || !strings.Contains(got.Message, "gate errors: its token cannot be read") {
+		t.Errorf("%+v", got)
+	}
+}
