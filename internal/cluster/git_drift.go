@@ -11,6 +11,11 @@ const (
 // FollowDrifted is the state in messages about drift. The state of the cluster stays FollowApplied.
 const FollowDrifted FollowState = "drifted"
 
+// ShowsDrift reports whether the cluster is compared with its record: it has all of a spec from its source, and no run changes that.
+func (c FollowedCluster) ShowsDrift() bool {
+	return c.State == FollowApplied || c.State == FollowHeld && c.Applied != ""
+}
+
 // FollowedDrift says how a cluster differs from what a source has applied.
 type FollowedDrift struct {
 	// Next is when the next comparison is due. Run is one whose outcome is not known yet.

@@ -69,7 +69,7 @@ func (w Waves) WaveOf(labels map[string]string) int {
 	return slices.IndexFunc(w.Waves, func(wave Wave) bool { return hasLabels(labels, wave.Labels) })
 }
 
-// Turn is the part of a cluster in a fleet rollout. A new spec resets all but Since, From, Begun, Busy, Unready and Pause.
+// Turn is the part of a cluster in a fleet rollout. A new spec resets all but Since, From, Change, Tried, Begun, Busy and Pause.
 type Turn struct {
 	// Since is when it joined a fleet rollout, so a held cluster waits since then. It is zero for one that is in none, which
 	// only a halt or a problem of the waves holds. A skipped cluster keeps it after the end of the rollout.
@@ -94,8 +94,6 @@ type Turn struct {
 	// Ask says that this run of the source checks it, and Check is the last answer.
 	Ask   bool      `json:"ask,omitempty"`
 	Check TurnCheck `json:"check,omitzero"`
-	// Unready are nodes that were not ready before it began. The built-in gate passes over them.
-	Unready []string `json:"unready,omitempty"`
 	// Soaked is the watched time in which it has had its spec and its gates have held. It stops at the soak of its wave.
 	Soaked Duration `json:"soaked,omitempty"`
 	// Failing is the watched time for which its run has been blocked, or a gate has failed after the change.

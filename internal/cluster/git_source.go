@@ -189,7 +189,7 @@ type FollowedCluster struct {
 	Changed string `json:"changed,omitempty"`
 	// Written is what the server of the repository knows.
 	Written WrittenStatus `json:"written,omitzero"`
-	// Drift says how the cluster differs from its record. It counts while the state is FollowApplied or FollowHeld.
+	// Drift says how the cluster differs from its record. It counts while ShowsDrift.
 	Drift FollowedDrift `json:"drift,omitzero"`
 }
 
