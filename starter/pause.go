@@ -69,7 +69,7 @@ func decidesPause(l *lifecycle) bool {
 	return l.runsAs() == api.TypeRollingUpgrade || l.Type == api.TypeRotateSecrets || l.runsAs() == api.TypeProvisionCluster
 }
 
-// recordPause adds a pause to the record of a ready cluster, unless that has one. It follows the last one, whatever the clocks say.
+// recordPause adds a pause to the record of a ready cluster, unless a person has paused it. It follows the last one, whatever the clocks say.
 func recordPause(ctx context.Context, st *store.Store, name string, pause cluster.Pause) error {
 	for attempt := 1; ; attempt++ {
 		rec, rev, err := st.Record(ctx, name)
@@ -80,7 +80,7 @@ func recordPause(ctx context.Context, st *store.Store, name string, pause cluste
 			return fault.New(fault.NotFound, "pause cluster "+name, "it is deleted")
 		case rec.Phase != cluster.PhaseReady:
 			return fault.New(fault.Conflict, "pause cluster "+name, "it is %s, and only the changes of a ready cluster can be paused", rec.Phase)
-		case rec.Pause.Active():
+		case rec.Pause.Active() && !rec.Pause.OfHalt():
 			return nil
 		case !pause.Follows(rec.Pause):
 			pause.Since = rec.Pause.Since.Add(time.Nanosecond)

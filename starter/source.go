@@ -117,6 +117,9 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if err := f.settings(&src, changed); err != nil {
 		return err
 	}
+	if src.Waves != "" && changed("every") && f.every > followEvery {
+		return usageError{errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
+	}
 	if src.AdoptFrom, err = adoptFrom(ctx, st, src, listed); err != nil {
 		return err
 	}
@@ -141,7 +144,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if !changed("every") {
 		every = 0
 	}
-	if err := a.ensureSchedule(ctx, t, src.Name, every); err != nil {
+	if err := a.ensureSchedule(ctx, t, src, every); err != nil {
 		return err
 	}
 	if has, err := a.queue.workerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
@@ -272,5 +275,5 @@ func (a sourceCommands) request(ctx context.Context, t client.Client, st *store.
 	if err := st.Sources().AddRequest(ctx, src, r); err != nil {
 		return err
 	}
-	return a.ensureSchedule(ctx, t, src.Name, 0)
+	return a.ensureSchedule(ctx, t, src, 0)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/client"
@@ -13,8 +14,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // withSource calls f with a source that exists, its store and Temporal.
@@ -122,9 +125,12 @@ func newSourceRemove(a sourceCommands) *cobra.Command {
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, name := cmd.Context(), args[0]
-			return a.withSource(ctx, name, func(t client.Client, st *store.Store, _ cluster.GitSource) error {
+			return a.withSource(ctx, name, func(t client.Client, st *store.Store, src cluster.GitSource) error {
 				if err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Delete(ctx); err != nil && !missing(err) {
 					return connect.CLI.Fault("remove the schedule of source "+name, err)
+				}
+				if err := endFleetNotices(ctx, t, st, src); err != nil {
+					return err
 				}
 				if err := st.Sources().Delete(ctx, name); err != nil {
 					return err
@@ -133,6 +139,19 @@ func newSourceRemove(a sourceCommands) *cobra.Command {
 			})
 		},
 	}
+}
+
+// endFleetNotices ends the notices about the waves of a source, which no run will do after its removal.
+func endFleetNotices(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource) error {
+	status, _ := st.Sources().Status(ctx, src) // a source can be removed although that is damaged
+	for _, n := range status.Fleet.Published {
+		end := plan.EndOfFleetNotice(src.Name, n, time.Now())
+		end.Outcome = "the source was removed"
+		if err := t.SignalWorkflow(ctx, cluster.NoticesID(n.Cluster), "", api.SignalNotices, end); err != nil && !missing(err) {
+			return connect.CLI.Fault("end the notices of source "+src.Name, err)
+		}
+	}
+	return nil
 }
 
 // approveRemovals approves the deletion of machines for which a source waits, and reports whether one does. Those

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.temporal.io/api/serviceerror"
@@ -20,8 +21,9 @@ import (
 const readTimeout = 24 * time.Hour
 
 // ensureSchedule makes sure that a source has a schedule, and starts a run now. The time between two runs
-// of an existing schedule changes only if every is not zero. A paused schedule stays paused.
-func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, name string, every time.Duration) error {
+// of an existing schedule changes only if every is not zero, or if it is too long for the gates of waves. A paused schedule stays paused.
+func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, src cluster.GitSource, every time.Duration) error {
+	name := src.Name
 	id, op := cluster.GitSourceID(name), "schedule source "+name
 	times := client.ScheduleSpec{Intervals: []client.ScheduleIntervalSpec{{Every: cmp.Or(every, followEvery)}}}
 	action := &client.ScheduleWorkflowAction{
@@ -39,7 +41,8 @@ func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, nam
 	err = handle.Update(ctx, client.ScheduleUpdateOptions{DoUpdate: func(in client.ScheduleUpdateInput) (*client.ScheduleUpdate, error) {
 		next := in.Description.Schedule
 		next.Action = action
-		if every != 0 {
+		slow := next.Spec != nil && slices.ContainsFunc(next.Spec.Intervals, func(i client.ScheduleIntervalSpec) bool { return i.Every > followEvery })
+		if every != 0 || src.Waves != "" && slow {
 			next.Spec = &times
 		}
 		return &client.ScheduleUpdate{Schedule: &next}, nil

@@ -260,7 +260,7 @@ func (v sourceView) write(out io.Writer) error {
 			fmt.Fprintf(out, "\n%s: %s\n", c.Name, printable(why))
 		}
 		v.Holds[c.Name].printOf(out, c.Name)
-		if c.State == cluster.FollowApplied {
+		if c.ShowsDrift() {
 			printFollowedDrift(out, c.Name, c.Drift)
 		}
 	}

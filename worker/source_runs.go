@@ -69,6 +69,24 @@ func (r lifecycleRuns) paused(ctx context.Context, source string) (bool, error) 
 	return d.Schedule.State != nil && d.Schedule.State.Paused, nil
 }
 
+// setPaused is source.Sources.SetPaused. Unlike a signal, an update that the run refuses leaves no trace in it.
+func (r lifecycleRuns) setPaused(ctx context.Context, clusterName, runID string, paused bool, by, reason string) error {
+	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
+	defer cancel()
+	op := api.SignalResume
+	if paused {
+		op = api.SignalPause
+	}
+	update, err := r.temporal.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
+		WorkflowID: cluster.LifecycleID(clusterName), RunID: runID, UpdateName: op, WaitForStage: client.WorkflowUpdateStageCompleted,
+		Args: []any{api.Own{Message: api.UpgradeRequest{By: by, Reason: reason}}},
+	})
+	if err == nil {
+		err = update.Get(ctx, nil)
+	}
+	return connect.Worker.Fault(op+" an upgrade", err)
+}
+
 // runResult has the fields of results that sources need; see api.ApplyResult.
 type runResult struct {
 	Message     string            `json:"message"`

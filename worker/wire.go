@@ -112,6 +112,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Sources: &source.Sources{
 			Store: from, Git: from, Runs: lifecycleRuns{temporal}, Secrets: resolver, Post: adapter.PostJSON, SetStatus: gitsource.SetStatus,
 			Paused: lifecycleRuns{temporal}.paused, Now: time.Now,
+			Gates: kube.AskGates, SetPaused: lifecycleRuns{temporal}.setPaused, Publish: notices.PublishNotices,
 		},
 		Notices: notices,
 	}

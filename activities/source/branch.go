@@ -68,6 +68,7 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 	if more := len(found.Warnings) - maxWarnings; more > 0 {
 		status.Warnings = append(found.Warnings[:maxWarnings], fmt.Sprintf("and %d more", more))
 	}
+	noteWaves(&status.Fleet, found)
 	return s.compareFiles(ctx, src, status, found.Files)
 }
 

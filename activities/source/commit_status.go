@@ -30,7 +30,7 @@ func commitStatus(c cluster.FollowedCluster) cluster.CommitStatus {
 		out.Commit = c.Commit
 	}
 	switch c.State {
-	case cluster.FollowWaiting, cluster.FollowApplying, cluster.FollowApproval:
+	case cluster.FollowWaiting, cluster.FollowHeld, cluster.FollowApplying, cluster.FollowApproval:
 		out.State = cluster.CommitPending
 	case cluster.FollowApplied:
 		out.State = cluster.CommitSuccess
@@ -38,7 +38,13 @@ func commitStatus(c cluster.FollowedCluster) cluster.CommitStatus {
 		out.State = cluster.CommitFailure
 	}
 	text := string(c.State)
-	if c.Message != "" {
+	switch {
+	case c.State == cluster.FollowHeld: // its message changes with each check, and servers limit the statuses of a commit
+		text = strings.TrimSuffix("held in wave "+c.Wave, " in wave ")
+		if c.Turn.Reason == cluster.HoldHalted || c.Turn.Reason == cluster.HoldSkipped {
+			text += ": " + string(c.Turn.Reason)
+		}
+	case c.Message != "":
 		text += ": " + oneLine(c.Message)
 	}
 	if r := []rune(text); len(r) > longestText {

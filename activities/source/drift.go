@@ -20,10 +20,10 @@ const (
 	mostDrift = 20
 )
 
-// DriftDue reports whether there is something to do about the drift of a cluster: only one that is as its file says is
-// compared.
+// DriftDue reports whether there is something to do about the drift of a cluster: only one that is as its file says, or
+// whose change is held and has not begun, is compared.
 func DriftDue(c cluster.FollowedCluster, now time.Time) bool {
-	return c.State == cluster.FollowApplied && c.Name != "" && (c.Drift.Run != "" || c.Drift.Correcting != "" || !now.Before(c.Drift.Next))
+	return c.ShowsDrift() && c.Name != "" && (c.Drift.Run != "" || c.Drift.Correcting != "" || !now.Before(c.Drift.Next))
 }
 
 // drift brings the comparison of a settled cluster a step further: it reads the outcome of the last one or of what was
@@ -80,11 +80,13 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 	for _, x := range report.Differences {
 		d.Found = append(d.Found, x.String()+" ("+string(x.Remedy)+")")
 	}
-	spec, err := f.spec(ctx)
-	if err != nil {
-		return err
+	if f.c.State != cluster.FollowHeld { // a held change is no drift
+		spec, err := f.spec(ctx)
+		if err != nil {
+			return err
+		}
+		d.Found = append(d.Found, otherThanFile(f.rec.Spec, spec.Spec)...)
 	}
-	d.Found = append(d.Found, otherThanFile(f.rec.Spec, spec.Spec)...)
 	d.Found, d.Unknown = wire.FirstOf(d.Found, mostDrift), wire.FirstOf(report.Unknown, mostDrift)
 	correctable := plan.Correctable(report.Differences)
 	if len(correctable) == 0 {
@@ -103,7 +105,7 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 // mayCorrect reports whether the recorded spec may be applied for what a comparison has found. That run finishes all that
 // is left, and what is not known may be a difference that people want.
 func (f *follower) mayCorrect(ctx context.Context, report wire.DriftReport) bool {
-	return f.src.Drift == cluster.DriftCorrect && f.owns() && !f.src.Pauses(f.c.Name) && len(report.Unknown) == 0 &&
+	return f.src.Drift == cluster.DriftCorrect && f.owns() && !f.src.Pauses(f.c.Name) && !f.fleet.Halts(*f.c) && len(report.Unknown) == 0 &&
 		len(f.removedGroups(ctx, f.rec.Spec)) == 0
 }
 
@@ -138,7 +140,7 @@ func otherThanFile(have, file cluster.Spec) []string {
 func driftNews(src cluster.GitSource, c cluster.FollowedCluster) (SourceMessage, string, bool) {
 	d := c.Drift
 	text := strings.Join(d.Found, "; ")
-	if c.State != cluster.FollowApplied || d.Run != "" || d.Read.IsZero() || text == d.Reported || text == "" && len(d.Unknown) > 0 {
+	if !c.ShowsDrift() || d.Run != "" || d.Read.IsZero() || text == d.Reported || text == "" && len(d.Unknown) > 0 {
 		return SourceMessage{}, "", false
 	}
 	m := SourceMessage{
@@ -146,7 +148,7 @@ func driftNews(src cluster.GitSource, c cluster.FollowedCluster) (SourceMessage,
 	}
 	m.Text = fmt.Sprintf("%s (%s) has drifted: %s", c.File, src.Name, text)
 	if text == "" {
-		m.State, m.Text = cluster.FollowApplied, fmt.Sprintf("%s (%s) has no drift any more", c.File, src.Name)
+		m.State, m.Text = c.State, fmt.Sprintf("%s (%s) has no drift any more", c.File, src.Name)
 	}
 	return m, text, true
 }

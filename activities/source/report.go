@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"go.temporal.io/sdk/activity"
+
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -37,6 +39,8 @@ type SourceMessage struct {
 	File       string              `json:"file,omitempty"`
 	State      cluster.FollowState `json:"state"`
 	Message    string              `json:"message,omitempty"`
+	// Notice is set in messages about the waves of the source.
+	Notice cluster.NoticeType `json:"notice,omitempty"`
 }
 
 // ReportSource stores new states of clusters, posts to the webhook what that does not know yet, and writes the states
@@ -44,6 +48,7 @@ type SourceMessage struct {
 // says why.
 func (s *Sources) ReportSource(ctx context.Context, in ReportSourceInput) error {
 	defer attempt.Heartbeat(ctx, "reporting changes")()
+	s.statuses.forget(in.Source)
 	src, err := s.Store.Source(ctx, in.Source)
 	if fault.Is(err, fault.NotFound) {
 		return nil // removed in between
@@ -60,6 +65,13 @@ func (s *Sources) ReportSource(ctx context.Context, in ReportSourceInput) error 
 		if i := slices.IndexFunc(next.Clusters, func(o cluster.FollowedCluster) bool { return o.Name == c.Name }); i >= 0 {
 			next.Clusters[i] = c
 		}
+	}
+	if err := s.save(ctx, src, status, next); err != nil {
+		return err
+	}
+	status = copyStatus(next)
+	if err := s.publish(ctx, src, &next); err != nil {
+		activity.GetLogger(ctx).Warn("a notice about the waves is left to the next run", "source", src.Name, "error", err)
 	}
 	if err := s.save(ctx, src, status, next); err != nil {
 		return err
@@ -95,14 +107,14 @@ type news struct {
 
 // unreported returns what the webhook of a source does not know yet.
 func unreported(src cluster.GitSource, status cluster.SourceStatus, now time.Time) []news {
-	out := sourceNews(src, status, now)
+	out := append(sourceNews(src, status, now), fleetNews(src, status, now)...)
 	for i, c := range status.Clusters {
 		if m, found, unknown := driftNews(src, c); unknown {
 			out = append(out, news{m, func(s *cluster.SourceStatus) { s.Clusters[i].Drift.Reported = found }})
 		}
 		text := string(c.State) + ": " + c.Message
 		// That a cluster waits for its turn is no news, and that it is being changed only if the run is blocked.
-		if c.Reported == text || c.State == cluster.FollowWaiting || c.State == cluster.FollowApplying && c.Message == "" {
+		if c.Reported == text || c.State == cluster.FollowWaiting || c.State == cluster.FollowHeld || c.State == cluster.FollowApplying && c.Message == "" {
 			continue
 		}
 		m := SourceMessage{

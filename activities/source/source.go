@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -126,6 +127,15 @@ type Sources struct {
 	// Paused reports whether the schedule of a source is paused. It may be nil where sources have none.
 	Paused func(ctx context.Context, source string) (bool, error)
 	Now    func() time.Time
+
+	// Gates asks the built-in gate of a cluster and some others, once. It and the next two are needed for waves only.
+	Gates func(ctx context.Context, of cluster.Ref, gates []cluster.Gate) cluster.GateVerdict
+	// SetPaused asks a running upgrade to pause, or to end the pause that the same requester has made. Any other run refuses that.
+	SetPaused func(ctx context.Context, clusterName, runID string, paused bool, by, reason string) error
+	// Publish is notify.Notices.PublishNotices.
+	Publish func(ctx context.Context, u plan.NoticesUpdate) error
+
+	statuses statuses
 }
 
 // SourceInput names a Git source.
@@ -146,6 +156,7 @@ type ReadSourceResult struct {
 
 // ReadSource compares the branch of a source with the last commit that was followed, and reads the specs of a newer
 // one. A repository that cannot be read is no error: the clusters stay as they are, and the source's status says why.
+// With waves it stores which clusters may begin, before any does.
 func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceResult, error) {
 	defer attempt.Heartbeat(ctx, "reading the branch")()
 	var out ReadSourceResult
@@ -171,16 +182,7 @@ func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceRes
 		return out, err
 	}
 	next := copyStatus(status)
-	forgetStatuses(src, &next)
-	for _, r := range inOrder(requests) {
-		if err := s.grant(ctx, &next, r); err != nil {
-			return out, err
-		}
-	}
-	if err := s.readBranch(ctx, src, &next, len(requests) > 0); err != nil {
-		return out, err
-	}
-	if err := s.noteAdoption(ctx, src, &next); err != nil {
+	if err := s.advance(ctx, src, &next, requests); err != nil {
 		return out, err
 	}
 	if err := s.save(ctx, src, status, next); err != nil {
@@ -194,15 +196,37 @@ func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceRes
 	return s.leftToDo(src, next), nil
 }
 
+// advance brings a status up to the settings of its source, its requests and its branch, and decides whose turn it is.
+func (s *Sources) advance(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, requests map[string]cluster.SourceRequest) error {
+	forgetStatuses(src, status)
+	noteWavesSetting(src, status)
+	requests = grantFleet(status, requests, s.Now().UTC())
+	for _, r := range inOrder(requests) {
+		if err := s.grant(ctx, status, r); err != nil {
+			return err
+		}
+	}
+	before := slices.Clone(status.Clusters)
+	if err := s.readBranch(ctx, src, status, len(requests) > 0); err != nil {
+		return err
+	}
+	if src.Waves != "" {
+		plan.NoteFleetChanges(status, before, s.Now().UTC())
+	}
+	plan.AdvanceFleet(src.Name, status, s.Now().UTC())
+	return s.noteAdoption(ctx, src, status)
+}
+
 // leftToDo says what a status demands of this run.
 func (s *Sources) leftToDo(src cluster.GitSource, next cluster.SourceStatus) ReadSourceResult {
 	out := ReadSourceResult{Commit: next.Commit.ID, Problem: cmp.Or(next.Unreachable, next.Refused)}
 	for _, c := range next.Clusters {
-		if !c.State.Settled() || AsksForSize(c) || DriftDue(c, s.Now()) {
+		if isDue(next.Fleet, c, s.Now()) {
 			out.Clusters = append(out.Clusters, c.Name)
 		}
 	}
-	out.Report = src.Webhook != "" && len(unreported(src, next, s.Now())) > 0 || src.StatusToken != "" && statusesDue(next, s.Now())
+	out.Report = src.Webhook != "" && len(unreported(src, next, s.Now())) > 0 || src.StatusToken != "" && statusesDue(next, s.Now()) ||
+		len(unpublished(src, next, s.Now())) > 0
 	return out
 }
 

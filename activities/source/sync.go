@@ -57,8 +57,8 @@ type SourceChange struct {
 }
 
 // FollowCluster decides what comes next for a cluster of a source: it reads the cluster's record and its latest
-// operation. It only names the source in the record of a cluster that it adopts, and cancels an idle run of this source for an
-// earlier commit.
+// operation. It only names the source in the record of a cluster that it adopts, cancels an idle run of this source for an
+// earlier commit, and makes and ends the pause of a halt.
 func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (FollowClusterResult, error) {
 	defer attempt.Heartbeat(ctx, "comparing cluster "+in.Cluster)()
 	var out FollowClusterResult
@@ -66,7 +66,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if err != nil {
 		return out, err
 	}
-	status, err := s.Store.SourceStatus(ctx, src)
+	status, err := s.statuses.of(ctx, s.Store, src)
 	if err != nil {
 		return out, err
 	}
@@ -83,7 +83,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if err != nil {
 		return out, err
 	}
-	f := follower{Sources: s, src: src, c: &out.Cluster, rec: rec, rev: rev}
+	f := follower{Sources: s, src: src, fleet: status.Fleet, c: &out.Cluster, rec: rec, rev: rev}
 	f.behind = status.Refused != "" || status.Retry.Commit != "" && status.Retry.Commit != status.Head
 	if rec.Phase == cluster.PhaseReleased {
 		f.released()
@@ -92,15 +92,36 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if err := f.nameOwner(ctx); err != nil {
 		return out, err
 	}
-	switch {
-	case f.c.State != cluster.FollowApplied || f.c.RunID != "":
-		out.Apply, err = f.next(ctx, run)
-	case f.exists() && !src.MayChange(rec, *f.c): // another has its name now, or has adopted it
-		f.refuse()
-	default:
-		err = f.drift(ctx, run, &out)
+	if err := (haltPause{&f}).follow(ctx, run); err != nil {
+		return out, err
 	}
+	err = f.follow(ctx, run, &out)
 	return out, err
+}
+
+// follow brings the cluster a step further. run is its latest operation.
+func (f *follower) follow(ctx context.Context, run ClusterRun, out *FollowClusterResult) (err error) {
+	c, t := f.c, &f.c.Turn
+	drifts := DriftDue(*c, f.Now())
+	switch {
+	case isUnderway(*c) || c.State == cluster.FollowApplied && c.RunID != "":
+		out.Apply, err = f.nextInTurn(ctx, run)
+		drifts = drifts && c.State == cluster.FollowHeld
+	case (drifts || t.Ask) && f.exists() && !f.src.MayChange(f.rec, *c): // another has its name now, or has adopted it
+		f.refuse()
+		drifts = false
+	}
+	if err != nil {
+		return err
+	}
+	t.Busy = t.Busy && (run.Running || t.Permit && !c.State.Settled())
+	if t.Ask && c.State == cluster.FollowApplied {
+		f.checkAfter(ctx, run)
+	}
+	if t.Ask = false; drifts {
+		return f.drift(ctx, run, out)
+	}
+	return nil
 }
 
 // next returns what to apply to a cluster that does not have its spec yet, if anything. run is its latest operation.
@@ -134,9 +155,11 @@ func (f *follower) next(ctx context.Context, run ClusterRun) (*SourceChange, err
 type follower struct {
 	*Sources
 	src cluster.GitSource
-	c   *cluster.FollowedCluster
-	rec cluster.Record
-	rev int64 // of rec
+	// fleet is empty without waves.
+	fleet cluster.Fleet
+	c     *cluster.FollowedCluster
+	rec   cluster.Record
+	rev   int64 // of rec
 	// behind says that the branch has another commit than the one that is followed, which was refused or could not be read.
 	behind bool
 }
@@ -155,6 +178,7 @@ func (f *follower) released() {
 		f.c.UID, f.c.New = f.rec.Ref.UID, false
 	}
 	f.c.RunID, f.c.Applying, f.c.Applied, f.c.Removes, f.c.Drift = "", "", "", nil, cluster.FollowedDrift{}
+	f.c.Turn.Busy, f.c.Turn.Pause = false, ""
 	f.set(cluster.FollowRefused, "the cluster was released, so Ichor no longer manages it; remove its spec from the source")
 }
 

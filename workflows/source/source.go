@@ -24,6 +24,8 @@ const (
 	readTimeout = 10 * time.Minute
 	// reportAttempts limits the attempts to store the results. The next run finds them again.
 	reportAttempts = 10
+	// reportBatch limits the clusters in one input, which Temporal refuses above 2 MB. Each may have long lists of drift.
+	reportBatch = 50
 )
 
 // FollowSource compares the branch of a Git source with the last commit that was followed, and brings each cluster a
@@ -52,6 +54,13 @@ func FollowSource(ctx workflow.Context, in api.FollowSourceInput) (api.FollowSou
 	}
 	opts := d.Short("store and report the results")
 	opts.RetryPolicy.MaximumAttempts = reportAttempts
+	for runbook.Since(ctx, runbook.Release1) && len(changed) > reportBatch {
+		batch := source.ReportSourceInput{Source: in.Source, Clusters: changed[:reportBatch]}
+		if err := runbook.Do(ctx, d, opts, aSources.ReportSource, batch); err != nil {
+			return out, err
+		}
+		changed = changed[reportBatch:]
+	}
 	return out, runbook.Do(ctx, d, opts, aSources.ReportSource, source.ReportSourceInput{Source: in.Source, Clusters: changed})
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/worker/adapter"
@@ -57,6 +58,10 @@ type world struct {
 	posted    []string
 	postErr   error
 	commits   commits
+
+	watched   *watchedStore
+	pauses    []string // requests of a halt
+	published []plan.NoticesUpdate
 }
 
 func newWorld(t *testing.T, change func(*cluster.GitSource)) *world {
@@ -71,6 +76,7 @@ func newWorld(t *testing.T, change func(*cluster.GitSource)) *world {
 		sizes: map[string]int{},
 		now:   time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 	}
+	w.watched = &watchedStore{SourceStore: w.st}
 	src := cluster.GitSource{Name: "fleet", UID: "u1", Repository: "https://git.example.com/fleet", Branch: "main"}
 	if change != nil {
 		change(&src)
@@ -176,8 +182,17 @@ func (w *world) follow() *testsuite.TestWorkflowEnvironment {
 	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.GitSourceID("fleet") + "-2026-01-02T03:04:05Z", TaskQueue: api.TaskQueue})
 	env.RegisterActivity(&sourceact.Sources{
-		Store: w.st, Git: w, Runs: w, Secrets: w, Post: w.post, SetStatus: w.commits.set, Now: func() time.Time { return w.now },
+		Store: w.watched, Git: w, Runs: w, Secrets: w, Post: w.post, SetStatus: w.commits.set, Now: func() time.Time { return w.now },
 		Paused: func(context.Context, string) (bool, error) { return w.paused, nil },
+		Gates:  gates,
+		SetPaused: func(_ context.Context, name, _ string, paused bool, _, _ string) error {
+			w.pauses = append(w.pauses, fmt.Sprint(name, " ", paused))
+			return nil
+		},
+		Publish: func(_ context.Context, u plan.NoticesUpdate) error {
+			w.published = append(w.published, u)
+			return nil
+		},
 	})
 	env.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.CheckDriftInput) (api.DriftReport, error) {
 		if want, got := cluster.DriftID(in.Cluster), workflow.GetInfo(ctx).WorkflowExecution.ID; got != want {

@@ -7,6 +7,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -128,12 +129,17 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 	if c.Book.Cancelled() && (op != api.SignalPause || !c.Holds.on) { // a pause is for the next run, too
 		return runbook.Fail(fault.Conflict, "the upgrade of %s is being cancelled", c.Book.Ref().Name)
 	}
+	// The halt of a source ends only its own pause, and a person's pause takes the place of that.
+	ofHalt, fromHalt := c.State.Pause != nil && cluster.Pause{By: c.State.Pause.By}.OfHalt(), cluster.Pause{By: req.By}.OfHalt()
 	switch op {
 	case api.SignalPause:
-		if c.State.Paused {
+		if c.State.Paused && (fromHalt || !ofHalt) {
 			return runbook.Fail(fault.Conflict, "the upgrade of %s is paused already", c.Book.Ref().Name)
 		}
 	case api.SignalResume:
+		if fromHalt && !ofHalt {
+			return runbook.Fail(fault.Conflict, "no halt has paused the upgrade of %s", c.Book.Ref().Name)
+		}
 		if !c.State.Paused && c.snapshot().Blocked == "" {
 			return runbook.Fail(fault.Conflict, "the upgrade of %s is neither paused nor blocked", c.Book.Ref().Name)
 		}

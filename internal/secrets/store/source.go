@@ -37,13 +37,29 @@ func ownKey(src cluster.GitSource, path ...string) string {
 
 // Get reads a Git source. NotFound is proof that there is none.
 func (s Sources) Get(ctx context.Context, name string) (cluster.GitSource, error) {
-	return readJSON[cluster.GitSource](ctx, s.store, sourceKey(name, sourceObject))
+	stored, err := readJSON[storedSource](ctx, s.store, sourceKey(name, sourceObject))
+	if stored.WithWaves != nil {
+		return *stored.WithWaves, err
+	}
+	stored.GitSource.Name, _ = stored.Name.(string)
+	return stored.GitSource, err
+}
+
+// storedSource is a source or, for one with waves, a wrapper whose name is a list. Releases up to 31e08832 cannot decode that, and say so.
+// Their workers would change all clusters at once, and their commands would drop the setting.
+type storedSource struct {
+	cluster.GitSource
+	Name      any                `json:"name"`
+	WithWaves *cluster.GitSource `json:"withWaves,omitempty"`
 }
 
 // Put writes a Git source in place of an older one. A new source needs a UID.
 func (s Sources) Put(ctx context.Context, src cluster.GitSource) error {
 	if src.UID == "" {
 		return fault.New(fault.Internal, "store source "+src.Name, "it has no UID")
+	}
+	if src.Waves != "" {
+		return s.writeJSON(ctx, sourceKey(src.Name, sourceObject), storedSource{Name: []string{src.Name}, WithWaves: &src})
 	}
 	return s.writeJSON(ctx, sourceKey(src.Name, sourceObject), src)
 }

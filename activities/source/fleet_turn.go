@@ -1,0 +1,153 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+)
+
+// nextInTurn is next within the limits of waves. For a cluster without a permit it only finds out whether it could begin.
+func (f *follower) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, error) {
+	c, t := f.c, &f.c.Turn
+	var held string
+	if c.State == cluster.FollowHeld {
+		held, c.State, c.Message = c.Message, cluster.FollowWaiting, ""
+	}
+	change, err := f.next(ctx, run)
+	switch permitted := f.fleet.Permits(*c); {
+	case err != nil || permitted && !t.Member():
+		return change, err
+	case c.State == cluster.FollowApplying && run.Blocked != "" && t.Member():
+		f.note(cluster.CheckFails, "its run is blocked: "+run.Blocked)
+		return nil, nil
+	case c.State != cluster.FollowWaiting || c.RunID != "":
+		t.Check, t.Failing, t.Ask = cluster.TurnCheck{}, 0, c.State == cluster.FollowApplied && t.Member() && !t.Skipped
+		return nil, nil
+	case permitted && f.keepsPermit(change, run):
+		t.Check, t.Failing = cluster.TurnCheck{}, 0
+		return change, nil
+	}
+	why := c.Message
+	t.Permit, t.Failing, c.State, c.Message = false, 0, cluster.FollowHeld, held
+	if t.Ask {
+		f.checkBefore(ctx, change, why)
+	}
+	return nil, nil
+}
+
+// keepsPermit reports whether a cluster begins now, or is in the middle of its change. One that has to wait gives its room to others.
+func (f *follower) keepsPermit(change *SourceChange, run ClusterRun) bool {
+	if change == nil {
+		return run.Running || f.Now().Before(f.c.Retry) || f.c.Turn.Released
+	}
+	return f.c.Turn.Released || f.closedUntil(change.Spec).IsZero()
+}
+
+// closedUntil returns when the next maintenance window of a spec opens; zero while one is open, or if it has none that can. The run refuses these.
+func (f *follower) closedUntil(spec cluster.Cluster) time.Time {
+	now := f.Now().UTC()
+	if opens, ever := plan.NextWindow(plan.StrategyOf(spec.Spec).Windows, now); ever && opens.After(now) {
+		return opens
+	}
+	return time.Time{}
+}
+
+// checkBefore notes whether a held cluster could begin. change is what it would get, or else why says why it would get nothing.
+func (f *follower) checkBefore(ctx context.Context, change *SourceChange, why string) {
+	if change == nil {
+		f.note(cluster.CheckBusy, cmp.Or(why, "it has failed, and is tried again later"))
+		return
+	}
+	switch opens := f.closedUntil(change.Spec); {
+	case f.rec.Pause.Active():
+		f.note(cluster.CheckBusy, fmt.Sprintf("its changes are paused until you run %s", remedy.EndPause(f.c.Name)))
+	case !opens.IsZero():
+		plan.NoteCheck(f.fleet, f.c, cluster.TurnCheck{At: f.Now().UTC(), Result: cluster.CheckWindow, Detail: "no maintenance window is open", Opens: opens})
+	case f.c.Turn.Begun || f.rec.Phase != cluster.PhaseReady: // the spec may be what mends it
+		f.note(cluster.CheckHolds, "")
+	default:
+		f.askGates(ctx)
+	}
+}
+
+// checkAfter notes how a cluster is that has got its spec. What people do to it meanwhile counts neither for the change nor against it.
+func (f *follower) checkAfter(ctx context.Context, run ClusterRun) {
+	switch {
+	case !f.exists():
+		f.deleted()
+	case run.Running && !run.Upkeep && run.ID != f.c.Drift.Correcting:
+		f.note(cluster.CheckBusy, run.Type+" is changing the cluster")
+	case f.rec.SpecDigest != f.c.Digest:
+		f.note(cluster.CheckBusy, fmt.Sprintf("it was changed by hand, and does not soak; to go on without it: %s", remedy.FleetSkip(f.src.Name, f.c.Name)))
+	default:
+		f.askGates(ctx)
+	}
+}
+
+// checkResults are the results of checks that have asked the gates.
+var checkResults = map[cluster.GateState]cluster.CheckResult{
+	cluster.GatesHold: cluster.CheckHolds, cluster.GatesFail: cluster.CheckFails, cluster.GatesRefused: cluster.CheckRefused,
+}
+
+func (f *follower) askGates(ctx context.Context) {
+	v := f.Gates(ctx, f.rec.Ref, f.fleet.Waves.Gates)
+	f.note(cmp.Or(checkResults[v.State], cluster.CheckSilent), v.Message)
+}
+
+func (f *follower) note(result cluster.CheckResult, detail string) {
+	plan.NoteCheck(f.fleet, f.c, cluster.TurnCheck{At: f.Now().UTC(), Result: result, Detail: detail})
+}
+
+// haltPause is the pause that the halt of a source gives to one cluster.
+type haltPause struct{ *follower }
+
+// follow pauses the cluster's upgrade for a halt, or ends that pause after it. It asks in each run until it sees the effect.
+func (p haltPause) follow(ctx context.Context, run ClusterRun) error {
+	t, halted := &p.c.Turn, p.fleet.Halts(*p.c)
+	switch {
+	case t.Pause == "" || halted && t.Pause == cluster.HaltPauseMade:
+	case !halted:
+		return p.end(ctx, run)
+	case run.Running && !run.Paused && !run.Upkeep && p.rec.Phase == cluster.PhaseReady:
+		p.ask(ctx, run, true)
+	default:
+		t.Pause = cluster.HaltPauseMade
+	}
+	return nil
+}
+
+// end ends the pause, unless a person has made it. A run for an earlier commit stays paused, until it is cancelled for the newer one.
+func (p haltPause) end(ctx context.Context, run ClusterRun) error {
+	pause := p.rec.Pause
+	own := pause.Active() && pause.By == cluster.GitSourceID(p.src.Name)
+	switch {
+	case !own && (pause.Active() || !run.Paused): // a paused run may not have recorded its pause yet
+		p.c.Turn.Pause = ""
+	case run.Running && run.ID == p.c.RunID && p.c.Applying != p.c.Digest:
+	case run.Running:
+		p.ask(ctx, run, false)
+	default:
+		rec := p.rec
+		rec.Pause.Ended, rec.UpdatedAt = true, rec.UpdatedAt.Add(time.Nanosecond) // the time orders a record and its copies
+		rev, err := p.Store.PutRecord(ctx, rec, p.rev)
+		if err != nil {
+			return err
+		}
+		p.rec, p.rev, p.c.Turn.Pause = rec, rev, ""
+	}
+	return nil
+}
+
+func (p haltPause) ask(ctx context.Context, run ClusterRun, paused bool) {
+	reason := "its fleet rollout is halted"
+	if err := p.SetPaused(ctx, p.c.Name, run.Current, paused, cluster.GitSourceID(p.src.Name), reason); err != nil {
+		activity.GetLogger(ctx).Info("the run does not accept the request of a halt yet", "cluster", p.c.Name, "paused", paused, "error", err)
+	}
+}

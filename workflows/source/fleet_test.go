@@ -1,0 +1,208 @@
+package source_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/activities/source"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// watchedStore counts the reads of a source's status and of records, and can keep requests.
+type watchedStore struct {
+	source.SourceStore
+	statusReads, recordReads atomic.Int32
+	keepsRequests            bool
+}
+
+func (s *watchedStore) SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
+	s.statusReads.Add(1)
+	return s.SourceStore.SourceStatus(ctx, src)
+}
+
+func (s *watchedStore) Record(ctx context.Context, name string) (cluster.Record, int64, error) {
+	s.recordReads.Add(1)
+	return s.SourceStore.Record(ctx, name)
+}
+
+func (s *watchedStore) DeleteObject(ctx context.Context, key string) error {
+	if s.keepsRequests {
+		return nil
+	}
+	return s.SourceStore.DeleteObject(ctx, key)
+}
+
+// gates hold for all clusters.
+func gates(context.Context, cluster.Ref, []cluster.Gate) cluster.GateVerdict {
+	return cluster.GateVerdict{State: cluster.GatesHold}
+}
+
+// withWaves returns a source with one wave, which has created some clusters.
+func withWaves(t *testing.T, names ...string) *world {
+	w := newWorld(t, func(s *cluster.GitSource) { s.Waves, s.Webhook = "waves.yaml", "env:HOOK" })
+	w.read.Waves = &cluster.Waves{Waves: []cluster.Wave{{Name: "all", MaxParallel: "1", Soak: new(cluster.Duration(time.Minute))}}}
+	w.applied(files(names)...)
+	w.posted = nil
+	return w
+}
+
+func files(names []string, change ...func(*cluster.Spec)) (out []source.SpecFile) {
+	for _, name := range names {
+		f := file(name, change...)
+		f.New = len(change) == 0
+		out = append(out, f)
+	}
+	return out
+}
+
+// minutes lets the source run once in each.
+func (w *world) minutes(n int) {
+	w.t.Helper()
+	for range n {
+		w.now = w.now.Add(time.Minute)
+		w.pass()
+	}
+}
+
+func (w *world) asksFleet(action cluster.FleetAction) {
+	w.t.Helper()
+	w.now = w.now.Add(time.Second)
+	w.ask(cluster.SourceRequest{Fleet: cluster.FleetRequest{Action: action, At: w.now, By: "ann"}})
+}
+
+// More clusters than one report has are created at once, and then held.
+func TestHeldClustersCostNothing(t *testing.T) {
+	var names []string
+	for i := range 60 {
+		names = append(names, fmt.Sprintf("c%02d", i))
+	}
+	w := withWaves(t, names...)
+	if reads := w.watched.statusReads.Load(); reads > 8 {
+		t.Errorf("two runs have read the status %d times", reads)
+	}
+	w.push("c2", files(names, larger)...)
+	w.minutes(2)
+	w.wants("c59", cluster.FollowHeld, "the canary c00", "c00")
+	w.running("c00", "")
+	w.watched.recordReads.Store(0)
+	if w.minutes(1); w.watched.recordReads.Load() != 1 || len(w.posted) > 0 {
+		t.Errorf("%d records were read, and the webhook got %q", w.watched.recordReads.Load(), w.posted)
+	}
+}
+
+func TestSourceWithoutWavesStoresNone(t *testing.T) {
+	w := newWorld(t, nil)
+	w.applied(file("a"), file("b"))
+	w.asksFleet(cluster.FleetPause)
+	w.push("c2", files([]string{"a", "b"}, larger)...)
+	w.pass()
+	w.wants("a", cluster.FollowApplying, "", "a", "b")
+	stored, err := w.st.GetObject(t.Context(), "sources/fleet/u1/status")
+	if text := string(stored.Reveal()); err != nil || strings.Contains(text, `"fleet"`) || strings.Contains(text, `"turn"`) || strings.Contains(text, `"wave"`) {
+		t.Errorf("%s, %v", text, err)
+	}
+}
+
+// A pause by hand holds new clusters, too. Without waves the source holds nothing, and with waves that it has not read it holds all.
+func TestSettingOfWaves(t *testing.T) {
+	w, both := withWaves(t, "a", "b"), []string{"a", "b"}
+	w.asksFleet(cluster.FleetResume)
+	w.asksFleet(cluster.FleetPause)
+	w.push("c2", append(files(both, larger), file("new"))...)
+	w.minutes(3)
+	w.wants("new", cluster.FollowHeld, "is halted")
+
+	src := w.stored()
+	src.Waves = ""
+	w.source(src)
+	w.minutes(1)
+	w.wants("a", cluster.FollowApplying, "", "a", "b", "new")
+	if want := []string{" halted the fleet rollout of source fleet is paused by ann", " resolved"}; !slices.Equal(w.posted, want) {
+		t.Errorf("posted %q, want %q", w.posted, want)
+	}
+
+	src.Waves, w.headErr = "other.yaml", fault.New(fault.Unavailable, "read", "no answer")
+	w.source(src)
+	clear(w.outcomes) // the runs are lost, and would begin again
+	w.minutes(1)
+	w.wants("a", cluster.FollowHeld, "")
+	w.headErr = nil
+	w.minutes(1)
+	w.wants("a", cluster.FollowApplying, "", "a", "b", "new")
+}
+
+// A run that fails for good halts the source. One request to resume tries it again once, although the request stays in the store.
+func TestResumeIsGrantedOnce(t *testing.T) {
+	w := withWaves(t, "a", "b")
+	changed := files([]string{"a", "b"}, larger)
+	w.push("c2", changed...)
+	w.minutes(2)
+	fails := func() {
+		t.Helper()
+		w.wants("b", cluster.FollowHeld, "the canary a", "a")
+		w.ends(changed[0], source.RunOutcome{Kind: fault.Invalid, Message: "it is broken"})
+		w.minutes(4)
+		w.wants("b", cluster.FollowHeld, "is halted")
+	}
+	fails()
+	w.watched.keepsRequests = true
+	w.asksFleet(cluster.FleetResume)
+	w.minutes(2)
+	fails()
+	if len(w.published) != 3 || w.published[2].Cluster != "a" || !strings.Contains(w.published[2].Notices[0].What, "it is broken") {
+		t.Errorf("%+v", w.published)
+	}
+}
+
+// A canary whose run is blocked halts the source, which pauses that run. A revert cancels it, and does not inherit the pause.
+func TestRevertEndsThePausedRun(t *testing.T) {
+	w, both := withWaves(t, "a", "b"), []string{"a", "b"}
+	w.push("c2", files(both, larger)...)
+	w.minutes(2)
+	w.running("a", "a node is not Ready")
+	w.minutes(7)
+	if !slices.Equal(w.pauses, []string{"a true"}) {
+		t.Fatalf("requests: %q", w.pauses)
+	}
+	run := w.runs["a"]
+	run.Paused = true
+	w.runs["a"] = run
+	w.edit(func(r *cluster.Record) { r.Pause = cluster.Pause{Since: w.now, By: "source/fleet"} })
+
+	w.push("c3", files(both, func(*cluster.Spec) {})...)
+	w.minutes(1)
+	if len(w.pauses) != 1 || !slices.Equal(w.cancelled, []string{"a"}) {
+		t.Fatalf("requests: %q; cancelled: %q", w.pauses, w.cancelled)
+	}
+	w.ends(file("a"), source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
+	w.minutes(3)
+	w.wants("b", cluster.FollowApplied, "", "a")
+	if rec := w.edit(func(*cluster.Record) {}); rec.Pause.Active() {
+		t.Fatalf("%+v", rec.Pause)
+	}
+	w.ends(file("a"), source.RunOutcome{})
+	if w.minutes(3); w.status().Fleet.Halt.Active() {
+		t.Fatalf("%+v", w.status())
+	}
+}
+
+// A canary that people have changed back by hand proves nothing about the change.
+func TestChangeByHandIsNoSoak(t *testing.T) {
+	w := withWaves(t, "a", "b")
+	changed := files([]string{"a", "b"}, larger)
+	w.push("c2", changed...)
+	w.minutes(2)
+	w.ends(changed[0], source.RunOutcome{})
+	w.record(file("a"), cluster.PhaseReady)
+	w.minutes(5)
+	w.wants("b", cluster.FollowHeld, "the canary a")
+	if check := w.followed("a").Turn.Check; !strings.Contains(check.Detail, "changed by hand") {
+		t.Errorf("%+v", check)
+	}
+}
