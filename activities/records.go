@@ -96,7 +96,7 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 	now := r.Now().UTC()
 	rec := cluster.Record{
 		Ref: cluster.Ref{Name: name, UID: in.UID}, Phase: cluster.PhaseCreating, Owner: cluster.Owner{Source: in.Source},
-		Spec: spec.Spec, SpecDigest: digest, Repair: cluster.RepairAuto, CreatedAt: now, UpdatedAt: now,
+		Labels: spec.Metadata.Labels, Spec: spec.Spec, SpecDigest: digest, Repair: cluster.RepairAuto, CreatedAt: now, UpdatedAt: now,
 	}
 	rec.Schema = cluster.SchemaOf(rec)
 	if rec.Spec.Cloud.HasPool() { // a replacement destroys local data, and most pools have no spare machine
@@ -157,6 +157,8 @@ type RecordChange struct {
 	// released when the cluster is deleted before.
 	Released string               `json:"released,omitempty"`
 	Holding  *cluster.FormerImage `json:"holding,omitempty"`
+	// Labels take the place of the cluster's.
+	Labels map[string]string `json:"labels,omitempty"`
 	// Pool takes the place of that of the spec.
 	Pool cluster.Source `json:"pool,omitzero"`
 	// Pause and Soak are ignored unless they follow those of the record.
@@ -174,6 +176,9 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 			return false, err
 		}
 		if err := r.replacePool(ctx, rec, in.Pool); err != nil {
+			return false, err
+		}
+		if err := relabel(rec, in.Labels); err != nil {
 			return false, err
 		}
 		if in.Survivors != nil {
@@ -264,6 +269,15 @@ func apply(rec *cluster.Record, in RecordChange) error {
 		rec.Former = slices.DeleteFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Image == in.Released })
 	}
 	return nil
+}
+
+// relabel gives a record the labels of a workflow's input, if that has any. Errors: Invalid.
+func relabel(rec *cluster.Record, labels map[string]string) error {
+	var problems cluster.Problems
+	if cluster.ValidateLabels(plan.LabelsField, labels, &problems); len(problems) == 0 && len(labels) > 0 {
+		rec.Relabel(labels)
+	}
+	return fault.Wrap(fault.Invalid, "record the labels", problems.Err())
 }
 
 func hold(rec *cluster.Record, pause cluster.Pause, soak cluster.Soak) {

@@ -118,7 +118,7 @@ func (i *Imports) newRecord(ctx context.Context, in OpenImportInput, found clust
 	rec := cluster.Record{
 		Schema: 1, Ref: in.Ref, Phase: cluster.PhaseCreating, Spec: c.Spec, SpecDigest: digest, Pinned: cluster.Pinned{Bundle: found.Bundle},
 		Endpoint: c.Spec.Endpoint.URL(), Nodes: map[string]cluster.NodeRecord{}, Repair: cluster.RepairNever,
-		Imported: cluster.Imported{At: now, Withheld: found.Withheld}, CreatedAt: now, UpdatedAt: now,
+		Imported: cluster.Imported{At: now, Withheld: found.Withheld}, Labels: c.Metadata.Labels, CreatedAt: now, UpdatedAt: now,
 	}
 	for _, s := range found.Withheld {
 		rec.Documents = append(rec.Documents, s.Ref)

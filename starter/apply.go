@@ -33,6 +33,9 @@ If a change from another spec is blocked or waiting, apply cancels it after the
 confirmation, unless a Git source started it. If the plan has grown by then, apply asks
 again, or refuses with --plan.
 
+If only labels have changed, apply records them and starts no operation, also while
+another one is running.
+
 Without a terminal, correcting drift needs --yes only if the drift may be intentional, such
 as a node with another version.
 
@@ -108,6 +111,9 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 		return err
 	}
 	defer t.Close()
+	if done, err := u.applyLabels(ctx, a, t, st, rec, l, reviewed, prune); done || err != nil {
+		return err
+	}
 	if _, err := a.runs.checkIdle(ctx, t, in.Cluster); err != nil {
 		return err
 	}

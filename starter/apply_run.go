@@ -37,6 +37,9 @@ func (u *upgradeFlags) applyCluster(
 	if in.Cluster, err = publish(ctx, st, l); err != nil {
 		return err
 	}
+	if err := passLabels(ctx, a, t, st, &in.Metadata); err != nil {
+		return err
+	}
 	name := in.Metadata.Name
 	run, err := a.runs.start(ctx, t, name, api.TypeApplyCluster, summary(in.Cluster), details(in.Cluster), []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(phase)), api.AttrCloud.ValueSet(in.Spec.Cloud.Provider),

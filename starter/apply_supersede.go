@@ -71,13 +71,15 @@ func (conn *connection) specByHand(ctx context.Context, t client.Client, name st
 // isSupersededBy reports whether a run is idle, and has another spec than the wanted one.
 func (conn *connection) isSupersededBy(ctx context.Context, t client.Client, run *lifecycle, wanted cluster.Cluster) bool {
 	spec := conn.idleSpec(ctx, t, wanted.Metadata.Name, run)
-	if spec == nil {
-		return false
-	}
+	return spec != nil && !hasSpec(wanted, *spec)
+}
+
+// hasSpec reports whether the spec in the input of a run is the wanted one.
+func hasSpec(wanted cluster.Cluster, spec cluster.Spec) bool {
 	its := wanted
-	its.Spec = *spec
+	its.Spec = spec
 	its = its.Normalise()
-	return its.Digest() != wanted.Digest() || !plan.SameSpec(its.Spec, wanted.Spec)
+	return its.Digest() == wanted.Digest() && plan.SameSpec(its.Spec, wanted.Spec)
 }
 
 // checkIdle is checkUnlocked, but accepts a run that another file may supersede. It returns that run, or nil if none runs.

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -118,7 +119,7 @@ func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err er
 	}
 	if e.rec.Phase == cluster.PhaseCreating || e.rec.Phase == cluster.PhaseFailed {
 		e.unconfirmed("the creation or recovery of the cluster has not finished")
-	} else if left := unfinishedChange(e.rec); len(left) > 0 {
+	} else if left := plan.UnfinishedChange(e.rec); len(left) > 0 {
 		e.unconfirmed("a change has not finished: %s", strings.Join(left, "; "))
 	}
 	slices.SortFunc(e.nodes, func(a, b exportedNode) int { return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Name, b.Name)) })

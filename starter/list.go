@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -26,80 +26,159 @@ type listedCluster struct {
 	Problem  string    `json:"problem,omitempty"`
 	Problems []problem `json:"troubles,omitempty"`
 	// Health and Unknown are those of `ichor status`.
-	Health  string   `json:"health,omitempty"`
-	Unknown []string `json:"unknown,omitempty"`
+	Health  string            `json:"health,omitempty"`
+	Unknown []string          `json:"unknown,omitempty"`
+	Labels  map[string]string `json:"labels,omitempty"`
+	// Talos and Kubernetes are the recorded versions, which nodes get during an upgrade.
+	Talos      string `json:"talos,omitempty"`
+	Kubernetes string `json:"kubernetes,omitempty"`
+	plan.Standing
 
 	// phase is Phase for people.
-	phase string
+	phase  string
+	record cluster.Record
 }
 
 // problemsListed limits the problems in a row.
 const problemsListed = 3
 
+// listFlags select the clusters of ichor list.
+type listFlags struct {
+	all, behind bool
+	selector    labels.Selector
+}
+
 func newList(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "list", Short: "List clusters and their problems", Args: cobra.NoArgs}
-	all := c.Flags().Bool("all", false, "include deleted clusters")
-	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		st, err := a.store.openStore(cmd.Context())
-		if err != nil {
-			return err
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "List clusters with their versions, labels and problems",
+		Long: `list shows each cluster's phase, its recorded versions with their support, its labels and
+its problems. A cluster whose record cannot be read is always listed.
+
+--behind lists the clusters that lack their spec, have a newer patch release, or run a
+version whose support has ended, and says why. Kubernetes counts from 60 days before that
+end. It exits with 1 if it lists any. What is unknown is printed, and does not affect the
+exit code.
+
+JSON: name, uid, phase, updated, health, problem, troubles, unknown, labels, talos,
+kubernetes, talosSupport and kubernetesSupport (supported, ending, ended or unknown),
+kubernetesSupportEnds, behind (reason, what) and behindUnknown.`,
+		Example: `  ichor list -l env=prod
+  ichor list -l 'env in (test,staging),!frozen' --behind`,
+		Args: cobra.NoArgs,
+	}
+	var f listFlags
+	c.Flags().BoolVar(&f.all, "all", false, "include deleted clusters")
+	c.Flags().BoolVar(&f.behind, "behind", false, "list only clusters that are behind, and exit with 1 if there are any")
+	selectors := c.Flags().StringArrayP("selector", "l", nil, "list only clusters whose labels match, as in kubectl; repeatable")
+	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if f.selector, err = labels.Parse(strings.Join(nonEmpty(*selectors...), ",")); err != nil {
+			return usageError{fmt.Errorf("--selector: %s; write it like env=prod,team!=shop", printable(err.Error()))}
 		}
-		defer func() { _ = st.Close() }() // nothing is buffered
-		records, err := st.Records(cmd.Context())
-		if err != nil {
-			return err
-		}
-		items := []listedCluster{}
-		for _, r := range records {
-			i := listedCluster{Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt}
-			if r.Phase.Managed() {
-				i.Health = stateUnknown // until Temporal has answered
-			}
-			i.phase = state{Phase: r.Phase, unasked: true}.phaseText(time.Time{})
-			if r.Err != nil {
-				i.Problem = r.Err.Error()
-			}
-			items = append(items, i)
-		}
-		items = slices.DeleteFunc(a.withProblems(cmd.Context(), st, items), func(i listedCluster) bool {
-			return i.Problem == "" && (i.Phase == cluster.PhaseDeleted && !*all || i.Phase == "")
-		})
-		if a.isJSON() {
-			return a.printJSON(items)
-		}
-		if len(items) == 0 {
-			fmt.Fprintln(a.out, "No clusters in the store "+st.Location()+".")
-			return nil
-		}
-		w := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
-		fmt.Fprintln(w, "NAME\tPHASE\tUPDATED\tUID\tPROBLEM")
-		for _, i := range items {
-			updated := ""
-			if !i.Updated.IsZero() {
-				updated = i.Updated.Local().Format(time.DateTime)
-			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", i.Name, i.phase, updated, i.UID, printable(i.Problem))
-		}
-		return w.Flush()
+		return f.list(cmd.Context(), a)
 	}
 	return c
 }
 
-// withProblems adds the problems that `ichor status` finds through Temporal, and names without a cluster whose lock is held on another
+// list filters by what the store has, and asks Temporal only about the clusters that are left.
+func (f listFlags) list(ctx context.Context, a *app) error {
+	st, err := a.store.openStore(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	records, err := st.Records(ctx)
+	if err != nil {
+		return err
+	}
+	recorded := map[string]bool{}
+	for _, r := range records {
+		recorded[r.Ref.Name] = true
+	}
+	items := rowsOf(ctx, st, slices.DeleteFunc(records, func(r store.Summary) bool {
+		return r.Err == nil && !f.selector.Matches(labels.Set(r.Record.Labels))
+	}))
+	if f.behind {
+		printBehindUnknown(a.err, items)
+		items = slices.DeleteFunc(items, func(i listedCluster) bool { return len(i.Behind) == 0 && i.Problem == "" })
+	}
+	unrecorded := func(name string) bool { return !recorded[name] && !f.behind && f.selector.Empty() }
+	items = slices.DeleteFunc(a.withProblems(ctx, st, items, unrecorded), func(i listedCluster) bool {
+		return i.Problem == "" && (i.Phase == cluster.PhaseDeleted && !f.all || i.Phase == "")
+	})
+	if err := f.print(a.console, st.Location(), items); err != nil || !f.behind || len(items) == 0 {
+		return err
+	}
+	behind := len(slices.DeleteFunc(slices.Clone(items), func(i listedCluster) bool { return len(i.Behind) == 0 }))
+	if behind < len(items) {
+		return failRun("", "behind: %s; unreadable: %s", count(behind, "cluster"), count(len(items)-behind, "record"))
+	}
+	return failRun("", "behind: %s", count(behind, "cluster"))
+}
+
+func (f listFlags) print(ui *console, location string, items []listedCluster) error {
+	switch {
+	case ui.isJSON():
+		return ui.printJSON(items)
+	case len(items) > 0:
+		err := printClusters(ui.out, items)
+		if f.behind {
+			printBehind(ui.out, items)
+		}
+		return err
+	}
+	text := "No clusters in the store " + location
+	if !f.selector.Empty() {
+		text = "No clusters with the labels " + f.selector.String() + " in the store " + location
+	}
+	if f.behind {
+		text += " are known to be behind"
+	}
+	fmt.Fprintln(ui.out, text+".")
+	return nil
+}
+
+// rowsOf returns what the store says of some clusters.
+func rowsOf(ctx context.Context, st *store.Store, records []store.Summary) []listedCluster {
+	following, now := st.Sources().Following(ctx, store.Readable(records)...), time.Now()
+	talos, unread := st.Versions().Talos(ctx)
+	items := []listedCluster{}
+	for _, r := range records {
+		i := listedCluster{
+			Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt, Labels: r.Record.Labels, record: r.Record,
+			Talos: r.Record.Pinned.TalosVersion, Kubernetes: r.Record.Pinned.KubernetesVersion,
+			Standing: plan.StandingOf(r.Record, following[r.Ref.Name], talos, now),
+			phase:    state{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
+		}
+		if r.Phase.Managed() {
+			i.Health = stateUnknown // until Temporal has answered
+		}
+		if r.Err != nil {
+			i.Problem = r.Err.Error()
+		}
+		if unread != nil && r.Phase == cluster.PhaseReady {
+			i.BehindUnknown = append(i.BehindUnknown, "the releases of Talos: "+unread.Error())
+		}
+		items = append(items, i)
+	}
+	return items
+}
+
+// withProblems adds the problems that `ichor status` finds through Temporal, and unrecorded names whose lock is held on another
 // task queue. What is not known is printed.
-func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedCluster) []listedCluster {
-	t, err := a.temporal.dial(ctx)
+func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedCluster, unrecorded func(name string) bool) []listedCluster {
+	dialed, err := a.temporal.dial(ctx)
 	if err != nil {
 		if len(items) > 0 {
 			fmt.Fprintf(a.err, "ichor: cannot check for problems: %v\n", err)
 		}
 		return items
 	}
+	t := &describedOnce{Client: dialed}
 	defer t.Close()
 	foreign := a.queue.foreignRuns(ctx, t, []string{"cluster/", "image/"})
 	for _, id := range foreign {
-		name := clusterOfID(id)
-		if id == cluster.LifecycleID(name) && validName(name) == nil && !slices.ContainsFunc(items, func(i listedCluster) bool { return i.Name == name }) {
+		if name := clusterOfID(id); id == cluster.LifecycleID(name) && validName(name) == nil && unrecorded(name) {
 			items = append(items, listedCluster{Ref: cluster.Ref{Name: name}})
 		}
 	}
@@ -113,12 +192,7 @@ func (a *app) withProblems(ctx context.Context, st *store.Store, items []listedC
 		free <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-free }()
-			rec, _, err := st.Record(ctx, i.Name)
-			if err != nil && !fault.Is(err, fault.NotFound) {
-				i.Problem = err.Error()
-				return
-			}
-			s := stateOf(i.Name, rec)
+			s := stateOf(i.Name, i.record)
 			s.brief = true
 			s.query(ctx, a, t, st, foreign)
 			now := time.Now()

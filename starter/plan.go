@@ -66,6 +66,8 @@ type planAnswer struct {
 	Running *lifecycle `json:"running,omitempty"`
 	// Supersedes is the id of that run if apply cancels it.
 	Supersedes string `json:"supersedes,omitempty"`
+	// OnlyLabels says that apply records the labels and starts no operation.
+	OnlyLabels bool   `json:"onlyLabels,omitempty"`
 	Verdict    string `json:"verdict"`
 	specReview
 
@@ -116,7 +118,7 @@ The effects, with their names in JSON:
 JSON: changes (field, from, to, effect, machines, note), configs (group, reboots, replaces,
 changes), objects, addons, rendered (addons without a dry run), removed (what --prune
 deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, supersedes
-(the run that apply cancels) and planDigest.`,
+(the run that apply cancels), onlyLabels (apply starts no operation) and planDigest.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
@@ -191,7 +193,9 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	p.wanted = l.WithDigests()
 	p.Digest = p.wanted.Digest()
 	p.decide(p.wanted, rec, recorded, advice)
+	planLabels(ctx, a, via, rec, &p)
 	switch {
+	case p.OnlyLabels:
 	case len(p.Create) > 0:
 		p.askAccount(ctx, a, l, via)
 	case p.Exists == cluster.PhaseReady:
@@ -208,6 +212,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 			p.Verdict = "apply would refuse this spec"
 		}
 	}
+	addLabelChanges(rec, &p)
 	p.PlanDigest = p.contentDigest(rec)
 	p.Changes = append(p.Changes, replacements(p.Configs)...) // they depend on which nodes answer, so the digest has only their patches
 	p.markWaiting()

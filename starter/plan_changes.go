@@ -70,7 +70,8 @@ func (p *planAnswer) markWaiting() {
 		return grows || c.Effect == plan.EffectConfig || c.Effect == plan.EffectReboot || c.Effect == plan.EffectReplace
 	})
 	for i, c := range p.Changes {
-		p.Changes[i].WithNodes = rolls && c.Effect == plan.EffectNow && c.Field != "spec.updates" // the run itself follows these
+		atOnce := c.Field == "spec.updates" || strings.HasPrefix(c.Field, plan.LabelsField) // the run itself follows the first
+		p.Changes[i].WithNodes = rolls && c.Effect == plan.EffectNow && !atOnce
 	}
 }
 

@@ -21,6 +21,9 @@ const driftWithin = 30 * time.Second
 // askWorker adds to the plan of a ready cluster what only a worker can find: drift, and what apply would refuse. It fails only when it is
 // interrupted.
 func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy plan.StrategyOverride, via planTemporal) error {
+	if p.OnlyLabels {
+		return nil
+	}
 	t, done, err := via.reach(ctx, a)
 	if err != nil {
 		p.Unknown = append(p.Unknown, "drift and pre-flight checks: "+err.Error())

@@ -60,6 +60,9 @@ Prefer ichor apply, which both creates and updates clusters.`,
 // create starts the creation of a cluster, and shows it until it ends.
 func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l loaded, detach bool) error {
 	published, err := publish(ctx, st, l)
+	if err == nil {
+		err = passLabels(ctx, a, t, st, &published.Metadata)
+	}
 	if err != nil {
 		return err
 	}

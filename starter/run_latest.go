@@ -35,6 +35,8 @@ type lifecycle struct {
 	Origin *api.SpecOrigin `json:"origin,omitempty"`
 	// phase is the cluster's, as the run has it in its search attributes; empty if that is not known.
 	phase cluster.Phase
+	// ended is when it has ended, by Temporal's clock.
+	ended time.Time
 	// queue is its task queue.
 	queue string
 	// children are the workflows that it has started and that still run.
@@ -49,7 +51,7 @@ func lifecycleOf(info *workflowpb.WorkflowExecutionInfo) lifecycle {
 	l := lifecycle{
 		Type: info.GetType().GetName(), RunID: info.GetExecution().GetRunId(),
 		Status:  strings.ToLower(info.GetStatus().String()),
-		Started: info.GetStartTime().AsTime(), Running: api.Running(info.GetStatus()), queue: info.GetTaskQueue(),
+		Started: info.GetStartTime().AsTime(), Running: api.Running(info.GetStatus()), queue: info.GetTaskQueue(), ended: info.GetCloseTime().AsTime(),
 	}
 	if p := info.GetSearchAttributes().GetIndexedFields()[api.AttrPhase.GetName()]; p != nil {
 		_ = converter.GetDefaultDataConverter().FromPayload(p, &l.phase) // another tool may have set a value of another type
@@ -85,6 +87,9 @@ func describe(ctx context.Context, c client.Client, name string) (*lifecycle, er
 
 // readEnd adds why a run has failed, unless it succeeded. It needs no worker.
 func (l *lifecycle) readEnd(ctx context.Context, c client.Client, name string) error {
+	if l.Status == completed {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	id := cluster.LifecycleID(name)

@@ -32,27 +32,12 @@ func (o owner) String() string {
 
 // ownerOf returns the source that follows the cluster of a record; nil if there is none, or it has no file for the cluster.
 func ownerOf(ctx context.Context, st *store.Store, rec cluster.Record) (*owner, error) {
-	if rec.Owner.Source == "" || !isLive(rec) {
-		return nil, nil
+	f, followed := st.Sources().Following(ctx, rec)[rec.Ref.Name]
+	if !followed || f.Err != nil {
+		return nil, f.Err
 	}
-	name := rec.Ref.Name
-	src := cluster.ObjectSource(name)
-	src.Adopt = []string{name} // only the workers know their list
-	if _, object := rec.Owner.Object(); !object {
-		var err error
-		if src, err = st.Sources().Get(ctx, rec.Owner.Source); fault.Is(err, fault.NotFound) {
-			return nil, nil
-		} else if err != nil {
-			return nil, err
-		}
-	}
-	status, err := st.Sources().Status(ctx, src)
-	for _, c := range status.Clusters {
-		if c.Name == name && c.State != cluster.FollowMissing && src.Owns(rec, c) {
-			return &owner{Owner: rec.Owner, File: c.File, State: c.State, Paused: src.Pauses(name), source: src, run: c.RunID}, nil
-		}
-	}
-	return nil, err
+	c := f.Cluster
+	return &owner{Owner: rec.Owner, File: c.File, State: c.State, Paused: f.Source.Pauses(c.Name), source: f.Source, run: c.RunID}, nil
 }
 
 // adoptFrom returns from whom a source may take the clusters of its list. Those that were listed before are not asked for again:

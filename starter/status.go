@@ -37,7 +37,8 @@ type state struct {
 	Lifecycle  *lifecycle    `json:"lifecycle,omitempty"`
 	Progress   *api.Progress `json:"progress,omitempty"`
 	// Health is ok, problem or unknown.
-	Health string `json:"health,omitempty"`
+	Health string            `json:"health,omitempty"`
+	Labels map[string]string `json:"labels,omitempty"`
 	// Owner is the source that follows the cluster.
 	Owner *owner `json:"owner,omitempty"`
 	// Ahead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
@@ -199,7 +200,7 @@ func stateOf(name string, rec cluster.Record) state {
 		Cluster: cluster.Ref{Name: name, UID: rec.Ref.UID}, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion,
 		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
 		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
-		Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, clusterHolds: holdsOf(rec, time.Now()),
+		Labels: rec.Labels, Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, clusterHolds: holdsOf(rec, time.Now()),
 	}
 }
 
@@ -322,6 +323,9 @@ func (s state) printRecord(out io.Writer, now time.Time) error {
 			phase += ", " + string(cluster.PhaseUpgrading)
 		}
 		row("Phase", "%s", phase)
+	}
+	if len(s.Labels) > 0 {
+		row("Labels", "%s", labelsText(s.Labels))
 	}
 	if s.Owner != nil {
 		row("Source", "%s", s.Owner)

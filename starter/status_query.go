@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"go.temporal.io/sdk/client"
 
@@ -25,12 +26,8 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 		return
 	}
 	unlocked := l == nil || !l.Running
-	if unlocked && l != nil { // it may have changed the record and ended since that was read
-		if rec, _, err := st.Record(ctx, name); err == nil {
-			now := stateOf(name, rec)
-			now.Owner, now.Backup, now.Unknown, now.brief = s.Owner, s.Backup, s.Unknown, s.brief
-			*s = now
-		}
+	if unlocked && l != nil {
+		readRecordAfter(ctx, st, *l, s)
 		if err := l.readEnd(ctx, t, name); err != nil {
 			s.Unknown = append(s.Unknown, err.Error())
 		}
@@ -64,6 +61,21 @@ func (s *state) query(ctx context.Context, a *app, t client.Client, st *store.St
 	s.addRepairs(ctx, t)
 	s.querySteps(ctx, t)
 	queryNodeWork(ctx, t, s)
+}
+
+// recentEnd is for how long the end of a run may be later than the read of its record: a list takes some time, and clocks differ.
+const recentEnd = 10 * time.Minute
+
+// readRecordAfter reads the record again, since a run may have changed it and ended after the first read. A brief state trusts the clocks.
+func readRecordAfter(ctx context.Context, st *store.Store, l lifecycle, s *state) {
+	if s.brief && time.Since(l.ended) > recentEnd {
+		return
+	}
+	if rec, _, err := st.Record(ctx, s.Cluster.Name); err == nil {
+		now := stateOf(s.Cluster.Name, rec)
+		now.Owner, now.Backup, now.Unknown, now.brief = s.Owner, s.Backup, s.Unknown, s.brief
+		*s = now
+	}
 }
 
 // queryRun adds the progress of the last run, and the status of a running upgrade.

@@ -2,7 +2,6 @@ package starter
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -46,7 +45,7 @@ func recordedWork(rec cluster.Record) (out []problem) {
 	if r := rec.Rotation; r != nil {
 		out = append(out, problem{fmt.Sprintf("the rotation of the %s has not finished", r.Secret), do})
 	}
-	if left := unfinishedChange(rec); len(left) > 0 {
+	if left := plan.UnfinishedChange(rec); len(left) > 0 {
 		out = append(out, problem{"a change has not finished: " + strings.Join(left, "; "), do})
 	}
 	return out
@@ -79,30 +78,9 @@ func (s state) leftPhase() []problem {
 	return nil
 }
 
-// unfinishedChange lists what a change has left. Each of its stages leaves something due in the record until the last node has it.
-func unfinishedChange(rec cluster.Record) (left []string) {
-	if v := rec.Ahead.APIServer; v != "" {
-		left = append(left, "control planes may already run Kubernetes "+v)
-	}
-	// An addon that has failed is a problem of its own.
-	if slices.ContainsFunc(rec.Due, func(due string) bool { return rec.AddonProblems[strings.TrimPrefix(due, "addon/")] == "" }) {
-		left = append(left, "nodes, groups and objects may not match the record yet")
-	}
-	if len(rec.FormerAdmins) > 0 {
-		left = append(left, strings.Join(rec.FormerAdmins, ", ")+" may still have access")
-	}
-	for _, id := range rec.GroupWorkflows {
-		group := path.Base(id)
-		if group != cluster.ControlPlaneGroup && !slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == group }) {
-			left = append(left, "group "+group+" is not removed yet")
-		}
-	}
-	return left
-}
-
 // leftChange tells of an upgrade.
 func (s state) leftChange() []problem {
-	rec, left := s.record, unfinishedChange(s.record)
+	rec, left := s.record, plan.UnfinishedChange(s.record)
 	if len(left) == 0 {
 		return nil
 	}

@@ -119,6 +119,11 @@ func (u *upgradeFlags) start(ctx context.Context, a *app, t client.Client, st *s
 	if u.plan {
 		return upgradeCommands{a}.planUpgrade(ctx, t, rec, in)
 	}
+	if l != nil {
+		if err := passLabels(ctx, a, t, st, &l.Cluster.Metadata); err != nil {
+			return err
+		}
+	}
 	run, err := upgradeCommands{a}.startUpgrade(ctx, t, rec, in)
 	if err != nil {
 		return err

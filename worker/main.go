@@ -94,6 +94,11 @@ func run(ctx context.Context, args []string) (err error) {
 	defer w.Stop()
 	defer controller.Start(ctx, from, temporal, lifecycleRuns{temporal}, c.TaskQueue, seen.Logger())()
 	defer wakeOlderRuns(ctx, temporal, c.TaskQueue, seen.Logger())()
+	behind := &behindWatch{
+		store: st, releases: sys.Factory.Releases, notices: noticeQueue{temporal, c.TaskQueue}, notifies: len(c.Notify.Receivers) > 0,
+		metrics: seen.MetricsHandler(),
+	}
+	defer behind.start(ctx, seen.Logger())()
 	starting.note("")
 	seen.Logger().Info("working", "version", build.Version(), "taskQueue", c.TaskQueue)
 	<-ctx.Done()

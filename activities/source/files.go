@@ -58,7 +58,7 @@ func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, statu
 	}
 	slices.SortFunc(kept, func(a, b cluster.FollowedCluster) int { return strings.Compare(nameOrFile(a), nameOrFile(b)) })
 	status.Clusters = kept
-	return nil
+	return relabelAll(ctx, s.Store, src, kept)
 }
 
 // nameOrFile identifies a cluster in a status. Names have no slash at their beginning.
@@ -102,7 +102,7 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 	if c.State == cluster.FollowMissing && f.New && c.RunID == "" {
 		*c = cluster.FollowedCluster{Name: c.Name, File: c.File} // it was deleted while there was no file
 	}
-	c.Labels = f.Spec.Metadata.Labels
+	c.Labels, f.Spec.Metadata.Labels = f.Spec.Metadata.Labels, nil // see labels.go
 	if digest == c.Digest && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
 		return nil
 	}

@@ -69,11 +69,12 @@ func (f *follower) refuse() {
 	f.set(cluster.FollowRefused, "%s; to let the source change it: %s", why, remedy.Adopt(f.src.Name, f.c.Name, others...))
 }
 
-// writeOwner names the source in the record. That is no change of the cluster, so the time of the record stays. Errors: Conflict
+// writeOwner names the source in the record, with the labels of its file. That is no change of the cluster. Errors: Conflict
 // when the record has changed since it was read; the next attempt decides again.
 func (f *follower) writeOwner(ctx context.Context, owner cluster.Owner) error {
 	rec := f.rec
 	rec.Owner = owner
+	rec.Relabel(f.c.Labels)
 	rev, err := f.Store.PutRecord(ctx, rec, f.rev)
 	if err == nil {
 		f.rec, f.rev = rec, rev

@@ -57,7 +57,7 @@ type SourceChange struct {
 }
 
 // FollowCluster decides what comes next for a cluster of a source: it reads the cluster's record and its latest
-// operation. It only names the source in the record of a cluster that it adopts, cancels an idle run of this source for an
+// operation. It only writes labels and the owner of an adopted cluster into the record, cancels an idle run of this source for an
 // earlier commit, and makes and ends the pause of a halt.
 func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (FollowClusterResult, error) {
 	defer attempt.Heartbeat(ctx, "comparing cluster "+in.Cluster)()
@@ -89,7 +89,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 		f.released()
 		return out, nil
 	}
-	if err := f.nameOwner(ctx); err != nil {
+	if err := cmp.Or(f.nameOwner(ctx), restoreLabels(ctx, &f)); err != nil {
 		return out, err
 	}
 	if err := (haltPause{&f}).follow(ctx, run); err != nil {

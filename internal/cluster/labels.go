@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 )
 
 // MaxLabels limits the labels of a cluster, and those by which a wave selects. The status of a source has them for each cluster.
@@ -22,9 +23,12 @@ func ValidateLabels(field string, labels map[string]string, p *Problems) {
 	}
 }
 
-// Relabel gives the record the labels of a spec, and reports whether it had others.
+// Relabel gives the record the labels of a spec, and reports whether it had others. UpdatedAt hardly moves: the cluster is not changed,
+// but the time orders a record and its copies.
 func (r *Record) Relabel(labels map[string]string) bool {
 	changed := !maps.Equal(r.Labels, labels)
-	r.Labels = copyMap(labels)
+	if changed {
+		r.Labels, r.UpdatedAt = copyMap(labels), r.UpdatedAt.Add(time.Nanosecond)
+	}
 	return changed
 }

@@ -33,6 +33,7 @@ const (
 	NoticeApproval      NoticeType = "ApprovalNeeded"
 	NoticeFailed        NoticeType = "OperationFailed"
 	NoticeChange        NoticeType = "ClusterChanges" // good to know
+	NoticeBehind        NoticeType = "ClusterBehind"  // good to know
 	NoticeControlPlane  NoticeType = "ControlPlaneDown"
 	NoticeNodes         NoticeType = "NodesNotReady"
 	NoticeGroupBlocked  NoticeType = "NodeGroupBlocked"

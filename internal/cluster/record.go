@@ -31,7 +31,7 @@ type Record struct {
 	Phase      Phase  `json:"phase"`
 	Spec       Spec   `json:"spec"` // normalised; bodies as references
 	SpecDigest string `json:"specDigest"`
-	// Labels are those of the spec's metadata. They are written apart from Spec, and no operation writes them after it has opened the record.
+	// Labels are those of the spec's metadata. They are written apart from Spec, so they may be those of a newer one.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Owner is the source that may change the cluster.
 	Owner Owner `json:"owner,omitzero"`

@@ -81,7 +81,8 @@ func (o *ClusterObjects) Follow(ctx context.Context, log *slog.Logger, reconcile
 func changedByPeople(was, is any) bool {
 	a, ok := was.(*unstructured.Unstructured)
 	b, known := is.(*unstructured.Unstructured)
-	return !ok || !known || a.GetUID() != b.GetUID() || a.GetGeneration() != b.GetGeneration() || !maps.Equal(a.GetAnnotations(), b.GetAnnotations())
+	return !ok || !known || a.GetUID() != b.GetUID() || a.GetGeneration() != b.GetGeneration() ||
+		!maps.Equal(a.GetAnnotations(), b.GetAnnotations()) || !maps.Equal(a.GetLabels(), b.GetLabels())
 }
 
 // next reconciles one object. It returns false when the queue has ended.

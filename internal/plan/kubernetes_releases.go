@@ -10,6 +10,11 @@ import (
 // go list -m -versions k8s.io/api, whose v0.35.2 is released with Kubernetes v1.35.2.
 var kubernetesPatches = map[uint64]uint64{30: 14, 31: 14, 32: 13, 33: 13, 34: 13, 35: 12, 36: 8, 37: 4}
 
+// kubernetesEnds has the last day of support of each minor since firstKubernetesEnd, from kubernetes.io/releases. Older ones have none either.
+var kubernetesEnds = map[uint64]string{33: "2026-06-28", 34: "2026-10-27", 35: "2027-02-28", 36: "2027-06-28", 37: "2027-10-28"}
+
+const firstKubernetesEnd = 33
+
 // mostKubernetesPatches is more than any minor gets: it has about one a month, for 14 months.
 const mostKubernetesPatches = 30
 

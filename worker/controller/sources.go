@@ -157,7 +157,11 @@ func objectVersion(o *kube.ClusterObject) string {
 
 // head identifies what people have written into an object, with the settings that limit it.
 func (s Sources) head(o *kube.ClusterObject) string {
-	return objectVersion(o) + "/" + digestOf(s.settings)
+	head := objectVersion(o) + "/" + digestOf(s.settings)
+	if labels := labelsOf(o); len(labels) > 0 { // they do not count in the generation
+		head += "/" + digestOf(labels)
+	}
+	return head
 }
 
 // digestOf returns a short digest of a value that can be written as JSON.
@@ -196,9 +200,9 @@ func (s Sources) Read(ctx context.Context, src cluster.GitSource, earlier []stri
 			"restore the store, or delete this object and apply it again for another cluster")
 	}
 	out.Commit.ID = s.head(o)
-	// Of the metadata a spec has only the name.
+	// Of the metadata a spec has only the name and the labels.
 	data, err := json.Marshal(map[string]any{
-		"apiVersion": cluster.APIVersion, "kind": cluster.Kind, "metadata": cluster.Metadata{Name: o.Name}, "spec": o.Spec,
+		"apiVersion": cluster.APIVersion, "kind": cluster.Kind, "metadata": cluster.Metadata{Name: o.Name, Labels: labelsOf(o)}, "spec": o.Spec,
 	})
 	if err != nil {
 		return out, fault.Wrap(fault.Invalid, "read Cluster "+o.Name, err)

@@ -14,6 +14,8 @@ const (
 	SignalNotices = "notices"
 	// SubjectBackups is the subject of notices about backups.
 	SubjectBackups = "backups"
+	// SubjectVersions is the subject of the notice that a cluster is behind.
+	SubjectVersions = "versions"
 )
 
 // NoticesUpdate is the message of SignalNotices.

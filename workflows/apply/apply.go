@@ -111,7 +111,10 @@ func (a *application) find(ctx workflow.Context) error {
 	case reviewed != "" && reviewed != rec.SpecDigest && a.in.State == nil: // the run itself changes the record later
 		return runbook.Fail(fault.Conflict, "the cluster's spec has changed since the plan was made; make and review a new plan")
 	}
-	return a.refuseOthers(ctx)
+	if err := a.refuseOthers(ctx); err != nil {
+		return err
+	}
+	return a.relabel(ctx)
 }
 
 // isMissing reports whether there is no cluster to change. One whose creation has not finished is created further.

@@ -27,6 +27,8 @@ type Summary struct {
 	Phase     cluster.Phase
 	Revision  Revision
 	UpdatedAt time.Time
+	// Record is the whole of it, with labels and versions.
+	Record cluster.Record
 	// Err says why this record cannot be read; Ref then has the name only.
 	Err error
 }
@@ -208,6 +210,7 @@ func (s *Store) Records(ctx context.Context) ([]Summary, error) {
 		return nil, err
 	}
 	var out []Summary
+	var versions [][]entry
 	for i := 0; i < len(entries); i++ {
 		parts := strings.Split(entries[i].key, "/")
 		if len(parts) != 4 || parts[2] != "record" {
@@ -218,10 +221,13 @@ func (s *Store) Records(ctx context.Context) ([]Summary, error) {
 		for i+1 < len(entries) && strings.HasPrefix(entries[i+1].key, recordPrefix(name)) {
 			i++
 		}
-		rec, rev, _, err := s.latest(ctx, name, entries[from:i+1])
-		sum := Summary{Ref: rec.Ref, Phase: rec.Phase, Revision: rev, UpdatedAt: rec.UpdatedAt, Err: err}
-		sum.Ref.Name = name
-		out = append(out, sum)
+		out, versions = append(out, Summary{Ref: cluster.Ref{Name: name}}), append(versions, entries[from:i+1])
 	}
+	readAll(len(out), func(i int) {
+		ref := out[i].Ref
+		rec, rev, _, err := s.latest(ctx, ref.Name, versions[i])
+		ref.UID = rec.Ref.UID
+		out[i] = Summary{Ref: ref, Phase: rec.Phase, Revision: rev, UpdatedAt: rec.UpdatedAt, Record: rec, Err: err}
+	})
 	return out, nil
 }

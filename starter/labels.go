@@ -1,0 +1,155 @@
+package starter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// Commands write the labels of a recorded cluster themselves, and give none to its run. So a label waits for no worker and no node, and a
+// run that began before an edit cannot undo it.
+
+// takesLabels reports whether a cluster is recorded, and stays.
+func takesLabels(rec cluster.Record) bool { return isLive(rec) && rec.Phase != cluster.PhaseDeleting }
+
+// relabels reports whether a spec has other labels than its cluster.
+func relabels(rec cluster.Record, c cluster.Cluster) bool {
+	return takesLabels(rec) && !maps.Equal(rec.Labels, c.Metadata.Labels)
+}
+
+// onlyRelabels reports whether an operation would have nothing to do for a spec with other labels: the cluster has the spec, or the
+// running operation, which it returns, brings it. It is false if Temporal does not say.
+func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Record, wanted cluster.Cluster) (running *lifecycle, only bool) {
+	if !relabels(rec, wanted) {
+		return nil, false
+	}
+	t, done, err := via.reach(ctx, a)
+	if err != nil {
+		return nil, false
+	}
+	defer done()
+	run, err := describe(ctx, t, rec.Ref.Name)
+	recorded := holds(rec, wanted, wanted.Digest())
+	switch {
+	case err != nil:
+		return nil, false
+	case run == nil || !run.Running:
+		finished := len(rec.Due)+len(plan.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == completed)
+		return nil, recorded && finished && rec.Phase == cluster.PhaseReady
+	case run.Type == api.TypeDeleteCluster || run.Type == api.TypeReleaseCluster:
+		return nil, false
+	}
+	if spec := a.temporal.specByHand(ctx, t, rec.Ref.Name, run); spec != nil {
+		return run, hasSpec(wanted, *spec)
+	}
+	return run, recorded
+}
+
+// planLabels makes a plan that of an edit of labels alone, if it is one.
+func planLabels(ctx context.Context, a *app, via planTemporal, rec cluster.Record, p *planAnswer) {
+	running, only := onlyRelabels(ctx, a, via, rec, p.wanted)
+	if !only {
+		return
+	}
+	*p = planAnswer{
+		Cluster: p.Cluster, Digest: p.Digest, Exists: p.Exists, Removed: p.Removed, specReview: p.specReview, wanted: p.wanted, OnlyLabels: true,
+		Verdict: "only labels change: apply records them and starts no operation",
+	}
+	if running != nil {
+		p.Verdict += "; the running " + running.Type + " continues"
+	}
+}
+
+// addLabelChanges adds the changed labels to a plan. Another spec for a cluster that is not ready is refused with its labels.
+func addLabelChanges(rec cluster.Record, p *planAnswer) {
+	same := len(p.Differences) == 0
+	if !relabels(rec, p.wanted) || p.Exists != cluster.PhaseReady && !same {
+		return
+	}
+	if same && !p.OnlyLabels && len(p.Create) == 0 && p.refusal() == nil {
+		p.Verdict = "only labels change: apply records them"
+	}
+	p.Changes = append(plan.ChangedLabels(rec.Labels, p.wanted.Metadata.Labels), p.Changes...)
+}
+
+// applyLabels is all of ichor apply for an edit of labels alone, and reports whether the spec is one.
+func (u *upgradeFlags) applyLabels(
+	ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, reviewed planAnswer, prune bool,
+) (bool, error) {
+	if u.restore || !relabels(rec, l.Cluster) {
+		return false, nil
+	}
+	p, err := a.planSpec(ctx, l, planTemporal{connected: t})
+	if err != nil || !p.OnlyLabels || prune && len(p.Removed) > 0 {
+		return false, err
+	}
+	if reviewed.PlanDigest != "" {
+		err = p.refuseStale(reviewed)
+	}
+	if err == nil {
+		err = a.confirmPlan(p, u.yes, prune)
+	}
+	if err == nil {
+		_, err = recordLabels(ctx, st, rec.Ref, l.Cluster.Metadata.Labels)
+	}
+	if err != nil {
+		return true, err
+	}
+	out := api.ApplyResult{Endpoint: rec.Endpoint}
+	out.Cluster, out.Message = rec.Ref, "the labels are recorded; no operation was started, so drift was not checked"
+	if a.isJSON() {
+		return true, a.printResult(out)
+	}
+	fmt.Fprintln(a.out)
+	printMessage(a.out, out.Message)
+	return true, nil
+}
+
+// passLabels records the labels of a spec that a run is about to get, and takes them out of it. Only a new cluster gets them from its run.
+func passLabels(ctx context.Context, a *app, t client.Client, st *store.Store, m *cluster.Metadata) error {
+	rec, _, err := st.Record(ctx, m.Name)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	if takesLabels(rec) {
+		changed, err := recordLabels(ctx, st, rec.Ref, m.Labels)
+		if m.Labels = nil; changed {
+			fmt.Fprintln(a.err, "The labels are recorded.")
+		}
+		return err
+	}
+	if len(m.Labels) == 0 {
+		return nil
+	}
+	older, err := a.queue.workersLack(ctx, t, api.TypeImportCluster) // labels came with the same release
+	if older {
+		m.Labels = nil // such workers refuse the field
+		fmt.Fprintln(a.err, "The workers are of an older release, and create the cluster without labels. Apply the spec again to record them.")
+	}
+	return err
+}
+
+// recordLabels writes the labels of a cluster, and reports whether it had others.
+func recordLabels(ctx context.Context, st *store.Store, ref cluster.Ref, labels map[string]string) (bool, error) {
+	for attempt := 1; ; attempt++ {
+		rec, rev, err := st.Record(ctx, ref.Name)
+		switch {
+		case err != nil || rec.Ref != ref || !takesLabels(rec):
+			return false, cmp.Or[error](err, fault.New(fault.Conflict, "record the labels of cluster "+ref.Name, "it was deleted or released meanwhile"))
+		case !rec.Relabel(labels):
+			return false, nil
+		}
+		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == maxRecordWrites {
+			return err == nil, err
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package starter
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+// printClusters prints the table of ichor list. Scripts rely on its first four columns, and on PROBLEM being the last.
+func printClusters(out io.Writer, items []listedCluster) error {
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tPHASE\tUPDATED\tUID\tTALOS\tTALOS-SUPPORT\tKUBERNETES\tKUBERNETES-SUPPORT\tLABELS\tPROBLEM")
+	for _, i := range items {
+		updated := ""
+		if !i.Updated.IsZero() {
+			updated = i.Updated.Local().Format(time.DateTime)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t", i.Name, i.phase, updated, i.UID)
+		for _, cell := range []string{
+			i.Talos, string(i.TalosSupport), i.Kubernetes, cmp.Or(i.KubernetesSupportEnds, string(i.KubernetesSupport)), labelsText(i.Labels),
+		} {
+			fmt.Fprintf(w, "%s\t", printable(cmp.Or(cell, "-")))
+		}
+		fmt.Fprintln(w, printable(i.Problem))
+	}
+	return w.Flush()
+}
+
+// labelsText writes labels as a selector for them.
+func labelsText(all map[string]string) string { return labels.Set(all).String() }
+
+// printBehind says why each cluster is behind.
+func printBehind(out io.Writer, items []listedCluster) {
+	for _, i := range items {
+		if len(i.Behind) > 0 {
+			fmt.Fprintf(out, "\n%s:\n", i.Name)
+		}
+		for _, l := range i.Behind {
+			fmt.Fprintf(out, "  %s\n", printable(l.What))
+		}
+	}
+}
+
+// printBehindUnknown prints each thing that is not known once, with the clusters that it concerns.
+func printBehindUnknown(out io.Writer, items []listedCluster) {
+	names := map[string][]string{}
+	for _, i := range items {
+		for _, text := range i.BehindUnknown {
+			names[text] = append(names[text], i.Name)
+		}
+	}
+	for _, text := range slices.Sorted(maps.Keys(names)) {
+		fmt.Fprintf(out, "ichor: unknown for %s: %s\n", someNames(names[text]), printable(text))
+	}
+}

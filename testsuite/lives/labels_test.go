@@ -1,0 +1,208 @@
+package lives
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.temporal.io/sdk/client"
+	"google.golang.org/grpc"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// labelled is a life of a cluster without worker nodes, whose file has labels.
+type labelled struct{ *life }
+
+func (l labelled) spec(labels string) string {
+	return strings.NewReplacer("{name: demo}", "{name: demo, labels: {"+labels+"}}", "min: 1", "min: 0", "count: 2", "count: 0").Replace(l.file.String())
+}
+
+// types runs a command with the newest file and these labels, and returns its output.
+func (l labelled) types(labels string, code int, command string, want ...string) string {
+	l.t.Helper()
+	a := l.runWith(l.spec(labels), strings.Fields(command)...)
+	for _, text := range append(want, "") {
+		if a.code != code || !strings.Contains(a.out+a.errOut, text) {
+			l.t.Fatalf("ichor %s exits with %d, want %d and %q:\n%s%s", command, a.code, code, text, a.out, a.errOut)
+		}
+	}
+	return a.out
+}
+
+// has wants that a selector finds the cluster, after so many operations.
+func (l labelled) has(env string, operations int) {
+	l.t.Helper()
+	l.types("", 0, "list -l env="+env, demo, " env="+env+" ")
+	if got := len(l.operations()); got != operations {
+		l.t.Fatalf("there were %d operations, want %d", got, operations)
+	}
+}
+
+func (l labelled) until(what string, done func() bool) {
+	l.t.Helper()
+	for end := time.Now().Add(time.Hour); !done(); time.Sleep(10 * time.Second) {
+		if time.Now().After(end) {
+			l.t.Fatal("not after an hour: " + what)
+		}
+	}
+}
+
+func TestLabels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := labelled{newLife(t, nil)}
+		l.file = file{planes: 1, max: 3}
+		l.types("'my env': a", 3, "apply -f - --yes", "metadata.labels.my env (line 3)")
+		l.types("env: new", 0, "apply -f - --yes")
+		l.has("new", 1)
+		l.editedByHand()
+		l.editedDuringAChange()
+		l.throughTemporal()
+		l.fromGit()
+
+		l.ichor("backup", demo)
+		copied, err := l.world.Observed().Backups().CopiedCluster(t.Context(), demo, "")
+		if err != nil || copied.Record.Labels["env"] != "paused" {
+			t.Errorf("the backup has the labels %v (%v)", copied.Record.Labels, err)
+		}
+		folder := filepath.Join(t.TempDir(), "export")
+		l.ichor("export", demo, "--out", folder)
+		if page, err := os.ReadFile(filepath.Join(folder, "README.md")); err != nil || !strings.Contains(string(page), "- `env=paused`\n") {
+			t.Errorf("the export lacks the labels (%v):\n%s", err, page)
+		}
+		l.listsAFleet()
+	})
+}
+
+func (l labelled) editedByHand() {
+	l.types("env: test", 0, "plan -f -", "metadata.labels.env: new -> test\n    at once", "starts no operation")
+	reviewed := filepath.Join(l.t.TempDir(), "plan.json")
+	l.must(os.WriteFile(reviewed, []byte(l.types("env: test", 0, "plan -f - -o json", `"onlyLabels": true`)), 0o600))
+	l.types("env: other", 4, "apply -f - --plan "+reviewed, "stale")
+	l.types("env: test", 2, "apply -f -", "--yes")
+	l.has("new", 1)
+	l.types("env: test", 0, "apply -f - --plan "+reviewed, "no operation was started")
+	l.has("test", 1)
+	l.types("", 0, "status demo", "env=test")
+	l.types("", 0, "list -l env!=test", "No clusters with the labels env!=test")
+	l.types("", 2, "list -l env=a=b", "--selector")
+	l.types("", 0, "apply -f - --yes -o json", `"event":"result"`)
+	l.types("", 0, "list -l !env", demo)
+}
+
+// editedDuringAChange edits labels while a run waits that has older ones, and records its spec afterwards.
+func (l labelled) editedDuringAChange() {
+	l.ichor("pause", demo)
+	l.file.sysctl++
+	l.types("env: older", 0, "apply -f - --yes --detach", "metadata.labels.env is new: older\n    at once")
+	l.has("older", 2)
+	time.Sleep(time.Minute)
+	before := l.record().SpecDigest
+	l.types("env: newer", 0, "apply -f - --yes", "no operation was started")
+	l.ichor("resume", demo)
+	l.until("the change ends", l.idle)
+	if l.record().SpecDigest == before {
+		l.t.Fatal("the run has not recorded its spec")
+	}
+	l.has("newer", 2)
+}
+
+func (l labelled) throughTemporal() {
+	published := l.types("env: published", 0, "spec publish -f -", `"env": "published"`)
+	l.has("newer", 2)
+	run, err := l.client.ExecuteWorkflow(l.t.Context(), client.StartWorkflowOptions{ID: cluster.LifecycleID(demo), TaskQueue: "ichor"},
+		api.TypeApplyCluster, json.RawMessage(published))
+	l.must(err)
+	l.must(run.Get(l.t.Context(), nil))
+	l.has("published", 3)
+}
+
+func (l labelled) fromGit() {
+	repository := l.world.Repository(gitProject)
+	commit := func(labels string, state cluster.FollowState) {
+		l.t.Helper()
+		head := repository.Commit(map[string]string{"demo.yaml": l.spec(labels)})
+		l.until("the cluster is "+string(state), func() bool {
+			status, c := l.source()
+			return status.Commit.ID == head && c.State == state
+		})
+	}
+	repository.Commit(map[string]string{"demo.yaml": l.spec("")})
+	l.ichor("source", "add", fleet, "--repository", repository.URL, "--every", "1m", "--allow", "env:TOKEN")
+	l.followed = true
+	commit("env: foreign", cluster.FollowRefused)
+	l.has("published", 3)
+	l.ichor("source", "add", fleet, "--adopt", demo)
+	commit("env: adopted", cluster.FollowApplied)
+	l.has("adopted", 4)
+	commit("env: edited", cluster.FollowApplied)
+	l.has("edited", 4)
+	commit("env: 'not valid'", cluster.FollowInvalid)
+	l.has("edited", 4)
+
+	l.ichor("source", "pause", fleet, "--cluster", demo)
+	l.file.max++
+	commit("env: paused", cluster.FollowWaiting)
+	l.has("paused", 4)
+	l.types("", 1, "list --behind", "demo.yaml of source fleet is not applied (waiting)", "Kubernetes v1.35.2 has the newer patch",
+		"unknown for demo: the releases of Talos", "behind: 1 cluster")
+	l.must(l.world.Store().Versions().PutTalos(l.t.Context(), cluster.TalosReleases{Versions: talosVersions, Read: time.Now()}))
+	l.types("", 1, "list --behind -o json", `"reason": "talos-patch"`, `"talosSupport": "ended"`, `"kubernetesSupportEnds": "2027-02-28"`)
+	l.types("", 0, "list --behind -l env=other", "are known to be behind")
+}
+
+// listsAFleet counts the calls to Temporal, and how many are open at once. The other records name the workflows of the one real cluster.
+func (l labelled) listsAFleet() {
+	l.ichor("source", "pause", fleet)
+	var mu sync.Mutex
+	var calls map[string]int
+	var open, most int
+	l.dial = []grpc.DialOption{grpc.WithChainUnaryInterceptor(
+		func(ctx context.Context, method string, in, out any, c *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			mu.Lock()
+			calls[path.Base(method)]++
+			open++
+			most = max(most, open)
+			mu.Unlock()
+			time.Sleep(time.Millisecond)
+			mu.Lock()
+			open--
+			mu.Unlock()
+			return next(ctx, method, in, out, c, opts...)
+		})}
+	list := func(command string) map[string]int {
+		calls = map[string]int{}
+		l.types("", 0, command)
+		return calls
+	}
+	one := list("list")
+	want := map[string]int{"GetSystemInfo": 1, "ListWorkflowExecutions": 1, "DescribeTaskQueue": 1, "DescribeWorkflowExecution": 3, "QueryWorkflow": 2}
+	if diff := cmp.Diff(want, one); diff != "" {
+		l.t.Errorf("the calls for a cluster with two groups:\n%s", diff)
+	}
+	rec := l.record()
+	for i := range 199 {
+		rec.Ref, rec.Labels = cluster.Ref{Name: fmt.Sprint("other", i), UID: fmt.Sprint(i)}, nil
+		_, err := l.world.Store().PutRecord(l.t.Context(), rec, 0)
+		l.must(err)
+	}
+	if selected := list("list -l env"); !maps.Equal(selected, one) {
+		l.t.Errorf("the calls for one of 200 clusters are %v, want %v", selected, one)
+	}
+	all := list("list")
+	want["DescribeWorkflowExecution"], want["QueryWorkflow"] = 202, 400
+	if diff := cmp.Diff(want, all); diff != "" || most < 16 {
+		l.t.Errorf("the calls for 200 clusters, at most %d at once:\n%s", most, diff)
+	}
+}
