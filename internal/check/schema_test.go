@@ -25,8 +25,9 @@ import (
 var update = flag.Bool("update", false, "write generated files")
 
 const (
-	schemaFile     = "../../docs/reference/cluster.schema.json"
-	poolSchemaFile = "../../docs/reference/pool.schema.json"
+	schemaFile      = "../../docs/reference/cluster.schema.json"
+	poolSchemaFile  = "../../docs/reference/pool.schema.json"
+	wavesSchemaFile = "../../docs/reference/waves.schema.json"
 )
 
 // schemaOf makes a schema from types: descriptions are their comments.
@@ -54,6 +55,19 @@ func generatePool(t *testing.T) []byte {
 	s.ID, s.Title = "https://ichor.dev/schemas/v1alpha1/pool.schema.json", "Ichor machine pool"
 	s.Definitions["Source"].Properties.Delete("ref")
 	s.Definitions["Source"].OneOf = []*generator.Schema{{Required: []string{"file"}}, {Required: []string{"url"}}, {Required: []string{"inline"}}}
+	return encodeSchema(t, s)
+}
+
+func generateWaves(t *testing.T) []byte {
+	t.Helper()
+	s := schemaOf(t, &cluster.Waves{})
+	s.ID, s.Title = "https://ichor.dev/schemas/v1alpha1/waves.schema.json", "Ichor waves"
+	waves, _ := s.Properties.Get("waves")
+	waves.MinItems, waves.MaxItems = new(uint64(1)), new(uint64(cluster.MaxWaves))
+	gates, _ := s.Properties.Get("gates")
+	gates.MaxItems = new(uint64(cluster.MaxWaveGates))
+	parallel, _ := s.Definitions["Wave"].Properties.Get("maxParallel")
+	parallel.Type, parallel.AnyOf = "", []*generator.Schema{{Type: "integer", Minimum: "1"}, {Type: "string", Pattern: "^[1-9][0-9]*%?$"}}
 	return encodeSchema(t, s)
 }
 
@@ -97,7 +111,7 @@ func encodeSchema(t *testing.T, s *generator.Schema) []byte {
 }
 
 func TestSchemaIsGenerated(t *testing.T) {
-	for file, want := range map[string][]byte{schemaFile: generate(t), poolSchemaFile: generatePool(t)} {
+	for file, want := range map[string][]byte{schemaFile: generate(t), poolSchemaFile: generatePool(t), wavesSchemaFile: generateWaves(t)} {
 		if *update {
 			if err := os.WriteFile(file, want, 0o644); err != nil {
 				t.Fatal(err)
@@ -112,7 +126,12 @@ func TestSchemaIsGenerated(t *testing.T) {
 
 func compile(t *testing.T) *validator.Schema {
 	t.Helper()
-	doc, err := validator.UnmarshalJSON(bytes.NewReader(reference.ClusterSchema))
+	return compileSchema(t, reference.ClusterSchema)
+}
+
+func compileSchema(t *testing.T, schema []byte) *validator.Schema {
+	t.Helper()
+	doc, err := validator.UnmarshalJSON(bytes.NewReader(schema))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -249,5 +268,19 @@ func TestSchemaAgreesWithDecoding(t *testing.T) {
 				t.Errorf("the schema says %v, want success %v", err, tc.accepted)
 			}
 		})
+	}
+}
+
+func TestTheExampleOfWavesFitsItsSchema(t *testing.T) {
+	schema := compileSchema(t, generateWaves(t))
+	example, err := os.ReadFile("../../examples/fleet/waves.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := schema.Validate(asJSON(t, example)); err != nil {
+		t.Error(err)
+	}
+	if schema.Validate(asJSON(t, bytes.Replace(example, []byte("soak:"), []byte("sook:"), 1))) == nil {
+		t.Error("the schema accepts a misspelt field")
 	}
 }

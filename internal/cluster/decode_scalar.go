@@ -171,6 +171,7 @@ func readBool(n *yaml.Node) (value bool, why string) {
 var (
 	durationForm = regexp.MustCompile(`^(?:[0-9]+(?:\.[0-9]+)?[a-zµμ]+)+$`)
 	durationPart = regexp.MustCompile(`([0-9]+(?:\.[0-9]+)?)([a-zµμ]+)`)
+	wholeDays    = regexp.MustCompile(`^([0-9]{1,4})d(?:ays?)?$`)
 )
 
 var durationUnits = map[string]string{
@@ -194,6 +195,10 @@ func readDuration(n *yaml.Node) (time.Duration, string) {
 		return v, ""
 	}
 	s = strings.ReplaceAll(s, " ", "")
+	if m := wholeDays.FindStringSubmatch(s); m != nil {
+		days, _ := strconv.Atoi(m[1]) // it has at most four digits
+		return 0, durationAdvice + "; days are no unit: write " + strconv.Itoa(24*days) + "h"
+	}
 	if !durationForm.MatchString(s) {
 		return 0, durationAdvice
 	}
