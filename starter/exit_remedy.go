@@ -42,7 +42,7 @@ func (ui *console) errorDocument(err error, code int) map[string]any {
 	if r != "" {
 		e["remedy"] = ui.withOwnFile(string(r))
 	}
-	if open, ok := errors.AsType[unanswered](err); ok {
+	if open, ok := errors.AsType[unanswered](err); ok && open.requestID != "" {
 		e["requestID"] = open.requestID
 	}
 	return e

@@ -19,7 +19,7 @@ var commandGroups = []commandGroup{
 	{"Get started", []string{"up", "init", "apply", "kubeconfig", "talosconfig", "delete", "down"}},
 	{"Check a spec", []string{"validate", "plan", "compare", "addons", "spec"}},
 	{"Inspect clusters", []string{"list", "status", "watch", "groups", "group", "machines"}},
-	{"Change clusters", []string{"scale", "upgrade", "rotate", "source", "import", "export"}},
+	{"Change clusters", []string{"scale", "upgrade", "rotate", "source", "fleet", "import", "export"}},
 	{"Control a running operation", []string{"pause", "resume", "approve", "skip-node", "cancel"}},
 	{"Back up and repair", []string{"backup", "backups", "replace", "rollback", "restore", "recover", "unprotect"}},
 	{"Manage the installation", []string{"doctor", "notify", "store", "codec-server", "version"}},

@@ -236,6 +236,10 @@ func printFieldChanges(out io.Writer, changes []plan.FieldChange) {
 	if len(changes) > 0 {
 		fmt.Fprintln(out, "\nChanges:")
 	}
+	printChangedFields(out, changes)
+}
+
+func printChangedFields(out io.Writer, changes []plan.FieldChange) {
 	for _, c := range changes {
 		fmt.Fprintf(out, "  %s\n    %s\n", printable(changeText(c.SettingChange)), printable(effectText(c)))
 	}

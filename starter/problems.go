@@ -58,7 +58,7 @@ func (s state) problems(now time.Time) []problem {
 	if s.Upgrade == nil {
 		out = append(out, s.pauseProblem(name)...)
 	}
-	out = slices.Concat(out, nodeWorkProblems(name, s.NodeWork), s.lastRun())
+	out = slices.Concat(out, s.Owner.turn().problems, nodeWorkProblems(name, s.NodeWork), s.lastRun())
 	switch {
 	case s.Upgrade != nil:
 		if s.Upgrade.Blocked != "" {

@@ -43,7 +43,7 @@ applied), 130 interrupted (the operation continues).`,
 		newGroups(a), newGroup(a), newScale(a), newPause(a),
 		newUpgrade(a), newApprove(a), newSkipNode(a), newCancel(a), newRollback(a), newReplace(a),
 		newBackup(a), newBackups(a), newSnapshot(a), newRestore(a), newRecover(a), newUnprotect(a), newRotate(a), newNotify(a),
-		newKubeconfig(a), newTalosconfig(a), newDelete(a), newSource(a), newStore(a), newCodecServer(a), newAddons(a),
+		newKubeconfig(a), newTalosconfig(a), newDelete(a), newSource(a), newFleet(a), newStore(a), newCodecServer(a), newAddons(a),
 	)
 	root.AddCommand(newUp(a), newDown(a), newInit(a), newMachines(a), newExport(a), newImport(a))
 	return root

@@ -94,9 +94,15 @@ type unanswered struct {
 	receiver, requestID string
 	waited              time.Duration
 	why                 string
+	// look shows a stored request, which has no id.
+	look remedy.Remedy
 }
 
 func (e unanswered) Error() string {
+	if e.look != "" {
+		return fmt.Sprintf("%s: no answer within %s: %s; the request stays stored, and takes effect with the next sync; check it with: %s",
+			e.receiver, e.waited, e.why, e.look)
+	}
 	return fmt.Sprintf("%s: no answer within %s: %s; request %s may still be applied; repeat the command, which applies it only once, with: --request-id %s",
 		e.receiver, e.waited, e.why, e.requestID, e.requestID)
 }

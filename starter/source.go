@@ -49,6 +49,7 @@ type sourceFlags struct {
 	cluster.GitSource
 	knownHosts, signers string // files
 	every               time.Duration
+	yes                 bool
 }
 
 func newSourceAdd(a sourceCommands) *cobra.Command {
@@ -84,6 +85,7 @@ kube:namespace/name#key or store:secrets/name.`,
 	flags.StringVar(&f.StatusToken, "status-token", "", "reference to a token for writing commit statuses")
 	flags.StringVar(&f.StatusAPI, "status-api", "", "commit status API URL of a self-hosted Git server")
 	flags.DurationVar(&f.every, "every", followEvery, "polling interval")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "skip confirmation when removing waves that hold clusters")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		f.Name = args[0]
 		return a.add(cmd.Context(), f, flags.Changed)
@@ -113,14 +115,14 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 			return err
 		}
 	}
-	listed := src.Adopt
+	was := src
 	if err := f.settings(&src, changed); err != nil {
 		return err
 	}
 	if src.Waves != "" && changed("every") && f.every > followEvery {
 		return usageError{errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
 	}
-	if src.AdoptFrom, err = adoptFrom(ctx, st, src, listed); err != nil {
+	if src.AdoptFrom, err = adoptFrom(ctx, st, src, was.Adopt); err != nil {
 		return err
 	}
 	t, err := a.temporal.dial(ctx)
@@ -128,10 +130,8 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 		return err
 	}
 	defer t.Close()
-	if changed("waves") {
-		if err := a.queue.servesWaves(ctx, t, src); err != nil {
-			return err
-		}
+	if err := a.changeWaves(ctx, t, st, was, src, f.yes); err != nil {
+		return err
 	}
 	if err := st.Sources().Put(ctx, src); err != nil {
 		return err
@@ -155,6 +155,23 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	}
 	fmt.Fprintf(a.out, "Source %s syncs from branch %s of %s; check it with: %s\n", src.Name, src.Branch, src.Repository, remedy.ShowSource(src.Name))
 	return nil
+}
+
+// changeWaves refuses waves that the workers would ignore, and asks before the removal of waves lets held changes begin.
+func (a sourceCommands) changeWaves(ctx context.Context, t client.Client, st *store.Store, was, src cluster.GitSource, yes bool) error {
+	if src.Waves == was.Waves {
+		return nil
+	}
+	if src.Waves != "" || yes {
+		return a.queue.servesWaves(ctx, t, src)
+	}
+	v, err := readFleet(ctx, st, was, schedule{})
+	held := v.names(func(c fleetCluster) bool { return c.State == cluster.FollowHeld })
+	if err != nil || len(held) == 0 && !v.Halt.Active() {
+		return err
+	}
+	return a.confirmed("remove the waves of source "+src.Name, fmt.Sprintf("This ends any halt of source %q, and starts the changes of %s at once.",
+		src.Name, count(len(held), "held cluster")), src.Name)
 }
 
 // settings changes the settings whose flags are given, and checks all of them.

@@ -66,6 +66,9 @@ func (a sourceCommands) tellHeld(ctx context.Context, st *store.Store, source st
 	if err != nil {
 		return
 	}
+	if v.Status.Fleet.Halt.Active() {
+		fmt.Fprintln(a.err, printable(sentence(haltProblem(source, v.Status.Fleet).String())))
+	}
 	for _, c := range v.Status.Clusters {
 		state := string(c.State)
 		if v.Source.Pauses(c.Name) {

@@ -53,8 +53,11 @@ func newSourcePause(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause NAME",
 		Short: "Pause syncing of a source or of one cluster",
-		Long:  `pause stops syncing. Changes in progress continue; use ichor cancel to stop them.`,
-		Args:  cobra.ExactArgs(1),
+		Long: `pause stops syncing. Changes in progress continue; use ichor cancel to stop them.
+
+With waves, soak times and health gates stop too. To pause the running upgrades and keep
+watching the clusters, use ichor fleet pause instead.`,
+		Args: cobra.ExactArgs(1),
 	}
 	reason := c.Flags().String("reason", "", "reason, shown in Temporal")
 	only := c.Flags().String("cluster", "", "pause only this cluster")
@@ -87,8 +90,9 @@ func newSourceResume(a sourceCommands) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume NAME",
 		Short: "Resume syncing and retry failed changes",
-		Long:  `resume syncs now and retries failed or refused changes.`,
-		Args:  cobra.ExactArgs(1),
+		Long: `resume syncs now and retries failed or refused changes. It does not end the halt of a source
+with waves; ichor fleet resume does.`,
+		Args: cobra.ExactArgs(1),
 	}
 	commit := c.Flags().String("commit", "", "resume after a force push, accepting the history that contains this commit")
 	only := c.Flags().String("cluster", "", "resume only this cluster; required if it was paused or canceled individually")

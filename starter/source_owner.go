@@ -16,6 +16,8 @@ type owner struct {
 	File   string              `json:"file"`
 	State  cluster.FollowState `json:"state"`
 	Paused bool                `json:"paused,omitempty"`
+	// Turn is the cluster's part in a fleet rollout, if it has one. Only ichor status sets it.
+	Turn *clusterTurn `json:"fleet,omitempty"`
 
 	source cluster.GitSource
 	// run is that of the source, if its outcome is not known yet.
@@ -24,6 +26,9 @@ type owner struct {
 
 func (o owner) String() string {
 	text := fmt.Sprintf("%s (%s, %s", o.Owner, o.File, o.State)
+	if o.Turn != nil && o.Turn.Wave != "" {
+		text += ", wave " + o.Turn.Wave
+	}
 	if o.Paused {
 		text += ", paused"
 	}

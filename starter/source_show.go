@@ -73,9 +73,9 @@ func newSourceShow(a sourceCommands) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NAME",
 		Short: "Show a source's commit and the state of its clusters",
-		Long: `show prints the synced commit and the state of each cluster: waiting, applying, applied,
-approval (needs ichor approve), refused, failed, stopped (by a user), invalid, missing (no
-file) or deleted.
+		Long: `show prints the synced commit and the state of each cluster: waiting, held (by waves),
+applying, applied, approval (needs ichor approve), refused, failed, stopped (by a user),
+invalid, missing (no file) or deleted.
 
 JSON: source, status, schedule, holds (the pause and the soak of each cluster) and waits (such as
 for a maintenance window).`,
@@ -183,8 +183,12 @@ func printSources(out io.Writer, views []sourceView) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tBRANCH\tCOMMIT\tCLUSTERS\tPROBLEM")
 	for _, v := range views {
+		trouble := v.trouble()
+		if needs := v.wavesNeed(time.Now()); trouble == "" && len(needs) > 0 {
+			trouble = needs[0].What
+		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", v.Source.Name, v.Source.Branch, cmp.Or(v.Status.Commit.Short(), "-"), countStates(v.Status.Clusters),
-			printable(v.trouble()))
+			printable(trouble))
 	}
 	return w.Flush()
 }
@@ -211,9 +215,6 @@ func (v sourceView) write(out io.Writer) error {
 	if src.Folder != "" {
 		fmt.Fprintf(out, "  folder:   %s\n", src.Folder)
 	}
-	if src.Waves != "" {
-		fmt.Fprintf(out, "  waves:    %s\n", printable(src.Waves))
-	}
 	if s.Commit.ID != "" {
 		fmt.Fprintf(out, "  commit:   %s %q by %s, %s\n", s.Commit.Short(), s.Commit.Subject, printable(s.Commit.Author),
 			s.Commit.Time.Local().Format(time.DateTime))
@@ -224,6 +225,7 @@ func (v sourceView) write(out io.Writer) error {
 	if t := v.trouble(); t != "" {
 		fmt.Fprintf(out, "  problem:  %s\n", printable(t))
 	}
+	v.writeFleet(out, time.Now())
 	for _, name := range src.Paused {
 		fmt.Fprintf(out, "  paused:   %s; resume it with: %s\n", name, remedy.ResumeSourceCluster(src.Name, name))
 	}
@@ -244,16 +246,27 @@ func (v sourceView) write(out io.Writer) error {
 		return nil
 	}
 	fmt.Fprintln(out)
+	return v.writeClusters(out)
+}
+
+func (v sourceView) writeClusters(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "CLUSTER\tSTATE\tCOMMIT\tFILE")
-	for _, c := range s.Clusters {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", cmp.Or(c.Name, "-"), c.State, cmp.Or(cluster.GitCommit{ID: c.Commit}.Short(), "-"), printable(c.File))
+	row := func(name, wave string, rest ...string) {
+		if v.Source.Waves != "" {
+			name += "\t" + wave
+		}
+		fmt.Fprintln(w, name+"\t"+strings.Join(rest, "\t"))
+	}
+	row("CLUSTER", "WAVE", "STATE", "COMMIT", "FILE")
+	for _, c := range v.Status.Clusters {
+		row(cmp.Or(c.Name, "-"), cmp.Or(c.Wave, "-"), string(c.State), cmp.Or(cluster.GitCommit{ID: c.Commit}.Short(), "-"), printable(c.File))
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	for _, c := range s.Clusters {
-		if c.Message != "" {
+	printHeld(out, v.Status.Clusters)
+	for _, c := range v.Status.Clusters {
+		if c.Message != "" && c.State != cluster.FollowHeld {
 			fmt.Fprintf(out, "\n%s: %s\n", cmp.Or(c.Name, printable(c.File)), c.Message)
 		}
 		if why := v.Waits[c.Name]; why != "" {

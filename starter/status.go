@@ -109,9 +109,10 @@ read is older than --reconcile-interval plus five node intervals (20 minutes by 
 Stopped or missing machines are detected within --reconcile-interval, or about a minute
 after their node becomes NotReady.
 
-JSON: troubles (what, do), owner (the source), groups (read is the time of the last read,
-silent is set while nodes are unreachable), and doing (what, node, group, since, until,
-waits, seen, retried, do). pause and soak are set while they hold up changes, and nodeWork
+JSON: troubles (what, do), owner (the source; its fleet is the cluster's entry in ichor fleet
+show), groups (read is the time of the last read, silent is set while nodes are unreachable),
+and doing (what, node, group, since, until, waits, seen, retried, do).
+pause and soak are set while they hold up changes, and nodeWork
 while a node is still being changed by an operation that has ended. With kine, the group cp
 has database: address, fault (unreachable, refused or unusable), error, wentBack and
 notServing (control planes whose API server does not work).
@@ -153,7 +154,8 @@ func (a *app) state(ctx context.Context, name string) (state, error) {
 	}
 	s := stateOf(name, rec)
 	s.cli = a.cfg.temporalCLI()
-	if s.Owner, err = ownerOf(ctx, st, rec); err != nil {
+	s.Owner, err = ownerOf(ctx, st, rec)
+	if err = cmp.Or(err, s.Owner.readTurn(ctx, st, name)); err != nil {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
 	s.readBackups(ctx, a, st, rec)
@@ -285,6 +287,9 @@ func (s state) print(out io.Writer, now time.Time) error {
 	printWentBack(out, controlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
+	}
+	if note := s.Owner.turn().note; note != "" {
+		fmt.Fprintf(out, "\nNote: %s\n", printable(note))
 	}
 	if s.Soak != nil && s.Upgrade == nil {
 		fmt.Fprintf(out, "\nNote: %s\n", printable(s.soakText()))

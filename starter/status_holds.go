@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -41,8 +42,16 @@ func (h clusterHolds) pauseProblem(name string) []problem {
 	}
 	return []problem{{
 		fmt.Sprintf("changes are paused%s: no change starts on a node, also after a new commit, apply or upgrade", api.PauseOf(*h.Pause)),
-		"resume them with: " + remedy.EndPause(name),
+		withHaltAdvice(h.Pause.By, "resume them with: "+remedy.EndPause(name)),
 	}}
+}
+
+// withHaltAdvice puts the end of a halt before the advice for one cluster, if by, the author of its pause, is a halted source.
+func withHaltAdvice(by string, own remedy.Remedy) remedy.Remedy {
+	if !(cluster.Pause{By: by}).OfHalt() {
+		return own
+	}
+	return "end the halt of its source with: " + remedy.FleetResume(strings.TrimPrefix(by, cluster.GitSourceID(""))) + "; or, for this cluster alone, " + own
 }
 
 // soakText tells of the soak; empty if there is none.

@@ -100,8 +100,11 @@ func awaitsOperator(s api.UpgradeStatus, name string) []problem {
 		out = append(out, problem{"waits for approval of " + s.Asks, "approve it with: " + remedy.Approve(name)})
 	}
 	if s.Paused {
-		out = append(out,
-			problem{fmt.Sprintf("paused%s: nodes in progress are finished, no other is started", s.State.Pause), "resume it with: " + remedy.EndPause(name)})
+		do := "resume it with: " + remedy.EndPause(name)
+		if p := s.State.Pause; p != nil {
+			do = withHaltAdvice(p.By, do)
+		}
+		out = append(out, problem{fmt.Sprintf("paused%s: nodes in progress are finished, no other is started", s.State.Pause), do})
 	}
 	return out
 }

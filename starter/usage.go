@@ -79,6 +79,7 @@ func wrongArgs(cmd *cobra.Command, args []string, err error) error {
 	case len(args) < len(wanted):
 		what := map[string]string{
 			"NODE": "node", "FILE": "file", "CLUSTER/GROUP": "node group", "MACHINE": "machine", "ADDRESS...": "machines", "NAME=FINGERPRINT...": "machines",
+			"SOURCE": "source", "WAVE": "wave",
 		}[wanted[len(args)]]
 		if what == "" {
 			what = "cluster"

@@ -17,7 +17,7 @@ import (
 
 var (
 	// typedCommand finds the commands that Ichor advises.
-	typedCommand = regexp.MustCompile(`\b(ichor (addons|apply|approve|backups?|cancel|delete|doctor|down|export|groups?|init|kubeconfig|list|notify|pause|plan|` +
+	typedCommand = regexp.MustCompile(`\b(ichor (addons|apply|approve|backups?|cancel|delete|doctor|down|export|fleet|groups?|init|kubeconfig|list|notify|pause|plan|` +
 		`machines|provision|recover|replace|restore|resume|rollback|rotate|scale|skip-node|snapshot|source|spec|status|store create|talosconfig|unprotect|up|` +
 		`import|upgrade|validate|watch|%s)|(kubectl|talosctl) (-|[a-z]+ [a-z%-]|dmesg|services|logs)|helm (-|dependency|package|uninstall|rollback)|` +
 		`temporal (workflow|activity|schedule|operator)|aws (ec2|iam|service-quotas|sts|elbv2)|go install|loginctl|tcld|send the signal)`)
