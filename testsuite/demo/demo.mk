@@ -57,6 +57,10 @@ demo-apply: $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## A cluster follows the edit
 demo-disaster: $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## All machines, Temporal and the worker are destroyed, and one command recovers; CLOUD=aws, SPEED=n
 	$(BIN)/ichor-demo disaster --cloud $(CLOUD) $(if $(SPEED),--speed $(SPEED))
 
+.PHONY: demo-fleet
+demo-fleet: $(SYSTEM) $(DEMO_TOOLS) $(AWS_TOOLS) ## Six clusters on all providers: a good change goes through three waves, a bad one stops at the canary; SPEED=n
+	$(BIN)/ichor-demo fleet $(if $(SPEED),--speed $(SPEED))
+
 demo-down: $(BIN)/ichor-demo ## Stop the demo and remove its state
 	$(BIN)/ichor-demo down
 

@@ -1,6 +1,6 @@
 // Command ichor-demo shows Ichor on one machine: it starts a simulated cloud with a real Kubernetes API, runs
 // ichor up, and creates a cluster of examples. It can have the real Cluster Autoscaler scale the
-// cluster, upgrade it with a workload, or change its file many times.
+// cluster, upgrade it with a workload, change its file many times, or change a fleet of clusters in waves.
 package main
 
 import (
@@ -38,7 +38,7 @@ var examples = map[string]map[string]string{
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
-		return errors.New("usage: ichor-demo up|autoscale|upgrade|apply|disaster|kill-worker|down|serve [flags]")
+		return errors.New("usage: ichor-demo up|autoscale|upgrade|apply|disaster|fleet|kill-worker|down|serve [flags]")
 	}
 	root, err := os.Getwd()
 	if err != nil {
@@ -85,6 +85,8 @@ func run(ctx context.Context, args []string) error {
 		return d.apply(ctx)
 	case "disaster":
 		return d.disaster(ctx)
+	case "fleet":
+		return d.fleet(ctx)
 	case "kill-worker":
 		return d.killWorker()
 	case "down":

@@ -59,8 +59,9 @@ type Stack struct {
 	temporal *proc.Process
 	cloud    *proc.Process
 
-	mu      sync.Mutex // guards workers and product
+	mu      sync.Mutex // guards workers, metrics and product
 	workers []*proc.Process
+	metrics string // address of the last worker
 	product string // folder of ichor and ichor-worker; empty means opts.Bin
 	// reserved is open as long as this system uses its loopback addresses.
 	reserved net.Listener
@@ -254,8 +255,15 @@ func (s *Stack) LaunchWorker(env ...string) (w *proc.Process, ready func(context
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.workers = append(s.workers, w)
+	s.workers, s.metrics = append(s.workers, w), addr
 	return w, httpOK("http://" + addr + "/readyz"), nil
+}
+
+// MetricsURL is where the worker that was started last serves its metrics.
+func (s *Stack) MetricsURL() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return "http://" + s.metrics + "/metrics"
 }
 
 // StopTemporal ends the Temporal server; wipe also removes its database.
