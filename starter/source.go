@@ -119,9 +119,6 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if err := f.settings(&src, changed); err != nil {
 		return err
 	}
-	if src.Waves != "" && changed("every") && f.every > followEvery {
-		return usageError{errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
-	}
 	if src.AdoptFrom, err = adoptFrom(ctx, st, src, was.Adopt); err != nil {
 		return err
 	}
@@ -130,7 +127,11 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 		return err
 	}
 	defer t.Close()
-	if err := a.changeWaves(ctx, t, st, was, src, f.yes); err != nil {
+	every := f.every
+	if !changed("every") {
+		every = 0
+	}
+	if err := a.changeWaves(ctx, t, st, was, src, every, f.yes); err != nil {
 		return err
 	}
 	if err := st.Sources().Put(ctx, src); err != nil {
@@ -139,10 +140,6 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	// The new settings may allow what was refused.
 	if err := st.Sources().AddRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
 		return err
-	}
-	every := f.every
-	if !changed("every") {
-		every = 0
 	}
 	if err := a.ensureSchedule(ctx, t, src, every); err != nil {
 		return err
@@ -157,8 +154,12 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	return nil
 }
 
-// changeWaves refuses waves that the workers would ignore, and asks before the removal of waves lets held changes begin.
-func (a sourceCommands) changeWaves(ctx context.Context, t client.Client, st *store.Store, was, src cluster.GitSource, yes bool) error {
+// changeWaves refuses waves that the workers would ignore or watch too seldom, and asks before the removal of waves lets held changes
+// begin. every is zero if the schedule keeps its interval.
+func (a sourceCommands) changeWaves(ctx context.Context, t client.Client, st *store.Store, was, src cluster.GitSource, every time.Duration, yes bool) error {
+	if src.Waves != "" && cmp.Or(every, a.schedule(ctx, t, src.Name).every) > followEvery {
+		return usageError{errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
+	}
 	if src.Waves == was.Waves {
 		return nil
 	}

@@ -64,6 +64,9 @@ type schedule struct {
 	Checked time.Time `json:"checked,omitzero"`
 	// Unknown says why the schedule is not known.
 	Unknown string `json:"unknown,omitempty"`
+
+	// every is the time between two runs.
+	every time.Duration
 }
 
 // schedule reads the schedule of a source.
@@ -78,6 +81,9 @@ func (a sourceCommands) schedule(ctx context.Context, t client.Client, name stri
 		return schedule{Unknown: connect.CLI.Fault("read the schedule", err).Error()}
 	}
 	out := schedule{Paused: d.Schedule.State != nil && d.Schedule.State.Paused}
+	if spec := d.Schedule.Spec; spec != nil && len(spec.Intervals) > 0 {
+		out.every = spec.Intervals[0].Every
+	}
 	if recent := d.Info.RecentActions; len(recent) > 0 {
 		out.Checked = recent[len(recent)-1].ActualTime
 	}
