@@ -76,7 +76,8 @@ func (v fleetView) approveOrder(name, digest string) (fleetOrder, error) {
 	case err != nil:
 		return order, err
 	case !w.NeedsApproval:
-		return order, fault.New(fault.Conflict, order.op, "it is %s, and none of its clusters waits for an approval; see: %s", w.State, remedy.FleetShow(v.Source))
+		return order, fault.New(fault.Conflict, order.op, "it is %s, and none of its clusters waits for an approval; see: %s",
+			w.State, remedy.FleetShow(v.Source))
 	case !strings.HasPrefix(w.Digest, digest):
 		return order, v.changedSince(order.op, name)
 	}

@@ -35,7 +35,8 @@ func largeFleet() sourceView {
 		for range n {
 			name := fmt.Sprintf("%s-%03d", wave, len(v.Status.Clusters))
 			v.Status.Clusters = append(v.Status.Clusters, cluster.FollowedCluster{
-				Name: name, File: name + ".yaml", Labels: map[string]string{"env": wave}, Wave: wave, Digest: "of " + name, State: state, Message: message, Turn: turn,
+				Name: name, File: name + ".yaml", Labels: map[string]string{"env": wave}, Wave: wave, Digest: "of " + name,
+				State: state, Message: message, Turn: turn,
 			})
 		}
 	}
@@ -91,7 +92,8 @@ func TestALargeFleetFitsOnAScreen(t *testing.T) {
 	if err := largeFleet().write(&source); err != nil {
 		t.Fatal(err)
 	}
-	wantText(t, source.String(), "waves:    waves.yaml", "see: ichor fleet show fleet", "prod-199     prod     held", "and 170 more: an earlier wave has not soaked")
+	wantText(t, source.String(), "waves:    waves.yaml", "see: ichor fleet show fleet", "prod-199     prod     held",
+		"and 170 more: an earlier wave has not soaked")
 }
 
 func TestAFleetAsJSON(t *testing.T) {

@@ -61,7 +61,8 @@ type fleetCluster struct {
 func readFleet(ctx context.Context, st *store.Store, src cluster.GitSource, s schedule) (fleetView, error) {
 	if src.Waves == "" {
 		return fleetView{}, fault.New(fault.Conflict, "find the waves of source "+src.Name,
-			"it has no waves, so a commit changes all its clusters at once; commit a file of waves, and name it with: %s", remedy.SetWaves(src.Name, remedy.File))
+			"it has no waves, so a commit changes all its clusters at once; commit a file of waves, and name it with: %s",
+			remedy.SetWaves(src.Name, remedy.File))
 	}
 	// A worker deletes a request after it has stored the effect, so in this order none is missed.
 	requests, err := st.Sources().Requests(ctx, src)

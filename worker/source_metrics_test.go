@@ -56,7 +56,8 @@ func troubledSources() *someSources {
 				Waves: cluster.Waves{Waves: []cluster.Wave{{Name: "test", Labels: test}, {Name: "prod", Approve: true}}},
 			},
 			Clusters: []cluster.FollowedCluster{
-				held("p", 200), held("q", 100), {Name: "t", Wave: "test", Labels: test, State: cluster.FollowFailed, Turn: cluster.Turn{Since: time.Unix(100, 0)}},
+				held("p", 200), held("q", 100),
+				{Name: "t", Wave: "test", Labels: test, State: cluster.FollowFailed, Turn: cluster.Turn{Since: time.Unix(100, 0)}},
 			},
 		},
 	}}

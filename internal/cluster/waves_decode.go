@@ -49,7 +49,7 @@ func (w Waves) unusable(pos Positions) Problems {
 	case w.Kind != WavesKind && !hasWaves:
 		out.Add("", "is not a file of waves, which has apiVersion: %s, kind: %s and waves", APIVersion, WavesKind)
 	case len(w.Waves) > MaxWaves:
-		out.Add("waves", "has %d waves; the limit is %d; join some, and let maxParallel limit how many of their clusters change at once", len(w.Waves), MaxWaves)
+		out.Add("waves", "has %d waves; the limit is %d; join some, and let maxParallel limit how many clusters change at once", len(w.Waves), MaxWaves)
 	case len(w.Gates) > MaxWaveGates:
 		out.Add("gates", "has %d gates; the limit is %d", len(w.Gates), MaxWaveGates)
 	}

@@ -175,8 +175,8 @@ func (f *fleetDemo) badChange(ctx context.Context) error {
 	if len(w.problems) > 0 || len(changed) != 1 || changed[0] != w.first {
 		return fmt.Errorf("the canary was %s, and the bad change has reached %v: %s", w.first, changed, strings.Join(w.problems, "; "))
 	}
-	fmt.Printf("\nThe bad change reached only the canary %s, and the revert ended the halt. The shop runs in all %d clusters (%s in all, cloud speed factor %g).\n",
-		w.first, len(fleetMembers), time.Since(f.started).Round(time.Second), f.speed)
+	fmt.Printf("\nThe bad change reached only the canary %s, and the revert ended the halt.\n", w.first)
+	fmt.Printf("The shop runs in all %d clusters (%s in all, cloud speed factor %g).\n", len(fleetMembers), time.Since(f.started).Round(time.Second), f.speed)
 	return nil
 }
 

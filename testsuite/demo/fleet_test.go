@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -17,8 +18,8 @@ func TestDemoFleet(t *testing.T) {
 	stack.TakeSlot(t)
 	out := show(t, "fleet")
 	for _, want := range []string{
-		"wave prod waits for an approval", "Approved: wave prod with 3 clusters", "The nodes of 6 clusters run Talos " + toTalos, "no cluster began out of turn",
-		"source fleet is halted since", "The bad change reached only the canary test-", "The shop runs in all 6 clusters",
+		"wave prod waits for an approval", "Approved: wave prod with 3 clusters", "The nodes of 6 clusters run Talos " + toTalos,
+		"no cluster began out of turn", "source fleet is halted since", "The bad change reached only the canary test-", "The shop runs in all 6 clusters",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("output lacks %q:\n%s", want, out)
@@ -39,7 +40,7 @@ func TestFleetWatch(t *testing.T) {
 		"too early":    {[]string{"chhhhh", "dcchhh"}, true, []string{"staging-fra began before test-rack had soaked"}},
 		"not approved": {[]string{"dddhhh", "dddchh"}, false, []string{"prod-fra began without an approval"}},
 	} {
-		w := &fleetWatch{approved: test.approved}
+		w := &fleetWatch{started: time.Now(), approved: test.approved}
 		for _, letters := range test.scenes {
 			var s fleetScene
 			for i, letter := range letters {
