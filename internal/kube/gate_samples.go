@@ -48,7 +48,8 @@ func (q prometheusQuery) judge(answer prometheusAnswer) error {
 	case len(samples) == 1 && len(failing) == 1:
 		return q.fail(fault.NotYet, "%s", failing[0])
 	case len(failing) > 0:
-		return q.fail(fault.NotYet, "%d of %d samples do not pass: %s", len(failing), len(samples), strings.Join(failing[:min(len(failing), gateSamples)], "; "))
+		some := strings.Join(failing[:min(len(failing), gateSamples)], "; ")
+		return q.fail(fault.NotYet, "%d of %d samples do not pass: %s", len(failing), len(samples), some)
 	case incomplete >= 0:
 		return q.fail(fault.Unavailable, "the result of %s may be incomplete: %s", q.server(), q.quote(answer.Warnings[incomplete]))
 	case len(samples) == 0:

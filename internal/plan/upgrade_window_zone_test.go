@@ -72,10 +72,15 @@ func shownWithin(w Window, start int, clock time.Time) bool {
 func TestOpeningsFollowTheClock(t *testing.T) {
 	// Lord Howe changes by half an hour, Santiago at midnight, and Samoa has skipped a day.
 	changes := [][2]string{
-		{"Europe/Zurich", "2027-03-28T01:00:00Z"}, {"Europe/Zurich", "2027-10-31T01:00:00Z"}, {"Europe/Zurich", "2041-01-01T00:00:00Z"},
-		{"Australia/Lord_Howe", "2027-04-03T15:00:00Z"}, {"Australia/Lord_Howe", "2027-10-02T15:30:00Z"},
-		{"America/Santiago", "2027-04-04T03:00:00Z"}, {"America/Santiago", "2027-09-05T04:00:00Z"},
-		{"Pacific/Apia", "2011-12-30T10:00:00Z"}, {"Asia/Kathmandu", "2027-01-01T00:00:00Z"},
+		{"Europe/Zurich", "2027-03-28T01:00:00Z"},
+		{"Europe/Zurich", "2027-10-31T01:00:00Z"},
+		{"Europe/Zurich", "2041-01-01T00:00:00Z"},
+		{"Australia/Lord_Howe", "2027-04-03T15:00:00Z"},
+		{"Australia/Lord_Howe", "2027-10-02T15:30:00Z"},
+		{"America/Santiago", "2027-04-04T03:00:00Z"},
+		{"America/Santiago", "2027-09-05T04:00:00Z"},
+		{"Pacific/Apia", "2011-12-30T10:00:00Z"},
+		{"Asia/Kathmandu", "2027-01-01T00:00:00Z"},
 	}
 	for _, change := range changes {
 		zone, err := time.LoadLocation(change[0])
