@@ -165,10 +165,10 @@ func (f *fleetDemo) badChange(ctx context.Context) error {
 	}
 	var changed []string
 	for _, c := range fleetMembers {
-		switch _, edits, err := f.inspect(ctx, c.name); {
+		switch _, edited, err := f.inspect(ctx, c.name); {
 		case err != nil:
 			return err
-		case edits > 0:
+		case edited:
 			changed = append(changed, c.name)
 		}
 	}
@@ -180,30 +180,30 @@ func (f *fleetDemo) badChange(ctx context.Context) error {
 	return nil
 }
 
-// inspect asks the API of a cluster for the system of its node, and how often its shop was changed. The shop must be available.
-func (f *fleetDemo) inspect(ctx context.Context, name string) (talos string, edits int64, err error) {
+// inspect asks the API of a cluster for the system of its node, and whether its shop was ever changed. The shop must be available.
+func (f *fleetDemo) inspect(ctx context.Context, name string) (talos string, edited bool, err error) {
 	kubeconfig, err := f.output(ctx, f.sys, "kubeconfig", name)
 	if err != nil {
-		return "", 0, err
+		return "", false, err
 	}
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
-		return "", 0, err
+		return "", false, err
 	}
 	api, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return "", 0, err
+		return "", false, err
 	}
 	nodes, err := api.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return "", 0, err
+		return "", false, err
 	}
 	shop, err := api.AppsV1().Deployments("default").Get(ctx, "shop", metav1.GetOptions{})
 	if err != nil {
-		return "", 0, err
+		return "", false, err
 	}
 	if len(nodes.Items) != 1 || shop.Status.AvailableReplicas != 1 {
-		return "", 0, fmt.Errorf("%s has %d nodes and %d available pods of the shop", name, len(nodes.Items), shop.Status.AvailableReplicas)
+		return "", false, fmt.Errorf("%s has %d nodes and %d available pods of the shop", name, len(nodes.Items), shop.Status.AvailableReplicas)
 	}
-	return nodes.Items[0].Status.NodeInfo.OSImage, shop.Generation - 1, nil
+	return nodes.Items[0].Status.NodeInfo.OSImage, shop.Annotations["deployment.kubernetes.io/revision"] != "1", nil
 }

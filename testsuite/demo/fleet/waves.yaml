@@ -9,4 +9,6 @@ gates:
     resource: apps/v1/deployments
     namespace: default
     objectName: shop
-    expression: object.status.availableReplicas == object.spec.replicas
+    expression: >-
+      object.status.observedGeneration == object.metadata.generation &&
+      object.status.updatedReplicas == object.spec.replicas && object.status.availableReplicas == object.spec.replicas
