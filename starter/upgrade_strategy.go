@@ -112,7 +112,7 @@ func (s *strategyFlags) applyFlags(out *plan.UpgradeStrategy, written cluster.Po
 	} {
 		if s.changed(f.flag) {
 			f.set()
-			written[f.field] = 1
+			written[f.field] = cluster.Position{Line: 1}
 		}
 	}
 	if !s.changed("window") {

@@ -35,12 +35,17 @@ func Decode(data []byte) (Cluster, Positions, error) {
 // around it are removed) or version; without the tag it is a name or reference, in which confusable
 // characters are problems.
 func DecodeInto(data []byte, out any) (Positions, error) {
+	d := decodeData(data, out)
+	return d.lines, d.problems.Err()
+}
+
+func decodeData(data []byte, out any) *decoder {
 	if len(data) > MaxDocument {
-		return nil, Problems{{Reason: fmt.Sprintf("the document has %d bytes; the limit is %d", len(data), MaxDocument)}}
+		return &decoder{problems: Problems{{Reason: fmt.Sprintf("the document has %d bytes; the limit is %d", len(data), MaxDocument)}}}
 	}
 	text, bad := Text(data)
 	if bad != nil {
-		return nil, Problems{*bad}
+		return &decoder{problems: Problems{*bad}}
 	}
 	target := reflect.ValueOf(out).Elem()
 	fresh := reflect.New(target.Type()).Elem()
@@ -55,14 +60,14 @@ func DecodeInto(data []byte, out any) (Positions, error) {
 			}
 		}
 	}
-	return d.lines, d.problems.Err()
+	return d
 }
 
 // decodeText reads one text into out and collects the problems.
 func decodeText(text []byte, out reflect.Value) *decoder {
-	d := &decoder{lines: Positions{}, budget: maxNodes}
+	d := newDecoder()
 	root, extra, err := parse(text)
-	if root != nil {
+	if d.root = root; root != nil {
 		d.value("", root, out)
 	}
 	d.problems = append(d.problems, extra...)

@@ -184,6 +184,7 @@ var (
 	equals    = regexp.MustCompile(`^ *(?:- +)*[A-Za-z][A-Za-z0-9]* *= *\S`)
 	wordOnly  = regexp.MustCompile(`^ *(?:- +)*[a-z][A-Za-z0-9]*(?: +\S+)?$`)
 	openQuote = regexp.MustCompile(`^(?:"(?:[^"\\]|\\.)*|'(?:[^']|'')*)$`)
+	barePath  = regexp.MustCompile(`^ *without *: *\[(?:.*,)? *[A-Za-z.]+\[`)
 	trailing  = regexp.MustCompile(`^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')\s*[^\s#,}\]]`)
 )
 
@@ -200,6 +201,8 @@ func lineCause(line string) string {
 		return ""
 	case strings.Contains(indent, "\t"):
 		return "is indented with a tab; write spaces"
+	case barePath.MatchString(line):
+		return `has a path with brackets inside of a list in brackets; put the path in quotes: ["spec.nodeGroups[NAME]"]`
 	}
 	value := ""
 	if m := pair.FindStringSubmatch(line); m != nil {

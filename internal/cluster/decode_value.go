@@ -26,10 +26,17 @@ type decoder struct {
 	tooMany  bool
 	// text is the rule of the field that is being read.
 	text rule
+	// root is the document. files has the bases from which the nodes of a merged one come.
+	root  *yaml.Node
+	files map[*yaml.Node]string
 }
 
+func newDecoder() *decoder { return &decoder{lines: Positions{}, budget: maxNodes} }
+
+func (d *decoder) at(n *yaml.Node) Position { return Position{File: d.files[n], Line: n.Line} }
+
 func (d *decoder) fail(path string, n *yaml.Node, format string, args ...any) {
-	d.problems = append(d.problems, Problem{Field: path, Line: n.Line, Reason: fmt.Sprintf(format, args...)})
+	d.problems = append(d.problems, Problem{Field: path, File: d.files[n], Line: n.Line, Reason: fmt.Sprintf(format, args...)})
 }
 
 // withinBudget counts a node and reports whether the limit of nodes, with aliases expanded, is kept.
@@ -50,7 +57,7 @@ func (d *decoder) value(path string, n *yaml.Node, out reflect.Value) {
 		return
 	}
 	if _, known := d.lines[path]; !known {
-		d.lines[path] = n.Line
+		d.lines[path] = d.at(n)
 	}
 	if n.Kind == yaml.AliasNode {
 		if n.Alias == nil {
@@ -119,13 +126,15 @@ func (d *decoder) unknownField(path, key string, k, v *yaml.Node, fields map[str
 		d.fail(JoinField(path, key), k, "unknown field: the name has %s", oddCharacter(key))
 	case meant == "" && isEmpty(v):
 		// Tools of Kubernetes add empty fields, such as status.
+	case path == "" && (key == basesField || key == withoutField) && hasClusterSpec(fields):
+		d.fail(key, k, "%s", basesNeedFile)
 	default:
 		d.fail(JoinField(path, key), k, "unknown field%s", suggestion(key, fields))
 	}
 	if _, given := d.lines[JoinField(path, meant)]; meant == "" || given {
 		return field{}, false
 	}
-	d.lines[JoinField(path, meant)] = k.Line
+	d.lines[JoinField(path, meant)] = d.at(k)
 	return fields[meant], true
 }
 
@@ -183,7 +192,7 @@ func (d *decoder) mapping(path string, n *yaml.Node, f func(key string, k, v *ya
 			continue
 		}
 		seen[key] = k.Line
-		d.lines[JoinField(path, key)] = k.Line
+		d.lines[JoinField(path, key)] = d.at(k)
 		own = append(own, k, v)
 	}
 	for i := 0; i < len(own); i += 2 {
@@ -227,7 +236,7 @@ func (d *decoder) merge(path string, from *yaml.Node, seen map[string]int, f fun
 		seen[key] = k.Line
 		here := *k
 		here.Line = line // the line of the merge key: the value may be valid where it is defined
-		d.lines[JoinField(path, key)] = line
+		d.lines[JoinField(path, key)] = Position{Line: line}
 		f(key, &here, v)
 	}
 	for _, m := range further {
@@ -303,13 +312,13 @@ func kindName(n *yaml.Node) string {
 func (pos Positions) Missing(example string, fields ...string) Problems {
 	var out Problems
 	for _, f := range fields {
-		line, ok := pos[f]
+		at, ok := pos[f]
 		switch {
 		case !ok:
-			out = append(out, Problem{Field: f, Line: pos.Line(f), Reason: "is required, for example " + example})
-		case line < 0:
-			out = append(out, Problem{Field: f, Line: -line, Reason: "is empty; write a number, for example " + example})
+			out = append(out, Problem{Field: f, Reason: "is required, for example " + example})
+		case at.Empty:
+			out = append(out, Problem{Field: f, Reason: "is empty; write a number, for example " + example})
 		}
 	}
-	return out
+	return pos.Locate(out)
 }

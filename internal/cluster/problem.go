@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,19 +18,26 @@ type Problem struct {
 	Reason string `json:"reason"`
 	// Line in the file, counted from 1; 0 when there is no file.
 	Line int `json:"line,omitempty"`
+	// File is the base that has the line; empty for the file itself.
+	File string `json:"file,omitempty"`
 }
 
 // String is the problem on one line.
 func (p Problem) String() string {
+	place := p.File
 	switch {
-	case p.Field == "" && p.Line > 0:
-		return fmt.Sprintf("line %d: %s", p.Line, p.Reason)
-	case p.Field == "":
-		return p.Reason
+	case p.Line > 0 && p.File != "":
+		place += ":" + strconv.Itoa(p.Line)
 	case p.Line > 0:
-		return fmt.Sprintf("%s (line %d): %s", p.Field, p.Line, p.Reason)
+		place = "line " + strconv.Itoa(p.Line)
+	}
+	switch {
+	case p.Field == "" && place == "":
+		return p.Reason
+	case p.Field == "" || place == "":
+		return p.Field + place + ": " + p.Reason
 	default:
-		return p.Field + ": " + p.Reason
+		return fmt.Sprintf("%s (%s): %s", p.Field, place, p.Reason)
 	}
 }
 
@@ -75,9 +84,9 @@ func (p Problems) With(later Problems) Problems {
 	return out
 }
 
-// ByLine returns problems in the order of the file, those without a line first.
+// ByLine returns problems in the order of the file, those without a line first, and then those of its bases.
 func (p Problems) ByLine() Problems {
-	return slices.SortedStableFunc(slices.Values(p), func(a, b Problem) int { return a.Line - b.Line })
+	return slices.SortedStableFunc(slices.Values(p), func(a, b Problem) int { return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line) })
 }
 
 // Has reports whether the field itself, or anything inside it, has a problem.
@@ -85,39 +94,65 @@ func (p Problems) Has(field string) bool {
 	return slices.ContainsFunc(p, func(x Problem) bool { return within(x.Field, field) })
 }
 
-// Positions maps field paths to lines of the file. The line of an empty field is negative.
-type Positions map[string]int
+// Position is where a field is written.
+type Position struct {
+	// File is the base that has the field; empty for the file itself.
+	File string
+	// Line is counted from 1.
+	Line int
+	// Empty says that the field has no value.
+	Empty bool
+}
+
+// Positions maps field paths to their places.
+type Positions map[string]Position
 
 func (pos Positions) markEmpty(field string) {
-	if line := pos[field]; line > 0 {
-		pos[field] = -line
-	}
+	at := pos[field]
+	at.Empty = true
+	pos[field] = at
 }
 
 // Empty reports whether a field is in the file without a value.
-func (pos Positions) Empty(field string) bool { return pos[field] < 0 }
+func (pos Positions) Empty(field string) bool { return pos[field].Empty }
 
-// Line returns the line of a field, or of the nearest field around it; 0 when
-// nothing is known.
-func (pos Positions) Line(field string) int {
-	for field != "" {
-		if line, ok := pos[field]; ok {
-			return max(line, -line)
+// Nearest returns the position of a field, or of the nearest field around it; zero when nothing is known.
+func (pos Positions) Nearest(field string) Position {
+	for ; field != ""; field = parent(field) {
+		if at, ok := pos[field]; ok {
+			return at
 		}
-		field = parent(field)
 	}
-	return 0
+	return Position{}
 }
 
-// Locate fills in the lines of problems that have none.
+// Line returns the line of Nearest.
+func (pos Positions) Line(field string) int { return pos.Nearest(field).Line }
+
+// Locate fills in the files and lines of problems that have none.
 func (pos Positions) Locate(p Problems) Problems {
 	out := slices.Clone(p)
-	for i := range out {
-		if out[i].Line == 0 {
-			out[i].Line = pos.Line(out[i].Field)
+	for i, x := range out {
+		if x.Line == 0 && x.File == "" {
+			at := pos.Nearest(x.Field)
+			out[i].File, out[i].Line = at.File, at.Line
 		}
 	}
 	return out
+}
+
+// Shift moves the positions of a list's items back, after n items were put before them.
+func (pos Positions) Shift(list string, n int) {
+	moved := Positions{}
+	for field, at := range pos {
+		if rest, ok := strings.CutPrefix(field, list+"["); ok {
+			number, inner, _ := strings.Cut(rest, "]")
+			i, _ := strconv.Atoi(number) // index has written it
+			moved[index(list, i+n)+inner] = at
+			delete(pos, field)
+		}
+	}
+	maps.Copy(pos, moved)
 }
 
 // JoinField appends a key to a path. Keys with dots, brackets or quotes are quoted in brackets.

@@ -28,10 +28,11 @@ type Written struct {
 
 // Complete adds to a request where the spec and its pool say that the cluster is. Errors are cluster.Problems.
 func (w Written) Complete(req Request) (Request, error) {
-	c, pos, err := cluster.Decode(w.Spec)
+	m, err := specfile.Decode(w.Files, w.Spec)
 	if err != nil {
 		return req, err
 	}
+	c := m.Cluster
 	s := c.Normalise().Spec
 	var problems cluster.Problems
 	if !s.Talos.IsPlain() || s.Cloud.Pool.File == "" && s.Cloud.Pool.Inline == "" {
@@ -42,17 +43,17 @@ func (w Written) Complete(req Request) (Request, error) {
 		problems.Add("spec", "has manifests, secrets or addons, but an import changes nothing in Kubernetes; add them afterwards")
 	}
 	if problems = problems.With(c.Validate()); len(problems) > 0 {
-		return req, pos.Locate(problems)
+		return req, specfile.Locate(w.Files, m, problems)
 	}
 	body := []byte(s.Cloud.Pool.Inline)
 	if file := s.Cloud.Pool.File; file != "" {
 		if body, err = fs.ReadFile(w.Files, file); err != nil {
-			return req, pos.Locate(cluster.Problems{{Field: cluster.PoolField, Reason: "cannot be read: " + err.Error()}})
+			return req, specfile.Locate(w.Files, m, cluster.Problems{{Field: cluster.PoolField, Reason: "cannot be read: " + err.Error()}})
 		}
 	}
 	pool, err := cluster.DecodePool(body)
 	if err != nil {
-		return req, pos.Locate(check.PoolProblems(s.Cloud.Pool.File, err))
+		return req, specfile.Locate(w.Files, m, check.PoolProblems(s.Cloud.Pool.File, err))
 	}
 	req.Endpoint, req.Listed = s.Endpoint.Address, map[string]string{}
 	for _, m := range pool.Spec.Machines {
@@ -72,10 +73,11 @@ type Proven struct {
 // Prove checks a spec, and renders the config of each node from it. There is no way around a difference. Errors: cluster.Problems;
 // Conflict with the nodes that differ and the paths of their fields, never with values; those of Describe.
 func (w Written) Prove(ctx context.Context, c Cluster) (Proven, error) {
-	spec, _, err := cluster.Decode(w.Spec)
+	m, err := specfile.Decode(w.Files, w.Spec)
 	if err != nil {
 		return Proven{}, err
 	}
+	spec := m.Cluster
 	p := proof{Proven: Proven{Withheld: map[string]secrets.Value{}}, c: c, named: spec.Sources()}
 	p.again = sync.OnceValues(func() (Description, error) { return Describe(spec.Metadata.Name, c) })
 	p.Loaded, err = specfile.Reader{Files: w.Files, Stored: p.withheld, Running: true}.Read(ctx, w.Spec)

@@ -32,13 +32,20 @@ const (
 	archiveField = ".rendered.archive"
 )
 
-// presets replaces the presets of a spec by their settings.
-func (r Reader) presets(ctx context.Context, c *cluster.Cluster) cluster.Problems {
+// expandPresets replaces the presets of a spec by their settings. The positions follow the file's values, which come after a preset's.
+func expandPresets(ctx context.Context, r Reader, c *cluster.Cluster, pos cluster.Positions) cluster.Problems {
 	if !slices.ContainsFunc(c.Spec.Addons, func(a cluster.Addon) bool { return a.Preset != "" }) {
 		return nil
 	}
 	has, _ := r.existing(ctx, c.Metadata.Name) // rendering reports a store that cannot be read
-	return preset.Expand(c, cmp.Or(c.Spec.Talos.Contract, has.Spec.Talos.Contract, cluster.MinorOf(c.Spec.Talos.Version)))
+	written := slices.Clone(c.Spec.Addons)
+	problems := preset.Expand(c, cmp.Or(c.Spec.Talos.Contract, has.Spec.Talos.Contract, cluster.MinorOf(c.Spec.Talos.Version)))
+	for i, a := range c.Spec.Addons {
+		if own := len(written[i].Values); own > 0 && len(a.Values) > own {
+			pos.Shift(fmt.Sprintf("spec.addons[%d].values", i), len(a.Values)-own)
+		}
+	}
+	return problems
 }
 
 // addons pins the charts of the addons whose fields are valid, and checks those that change by rendering them.

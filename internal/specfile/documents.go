@@ -21,12 +21,15 @@ const fetchTimeout = time.Minute
 
 // Beside returns the files that a spec in a folder of files can name: by paths relative to that folder, which do
 // not lead out of files.
-func Beside(files fs.FS, folder string) fs.FS { return beside{files, folder} }
+func Beside(files fs.FS, folder string) Folder { return beside{files, folder} }
 
 type beside struct {
 	files  fs.FS
 	folder string
 }
+
+// PathOf implements Folder.
+func (b beside) PathOf(name string) string { return path.Join(b.folder, name) }
 
 // Open implements fs.FS.
 func (b beside) Open(name string) (fs.File, error) {

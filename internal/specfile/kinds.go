@@ -46,9 +46,8 @@ func noSpec(c cluster.Cluster, pos cluster.Positions) string {
 // specVersion finds the first line of a spec in a file that cannot be decoded.
 var specVersion = regexp.MustCompile(`(?m)^[\s{]*"?apiVersion"?\s*:\s*["']?ichor\.dev/`)
 
-// kindField finds Ichor's kinds in a file that cannot be decoded. The first group is what precedes the field in its line.
-var kindField = regexp.MustCompile(`(?m)^([^#\n]*?)\bkind["']?[\s\p{Z}]*[:=][\s\p{Z}]*["'“‘]?(` +
-	strings.Join([]string{cluster.PoolKind, cluster.BaseKind, cluster.WavesKind, cluster.Kind}, "|") + `)\b`)
+// kindField finds kinds in a file that cannot be decoded. The first group is what precedes the field in its line.
+var kindField = regexp.MustCompile(`(?m)^([^#\n]*?)\bkind["']?[\s\p{Z}]*[:=][\s\p{Z}]*["'“‘]?(\w+)`)
 
 // writtenKind returns the outermost kind in a text. That of a pool within a spec is indented further.
 func writtenKind(text []byte) (kind string) {
@@ -62,7 +61,7 @@ func writtenKind(text []byte) (kind string) {
 }
 
 // KindOf returns which of Ichor's files a file is meant to be, even if it has mistakes: cluster.Kind, BaseKind, WavesKind or PoolKind.
-// It is empty for other files, such as manifests and patches. An unknown kind with Ichor's apiVersion counts as a cluster.
+// It is empty for other files, such as manifests and patches. A kind that resembles no other counts as a cluster, so that it is reported.
 func KindOf(data []byte) string {
 	c, pos, _ := cluster.Decode(data) // its problems come later
 	text, bad := cluster.Text(data)
@@ -71,19 +70,24 @@ func KindOf(data []byte) string {
 	}
 	_, hasVersion := pos["apiVersion"]
 	_, hasSpec := pos["spec"]
+	_, hasWaves := pos["waves"]
 	kind := c.Kind
-	if len(pos) == 0 || strings.HasPrefix(c.APIVersion, "ichor.dev/") && kind != cluster.Kind && ownKinds[kind] == "" && pos.Line("kind") > 0 {
+	if len(pos) == 0 {
 		kind = writtenKind(text)
 	}
-	switch {
+	switch meant := cluster.Closest(strings.Trim(kind, "“”‘’"), ownKinds); {
 	case hasVersion && !strings.HasPrefix(c.APIVersion, "ichor.dev/"):
 		return ""
 	case ownKinds[kind] != "":
 		return kind
-	case hasVersion, hasSpec && c.Kind == cluster.Kind, specVersion.Match(text):
-		return cluster.Kind
+	case !hasVersion && (!hasSpec || kind != cluster.Kind) && !specVersion.Match(text):
+		return ""
+	case meant != "":
+		return meant
+	case hasWaves && !hasSpec && kind != cluster.Kind:
+		return cluster.WavesKind
 	}
-	return ""
+	return cluster.Kind
 }
 
 // IsSpec reports whether a file is meant to be a cluster spec, even if it has mistakes. Other YAML files, such as

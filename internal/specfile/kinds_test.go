@@ -22,6 +22,9 @@ func TestKindOf(t *testing.T) {
 		head + "kind: Cluster\nspec:\n\tinline: |\n    kind: ClusterBase\n":     cluster.Kind,
 		head + "kind: Clutser\n":                                                cluster.Kind,
 		"apiVersion: example.com/v1\nkind: Waves\n":                             "",
+		head + "kind: clusterbase\n":                                            cluster.BaseKind,
+		head + "waves: [{name: rest}]\n":                                        cluster.WavesKind,
+		head + "kind: Clutser\nspec: {a: 'kind: MachinePool'}\n":                cluster.Kind,
 		"machine: {}\n": "",
 	} {
 		if got := KindOf([]byte(text)); got != want || IsSpec([]byte(text)) != (want == cluster.Kind) {

@@ -16,7 +16,7 @@ import (
 )
 
 // pool completes the pool that load has read, so that its document has the patches of its machines. A pool with problems is left out.
-func (r Reader) pool(ctx context.Context, l *Loaded) cluster.Problems {
+func (r Reader) pool(ctx context.Context, l *Loaded, written cluster.Positions) cluster.Problems {
 	src := &l.Cluster.Spec.Cloud.Pool
 	body, read := l.Documents[cluster.PoolField]
 	if !read {
@@ -31,7 +31,8 @@ func (r Reader) pool(ctx context.Context, l *Loaded) cluster.Problems {
 		err = pos.Locate(r.Policy.checkPool(pool)).Err()
 	}
 	if err == nil && !isWhole(pool) {
-		if err = pos.Locate(r.inlinePatches(ctx, l, pool)).Err(); err == nil {
+		folder := path.Dir(filepath.ToSlash(cmp.Or(src.File, written[cluster.PoolField+".inline"].File)))
+		if err = pos.Locate(r.inlinePatches(ctx, l, pool, folder)).Err(); err == nil {
 			body, err = encodePool(pool)
 		}
 		src.SHA256 = "" // it was that of the file alone
@@ -69,15 +70,16 @@ func isWhole(pool cluster.Pool) bool {
 var poolTooLarge = cluster.Problem{Reason: fmt.Sprintf("the machines and their patches have more than %d bytes; "+
 	"move patches that many machines share to their node group", cluster.MaxDocument)}
 
-// inlinePatches replaces the patches of a pool's machines by their text.
-func (r Reader) inlinePatches(ctx context.Context, l *Loaded, pool cluster.Pool) (out cluster.Problems) {
+// inlinePatches replaces the patches of a pool's machines by their text. Their files are relative to folder: that of the pool, or of the spec
+// or base that has the pool inline.
+func (r Reader) inlinePatches(ctx context.Context, l *Loaded, pool cluster.Pool, folder string) (out cluster.Problems) {
 	size, known := 0, map[cluster.Source][]byte{}
 	for i, m := range pool.Spec.Machines {
 		for j, s := range m.Patches {
 			body, read := known[s]
 			if !read {
 				var err error
-				if body, err = r.patchOfPool(ctx, l, s); err != nil {
+				if body, err = r.patchOfPool(ctx, l, s, folder); err != nil {
 					out.Add(fmt.Sprintf("spec.machines[%d].patches[%d]", i, j), "%v", err)
 				}
 				known[s] = body
@@ -92,8 +94,8 @@ func (r Reader) inlinePatches(ctx context.Context, l *Loaded, pool cluster.Pool)
 	return out
 }
 
-// patchOfPool reads a patch of a machine. Its file is relative to that of the pool, or to the spec that has the pool inline.
-func (r Reader) patchOfPool(ctx context.Context, l *Loaded, s cluster.Source) ([]byte, error) {
+// patchOfPool reads a patch of a machine.
+func (r Reader) patchOfPool(ctx context.Context, l *Loaded, s cluster.Source, folder string) ([]byte, error) {
 	pool := l.Cluster.Spec.Cloud.Pool
 	switch {
 	case s.Ref != "":
@@ -101,7 +103,7 @@ func (r Reader) patchOfPool(ctx context.Context, l *Loaded, s cluster.Source) ([
 	case s.File != "" && pool.URL != "":
 		return nil, errors.New("is a file, which a pool behind a URL cannot name; use url or inline")
 	case s.File != "" && !filepath.IsAbs(s.File):
-		s.File = path.Join(path.Dir(filepath.ToSlash(pool.File)), s.File)
+		s.File = path.Join(folder, s.File)
 	}
 	body, err := r.document(ctx, s)
 	switch sum := cluster.Digest(body); {

@@ -28,7 +28,7 @@ type Loaded struct {
 
 // Reader reads specs.
 type Reader struct {
-	// Files has the files of documents, by the path that the spec gives.
+	// Files has the files of documents, by the path that the spec gives. A spec can have bases only if it is a Folder.
 	Files fs.FS
 	// Record returns the record of the cluster with a name, NotFound if there is none. nil knows no cluster.
 	Record func(ctx context.Context, name string) (cluster.Record, error)
@@ -47,23 +47,17 @@ type Reader struct {
 }
 
 // Read reads a spec and its documents and checks everything. All problems come at once, as cluster.Problems with
-// lines. Other errors are those of the store, if the verdict depends on it.
+// lines, and with the files of those in bases. Other errors are those of the store, if the verdict depends on it.
 func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
-	if why := cluster.ForeignFile(data); why != "" {
-		return Loaded{}, cluster.Problems{{Reason: why}}
-	}
-	c, pos, err := cluster.Decode(data)
-	var problems cluster.Problems
-	if errors.As(err, &problems) && len(pos) == 0 {
-		return Loaded{}, problems // nothing was read
-	}
-	if why := noSpec(c, pos); why != "" {
-		return Loaded{}, cluster.Problems{{Reason: why}}
+	m, problems := decode(r.Files, data)
+	c, pos := m.Cluster, m.Positions
+	if len(pos) == 0 {
+		return Loaded{Cluster: c}, Locate(r.Files, m, problems)
 	}
 	if err := r.defaults(ctx, &c, pos); err != nil {
 		return Loaded{Cluster: c}, err
 	}
-	later := append(missingNumbers(c, pos), r.presets(ctx, &c)...)
+	later := append(missingNumbers(c, pos), expandPresets(ctx, r, &c, pos)...)
 	l := Loaded{Cluster: c, Documents: map[string][]byte{}}
 	later = append(later, r.Policy.check(c)...)
 	structure := problems.With(c.Validate())
@@ -76,7 +70,7 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 		}
 	}
 	if !structure.Has(cluster.PoolField) && !later.Has(cluster.PoolField) {
-		later = append(later, r.pool(ctx, &l)...)
+		later = append(later, r.pool(ctx, &l, pos)...)
 	}
 	later = append(later, r.addons(ctx, &l, func(field string) bool { return structure.Has(field) || later.Has(field) })...)
 	first := problems.With(later)
@@ -89,14 +83,14 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 		return l, fmt.Errorf("find out which cloud controller manager the cluster has: %w", err)
 	}
 	found, err := r.review(ctx, l)
-	all := pos.Locate(first.With(slices.Concat(found.Problems, found.Flaws)))
+	all := Locate(r.Files, m, first.With(slices.Concat(found.Problems, found.Flaws)))
 	if len(first)+len(found.Flaws) > 0 {
 		all = all.ByLine()
 	}
 	if err != nil && len(first)+len(found.Problems) == 0 {
 		return l, fmt.Errorf("%s; that is accepted if the cluster has it already, which is not known: %w", all.Error(), err)
 	}
-	l.Warnings = pos.Locate(append(l.Warnings, found.Warnings...))
+	l.Warnings = Locate(r.Files, m, slices.Concat(m.Warnings, l.Warnings, found.Warnings))
 	return l, all.Err()
 }
 

@@ -1,0 +1,3 @@
+machine:
+  sysctls:
+    fs.inotify.max_user_instances: "8192"
