@@ -8,3 +8,8 @@ import _ "embed"
 //
 //go:embed cluster.schema.json
 var ClusterSchema []byte
+
+// BaseSchema is that of a base, generated with it.
+//
+//go:embed base.schema.json
+var BaseSchema []byte

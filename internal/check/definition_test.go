@@ -76,6 +76,11 @@ func definition(t *testing.T) []byte {
 	column := func(name, path, kind string, priority int) object {
 		return object{"name": name, "jsonPath": path, "type": kind, "priority": priority}
 	}
+	// The API server would drop unknown fields, and it skips rules with messages for a spec that lacks a field. It always shows a pattern.
+	onlyInFiles := object{
+		"type": "array", "description": "Only files can have bases. Use the merged spec that ichor spec publish prints.",
+		"items": object{"type": "string", "pattern": "^$nothing: a custom resource cannot have bases; use the output of ichor spec publish"},
+	}
 	ready := `.status.conditions[?(@.type=="Ready")].`
 	out, err := yaml.Marshal(object{
 		"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -98,6 +103,7 @@ func definition(t *testing.T) []byte {
 						"apiVersion": object{"type": "string"}, "kind": object{"type": "string"},
 						"metadata": object{"type": "object", "properties": object{"name": name}},
 						"spec":     structural(schema.Defs, schema.Defs["Spec"].(object)),
+						"bases":    onlyInFiles, "without": onlyInFiles,
 						// Flux takes an object without a status for ready.
 						"status": object{"type": "object", "default": object{"observedGeneration": -1}, "properties": object{
 							"observedGeneration": object{"type": "integer", "format": "int64"},

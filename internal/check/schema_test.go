@@ -26,6 +26,7 @@ var update = flag.Bool("update", false, "write generated files")
 
 const (
 	schemaFile      = "../../docs/reference/cluster.schema.json"
+	baseSchemaFile  = "../../docs/reference/base.schema.json"
 	poolSchemaFile  = "../../docs/reference/pool.schema.json"
 	wavesSchemaFile = "../../docs/reference/waves.schema.json"
 )
@@ -71,10 +72,10 @@ func generateWaves(t *testing.T) []byte {
 	return encodeSchema(t, s)
 }
 
-// generate adds to the schema of specs what struct tags cannot say.
-func generate(t *testing.T) []byte {
+// specSchema adds to the schema of specs what struct tags cannot say.
+func specSchema(t *testing.T) *generator.Schema {
 	t.Helper()
-	s := schemaOf(t, &cluster.Cluster{})
+	s := schemaOf(t, &cluster.File{})
 	s.Definitions["Cloud"].Required = []string{"provider"}
 	s.Definitions["Cloud"].AnyOf = []*generator.Schema{{Required: []string{"zone"}}, {Required: []string{"pool"}}}
 	s.ID = "https://ichor.dev/schemas/v1alpha1/cluster.schema.json"
@@ -98,7 +99,7 @@ func generate(t *testing.T) []byte {
 	s.Definitions["PrometheusGate"].OneOf = []*generator.Schema{{Required: []string{"service"}}, {Required: []string{"url"}}}
 	s.Definitions["PrometheusGate"].AnyOf = []*generator.Schema{{Required: []string{"min"}}, {Required: []string{"max"}}}
 	s.Definitions["Network"].Not = &generator.Schema{Required: []string{"cidr", "existing"}}
-	return encodeSchema(t, s)
+	return s
 }
 
 func encodeSchema(t *testing.T, s *generator.Schema) []byte {
@@ -111,7 +112,9 @@ func encodeSchema(t *testing.T, s *generator.Schema) []byte {
 }
 
 func TestSchemaIsGenerated(t *testing.T) {
-	for file, want := range map[string][]byte{schemaFile: generate(t), poolSchemaFile: generatePool(t), wavesSchemaFile: generateWaves(t)} {
+	for file, want := range map[string][]byte{
+		schemaFile: generate(t), baseSchemaFile: generateBase(t), poolSchemaFile: generatePool(t), wavesSchemaFile: generateWaves(t),
+	} {
 		if *update {
 			if err := os.WriteFile(file, want, 0o644); err != nil {
 				t.Fatal(err)

@@ -19,7 +19,7 @@ import (
 )
 
 // TestCustomResourceRights does all that a worker does with Cluster objects, with no more rights than the chart gives to it.
-// The API server accepts the examples as they are.
+// The API server accepts the examples as they are, except those with bases.
 func TestCustomResourceRights(t *testing.T) {
 	c := newCluster(t)
 	c.define(t, filepath.Join(root(t), chart, "files", "clusters.ichor.dev.yaml"))
@@ -35,15 +35,19 @@ func TestCustomResourceRights(t *testing.T) {
 			account = "system:serviceaccount:" + namespace + ":" + o.GetName()
 		}
 	}
-	for _, file := range []string{"demo.yaml", "ha.yaml", "aws/demo.yaml"} {
+	const withBases = "fleet/clusters/prod-lpg.yaml"
+	for _, file := range []string{"demo.yaml", "ha.yaml", "aws/demo.yaml", withBases} {
 		body, err := os.ReadFile(filepath.Join(root(t), "examples", file))
 		if err != nil {
 			t.Fatal(err)
 		}
 		example := decode(t, string(body))[0]
 		example.SetNamespace("tenants")
-		if _, err := c.apply(t.Context(), example, nil); err != nil {
+		switch _, err := c.apply(t.Context(), example, nil); {
+		case file != withBases && err != nil:
 			t.Errorf("%s is refused: %v", file, err)
+		case file == withBases && (err == nil || !strings.Contains(err.Error(), "a custom resource cannot have bases")):
+			t.Errorf("%s: the answer is %v", file, err)
 		}
 	}
 

@@ -54,6 +54,14 @@ spec:
         properties:
           apiVersion:
             type: string
+          bases:
+            description: Only files can have bases. Use the merged spec that ichor
+              spec publish prints.
+            items:
+              pattern: '^$nothing: a custom resource cannot have bases; use the output
+                of ichor spec publish'
+              type: string
+            type: array
           kind:
             type: string
           metadata:
@@ -1281,6 +1289,14 @@ spec:
                 description: Version that the cluster got last.
                 type: string
             type: object
+          without:
+            description: Only files can have bases. Use the merged spec that ichor
+              spec publish prints.
+            items:
+              pattern: '^$nothing: a custom resource cannot have bases; use the output
+                of ichor spec publish'
+              type: string
+            type: array
         required:
         - spec
         type: object
