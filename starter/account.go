@@ -80,6 +80,8 @@ type planTemporal struct {
 	offline bool
 	// connected is the client of a command that acts on the plan, which must not lack answers because a second connection was late.
 	connected client.Client
+	// unreached is why Temporal has not answered before, so that the plans of a folder do not each wait for it.
+	unreached error
 }
 
 // reach returns a client and what ends its use, or why Temporal is not asked.
@@ -87,6 +89,8 @@ func (r planTemporal) reach(ctx context.Context, a *app) (t client.Client, done 
 	switch {
 	case r.offline:
 		return nil, nil, errors.New("--offline")
+	case r.unreached != nil:
+		return nil, nil, r.unreached
 	case r.connected != nil:
 		return r.connected, func() {}, nil
 	}

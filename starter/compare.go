@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,7 +47,7 @@ func (a *app) compare(ctx context.Context, files ...string) error {
 	for _, name := range files {
 		l, err := a.loadSpec(ctx, name)
 		if err != nil {
-			bad = append(bad, badFile{a.specName(), err})
+			bad = append(bad, badFile{file: a.specName(), err: err})
 			continue
 		}
 		sides = append(sides, compare.File{Name: a.specName(), Cluster: l.Cluster, Bodies: l.Documents})
@@ -94,6 +95,8 @@ func verdict(r compare.Result) error {
 type badFile struct {
 	file string
 	err  error
+	// affects has the clusters that have each problem of a base.
+	affects map[cluster.Problem][]string
 }
 
 // badFiles is everything that is wrong with several files.
@@ -119,7 +122,11 @@ func (b badFiles) located() []map[string]any {
 			problems = cluster.Problems{{Reason: f.err.Error()}}
 		}
 		for _, p := range problems {
-			out = append(out, map[string]any{"file": f.file, "field": p.Field, "reason": p.Reason, "line": p.Line})
+			entry := map[string]any{"file": cmp.Or(p.File, f.file), "field": p.Field, "reason": p.Reason, "line": p.Line}
+			if clusters := f.affects[p]; len(clusters) > 0 {
+				entry["clusters"] = clusters
+			}
+			out = append(out, entry)
 		}
 	}
 	return out

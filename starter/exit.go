@@ -91,6 +91,7 @@ func exitCode(err error) int {
 	var ended *runError
 	var problems cluster.Problems
 	var open unanswered
+	var folder folderRefused
 	switch {
 	case err == nil:
 		return exitOK
@@ -98,6 +99,8 @@ func exitCode(err error) int {
 		return exitInterrupted
 	case errors.As(err, &usage):
 		return exitUsage
+	case errors.As(err, &folder):
+		return folder.code
 	case errors.As(err, &open):
 		return exitUnanswered
 	case errors.As(err, &problems):
@@ -163,7 +166,7 @@ func (ui *console) report(err error) int {
 		}
 	}
 	if isSpec {
-		files, several = badFiles{{ui.specName(), problems}}, true
+		files, several = badFiles{{file: ui.specName(), err: problems}}, true
 	}
 	if several {
 		for _, f := range files {
@@ -174,6 +177,9 @@ func (ui *console) report(err error) int {
 			fmt.Fprintf(ui.err, "ichor: %s is not valid\n", f.file)
 			for _, p := range problems {
 				fmt.Fprintf(ui.err, "  %s\n", p)
+				if clusters := f.affects[p]; len(clusters) > 0 {
+					fmt.Fprintf(ui.err, "    affects %s\n", printable(someNames(clusters)))
+				}
 			}
 		}
 		return code

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"path/filepath"
 	"slices"
 
 	"go.temporal.io/sdk/client"
@@ -77,7 +76,7 @@ func (i importCommands) prove(ctx context.Context, file string) (c importer.Clus
 	if err != nil {
 		return c, proven, err
 	}
-	w := importer.Written{Files: hostFiles(filepath.Dir(file))}
+	w := importer.Written{Files: filesOf(file)}
 	if w.Spec, err = i.readSpec(file); err != nil {
 		return c, proven, usageError{err}
 	}

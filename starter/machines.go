@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -39,10 +38,10 @@ func (a *app) loadPool(ctx context.Context, file string) (cluster.Pool, error) {
 	if err != nil {
 		return cluster.Pool{}, usageError{err}
 	}
-	if c, _, _ := cluster.Decode(data); c.Kind != cluster.Kind { // only the kind matters here
+	if c, _, _ := cluster.Decode(data); c.Kind != cluster.Kind && c.Kind != cluster.BaseKind { // only the kind matters here
 		return cluster.DecodePool(data)
 	}
-	r := a.store.specReader(hostFiles(filepath.Dir(file)))
+	r := a.store.specReader(filesOf(file))
 	r.SkipUnreachable = true
 	l, err := r.Read(ctx, data)
 	if err != nil {

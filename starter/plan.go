@@ -113,6 +113,10 @@ The effects, with their names in JSON:
   none           the field is only used at creation
   refused        the field cannot be changed
 
+For a folder, plan checks all files as ichor validate does, and then groups clusters with
+equal changes. The exit code is the lowest of the clusters' codes other than 0. JSON has
+groups (clusters, summary, changes) and plans: each cluster's plan with file, exitCode and error.
+
 -o markdown prints a pull request comment of at most 60,000 bytes.
 
 JSON: changes (field, from, to, effect, machines, note), configs (group, reboots, replaces,
@@ -121,12 +125,16 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 (the run that apply cancels), onlyLabels (apply starts no operation) and planDigest.`,
 		Args: cobra.NoArgs,
 	}
-	file := fileFlag(c)
+	file := fileOrFolderFlag(c)
 	offline := c.Flags().Bool("offline", false, "do not contact Temporal, the cloud or nodes")
 	var flags strategyFlags
 	flags.add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		ctx := cmd.Context()
+		via := planTemporal{offline: *offline}
+		if a.strategyWords = typedStrategy(cmd); isFolder(*file) {
+			return planFolder(ctx, a, *file, &flags, via)
+		}
 		l, err := a.loadSpec(ctx, *file)
 		if err != nil {
 			return err
@@ -135,8 +143,7 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 		if err != nil {
 			return err
 		}
-		a.specFile, a.isStrategy, a.strategyWords = *file, false, typedStrategy(cmd)
-		via := planTemporal{offline: *offline}
+		a.specFile, a.isStrategy = *file, false
 		answer, err := a.planSpec(ctx, l, via)
 		if err != nil {
 			return err
@@ -394,15 +401,23 @@ func (p planAnswer) printUnready(out io.Writer) error {
 	return nil
 }
 
+// notAskedText says what was not asked, and why; it is empty if all was.
+func (p planAnswer) notAskedText() string {
+	switch {
+	case p.NotAsked == "":
+		return ""
+	case p.Exists == cluster.PhaseReady:
+		return "The numbers of machines are not known: " + p.NotAsked
+	case p.wanted.Spec.Cloud.HasPool():
+		return "The machines were not checked: " + p.NotAsked
+	}
+	return "The account was not checked: " + p.NotAsked
+}
+
 // printUnknown says what was not asked, and which operation may still change the plan.
 func (p planAnswer) printUnknown(out io.Writer) {
-	switch {
-	case p.NotAsked != "" && p.Exists == cluster.PhaseReady:
-		fmt.Fprintf(out, "\nThe numbers of machines are not known: %s\n", printable(p.NotAsked))
-	case p.NotAsked != "" && p.wanted.Spec.Cloud.HasPool():
-		fmt.Fprintf(out, "\nThe machines were not checked: %s\n", printable(p.NotAsked))
-	case p.NotAsked != "":
-		fmt.Fprintf(out, "\nThe account was not checked: %s\n", printable(p.NotAsked))
+	if text := p.notAskedText(); text != "" {
+		fmt.Fprintf(out, "\n%s\n", printable(text))
 	}
 	if len(p.Unknown) > 0 {
 		fmt.Fprintln(out, "\nUnknown:")

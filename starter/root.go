@@ -50,6 +50,10 @@ applied), 130 interrupted (the operation continues).`,
 }
 
 // fileFlag is the spec file of a command.
+func fileOrFolderFlag(c *cobra.Command) *string {
+	return c.Flags().StringP("file", "f", "", "the cluster spec, or a folder of specs; - for standard input")
+}
+
 func fileFlag(c *cobra.Command) *string {
 	return c.Flags().StringP("file", "f", "", "the cluster spec; - for standard input")
 }

@@ -3,6 +3,7 @@ package starter
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -25,23 +26,31 @@ type loaded = specfile.Loaded
 // loadSpec reads a spec and its documents and checks everything. All problems
 // come at once, as cluster.Problems with lines.
 func (a *app) loadSpec(ctx context.Context, file string) (loaded, error) {
-	return a.checkSpec(ctx, file, false)
+	data, err := a.openSpec(file)
+	if err != nil {
+		return loaded{}, err
+	}
+	return a.store.specReader(filesOf(file)).Read(ctx, data)
 }
 
-// checkSpec is loadSpec, which can leave out what is on hosts that do not answer.
-func (a *app) checkSpec(ctx context.Context, file string, skipUnreachable bool) (loaded, error) {
-	a.specFile = file
-	if file == "" {
-		return loaded{}, usageError{errors.New("which spec? give it with -f FILE, or -f - for standard input")}
+// openSpec returns the text of the file that a command is about.
+func (ui *console) openSpec(file string) ([]byte, error) {
+	if ui.specFile = file; file == "" {
+		return nil, usageError{errors.New("which spec? give it with -f FILE, or -f - for standard input")}
 	}
-	data, err := a.readSpec(file)
+	data, err := ui.readSpec(file)
 	if err != nil {
-		return loaded{}, usageError{err}
+		return nil, usageError{err}
 	}
-	// For standard input, paths are relative to the current folder.
-	r := a.store.specReader(hostFiles(filepath.Dir(file)))
-	r.SkipUnreachable = skipUnreachable
-	return r.Read(ctx, data)
+	return data, nil
+}
+
+// filesOf returns the files that a spec can name. For standard input, paths are relative to the current folder, and there are no bases.
+func filesOf(file string) fs.FS {
+	if file == "-" {
+		return struct{ fs.FS }{hostFiles(".")}
+	}
+	return hostFiles(filepath.Dir(file))
 }
 
 // hostFiles are the files of this machine, by absolute paths or by paths relative to a folder, which may lead out
@@ -49,11 +58,14 @@ func (a *app) checkSpec(ctx context.Context, file string, skipUnreachable bool) 
 type hostFiles string
 
 // Open implements fs.FS.
-func (folder hostFiles) Open(name string) (fs.File, error) {
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(string(folder), name)
+func (folder hostFiles) Open(name string) (fs.File, error) { return os.Open(folder.PathOf(name)) }
+
+// PathOf implements specfile.Folder.
+func (folder hostFiles) PathOf(name string) string {
+	if filepath.IsAbs(name) {
+		return name
 	}
-	return os.Open(name)
+	return filepath.Join(string(folder), name)
 }
 
 // specReader reads specs, and compares them with the clusters in the store, if there is one.
@@ -89,24 +101,33 @@ func (a storeAccess) specReader(files fs.FS) specfile.Reader {
 
 // warningsOf returns all warnings about a spec.
 func warningsOf(l loaded) []plan.Refusal {
-	var out []plan.Refusal
-	for _, w := range l.Warnings {
+	return append(asRefusals(l.Warnings), check.Warnings(l.Cluster.Spec)...)
+}
+
+// asRefusals leaves out the lines of warnings, except in bases, where people would not look.
+func asRefusals(warnings cluster.Problems) (out []plan.Refusal) {
+	for _, w := range warnings {
+		if w.File != "" {
+			w.Reason += fmt.Sprintf(" (%s:%d)", w.File, w.Line)
+		}
 		out = append(out, plan.Refusal{Field: w.Field, Reason: w.Reason})
 	}
-	return append(out, check.Warnings(l.Cluster.Spec)...)
+	return out
 }
 
 func (ui *console) readSpec(file string) ([]byte, error) {
-	in := ui.in
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = f.Close() }() // opened for reading
-		in = f
+	switch {
+	case file == "-":
+		return io.ReadAll(io.LimitReader(ui.in, cluster.MaxDocument+1))
+	case isFolder(file):
+		return nil, fmt.Errorf("%s is a folder; give one of its files", file)
 	}
-	return io.ReadAll(io.LimitReader(in, cluster.MaxDocument+1))
+	return specfile.ReadFile(hostFiles(""), file)
+}
+
+func isFolder(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && info.IsDir() && file != "-"
 }
 
 // publish stores the documents and returns the spec with references to them, which may be sent to Temporal. It

@@ -1,11 +1,15 @@
 package starter
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/docs/reference"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/specfile"
 )
 
 func newValidate(a *app) *cobra.Command {
@@ -17,34 +21,99 @@ lists every problem with its line and field. An invalid setting that the cluster
 uses causes only a warning.
 
 It downloads the charts and documents that the spec names by URL. If a host is unreachable,
-validate warns that they were not checked.`,
+validate warns that they were not checked.
+
+FILE can also be a base, a file of waves, or a folder with at most 1000 clusters. In a folder
+and its subfolders, validate checks all such files, and that no two clusters have one name. A
+problem in a base is listed once, with the clusters that it affects.`,
 		Args: cobra.NoArgs,
 	}
-	file := fileFlag(c)
+	file := fileOrFolderFlag(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		l, err := a.checkSpec(cmd.Context(), *file, true)
-		if err != nil {
-			return err
+		if isFolder(*file) {
+			return validateFolder(cmd.Context(), a, *file)
 		}
-		warnings := warningsOf(l)
-		if a.isJSON() {
-			answer := map[string]any{"valid": true, "name": l.Cluster.Metadata.Name}
-			if len(warnings) > 0 {
-				answer["warnings"] = warnings
-			}
-			return a.printJSON(answer)
-		}
-		fmt.Fprintf(a.out, "%s is valid: cluster %q\n", a.specName(), l.Cluster.Metadata.Name)
-		printRefusals(a.out, "Warnings", warnings)
-		return nil
+		return validateFile(cmd.Context(), a, *file)
 	}
 	return c
 }
 
+func validateFile(ctx context.Context, a *app, file string) error {
+	data, err := a.openSpec(file)
+	if err != nil {
+		return err
+	}
+	var warnings []plan.Refusal
+	answer, what := map[string]any{"valid": true}, ""
+	switch kind := specfile.KindOf(data); kind {
+	case cluster.BaseKind, cluster.WavesKind:
+		answer["kind"] = kind
+		what, err = checkFleetFile(kind, data)
+	default:
+		r := a.store.specReader(filesOf(file))
+		r.SkipUnreachable = true
+		var l loaded
+		if l, err = r.Read(ctx, data); err == nil {
+			answer["name"], what, warnings = l.Cluster.Metadata.Name, fmt.Sprintf("cluster %q", l.Cluster.Metadata.Name), warningsOf(l)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if a.isJSON() {
+		if len(warnings) > 0 {
+			answer["warnings"] = warnings
+		}
+		return a.printJSON(answer)
+	}
+	fmt.Fprintf(a.out, "%s is valid: %s\n", a.specName(), what)
+	printRefusals(a.out, "Warnings", warnings)
+	return nil
+}
+
+// checkFleetFile checks a base or a file of waves by itself, and says what it is.
+func checkFleetFile(kind string, data []byte) (what string, err error) {
+	if kind == cluster.BaseKind {
+		return "a base; its values are checked with the clusters that name it", cluster.CheckBase(data)
+	}
+	w, err := specfile.Reader{}.Waves(data)
+	return count(len(w.Waves), "wave"), err
+}
+
+func validateFolder(ctx context.Context, a *app, folder string) error {
+	f, err := readFolder(ctx, a, folder, true)
+	if err != nil {
+		return err
+	}
+	type valid struct {
+		File     string         `json:"file"`
+		Name     string         `json:"name"`
+		Warnings []plan.Refusal `json:"warnings,omitempty"`
+	}
+	clusters, warnings := []valid{}, findings{}
+	for _, s := range f.specs {
+		clusters = append(clusters, valid{s.file, s.name(), warningsOf(s.loaded)})
+		warnings.add(s.name(), clusters[len(clusters)-1].Warnings...)
+	}
+	if a.isJSON() {
+		return a.printJSON(struct {
+			Valid    bool     `json:"valid"`
+			Clusters []valid  `json:"clusters"`
+			Bases    []string `json:"bases,omitempty"`
+			Waves    []string `json:"waves,omitempty"`
+			Unread   []string `json:"unread,omitempty"`
+		}{true, clusters, f.bases, f.waves, f.unread})
+	}
+	fmt.Fprintf(a.out, "%s is valid: %s, %s, %s of waves\n", folder, count(len(clusters), "cluster"), count(len(f.bases), "base"), count(len(f.waves), "file"))
+	warnings.print(a.out, "Warnings")
+	f.printUnread(a.out)
+	return nil
+}
+
 func newSpec(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "spec", Short: "Publish a spec for other tools, or print the schema", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "spec", Short: "Show or publish a spec, or print the schema", Args: cobra.NoArgs}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	c.AddCommand(newSpecPublish(a), newSpecSchema(a))
+	c.AddCommand(newSpecShow(a), newSpecPublish(a), newSpecSchema(a))
 	return c
 }
 
@@ -53,7 +122,7 @@ func newSpecPublish(a *app) *cobra.Command {
 		Use:   "publish -f FILE",
 		Short: "Store a spec's documents and print the workflow input",
 		Long: `publish uploads a spec's documents, such as patches, to the encrypted store. It prints the
-spec as JSON, with references to the uploaded documents.
+spec as JSON, merged with its bases, and with references to the uploaded documents.
 
 Use the output to start a workflow with another tool, such as the temporal CLI:
 
@@ -83,13 +152,15 @@ Use the output to start a workflow with another tool, such as the temporal CLI:
 }
 
 func newSpecSchema(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "schema",
-		Short: "Print the JSON Schema of the spec, for editors",
-		Args:  cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			_, err := a.out.Write(reference.ClusterSchema)
-			return err
-		},
+	c := &cobra.Command{Use: "schema", Short: "Print the JSON Schema of the spec, for editors", Args: cobra.NoArgs}
+	base := c.Flags().Bool("base", false, "print the schema of a base")
+	c.RunE = func(*cobra.Command, []string) error {
+		schema := reference.ClusterSchema
+		if *base {
+			schema = reference.BaseSchema
+		}
+		_, err := a.out.Write(schema)
+		return err
 	}
+	return c
 }
