@@ -93,7 +93,7 @@ var table = []layer{
 		path: "internal/specfile",
 		may: []string{
 			"internal/catalog", "internal/check", "internal/cluster", "internal/download", "internal/fault", "internal/preset", "internal/secrets",
-			"internal/talos",
+			"internal/plan", "internal/talos",
 		},
 		never: join(temporal, clouds, stores),
 	},
