@@ -93,12 +93,12 @@ func (w *world) read() error {
 	return nil
 }
 
-func (w *world) groups(context.Context, string) ([]string, error) {
+func (w *world) groups(_ context.Context, _ string, known []string) ([]string, error) {
 	defer w.at("groups")
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	ids := slices.Sorted(maps.Keys(w.workflows))
-	return slices.DeleteFunc(ids, func(id string) bool { return w.hidden[id] || w.workflows[id].closed }), w.read()
+	return slices.DeleteFunc(ids, func(id string) bool { return w.hidden[id] || w.workflows[id].closed || slices.Contains(known, id) }), w.read()
 }
 
 func (w *world) describe(ctx context.Context, id string) (description, error) {

@@ -15,9 +15,9 @@ type far struct {
 	way time.Duration
 }
 
-func (f far) groups(ctx context.Context, cluster string) ([]string, error) {
+func (f far) groups(ctx context.Context, cluster string, known []string) ([]string, error) {
 	time.Sleep(f.way)
-	return f.world.groups(ctx, cluster)
+	return f.world.groups(ctx, cluster, known)
 }
 
 func (f far) describe(ctx context.Context, id string) (description, error) {

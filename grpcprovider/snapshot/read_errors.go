@@ -136,11 +136,12 @@ func (s reader) discover() *discovery {
 	}
 	d := &discovery{done: make(chan struct{})}
 	s.discovery = d
+	known := sortedKeys(s.entries)
 	s.background(func(ctx context.Context) {
 		ctx, stop := context.WithTimeout(ctx, listTimeout)
 		defer stop()
 		began := time.Now()
-		ids, err := s.back.groups(ctx, s.cfg.Cluster)
+		ids, err := s.back.groups(ctx, s.cfg.Cluster, known)
 		if err == nil {
 			s.latency.record(time.Since(began))
 		}

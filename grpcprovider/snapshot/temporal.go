@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,8 +23,8 @@ import (
 // backend has the calls to Temporal.
 type backend interface {
 	// groups lists the workflow ids of running groups from the index, which may lag behind. An id may
-	// be listed twice, and a group may have ended.
-	groups(ctx context.Context, cluster string) ([]string, error)
+	// be listed twice, and a group may have ended. Known groups may be left out.
+	groups(ctx context.Context, cluster string, known []string) ([]string, error)
 	// describe returns the current state of the run. NotFound means that Temporal has no such
 	// workflow, or has deleted it.
 	describe(ctx context.Context, id string) (description, error)
@@ -70,6 +71,7 @@ type temporal struct {
 	converter converter.DataConverter
 	identity  string
 	members   memberCache
+	described descriptions
 }
 
 // op names reads in errors.
@@ -80,23 +82,38 @@ func readFault(what string, err error) error {
 	return fault.New(fault.Unavailable, op, "%s: %v", what, err)
 }
 
-func (t *temporal) groups(ctx context.Context, cluster string) ([]string, error) {
+func (t *temporal) groups(ctx context.Context, cluster string, known []string) ([]string, error) {
 	all := api.ListedGroups(time.Now())
 	query := fmt.Sprintf("%s = 'group' AND %s", api.AttrKind.GetName(), all)
 	if cluster != "" {
 		query += fmt.Sprintf(" AND %s = '%s'", api.AttrCluster.GetName(), strings.ReplaceAll(cluster, "'", "''"))
 	}
-	ids, err := t.list(ctx, query)
-	var invalid *serviceerror.InvalidArgument
-	if errors.As(err, &invalid) {
-		// Most likely no worker has added the search attributes yet. Only a list without them can
-		// prove that there are no groups.
-		ids, err = t.list(ctx, all)
+	// If a query is refused, most likely no worker has added the search attributes yet. Only a list without them can
+	// prove that there are no groups.
+	var ids []string
+	var err error
+	for _, q := range slices.Compact([]string{query + excluding(known), query, all}) {
+		ids, err = t.list(ctx, q)
+		if _, refused := errors.AsType[*serviceerror.InvalidArgument](err); !refused {
+			break
+		}
 	}
 	if err != nil {
 		return nil, readFault("list groups", err)
 	}
 	return ids, nil
+}
+
+// mostExcluded keeps a query at a few kilobytes.
+const mostExcluded = 100
+
+// excluding is the part of a query that leaves out some workflows. The server decodes and sends each that it lists, with its memo.
+func excluding(ids []string) string {
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return strings.ContainsAny(id, `'"\`) })
+	if len(ids) == 0 {
+		return ""
+	}
+	return " AND WorkflowId NOT IN ('" + strings.Join(ids[:min(len(ids), mostExcluded)], "', '") + "')"
 }
 
 // list returns the workflow ids of all executions that a query finds.
@@ -115,38 +132,6 @@ func (t *temporal) list(ctx context.Context, query string) (ids []string, err er
 			return ids, nil
 		}
 	}
-}
-
-func (t *temporal) describe(ctx context.Context, id string) (description, error) {
-	answer, err := t.client.DescribeWorkflowExecution(ctx, id, "")
-	var missing *serviceerror.NotFound
-	if errors.As(err, &missing) {
-		t.members.forget(id)
-		return description{}, fault.New(fault.NotFound, op, "%s: %v", id, err)
-	}
-	if err != nil {
-		return description{}, readFault(id, err)
-	}
-	info := answer.GetWorkflowExecutionInfo()
-	d := description{runID: info.GetExecution().GetRunId(), length: info.GetHistoryLength()}
-	d.busy = answer.GetPendingWorkflowTask().GetState() == enumspb.PENDING_WORKFLOW_TASK_STATE_STARTED
-	switch info.GetStatus() {
-	case enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING, enumspb.WORKFLOW_EXECUTION_STATUS_PAUSED:
-	case enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW, enumspb.WORKFLOW_EXECUTION_STATUS_UNSPECIFIED:
-		return d, readFault(id, errors.New("it changes to a new run"))
-	default:
-		d.closed = true
-		t.members.forget(id)
-		return d, nil
-	}
-	fields := info.GetMemo().GetFields()
-	if d.facts, err = field[api.GroupFacts](t, fields, api.MemoFacts); err != nil {
-		return d, readFault(id, err)
-	}
-	if d.memo, err = field[api.GroupMemo](t, fields, api.MemoState); err != nil {
-		return d, readFault(id, err)
-	}
-	return d, nil
 }
 
 // field decodes a memo field; nil if there is none.
@@ -197,8 +182,7 @@ func (t *temporal) history(ctx context.Context, id, runID string, after, length 
 			Namespace: t.namespace, Execution: &commonpb.WorkflowExecution{WorkflowId: id, RunId: runID},
 			MaximumPageSize: pageOf(after, length), NextPageToken: token,
 		})
-		var missing *serviceerror.NotFound
-		if errors.As(err, &missing) {
+		if isNotFound(err) {
 			return h, fault.New(fault.NotFound, op, "%s: history of run %s: %v", id, runID, err)
 		}
 		if err != nil {

@@ -92,7 +92,7 @@ func TestAnErrorAfterAnUncertainAttemptIsUncertain(t *testing.T) {
 // whose workflow is paused in Temporal still has its machines.
 func TestGroupsBetweenTwoRunsAreListed(t *testing.T) {
 	s := &stub{}
-	ids, err := (&temporal{client: s}).groups(t.Context(), "it's")
+	ids, err := (&temporal{client: s}).groups(t.Context(), "it's", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,11 +110,11 @@ func TestGroupsBetweenTwoRunsAreListed(t *testing.T) {
 // Before a worker has added the search attributes, groups are found without them. If the query is refused
 // for another reason, the groups are unknown.
 func TestGroupsWithoutSearchAttributes(t *testing.T) {
-	ids, err := (&temporal{client: &stub{invalid: []string{api.AttrKind.GetName()}}}).groups(t.Context(), "demo")
+	ids, err := (&temporal{client: &stub{invalid: []string{api.AttrKind.GetName()}}}).groups(t.Context(), "demo", nil)
 	if err != nil || len(ids) == 0 {
 		t.Errorf("groups %v, error %v", ids, err)
 	}
-	_, err = (&temporal{client: &stub{invalid: []string{"WorkflowType"}}}).groups(t.Context(), "demo")
+	_, err = (&temporal{client: &stub{invalid: []string{"WorkflowType"}}}).groups(t.Context(), "demo", nil)
 	wantKind(t, err, fault.Unavailable)
 }
 

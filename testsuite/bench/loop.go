@@ -12,7 +12,7 @@ import (
 )
 
 // baseline is the released commit with whose provider the loop is compared. make bench builds it.
-const baseline = "7630e8e9"
+const baseline = "31e08832"
 
 // loopSize is the fleet of the comparison.
 var loopSize = size{groups: 20, members: 50}
@@ -66,6 +66,19 @@ type contender struct {
 	// took has the time of each loop, and processor the provider's processor time in all of them.
 	took      []time.Duration
 	processor time.Duration
+	// refreshes has the time of each Refresh without a change.
+	refreshes []time.Duration
+}
+
+// refreshesPerRound is how many calls of Refresh each provider gets beside a loop.
+const refreshesPerRound = 5
+
+// measureRefresh adds one Refresh.
+func (c *contender) measureRefresh() error {
+	began := time.Now()
+	err := c.refresh(0)
+	c.refreshes = append(c.refreshes, time.Since(began))
+	return err
 }
 
 // measure adds one loop.
@@ -111,6 +124,11 @@ func loop(ctx context.Context, s settings) (text string, err error) {
 			return "", err
 		}
 	}
+	for i := range s.loops * refreshesPerRound {
+		if err := errors.Join(both[i%2].measureRefresh(), both[1-i%2].measureRefresh()); err != nil {
+			return "", err
+		}
+	}
 	return loopText(host(), both[0], both[1]), nil
 }
 
@@ -130,5 +148,7 @@ func loopText(host string, current, released contender) string {
 		loopSize.nodes(), loopSize.groups, calls)) +
 		fmt.Sprintf("| What | Current, relative to release `%s` |\n|---|---|\n", baseline) +
 		fmt.Sprintf("| **One loop** | **%.2f** |\n", median(ratios)) +
-		fmt.Sprintf("| `ichor-grpcprovider` CPU time per loop | %.2f |\n\n", float64(current.processor)/float64(released.processor))
+		fmt.Sprintf("| `ichor-grpcprovider` CPU time per loop | %.2f |\n", float64(current.processor)/float64(released.processor)) +
+		fmt.Sprintf("| `Refresh` without a change, median | %.2f (%s against %s) |\n\n",
+			float64(median(current.refreshes))/float64(median(released.refreshes)), short(median(current.refreshes)), short(median(released.refreshes)))
 }

@@ -1,0 +1,96 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/api/workflowservice/v1"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// descriptions has the last description of each running group by its workflow id. They make the next call cheaper, and never replace it.
+type descriptions struct {
+	mu   sync.Mutex
+	last map[string]description
+}
+
+func (c *descriptions) get(id string) description {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.last[id]
+}
+
+// put notes a description. An empty one forgets the group.
+func (c *descriptions) put(id string, d description) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.last == nil {
+		c.last = map[string]description{}
+	}
+	if c.last[id] = d; d.runID == "" {
+		delete(c.last, id)
+	}
+}
+
+func (t *temporal) describe(ctx context.Context, id string) (description, error) {
+	last := t.described.get(id)
+	answer, err := t.currentRun(ctx, id, last.runID)
+	if isNotFound(err) {
+		t.forget(id)
+		return description{}, fault.New(fault.NotFound, op, "%s: %v", id, err)
+	}
+	if err != nil {
+		return description{}, readFault(id, err)
+	}
+	info := answer.GetWorkflowExecutionInfo()
+	d := description{runID: info.GetExecution().GetRunId(), length: info.GetHistoryLength()}
+	d.busy = answer.GetPendingWorkflowTask().GetState() == enumspb.PENDING_WORKFLOW_TASK_STATE_STARTED
+	switch info.GetStatus() {
+	case enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING, enumspb.WORKFLOW_EXECUTION_STATUS_PAUSED:
+	case enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW, enumspb.WORKFLOW_EXECUTION_STATUS_UNSPECIFIED:
+		return d, readFault(id, errors.New("it changes to a new run"))
+	default:
+		d.closed = true
+		t.forget(id)
+		return d, nil
+	}
+	if d.runID == last.runID && d.length == last.length { // a memo changes only with an event
+		d.facts, d.memo = last.facts, last.memo
+		return d, nil
+	}
+	fields := info.GetMemo().GetFields()
+	if d.facts, err = field[api.GroupFacts](t, fields, api.MemoFacts); err != nil {
+		return d, readFault(id, err)
+	}
+	if d.memo, err = field[api.GroupMemo](t, fields, api.MemoState); err != nil {
+		return d, readFault(id, err)
+	}
+	t.described.put(id, d)
+	return d, nil
+}
+
+// currentRun describes the current run of a workflow. It asks for a known run by its id, since the server reads its database to find the
+// current one. A workflow has one open run at most, so only that answer counts.
+func (t *temporal) currentRun(ctx context.Context, id, known string) (*workflowservice.DescribeWorkflowExecutionResponse, error) {
+	answer, err := t.client.DescribeWorkflowExecution(ctx, id, known)
+	if known != "" && (isNotFound(err) || err == nil && !api.Running(answer.GetWorkflowExecutionInfo().GetStatus())) {
+		return t.client.DescribeWorkflowExecution(ctx, id, "")
+	}
+	return answer, err
+}
+
+func isNotFound(err error) bool {
+	_, missing := errors.AsType[*serviceerror.NotFound](err)
+	return missing
+}
+
+// forget removes what is kept of a group that has ended.
+func (t *temporal) forget(id string) {
+	t.members.forget(id)
+	t.described.put(id, description{})
+}
