@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"io"
 	"os"
-	"os/exec"
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -63,7 +61,7 @@ type reply struct {
 	Error   string
 }
 
-// call runs a child with an environment. When it returns, the child has ended.
+// call runs a child with an environment. When it returns, the child has ended, or waits for another rendering.
 func call(ctx context.Context, req request, env []string, hook func(string)) (reply, error) {
 	const op = "run Helm"
 	caller := ctx
@@ -74,74 +72,85 @@ func call(ctx context.Context, req request, env []string, hook func(string)) (re
 		return reply{}, err
 	}
 	defer leave()
-	self, err := os.Executable()
-	if runtime.GOOS == "linux" { // the file may have been replaced by another version
-		self, err = "/proc/self/exe", nil
+	waitsFor := ""
+	onHook := func(name string) {
+		waitsFor = name
+		if hooked(); hook != nil {
+			hook(name)
+		}
 	}
-	cmd := exec.CommandContext(ctx, self)                               //nolint:gosec // this very program
-	cmd.Args, cmd.Env = []string{childName}, append([]string{}, env...) // nil would pass on the environment
-	in, inErr := cmd.StdinPipe()
-	out, outErr := cmd.StdoutPipe()
-	if err := cmp.Or(err, inErr, outErr, cmd.Start()); err != nil {
-		return reply{}, cmp.Or(ctx.Err(), fault.Wrap(fault.Internal, op, err))
-	}
-	err = json.NewEncoder(in).Encode(req) // the pipe stays open: its end tells the child that this process is dead
-	waits := ""
-	for lines := json.NewDecoder(out); err == nil; {
-		var r reply
-		if err = lines.Decode(&r); err == nil && r.Hook == "" {
-			_ = cmd.Wait() // it exits after its result
-			if r.Kind != "" {
-				return r, &fault.Error{Kind: r.Kind, Reason: r.Reason, Message: r.Error, Remedy: r.Remedy}
+	for {
+		p, reused := idle.take(func(*process) bool { return req.sharesChild() })
+		if !reused {
+			if p, err = startProcess(ctx, env); err != nil {
+				return reply{}, cmp.Or(ctx.Err(), fault.Wrap(fault.Internal, op, err))
 			}
+		}
+		r, waits, err := p.ask(ctx, req, onHook)
+		if waits {
+			idle.put(p)
+		}
+		switch {
+		case err == nil && r.Kind != "":
+			return r, &fault.Error{Kind: r.Kind, Reason: r.Reason, Message: r.Error, Remedy: r.Remedy}
+		case err == nil:
 			return r, nil
-		}
-		if err == nil {
-			waits = r.Hook
-			if hooked(); hook != nil {
-				hook(r.Hook)
-			}
+		case caller.Err() != nil:
+			return reply{}, caller.Err()
+		case ctx.Err() != nil: // too many wait, and the next call looks for this hook
+			return reply{}, &fault.Error{Kind: fault.NotYet, Message: waitsFor}
+		case !reused: // one that has waited may have been killed meanwhile
+			return reply{}, fault.New(fault.Internal, op, "its process has ended without a result (%v)", err)
 		}
 	}
-	_ = in.Close() // ends it
-	ended := cmd.Wait()
-	if ctx.Err() != nil && caller.Err() == nil { // too many wait, and the next call looks for this hook
-		return reply{}, &fault.Error{Kind: fault.NotYet, Message: waits}
-	}
-	return reply{}, cmp.Or(ctx.Err(), error(fault.New(fault.Internal, op, "its process has ended without a result (%v)", ended)))
 }
 
 // child is the process that runs an action.
 type child struct {
 	request
 	mu sync.Mutex
+	// answered is true between the result of a rendering and the next request.
+	answered atomic.Bool
 }
 
-// serve runs the action that the standard input asks for, and exits.
+// serve runs the action that the standard input asks for, and exits. After a rendering it waits for another.
 func serve() {
-	c := &child{}
-	if json.NewDecoder(os.Stdin).Decode(&c.request) != nil {
-		os.Exit(1)
-	}
+	requests := make(chan request, 1)
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // ends when the parent does
-		os.Exit(1)
+		for lines := json.NewDecoder(os.Stdin); ; {
+			var r request
+			if lines.Decode(&r) != nil { // the input ends when the parent does
+				os.Exit(1)
+			}
+			requests <- r
+		}
 	}()
+	c := &child{request: <-requests}
 	go c.limitMemory()
-	if c.Action == actionRender {
-		c.limitRendering()
-		chart, err := render(c.Release)
-		c.end(reply{Chart: chart}, err)
+	if c.Action != actionRender {
+		changes, err := c.run(context.Background())
+		c.end(reply{Changes: changes}, err)
 	}
-	changes, err := c.run(context.Background())
-	c.end(reply{Changes: changes}, err)
+	debug.SetGCPercent(400) // the heap is small, and limited
+	for release := c.Release; ; release = (<-requests).Release {
+		c.answered.Store(false)
+		limit := c.limitRendering()
+		chart, err := render(release)
+		if limit.Stop(); err != nil {
+			c.end(reply{Chart: chart}, err)
+		}
+		c.answered.Store(true)
+		c.send(reply{Chart: chart})
+	}
 }
 
 // report names the hook that the child begins to wait for.
-func (c *child) report(hook string) {
+func (c *child) report(hook string) { c.send(reply{Hook: hook}) }
+
+func (c *child) send(r reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_ = json.NewEncoder(os.Stdout).Encode(reply{Hook: hook}) // without a parent it exits
+	_ = json.NewEncoder(os.Stdout).Encode(r) // without a parent it exits
 }
 
 // end sends the result, and exits.
@@ -156,6 +165,10 @@ func (c *child) end(r reply, err error) {
 
 // exceeded ends a child that is beyond one of its limits.
 func (c *child) exceeded(format string, args ...any) {
+	if c.answered.Load() { // an error would be taken for that of the next rendering
+		c.mu.Lock()
+		os.Exit(1)
+	}
 	err := fault.New(fault.Invalid, opRender, format, args...)
 	err.Reason = fault.RenderLimit
 	c.end(reply{}, err)

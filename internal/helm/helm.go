@@ -1,5 +1,6 @@
 // Package helm installs, upgrades and uninstalls releases with Helm's own actions, and renders charts. Templates are programs of
-// strangers, and Helm goes on when its caller gives up. So each action runs in a child process, which ends with its call.
+// strangers, and Helm goes on when its caller gives up. So each action runs in a child process, which ends with its call, or
+// a second after the last of several renderings.
 package helm
 
 import (
