@@ -217,8 +217,8 @@ histories: build $(TEST_TOOLS) ## Record the histories that the replay test keep
 	$(GO) run ./testsuite/replay/record
 
 # The section "loop" compares with the provider of this commit; testsuite/bench names it, too.
-bench: $(BIN)/released/7630e8e9/ichor-grpcprovider
-bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, upgrades, their histories, backups and datastores into docs/reference/benchmarks.md; ONLY=section
+bench: $(BIN)/released/31e08832/ichor-grpcprovider
+bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, fleets, upgrades, their histories, backups and datastores into docs/reference/benchmarks.md; ONLY=section
 	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md
 
 # tofu init installs the providers of cloudscale.ch and Talos from OpenTofu's registry.

@@ -51,7 +51,7 @@ type settings struct {
 
 	upgraded []int
 
-	pools, imports []int
+	pools, imports, fleets []int
 
 	peer      peerSettings
 	datastore datastoreSettings
@@ -150,6 +150,7 @@ func parse(args []string) (s settings, err error) {
 	upgraded := fs.String("upgraded", "100,1000", "workers of the clusters that are upgraded in simulated time, comma-separated")
 	pools := fs.String("pools", "3,50", "machines of the clusters that are created on a pool, comma-separated")
 	imports := fs.String("imports", "20,200", "nodes of the clusters that are imported, comma-separated")
+	fleets := fs.String("fleets", "20,200", "clusters of the Git sources, comma-separated")
 	s.peer.flags(fs)
 	s.datastore.flags(fs)
 	if err := fs.Parse(args); err != nil {
@@ -167,7 +168,7 @@ func parse(args []string) (s settings, err error) {
 	for _, counts := range []struct {
 		into *[]int
 		list string
-	}{{&s.rolls, *rolls}, {&s.upgraded, *upgraded}, {&s.pools, *pools}, {&s.imports, *imports}} {
+	}{{&s.rolls, *rolls}, {&s.upgraded, *upgraded}, {&s.pools, *pools}, {&s.imports, *imports}, {&s.fleets, *fleets}} {
 		if *counts.into, err = each(counts.list, parseCount); err != nil {
 			return s, err
 		}

@@ -125,11 +125,11 @@ func TestTexts(t *testing.T) {
 		},
 		// The ratio is the median of those of the rounds, not that of the medians.
 		"loop": {
-			loopText("a machine", contender{took: []time.Duration{sec, 3 * sec, 8 * sec}, processor: 3 * sec},
-				contender{took: []time.Duration{2 * sec, 10 * sec, 4 * sec}, processor: 12 * sec}),
+			loopText("a machine", contender{took: []time.Duration{sec, 3 * sec, 8 * sec}, processor: 3 * sec, refreshes: []time.Duration{sec}},
+				contender{took: []time.Duration{2 * sec, 10 * sec, 4 * sec}, processor: 12 * sec, refreshes: []time.Duration{5 * sec}}),
 			[]string{
 				"-only loop -loops 3 -out", "5083 calls", "| **One loop** | **0.50** |",
-				"| `ichor-grpcprovider` CPU time per loop | 0.25 |",
+				"| `ichor-grpcprovider` CPU time per loop | 0.25 |", "| `Refresh` without a change, median | 0.20 (1.00 s against 5.00 s) |",
 			},
 		},
 		"scale-up": {
@@ -148,6 +148,13 @@ func TestTexts(t *testing.T) {
 			[]string{
 				"-only idle -idle 100 -idle-every 1m0s -idle-rounds 3 -out", "every 15m", "| Worker CPU usage (100% is one core) | 0.33% |",
 				"| Temporal actions per group per hour | 8.0 |", "| API calls per group per hour | 4.0 |",
+			},
+		},
+		"fleet": {
+			gitFleetsText("a machine", []gitFleet{{clusters: 20, base: cost{4 * sec, 6 * sec, 90 << 20}, list: cost{took: sec}}}),
+			[]string{
+				"-only fleet -fleets 20 -out", "| **Commit to the base, read and planned by the worker** | **4.00 s** |", "| – CPU time per cluster | 0.30 s |",
+				"| – peak memory | 90 MiB |", "| **`ichor list`** | **1.00 s** |",
 			},
 		},
 		"size": {

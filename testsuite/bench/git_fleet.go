@@ -1,0 +1,270 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/charts"
+	"github.com/ichor-project/ichor/testsuite/gitserver"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+const (
+	fleetSource  = "fleet"
+	fleetToken   = "token-of-the-fleet"
+	fleetTimeout = 30 * time.Minute
+	// The versions of the charts before and after the measured commit.
+	oldCharts, newCharts = "1.0.0", "1.1.0"
+)
+
+// gitFleet has the measurements of a Git source with some clusters.
+type gitFleet struct {
+	clusters                    int
+	base, unrelated, plan, list cost
+}
+
+// cost is what a process and its children have used for something.
+type cost struct {
+	took, processor time.Duration
+	memory          int64
+}
+
+// gitFleets measures how long it takes to read and plan a commit that changes all clusters of a source.
+func gitFleets(ctx context.Context, s settings) (string, error) {
+	host := watchHost()
+	var all []gitFleet
+	for _, n := range s.fleets {
+		one, err := s.measureGitFleet(ctx, n)
+		if err != nil {
+			return "", fmt.Errorf("%d clusters: %w", n, err)
+		}
+		all = append(all, one)
+	}
+	return gitFleetsText(host(), all), nil
+}
+
+// followedFleet is a system with a Git source.
+type followedFleet struct {
+	*system
+	git      *gitserver.Server
+	store    *store.Store
+	src      cluster.GitSource
+	clusters int
+}
+
+func (s settings) measureGitFleet(ctx context.Context, n int) (out gitFleet, err error) {
+	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
+	defer cancel()
+	sys, err := s.begin(ctx, "fleet-"+strconv.Itoa(n), 1, map[string]string{"FLEET_TOKEN": fleetToken})
+	if err != nil {
+		return out, err
+	}
+	defer func() { err = errors.Join(sys.explain(err), sys.end()) }()
+	var served []charts.Chart
+	for _, name := range fleetAddons {
+		served = append(served, fleetChart(name, oldCharts), fleetChart(name, newCharts))
+	}
+	repository := httptest.NewServer(charts.Repository("", served...))
+	defer repository.Close()
+	f := &followedFleet{system: sys, clusters: n}
+	if err := f.start(ctx, repository.URL); err != nil {
+		return out, err
+	}
+	// The commit also removes a node group. So each plan ends with a request for approval, and nothing is applied.
+	out.clusters = n
+	if out.base, err = f.follow(ctx, map[string]string{"bases/all.yaml": fleetBase(repository.URL, newCharts, "general", "batch")}); err != nil {
+		return out, err
+	}
+	if out.unrelated, err = f.follow(ctx, map[string]string{"README.md": "The fleet.\n"}); err != nil {
+		return out, err
+	}
+	work, err := f.git.Git(ctx, "rev-parse", "--show-toplevel")
+	if err != nil {
+		return out, err
+	}
+	if out.plan, err = f.command(ctx, "plan", "-f", filepath.Join(work, "clusters"), "--offline"); err != nil {
+		return out, err
+	}
+	out.list, err = f.command(ctx, "list")
+	return out, err
+}
+
+// start pushes the files, and adds a source whose runs are started by hand. It records the clusters as ready, with the specs of these files.
+func (f *followedFleet) start(ctx context.Context, repository string) (err error) {
+	dir := filepath.Join(f.dir, "git")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return err
+	}
+	if f.git, err = gitserver.Start(ctx, dir, fleetToken); err != nil {
+		return err
+	}
+	f.undo = append(f.undo, f.git.Close)
+	if f.store, err = store.Open(ctx, store.Options{URL: "file://" + filepath.Join(f.dir, "store")}); err != nil {
+		return err
+	}
+	f.undo = append(f.undo, f.store.Close)
+	files := map[string]string{"bases/all.yaml": fleetBase(repository, oldCharts, "general", "batch", "spare")}
+	var names []string
+	for i := range f.clusters {
+		names = append(names, memberName(i))
+		files["clusters/"+names[i]+".yaml"] = fleetMember(names[i])
+	}
+	if _, err := f.git.Push(ctx, files); err != nil {
+		return err
+	}
+	// A paused cluster is read, and not created.
+	f.src = cluster.GitSource{
+		Name: fleetSource, UID: "bench", Repository: f.git.URL, Branch: "main", Folder: "clusters", Login: "env:FLEET_TOKEN",
+		References: []string{"env:CLOUDSCALE_API_TOKEN"}, URLs: []string{repository + "/"}, Adopt: names, Paused: names,
+	}
+	if err := f.store.Sources().Put(ctx, f.src); err != nil {
+		return err
+	}
+	if err := f.pass(ctx, cluster.FollowWaiting); err != nil {
+		return err
+	}
+	if err := parallel(f.clusters, func(i int) error { return f.record(ctx, names[i]) }); err != nil {
+		return err
+	}
+	f.src.Paused = nil
+	return f.store.Sources().Put(ctx, f.src)
+}
+
+// record stores a cluster as if the source had created it.
+func (f *followedFleet) record(ctx context.Context, name string) error {
+	c, err := f.store.Sources().Spec(ctx, f.src, name)
+	if err != nil {
+		return err
+	}
+	rec := cluster.Record{
+		Ref: cluster.Ref{Name: name, UID: "bench-" + name}, Phase: cluster.PhaseReady, Spec: c.Normalise().Spec, SpecDigest: c.Digest(),
+		Owner: cluster.Owner{Source: fleetSource, Adopted: true},
+	}
+	rec.Schema = cluster.SchemaOf(rec)
+	_, err = f.store.PutRecord(ctx, rec, 0)
+	return err
+}
+
+// pass is one run of the source, after which all clusters must have a state.
+func (f *followedFleet) pass(ctx context.Context, want cluster.FollowState) error {
+	run, err := f.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: cluster.GitSourceID(fleetSource), TaskQueue: api.TaskQueue},
+		api.TypeFollowSource, api.FollowSourceInput{Source: fleetSource})
+	if err != nil {
+		return err
+	}
+	var result api.FollowSourceResult
+	if err := run.Get(ctx, &result); err != nil {
+		return err
+	}
+	status, err := f.store.Sources().Status(ctx, f.src)
+	if err != nil {
+		return err
+	}
+	if result.Problem != "" || len(status.Clusters) != f.clusters {
+		return fmt.Errorf("the source has %d clusters: %s", len(status.Clusters), result.Problem)
+	}
+	if i := slices.IndexFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.State != want }); i >= 0 {
+		c := status.Clusters[i]
+		return fmt.Errorf("%s is %s, not %s: %s", c.File, c.State, want, c.Message)
+	}
+	return nil
+}
+
+// follow measures the run of the source after a commit.
+func (f *followedFleet) follow(ctx context.Context, files map[string]string) (cost, error) {
+	if _, err := f.git.Push(ctx, files); err != nil {
+		return cost{}, err
+	}
+	pid := f.worker.PID()
+	before, errBefore := processorOfFamily(pid)
+	out, err := watchCost(pid, func() error { return f.pass(ctx, cluster.FollowApproval) })
+	out.processor -= before
+	return out, errors.Join(errBefore, err)
+}
+
+// command measures ichor with some arguments. Its answer must name every cluster.
+func (f *followedFleet) command(ctx context.Context, args ...string) (cost, error) {
+	cmd := exec.CommandContext(ctx, f.Program("ichor"), append(args, "-o", "json")...)
+	var stdout, stderr bytes.Buffer
+	cmd.Env, cmd.Stdout, cmd.Stderr = f.Env(), &stdout, &stderr
+	if err := cmd.Start(); err != nil {
+		return cost{}, err
+	}
+	out, err := watchCost(cmd.Process.Pid, cmd.Wait)
+	out.processor = max(out.processor, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
+	for i := 0; i < f.clusters && err == nil; i++ {
+		if !strings.Contains(stdout.String(), strconv.Quote(memberName(i))) {
+			err = fmt.Errorf("its answer lacks %s", memberName(i))
+		}
+	}
+	if err != nil {
+		return out, fmt.Errorf("ichor %s: %w\n%s%.2000s", args[0], err, &stderr, &stdout)
+	}
+	return out, nil
+}
+
+// sampleEvery is how often watchCost reads /proc.
+const sampleEvery = 50 * time.Millisecond
+
+// watchCost times work. Meanwhile it notes the most memory of a process with its children, and their processor time since its start.
+func watchCost(pid int, work func() error) (out cost, _ error) {
+	began, done := time.Now(), make(chan error, 1)
+	go func() { done <- work() }()
+	look := func() {
+		var memory int64
+		for _, p := range append(childrenOf(pid), pid) {
+			own, _ := statusOf(p, "RssAnon") // it may have ended
+			memory += own
+		}
+		program, _ := statusOf(pid, "RssFile") // the children share it
+		used, _ := processorOfFamily(pid)
+		out.memory, out.processor = max(out.memory, memory+program), max(out.processor, used)
+	}
+	tick := time.NewTicker(sampleEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case err := <-done:
+			out.took = time.Since(began)
+			look()
+			return out, err
+		case <-tick.C:
+			look()
+		}
+	}
+}
+
+func gitFleetsText(host string, all []gitFleet) string {
+	var sizes []string
+	for _, f := range all {
+		sizes = append(sizes, strconv.Itoa(f.clusters))
+	}
+	t := newTable(all, func(f gitFleet) string { return fmt.Sprintf("%d clusters", f.clusters) })
+	rows := func(name string, of func(gitFleet) cost) {
+		t.row("**"+name+"**", func(f gitFleet) string { return "**" + seconds(of(f).took) + "**" })
+		t.row("– CPU time per cluster", func(f gitFleet) string { return short(of(f).processor / time.Duration(f.clusters)) })
+		t.row("– peak memory", func(f gitFleet) string { return mebibytes(of(f).memory) })
+	}
+	rows("Commit to the base, read and planned by the worker", func(f gitFleet) cost { return f.base })
+	t.row("A later commit that changes no spec", func(f gitFleet) string { return seconds(f.unrelated.took) })
+	rows("`ichor plan -f FOLDER --offline`", func(f gitFleet) cost { return f.plan })
+	t.row("**`ichor list`**", func(f gitFleet) string { return "**" + seconds(f.list.took) + "**" })
+	return introduction("A fleet in Git", "-only fleet -fleets "+strings.Join(sizes, ","), host, fmt.Sprintf(
+		"All clusters have one base. A commit gives its two addons new chart versions and removes a node group, so each plan ends with a request for\n"+
+			"approval. Each chart has %d templates and a CRD with %d fields. The clusters have records, but no machines or node group workflows.\n"+
+			"The store is a folder. Times exclude the polling interval. CPU time and memory include Helm's processes.", chartTemplates, chartFields)) + t.String()
+}
