@@ -35,10 +35,14 @@ type boundaryInbound struct {
 func (b *boundaryInbound) ExecuteActivity(ctx context.Context, in *interceptor.ExecuteActivityInput) (any, error) {
 	started := time.Now()
 	out, err := b.Next.ExecuteActivity(ctx, in)
-	if b.observe != nil {
-		b.observe(activity.GetInfo(ctx).ActivityType.Name, fault.KindOf(err), time.Since(started))
+	kind, done := fault.KindOf(err), err == nil || errors.Is(err, activity.ErrResultPending)
+	if done {
+		kind = ""
 	}
-	if err == nil || errors.Is(err, activity.ErrResultPending) {
+	if b.observe != nil {
+		b.observe(activity.GetInfo(ctx).ActivityType.Name, kind, time.Since(started))
+	}
+	if done {
 		return out, err
 	}
 	if ctx.Err() != nil && temporal.IsCanceledError(ctx.Err()) {

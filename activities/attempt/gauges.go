@@ -1,11 +1,13 @@
 package attempt
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 )
 
@@ -13,25 +15,34 @@ import (
 type Gauges struct {
 	mu     sync.Mutex
 	timers map[string]*time.Timer
+	// series has the gauges of the same tags by the type of activity, which the SDK adds as a tag. All have the last value.
+	series map[string]map[string]client.MetricsGauge
 }
 
-// Report sets one of the metrics.
-func (g *Gauges) Report(to client.MetricsHandler, metric string, tags map[string]string, value float64, life time.Duration) {
-	gauge, key := to.WithTags(tags).Gauge(metric), gaugeKey(tags)
+// Report sets one of the metrics in an activity.
+func (g *Gauges) Report(ctx context.Context, metric string, tags map[string]string, value float64, life time.Duration) {
+	key := gaugeKey(tags)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.timers == nil {
+		g.timers, g.series = map[string]*time.Timer{}, map[string]map[string]client.MetricsGauge{}
+	}
 	if t := g.timers[key]; t != nil {
 		t.Stop()
-		delete(g.timers, key)
 	}
-	gauge.Update(value)
-	if value == 0 {
+	all := map[string]client.MetricsGauge{activity.GetInfo(ctx).ActivityType.Name: activity.GetMetricsHandler(ctx).WithTags(tags).Gauge(metric)}
+	maps.Copy(all, g.series[key])
+	set := func(value float64) {
+		for _, gauge := range all {
+			gauge.Update(value)
+		}
+	}
+	if set(value); value == 0 {
+		delete(g.timers, key)
+		delete(g.series, key)
 		return
 	}
-	if g.timers == nil {
-		g.timers = map[string]*time.Timer{}
-	}
-	g.timers[key] = time.AfterFunc(life, func() { gauge.Update(0) })
+	g.timers[key], g.series[key] = time.AfterFunc(life, func() { set(0) }), all
 }
 
 // Prolong keeps the last value of a gauge for another life, if it still has it.

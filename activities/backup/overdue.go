@@ -105,7 +105,7 @@ func (b *Backups) newestFormer(ctx context.Context, ref cluster.Ref, where strin
 
 func (b *Backups) report(ctx context.Context, rec cluster.Record, at time.Time) {
 	tags, life := b.gauge(rec)
-	b.newest.Report(activity.GetMetricsHandler(ctx), MetricLastBackup, tags, float64(at.Unix()), life)
+	b.newest.Report(ctx, MetricLastBackup, tags, float64(at.Unix()), life)
 }
 
 // gauge returns the tags of a cluster's gauge, and how long it stays without another report.

@@ -158,7 +158,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 		}
 	}
 	tags := map[string]string{"cluster": in.Cluster.Name, "group": in.Group}
-	w.notReady.Report(activity.GetMetricsHandler(ctx), MetricNodesNotReady, tags, float64(len(out.Down)), 4*w.Timing.Nodes)
+	w.notReady.Report(ctx, MetricNodesNotReady, tags, float64(len(out.Down)), 4*w.Timing.Nodes)
 	return out, nil
 }
 
