@@ -132,6 +132,7 @@ func (c *connection) pollActivity(_ context.Context, in *api.PollActivityTaskQue
 		return nil, err
 	}
 	a.token, a.worker, a.started, a.beaten = c.token(a), c.identity, time.Now(), time.Now()
+	a.run.bill(1)
 	a.watch()
 	return fill(&api.PollActivityTaskQueueResponse{
 		TaskToken: []byte(a.token), WorkflowNamespace: in.GetNamespace(), WorkflowType: a.run.began.GetWorkflowType(), WorkflowExecution: a.run.execution(),
@@ -146,6 +147,7 @@ func (c *connection) heartbeat(_ context.Context, in *api.RecordActivityTaskHear
 		return nil, errNoActivity
 	}
 	a.details, a.beaten, a.lastHeartbeat = in.GetDetails(), time.Now(), timestamppb.Now()
+	a.run.bill(1)
 	a.watch()
 	return &api.RecordActivityTaskHeartbeatResponse{CancelRequested: a.cancelRequested != 0}, nil
 }
@@ -162,6 +164,23 @@ func (c *connection) completeActivity(_ context.Context, in *api.RespondActivity
 		a.finish(&historypb.ActivityTaskCompletedEventAttributes{Result: in.GetResult()})
 	}
 	return &api.RespondActivityTaskCompletedResponse{}, nil
+}
+
+func (c *connection) completeActivityByID(_ context.Context, in *api.RespondActivityTaskCompletedByIdRequest,
+) (*api.RespondActivityTaskCompletedByIdResponse, error) {
+	r, err := c.findOpen(&commonpb.WorkflowExecution{WorkflowId: in.GetWorkflowId(), RunId: in.GetRunId()})
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(r.activities, func(a *activity) bool { return a.options.GetActivityId() == in.GetActivityId() })
+	switch {
+	case i < 0:
+		return nil, errNoActivity
+	case r.activities[i].token == "":
+		return nil, c.unsupported("completing the activity %s of %s, which has not started", in.GetActivityId(), r.id)
+	}
+	r.activities[i].finish(&historypb.ActivityTaskCompletedEventAttributes{Result: in.GetResult()})
+	return &api.RespondActivityTaskCompletedByIdResponse{}, nil
 }
 
 // loses reports whether the result of an attempt is lost. An activity without retries is repeated by its workflow, with the same input.

@@ -24,6 +24,8 @@ type job struct {
 	// Later attempts succeed, unless they are Silent or send a heartbeat at the interval Beat. Then only another worker succeeds.
 	Silent bool
 	Beat   time.Duration
+	// Pending leaves the result to another client.
+	Pending bool
 
 	All, Each, Heartbeat time.Duration // timeouts
 	Retry                *sdk.RetryPolicy
@@ -33,6 +35,9 @@ func work(ctx context.Context, j job) (string, error) {
 	attempt, worker := activity.GetInfo(ctx).Attempt, ctx.Value(workerNumber{}).(int)
 	if attempt <= j.Failures {
 		return "", sdk.NewApplicationErrorWithOptions("not yet", "NotYet", sdk.ApplicationErrorOptions{NonRetryable: j.Final, NextRetryDelay: j.Delay})
+	}
+	if j.Pending {
+		return "", activity.ErrResultPending
 	}
 	if before := 0; activity.GetHeartbeatDetails(ctx, &before) == nil && before != worker {
 		return fmt.Sprintf("worker %d after %d", worker, before), nil

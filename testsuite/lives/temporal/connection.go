@@ -65,6 +65,8 @@ var handlers = map[string]handler{
 	"RespondActivityTaskFailed":    handle((*connection).failActivity),
 	"RespondActivityTaskCanceled":  handle((*connection).confirmCancel),
 
+	"RespondActivityTaskCompletedById": handle((*connection).completeActivityByID),
+
 	"CreateSchedule":   handle((*connection).createSchedule),
 	"DescribeSchedule": handle((*connection).describeSchedule),
 	"UpdateSchedule":   handle((*connection).updateSchedule),

@@ -50,6 +50,7 @@ func (c *connection) queryWorkflow(ctx context.Context, in *api.QueryWorkflowReq
 
 func (q *query) start(c *connection) *api.PollWorkflowTaskQueueResponse {
 	q.token = c.token(q)
+	q.run.bill(1)
 	out := q.run.taskFor(q.token)
 	out.Query = q.question
 	if q.run.sticky == c {

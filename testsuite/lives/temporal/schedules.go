@@ -75,6 +75,7 @@ func (s *schedule) start() {
 			IndexedFields: upsert(action.GetSearchAttributes().GetIndexedFields(), map[string]*commonpb.Payload{"TemporalScheduledById": by}),
 		},
 	}, action), nil, s.runEnded)
+	r.bill(scheduleActions)
 	s.info.ActionCount++
 	recent := s.info.GetRecentActions()
 	s.info.RecentActions = append(recent[max(0, len(recent)+1-recentActions):],

@@ -52,6 +52,7 @@ type Server struct {
 	started map[string]any // by task token: *run, *activity or *query
 
 	connections []*connection
+	actions     map[string]int // by the type of the workflow
 
 	// lost has the types of the activities whose result was lost; nil unless results are lost.
 	lost map[string]bool
@@ -66,6 +67,7 @@ var servers atomic.Int64
 func New(t testing.TB) *Server {
 	s := &Server{
 		t: t, retained: map[string]*run{}, current: map[string]*run{}, schedules: map[string]*schedule{}, started: map[string]any{},
+		actions: map[string]int{},
 	}
 	s.id = fmt.Sprint("namespace-", servers.Add(1))
 	s.changed = sync.NewCond(&s.mu)

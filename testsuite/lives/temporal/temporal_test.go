@@ -21,6 +21,7 @@ var cases = map[string]func(*stage){
 	"ATimeoutHasTheLastAttempt":         aTimeoutHasTheLastAttempt,
 	"PendingActivitiesAreDescribed":     pendingActivitiesAreDescribed,
 	"ACancelReachesTheActivity":         aCancelReachesTheActivity,
+	"OthersCompleteAnActivity":          othersCompleteAnActivity,
 	"AWorkerFollowsAKilledOne":          func(s *stage) { anotherWorkerContinues(s, process.Kill) },
 	"AWorkerFollowsAStoppedOne":         func(s *stage) { anotherWorkerContinues(s, process.Stop) },
 	"WorkersAreKilledAtAnyMoment":       workersAreKilledAtAnyMoment,
