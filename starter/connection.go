@@ -28,6 +28,7 @@ type connection struct {
 	dialOptions []grpc.DialOption
 	// payloads decodes the payloads of workflows. It is set by dial.
 	payloads converter.DataConverter
+	monitors monitors
 	// namespace is that of Temporal, from whichever setting. It is set by dial.
 	namespace string
 }

@@ -206,7 +206,7 @@ func (a groupCommands) queryGroup(ctx context.Context, t client.Client, g groupN
 	}
 	s, err := groupOf(ctx, t, g.workflowID())
 	if err == nil {
-		addLastRead(ctx, t, a.cfg.temporalCLI(), g.workflowID(), &s)
+		a.temporal.monitors.addLastRead(ctx, t, a.temporal.payloads, a.cfg.temporalCLI(), g.workflowID(), &s)
 		v.GroupStatus, v.Counts = s, countMembers(asKnown(s, time.Now()))
 		return v, nil
 	}

@@ -88,7 +88,7 @@ func groupConditions(s api.GroupStatus, now time.Time) []string {
 	}
 	switch {
 	case s.PausedWatch != "":
-		out = append(out, "its activity "+api.ActivityWatchNodes+" is paused in Temporal, so the state of its nodes is unknown and none is repaired")
+		out = append(out, "the activity that watches its nodes is paused in Temporal, so their state is unknown and none is repaired")
 	case !s.Silent.IsZero():
 		out = append(out, nodesUnreadable(s).What)
 	case readTooOld(s, now):

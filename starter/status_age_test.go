@@ -42,7 +42,7 @@ func TestUnknownIsNeverReady(t *testing.T) {
 			func(_ *state, g *api.GroupStatus) {
 				g.PausedWatch = unpauseAdvice(remedy.Temporal{}, "cluster/demo/group/worker", "7")
 			}, stateUnknown,
-			[]string{unknown, "WatchNodes is paused in Temporal", "temporal activity unpause --workflow-id cluster/demo/group/worker --activity-id 7"},
+			[]string{unknown, "watches its nodes is paused in Temporal", "temporal activity unpause --workflow-id cluster/demo/group/worker --activity-id 7"},
 		},
 		"the workers lack the store": {
 			func(_ *state, g *api.GroupStatus) { g.Silent, g.Store = t0, "the key has expired" }, stateUnknown,
@@ -107,7 +107,7 @@ func TestLastReadComesFromTemporal(t *testing.T) {
 			return len(d.GetPendingActivities()) == 1 && d.GetPendingActivities()[0].GetLastFailure() != nil
 		})
 		g := api.GroupStatus{Read: time.Unix(1, 0)}
-		if addLastRead(t.Context(), s.client, remedy.Temporal{}, id, &g); (g.Read.Unix() > 1) != read {
+		if new(monitors).addLastRead(t.Context(), s.client, nil, remedy.Temporal{}, id, &g); (g.Read.Unix() > 1) != read {
 			t.Errorf("after %s the last read is of %s", kind, g.Read)
 		}
 		if doing, err := (workReader{t: s.client}).activities(t.Context(), id, work{}); len(doing) > 0 || err != nil || g.PausedWatch != "" {
@@ -119,7 +119,7 @@ func TestLastReadComesFromTemporal(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if addLastRead(t.Context(), s.client, remedy.Temporal{}, id, &g); g.PausedWatch == "" {
+		if new(monitors).addLastRead(t.Context(), s.client, nil, remedy.Temporal{}, id, &g); g.PausedWatch == "" {
 			t.Errorf("after %s the pause is not seen", kind)
 		}
 	}

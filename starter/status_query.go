@@ -108,7 +108,7 @@ func (s *state) queryGroups(ctx context.Context, a *app, t client.Client, ids []
 	for i, id := range ids {
 		wg.Go(func() {
 			groups[i], errs[i] = groupOf(ctx, t, id)
-			addLastRead(ctx, t, s.cli, id, &groups[i])
+			a.temporal.monitors.addLastRead(ctx, t, a.temporal.payloads, s.cli, id, &groups[i])
 			if g := groups[i]; errs[i] != nil || g.Group != cluster.ControlPlaneGroup || len(g.Members) > 0 {
 				return
 			}

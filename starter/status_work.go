@@ -110,9 +110,7 @@ func (r workReader) activities(ctx context.Context, id string, of work) ([]work,
 	if err != nil || !api.Running(d.GetWorkflowExecutionInfo().GetStatus()) {
 		return nil, err
 	}
-	pending := slices.DeleteFunc(d.GetPendingActivities(), func(p *workflowpb.PendingActivityInfo) bool {
-		return p.GetActivityType().GetName() == api.ActivityWatchNodes // it is always pending; addLastRead reads it
-	})
+	pending := slices.DeleteFunc(d.GetPendingActivities(), watchesNodes) // addLastRead reads those
 	scheduled := map[string]*historypb.HistoryEvent{}
 	history := r.t.GetWorkflowHistory(ctx, id, d.GetWorkflowExecutionInfo().GetExecution().GetRunId(), false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
 	for err == nil && len(scheduled) < len(pending) && history.HasNext() {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -59,6 +60,8 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 	info := activity.GetInfo(ctx)
 	run := info.WorkflowExecution
 	switch {
+	case strings.HasPrefix(watch.ReadFor(ctx), cluster.IDPrefix(name)):
+		return rec, rev, s.fenceMonitor(ctx, rec)
 	case !strings.HasPrefix(run.ID, cluster.IDPrefix(name)):
 		return rec, rev, nil
 	case released && info.WorkflowType.Name != api.TypeReleaseCluster:
@@ -80,6 +83,15 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 		}
 	}
 	return cluster.Record{}, 0, refusal
+}
+
+// fenceMonitor refuses the monitor a cluster that is not managed here. The monitor wakes the group for that, whose own read stops it.
+func (s fencedStore) fenceMonitor(ctx context.Context, rec cluster.Record) error {
+	own, err := s.namespace(ctx)
+	if err != nil || own == rec.Temporal.ID && rec.Phase != cluster.PhaseReleased {
+		return err
+	}
+	return &fault.Error{Kind: fault.Unsafe, Reason: fault.OtherCluster, Op: "read the cluster record", Message: "the cluster is not managed in this namespace"}
 }
 
 // stop deletes the schedules of a cluster in this namespace, and terminates some workflows. That changes no machine.

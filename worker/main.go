@@ -70,14 +70,15 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	temporal, namespace, err := dial(ctx, c, st.Location(), sys.Own, seen)
+	temporal, opts, err := dial(ctx, c, st.Location(), sys.Own, seen)
 	if err != nil {
 		return err
 	}
 	defer temporal.Close()
-	seen.Readiness("temporal", connect.Ready(temporal, namespace))
+	sys.Payloads = opts.DataConverter
+	seen.Readiness("temporal", connect.Ready(temporal, opts.Namespace))
 	err = whileUnavailable(ctx, firstRetry, seen.Logger(), func(ctx context.Context) error {
-		err := prepareNamespace(ctx, temporal, namespace, seen.Logger())
+		err := prepareNamespace(ctx, temporal, opts.Namespace, seen.Logger())
 		if err != nil {
 			starting.note(err.Error())
 		}
@@ -88,7 +89,7 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	// Histories name the version then. Otherwise the SDK reads the whole program at each start to name its MD5 sum.
 	worker.SetBinaryChecksum(build.Version())
-	w := newWorker(context.WithoutCancel(ctx), c, st, sys, from, temporal)
+	w := newWorker(context.WithoutCancel(ctx), c, st, sys, from, temporal, seen.Logger())
 	if err := w.Start(); err != nil {
 		return err
 	}
@@ -109,10 +110,10 @@ func run(ctx context.Context, args []string) (err error) {
 
 // dial connects to Temporal by the same settings as the temporal CLI, and encrypts payloads if
 // there are keys.
-func dial(ctx context.Context, c config, store string, resolver secrets.Resolver, seen *telemetry.Telemetry) (t client.Client, namespace string, err error) {
-	opts, err := connect.Options("")
+func dial(ctx context.Context, c config, store string, resolver secrets.Resolver, seen *telemetry.Telemetry) (t client.Client, opts client.Options, err error) {
+	opts, err = connect.Options("")
 	if err != nil {
-		return nil, "", err
+		return nil, opts, err
 	}
 	opts.Identity = installation.Identity("ichor-worker", store)
 	opts.Logger = log.NewStructuredLogger(seen.Logger())
@@ -120,16 +121,16 @@ func dial(ctx context.Context, c config, store string, resolver secrets.Resolver
 	opts.Interceptors = seen.Interceptors()
 	keys, err := codec.LoadKeys(ctx, resolver, references(c.CodecKeys))
 	if err != nil {
-		return nil, "", err
+		return nil, opts, err
 	}
 	if err := codec.StrictOptions(&opts, keys, c.CodecClear); err != nil {
-		return nil, "", err
+		return nil, opts, err
 	}
 	// The client connects at the first call, so that the worker can start before Temporal does.
 	if t, err = client.NewLazyClient(opts); err != nil {
-		return nil, "", fmt.Errorf("connect to Temporal at %s: %w", opts.HostPort, err)
+		return nil, opts, fmt.Errorf("connect to Temporal at %s: %w", opts.HostPort, err)
 	}
-	return t, opts.Namespace, nil
+	return t, opts, nil
 }
 
 // references splits a comma-separated list of references.

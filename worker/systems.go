@@ -3,9 +3,11 @@ package worker
 import (
 	"context"
 	"io"
+	"log/slog"
 	"time"
 
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/worker"
 
@@ -46,6 +48,8 @@ type Systems struct {
 	Secrets, Own secrets.Resolver
 	// Boundary is around each activity.
 	Boundary attempt.Boundary
+	// Payloads is the data converter of the client of Temporal.
+	Payloads converter.DataConverter
 }
 
 // newSystems returns the clients that the settings describe.
@@ -71,13 +75,13 @@ func New(ctx context.Context, flags []string, st *store.Store, sys Systems, temp
 	if err != nil {
 		return nil, err
 	}
-	return newWorker(ctx, c, st, sys, from, temporal), nil
+	return newWorker(ctx, c, st, sys, from, temporal, slog.New(slog.DiscardHandler)), nil
 }
 
-func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client) worker.Worker {
+func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client, log *slog.Logger) worker.Worker {
 	w := worker.New(temporal, c.TaskQueue, worker.Options{
 		BackgroundActivityContext:          ctx,
-		MaxConcurrentActivityExecutionSize: c.Activities,
+		MaxConcurrentActivityExecutionSize: c.Activities + 1, // the monitor of nodes keeps one
 		WorkerStopTimeout:                  10 * time.Second,
 		StickyScheduleToStartTimeout:       2 * time.Second, // limits the pause after a worker is lost
 		Interceptors: []interceptor.WorkerInterceptor{
@@ -85,5 +89,6 @@ func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from
 		},
 	})
 	workflows.Register(w, newActivities(c, st, sys, from, temporal))
-	return w
+	life, end := context.WithCancel(ctx)
+	return &keepingMonitor{Worker: w, groups: monitored{temporal, sys.Payloads, c.TaskQueue}, timing: c.Timing, log: log, life: life, end: end}
 }

@@ -140,6 +140,7 @@ func receivers() []receiver {
 		{kind: api.TypeCheckDrift, id: "any", input: named, field: "cluster"},
 		{kind: api.TypeSnapshotCluster, id: "any", input: named, field: "cluster"},
 		{kind: api.TypeBackupCluster, id: "any", input: named, field: "cluster"},
+		{kind: api.TypeMonitorNodes, id: api.MonitorID(api.TaskQueue), input: `{"heartbeat":1000000000}`, field: "read"},
 		{kind: api.TypeExpireBackups, id: "any", input: `{}`},
 	}
 }

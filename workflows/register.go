@@ -73,6 +73,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeImportCluster, runbook.Receiving(runbook.Announcing(lifecycle.ImportCluster), runbook.Signals...))
 	register(api.TypeRecoverCluster, runbook.Receiving(runbook.Announcing(lifecycle.RecoverCluster), runbook.Signals...))
 	register(api.TypeScaleNodeGroup, runbook.ReceivingGroup(runbook.AnnouncingGroup(nodegroup.ScaleNodeGroup), nodegroup.Signals...))
+	register(api.TypeMonitorNodes, runbook.Receiving(nodegroup.MonitorNodes))
 	register(api.TypeHoldImage, runbook.Receiving(image.HoldImage, api.SignalResume))
 	register(api.TypeSweepOrphans, runbook.Receiving(sweep.SweepOrphans))
 	register(api.TypeCheckAccount, runbook.Receiving(lifecycle.CheckAccount))

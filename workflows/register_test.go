@@ -30,7 +30,8 @@ func (r *registered) RegisterDynamicWorkflow(any, workflow.DynamicRegisterOption
 // new ones are added here.
 func TestRegisteredActivities(t *testing.T) {
 	want := []string{
-		"AcceptFormerKeys", "AdoptMachines", "AdvanceRotation", "ApplyAddons", "ApplyMachineConfig", "ApplyUpgradeManifests", "BeginRotation",
+		"AcceptFormerKeys", "AdoptMachines", "AdvanceRotation", "ApplyAddons", "ApplyMachineConfig", "ApplyUpgradeManifests", "AwaitChange",
+		"BeginRotation",
 		"BootstrapEtcd", "BuildImage", "CheckAccount", "CheckBackup", "CheckImport", "CheckSnapshot", "CheckUpgrade", "ClaimDatabase", "ClaimImported",
 		"CommitLeg", "CompareCloud", "CompareDatabase", "CompareObjects",
 		"CopyReleasedRecord",
@@ -43,7 +44,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"FinishRotation", "FollowCluster", "ForfeitLeadership", "ForgetCluster",
 		"FreezeLeg", "FreezeVersions", "GetEndpointHost", "GetNodeTemplate", "GetPlacementStep", "GetRecord", "HoldNode", "InspectGroup",
 		"InstallAddons", "InstallMachine", "InstallTalos", "JoinControlPlane", "KeepTables",
-		"LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned",
+		"LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned", "MonitorGroups",
 		"ObserveNodes", "OpenAccount", "OpenImport",
 		"OpenRecord", "PlanNetworkChange", "PlanRotation", "PrepareDatabase", "ProbeDatabase", "ProveEtcdLost", "ProveRotation", "PruneAddons",
 		"PruneBackups", "PruneManifests", "PublishNotices", "PullComponentImages", "PullImage", "ReadGroup", "ReadSource", "RebootNode",

@@ -3,8 +3,6 @@ package watch
 import (
 	"context"
 
-	"go.temporal.io/sdk/activity"
-
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
@@ -12,7 +10,7 @@ import (
 // seeBackups returns whether the cluster is not backed up any more, nil while it is. Backups that cannot be read count as missing.
 func (w *Watch) seeBackups(ctx context.Context, in WatchNodesInput) *cluster.StoppedBackups {
 	unread := in.Known.Backups != nil && !in.Known.Backups.Missing() // it may pass before people are told
-	if !in.Etcd || w.Backups == nil || activity.GetInfo(ctx).Attempt%nodesPerEtcd != 1 && !unread {
+	if !in.Etcd || w.Backups == nil || !in.isEtcdsTurn(ctx) && !unread {
 		return in.Known.Backups
 	}
 	return backup.Overdue(ctx, w.Backups, in.Cluster, in.Known.Backups)

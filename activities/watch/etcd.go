@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 
 	"go.temporal.io/sdk/activity"
@@ -13,10 +14,14 @@ import (
 // of its backups.
 const nodesPerEtcd = 5
 
+func (in WatchNodesInput) isEtcdsTurn(ctx context.Context) bool {
+	return cmp.Or(in.read, activity.GetInfo(ctx).Attempt)%nodesPerEtcd == 1
+}
+
 // seeEtcd returns the problems of etcd on which its members agree. It returns the known ones while they do not answer, have no
 // leader or differ: that proves nothing.
 func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []cluster.EtcdProblem {
-	if !in.Etcd || activity.GetInfo(ctx).Attempt%nodesPerEtcd != 1 {
+	if !in.Etcd || !in.isEtcdsTurn(ctx) {
 		return in.Known.Etcd
 	}
 	rec, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, in.Cluster)

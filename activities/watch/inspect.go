@@ -50,12 +50,21 @@ type InspectGroupResult struct {
 	Flavor string `json:"flavor,omitempty"`
 }
 
+// Agrees reports whether the machines and their nodes were read, and are as known.
+func (r InspectGroupResult) Agrees() bool {
+	return r.Unseen == "" && len(r.Missing)+len(r.Stopped)+len(r.NotReady)+len(r.Moved)+len(r.Duplicates)+len(r.Unknown) == 0
+}
+
 // InspectGroup compares the known members of a node group with the cloud and with Kubernetes,
 // once. It changes nothing but what ReconcilePool does. When the Kubernetes API cannot be read, the result has the reason
 // and the differences from the cloud. Errors: those of the cloud; Unauthorized when machines are
 // missing and the account may be another one than the cluster's.
 func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (InspectGroupResult, error) {
 	defer attempt.Heartbeat(ctx, "comparing the group with the cloud")()
+	return w.inspect(ctx, in)
+}
+
+func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroupResult, error) {
 	out := InspectGroupResult{Flavor: in.Models.Flavor}
 	p, account, err := w.Clouds.Open(ctx, in.Cloud)
 	if err != nil {

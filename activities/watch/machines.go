@@ -37,6 +37,10 @@ type Watch struct {
 	Notices *notify.Notices
 	// Databases may be nil where no cluster has kine.
 	Databases *activities.DatabaseClients
+	// Monitored may be nil where no monitor runs. MonitorSlots limits its concurrent reads, and Observe, if set, counts those of nodes.
+	Monitored    Monitored
+	MonitorSlots int
+	Observe      attempt.Observer
 
 	notReady attempt.Gauges
 }

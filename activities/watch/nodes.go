@@ -30,6 +30,10 @@ type WatchNodesInput struct {
 	Known NodesSeen `json:"known,omitzero"`
 	// Etcd says that they are control planes, whose etcd and its backups are read now and then, too.
 	Etcd bool `json:"etcd,omitempty"`
+	// Once asks for a result even if nothing has changed. Workers of older releases ignore it.
+	Once bool `json:"once,omitempty"`
+	// read is the number of a read by the monitor, which stands for that of the attempt.
+	read int32
 }
 
 func (in WatchNodesInput) watches(node string) bool {
@@ -56,6 +60,9 @@ type NodesSeen struct {
 	Ending []string `json:"ending,omitempty"`
 	// Holds are the first of the nodes that ended workflows have left held, sorted.
 	Holds []cluster.LeftHold `json:"holds,omitempty"`
+	// Unchanged stands in the place of all that in the answer to Once. Monitored then says that the group may go on with AwaitChange.
+	Unchanged bool `json:"unchanged,omitempty"`
+	Monitored bool `json:"monitored,omitempty"`
 }
 
 func (s NodesSeen) same(o NodesSeen) bool {
@@ -69,10 +76,9 @@ func sameHealth(a, b cluster.DatabaseHealth) bool {
 	return a.Address == b.Address && a.Fault == b.Fault && a.WentBack.Equal(b.WentBack) && slices.Equal(a.NotServing, b.NotServing)
 }
 
-// WatchNodes returns the state of nodes when it differs from the known one. Until then each attempt
-// ends with NotYet and is repeated after a while: attempts add nothing to the history, and no
-// worker is occupied between them. It reads Kubernetes, the etcd of control planes, the age of its
-// backups, the database of a cluster with kine, and which spot machines the cloud is about to end.
+// WatchNodes returns the state of nodes if it differs from the known one. Otherwise the attempt ends with NotYet, unless the input
+// asks for one read only. It reads Kubernetes, the etcd of control planes, the age of its backups, the database of a cluster with kine,
+// and which spot machines the cloud is about to end.
 func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
 	const op = "watch nodes"
@@ -86,6 +92,11 @@ func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, 
 		return NodesSeen{}, err
 	}
 	if seen.same(in.Known) {
+		if in.Once && w.Monitored != nil {
+			asking, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+			defer cancel()
+			return NodesSeen{Unchanged: true, Monitored: w.Monitored.IsFollowed(asking, activity.GetInfo(ctx).WorkflowExecution.ID)}, nil
+		}
 		return NodesSeen{}, fault.New(fault.NotYet, op, "%d of %d are ready, as before", len(in.Nodes)-len(seen.Down), len(in.Nodes))
 	}
 	// A node is not ready for a moment while its kubelet restarts, and the API does not answer
@@ -161,6 +172,9 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 	w.notReady.Report(ctx, MetricNodesNotReady, tags, float64(len(out.Down)), 4*w.Timing.Nodes)
 	return out, nil
 }
+
+// activityWatchNodes is the name under which the metrics have all reads of nodes.
+const activityWatchNodes = "WatchNodes"
 
 // MetricNodesNotReady is the gauge of nodes that were ready and are not, by cluster and group.
 const MetricNodesNotReady = "ichor_nodes_not_ready"

@@ -23,9 +23,10 @@ var (
 		RestartMachine Rollback Shutdown UpgradeWhole`)
 	// harmlessActivities make such a call, but not for a node that serves.
 	harmlessActivities = map[string]string{
-		"WaitEtcd":     "it reboots a new control plane that runs no etcd",
-		"InspectGroup": "it finishes the deletion of a machine of a pool that was off",
-		"FindOrphans":  "as InspectGroup",
+		"WaitEtcd":      "it reboots a new control plane that runs no etcd",
+		"InspectGroup":  "it finishes the deletion of a machine of a pool that was off",
+		"FindOrphans":   "as InspectGroup",
+		"MonitorGroups": "as InspectGroup",
 	}
 	// admittedElsewhere are the functions that may go on with a disruption without its limits.
 	admittedElsewhere = map[string]string{

@@ -190,7 +190,7 @@ func (s sized) mostOfANode() (most int) {
 // largeInputs are the activities that get the spec or its manifests, to plan or record a change, and those that get the members of one group.
 var largeInputs = []string{
 	"ResolveUpgrade", "FreezeLeg", "ObserveNodes", "CheckUpgrade", "DiffUpgradeManifests", "CommitLeg", "ApplyUpgradeManifests",
-	"InspectGroup", "WatchNodes",
+	"InspectGroup", "WatchNodes", "AwaitChange",
 }
 
 // TestUpgradeAtSize upgrades a cluster with a spec of 20 KB while the autoscaler removes nodes. The history of a node is as long as in

@@ -32,6 +32,8 @@
 //	release1       an idle, paused group of the released commit 31e08832 that continues as new on a newer worker, and runs of
 //	               runbook.Release1; in those that begin with silent-, new machines are restarted and replaced
 //	release1-leave a ready control plane that is drained and replaced, a cluster that is released, and one of talosctl that is imported
+//	release1-nodes a group that leaves its nodes to the monitor, and runs of that, from TestMonitorOfNodes of testsuite/e2e/repair;
+//	               the scenario nodes records such runs, too
 //	running        waiting runs of the released commit f8892d5; see released
 //
 // A change of commands asks runbook.Since, and its scenario is recorded into a folder that begins with the name of its release:

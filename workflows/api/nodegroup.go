@@ -207,12 +207,14 @@ type GroupStatus struct {
 	// Store is the error of the store, if that is the cause.
 	Store string `json:"store,omitempty"`
 	// Read is the last time at which the workflow knows all ready nodes to have been read. Reads that find no change do not reach it:
-	// they are attempts of ActivityWatchNodes. ReadLife is for how long a read counts. Older workers leave both empty.
+	// they are the monitor's, or attempts of ActivityWatchNodes. ReadLife is for how long a read counts. Older workers leave both empty.
 	Read     time.Time     `json:"read,omitzero"`
 	ReadLife time.Duration `json:"readLife,omitempty"`
+	// MonitorLife takes the place of ReadLife in commands that add the monitor's reads. The others see only the group's own, which are rarer.
+	MonitorLife time.Duration `json:"monitorLife,omitempty"`
 	// Watched is when the last watch of the nodes began. The times of earlier attempts are lost then, so it has ReadLife for a read.
 	Watched time.Time `json:"watched,omitzero"`
-	// PausedWatch unpauses that activity while a person has paused it in Temporal. The workflow cannot know that; commands add it.
+	// PausedWatch unpauses an activity of those reads while a person has paused it in Temporal. The workflow cannot know that; commands add it.
 	PausedWatch remedy.Remedy `json:"pausedWatch,omitempty"`
 	// Backups says that the cluster is not backed up any more; only in the group of the control planes.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
@@ -225,7 +227,8 @@ type GroupStatus struct {
 	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`
 }
 
-// ActivityWatchNodes is the activity by which a group reads its ready nodes. An attempt that finds no change ends with NotYet.
+// ActivityWatchNodes is the activity by which a group reads its ready nodes. In older releases, an attempt that finds no change
+// ends with NotYet.
 const ActivityWatchNodes = "WatchNodes"
 
 // ActivityWatchGroup is the activity by which a group follows its new machines. The group starts it again until they are ready or have failed.

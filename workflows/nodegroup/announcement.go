@@ -25,7 +25,7 @@ func (a *announcement) publish(ctx workflow.Context) {
 		return
 	}
 	var now []cluster.Notice
-	if a.hasProblem() { // the status of a large group is not made for nothing
+	if hasProblem(a.group) { // the status of a large group is not made for nothing
 		now = api.GroupNotices(a.status(), a.state.Notices, workflow.Now(ctx))
 	}
 	var ids []string
@@ -84,8 +84,8 @@ func (a *announcement) update(notices []cluster.Notice) plan.NoticesUpdate {
 }
 
 // hasProblem reports whether there may be a notice.
-func (a *announcement) hasProblem() bool {
-	return a.Blocked != "" || a.state.Backoff != nil || !a.state.Silent.IsZero() || len(a.state.Etcd) > 0 ||
-		len(a.waits.Causes())+len(a.state.Notices) > 0 || hasDatabaseProblem(a.group) || !a.state.Database.WentBack.IsZero() ||
-		slices.ContainsFunc(a.state.Members, func(m *api.Member) bool { return m.Phase == api.MemberFailed || !m.NotReady.IsZero() })
+func hasProblem(g *group) bool {
+	return g.Blocked != "" || g.state.Backoff != nil || !g.state.Silent.IsZero() || len(g.state.Etcd) > 0 ||
+		len(g.waits.Causes())+len(g.state.Notices) > 0 || hasDatabaseProblem(g) || !g.state.Database.WentBack.IsZero() ||
+		slices.ContainsFunc(g.state.Members, func(m *api.Member) bool { return m.Phase == api.MemberFailed || !m.NotReady.IsZero() })
 }

@@ -35,7 +35,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 	if c.state.Inspected.IsZero() {
 		c.state.Inspected = now // the group is new
 	}
-	if now.Before(c.state.Inspected.Add(every)) {
+	if now.Before(comparisonDue(c.group)) {
 		return
 	}
 	c.state.Inspected, c.state.Looked, c.comparing = now, now, true
@@ -49,10 +49,10 @@ func (c *comparison) compareWithCloud(now time.Time) {
 			return f
 		}, api.MemberReady)
 		members := slices.Clone(c.state.Members)
-		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup,
-			watch.InspectGroupInput{
-				Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account, Models: c.template.models(),
-			})
+		began := agreement{generation: c.state.Generation, inspected: now, input: watch.InspectGroupInput{
+			Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account, Models: c.template.models(),
+		}}
+		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup, began.input)
 		if err == nil {
 			if !c.requiresEvidence {
 				now = workflow.Now(ctx)
@@ -60,6 +60,8 @@ func (c *comparison) compareWithCloud(now time.Time) {
 			out.Unknown = slices.DeleteFunc(out.Unknown, func(machine cloud.Machine) bool { return c.deletedSince(ctx, members, machine) })
 			c.handleComparison(ctx, out, now)
 		}
+		began.observed = out.Observed
+		c.noteAgreement(began, err == nil && out.Agrees())
 	})
 }
 
@@ -156,6 +158,7 @@ func (g *group) createdRecently(m *api.Member, looked time.Time) bool {
 func (g *group) compareSoon(now time.Time) {
 	every := g.Timing().Reconcile
 	due := now
+	g.agreed = nil
 	if soonest := g.state.Looked.Add(every / comparisonsPerReconcile); soonest.After(now) {
 		due = soonest
 	}

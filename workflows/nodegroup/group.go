@@ -32,6 +32,8 @@ type group struct {
 	mindsSilence bool
 	// watchBegan is when the last watch of the ready nodes began in this run.
 	watchBegan time.Time
+	// agreed is the last comparison with the cloud, if it has found nothing to do. delegated is the one that the monitor repeats.
+	agreed, delegated *agreement
 	// publicOnly is true in runs that began before changePrivateAddresses.
 	publicOnly bool
 }

@@ -29,9 +29,7 @@ type readiness struct {
 	nodeWatchFailures int
 }
 
-// watchReadyNodes starts the watch of nodes that have been ready. It costs one list of
-// nodes per interval and, unlike a comparison with the cloud, no history: Temporal retries
-// the activity as long as it sees no change.
+// watchReadyNodes starts the watch of nodes that have been ready.
 func (w *readiness) watchReadyNodes() {
 	if !w.requiresEvidence || w.watchingNodes || !w.state.Settled || w.kubeTarget().None || len(w.readyNodeNames()) == 0 {
 		return
@@ -42,48 +40,60 @@ func (w *readiness) watchReadyNodes() {
 		defer func() { w.watchingNodes, w.dirty = false, true }()
 		w.watchBegan = workflow.Now(ctx)
 		// The nodes have just been ready, and others may join soon.
-		if runbook.Sleep(ctx, every, "read the state of ready nodes again") != nil {
-			return
-		}
-		nodes := w.readyNodeNames()
-		if len(nodes) == 0 {
-			return
-		}
-		in := watch.WatchNodesInput{
-			Cluster: w.in.Cluster, Group: w.in.Group, Kube: w.kubeTarget(), Prefix: w.nodeNamePrefix(), Nodes: nodes,
-			Known: w.lastNodeStatus(nodes), Etcd: w.in.Role == cluster.RoleControlPlane && w.in.Standalone == nil,
-		}
-		if in.Spot = w.spotMachines(nodes); in.Spot != nil {
-			in.Cloud = w.in.Cloud
-		}
-		ctx, stop := workflow.WithCancel(ctx)
-		defer stop()
-		opts := w.Short("watch the ready nodes of " + w.in.Group)
-		opts.ScheduleToCloseTimeout, opts.WaitForCancellation = maxRunAge, false
-		opts.RetryPolicy = &temporal.RetryPolicy{InitialInterval: every, BackoffCoefficient: 1}
-		watching, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.AWatch.WatchNodes, in), w.state.Generation
-		if err := workflow.Await(ctx, func() bool { return watching.IsReady() || w.state.Generation != known && w.readyNodesChanged(nodes) }); err != nil ||
-			!watching.IsReady() {
-			return // the next watch begins with the current nodes
-		}
-		var out watch.NodesSeen
-		switch err := watching.Get(ctx, &out); {
-		case err == nil:
-			w.nodeWatchFailures = 0
-			w.handleNodeStatus(ctx, in, out)
-			if names := w.replaceEnding(workflow.Now(ctx), out.Ending); len(names) > 0 {
-				workflow.GetLogger(ctx).Info("the cloud takes back spot machines", "cluster", w.in.Cluster.Name, "group", w.in.Group, "nodes", names)
-			}
-		case runbook.KindOf(err) != fault.NotYet && !runbook.Unserved(err):
-			w.nodeWatchFailures++
-			// An error counts as a Kubernetes API that cannot be read.
-			workflow.GetLogger(ctx).Warn("the nodes cannot be read", "cluster", w.in.Cluster.Name, "group", w.in.Group, "error", runbook.MessageOf(err))
-			unread := in.Known
-			unread.Silent, unread.Store = true, ""
-			w.handleNodeStatus(ctx, in, unread)
-			_ = runbook.Sleep(ctx, w.retryDelay(w.nodeWatchFailures), "read the nodes again after a failure") // the next watch begins even after an error
+		for again := runbook.Sleep(ctx, every, "read the state of ready nodes again") == nil; again; {
+			again = w.readNodes(ctx, every)
 		}
 	})
+}
+
+// readNodes reads the ready nodes, and rests if they are unchanged and the monitor follows the group. It reports whether the next read is due
+// at once. In runs or on workers of older releases, Temporal repeats the read at the interval until it finds a change.
+func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
+	nodes := w.readyNodeNames()
+	if len(nodes) == 0 {
+		return false
+	}
+	in := watch.WatchNodesInput{
+		Cluster: w.in.Cluster, Group: w.in.Group, Kube: w.kubeTarget(), Prefix: w.nodeNamePrefix(), Nodes: nodes,
+		Known: w.lastNodeStatus(nodes), Etcd: w.in.Role == cluster.RoleControlPlane && w.in.Standalone == nil,
+		Once: runbook.Since(ctx, runbook.Release1),
+	}
+	if in.Spot = w.spotMachines(nodes); in.Spot != nil {
+		in.Cloud = w.in.Cloud
+	}
+	ctx, stop := workflow.WithCancel(ctx)
+	defer stop()
+	opts := w.Short("watch the ready nodes of " + w.in.Group)
+	opts.ScheduleToCloseTimeout, opts.WaitForCancellation = maxRunAge, false
+	opts.RetryPolicy = &temporal.RetryPolicy{InitialInterval: every, BackoffCoefficient: 1}
+	watching, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.AWatch.WatchNodes, in), w.state.Generation
+	outdated := func() bool { return w.state.Generation != known && w.readyNodesChanged(nodes) }
+	if err := workflow.Await(ctx, func() bool { return watching.IsReady() || outdated() }); err != nil || !watching.IsReady() {
+		return false // the next watch begins with the current nodes
+	}
+	var out watch.NodesSeen
+	switch err := watching.Get(ctx, &out); {
+	case err == nil && out.Unchanged:
+		if w.nodeWatchFailures = 0; !in.Known.Silent {
+			w.state.Read = workflow.Now(ctx)
+		}
+		return out.Monitored && !outdated() && w.rest(ctx, in, outdated) && !outdated()
+	case err == nil:
+		w.nodeWatchFailures = 0
+		w.handleNodeStatus(ctx, in, out)
+		if names := w.replaceEnding(workflow.Now(ctx), out.Ending); len(names) > 0 {
+			workflow.GetLogger(ctx).Info("the cloud takes back spot machines", "cluster", w.in.Cluster.Name, "group", w.in.Group, "nodes", names)
+		}
+	case runbook.KindOf(err) != fault.NotYet && !runbook.Unserved(err):
+		w.nodeWatchFailures++
+		// An error counts as a Kubernetes API that cannot be read.
+		workflow.GetLogger(ctx).Warn("the nodes cannot be read", "cluster", w.in.Cluster.Name, "group", w.in.Group, "error", runbook.MessageOf(err))
+		unread := in.Known
+		unread.Silent, unread.Store = true, ""
+		w.handleNodeStatus(ctx, in, unread)
+		_ = runbook.Sleep(ctx, w.retryDelay(w.nodeWatchFailures), "read the nodes again after a failure") // the next watch begins even after an error
+	}
+	return false
 }
 
 // readyNodesChanged reports whether the list of ready nodes differs from nodes and no

@@ -5,19 +5,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// spotInterval is the longest time between two reads of which spot machines the cloud is about to
-// end. AWS gives notice two minutes before (EC2, Spot Instance interruption notices), and most of
-// that is for the drain.
-const spotInterval = 15 * time.Second
-
 // watchInterval is the time between two reads of ready nodes.
 func (w *readiness) watchInterval() time.Duration {
 	if w.in.Spot {
-		return min(w.Timing().Nodes, spotInterval)
+		return min(w.Timing().Nodes, watch.SpotInterval)
 	}
 	return w.Timing().Nodes
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -20,6 +21,9 @@ func (g *group) status() api.GroupStatus {
 		// The comparison with the cloud reads the nodes, too, and is all that is known when a watch has just begun.
 		Read: g.lastRead(), ReadLife: g.Timing().Reconcile + missedReads*max(g.Timing().Nodes, time.Minute),
 		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,
+	}
+	if g.delegated != nil {
+		s.MonitorLife, s.ReadLife = s.ReadLife, s.ReadLife+(watch.ComparisonsPerOwn-1)*g.Timing().Reconcile
 	}
 	for _, m := range g.state.Members {
 		shown := m.GroupMember

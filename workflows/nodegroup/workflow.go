@@ -320,8 +320,8 @@ func (r *run) nextRequeue(now time.Time) time.Time {
 	if b := r.state.Backoff; b != nil && repairs {
 		at(b.Until)
 	}
-	if every := r.Timing().Reconcile; every > 0 && !r.comparison.comparing {
-		at(r.state.Inspected.Add(every))
+	if r.Timing().Reconcile > 0 && !r.comparison.comparing {
+		at(comparisonDue(r.group))
 	}
 	return next
 }

@@ -77,7 +77,7 @@ func TestKillMatrixRealTimes(t *testing.T) {
 	t.Parallel()
 	const settle, window = 30 * time.Second, time.Minute
 	h := harness.Start(t, harness.Options{SharedAPIServers: true, Settings: map[string]string{
-		"ICHOR_SETTLE": settle.String(), "ICHOR_ABSENCE_WINDOW": window.String(), "ICHOR_HEARTBEAT": "30s",
+		"ICHOR_SETTLE": settle.String(), "ICHOR_ABSENCE_WINDOW": window.String(), "ICHOR_HEARTBEAT": "30s", "ICHOR_NODE_INTERVAL": "1h",
 		"ICHOR_CREATE_TIMEOUT": "2m", "ICHOR_POST_WINDOW": "20s", "ICHOR_POLL": "2s", "ICHOR_CLOUD_POLL": "2s", "ICHOR_BACKOFF": "2s",
 	}})
 	if err := h.AddFaults(t.Context(), faults.Fault{Route: current.unique, Effect: faults.DropBeforeCommit}); err != nil {

@@ -29,6 +29,8 @@ var notHere = map[string]string{
 
 	"InspectGroup":  "for node groups that have existed for a while",
 	"WatchNodes":    "for node groups that have existed for a while",
+	"AwaitChange":   "for node groups that have existed for a while",
+	"MonitorGroups": "for node groups that have existed for a while, see TestMonitorOfNodes of testsuite/e2e/repair",
 	"AdoptMachines": "for stand-alone groups, see testsuite/standalone",
 	"FindOrphans":   "for sweeps, which a schedule starts",
 	"CheckAccount":  "for specs of which nothing is created yet",

@@ -31,7 +31,8 @@ func TestEveryTypeHasItsRows(t *testing.T) {
 	r := registry{types: map[string]bool{}}
 	workflows.Register(r, workflows.Activities{})
 	// An import needs a cluster that Ichor has not made. TestImportIsInterrupted of testsuite/lives cancels it, terminates it and starts it again.
-	tested := map[string]bool{api.TypeImportCluster: true}
+	// The monitor holds no operation, and workers start it again: see TestMonitorOfNodes of testsuite/e2e/repair.
+	tested := map[string]bool{api.TypeImportCluster: true, api.TypeMonitorNodes: true}
 	for _, rows := range table {
 		for _, row := range rows {
 			tested[row.kind] = tested[row.kind] || row.prepare != nil

@@ -38,6 +38,7 @@ func (r *recorder) nodes(ctx context.Context) error {
 		r.repaired("nodes-replaced"),
 		r.deleting(sick),
 		r.saving("group-with-repairs", cluster.GroupID(sick, ng.Name)),
+		func(ctx context.Context) error { return r.keepLatest(ctx, "monitor-ended", api.TypeMonitorNodes) },
 	)
 }
 
