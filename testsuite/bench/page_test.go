@@ -141,13 +141,14 @@ func TestTexts(t *testing.T) {
 				"| Time until all machines run | 35.00 s | 32.00 s |", "| Temporal actions per machine | 2.3 | 2.3 |", "| API calls per machine | 2.5 | 2.5 |",
 			},
 		},
-		// 100 groups that compared themselves three times do so four times an hour by default.
+		// 100 groups that were compared with the cloud three times are so four times an hour by default.
 		"idle": {
 			idleText(s, "a machine",
-				idleness{groups: 100, memoryBefore: 50 << 20, memory: 60 << 20, processor: 9 * sec, attempts: 300, actions: 600, cloudCalls: 300}),
+				idleness{groups: 100, memoryBefore: 50 << 20, memory: 60 << 20, processor: 9 * sec, actions: 600, shared: 90, cloudCalls: 300}),
 			[]string{
 				"-only idle -idle 100 -idle-every 1m0s -idle-rounds 3 -out", "every 15m", "| Worker CPU usage (100% is one core) | 0.33% |",
 				"| Temporal actions per group per hour | 8.0 |", "| API calls per group per hour | 4.0 |",
+				"| Temporal actions of the node monitor per hour | 120 |",
 			},
 		},
 		"fleet": {

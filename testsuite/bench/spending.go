@@ -16,7 +16,7 @@ import (
 // spending is the product's use of Temporal and of the cloud's API during a measurement.
 type spending struct {
 	actions  int       // billable actions of Temporal Cloud
-	attempts int       // those of them that are attempts of activities
+	beats    int       // those of them that are heartbeats
 	requests []request // to the cloud's API
 }
 
@@ -39,17 +39,14 @@ func (m meter) read(ctx context.Context) (out spending, err error) {
 	if err != nil {
 		return out, err
 	}
-	out.actions = sent - m.heartbeats
+	out.beats = sent - m.heartbeats
+	out.actions = out.beats
 	err = m.eachHistory(ctx, "", func(_ *workflowpb.WorkflowExecutionInfo, events []*historypb.HistoryEvent) error {
 		for _, e := range events {
 			if at := e.GetEventTime().AsTime(); at.Before(m.began) || at.After(end) {
 				continue
 			}
-			n := actionsOf(e)
-			out.actions += n
-			if e.GetEventType() == enumspb.EVENT_TYPE_ACTIVITY_TASK_STARTED {
-				out.attempts += n
-			}
+			out.actions += actionsOf(e)
 		}
 		return nil
 	})
