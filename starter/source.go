@@ -141,7 +141,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if err := st.Sources().AddRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
 		return err
 	}
-	if err := a.ensureSchedule(ctx, t, src, every); err != nil {
+	if err := a.ensureSchedule(ctx, t, src.Name, every); err != nil {
 		return err
 	}
 	if has, err := a.queue.workerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
@@ -293,5 +293,5 @@ func (a sourceCommands) request(ctx context.Context, t client.Client, st *store.
 	if err := st.Sources().AddRequest(ctx, src, r); err != nil {
 		return err
 	}
-	return a.ensureSchedule(ctx, t, src, 0)
+	return a.ensureSchedule(ctx, t, src.Name, 0)
 }

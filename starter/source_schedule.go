@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"go.temporal.io/api/serviceerror"
@@ -21,9 +20,8 @@ import (
 const readTimeout = 24 * time.Hour
 
 // ensureSchedule makes sure that a source has a schedule, and starts a run now. The time between two runs
-// of an existing schedule changes only if every is not zero, or if it is too long for the gates of waves. A paused schedule stays paused.
-func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, src cluster.GitSource, every time.Duration) error {
-	name := src.Name
+// of an existing schedule changes only if every is not zero. A paused schedule stays paused.
+func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, name string, every time.Duration) error {
 	id, op := cluster.GitSourceID(name), "schedule source "+name
 	times := client.ScheduleSpec{Intervals: []client.ScheduleIntervalSpec{{Every: cmp.Or(every, followEvery)}}}
 	action := &client.ScheduleWorkflowAction{
@@ -41,8 +39,7 @@ func (a sourceCommands) ensureSchedule(ctx context.Context, t client.Client, src
 	err = handle.Update(ctx, client.ScheduleUpdateOptions{DoUpdate: func(in client.ScheduleUpdateInput) (*client.ScheduleUpdate, error) {
 		next := in.Description.Schedule
 		next.Action = action
-		slow := next.Spec != nil && slices.ContainsFunc(next.Spec.Intervals, func(i client.ScheduleIntervalSpec) bool { return i.Every > followEvery })
-		if every != 0 || src.Waves != "" && slow {
+		if every != 0 {
 			next.Spec = &times
 		}
 		return &client.ScheduleUpdate{Schedule: &next}, nil

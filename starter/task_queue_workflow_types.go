@@ -95,7 +95,7 @@ func (q *taskQueue) served(ctx context.Context, t client.Client, kind string) er
 	return fault.New(fault.Unavailable, "start "+kind, "the workers are of an older release, which has no such workflow; start ichor-worker of this one")
 }
 
-// servesWaves returns an error if a source has waves and the workers would ignore them.
+// servesWaves returns an error if a source has waves and the workers could not read it.
 func (q *taskQueue) servesWaves(ctx context.Context, t client.Client, src cluster.GitSource) error {
 	if src.Waves == "" {
 		return nil
@@ -104,5 +104,5 @@ func (q *taskQueue) servesWaves(ctx context.Context, t client.Client, src cluste
 		return err
 	}
 	return fault.New(fault.Unavailable, "use the waves of source "+src.Name,
-		"the workers are of an older release, which ignores waves and changes all clusters at once; start ichor-worker of this one")
+		"the workers are of an older release, which cannot read a source with waves; start ichor-worker of this one")
 }

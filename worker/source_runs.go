@@ -37,6 +37,7 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (source.C
 	}
 	out := source.ClusterRun{Type: info.GetType().GetName(), Current: info.GetExecution().GetRunId(), Running: api.Running(info.GetStatus())}
 	out.ID, out.Deletes = cmp.Or(info.GetFirstRunId(), out.Current), out.Type == api.TypeDeleteCluster
+	out.Parent = info.GetParentExecution().GetWorkflowId()
 	out.Upkeep = out.Type == api.TypeReplaceNode || out.Type == api.TypeRotateSecrets
 	if !out.Running {
 		return out, nil

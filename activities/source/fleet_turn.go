@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -13,8 +14,23 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
+// turn follows a cluster within the limits of waves.
+type turn struct{ *follower }
+
+// findLostRun notes a run that has begun with a permit, and whose start was not stored. Its spec is not known, so it counts as one for
+// an earlier commit. Otherwise no revert would cancel it, and it could stay blocked without a halt.
+func (f turn) findLostRun(run ClusterRun) {
+	c := f.c
+	if !c.Turn.Busy || !run.Running || run.ID == c.RunID || run.ID == c.Drift.Correcting || !strings.HasPrefix(run.Parent, cluster.GitSourceID(f.src.Name)) {
+		return
+	}
+	if c.RunID, c.Applying = run.ID, ""; c.State == cluster.FollowHeld {
+		c.State, c.Turn.Reason = cluster.FollowWaiting, ""
+	}
+}
+
 // nextInTurn is next within the limits of waves. For a cluster without a permit it only finds out whether it could begin.
-func (f *follower) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, error) {
+func (f turn) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, error) {
 	c, t := f.c, &f.c.Turn
 	var held string
 	if c.State == cluster.FollowHeld {
@@ -34,24 +50,25 @@ func (f *follower) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChang
 		t.Check, t.Failing = cluster.TurnCheck{}, 0
 		return change, nil
 	}
-	why := c.Message
-	t.Permit, t.Failing, c.State, c.Message = false, 0, cluster.FollowHeld, held
-	if t.Ask {
+	why, asked := c.Message, t.Ask || t.Permit && change == nil
+	plan.ReturnPermit(f.fleet, c, f.rec.SpecDigest)
+	if c.Message = held; asked {
 		f.checkBefore(ctx, change, why)
 	}
 	return nil, nil
 }
 
-// keepsPermit reports whether a cluster begins now, or is in the middle of its change. One that has to wait gives its room to others.
-func (f *follower) keepsPermit(change *SourceChange, run ClusterRun) bool {
+// keepsPermit reports whether a cluster begins now, or is in the middle of its change. One that has to wait gives its room to others,
+// also after a run that has failed before it recorded the spec, as it does for an unhealthy cluster.
+func (f turn) keepsPermit(change *SourceChange, run ClusterRun) bool {
 	if change == nil {
-		return run.Running || f.Now().Before(f.c.Retry) || f.c.Turn.Released
+		return run.Running || f.Now().Before(f.c.Retry) && f.rec.SpecDigest == f.c.Digest || f.c.Turn.Released
 	}
 	return f.c.Turn.Released || f.closedUntil(change.Spec).IsZero()
 }
 
 // closedUntil returns when the next maintenance window of a spec opens; zero while one is open, or if it has none that can. The run refuses these.
-func (f *follower) closedUntil(spec cluster.Cluster) time.Time {
+func (f turn) closedUntil(spec cluster.Cluster) time.Time {
 	now := f.Now().UTC()
 	if opens, ever := plan.NextWindow(plan.StrategyOf(spec.Spec).Windows, now); ever && opens.After(now) {
 		return opens
@@ -60,9 +77,9 @@ func (f *follower) closedUntil(spec cluster.Cluster) time.Time {
 }
 
 // checkBefore notes whether a held cluster could begin. change is what it would get, or else why says why it would get nothing.
-func (f *follower) checkBefore(ctx context.Context, change *SourceChange, why string) {
+func (f turn) checkBefore(ctx context.Context, change *SourceChange, why string) {
 	if change == nil {
-		f.note(cluster.CheckBusy, cmp.Or(why, "it has failed, and is tried again later"))
+		f.note(cluster.CheckBusy, cmp.Or(why, f.c.Turn.Check.Detail, "it has failed, and is tried again later"))
 		return
 	}
 	switch opens := f.closedUntil(change.Spec); {
@@ -78,7 +95,7 @@ func (f *follower) checkBefore(ctx context.Context, change *SourceChange, why st
 }
 
 // checkAfter notes how a cluster is that has got its spec. What people do to it meanwhile counts neither for the change nor against it.
-func (f *follower) checkAfter(ctx context.Context, run ClusterRun) {
+func (f turn) checkAfter(ctx context.Context, run ClusterRun) {
 	switch {
 	case !f.exists():
 		f.deleted()
@@ -96,12 +113,12 @@ var checkResults = map[cluster.GateState]cluster.CheckResult{
 	cluster.GatesHold: cluster.CheckHolds, cluster.GatesFail: cluster.CheckFails, cluster.GatesRefused: cluster.CheckRefused,
 }
 
-func (f *follower) askGates(ctx context.Context) {
+func (f turn) askGates(ctx context.Context) {
 	v := f.Gates(ctx, f.rec.Ref, f.fleet.Waves.Gates)
 	f.note(cmp.Or(checkResults[v.State], cluster.CheckSilent), v.Message)
 }
 
-func (f *follower) note(result cluster.CheckResult, detail string) {
+func (f turn) note(result cluster.CheckResult, detail string) {
 	plan.NoteCheck(f.fleet, f.c, cluster.TurnCheck{At: f.Now().UTC(), Result: result, Detail: detail})
 }
 

@@ -89,6 +89,8 @@ type ClusterRun struct {
 	// ID is that of its first run, if it continued as new, and Current that of the last one.
 	ID, Current, Type string
 	Running           bool
+	// Parent is the id of the workflow that has started it, if one has.
+	Parent string
 	// Deletes says that it deletes the cluster.
 	Deletes bool
 	// Upkeep says that it leaves the spec and the versions of nodes as they are, as a repair does.

@@ -92,6 +92,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if err := cmp.Or(f.nameOwner(ctx), restoreLabels(ctx, &f)); err != nil {
 		return out, err
 	}
+	turn{&f}.findLostRun(run)
 	if err := (haltPause{&f}).follow(ctx, run); err != nil {
 		return out, err
 	}
@@ -105,7 +106,7 @@ func (f *follower) follow(ctx context.Context, run ClusterRun, out *FollowCluste
 	drifts := DriftDue(*c, f.Now())
 	switch {
 	case isUnderway(*c) || c.State == cluster.FollowApplied && c.RunID != "":
-		out.Apply, err = f.nextInTurn(ctx, run)
+		out.Apply, err = turn{f}.nextInTurn(ctx, run)
 		drifts = drifts && c.State == cluster.FollowHeld
 	case (drifts || t.Ask) && f.exists() && !f.src.MayChange(f.rec, *c): // another has its name now, or has adopted it
 		f.refuse()
@@ -116,7 +117,7 @@ func (f *follower) follow(ctx context.Context, run ClusterRun, out *FollowCluste
 	}
 	t.Busy = t.Busy && (run.Running || t.Permit && !c.State.Settled())
 	if t.Ask && c.State == cluster.FollowApplied {
-		f.checkAfter(ctx, run)
+		turn{f}.checkAfter(ctx, run)
 	}
 	if t.Ask = false; drifts {
 		return f.drift(ctx, run, out)

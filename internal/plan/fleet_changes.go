@@ -86,6 +86,16 @@ func permit(c *cluster.FollowedCluster) {
 	t.Permit, t.Begun, t.Busy, t.Check, t.Failing, c.Applied = true, true, true, cluster.TurnCheck{}, 0, ""
 }
 
+// ReturnPermit holds a cluster that does not begin now, and has no run. recorded is the digest of its recorded spec. If its permit has
+// come to nothing, it counts as unchanged again, and another may be the canary.
+func ReturnPermit(f cluster.Fleet, c *cluster.FollowedCluster, recorded string) {
+	t := &c.Turn
+	if t.Permit && recorded == t.From && c.Digest != t.From && !f.Halt.Active() {
+		t.Begun = false
+	}
+	t.Permit, t.Failing, c.State = false, 0, cluster.FollowHeld
+}
+
 // GrantFleetRequest does what an operator wants from the waves of a source.
 func GrantFleetRequest(status *cluster.SourceStatus, r cluster.FleetRequest, now time.Time) {
 	switch h := &status.Fleet.Halt; r.Action {

@@ -58,7 +58,7 @@ func noteTried(f *cluster.Fleet, waves []*wave) {
 			if w.stage(c) == FleetDone {
 				tried[c.Turn.Change] = true
 			}
-			if c.Name == f.Canary {
+			if c.Name == f.Canary && (c.Turn.Begun || f.Halt.Mending) {
 				canary = w.stage(c)
 			}
 		}
@@ -84,7 +84,8 @@ func haltFor(f *cluster.Fleet, waves []*wave, now time.Time) cluster.Halt {
 			switch {
 			case f.Halts(*c) || c.Turn.Skipped || c.Turn.Released:
 			case c.Turn.Check.Result == cluster.CheckRefused:
-				return cluster.Halt{Since: now, Clusters: []string{c.Name}, Reason: fmt.Sprintf("a gate of %s cannot be evaluated: %s", c.Name, c.Turn.Check.Detail)}
+				why := fmt.Sprintf("a gate of %s cannot be evaluated: %s", c.Name, c.Turn.Check.Detail)
+				return cluster.Halt{Since: now, Clusters: []string{c.Name}, Reason: why}
 			case w.stage(c) != FleetFailed:
 			case c.Name == f.Canary:
 				return cluster.Halt{Since: now, Clusters: []string{c.Name}, Reason: fmt.Sprintf("the canary %s has failed: %s", c.Name, failure(c))}

@@ -80,7 +80,7 @@ func FleetNotices(source string, status cluster.SourceStatus, now time.Time) []F
 		c := silent[0]
 		out = append(out, FleetNotice{Cluster: c.Name, Notice: cluster.Notice{
 			ID: "silent", Type: cluster.NoticeFleetSilent, Since: c.Turn.Check.Since,
-			What:  fmt.Sprintf("a gate of source %s has given no answer about %s for %d minutes: %s", source, c.Name, silentAfter/time.Minute, c.Turn.Check.Detail),
+			What:  fmt.Sprintf("a gate of source %s has given no answer about %s for half an hour: %s", source, c.Name, c.Turn.Check.Detail),
 			Means: "Clusters without an answer neither begin nor soak, so later waves wait.", Do: remedy.FleetShow(source),
 		}})
 	}

@@ -223,6 +223,7 @@ func (f *fleetLife) begun() []fleetRun {
 // wantBegun requires that begun has runs for these clusters, and returns them.
 func (f *fleetLife) wantBegun(clusters ...string) []fleetRun {
 	f.t.Helper()
+	f.pass(5 * time.Second) // a poll may be in progress
 	runs := f.begun()
 	if !slices.EqualFunc(runs, clusters, func(r fleetRun, name string) bool { return r.cluster == name }) {
 		f.t.Fatalf("these have begun: %v, want %v", runs, clusters)

@@ -95,8 +95,12 @@ func (l *life) checkBudget() {
 		down := slices.DeleteFunc(l.machines(g), func(m world.Machine) bool {
 			return m.Alive || m.Holder == "" || cluster.HolderYields(m.Holder) && !l.seen.machines[m.Name]
 		})
-		if len(down) > 1 {
-			l.t.Fatalf("%s and %s are down at the same time", down[0].Name, down[1].Name)
+		byCluster := map[string]string{}
+		for _, m := range down {
+			if other := byCluster[m.Cluster.Name]; other != "" {
+				l.t.Fatalf("%s and %s are down at the same time", other, m.Name)
+			}
+			byCluster[m.Cluster.Name] = m.Name
 		}
 	}
 }

@@ -206,3 +206,38 @@ func TestChangeByHandIsNoSoak(t *testing.T) {
 		t.Errorf("%+v", check)
 	}
 }
+
+// A cluster whose run refuses to begin, since it is unhealthy, is no canary and takes no room.
+func TestUnhealthyClusterHoldsNoNeighbour(t *testing.T) {
+	w := withWaves(t, "a", "b")
+	changed := files([]string{"a", "b"}, larger)
+	w.push("c2", changed...)
+	w.minutes(2)
+	w.ends(changed[0], source.RunOutcome{Kind: fault.Unsafe, Reason: fault.Unhealthy, Message: "etcd has an alarm"})
+	w.minutes(1)
+	w.pass()
+	w.wants("a", cluster.FollowHeld, "", "b")
+	if check := w.followed("a").Turn.Check; !strings.Contains(check.Detail, "etcd has an alarm") || w.status().Fleet.Canary != "b" {
+		t.Errorf("%+v", w.status())
+	}
+}
+
+// The start of the canary's run is not stored, and the run is blocked. No other cluster begins, and a revert cancels it.
+func TestLostStartOfARun(t *testing.T) {
+	w, both := withWaves(t, "a", "b"), []string{"a", "b"}
+	w.push("c2", files(both, larger)...)
+	w.minutes(2)
+	status := w.status()
+	a := &status.Clusters[0]
+	a.State, a.RunID, a.Applying = cluster.FollowWaiting, "", ""
+	if err := w.st.PutSourceStatus(t.Context(), w.stored(), status); err != nil {
+		t.Fatal(err)
+	}
+	w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Running: true, Blocked: "a node is not Ready", Parent: "source/fleet-2026"}
+	w.push("c3", files(both, func(*cluster.Spec) {})...)
+	w.minutes(1)
+	w.wants("a", cluster.FollowWaiting, "ends at its next safe point")
+	if !slices.Equal(w.cancelled, []string{"a"}) {
+		t.Errorf("cancelled: %q", w.cancelled)
+	}
+}
