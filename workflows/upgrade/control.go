@@ -129,15 +129,13 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 	if c.Book.Cancelled() && (op != api.SignalPause || !c.Holds.on) { // a pause is for the next run, too
 		return runbook.Fail(fault.Conflict, "the upgrade of %s is being cancelled", c.Book.Ref().Name)
 	}
-	// The halt of a source ends only its own pause, and a person's pause takes the place of that.
-	ofHalt, fromHalt := c.State.Pause != nil && cluster.Pause{By: c.State.Pause.By}.OfHalt(), cluster.Pause{By: req.By}.OfHalt()
 	switch op {
 	case api.SignalPause:
-		if c.State.Paused && (fromHalt || !ofHalt) {
+		if c.State.Paused && !replacesHalt(req, c.State.Pause) {
 			return runbook.Fail(fault.Conflict, "the upgrade of %s is paused already", c.Book.Ref().Name)
 		}
 	case api.SignalResume:
-		if fromHalt && !ofHalt {
+		if exceedsHalt(req, c.State.Pause) {
 			return runbook.Fail(fault.Conflict, "no halt has paused the upgrade of %s", c.Book.Ref().Name)
 		}
 		if !c.State.Paused && c.snapshot().Blocked == "" {
@@ -160,6 +158,18 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 	}
 	return nil
 }
+
+// replacesHalt reports whether a person's pause meets that of a source's halt, and so takes its place.
+func replacesHalt(req api.UpgradeRequest, p *api.PauseStatus) bool {
+	return p != nil && isHalt(p.By) && !isHalt(req.By)
+}
+
+// exceedsHalt reports whether the end of a halt would resume what no halt has paused.
+func exceedsHalt(req api.UpgradeRequest, p *api.PauseStatus) bool {
+	return isHalt(req.By) && (p == nil || !isHalt(p.By))
+}
+
+func isHalt(by string) bool { return cluster.Pause{By: by}.OfHalt() }
 
 // question is a step that waits for the approval of an operator.
 type question struct {
