@@ -31,7 +31,7 @@ func (r Reader) followAPIs(ctx context.Context, l *Loaded, indexes []int, rec cl
 		a.Rendered.Manifest = cluster.Source{} // that of an earlier Ichor would take the place of the chart
 		made, err := r.Render(ctx, *l, i)
 		asked := slices.DeleteFunc(slices.Clone(gained), func(api string) bool { return !slices.Contains(made.AskedAPIs, api) })
-		if err != nil && (len(asked) > 0 || fault.Retryable(err)) {
+		if err != nil && (len(asked) > 0 || fault.Retryable(err) || isOverrun(err)) {
 			return fmt.Errorf("addon %s: %w", a.Name, err)
 		}
 		if a.Rendered.From = cluster.Digest(fmt.Appendln(nil, was.From, asked)); len(asked) == 0 {

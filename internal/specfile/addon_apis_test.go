@@ -37,6 +37,16 @@ func TestAddonsFollowAPIs(t *testing.T) {
 			return recorded.Addons[0].Rendered.From, recorded.Addons[1].Rendered.From
 		}
 		asks, other := apply(strings.TrimSpace(manifest), before)
+		limited := r
+		limited.Charts.Render = func(ctx context.Context, release cluster.Release) (cluster.RenderedChart, error) {
+			if release.Name == "asks" {
+				return cluster.RenderedChart{}, overrunFault("it was not tried")
+			}
+			return r.Charts.Render(ctx, release)
+		}
+		if _, err := limited.Read(t.Context(), fmt.Appendf(spec("inline: '"+tc.manifest+"'"), "  addons: [%s]\n", tc.addons)); err == nil {
+			t.Errorf("%s: a chart that was not rendered counts as one that asks for no API", name)
+		}
 		asksThen, otherThen := apply(tc.manifest, tc.addons)
 		if again, _ := apply(tc.manifest, tc.addons); asksThen == asks || otherThen != other || again != asksThen {
 			t.Errorf("%s: the digest is %.8s, %.8s, %.8s; that of the other addon %.8s, %.8s", name, asks, asksThen, again, other, otherThen)

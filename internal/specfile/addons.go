@@ -120,7 +120,7 @@ func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record,
 	from := cluster.Rendering{Kubernetes: cluster.MinorOf(l.Cluster.Spec.Kubernetes.Version), Preset: a.Rendered.Preset, Installs: rec.Installing(was)}
 	from.From = madeOf(sum, a.SkipCRDs, from.Kubernetes, values)
 	same := was.Rendered.From != "" && from.From == madeOf(was.Chart.SHA256, was.SkipCRDs, was.Rendered.Kubernetes, had)
-	if err != nil && !same {
+	if err != nil && (!same || isOtherVersion(a.Chart, was.Chart)) {
 		return err
 	}
 	if same {
@@ -169,7 +169,7 @@ func (r Reader) archive(ctx context.Context, l *Loaded, field string, c cluster.
 	if sum = c.SHA256; sum == "" && was.Chart.SameVersion(c) && c.File == "" {
 		sum = was.Chart.SHA256
 	}
-	if sum != "" && r.Stored != nil {
+	if sum != "" && r.Stored != nil && (sum != was.Chart.SHA256 || !isOtherVersion(c, was.Chart)) { // else the digest may be left over
 		if archive, err := r.Stored(ctx, cluster.Source{Ref: cluster.BodyPrefix(l.Cluster.Metadata.Name) + sum, SHA256: sum}); err == nil {
 			return sum, archive, nil
 		}
@@ -197,6 +197,9 @@ func (r Reader) archive(ctx context.Context, l *Loaded, field string, c cluster.
 	}
 	return sum, nil, err
 }
+
+// isOtherVersion reports whether a chart of a repository names another version than the cluster has.
+func isOtherVersion(c, was cluster.Chart) bool { return c.Repository != "" && c.Version != was.Version }
 
 // isOfPreset reports whether a chart is the version that Ichor has chosen for a preset.
 func isOfPreset(c cluster.Chart) bool {

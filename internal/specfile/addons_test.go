@@ -123,6 +123,10 @@ func TestUnchangedAddons(t *testing.T) {
 	if again, err := f.read(t, "v1.36.3", fmt.Sprintf(one, "b")); err != nil || f.fetched != 0 || again.WithDigests().Digest() != before.Digest() {
 		t.Errorf("%v, %d requests, another digest: %v", err, f.fetched, again.WithDigests().Digest() != before.Digest())
 	}
+	leftOver := strings.Replace(fmt.Sprintf(one, "b"), "1.0.0", "1.1.0, sha256: "+a.Chart.SHA256, 1)
+	if _, err := f.read(t, "v1.36.3", leftOver); err == nil || !strings.Contains(err.Error(), "has another digest than sha256") {
+		t.Errorf("a new version with the digest of the old one: %v", err)
+	}
 }
 
 // An addon of an earlier Ichor gets its archive, and keeps its digest and that of the spec. Until then its manifest is its chart.
