@@ -49,6 +49,12 @@ var pinned = map[reflect.Type][]string{
 	sourceType:                  {"file", "url", "inline", "ref"},
 }
 
+// guarded has the types with a secret: the field that names a server, and the one with the secret for it.
+var guarded = map[reflect.Type]struct{ server, secret string }{
+	reflect.TypeFor[Chart]():          {"repository", "login"},
+	reflect.TypeFor[PrometheusGate](): {"url", "token"},
+}
+
 // merger merges files as nodes, since a struct cannot tell a zero from a field that is not written. The types of the spec say how.
 type merger struct {
 	// files has the base of each node.
@@ -147,7 +153,8 @@ func (m *merger) mergeKeys(field string, was, later *yaml.Node, t reflect.Type) 
 	return out
 }
 
-// displaced returns the keys of an earlier mapping that a later one removes: their alternatives, and the digest of another document.
+// displaced returns the keys of an earlier mapping that a later one removes: their alternatives, the secret for another server, and the
+// digest of another document.
 func displaced(was, later *yaml.Node, t reflect.Type) (out []string) {
 	chosen := func(key string) bool {
 		v := valueOf(later, key)
@@ -167,10 +174,15 @@ func displaced(was, later *yaml.Node, t reflect.Type) (out []string) {
 			}
 		}
 	}
-	for _, key := range pinned[t] {
-		if had := textOf(was, key); had != "" && (slices.Contains(out, key) || cmp.Or(textOf(later, key), had) != had) {
-			return append(out, "sha256")
-		}
+	replaced := func(key string) bool {
+		had := textOf(was, key)
+		return had != "" && (slices.Contains(out, key) || cmp.Or(textOf(later, key), had) != had)
+	}
+	if g, ok := guarded[t]; ok && replaced(g.server) {
+		out = append(out, g.secret)
+	}
+	if slices.ContainsFunc(pinned[t], replaced) {
+		out = append(out, "sha256")
 	}
 	return out
 }

@@ -89,6 +89,19 @@ func TestBasesAreMerged(t *testing.T) {
 			own:  "addons: [{name: a, chart: {version: '2'}}, {name: b, chart: {repository: mirror}}]",
 			want: "addons: [{name: a, chart: {repository: r, version: '2'}}, {name: b, chart: {repository: mirror, sha256: s}}]",
 		},
+		{
+			name: "a secret goes with its server",
+			base: "{addons: [{name: a, chart: {repository: r, login: l}}, {name: b, chart: {repository: r, login: l}}], " +
+				"updates: {gates: [{name: g, prometheus: {url: u, token: t}}]}}",
+			own: "{addons: [{name: a, chart: {repository: other}}, {name: b, chart: {repository: r}}], updates: {gates: [{name: g, prometheus: {url: v}}]}}",
+			want: "{addons: [{name: a, chart: {repository: other}}, {name: b, chart: {repository: r, login: l}}], " +
+				"updates: {gates: [{name: g, prometheus: {url: v}}]}}",
+		},
+		{
+			name: "without the last field", base: "{backup: {every: 2h, keep: {daily: 30}}, endpoint: {loadBalancer: {flavor: f}}}",
+			without: "spec.backup.keep.daily, spec.endpoint.loadBalancer.flavor",
+			own:     "network: {cidr: c}", want: "{backup: {every: 2h}, endpoint: {loadBalancer: {}}, network: {cidr: c}}",
+		},
 		{name: "empty", base: "talos: {extensions: [e]}", own: "talos: {extensions: []}", want: "talos: {extensions: [e]}", warning: "spec.talos.extensions"},
 		{name: "an empty label", base: "controlPlane: {labels: {a: b}}", own: "controlPlane: {labels: {a: ''}}", want: "controlPlane: {labels: {a: ''}}"},
 		{

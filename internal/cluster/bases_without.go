@@ -12,7 +12,8 @@ import (
 // member is a key of a mapping with its value, or a named item of a list.
 type member struct {
 	of, key, value *yaml.Node
-	typ            reflect.Type
+	// in is the type of the mapping or list, and typ that of the value.
+	in, typ reflect.Type
 }
 
 // membersOf returns the members of a plain node by their paths. Lists whose items have no names have none.
@@ -21,9 +22,9 @@ func membersOf(field string, n *yaml.Node, t reflect.Type) map[string]member {
 	for i, inner := range n.Content {
 		switch {
 		case n.Kind == yaml.MappingNode && i%2 == 0:
-			out[JoinField(field, inner.Value)] = member{n, inner, n.Content[i+1], innerType(t, inner.Value)}
+			out[JoinField(field, inner.Value)] = member{n, inner, n.Content[i+1], t, innerType(t, inner.Value)}
 		case n.Kind == yaml.SequenceNode && itemNames[t.Elem()] != nil:
-			out[field+"["+nameOf(inner, t.Elem())+"]"] = member{n, nil, inner, t.Elem()}
+			out[field+"["+nameOf(inner, t.Elem())+"]"] = member{n, nil, inner, t, t.Elem()}
 		}
 	}
 	return out
@@ -42,6 +43,10 @@ func removeFields(root *yaml.Node, paths []string) (p Problems) {
 	}
 	for _, m := range found {
 		m.of.Content = slices.DeleteFunc(m.of.Content, func(n *yaml.Node) bool { return n == m.key || n == m.value })
+		// An emptied mapping counts as not written: backup.keep would otherwise keep nothing. An empty load balancer still chooses one.
+		if m.key != nil && len(m.of.Content) == 0 && m.in != reflect.TypeFor[LoadBalancer]() {
+			m.of.Kind, m.of.Tag, m.of.Style = yaml.ScalarNode, "!!null", 0
+		}
 	}
 	return p
 }
