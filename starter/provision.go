@@ -101,6 +101,9 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 	l.ReuseRecorded(ctx, rec, st)
 	c := l.WithDigests()
 	if holds(rec, c, c.Digest()) {
+		if rec.Phase == cluster.PhaseReady {
+			l.Cluster.Metadata.Labels = rec.Labels // provisioning changes no cluster
+		}
 		return nil
 	}
 	const most = 8

@@ -71,6 +71,7 @@ func TestLabels(t *testing.T) {
 		l.throughTemporal()
 		l.fromGit()
 
+		l.types("", 0, "provision -f -")
 		l.ichor("backup", demo)
 		copied, err := l.world.Observed().Backups().CopiedCluster(t.Context(), demo, "")
 		if err != nil || copied.Record.Labels["env"] != "paused" {

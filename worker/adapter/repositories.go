@@ -145,8 +145,8 @@ func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name 
 			problems = withoutLines(problems)
 		}
 		f.Problem = problems.Error()
-		if !problems.Has("metadata") {
-			f.Spec.Metadata = l.Cluster.Metadata
+		if !problems.Has("metadata.name") {
+			f.Spec.Metadata.Name = l.Cluster.Metadata.Name
 		}
 		return f, l.Unread, nil
 	}
