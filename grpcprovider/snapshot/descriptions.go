@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
@@ -12,6 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
+
+// trustRun is how long a known run counts as the current one. After the failover of a namespace, one that was superseded still shows as running.
+const trustRun = time.Minute
 
 // descriptions has the last description of each running group by its workflow id. They make the next call cheaper, and never replace it.
 type descriptions struct {
@@ -39,7 +43,11 @@ func (c *descriptions) put(id string, d description) {
 
 func (t *temporal) describe(ctx context.Context, id string) (description, error) {
 	last := t.described.get(id)
-	answer, err := t.currentRun(ctx, id, last.runID)
+	known, found := last.runID, last.found
+	if time.Since(found) >= trustRun {
+		known, found = "", time.Now()
+	}
+	answer, err := t.currentRun(ctx, id, known)
 	if isNotFound(err) {
 		t.forget(id)
 		return description{}, fault.New(fault.NotFound, op, "%s: %v", id, err)
@@ -48,7 +56,7 @@ func (t *temporal) describe(ctx context.Context, id string) (description, error)
 		return description{}, readFault(id, err)
 	}
 	info := answer.GetWorkflowExecutionInfo()
-	d := description{runID: info.GetExecution().GetRunId(), length: info.GetHistoryLength()}
+	d := description{runID: info.GetExecution().GetRunId(), length: info.GetHistoryLength(), found: found}
 	d.busy = answer.GetPendingWorkflowTask().GetState() == enumspb.PENDING_WORKFLOW_TASK_STATE_STARTED
 	switch info.GetStatus() {
 	case enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING, enumspb.WORKFLOW_EXECUTION_STATUS_PAUSED:
@@ -61,6 +69,7 @@ func (t *temporal) describe(ctx context.Context, id string) (description, error)
 	}
 	if d.runID == last.runID && d.length == last.length { // a memo changes only with an event
 		d.facts, d.memo = last.facts, last.memo
+		t.described.put(id, d)
 		return d, nil
 	}
 	fields := info.GetMemo().GetFields()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	commonpb "go.temporal.io/api/common/v1"
@@ -50,7 +52,10 @@ func (w *oneWorkflow) FromPayload(p *commonpb.Payload, into any) error {
 	return w.DataConverter.FromPayload(p, into)
 }
 
-func TestEachDescriptionIsOfTheCurrentRun(t *testing.T) {
+func TestEachDescriptionIsOfTheCurrentRun(t *testing.T) { synctest.Test(t, describeRuns) }
+
+func describeRuns(t *testing.T) {
+	t.Helper()
 	w := &oneWorkflow{DataConverter: converter.GetDefaultDataConverter()}
 	back := &temporal{client: w, converter: w}
 	for _, step := range []struct {
@@ -75,6 +80,11 @@ func TestEachDescriptionIsOfTheCurrentRun(t *testing.T) {
 		if diff := cmp.Diff(step.asked, w.asked); diff != "" {
 			t.Errorf("%s: runs asked for (-want +got):\n%s", step.name, diff)
 		}
+	}
+	w.current, w.former = "e", enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING
+	time.Sleep(trustRun)
+	if d, err := back.describe(t.Context(), "id"); err != nil || d.runID != "e" {
+		t.Errorf("after a failover: %+v, %v", d, err)
 	}
 }
 

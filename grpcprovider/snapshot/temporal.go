@@ -43,6 +43,8 @@ type description struct {
 	runID  string
 	length int64
 	closed bool
+	// found is when the server last named this run as the current one.
+	found time.Time
 	// busy is true while a worker has a workflow task of the group. Signals that arrive meanwhile
 	// are durable, but appear in the history only after the task.
 	busy bool
