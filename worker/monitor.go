@@ -125,7 +125,7 @@ func (m monitored) ensureMonitor(ctx context.Context, heartbeat time.Duration) e
 		return err
 	}
 	if api.Running(v.Run.GetStatus()) {
-		if v.Run.GetTaskQueue() == m.queue && v.Task.GetAttempt() <= stuckAttempts {
+		if v.Run.GetStatus() == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING && v.Run.GetTaskQueue() == m.queue && v.Task.GetAttempt() <= stuckAttempts {
 			return nil
 		}
 		err := m.temporal.TerminateWorkflow(ctx, id, v.Run.GetExecution().GetRunId(), "it does not work, so a worker starts another monitor")
@@ -133,7 +133,7 @@ func (m monitored) ensureMonitor(ctx context.Context, heartbeat time.Duration) e
 			return err
 		}
 	}
-	if groups, err := m.List(ctx); len(groups) == 0 {
+	if groups, err := m.List(ctx); len(groups) == 0 && (err == nil || len(v.Read) == 0) { // a list that fails proves no end
 		return err
 	}
 	_, err = m.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: id, TaskQueue: m.queue}, api.TypeMonitorNodes,

@@ -91,6 +91,7 @@ func (w *Watch) MonitorGroups(ctx context.Context, in wire.Monitor) (wire.Monito
 	stopping := activity.GetWorkerStopChannel(ctx)
 	working, stop := context.WithTimeout(ctx, MonitorTurn)
 	m := &monitor{Watch: w, read: map[string]int64{}, stops: map[string]context.CancelFunc{}, slots: make(chan struct{}, max(w.MonitorSlots, 1))}
+	m.giveUp = stop
 	for id, at := range in.Read { // those of the last worker, which the list may lack
 		m.follow(working, id, min(at, time.Now().Unix()))
 	}
@@ -131,6 +132,8 @@ func ReadFor(ctx context.Context) string {
 type monitor struct {
 	*Watch
 	running sync.WaitGroup
+	// giveUp ends the reads and the heartbeats, so that Temporal hands the monitor to a worker again.
+	giveUp context.CancelFunc
 	// slots limits the concurrent reads.
 	slots chan struct{}
 	// stops end the followers. Only the goroutine of findGroups uses it once that runs.

@@ -79,6 +79,7 @@ func (f *follower) learn(ctx context.Context) (GroupWaits, error) {
 	}
 	in, err := f.Monitored.Input(ctx, waits.Current)
 	if err != nil {
+		_ = f.Monitored.Wake(ctx, waits.Current, Change{}) // the group reads its nodes itself; the next step tries again
 		return waits, err
 	}
 	// The group has read everything just before it began to wait. Temporal's clock may be ahead of the worker's.
@@ -123,6 +124,7 @@ func (f *follower) check(ctx context.Context, w Wait, change Change, agrees func
 	}()
 	reading, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
+	defer time.AfterFunc(2*readTimeout, f.giveUp).Stop() // a read can hang in a file system, which ignores the context
 	return agrees(reading)
 }
 

@@ -166,8 +166,8 @@ func TestMonitorNoticesADeadNode(t *testing.T) {
 	})
 }
 
-// refusing refuses a worker's starts of the monitor and its descriptions of groups, while their flags are set.
-func refusing(starts, descriptions *atomic.Bool) grpc.DialOption {
+// refusing refuses a worker's starts of the monitor, and its reads of the descriptions and histories of groups, while their flags are set.
+func refusing(starts, descriptions, histories *atomic.Bool) grpc.DialOption {
 	return grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, call grpc.UnaryInvoker,
 		opts ...grpc.CallOption,
 	) error {
@@ -177,6 +177,8 @@ func refusing(starts, descriptions *atomic.Bool) grpc.DialOption {
 			refused = starts.Load() && r.GetWorkflowId() == monitorID
 		case *workflowservice.DescribeWorkflowExecutionRequest:
 			refused = descriptions.Load() && strings.HasPrefix(r.GetExecution().GetWorkflowId(), cluster.GroupID(demo, ""))
+		case *workflowservice.GetWorkflowExecutionHistoryReverseRequest:
+			refused = histories.Load()
 		}
 		if refused {
 			return serviceerror.ToStatus(serviceerror.NewPermissionDenied("not for this worker", "")).Err()
@@ -187,9 +189,9 @@ func refusing(starts, descriptions *atomic.Bool) grpc.DialOption {
 
 func TestLostMonitorIsNoHealth(t *testing.T) {
 	afterCreation(t, "it is blind, or cannot be started", file{planes: 1, max: 3}, func(l *life) {
-		var starts, descriptions atomic.Bool
+		var starts, descriptions, histories atomic.Bool
 		l.worker.Stop()
-		l.options.ConnectionOptions.DialOptions = []grpc.DialOption{refusing(&starts, &descriptions)}
+		l.options.ConnectionOptions.DialOptions = []grpc.DialOption{refusing(&starts, &descriptions, &histories)}
 		l.startWorker()
 		// unknownSoon waits for longer than a read counts, at a time at which the groups' own comparisons do not read the nodes.
 		unknownSoon := func(lose func()) {
@@ -228,5 +230,12 @@ func TestLostMonitorIsNoHealth(t *testing.T) {
 		starts.Store(false)
 		l.await("all is known again", func() bool { return l.health() == "ok" })
 		l.rests()
+
+		l.say("The next worker cannot read what the groups wait for, so they read their nodes themselves.")
+		histories.Store(true)
+		l.worker.Stop()
+		l.startWorker()
+		time.Sleep(2 * nodeInterval)
+		l.wantNoticed(noticed, func() {})
 	})
 }

@@ -84,6 +84,7 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 		if names := w.replaceEnding(workflow.Now(ctx), out.Ending); len(names) > 0 {
 			workflow.GetLogger(ctx).Info("the cloud takes back spot machines", "cluster", w.in.Cluster.Name, "group", w.in.Group, "nodes", names)
 		}
+	case in.Once && temporal.IsCanceledError(err): // the run ends, which says nothing about the nodes
 	case runbook.KindOf(err) != fault.NotYet && !runbook.Unserved(err):
 		w.nodeWatchFailures++
 		// An error counts as a Kubernetes API that cannot be read.

@@ -37,7 +37,7 @@ func (c *comparison) noteAgreement(now agreement, agrees bool) {
 	switch {
 	case !agrees || needsComparisons(c.group):
 		c.agreed = nil
-	case last != nil && api.Equal(last.input, now.input) && api.Equal(last.observed, now.observed):
+	case last != nil && last.generation == now.generation && api.Equal(last.input, now.input) && api.Equal(last.observed, now.observed):
 		*last = now
 	default:
 		c.agreed = &now
@@ -73,7 +73,7 @@ func (w *readiness) rest(ctx workflow.Context, nodes watch.WatchNodesInput, outd
 	if w.delegated = w.delegable(); w.delegated != nil {
 		in.Comparison = &watch.Comparison{Input: w.delegated.input, Observed: w.delegated.observed, Last: w.state.Inspected, Every: reconcile}
 	}
-	defer func() { w.delegated = nil }()
+	defer func() { w.delegated, w.watchBegan = nil, workflow.Now(ctx) }()
 	woken := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 		Summary: "wait for a change of the nodes of " + w.in.Group, RetryPolicy: &temporal.RetryPolicy{MaximumAttempts: 1},
 		StartToCloseTimeout: maxRunAge + watch.ComparisonsPerOwn*max(reconcile, 0), // the run ends first, if anything wakes it
@@ -93,5 +93,5 @@ func (w *readiness) rest(ctx workflow.Context, nodes watch.WatchNodesInput, outd
 		w.compareSoon(workflow.Now(ctx))
 		w.dirty = true
 	}
-	return true
+	return !workflow.GetInfo(ctx).GetContinueAsNewSuggested()
 }

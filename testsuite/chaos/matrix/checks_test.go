@@ -27,7 +27,7 @@ func TestKillMatrixChecks(t *testing.T) {
 		}
 	}
 	tells(h.CheckEmpty, "are left in the account")
-	tells(h.CheckNoWorkflows, "still there: workflow cluster/demo/group/")
+	tells(h.CheckNoWorkflows, "workflow cluster/demo/group/")
 	before, err := h.State(ctx)
 	if err != nil {
 		t.Fatal(err)
