@@ -150,6 +150,7 @@ func (p haltPause) end(ctx context.Context, run ClusterRun) error {
 	case run.Running && run.ID == p.c.RunID && p.c.Applying != p.c.Digest:
 	case run.Running:
 		p.ask(ctx, run, false)
+		p.c.Turn.Pause = cluster.HaltPauseDue // a new halt must pause it again
 	default:
 		rec := p.rec
 		rec.Pause.Ended, rec.UpdatedAt = true, rec.UpdatedAt.Add(time.Nanosecond) // the time orders a record and its copies

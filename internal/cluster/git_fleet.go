@@ -69,7 +69,7 @@ func (w Waves) WaveOf(labels map[string]string) int {
 	return slices.IndexFunc(w.Waves, func(wave Wave) bool { return hasLabels(labels, wave.Labels) })
 }
 
-// Turn is the part of a cluster in a fleet rollout. A new spec resets all but Since, From, Change, Tried, Begun, Busy and Pause.
+// Turn is the part of a cluster in a fleet rollout. A new spec resets all but Since, From, Change, Tried, Begun, Harmed, Busy and Pause.
 type Turn struct {
 	// Since is when it joined a fleet rollout, so a held cluster waits since then. It is zero for one that is in none, which
 	// only a halt or a problem of the waves holds. A skipped cluster keeps it after the end of the rollout.
@@ -78,9 +78,11 @@ type Turn struct {
 	Reason HoldReason `json:"reason,omitempty"`
 	// From is the digest of its spec before it joined.
 	From string `json:"from,omitempty"`
-	// Change is the commit that has changed it together with others, and Tried says that one of them has soaked.
+	// Change identifies the commits that have changed it together with others, and Tried says that a cluster has soaked with them.
 	Change string `json:"change,omitempty"`
 	Tried  bool   `json:"tried,omitempty"`
+	// Harmed says that it has failed with the spec before this one, so it does not wait for earlier waves.
+	Harmed bool `json:"harmed,omitempty"`
 	// Approved is the wave for which an operator has approved this spec.
 	Approved string `json:"approved,omitempty"`
 	// Skipped says that an operator has left it out, and Released that one lets it begin whatever else holds it.

@@ -27,10 +27,15 @@ func NoteFleetChanges(status *cluster.SourceStatus, before []cluster.FollowedClu
 		switch old := was[c.Name]; {
 		case c.Digest != old.Digest:
 			noteNewSpec(status, c, old, together && wasCreated(*c, old), now)
-		case together && c.State == cluster.FollowInvalid && wasCreated(*c, old) && !c.Turn.Begun:
+		case together && lacksFile(c) && wasCreated(*c, old) && !c.Turn.Begun:
 			join(c, old, status.Commit.ID, now)
 		}
 	}
+}
+
+// lacksFile reports whether it is not known what the bases make of a cluster's file.
+func lacksFile(c *cluster.FollowedCluster) bool {
+	return c.State == cluster.FollowInvalid || c.State == cluster.FollowMissing
 }
 
 // wasCreated reports whether there is a cluster that a file can change.
@@ -41,8 +46,11 @@ func wasCreated(c, old cluster.FollowedCluster) bool {
 // join puts a cluster into the fleet rollout, for a commit that changes several.
 func join(c *cluster.FollowedCluster, old cluster.FollowedCluster, commit string, now time.Time) {
 	t := &c.Turn
-	if !t.Member() {
+	switch {
+	case !t.Member():
 		t.Since, t.From = now, old.Digest
+	case !t.Tried: // only a cluster with both changes proves them
+		commit = cluster.Digest([]byte(t.Change + commit))
 	}
 	t.Change, t.Tried, t.Busy = commit, false, t.Busy || c.RunID != ""
 }
@@ -51,6 +59,7 @@ func join(c *cluster.FollowedCluster, old cluster.FollowedCluster, commit string
 func noteNewSpec(status *cluster.SourceStatus, c *cluster.FollowedCluster, old cluster.FollowedCluster, together bool, now time.Time) {
 	f, t := &status.Fleet, old.Turn
 	c.Turn = cluster.Turn{Since: t.Since, From: t.From, Change: t.Change, Tried: t.Tried, Begun: t.Begun, Busy: t.Busy, Pause: t.Pause}
+	c.Turn.Harmed = t.Begun && hasFailed(&old) || t.Harmed && !hadTurn(old)
 	_, caused := slices.BinarySearch(f.Halt.Clusters, c.Name)
 	switch {
 	case caused && f.Halt.By == "" && (!f.Halt.Mending || f.Canary == c.Name):

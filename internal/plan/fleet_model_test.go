@@ -28,7 +28,8 @@ type modelFleet struct {
 type modelCluster struct {
 	name, wave string
 	file, has  string
-	invalid    bool
+	// invalid and missing are about the file.
+	invalid, missing bool
 	// sick makes its gates fail, silent lets them give no answer, and closed says that no window is open.
 	sick, silent, closed bool
 	// runs is the spec of its run, which takes so many more minutes. ended is that of the last one.
@@ -39,6 +40,8 @@ type modelCluster struct {
 	began, got time.Time
 	// queued is the commit that has changed it together with others, until it has had its turn. changed keeps it afterwards.
 	queued, changed string
+	// harmed says that it had failed when its file changed, and may not have got the new spec yet.
+	harmed bool
 	// healthy counts the checks that have found it well with the spec of its file.
 	healthy int
 }
@@ -145,9 +148,12 @@ func (m *modelFleet) read(s *cluster.SourceStatus) {
 		switch f.Labels = map[string]string{"wave": c.wave}; {
 		case c.invalid:
 			f.State = cluster.FollowInvalid
-		case f.Digest != c.file || f.State == cluster.FollowInvalid:
+		case c.missing:
+			f.State = cluster.FollowMissing
+		case f.Digest != c.file || lacksFile(f):
 			if f.Digest != c.file {
 				changed, c.healthy = append(changed, c), 0
+				c.harmed = c.harmed || f.State == cluster.FollowFailed || time.Duration(f.Turn.Failing) >= failsAfter
 			}
 			if f.Digest, f.State = c.file, cluster.FollowWaiting; f.Applied == c.file && f.RunID == "" {
 				f.State = cluster.FollowApplied
@@ -216,6 +222,7 @@ func (m *modelFleet) next(fleet cluster.Fleet, f *cluster.FollowedCluster, c *mo
 	if fleet.Permits(*f) && (!t.Member() || t.Released || !c.closed) {
 		m.begins(fleet, *f, c)
 		c.runs, c.left, c.ended, c.runID, c.began = f.Digest, 2, "", m.now.String(), m.now
+		c.harmed = c.harmed && f.Turn.Harmed
 		f.State, f.RunID, f.Applying, f.Applied = cluster.FollowApplying, c.runID, f.Digest, ""
 		return
 	}

@@ -44,7 +44,7 @@ func settle(f *cluster.Fleet, c *cluster.FollowedCluster) {
 		c.Wave = f.Waves.Waves[n].Name
 	}
 	applied := c.State == cluster.FollowApplied
-	reverted := t.Member() && !t.Begun && (applied || c.Digest == t.From && c.State != cluster.FollowInvalid)
+	reverted := t.Member() && !t.Begun && (applied || c.Digest == t.From && !lacksFile(c))
 	if f.File == "" || reverted || !t.Member() && applied || c.State == cluster.FollowDeleted {
 		*t = cluster.Turn{Pause: t.Pause}
 	}
@@ -184,7 +184,7 @@ func takeTurns(f *cluster.Fleet, waves []*wave) {
 			case c.State == cluster.FollowApplied && !t.Skipped:
 				t.Ask = w.stage(c) != FleetDone || w.now.Sub(t.Check.At) >= recheckAfter
 			case c.State != cluster.FollowHeld || t.Reason != "":
-			case !due && c.Name != f.Canary:
+			case !due && c.Name != f.Canary && !t.Harmed:
 				t.Reason = cluster.HoldOrder
 			case w.lacksApproval(c):
 				t.Reason = cluster.HoldApproval

@@ -42,6 +42,14 @@ func (m *modelFleet) wantsWaves(t *testing.T, want string) {
 	}
 }
 
+// reachesLastWave lets a good change go on until b0 and b1 have begun.
+func (m *modelFleet) reachesLastWave() {
+	m.push("v1")
+	m.run(15)
+	m.approveAll()
+	m.run(2)
+}
+
 func TestFleetStories(t *testing.T) {
 	for name, story := range map[string]func(*testing.T, *modelFleet){
 		"a good change": func(t *testing.T, m *modelFleet) {
@@ -135,6 +143,41 @@ func TestFleetStories(t *testing.T) {
 			m.clusters[1].wave = "b"
 			m.run(7)
 			m.wants(t, "done approval changing changing room")
+		},
+		"every failed cluster gets the revert before earlier waves have soaked": func(t *testing.T, m *modelFleet) {
+			m.reachesLastWave()
+			m.clusters[2].sick, m.clusters[3].sick = true, true
+			m.run(10)
+			m.wants(t, "done done failed failed halted")
+			m.clusters[2].sick, m.clusters[3].sick = false, false
+			m.push("v0")
+			m.run(13)
+			if b1, a1 := m.clusters[3], m.clusters[1]; b1.has != "v0" || a1.soaked() {
+				t.Fatalf("b1 is %+v, and a1 %+v", *b1, *a1)
+			}
+		},
+		"a change that silences the gates goes no further": func(t *testing.T, m *modelFleet) {
+			m.reachesLastWave()
+			m.clusters[2].silent, m.clusters[3].silent = true, true
+			m.run(20)
+			m.wants(t, "done done soaking soaking room")
+		},
+		"a later commit does not prove an earlier one": func(t *testing.T, m *modelFleet) {
+			m.push("v1", "b0", "b1", "b2")
+			m.run(1)
+			m.push("v2")
+			m.run(15)
+			m.approveAll()
+			m.run(2)
+			m.wants(t, "done done changing canary canary")
+		},
+		"a file that is away during a change returns into its wave": func(t *testing.T, m *modelFleet) {
+			m.clusters[4].missing = true
+			m.push("v1")
+			m.run(2)
+			m.clusters[4].missing = false
+			m.run(1)
+			m.wants(t, "changing canary order order order")
 		},
 		"old news lets nothing begin": func(t *testing.T, m *modelFleet) {
 			m.push("v1")

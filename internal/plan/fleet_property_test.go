@@ -65,7 +65,7 @@ func (m *modelFleet) judgeOrder(s cluster.SourceStatus, i int) {
 		failed := of.State == cluster.FollowFailed || time.Duration(of.Turn.Failing) >= failsAfter
 		switch {
 		case !of.Turn.Member() && o.queued == "" || of.Turn.Skipped || failed:
-		case o.wave < c.wave && (o.invalid || o.has != o.file || !o.soaked()):
+		case o.wave < c.wave && !c.harmed && (o.invalid || o.has != o.file || !o.soaked()):
 			m.fatalf("%s begins before %s has soaked: %+v", c.name, o.name, *o)
 		case j != i && c.queued != "" && !m.soakedWith[c.queued] && o.changed == c.queued && o.queued == "" && !of.Turn.Released &&
 			(o.runs == o.file || of.Turn.Permit) && o.name == s.Fleet.Canary:

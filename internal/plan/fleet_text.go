@@ -95,7 +95,8 @@ func haltNotice(source string, h cluster.Halt) FleetNotice {
 	}}
 	if len(h.Clusters) > 0 {
 		out.Cluster, out.What = h.Clusters[0], fmt.Sprintf("the fleet rollout of source %s is halted, since %s", source, h.Reason)
-		out.Means += fmt.Sprintf(" Revert or correct the commit, and %s gets that first. To leave it out instead, run %s before you resume.",
+		out.Means += fmt.Sprintf(" Revert or correct the commit, and %s gets that first. To leave it out instead, run %s before you resume. "+
+			"If a gate is wrong, correct it and resume.",
 			out.Cluster, remedy.FleetSkip(source, out.Cluster))
 	}
 	return out

@@ -76,7 +76,7 @@ func (w *wave) stage(c *cluster.FollowedCluster) FleetStage {
 	switch {
 	case t.Skipped:
 		return FleetSkipped
-	case !t.Released && (c.State == cluster.FollowFailed || time.Duration(t.Failing) >= failsAfter):
+	case !t.Released && hasFailed(c):
 		return FleetFailed
 	case c.State == cluster.FollowHeld:
 		return FleetHeld
@@ -88,6 +88,10 @@ func (w *wave) stage(c *cluster.FollowedCluster) FleetStage {
 		return FleetDone
 	}
 	return FleetSoaking
+}
+
+func hasFailed(c *cluster.FollowedCluster) bool {
+	return c.State == cluster.FollowFailed || time.Duration(c.Turn.Failing) >= failsAfter
 }
 
 func (s FleetStage) holdsLaterWaves() bool {
@@ -103,12 +107,12 @@ func (w *wave) finished() bool {
 	return !slices.ContainsFunc(w.members, func(c *cluster.FollowedCluster) bool { return w.stage(c).holdsLaterWaves() })
 }
 
-// room is how many more clusters may begin. One whose gate has begun to fail keeps its place until it has recovered or failed.
+// room is how many more clusters may begin. One whose gate fails or gives no answer keeps its place until it has recovered or failed.
 func (w *wave) room() int {
 	n := w.limit()
 	for _, c := range w.members {
-		stage := w.stage(c)
-		if stage.holdsLaterWaves() && c.Turn.Busy || stage == FleetSoaking && c.Turn.Check.Result == cluster.CheckFails {
+		stage, seen := w.stage(c), c.Turn.Check.Result
+		if stage.holdsLaterWaves() && c.Turn.Busy || stage == FleetSoaking && (seen == cluster.CheckFails || seen == cluster.CheckSilent) {
 			n--
 		}
 	}

@@ -172,6 +172,11 @@ func TestFleetHaltPausesUpgrades(t *testing.T) {
 
 		f.world.SetPrometheus("a", "", world.Samples(0))
 		f.follow("is halted", remedy.FleetResume(fleet))
+		f.ichor("fleet", "pause", fleet)
+		if f.pass(3 * time.Minute); f.followed("b").Message != "the change is paused" {
+			f.t.Fatalf("after a halt that follows a resume at once: %+v", f.followed("b"))
+		}
+		f.ichor("fleet", "resume", fleet)
 		f.reaches("done done changing")
 		if upgraded("c") != c || c == 3 {
 			f.t.Fatalf("the cluster that a person has paused went from %d upgraded nodes to %d", c, upgraded("c"))
@@ -179,7 +184,7 @@ func TestFleetHaltPausesUpgrades(t *testing.T) {
 		f.ichor("resume", "c")
 		f.awaitRest()
 		f.wantBegun()
-		f.wantTold(cluster.NoticeFleetHalted, 1)
+		f.wantTold(cluster.NoticeFleetHalted, 2)
 	})
 }
 
@@ -206,6 +211,11 @@ func TestFleetKeepsItsOrderThroughLosses(t *testing.T) {
 		if more := time.Duration(f.followed("a").Turn.Soaked - soaked); more > 3*time.Minute {
 			f.t.Fatalf("%s of the gap count as soak", more)
 		}
+
+		f.say("The repository cannot be read, so a revert would not be seen.")
+		f.world.Set(world.GitAway, true)
+		f.stays(10*time.Minute, "done busy")
+		f.world.Set(world.GitAway, false)
 
 		f.soon("the second wave has its permit", func() bool { return f.followed("b").Turn.Permit })
 		f.loseTemporal()
