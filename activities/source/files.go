@@ -110,6 +110,9 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 		return err
 	}
 	if digest != c.Digest {
+		if err := s.noteUnstoredRun(ctx, src, c); err != nil {
+			return err
+		}
 		c.Commit, c.Digest, c.Failures, c.Retry = commit, digest, 0, time.Time{}
 		c.Removes, c.Approved = nil, nil // an approval is for one spec
 		c.Held, c.Reported, c.LastRun = cluster.HeldState{}, "", ""
@@ -123,6 +126,26 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 	}
 	if c.Held.State != "" {
 		c.State, c.Message, c.Held = c.Held.State, c.Held.Message, cluster.HeldState{}
+	}
+	return nil
+}
+
+// noteUnstoredRun forgets which spec a cluster got last, if a run for a later one has begun and its start was not stored. A revert would
+// otherwise count as applied already.
+func (s *Sources) noteUnstoredRun(ctx context.Context, src cluster.GitSource, c *cluster.FollowedCluster) error {
+	if c.Applied == "" || c.Applied == c.Digest {
+		return nil
+	}
+	run, err := s.Runs.Latest(ctx, c.Name) // first, so that a run that ends meanwhile shows in the record
+	if err != nil {
+		return err
+	}
+	rec, _, err := s.Store.Record(ctx, c.Name)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	if run.isRunningFor(src) || rec.SpecDigest == c.Digest {
+		c.Applied = ""
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -21,7 +20,7 @@ type turn struct{ *follower }
 // an earlier commit. Otherwise no revert would cancel it, and it could stay blocked without a halt.
 func (f turn) findLostRun(run ClusterRun) {
 	c := f.c
-	if !c.Turn.Busy || !run.Running || run.ID == c.RunID || run.ID == c.Drift.Correcting || !strings.HasPrefix(run.Parent, cluster.GitSourceID(f.src.Name)) {
+	if !c.Turn.Busy || !run.isRunningFor(f.src) || run.ID == c.RunID || run.ID == c.Drift.Correcting {
 		return
 	}
 	if c.RunID, c.Applying = run.ID, ""; c.State == cluster.FollowHeld {

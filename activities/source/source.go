@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -107,6 +108,11 @@ type ClusterRun struct {
 
 // Idle reports whether a running operation does nothing now, so that a newer spec may take its place.
 func (r ClusterRun) Idle() bool { return (r.Blocked != "" || r.Waits) && !r.Replaces }
+
+// isRunningFor reports whether it runs, and a source has started it.
+func (r ClusterRun) isRunningFor(src cluster.GitSource) bool {
+	return r.Running && strings.HasPrefix(r.Parent, cluster.GitSourceID(src.Name))
+}
 
 // RunOutcome is the end of an operation. Kind is empty if it succeeded.
 type RunOutcome struct {

@@ -153,6 +153,9 @@ func (m *modelFleet) read(s *cluster.SourceStatus) {
 		case f.Digest != c.file || lacksFile(f):
 			if f.Digest != c.file {
 				changed, c.healthy = append(changed, c), 0
+				if f.Applied != f.Digest && (c.runs != "" || c.has == f.Digest) { // a start was not stored
+					f.Applied = ""
+				}
 				c.harmed = c.harmed || f.State == cluster.FollowFailed || time.Duration(f.Turn.Failing) >= failsAfter
 			}
 			if f.Digest, f.State = c.file, cluster.FollowWaiting; f.Applied == c.file && f.RunID == "" {

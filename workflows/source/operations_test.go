@@ -71,6 +71,32 @@ func TestRecordIsNoProof(t *testing.T) {
 	w.wants("a", cluster.FollowApplying, "", "a")
 }
 
+// A revert gets through although the start of the run that it takes back was not stored.
+func TestRevertAfterALostReport(t *testing.T) {
+	for _, ended := range []bool{false, true} {
+		w := newWorld(t, nil)
+		w.applied(file("a"))
+		first := w.followed("a").Digest
+		w.push("c2", file("a", larger))
+		w.pass()
+		lost := w.status()
+		c := &lost.Clusters[0]
+		c.State, c.RunID, c.Applying, c.Applied = cluster.FollowWaiting, "", "", first
+		if err := w.st.PutSourceStatus(t.Context(), w.stored(), lost); err != nil {
+			t.Fatal(err)
+		}
+		w.push("c3", file("a"))
+		if !ended {
+			w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Type: api.TypeApplyCluster, Running: true, Parent: "source/fleet-2026"}
+			w.pass()
+		}
+		w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Type: api.TypeApplyCluster}
+		w.recordFor("fleet", file("a", larger), cluster.PhaseReady)
+		w.pass()
+		w.wants("a", cluster.FollowApplying, "", "a")
+	}
+}
+
 // FollowSource may end after it has started ApplyCluster and before it has stored that. The cluster is applied once
 // more, which finds nothing to do.
 func TestLostReport(t *testing.T) {
