@@ -168,6 +168,11 @@ func (m *modelFleet) read(s *cluster.SourceStatus) {
 			c.queued, c.changed = m.commit, m.commit
 		}
 	}
+	for i, c := range m.clusters {
+		if c.invalid && len(changed) > 1 && !s.Clusters[i].Turn.Begun { // its repair brings the change of the base
+			c.changed = m.commit
+		}
+	}
 }
 
 func (m *modelFleet) followCluster(fleet cluster.Fleet, f *cluster.FollowedCluster, c *modelCluster) {
