@@ -97,7 +97,7 @@ func (f *fleetDemo) create(ctx context.Context, machines string) (err error) {
 		return err
 	}
 	err = f.typed(ctx, "source", "add", fleetSource, "--repository", f.git.URL, "--folder", "clusters", "--waves", "waves.yaml", "--every", "3s",
-		"--allow", "env:CLOUDSCALE_API_TOKEN,chain:,pool:"+machines)
+		"--allow", strings.Join(fleetAllows(machines), ","))
 	if err != nil {
 		return err
 	}

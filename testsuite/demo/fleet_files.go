@@ -32,6 +32,11 @@ var fleetMembers = []fleetMember{
 // fleetTalos is the version with which the clusters are created.
 const fleetTalos = "v1.13.9"
 
+// fleetAllows is what the specs may refer to. machines is the network of the pool.
+func fleetAllows(machines string) []string {
+	return []string{"env:CLOUDSCALE_API_TOKEN", "chain:", "pool:" + machines}
+}
+
 // lineEdit changes one line of the repository.
 type lineEdit struct{ file, from, to string }
 

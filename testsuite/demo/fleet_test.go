@@ -3,11 +3,13 @@ package main
 import (
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/specfile"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -50,6 +52,38 @@ func TestFleetWatch(t *testing.T) {
 		}
 		if diff := cmp.Diff(test.want, w.problems); diff != "" || w.first != fleetMembers[0].name {
 			t.Errorf("%s: %s began first; problems (-want +got):\n%s", name, w.first, diff)
+		}
+	}
+}
+
+// TestFleetFilesAreValid reads each commit of the demonstration as its source does.
+func TestFleetFilesAreValid(t *testing.T) {
+	root, err := stack.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	machine := stack.OwnMachine{Address: "192.168.1.11", MAC: "52:54:00:00:00:01", Disks: [2]map[string]any{1: {"Serial": "blank"}}}
+	files, err := fleetFiles(root, stack.MachinePool{Network: "192.168.1.0/24", VIP: "192.168.1.10", Machines: []stack.OwnMachine{machine}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy := &specfile.Policy{References: fleetAllows("192.168.1.0/24")}
+	for _, e := range []lineEdit{{goodEdit.file, goodEdit.from, goodEdit.from}, goodEdit, badEdit, badEdit.reverted()} {
+		if err := e.apply(files); err != nil {
+			t.Fatal(err)
+		}
+		commit := fstest.MapFS{}
+		for name, text := range files {
+			commit[name] = &fstest.MapFile{Data: []byte(text)}
+		}
+		reader := specfile.Reader{Files: specfile.Beside(commit, "clusters"), Policy: policy}
+		if _, err := reader.Waves(commit["waves.yaml"].Data); err != nil {
+			t.Error(err)
+		}
+		for _, c := range fleetMembers {
+			if _, err := reader.Read(t.Context(), commit["clusters/"+c.name+".yaml"].Data); err != nil {
+				t.Errorf("%s with %q: %v", c.name, e.to, err)
+			}
 		}
 	}
 }
