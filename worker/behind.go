@@ -118,7 +118,8 @@ func (w *behindWatch) talosReleases(ctx context.Context, now time.Time) (cluster
 // report sets the metric. A series returns to 0 with the pass that lacks it, or when passes have failed for three hours.
 func (w *behindWatch) report(standings map[string]plan.Standing) {
 	set := func(s behindSeries, value float64) {
-		w.gauges.Report(w.metrics, metricBehind, map[string]string{"cluster": s.cluster, "reason": string(s.reason)}, value, 3*behindEvery)
+		tags := map[string]string{"cluster": s.cluster, "reason": string(s.reason)}
+		w.gauges.Set("", w.metrics.WithTags(tags).Gauge(metricBehind), tags, value, 3*behindEvery)
 	}
 	behind := map[behindSeries]bool{}
 	for name, standing := range standings {

@@ -21,6 +21,11 @@ type Gauges struct {
 
 // Report sets one of the metrics in an activity.
 func (g *Gauges) Report(ctx context.Context, metric string, tags map[string]string, value float64, life time.Duration) {
+	g.Set(activity.GetInfo(ctx).ActivityType.Name, activity.GetMetricsHandler(ctx).WithTags(tags).Gauge(metric), tags, value, life)
+}
+
+// Set is Report for a gauge that has these tags already. by is the type of its activity; empty outside of one.
+func (g *Gauges) Set(by string, gauge client.MetricsGauge, tags map[string]string, value float64, life time.Duration) {
 	key := gaugeKey(tags)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -30,7 +35,7 @@ func (g *Gauges) Report(ctx context.Context, metric string, tags map[string]stri
 	if t := g.timers[key]; t != nil {
 		t.Stop()
 	}
-	all := map[string]client.MetricsGauge{activity.GetInfo(ctx).ActivityType.Name: activity.GetMetricsHandler(ctx).WithTags(tags).Gauge(metric)}
+	all := map[string]client.MetricsGauge{by: gauge}
 	maps.Copy(all, g.series[key])
 	set := func(value float64) {
 		for _, gauge := range all {

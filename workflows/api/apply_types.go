@@ -4,7 +4,7 @@ package api
 // workflow id but that of the lock.
 const TypePlanCluster = "PlanCluster"
 
-// FeatureWaves stands among LaterTypes for a FollowSource that obeys the waves of a source. Older ones change all clusters at once.
+// FeatureWaves stands among LaterTypes for a FollowSource that obeys the waves of a source. Older ones cannot read such a source.
 const FeatureWaves = TypeFollowSource + "/waves"
 
 // LaterTypes are the workflow types that workers of earlier releases lack. CheckAccount returns those that its
