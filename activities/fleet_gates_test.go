@@ -44,7 +44,7 @@ func TestAskGates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := fixture.New()
 			c.set(s)
-			got := askGates(t, s.Activities().Kube.Clients, gates...)
+			got := askGates(t, s.Activities().Clients, gates...)
 			if got.State != c.state || got.Gate != c.gate || !strings.Contains(got.Message, c.says) || len(got.Message) > 700 {
 				t.Errorf("%+v", got)
 			}
@@ -84,7 +84,7 @@ func TestAskPrometheusGates(t *testing.T) {
 	s := fixture.New()
 	s.Values = map[secrets.Ref]string{"env:METRICS": fixture.Canary}
 	with := func(ask func(context.Context, cluster.PrometheusGate, secrets.Value) error) *activities.KubeClients {
-		k := s.Activities().Kube.Clients
+		k := s.Activities().Clients
 		k.Kube = queried{fixture.Kube{Cluster: s}, ask}
 		return k
 	}

@@ -101,6 +101,9 @@ func (m *messages) check(path, then string, now reflect.Type) {
 // jsonKind is the form that a type has in JSON.
 func jsonKind(t reflect.Type) string {
 	if t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
+		if zero, _ := json.Marshal(reflect.Zero(t).Interface()); strings.HasPrefix(string(zero), "{") { // after an error it is empty
+			return "object"
+		}
 		return "text"
 	}
 	switch t.Kind() {

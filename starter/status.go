@@ -247,6 +247,34 @@ func (s state) nodes(now time.Time) []api.MemberStatus {
 	return out
 }
 
+// printNotes prints what the last run has left, and what else is good to know.
+func (s state) printNotes(out io.Writer) {
+	if p := s.Progress; p != nil {
+		if len(p.Remaining) > 0 {
+			fmt.Fprintf(out, "\nResources that the failed run left (remove them with: %s):\n", remedy.FinishDeletion(s.Cluster.Name))
+			for _, r := range p.Remaining {
+				fmt.Fprintf(out, "  %s\n", printable(r))
+			}
+		}
+		for _, n := range p.Notes {
+			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
+		}
+	}
+	printWentBack(out, controlPlanesIn(s.Groups))
+	if len(s.Survivors) > 0 {
+		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
+	}
+	if note := s.Owner.turn().note; note != "" {
+		fmt.Fprintf(out, "\nNote: %s\n", printable(note))
+	}
+	if s.Soak != nil && s.Upgrade == nil {
+		fmt.Fprintf(out, "\nNote: %s\n", printable(s.soakText()))
+	}
+	if l := s.Lifecycle; l != nil && l.ChangedNothing {
+		fmt.Fprintf(out, "\nNote: the last run has changed nothing: %s\n", printable(l.Failure))
+	}
+}
+
 func (s state) print(out io.Writer, now time.Time) error {
 	printProblems(out, s.problems(now))
 	if err := s.printRecord(out, now); err != nil {
@@ -273,30 +301,7 @@ func (s state) print(out io.Writer, now time.Time) error {
 			return err
 		}
 	}
-	if p := s.Progress; p != nil {
-		if len(p.Remaining) > 0 {
-			fmt.Fprintf(out, "\nResources that the failed run left (remove them with: %s):\n", remedy.FinishDeletion(s.Cluster.Name))
-			for _, r := range p.Remaining {
-				fmt.Fprintf(out, "  %s\n", printable(r))
-			}
-		}
-		for _, n := range p.Notes {
-			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
-		}
-	}
-	printWentBack(out, controlPlanesIn(s.Groups))
-	if len(s.Survivors) > 0 {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
-	}
-	if note := s.Owner.turn().note; note != "" {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(note))
-	}
-	if s.Soak != nil && s.Upgrade == nil {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(s.soakText()))
-	}
-	if l := s.Lifecycle; l != nil && l.ChangedNothing {
-		fmt.Fprintf(out, "\nNote: the last run has changed nothing: %s\n", printable(l.Failure))
-	}
+	s.printNotes(out)
 	for _, g := range s.Groups {
 		printRefused(out, "group "+g.Group+": ", g.Refused)
 	}

@@ -17,9 +17,9 @@ import (
 // noteWavesSetting forgets the waves of a source that names another file now, or none. Nothing begins until that has been read.
 func noteWavesSetting(src cluster.GitSource, status *cluster.SourceStatus) {
 	f := &status.Fleet
-	switch {
-	case src.Waves == f.File:
-	case src.Waves == "":
+	switch src.Waves {
+	case f.File:
+	case "":
 		*f = cluster.Fleet{Posted: f.Posted, Published: f.Published} // their ends are still to be told
 	default:
 		f.File, f.Waves, f.Problem, status.Head = src.Waves, cluster.Waves{}, src.Waves+" has not been read yet", ""

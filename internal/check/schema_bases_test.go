@@ -101,7 +101,7 @@ func TestSchemasOfBases(t *testing.T) {
 	for _, tc := range []struct{ schema, text string }{
 		{"bases", base + "metadata: {name: a}"},
 		{"bases", base + "bases: [a.yaml]"},
-		{"bases", base + "spec: {talos: {verison: v1.13.5}}"},
+		{"bases", base + "spec: {talos: {versiom: v1.13.5}}"},
 		{"bases", base + "spec: {nodeGroups: [{max: 3}]}"},
 		{"bases", base + "spec: {talos: {patches: [{}]}}"},
 		{"clusters", own},

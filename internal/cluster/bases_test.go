@@ -132,7 +132,7 @@ func TestBasesAreMerged(t *testing.T) {
 func TestProblemsOfBases(t *testing.T) {
 	files := map[string]string{
 		"a.yaml":      baseHead + "spec:\n  nodeGroups: [{name: gpu}, {name: web}]\n  talos: {patches: [{inline: a}]}\n",
-		"typo.yaml":   baseHead + "spec:\n  talos: {verison: v1.13.5}\n",
+		"typo.yaml":   baseHead + "spec:\n  talos: {versiom: v1.13.5}\n",
 		"syntax.yaml": baseHead + "spec:\n\ttalos: {}\n",
 		"named.yaml":  baseHead + "metadata: {name: a}\n",
 		"nested.yaml": baseHead + "bases: [a.yaml]\n",
@@ -143,7 +143,7 @@ func TestProblemsOfBases(t *testing.T) {
 		"loop.yaml":   baseHead + "spec: &s {<<: *s}\n",
 	}
 	for _, tc := range []struct{ own, want string }{
-		{"bases: [a.yaml, typo.yaml]\nspec: {talos: {version: v1.14.1}}", "spec.talos.verison (typo.yaml:4): unknown field; did you mean version?"},
+		{"bases: [a.yaml, typo.yaml]\nspec: {talos: {version: v1.14.1}}", "spec.talos.versiom (typo.yaml:4): unknown field; did you mean version?"},
 		{"bases: [syntax.yaml]", "syntax.yaml:4: is indented with a tab"},
 		{"bases: [named.yaml]", "metadata.name (named.yaml:3): belongs in the file of each cluster"},
 		{"bases: [nested.yaml]", "bases (nested.yaml:3): cannot be in a base"},

@@ -28,7 +28,8 @@ func TestLimits(t *testing.T) {
 		"have not ended within 1ms": rendering(endless, limits{Render: time.Millisecond, Heap: defaultLimits.Heap}),
 		"needs more than 64 MiB":    rendering(`{{ $a := repeat 100000000 "a" }}`+endless+"{{ $a }}", limits{Render: time.Hour, Heap: 64 << 20}),
 	} {
-		if _, err := call(t.Context(), req, nil, nil); !fault.Is(err, fault.Invalid) || fault.ReasonOf(err) != fault.RenderLimit || !strings.Contains(err.Error(), want) {
+		_, err := call(t.Context(), req, nil, nil)
+		if !fault.Is(err, fault.Invalid) || fault.ReasonOf(err) != fault.RenderLimit || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}

@@ -292,7 +292,7 @@ func TestNodeOf(t *testing.T) {
 		Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse, Reason: "KubeletNotReady", Message: "no CNI"}},
 	}
 	want := cluster.KubeNode{
-		Name: "a", Reason: "KubeletNotReady: no CNI", ProviderID: "cloudscale://x", Uninitialized: true,
+		Name: "a", Reason: "KubeletNotReady: no CNI", ProviderID: "cloudscale://x", Uninitialized: true, Joining: true,
 		Version: "v1.36.3", Cordoned: true, Taints: []cluster.Taint{{Key: uninitializedTaint, Effect: "NoSchedule"}},
 	}
 	if diff := cmp.Diff(want, nodeOf(n)); diff != "" {

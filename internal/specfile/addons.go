@@ -70,10 +70,7 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 	var pinned []int
 	rendered := map[int][]byte{}
 	for i, a := range l.Cluster.Spec.Addons {
-		// A published addon stays as it is, unless it is the cluster's and lacks its archive.
-		was, _ := rec.Spec.Addon(a.Name)
-		open := a.Rendered.From == "" || a.Rendered.From == was.Rendered.From && a.Rendered.Archive == cluster.Source{}
-		if field := fmt.Sprintf("spec.addons[%d]", i); !invalid(field) && open {
+		if field := fmt.Sprintf("spec.addons[%d]", i); !invalid(field) && needsPin(a, rec) {
 			if err := r.addon(ctx, l, i, rec, rendered); err != nil {
 				add(field, err)
 				if isOverrun(err) {
@@ -92,6 +89,12 @@ func (r Reader) addons(ctx context.Context, l *Loaded, invalid func(field string
 		}
 	}
 	return out
+}
+
+// needsPin reports whether an addon is still to be published. A published one stays as it is, unless it is the cluster's and lacks its archive.
+func needsPin(a cluster.Addon, rec cluster.Record) bool {
+	was, _ := rec.Spec.Addon(a.Name)
+	return a.Rendered.From == "" || a.Rendered.From == was.Rendered.From && a.Rendered.Archive == cluster.Source{}
 }
 
 // liveRecord returns the record of a cluster; it is empty if there is none, or the cluster is deleted.

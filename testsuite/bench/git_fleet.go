@@ -266,5 +266,6 @@ func gitFleetsText(host string, all []gitFleet) string {
 	return introduction("A fleet in Git", "-only fleet -fleets "+strings.Join(sizes, ","), host, fmt.Sprintf(
 		"All clusters have one base. A commit gives its two addons new chart versions and removes a node group, so each plan ends with a request for\n"+
 			"approval. Each chart has %d templates and a CRD with %d fields. The clusters have records, but no machines or node group workflows.\n"+
-			"The store is a folder. Times exclude the polling interval. CPU time and memory include Helm's processes.", chartTemplates, chartFields)) + t.String()
+			"The store is a folder. Times exclude the polling interval. CPU time and memory include Helm's processes.",
+		chartTemplates, chartFields)) + t.String()
 }

@@ -32,7 +32,8 @@ func TestNodesOfIdleGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := groups[1].State.Members[0]
-	if nodes, err := c.NodeObjects.Nodes(t.Context()); len(nodes) != 1 || nodes[0].Name != want.Name || nodes[0].ProviderID != want.ProviderID || !nodes[0].Ready {
+	nodes, err := c.NodeObjects.Nodes(t.Context())
+	if len(nodes) != 1 || nodes[0].Name != want.Name || nodes[0].ProviderID != want.ProviderID || !nodes[0].Ready {
 		t.Errorf("the nodes are %+v (%v)", nodes, err)
 	}
 }

@@ -171,6 +171,7 @@ func TestFleetHaltPausesUpgrades(t *testing.T) {
 		}
 
 		f.world.SetPrometheus("a", "", world.Samples(0))
+		f.wantTold(cluster.NoticeFleetHalted, 1)
 		f.follow("is halted", remedy.FleetResume(fleet))
 		f.ichor("fleet", "pause", fleet)
 		if f.pass(3 * time.Minute); f.followed("b").Message != "the change is paused" {
@@ -184,7 +185,6 @@ func TestFleetHaltPausesUpgrades(t *testing.T) {
 		f.ichor("resume", "c")
 		f.awaitRest()
 		f.wantBegun()
-		f.wantTold(cluster.NoticeFleetHalted, 2)
 	})
 }
 

@@ -135,7 +135,7 @@ func (c *commitSpecs) kept(ctx context.Context, st *specStore, name string) (non
 		}
 	}
 	var out specResult
-	if was.Inputs != c.inputs(rec) || json.Unmarshal(was.Result, &out) != nil {
+	if usable := was.Inputs == c.inputs(rec) && json.Unmarshal(was.Result, &out) == nil; !usable { // the spec is read again
 		return none, false, nil
 	}
 	for _, s := range out.File.Spec.Sources() { // they are deleted with a cluster

@@ -29,6 +29,6 @@ func othersCompleteAnActivity(s *stage) {
 		var out string
 		require.NoError(s, run.Get(s.ctx, &out))
 		require.Equal(s, "by another", out)
-		as[*serviceerror.NotFound](s, complete())
+		fails[*serviceerror.NotFound](s, complete())
 	}
 }
