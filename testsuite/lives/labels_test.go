@@ -71,7 +71,6 @@ func TestLabels(t *testing.T) {
 		l.throughTemporal()
 		l.fromGit()
 
-		l.types("", 0, "provision -f -")
 		l.ichor("backup", demo)
 		copied, err := l.world.Observed().Backups().CopiedCluster(t.Context(), demo, "")
 		if err != nil || copied.Record.Labels["env"] != "paused" {
@@ -127,6 +126,8 @@ func (l labelled) throughTemporal() {
 	l.must(err)
 	l.must(run.Get(l.t.Context(), nil))
 	l.has("published", 3)
+	l.types("", 0, "provision -f -")
+	l.has("published", 4)
 }
 
 func (l labelled) fromGit() {
@@ -143,19 +144,19 @@ func (l labelled) fromGit() {
 	l.ichor("source", "add", fleet, "--repository", repository.URL, "--every", "1m", "--allow", "env:TOKEN")
 	l.followed = true
 	commit("env: foreign", cluster.FollowRefused)
-	l.has("published", 3)
+	l.has("published", 4)
 	l.ichor("source", "add", fleet, "--adopt", demo)
 	commit("env: adopted", cluster.FollowApplied)
-	l.has("adopted", 4)
+	l.has("adopted", 5)
 	commit("env: edited", cluster.FollowApplied)
-	l.has("edited", 4)
+	l.has("edited", 5)
 	commit("env: 'not valid'", cluster.FollowInvalid)
-	l.has("edited", 4)
+	l.has("edited", 5)
 
 	l.ichor("source", "pause", fleet, "--cluster", demo)
 	l.file.max++
 	commit("env: paused", cluster.FollowWaiting)
-	l.has("paused", 4)
+	l.has("paused", 5)
 	l.types("", 1, "list --behind", "demo.yaml of source fleet is not applied (waiting)", "Kubernetes v1.35.2 has the newer patch",
 		"unknown for demo: the releases of Talos", "behind: 1 cluster")
 	l.must(l.world.Store().Versions().PutTalos(l.t.Context(), cluster.TalosReleases{Versions: talosVersions, Read: time.Now()}))

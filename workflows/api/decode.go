@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -13,6 +14,8 @@ import (
 	"unicode"
 
 	"go.temporal.io/sdk/converter"
+
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // QueryRefused is a query of every workflow. It answers with the last signals that were refused, as a list of RefusedSignal.
@@ -105,12 +108,35 @@ func decodeJSON(b []byte, v any, ignoreUnknown bool) string {
 	if ignoreUnknown {
 		return ""
 	}
-	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(reflect.New(reflect.TypeOf(v).Elem()).Interface()); err != nil {
+	if err := cmp.Or(onlyKnownFields(b, reflect.New(reflect.TypeOf(v).Elem()).Interface()), onlyKnownFieldsOfWindows(b)); err != nil {
 		return Shown(err.Error(), MaxCause) // it names the field, since nothing else is left to fail
 	}
 	return ""
+}
+
+func onlyKnownFields(b []byte, v any) error {
+	dec := json.NewDecoder(bytes.NewReader(b))
+	dec.DisallowUnknownFields()
+	return dec.Decode(v)
+}
+
+// onlyKnownFieldsOfWindows checks the lists of maintenance windows in valid JSON. A window decodes itself, so the decoder's check ends before it.
+func onlyKnownFieldsOfWindows(b []byte) error {
+	type plain cluster.Window
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(b, &fields) // what is no object has no fields
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		var err error
+		if value := fields[name]; strings.EqualFold(name, "windows") && bytes.HasPrefix(value, []byte("[")) {
+			err = onlyKnownFields(value, new([]plain))
+		} else {
+			err = onlyKnownFieldsOfWindows(value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // describeMismatch says why JSON does not fit a type. The texts of the decoder's errors may quote values.
