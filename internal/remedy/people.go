@@ -17,9 +17,6 @@ func Audit(cluster string) Remedy {
 	return ichor("audit", "--cluster", cluster)
 }
 
-// PersonalKubeconfig writes a kubeconfig for the person who is signed in.
-func PersonalKubeconfig(cluster string) Remedy { return ichor("kubeconfig", cluster) }
-
 // CheckAccessFile lists the problems of an access file.
 func CheckAccessFile(file string) Remedy { return ichor("server", "--check", "--access", file) }
 
