@@ -176,6 +176,24 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/remedy$
+        access:
+          list-mode: strict
+          files: ["${config-path}/internal/access/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
+        audit:
+          list-mode: strict
+          files: ["${config-path}/internal/audit/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/ichor-project/ichor/internal/access$
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/secrets$
         catalog:
           list-mode: strict
           files: ["${config-path}/internal/catalog/**", "${config-path}/internal/preset/**", "!$test"]
@@ -252,6 +270,19 @@ linters:
             - {pkg: go.temporal.io, desc: "only activities and workflows know Temporal"}
             - {pkg: github.com/aws/aws-sdk-go-v2, desc: "cloud SDKs stay in internal/cloud/NAME"}
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
+        signin:
+          list-mode: strict
+          files: ["${config-path}/internal/signin/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/coreos/go-oidc/v3/oidc
+            - golang.org/x/oauth2
+            - github.com/ichor-project/ichor/internal/access$
+            - github.com/ichor-project/ichor/internal/audit$
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/secrets$
         kube:
           list-mode: lax
           files: ["${config-path}/internal/kube/**", "!$test"]

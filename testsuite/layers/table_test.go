@@ -53,6 +53,17 @@ var table = []layer{
 		may:   []string{"internal/cluster", "internal/fault"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
+	{path: "internal/access", may: []string{"internal/cluster", "internal/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{
+		path:  "internal/audit",
+		may:   []string{"internal/access", "internal/cluster", "internal/fault", "internal/secrets"},
+		never: join(temporal, kubernetes, talos, clouds, stores),
+	},
+	{
+		path:  "internal/signin",
+		may:   []string{"internal/access", "internal/audit", "internal/cluster", "internal/fault", "internal/secrets"},
+		never: join(temporal, kubernetes, talos, clouds, stores),
+	},
 	{path: "internal/catalog", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/preset", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{

@@ -1,0 +1,130 @@
+package access
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+)
+
+// reloadInterval is how often Watch reads the file.
+const reloadInterval = 2 * time.Second
+
+// Read reads and checks an access file. Errors: Invalid with the path, around cluster.Problems if the file could be read.
+func Read(path string) (File, error) { return readFile(path).decode(path) }
+
+// reading is the content of a file, or why there is none.
+type reading struct{ text, failure string }
+
+func readFile(path string) reading {
+	f, err := os.Open(path)
+	if err != nil {
+		return reading{failure: err.Error()}
+	}
+	defer func() { _ = f.Close() }() // Opened for reading: closing loses nothing.
+	data, err := io.ReadAll(io.LimitReader(f, cluster.MaxDocument+1))
+	switch {
+	case err != nil:
+		return reading{failure: err.Error()}
+	case len(data) > cluster.MaxDocument:
+		return reading{failure: "it is larger than the limit of 1 MiB"}
+	}
+	return reading{text: string(data)}
+}
+
+func (r reading) decode(path string) (File, error) {
+	op := "read the access file " + path
+	if r.failure != "" {
+		return File{}, fault.New(fault.Invalid, op, "%s", r.failure)
+	}
+	f, err := Decode([]byte(r.text))
+	if err != nil {
+		return File{}, fault.Wrap(fault.Invalid, op, err)
+	}
+	return f, nil
+}
+
+// Holder has the grants of a file that may change. It is safe for concurrent use. A nil Holder has no grants, which serves the local person.
+type Holder struct {
+	path string
+	log  *slog.Logger
+
+	reloading     sync.Mutex
+	last, decoded reading
+
+	mu      sync.RWMutex
+	file    File
+	problem error
+}
+
+// Open reads an access file, which must be valid. Errors are those of Read.
+func Open(path string, log *slog.Logger) (*Holder, error) {
+	r := readFile(path)
+	f, err := r.decode(path)
+	if err != nil {
+		return nil, err
+	}
+	return &Holder{path: path, log: log, last: r, decoded: r, file: f}, nil
+}
+
+// For returns the rights that a person has now.
+func (h *Holder) For(p Person) Rights {
+	if h == nil {
+		return File{}.For(p)
+	}
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.file.For(p)
+}
+
+// Problem says that the file is broken and the former grants hold; nil otherwise. It quotes nothing of the file, so anyone may see it.
+func (h *Holder) Problem() error {
+	if h == nil {
+		return nil
+	}
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.problem
+}
+
+// Reload reads the file. A change takes effect when two calls in a row have read it: half of a file that is being written may be valid, and
+// lack a selector.
+func (h *Holder) Reload() {
+	h.reloading.Lock()
+	defer h.reloading.Unlock()
+	r, before := readFile(h.path), h.last
+	if h.last = r; r != before || r == h.decoded {
+		return
+	}
+	h.decoded = r
+	f, err := r.decode(h.path)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err != nil {
+		h.problem = fault.New(fault.Invalid, "", "the access file is broken, so the former grants hold; see why with: %s", remedy.CheckAccessFile(h.path))
+		h.log.Error("the access file is broken, so the former grants hold", "error", err)
+		return
+	}
+	h.file, h.problem = f, nil
+	h.log.Info("read the access file again", "file", h.path, "grants", len(f.Grants))
+}
+
+// Watch calls Reload until the context ends.
+func (h *Holder) Watch(ctx context.Context) {
+	ticker := time.NewTicker(reloadInterval)
+	defer ticker.Stop()
+	for h != nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			h.Reload()
+		}
+	}
+}
